@@ -180,7 +180,7 @@ const { rounds, rows, json } = readWords()
 const giveBack = await takeLock()
 const sockets = openSockets(WORKER, PORT)
 const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0,
-  inheritDscp: false, offload: { tcp: true, udp: true }, folds: true, seed: 1, worker: 0, workers: 1,
+  inheritDscp: false, uring: { reads: true, writes: true }, offload: { tcp: true, udp: true }, folds: true, seed: 1, worker: 0, workers: 1,
   news: [], traffic: makeTraffic(), trace: { control: makeTraceControl(), ring: makeTraceRing() },
   flows: { memories: [makeFlowMemory(FLOWS)], mine: 0, capacity: FLOWS } }, () => {}))
 try {

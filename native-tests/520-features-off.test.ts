@@ -20,7 +20,7 @@ const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 
 type Feature = keyof StatusView['plane']['features']
 const FEATURES: readonly Feature[] = ['tcpSegmentation', 'udpSegmentation', 'udpSegment', 'udpGro',
-  'multiQueue']
+  'multiQueue', 'uringReads', 'uringWrites']
 
 /** Restart a daemon with these features off and the others as they are by default. */
 async function restartWithout(node: string, off: readonly Feature[]): Promise<void> {

@@ -27,6 +27,7 @@ const SETTINGS = {
     dscp: 'zero', sourcePorts: 8 },
   mesh: { port: 7947 },
   plane: { tcpSegmentation: false, udpSegmentation: false, udpSegment: false, udpGro: false,
+    uringReads: false, uringWrites: false,
     remoteChecksum: true, workers: 2, multiQueue: false, flows: 2048, spinMicros: 7, nice: 3,
     foldSegments: false },
   paths: { run: '/run/other', state: '/srv/state' },

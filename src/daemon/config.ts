@@ -85,6 +85,9 @@ const file = z.strictObject({
     /** Datagrams of the tunnel are sent, and received, in trains. */
     udpSegment: yesNo.default(true),
     udpGro: yesNo.default(true),
+    /** From the third frame of a batch on, endpoints are read, and written, by io_uring. */
+    uringReads: yesNo.default(true),
+    uringWrites: yesNo.default(true),
     /** Nodes that all say so leave inner checksums to each other: remote checksum offload. */
     remoteChecksum: yesNo.default(false),
     /** Packet workers: threads that carry frames, each flow by one of them. */
@@ -102,7 +105,7 @@ const file = z.strictObject({
     /** Memory for the headers of the last frames, 128 octets each: the flight recorder; 0: off. */
     recorderOctets: z.int().min(0).max(RECORDER_OCTETS_MAX).default(0),
   }).default({
-    tcpSegmentation: true, udpSegmentation: true, udpSegment: true, udpGro: true,
+    tcpSegmentation: true, udpSegmentation: true, udpSegment: true, udpGro: true, uringReads: true, uringWrites: true,
     remoteChecksum: false, workers: 1, multiQueue: true, flows: FLOWS_DEFAULT,
     spinMicros: SPIN_MICROS, nice: NICE, foldSegments: true, recorderOctets: 0,
   }),

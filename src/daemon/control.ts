@@ -191,6 +191,8 @@ async function statusOf(parts: ControlParts): Promise<StatusView> {
         udpSegment: core.sockets.segmentMax > 0,
         udpGro: core.sockets.gro,
         multiQueue: core.tapKind.steering >= 0,
+        uringReads: core.tunnel.uring.reads,
+        uringWrites: core.tunnel.uring.writes,
       },
     },
     cluster: parts.cluster.view(),

@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.ts'
 import { AbsentError, ConfigError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import { closeDescriptor } from '../kernel/descriptor.ts'
-import { type OnLack, probeSteering, probeTap, type TapKind } from '../kernel/device/features.ts'
+import { type OnLack, probeSteering, probeTap, probeUringReads, type TapKind } from '../kernel/device/features.ts'
 import { makeDirectory } from '../kernel/directory.ts'
 import { primeThreadPool } from '../kernel/namespace/netns.ts'
 import { type AddressWatch, watchAddresses } from '../kernel/netlink/address-watch.ts'
@@ -90,7 +90,10 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
   const { underlay, fault } = await firstUnderlay(host, config.underlay, state, log)
   // ---- above this line nothing on the machine has been changed ----
   makeDirectories(config)
-  const tapKind = probeTapKind(config, log)
+  const onLack: OnLack = (feature, error) => log.info({ feature, err: error },
+    'the kernel refuses what plane asks for: frames take the slower way')
+  const tapKind = probeTapKind(config, onLack)
+  const uring = { reads: config.plane.uringReads && probeUringReads(onLack), writes: config.plane.uringWrites }
   const changes = new Exclusive()
   let reconciler: Reconciler | undefined
   let ingress: Ingress | undefined
@@ -104,7 +107,8 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     reconciler?.soon()
     ingress?.look()
   }
-  const tunnel = await openTunnel({ config, tapKind, onPortDead }, underlay, log)
+  const tunnel = await openTunnel({ config, tapKind, uring, onPortDead }, underlay, log)
+  if (tunnel.datapath.uringFault !== null) onLack('io_uring', new AbsentError(tunnel.datapath.uringFault))
   core = new Core({ config, log, state, tunnel, tapKind, addressWatch })
   core.underlayFault = fault
   const networks = new Networks(core, host, systemClock)
@@ -249,10 +253,8 @@ ClusterParts): { cluster: Cluster; agent: ServiceAgent } {
 }
 
 /** What this kernel's TAPs have of what is configured. */
-function probeTapKind({ plane, underlay }: Config, log: Log): TapKind {
+function probeTapKind({ plane, underlay }: Config, onLack: OnLack): TapKind {
   const { tcpSegmentation, udpSegmentation, multiQueue, workers } = plane
-  const onLack: OnLack = (feature, error) => log.info({ feature, err: error },
-    'the kernel refuses what plane asks for: frames take the slower way')
   const steer = () => probeSteering(makeSteering(workers, underlay.sourcePorts), onLack)
   return {
     offload: probeTap({ tcp: tcpSegmentation, udp: udpSegmentation }, onLack),

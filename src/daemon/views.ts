@@ -158,6 +158,8 @@ export const statusShape = z.strictObject({
       udpSegment: z.boolean(),
       udpGro: z.boolean(),
       multiQueue: z.boolean(),
+      uringReads: z.boolean().optional(),
+      uringWrites: z.boolean().optional(),
     }).describe('What this kernel has and the configuration leaves on'),
   }),
   cluster: clusterShape.nullable().describe('null: this node is in no cluster'),

@@ -13,6 +13,7 @@ export const EEXIST = 17
 export const ENODEV = 19
 export const EINVAL = 22
 export const ENAMETOOLONG = 36
+export const ENOSYS = 38
 export const EMSGSIZE = 90
 export const EAFNOSUPPORT = 97
 export const EADDRINUSE = 98
@@ -20,6 +21,7 @@ export const EADDRNOTAVAIL = 99
 export const ENETDOWN = 100
 export const ENETUNREACH = 101
 export const ENOBUFS = 105
+export const ETIMEDOUT = 110
 export const EHOSTUNREACH = 113
 
 // asm-generic/fcntl.h
@@ -46,6 +48,13 @@ export const TIOCSPTLCK = 0x40045431
 
 // asm-generic/mman-common.h
 export const MADV_HUGEPAGE = 14
+export const PROT_READ_WRITE = 3
+
+// linux/mman.h
+export const MAP_SHARED = 1
+
+// linux/fs.h
+export const RWF_NOWAIT = 8
 
 // linux/magic.h
 export const NSFS_MAGIC = 0x6e736673

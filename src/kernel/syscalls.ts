@@ -3,7 +3,7 @@
 // and throw. In hot calls memory is an address (a plain number below 2^47), because that is the
 // cheapest form to hand over; elsewhere it is a Uint8Array, passed in place.
 import koffi from 'koffi'
-import { AT_FDCWD } from './constants.ts'
+import { AT_FDCWD, MAP_SHARED, PROT_READ_WRITE } from './constants.ts'
 
 const libc = koffi.load('libc.so.6')
 const errno = koffi.errno
@@ -59,6 +59,37 @@ export function epollWait(fd: number, events: number, max: number, timeoutMs: nu
   const result = cEpollWait(fd, events, max, timeoutMs) as number
   return result < 0 ? -errno() : result
 }
+
+// The same numbers on all machines; libc has no functions for them.
+const IO_URING_SETUP_NUMBER = 425
+const IO_URING_ENTER_NUMBER = 426
+const cIoUringSetup = libc.func('int syscall(long, unsigned int, void *)')
+/** Fills `params`, a struct io_uring_params. */
+export const ioUringSetup = (entries: number, params: Uint32Array): number =>
+  answer(cIoUringSetup(IO_URING_SETUP_NUMBER, entries, params))
+
+const cIoUringEnter = libc.func('int syscall(long, int, int, int, int, uintptr_t, size_t)')
+export function ioUringEnter(fd: number, submitted: number, awaited: number, flags: number, argument: number,
+  argumentOctets: number): number {
+  const result = cIoUringEnter(IO_URING_ENTER_NUMBER, fd, submitted, awaited, flags, argument, argumentOctets) as number
+  return result < 0 ? -errno() : result
+}
+
+const cPreadv2 = libc.func('int preadv2(int, void *, int, long, int)')
+/** A read with the flags of preadv2(2). */
+export const readWith = (fd: number, memory: Uint8Array, flags: number): number =>
+  answer(cPreadv2(fd, BigInt64Array.from([addressOf(memory), memory.length], BigInt), 1, -1, flags))
+
+const cMmap = libc.func('intptr_t mmap(uintptr_t, size_t, int, int, int, long)')
+/** Memory that is shared with what `fd` is, to read and write; or minus errno. */
+export function mapShared(fd: number, octets: number, offset: number): ArrayBuffer | number {
+  const address = BigInt(cMmap(0, octets, PROT_READ_WRITE, MAP_SHARED, fd, offset))
+  return address === -1n ? -errno() : koffi.view(address, octets)
+}
+
+const cMunmap = libc.func('int munmap(uintptr_t, size_t)')
+/** Whoever touches it afterwards ends the process. */
+export const unmap = (memory: ArrayBuffer): number => answer(cMunmap(addressOf(memory), memory.byteLength))
 
 const cSchedYield = libc.func('int sched_yield()')
 export function schedYield(): void {

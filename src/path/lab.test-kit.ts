@@ -7,7 +7,8 @@ import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
 } from '../kernel/io/fake-port.ts'
 import { MemoryQueue, type WireFaults } from '../kernel/io/fake-wire.ts'
-import { makeRing } from '../kernel/io/ring.ts'
+import type { FramePort, PortWrites } from '../kernel/io/port.ts'
+import { makeRing, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'
 import type { FlowShards } from './conntrack/table.ts'
 import { COUNT_NAMES, type Counters, DROP_NAMES, GAUGE_LEARNED, makeCounters } from './counters.ts'
@@ -17,7 +18,7 @@ import { buildImage } from './fib/image.ts'
 import type { ImageRows } from './fib/rows.ts'
 import { makeTables } from './fib/tables.ts'
 import type { Station, Words4 } from './frames.test-kit.ts'
-import { adoptTables, makePlane, type Plane } from './plane.ts'
+import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
 
 export const VNI = 4097
 export const MTU = 1450
@@ -89,6 +90,40 @@ export class LabEndpoint implements Station {
   }
 }
 
+/** As with io_uring: pieces are read at the flush, so one that is written over too early shows. */
+class WaitingWrites implements PortWrites {
+  onRefused: PortWrites['onRefused'] = null
+  readonly #waiting: (() => void)[] = []
+
+  flush(): void {
+    for (const write of this.#waiting.splice(0)) write()
+  }
+
+  before(port: FramePort, { octets }: Ring): FramePort {
+    return {
+      receive: () => port.receive(),
+      close: () => port.close(),
+      send: (at, lengthOctets) => {
+        this.flush()
+        return port.send(at, lengthOctets)
+      },
+      gather: (headAt, headOctets, pieceAt, pieceOctets, first, count) => {
+        const head = octets.slice(headAt, headAt + headOctets)
+        const [at, lengths] = [pieceAt.slice(first, first + count), pieceOctets.slice(first, first + count)]
+        this.#waiting.push(() => {
+          const later = octets.slice(headAt, headAt + headOctets)
+          octets.set(head, headAt)
+          const result = port.gather(headAt, headOctets, at, lengths, 0, count)
+          octets.set(later, headAt)
+          if (result === 0) return
+          this.onRefused?.(-result, count, lengths.reduce((sum, one) => sum + one + headOctets - VNET_HEADER_OCTETS, 0))
+        })
+        return 0
+      },
+    }
+  }
+}
+
 /** One host: a packet worker without its thread. */
 export class LabHost {
   readonly address: number
@@ -98,6 +133,7 @@ export class LabHost {
   readonly rows: ImageRows
   readonly #area: number
   readonly #queueMax: number
+  readonly #writes = process.env['URING'] === 'off' ? null : new WaitingWrites()
 
   constructor(address: number, lab: Lab, options: LabOptions) {
     const { vnis = [VNI], mtu = MTU, learnedMax = 4096, inheritDscp = false } = options
@@ -114,6 +150,7 @@ export class LabHost {
       flows: options.flows
         ?? { memories: [makeFlowMemory(LAB_FLOWS)], mine: 0, capacity: LAB_FLOWS },
       ...options.news && { news: options.news, workers: options.workers ?? 1 } })
+    if (this.#writes !== null) makeWritesWait(this.plane, this.#writes)
     this.waiter.makeWatched(TOKEN_UNDERLAY, this.underlay.inbound)
     this.rows = { generation: 0, ports: [], members: [],
       networks: vnis.map(vni => ({ vni, mtu, learnedMax, strict })) }
@@ -125,7 +162,7 @@ export class LabHost {
     const port = new MemoryFramePort(this.plane.ring, this.#area, new MemoryQueue(this.#queueMax),
       new MemoryQueue(this.#queueMax))
     const [macHigh, macLow] = parseMac(mac)
-    this.plane.ports[slot] = port
+    this.plane.ports[slot] = this.#writes?.before(port, this.plane.ring) ?? port
     this.waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)
     const endpoint = new LabEndpoint(address, mac, slot, port)
     this.rows.ports.push({ id: slot + 1, slot, fd: slot + 10, network, macHigh, macLow,

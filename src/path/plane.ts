@@ -1,6 +1,8 @@
 // hot: the state of one packet worker, and the two ways out of it: a local port, or the tunnel
 import type { Clock } from '../base/clock.ts'
-import { EAGAIN, ENOBUFS, ENODEV, ENOMEM, type FramePort, type Underlay } from '../kernel/io/port.ts'
+import {
+  EAGAIN, ENOBUFS, ENODEV, ENOMEM, type FramePort, type PortWrites, type Underlay,
+} from '../kernel/io/port.ts'
 import { makeAddressedRoom, makeRoom, type Ring } from '../kernel/io/ring.ts'
 import { ecnOuter } from '../wire/ecn.ts'
 import { ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../wire/ether.ts'
@@ -12,7 +14,7 @@ import { beginSweep } from './conntrack/ageing.ts'
 import { type Fragments, makeFragments } from './conntrack/fragments.ts'
 import { type Flows, type FlowShards, makeFlows } from './conntrack/table.ts'
 import {
-  COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, type Counters, DROP_TAP_DOWN, DROP_TAP_FULL,
+  COUNT_COALESCED, COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, type Counters, DROP_TAP_DOWN, DROP_TAP_FULL,
   GAUGE_GENERATION,
 } from './counters.ts'
 import { type Learned, makeLearned } from './fdb/fdb.ts'
@@ -46,6 +48,8 @@ export type Plane = {
   underlay: Underlay
   /** Ports by slot; a slot without one holds undefined. */
   readonly ports: (FramePort | undefined)[]
+  /** What waits for them; null: they write at once. */
+  writes: PortWrites | null
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
@@ -133,6 +137,7 @@ export function makePlane(parts: PlaneParts): Plane {
   return {
     ...kept,
     ports: new Array<FramePort | undefined>(PORTS_MAX).fill(undefined),
+    writes: null,
     learned: makeLearned(seed, parts.counters, news),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
@@ -172,6 +177,18 @@ export function makePlane(parts: PlaneParts): Plane {
     refusedOctetsSeen: 0,
     deadSlot: -1,
     deadErrno: 0,
+  }
+}
+
+/** Ports let writes wait from now on. What is refused later was counted as sent, and becomes a drop. */
+export function makeWritesWait(plane: Plane, writes: PortWrites): void {
+  const { counters } = plane
+  plane.writes = writes
+  writes.onRefused = (errno, frames, octets) => {
+    counters[COUNT_TAP_OUT]! -= frames
+    counters[COUNT_TAP_OUT + 1]! -= octets
+    counters[COUNT_COALESCED]! -= frames - 1
+    counters[isFull(errno) ? DROP_TAP_FULL : DROP_TAP_DOWN]! += frames
   }
 }
 

@@ -47,7 +47,7 @@ export class Datapath {
     const news = workers === 1 ? [] : spec.sockets.receivers.map(makeNewsMemory)
     const capacity = Math.ceil(flowsMax / workers)
     const memories = spec.sockets.receivers.map(() => makeFlowMemory(capacity))
-    memories.forEach(preferHugePages)
+    for (const memory of memories) preferHugePages(memory)
     const starts = await Promise.allSettled(spec.sockets.receivers.map((_, worker) =>
       PacketWorker.start({ ...spec, worker, workers, news, trace: traces[worker]!, traffic: traffics[worker]!,
         flows: { memories, mine: worker, capacity } }, onPortDead)))
@@ -68,6 +68,11 @@ export class Datapath {
   /** The nice value that the workers have got. */
   get nice(): number {
     return this.#workers[0]!.nice
+  }
+
+  /** Why a worker has no io_uring, though all were to. */
+  get uringFault(): string | null {
+    return this.#workers.find(worker => worker.uringFault !== null)?.uringFault ?? null
   }
 
   /** Hand table images over, one for each worker. They belong to the workers from now on. */

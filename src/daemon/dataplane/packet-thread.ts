@@ -6,10 +6,14 @@ import { getPriority, setPriority } from 'node:os'
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { sharedClockOffsetMicros, systemClock } from '../../base/clock.ts'
+import { KernelError } from '../../base/errors.ts'
 import { makeArena } from '../../kernel/io/arena.ts'
 import { Epoll } from '../../kernel/io/epoll.ts'
 import { makeTapArea, TapPort } from '../../kernel/io/tap.ts'
+import { BatchedReads, BatchedWrites } from '../../kernel/io/tap-batches.ts'
 import { UdpPort } from '../../kernel/io/udp-port.ts'
+import { Uring, URING_ENTRIES } from '../../kernel/io/uring.ts'
+import { openUringQueues } from '../../kernel/io/uring-queues.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../path/engine.ts'
 import { PlaneFaults } from '../../path/faults/plane-faults.ts'
 import { forget } from '../../path/fdb/fdb.ts'
@@ -18,7 +22,7 @@ import { makeNews } from '../../path/fdb/updates.ts'
 import { NETWORK_VNI, PORT_FD, PORT_ID, PORT_NETWORK, PORT_READ } from '../../path/fib/image.ts'
 import { makeTables, networkWord, portWord, type Tables } from '../../path/fib/tables.ts'
 import { errorFromHost } from '../../path/lb/published-ports.ts'
-import { adoptTables, makePlane } from '../../path/plane.ts'
+import { adoptTables, makePlane, makeWritesWait } from '../../path/plane.ts'
 import { sendProbes } from '../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../path/probes-state.ts'
 import { makeTrace } from '../../path/trace/memory.ts'
@@ -56,10 +60,11 @@ const epoll = new Epoll(ring, spec.spinMicros)
  * tables drop it: a table image that is under way may still name its descriptor.
  */
 const taps = new Map<number, { id: number; tap: TapPort }>()
+let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
 epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
-say({ type: 'ready', nice: takePriority() })
+say({ type: 'ready', nice: takePriority(), uringFault: openUring() })
 flushCompileCache() // the next start need not load the TypeScript compiler
 run()
 
@@ -71,6 +76,23 @@ function run(): void {
     if (plane.probes.count > 0) tellProbes()
     if (woken && !takeMessages()) return
   }
+}
+
+/** Answers why there is none, though one is wanted. */
+function openUring(): string | null {
+  if (!spec.uring.reads && !spec.uring.writes) return null
+  try {
+    uring = new Uring(openUringQueues(URING_ENTRIES), ring.base)
+  } catch (error) {
+    if (error instanceof KernelError) return error.message
+    throw error
+  }
+  if (spec.uring.writes) {
+    tapArea.writes = new BatchedWrites(ring, uring)
+    makeWritesWait(plane, tapArea.writes)
+  }
+  if (spec.uring.reads) tapArea.reads = new BatchedReads(ring, uring)
+  return null
 }
 
 /** The nice value that this thread has got: for Linux a thread is what others call a process. */
@@ -174,6 +196,7 @@ function buryPort(slot: number, errno: number): void {
 
 function stop(): false {
   for (const slot of taps.keys()) closePort(slot)
+  uring?.close()
   epoll.close()
   control.close()
   return false

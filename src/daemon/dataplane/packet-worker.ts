@@ -15,12 +15,16 @@ export const ANSWER_TIMEOUT_MS = 5000
 /** For a sign of life, which a worker that is only slow gives, too. */
 const ALIVE_TIMEOUT_MS = 20_000
 
+/** What of TAPs goes by io_uring. */
+export type UringUse = Readonly<{ reads: boolean; writes: boolean }>
+
 /** What all workers of a daemon have in common. */
 export type PlaneSpec = {
   sockets: UnderlaySockets
   inheritDscp: boolean
   folds: boolean
   offload: TapFeatures
+  uring: UringUse
   spinMicros: number
   /** Nice value of the worker's thread. */
   nice: number
@@ -51,7 +55,7 @@ export type ToWorker =
   | { type: 'stop' }
 
 export type FromWorker =
-  | { type: 'ready'; nice: number }
+  | { type: 'ready'; nice: number; uringFault: string | null }
   | { type: 'answer'; ask: number; rows: LearnedRow[] }
   | { type: 'port-dead'; portId: number; fd: number; errno: number }
   | HeardProbes & { type: 'probes' }
@@ -84,6 +88,8 @@ export class PacketWorker {
   readonly counters: Counters
   /** The nice value that its thread has got. */
   nice = 0
+  /** Why it has no io_uring, though it was to. */
+  uringFault: string | null = null
   onProbes: (heard: HeardProbes) => void = () => {}
   /** Rejects when the worker dies by itself. */
   readonly failed: Promise<never>
@@ -119,6 +125,7 @@ export class PacketWorker {
       thread.on('message', (message: FromWorker) => {
         if (message.type === 'ready') {
           worker.nice = message.nice
+          worker.uringFault = message.uringFault
           resolve()
         } else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
         else if (message.type === 'probes') worker.onProbes(message)

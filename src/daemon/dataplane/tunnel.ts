@@ -6,13 +6,14 @@ import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../kernel/
 import type { Config } from '../config.ts'
 import { NO_UNDERLAY, type UnderlayAddress } from '../underlay/address.ts'
 import { Datapath } from './datapath.ts'
-import type { HeardProbes, OnPortDead } from './packet-worker.ts'
+import type { HeardProbes, OnPortDead, UringUse } from './packet-worker.ts'
 import { TrafficTable } from './traffic.ts'
 import { Watches } from './watches.ts'
 
 export type TunnelSpec = Readonly<{
   config: Config
   tapKind: TapKind
+  uring: UringUse
   onPortDead: OnPortDead
 }>
 
@@ -63,6 +64,11 @@ export class Tunnel {
     return this.#parts.datapath
   }
 
+  /** What all workers do by io_uring. */
+  get uring(): UringUse {
+    return this.datapath.uringFault === null ? this.#spec.uring : { reads: false, writes: false }
+  }
+
   /** From now on told of the probes of tunnels that come, wherever these begin. */
   hearProbes(listener: (heard: HeardProbes) => void): void {
     this.#onProbes = listener
@@ -101,11 +107,11 @@ function openSockets({ config }: TunnelSpec, underlay: UnderlayAddress): Underla
   })
 }
 
-async function startParts({ config, tapKind, onPortDead }: TunnelSpec, underlay: UnderlayAddress,
+async function startParts({ config, tapKind, uring, onPortDead }: TunnelSpec, underlay: UnderlayAddress,
   sockets: UnderlaySockets, { traffic, watches }: Observers): Promise<Parts> {
   try {
     const datapath = await Datapath.start({
-      sockets, offload: tapKind.offload, spinMicros: config.plane.spinMicros,
+      sockets, offload: tapKind.offload, uring, spinMicros: config.plane.spinMicros,
       nice: config.plane.nice, inheritDscp: config.underlay.dscp === 'inherit',
       folds: config.plane.foldSegments, seed: randomBytes(4).readInt32LE(),
     }, config.plane.flows, { traces: watches.memories, traffics: traffic.tables }, onPortDead)

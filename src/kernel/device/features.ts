@@ -1,10 +1,10 @@
 // What this kernel can do for the packet path, found by trying it once at start.
-import { AbsentError } from '../../base/errors.ts'
+import { AbsentError, KernelError } from '../../base/errors.ts'
 import {
-  TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6, TUN_F_TSO_ECN, TUN_F_USO4, TUN_F_USO6,
+  EAGAIN, RWF_NOWAIT, TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6, TUN_F_TSO_ECN, TUN_F_USO4, TUN_F_USO6,
 } from '../constants.ts'
 import { inFreshNetns } from '../namespace/netns.ts'
-import { close } from '../syscalls.ts'
+import { close, readWith } from '../syscalls.ts'
 import { loadPacketProgram } from './ebpf.ts'
 import { makeTap, type Tap, type TapSpec } from './tap-device.ts'
 
@@ -12,6 +12,7 @@ const TCP = TUN_F_CSUM | TUN_F_TSO4 | TUN_F_TSO6 | TUN_F_TSO_ECN
 /** Since Linux 6.2. A kernel that takes it from us also takes such frames. */
 const UDP = TUN_F_CSUM | TUN_F_USO4 | TUN_F_USO6
 const PROBE_DEVICE = 'tm-probe'
+const PROBE_OCTETS = 2048
 
 export type TapFeatures = Readonly<{
   /** Super-frames of TCP, and of UDP, between TAP and kernel. */
@@ -33,6 +34,16 @@ export function probeTap(wanted: TapFeatures, onLack: OnLack): TapFeatures {
     tcp: wanted.tcp && has('tcpSegmentation', onLack, () => tryTap(tcp)),
     udp: wanted.udp && has('udpSegmentation', onLack, () => tryTap(udp)),
   }
+}
+
+/** Whether a TAP can be read by a request that does not wait, as those of io_uring must be. */
+export function probeUringReads(onLack: OnLack): boolean {
+  return has('uringReads', onLack, () => {
+    const fd = makeTap({ name: PROBE_DEVICE, offload: 0, count: 1, steering: -1 }).fds[0]!
+    const result = readWith(fd, new Uint8Array(PROBE_OCTETS), RWF_NOWAIT)
+    close(fd)
+    if (result < 0 && result !== -EAGAIN) throw new KernelError('preadv2 RWF_NOWAIT', -result, {}, 'TAPs have it since Linux 6.4')
+  })
 }
 
 /** The argument of TUNSETOFFLOAD: what the kernel may leave to the reader of the TAP. */

@@ -8,7 +8,9 @@ const PAGE_OCTETS = 65_536
 const TRIES_MAX = 8
 /** More than what the allocator of the C library ever takes from a heap: it asks the kernel. */
 const SPACER_OCTETS_MIN = 64 << 20
-const ARENA_PAGES = 160 // 10 MiB: receive slots, TAP area, message headers
+const ARENA_PAGES = 256 // 16 MiB
+/** Receive slots, TAP area and message headers, which are used all over. Of rooms behind them little is touched. */
+const DENSE_OCTETS = 6 << 20
 
 /**
  * A ring whose memory does not cross a 4 GiB line: every pointer into it has the same upper half.
@@ -25,7 +27,7 @@ export function makeArena(pages = ARENA_PAGES): Ring {
       spacers.push(new ArrayBuffer(Math.max(SPACER_OCTETS_MIN, pages * PAGE_OCTETS)))
       continue
     }
-    preferHugePages(memory.buffer)
+    preferHugePages(memory.buffer, Math.min(DENSE_OCTETS, memory.buffer.byteLength))
     return makeRing(memory, base)
   }
   throw new RangeError('no memory below one 4 GiB line for the packet path; '

@@ -43,3 +43,21 @@ export function vectorOctets(view: DataView, first: number, count: number): numb
   }
   return octets
 }
+
+/**
+ * Vectors from `vector` on for a head and `count` pieces. Answers the octets of the pieces.
+ * @param low lower half of the ring's address
+ */
+export function writeGather(view: DataView, vector: number, low: number, headAt: number, headOctets: number,
+  pieceAt: Int32Array, pieceOctets: Int32Array, first: number, count: number): number {
+  writePointerLow(view, vector, low + headAt)
+  view.setInt32(vector + IOVEC_LENGTH, headOctets, true)
+  let octets = 0
+  for (let i = first; i < first + count; i++) {
+    vector += IOVEC_OCTETS
+    writePointerLow(view, vector, low + pieceAt[i]!)
+    view.setInt32(vector + IOVEC_LENGTH, pieceOctets[i]!, true)
+    octets += pieceOctets[i]!
+  }
+  return octets
+}

@@ -1,5 +1,5 @@
-// What the packet path knows of the kernel: three small interfaces over the ring. Rules of all
-// three: nothing blocks but `wait`; answers below zero are minus errno; the VNET_HEADER_OCTETS in
+// What the packet path knows of the kernel: small interfaces over the ring. Rules of all of
+// them: nothing blocks but `wait`; answers below zero are minus errno; the VNET_HEADER_OCTETS in
 // front of a frame belong to the port.
 export {
   EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENODEV, ENOMEM,
@@ -16,11 +16,19 @@ export interface FramePort {
   send(at: number, lengthOctets: number): number
   /**
    * Hand over one frame that lies in pieces: the head (virtio header first), then `count` pieces
-   * from index `first` of the two lists. Answers 0 or minus errno.
+   * from index `first` of the two lists. Answers 0 or minus errno. Where there are PortWrites it may
+   * wait for their flush, and the pieces must stay as they are until then.
    */
   gather(headAt: number, headOctets: number, pieceAt: Int32Array, pieceOctets: Int32Array,
     first: number, count: number): number
   close(): void
+}
+
+/** Gathered frames of all ports that wait, to share a system call. */
+export interface PortWrites {
+  /** Is told of what gather() has taken and the kernel has not. Each piece is a frame, with the head's headers. */
+  onRefused: ((errno: number, frames: number, octets: number) => void) | null
+  flush(): void
 }
 
 /** The UDP side: datagrams that carry VXLAN. */

@@ -11,6 +11,9 @@ export const VNET_HEADER_OCTETS = 10
 /** The largest frame: what fits into a UDP datagram, or a TAP read with segmentation offload. */
 export const FRAME_OCTETS_MAX = 65_550
 
+/** Room for one read of a TAP. */
+export const TAP_SLOT_OCTETS = (FRAME_OCTETS_MAX + VNET_HEADER_OCTETS + 63) & ~63
+
 /** Addresses are kept ready for every offset that is a multiple of this. */
 export const ADDRESS_STEP_OCTETS = 64
 
@@ -75,8 +78,11 @@ export function makeRoom(ring: Ring, octets: number): number {
 /** A room whose addresses are at hand for system calls. */
 export function makeAddressedRoom(ring: Ring, octets: number): number {
   const at = makeRoom(ring, octets)
-  for (let step = at; step < at + octets; step += ADDRESS_STEP_OCTETS) {
-    ring.addresses[step / ADDRESS_STEP_OCTETS] = ring.base + step
-  }
+  for (let step = at; step < at + octets; step += ADDRESS_STEP_OCTETS) makeAddressed(ring, step)
   return at
+}
+
+/** Have the address of one offset at hand, a multiple of ADDRESS_STEP_OCTETS. */
+export function makeAddressed(ring: Ring, at: number): void {
+  ring.addresses[at / ADDRESS_STEP_OCTETS] = ring.base + at
 }

@@ -1,29 +1,34 @@
 // hot: the way of a frame between an endpoint's TAP device and the ring
 import { EAGAIN } from '../constants.ts'
 import { close, read, write, writev } from '../syscalls.ts'
-import { IOVEC_LENGTH, IOVEC_OCTETS, writePointer, writePointerLow } from './message-header.ts'
+import { IOVEC_OCTETS, writeGather, writePointer } from './message-header.ts'
 import { type FramePort, PIECES_MAX } from './port.ts'
 import {
-  ADDRESS_STEP_OCTETS, FRAME_OCTETS_MAX, makeAddressedRoom, type Ring, VNET_HEADER_OCTETS,
+  ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring, TAP_SLOT_OCTETS, VNET_HEADER_OCTETS,
 } from './ring.ts'
+import { BATCHED_OCTETS_MAX, type BatchedReads, type BatchedWrites, PLAIN_FRAMES } from './tap-batches.ts'
 
 /** Frames of one read of a TAP, so that one endpoint cannot keep the others waiting. */
 const TAP_BATCH_FRAMES = 64
 /** Four super-frames: what is read is sent before it leaves the second-level cache. */
 const AREA_OCTETS = 1 << 18
-const SLOT_OCTETS_MAX = (FRAME_OCTETS_MAX + VNET_HEADER_OCTETS + 63) & ~63
 
 /** What all TAPs of one worker share: each reads behind what is still needed, see ring.taken. */
-type TapArea = Readonly<{
-  frames: number
+type TapArea = {
+  readonly frames: number
   /** Vectors of one gathered write. */
-  vectors: number
-}>
+  readonly vectors: number
+  /** null: each frame has a system call of its own. */
+  reads: BatchedReads | null
+  writes: BatchedWrites | null
+}
 
 export function makeTapArea(ring: Ring): TapArea {
   const area = {
     frames: makeAddressedRoom(ring, AREA_OCTETS),
     vectors: makeAddressedRoom(ring, (1 + PIECES_MAX) * IOVEC_OCTETS),
+    reads: null,
+    writes: null,
   }
   for (let i = 0; i <= PIECES_MAX; i++) writePointer(ring, area.vectors + i * IOVEC_OCTETS, 0)
   return area
@@ -45,12 +50,20 @@ export class TapPort implements FramePort {
 
   receive(): number {
     const ring = this.#ring
-    const end = this.#area.frames + AREA_OCTETS - SLOT_OCTETS_MAX
+    const end = this.#area.frames + AREA_OCTETS - TAP_SLOT_OCTETS
     let at = this.#area.frames + ring.taken[0]!
     let count = 0
+    let smallFrames = 0
+    const { reads, writes } = this.#area
+    writes?.drain() // they share one queue
+    if (ring.taken[0] === 0) reads?.release()
     while (count < TAP_BATCH_FRAMES && at <= end) {
+      if (smallFrames === PLAIN_FRAMES && reads?.hasRoom === true) {
+        ring.taken[0] = at - this.#area.frames
+        return reads.read(this.fd, count, TAP_BATCH_FRAMES)
+      }
       const octets = read(this.fd, ring.addresses[at / ADDRESS_STEP_OCTETS] as number,
-        SLOT_OCTETS_MAX)
+        TAP_SLOT_OCTETS)
       if (octets < 0) {
         if (count === 0 && octets !== -EAGAIN) return octets
         break
@@ -58,6 +71,7 @@ export class TapPort implements FramePort {
       ring.at[count] = at + VNET_HEADER_OCTETS
       ring.length[count] = octets - VNET_HEADER_OCTETS
       count += 1
+      smallFrames = octets <= BATCHED_OCTETS_MAX ? smallFrames + 1 : 0
       at = (at + octets + 63) & ~63
     }
     ring.taken[0] = at - this.#area.frames
@@ -65,6 +79,7 @@ export class TapPort implements FramePort {
   }
 
   send(at: number, lengthOctets: number): number {
+    this.#area.writes?.drain()
     const start = at - VNET_HEADER_OCTETS
     const ready = this.#ring.addresses[start / ADDRESS_STEP_OCTETS]
     const address = typeof ready === 'number' ? ready : this.#ring.base + start
@@ -75,21 +90,15 @@ export class TapPort implements FramePort {
   gather(headAt: number, headOctets: number, pieceAt: Int32Array, pieceOctets: Int32Array,
     first: number, count: number): number {
     const ring = this.#ring
-    const view = ring.view
-    let vector = this.#area.vectors
-    writePointerLow(view, vector, this.#low + headAt)
-    view.setInt32(vector + IOVEC_LENGTH, headOctets, true)
-    for (let i = first; i < first + count; i++) {
-      vector += IOVEC_OCTETS
-      writePointerLow(view, vector, this.#low + pieceAt[i]!)
-      view.setInt32(vector + IOVEC_LENGTH, pieceOctets[i]!, true)
-    }
+    if (this.#area.writes?.queue(this.fd, headAt, headOctets, pieceAt, pieceOctets, first, count) === true) return 0
+    writeGather(ring.view, this.#area.vectors, this.#low, headAt, headOctets, pieceAt, pieceOctets, first, count)
     const vectors = ring.addresses[this.#area.vectors / ADDRESS_STEP_OCTETS] as number
     const result = writev(this.fd, vectors, 1 + count)
     return result < 0 ? result : 0
   }
 
   close(): void {
+    this.#area.writes?.drain()
     close(this.fd)
   }
 }

@@ -51,7 +51,7 @@ export function deliverBundled(plane: Plane, slot: number): void {
   if (frame.ipHeaderOctets === 0) return deliverSingle(plane, slot)
   // A fragment, or what stands behind an extension header, may belong to any flow.
   if (!showsFlow(frame)) {
-    flushBundles(plane)
+    closeBundles(plane)
     return deliverSingle(plane, slot)
   }
   const key = flowHash(view, frame) & (BUNDLES - 1)
@@ -98,6 +98,11 @@ function showsFlow(frame: Frame): boolean {
 
 /** Let go of everything: at the end of a batch nothing may wait. */
 export function flushBundles(plane: Plane): void {
+  closeBundles(plane)
+  plane.writes?.flush()
+}
+
+function closeBundles(plane: Plane): void {
   if (plane.bundles.open[0] === 0) return
   for (let key = 0; key < BUNDLES; key++) {
     if (plane.bundles.count[key] !== 0) flushBundle(plane, key)

@@ -91,10 +91,12 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   if (kind !== KIND_DROPPED || (on & ON_RECORDER) !== 0) publishRecord(plane)
   if (kind === KIND_NONE) return way(plane, at, lengthOctets)
   if (kind !== KIND_DROPPED) flushBundles(plane)
+  else plane.writes?.flush()
   rememberCounters(plane)
   way(plane, at, lengthOctets)
   stamp(plane, STAMP_FRAME)
   if (kind === KIND_DROPPED) {
+    plane.writes?.flush()
     return noteDropped(plane, vni, frameAt, lengthOctets, (on & ON_RECORDER) !== 0)
   }
   flushBundles(plane)
