@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { tokenOf, untilEqual } from './lib/cluster.ts'
 import { SOCKET, useLab } from './lib/lab.ts'
 import type { Running } from './lib/running.ts'
 import { iperf, iperfServer, ping, untilReached } from './lib/traffic.ts'
@@ -18,13 +19,15 @@ const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'iperf3'] } })
 const A = 'node1/a'
 const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
+/** Of task a, in the network that is tried. */
+let target = A_ADDRESS
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const MAIN = join(import.meta.dirname, '..', 'src', 'api', 'cli', 'main.ts')
 /** As bin/tapmesh starts it, and each collection is a line that names its heap. */
 const TRACED = [process.execPath, '--trace-gc', '--max-semi-space-size=1', MAIN, 'daemon',
   '--config', CONFIG]
 
-t.setTimeout((120 + 2 * PACKETS / PACKETS_PER_SECOND_MIN) * 1000)
+t.setTimeout((240 + 3 * PACKETS / PACKETS_PER_SECOND_MIN) * 1000)
 
 /** The heaps in order of their first collection, and how often each was collected. */
 function collections(text: string): Map<string, number> {
@@ -45,11 +48,11 @@ async function work(): Promise<{ frames: number; breaths: number }> {
 /** A little of everything: long streams, small datagrams, and frames that come alone. */
 async function round(): Promise<void> {
   for (const direction of [[], ['-R']]) {
-    await iperf(lab, B, A_ADDRESS, '-t', '2', '-P', '2', ...direction)
-    await iperf(lab, B, A_ADDRESS, '--udp', '--length', '64', '--bitrate', '0', '-t', '1',
+    await iperf(lab, B, target, '-t', '2', '-P', '2', ...direction)
+    await iperf(lab, B, target, '--udp', '--length', '64', '--bitrate', '0', '-t', '1',
       ...direction)
   }
-  await ping(lab, B, A_ADDRESS, '-q', '-f', '-c', '10000')
+  await ping(lab, B, target, '-q', '-f', '-c', '10000')
 }
 
 /** Start the daemon of node1, which does not run, so that its collections are told. */
@@ -98,7 +101,7 @@ async function warmUp(t: Test, daemon: Running, workers: number): Promise<string
 
 async function check(t: Test, workers: number): Promise<void> {
   const daemon = await startTraced(workers)
-  await untilReached(lab, B, A_ADDRESS)
+  await untilReached(lab, B, target)
   const heaps = await warmUp(t, daemon, workers)
   let counts = await collectionsOfWindow(t, daemon, heaps)
   for (let n = 1; n < WINDOWS_MAX && counts.slice(1).some(count => count === 1); n++) {
@@ -121,3 +124,16 @@ lab.test('a network with a task on each node', async () => {
 for (const workers of [1, 2]) {
   lab.test(`no collection in ${workers} workers over ${PACKETS} packets`, t => check(t, workers))
 }
+
+lab.test(`no collection in a sealed network over ${PACKETS} packets`, async t => {
+  target = '10.9.0.11'
+  await lab.daemon('node1', 'start')
+  await lab.tapmesh('node2', 'init')
+  await lab.tapmesh('node1', 'join', '--token', await tokenOf(lab, 'node2', 'worker'), '192.168.56.12')
+  await lab.createNetwork('private', ['node2'], '--opt', 'encrypted', '--subnet', '10.9.0.0/24')
+  await untilEqual(lab)
+  await lab.tapmesh('node1', 'network', 'connect', '--ip', target, 'private', 'a')
+  await lab.tapmesh('node2', 'network', 'connect', 'private', 'b')
+  await lab.daemon('node1', 'stop')
+  await check(t, 1)
+})

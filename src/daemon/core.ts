@@ -147,7 +147,7 @@ export class Core {
 
   /** The network as its tasks have it: with the MTU that fits the underlay and its paths now. */
   inUse(network: NetworkRecord): NetworkRecord {
-    return { ...network, mtu: networkMtu(network.mtu, this.underlay.mtu, this.state.pathMtu) }
+    return { ...network, mtu: networkMtu(network.mtu, this.underlay.mtu, this.state.pathMtu, network.encrypted) }
   }
 
   networksInUse(): NetworkRecord[] {

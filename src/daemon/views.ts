@@ -16,6 +16,7 @@ import type { ImageControl } from './images/views.ts'
 import type { LbControl } from './lb/views.ts'
 import { type ClusterControl, clusterShape, lastClusterShape } from './membership/views.ts'
 import type { PacketControl } from './packets/views.ts'
+import { sealingShape } from './sealing/views.ts'
 import type { SecretControl } from './secrets/views.ts'
 import type { EchoControl } from './ping/views.ts'
 import { portShape, type ServiceControl } from './services/views.ts'
@@ -53,6 +54,8 @@ export const networkShape = z.strictObject({
   labels,
   attachable: z.boolean().describe('Tasks of POST /v1/tasks may join, not only those of services'),
   internal: z.boolean().describe('Its tasks get no way out of the cluster'),
+  encrypted: z.boolean().optional().describe('Frames between nodes are sealed; absent: they are not'),
+  sealing: sealingShape.optional().describe('Of an encrypted network of the cluster'),
   ingress: z.boolean().describe('It is the one of published ports, which nobody made'),
   skipped: z.array(z.strictObject({ subnet: z.string(), reason: z.string() }))
     .describe('Subnets that were passed over when this one was chosen'),
@@ -219,6 +222,7 @@ export type NetworkSpec = {
   labels: Record<string, string>
   attachable: boolean
   internal: boolean
+  encrypted?: boolean | undefined
 }
 
 export const networkServiceShape = z.strictObject({

@@ -9,7 +9,8 @@ export const DROP_NAMES = [
   'underlay_too_large', 'underlay_refused', 'truncated', 'underlay_receive_full',
   'tap_queue_full', 'wrong_vtep', 'unknown_source', 'unknown_address', 'vip_no_backend',
   'vip_protocol', 'vip_fragment', 'vip_no_flow', 'vip_ports', 'ingress_apart', 'ingress_no_flow',
-  'too_many_tags', 'fault_lost', 'fault_queue_full',
+  'too_many_tags', 'fault_lost', 'fault_queue_full', 'not_sealed', 'sealed_no_key', 'sealed_unknown_key',
+  'sealed_bad_tag', 'sealed_replayed', 'sealed_incomplete',
 ] as const
 export type DropName = (typeof DROP_NAMES)[number]
 
@@ -61,6 +62,15 @@ export const DROP_TOO_MANY_TAGS = 32
 export const DROP_FAULT_LOST = 33
 /** As above: there was no room for it to wait. */
 export const DROP_FAULT_QUEUE_FULL = 34
+/** It came in clear for a sealed network. */
+export const DROP_NOT_SEALED = 35
+/** Not sent: there is no key for its VTEP. */
+export const DROP_SEALED_NO_KEY = 36
+export const DROP_SEALED_UNKNOWN_KEY = 37
+export const DROP_SEALED_BAD_TAG = 38
+export const DROP_SEALED_REPLAYED = 39
+/** Pieces of a record whose others did not come. */
+export const DROP_SEALED_INCOMPLETE = 40
 
 /** What else is counted, behind the drops. */
 export const COUNT_NAMES = [
@@ -71,7 +81,8 @@ export const COUNT_NAMES = [
   'frames.segmented', 'frames.coalesced', 'ndp.answered', 'fdb.unheard',
   'flows.made', 'flows.aged', 'flows.evicted', 'flows.unserved', 'flows.reset', 'vip.echoed',
   'vip.unreachable_sent', 'vip.unreachable_limited', 'tcp.mss_clamped', 'tcp.acks_folded',
-  'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited',
+  'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
+  'records.pieces_joined',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -122,10 +133,14 @@ export const COUNT_TRAINS_REFUSED = FIRST + 33
 export const COUNT_LATE_ERRORS = FIRST + 34
 /** Frames that somebody wanted to follow, above what a worker follows in a second: trace/choose.ts. */
 export const COUNT_TRACE_LIMITED = FIRST + 35
+export const COUNT_SEALED = FIRST + 36
+export const COUNT_OPENED = FIRST + 37
+/** Datagrams of frames.underlay_in that went on in one frame with the one before. */
+export const COUNT_PIECES_JOINED = FIRST + 38
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 36
+export const GAUGE_LEARNED = FIRST + 39
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 37
+export const GAUGE_GENERATION = FIRST + 40
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -133,7 +148,7 @@ export const GAUGE_GENERATION = FIRST + 37
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 38
+export const COUNTERS = FIRST + 41
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

@@ -46,6 +46,7 @@ function tick(plane: Plane): void {
   if (isSameSecond && !plane.ageing) return
   plane.nowSeconds = nowSeconds
   if (!isSameSecond) plane.icmpLeft = plane.icmpPerSecond
+  plane.sealing?.reassembly.age(nowSeconds)
   const hasMoreFlows = ageFlows(plane.flows, nowSeconds, AGED_PER_BREATH)
   plane.ageing = age(plane.learned, nowSeconds, AGED_PER_BREATH) || hasMoreFlows
 }

@@ -31,6 +31,7 @@ export function flushAll(plane: Plane): void {
 export function flush(plane: Plane): void {
   plane.underlay.flush()
   plane.headsUsed = 0
+  if (plane.sealing !== null) plane.sealing.stageUsed = 0
   plane.counters[COUNT_TRAINS_REFUSED] = plane.underlay.refusedTrains[0]!
   plane.counters[COUNT_LATE_ERRORS] = plane.underlay.lateErrors[0]!
   const refused = plane.underlay.refused

@@ -3,6 +3,7 @@
 import { assert } from '../base/assert.ts'
 import { FakeClock } from '../base/fake-clock.ts'
 import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
+import { makeArena } from '../kernel/io/arena.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
 } from '../kernel/io/fake-port.ts'
@@ -35,6 +36,7 @@ export type LabOptions = {
   learnedMax?: number
   /** Networks of a cluster: see Lab.share. */
   strict?: boolean
+  isSealed?: boolean
   inheritDscp?: boolean
   folds?: boolean
   faults?: WireFaults
@@ -137,8 +139,8 @@ export class LabHost {
 
   constructor(address: number, lab: Lab, options: LabOptions) {
     const { vnis = [VNI], mtu = MTU, learnedMax = 4096, inheritDscp = false } = options
-    const { strict = false, folds = true } = options
-    const ring = makeRing(new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES }), 0)
+    const { strict = false, folds = true, isSealed = false } = options
+    const ring = isSealed ? makeArena() : makeRing(new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES }), 0)
     ring.octets.fill(0xa5) // noise, so that what is not written shows
     this.#queueMax = options.queueMax ?? 4096
     this.address = address
@@ -153,7 +155,7 @@ export class LabHost {
     if (this.#writes !== null) makeWritesWait(this.plane, this.#writes)
     this.waiter.makeWatched(TOKEN_UNDERLAY, this.underlay.inbound)
     this.rows = { generation: 0, ports: [], members: [],
-      networks: vnis.map(vni => ({ vni, mtu, learnedMax, strict })) }
+      networks: vnis.map(vni => ({ vni, mtu, learnedMax, strict, isSealed })) }
   }
 
   addEndpoint(address: string, options: EndpointOptions = {}): LabEndpoint {

@@ -4,14 +4,16 @@ import { ecnInner } from '../wire/ecn.ts'
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isGroupMac } from '../wire/ether.ts'
 import { setIpv4Tos } from '../wire/ipv4.ts'
 import { setIpv6TrafficClass } from '../wire/ipv6.ts'
+import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
 import { VXLAN_HEADER_OCTETS, vxlanHasRemoteChecksum, vxlanMark, vxlanVni } from '../wire/vxlan.ts'
 import {
-  COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED,
+  COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED, DROP_NOT_SEALED,
   DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
 import {
-  MEMBER_MARKS_PARTIAL, MEMBER_TRAFFIC, NETWORK_LEARNED_MAX, NETWORK_SERVICES, PLACE_HOST, STATION_PLACE,
+  MEMBER_MARKS_PARTIAL, MEMBER_TRAFFIC, NETWORK_LEARNED_MAX, NETWORK_SEALED, NETWORK_SERVICES, PLACE_HOST,
+  STATION_PLACE,
 } from './fib/image.ts'
 import {
   findMember, findNetwork, findStation, findStationByAddress, memberWord, networkWord,
@@ -26,6 +28,7 @@ import { continueLatest, deliverBundled, flushBundles } from './offload/gro.ts'
 import { prepareForPort } from './offload/partial-checksum.ts'
 import { countFrame, deliver, drop, innerTos, type Plane } from './plane.ts'
 import { fromNoNetwork } from './probes.ts'
+import { unseal } from './sealing/unseal.ts'
 import { IS_FOR_CLIENT, IS_UNKNOWN, vtepSourceFault } from './source-guard.ts'
 import { beginBatch, followFromTunnel, recordFromTunnel } from './trace/follow.ts'
 import { CONTROL_ON, ON_RECORDER, ON_TUNNEL } from './trace/memory.ts'
@@ -43,17 +46,28 @@ export function fromUnderlay(plane: Plane): number {
     plane.source = ring.source[i]!
     plane.tos = ring.tos[i]!
     const at = ring.at[i]!
-    if ((on & ON_TUNNEL) !== 0 || vxlanMark(ring.view, at) !== 0) {
-      followFromTunnel(plane, at, lengthOctets, on, open)
+    const flags = lengthOctets < 0 ? 0 : ring.octets[at]!
+    if (flags === SEALED_FLAG) {
+      unseal(plane, at, ring.length[i]!, on, takeDatagram)
       continue
     }
-    if ((on & ON_RECORDER) !== 0) recordFromTunnel(plane, at, lengthOctets)
-    if (continueLatest(plane, at, lengthOctets)) {
-      countTraffic(plane.traffic, plane.bundles.latestTraffic[0]!, TRAFFIC_IN_FRAMES, 1, lengthOctets)
-    } else open(plane, at, lengthOctets)
+    // A reserved bit says nothing on the wire; from here on this one says that we have opened it.
+    if ((flags & SEALED_FLAG) !== 0) ring.octets[at] = flags & ~SEALED_FLAG
+    takeDatagram(plane, at, lengthOctets, on)
   }
   flushBundles(plane)
   return count
+}
+
+/** @param on what is looked for, as CONTROL_ON says it */
+function takeDatagram(plane: Plane, at: number, lengthOctets: number, on: number): void {
+  if ((on & ON_TUNNEL) !== 0 || vxlanMark(plane.ring.view, at) !== 0) {
+    return followFromTunnel(plane, at, lengthOctets, on, open)
+  }
+  if ((on & ON_RECORDER) !== 0) recordFromTunnel(plane, at, lengthOctets)
+  if (continueLatest(plane, at, lengthOctets)) {
+    countTraffic(plane.traffic, plane.bundles.latestTraffic[0]!, TRAFFIC_IN_FRAMES, 1, lengthOctets)
+  } else open(plane, at, lengthOctets)
 }
 
 function open(plane: Plane, at: number, lengthOctets: number): void {
@@ -67,6 +81,9 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   if (network < 0) return fromNoNetwork(plane, vni, at, lengthOctets)
   const member = findMember(tables, network, source)
   if (member < 0) return drop(plane, DROP_UNKNOWN_VTEP)
+  if (networkWord(tables, network, NETWORK_SEALED) !== 0 && view.getUint8(at) !== OPENED_FLAGS) {
+    return drop(plane, DROP_NOT_SEALED)
+  }
   plane.sourceTraffic = memberWord(tables, member, MEMBER_TRAFFIC)
   countTraffic(plane.traffic, plane.sourceTraffic, TRAFFIC_IN_FRAMES, 1, lengthOctets)
   if (!parseFrame(view, at + VXLAN_HEADER_OCTETS, lengthOctets, frame)) {

@@ -1,4 +1,4 @@
-// hot: the state of one packet worker, and the two ways out of it: a local port, or the tunnel
+// hot: the state of one packet worker, and the way out of it to a local port
 import type { Clock } from '../base/clock.ts'
 import {
   EAGAIN, ENOBUFS, ENODEV, ENOMEM, type FramePort, type PortWrites, type Underlay,
@@ -14,20 +14,21 @@ import { beginSweep } from './conntrack/ageing.ts'
 import { type Fragments, makeFragments } from './conntrack/fragments.ts'
 import { type Flows, type FlowShards, makeFlows } from './conntrack/table.ts'
 import {
-  COUNT_COALESCED, COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, type Counters, DROP_TAP_DOWN, DROP_TAP_FULL,
+  COUNT_COALESCED, COUNT_TAP_OUT, type Counters, DROP_TAP_DOWN, DROP_TAP_FULL,
   GAUGE_GENERATION,
 } from './counters.ts'
 import { type Learned, makeLearned } from './fdb/fdb.ts'
 import { makeNews, type News } from './fdb/updates.ts'
 import {
-  buildImage, MEMBER_ADDRESS, MEMBER_PORT, MEMBER_TRAFFIC, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX,
+  buildImage, MEMBER_ADDRESS, MEMBER_PORT, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX,
 } from './fib/image.ts'
 import { makeTables, memberWord, networkWord, type Tables } from './fib/tables.ts'
 import { type Frame, makeFrame } from './frame.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
+import type { Sealing } from './sealing/associations.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
-import { countTraffic, makeTraffic, type Traffic, TRAFFIC_OUT_FRAMES } from './traffic.ts'
+import { makeTraffic, type Traffic } from './traffic.ts'
 
 /** ICMP errors that are sent in a second at most, so that no sender makes us a source. */
 export const ICMP_PER_SECOND = 100
@@ -50,6 +51,8 @@ export type Plane = {
   readonly ports: (FramePort | undefined)[]
   /** What waits for them; null: they write at once. */
   writes: PortWrites | null
+  /** null: it has had no keys yet. */
+  sealing: Sealing | null
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
@@ -69,6 +72,9 @@ export type Plane = {
   readonly scratch: number
   /** Room for the virtio header of a frame from the underlay. */
   readonly vnet: number
+  /** Where the frame from the underlay begins if it is a super-frame, else -1; and its own virtio header. */
+  superframeAt: number
+  readonly superframeVnet: number
   /** Room for the heads of segments, and how many are in use. */
   readonly heads: number
   headsUsed: number
@@ -138,6 +144,7 @@ export function makePlane(parts: PlaneParts): Plane {
     ...kept,
     ports: new Array<FramePort | undefined>(PORTS_MAX).fill(undefined),
     writes: null,
+    sealing: null,
     learned: makeLearned(seed, parts.counters, news),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
@@ -150,6 +157,8 @@ export function makePlane(parts: PlaneParts): Plane {
     markedHeader: makeRoom(parts.ring, VXLAN_HEADER_OCTETS),
     scratch: makeAddressedRoom(parts.ring, SCRATCH_OCTETS),
     vnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
+    superframeAt: -1,
+    superframeVnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
     heads: makeRoom(parts.ring, HEAD_SLOTS_MAX * HEAD_SLOT_OCTETS),
     headsUsed: 0,
     bundleHead: makeRoom(parts.ring, HEAD_SLOT_OCTETS),
@@ -257,16 +266,6 @@ function isFull(errno: number): boolean {
 /** Where the VXLAN header of a network stands. */
 export function headerOf(plane: Plane, network: number): number {
   return plane.headers + network * VXLAN_HEADER_OCTETS
-}
-
-/** Queue plane.frame, a single one, for one VTEP. `tos` is outerTos() of the frame. */
-export function tunnelOne(plane: Plane, headerAt: number, member: number, flow: number,
-  tos: number): void {
-  const { frame } = plane
-  plane.underlay.queue(member, flow, tos, headerAt, VXLAN_HEADER_OCTETS, frame.at,
-    frame.lengthOctets)
-  countFrame(plane.counters, COUNT_UNDERLAY_OUT, frame.lengthOctets)
-  countTraffic(plane.traffic, memberWord(plane.tables, member, MEMBER_TRAFFIC), TRAFFIC_OUT_FRAMES, 1, frame.lengthOctets)
 }
 
 /** The outer TOS octet: DSCP by setting, ECN by RFC 6040 section 4.1, 0 for what is not IP. */

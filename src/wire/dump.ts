@@ -24,6 +24,9 @@ import {
   ipv6Upper, PROTOCOL_ICMPV6,
 } from './ipv6.ts'
 import {
+  pieceNumber, pieceOctets, recordOctets, recordPieces, SEALED_FLAG, SEALED_HEADER_OCTETS, sealedSpi, sealedVni,
+} from './sealed.ts'
+import {
   tcpAcknowledgment, tcpDestinationPort, tcpFlags, tcpHeaderOctets, tcpSequence, tcpSourcePort,
   tcpWindow, TCP_ACK, TCP_HEADER_OCTETS,
 } from './tcp.ts'
@@ -45,6 +48,9 @@ const MALFORMED = '[malformed]'
 /** Text for what UDP carries to `port`, or undefined when only its length is to be shown. */
 type UdpPayloadText =
   (dv: DataView, at: number, octets: number, port: number) => string | undefined
+
+/** The frame that the sealed datagram at `at` holds or completes; null when it cannot be had. */
+export type OpenSealed = (dv: DataView, at: number) => Uint8Array | null
 
 /** What an IP header says: its payload is at `at`, `octets` long, of which `present` are there. */
 type Payload = Readonly<{
@@ -110,10 +116,10 @@ export function frameLine(dv: DataView, at: number, lengthOctets: number): strin
  * @param lengthOctets  of the outer IPv4 or IPv6 packet at `at`
  */
 export function vxlanLine(
-  dv: DataView, at: number, lengthOctets: number, port = VXLAN_PORT,
+  dv: DataView, at: number, lengthOctets: number, port = VXLAN_PORT, open?: OpenSealed,
 ): string {
   return packetText(dv, at, presentOctets(dv, at, lengthOctets),
-    (view, payloadAt, octets, to) => to === port ? trainText(view, payloadAt, octets) : undefined)
+    (view, payloadAt, octets, to) => to === port ? trainText(view, payloadAt, octets, open) : undefined)
 }
 
 /** What is declared, cut to what the view holds; 0 for a place that the view does not have. */
@@ -122,11 +128,11 @@ function presentOctets(dv: DataView, at: number, lengthOctets: number): number {
   return Math.max(0, Math.min(Math.trunc(lengthOctets), dv.byteLength - at))
 }
 
-function trainText(dv: DataView, at: number, octets: number): string {
+function trainText(dv: DataView, at: number, octets: number, open?: OpenSealed): string {
   const segment = segmentOctets(dv, at, octets)
   const texts: string[] = []
   for (let offset = 0; offset < octets || offset === 0; offset += segment) {
-    texts.push(vxlanText(dv, at + offset, Math.min(segment, octets - offset)))
+    texts.push(vxlanText(dv, at + offset, Math.min(segment, octets - offset), open))
     if (texts.length === TRAIN_MAX) break
   }
   return texts.join('\n  + ')
@@ -137,6 +143,7 @@ function trainText(dv: DataView, at: number, octets: number): string {
  * if the same VXLAN header stands behind it. The kernel does not tell a capture.
  */
 function segmentOctets(dv: DataView, at: number, octets: number): number {
+  if (isSealed(dv, at, octets)) return SEALED_HEADER_OCTETS + pieceOctets(dv, at)
   const frameAt = at + VXLAN_HEADER_OCTETS
   const typeAt = typeFieldAt(dv, frameAt, octets - VXLAN_HEADER_OCTETS)
   if (typeAt < 0 || typeAt + IPV6_LENGTH_END > at + octets) return Math.max(octets, 1)
@@ -149,7 +156,23 @@ function segmentOctets(dv: DataView, at: number, octets: number): number {
   return isTrain ? next - at : Math.max(octets, 1)
 }
 
-function vxlanText(dv: DataView, at: number, octets: number): string {
+function isSealed(dv: DataView, at: number, octets: number): boolean {
+  return octets >= SEALED_HEADER_OCTETS && dv.getUint8(at) === SEALED_FLAG && pieceOctets(dv, at) > 0
+}
+
+function sealedText(dv: DataView, at: number, octets: number, open?: OpenSealed): string {
+  const piece = recordPieces(dv, at) === 1 ? '' : `, piece ${pieceNumber(dv, at) + 1} of ${recordPieces(dv, at)}`
+  const start = `VXLAN vni ${sealedVni(dv, at)}`
+  const frame = octets === SEALED_HEADER_OCTETS + pieceOctets(dv, at) ? open?.(dv, at) ?? null : null
+  if (frame !== null) {
+    return `${start}, opened${piece}: ${frameLine(new DataView(frame.buffer), frame.byteOffset, frame.length)}`
+  }
+  const spi = (sealedSpi(dv, at) >>> 0).toString(16).padStart(8, '0')
+  return `${start}: sealed, spi ${spi}, length ${recordOctets(dv, at)}${piece}`
+}
+
+function vxlanText(dv: DataView, at: number, octets: number, open?: OpenSealed): string {
+  if (isSealed(dv, at, octets)) return sealedText(dv, at, octets, open)
   if (octets < VXLAN_HEADER_OCTETS) return `VXLAN ${TRUNCATED}`
   const vni = vxlanVni(dv, at)
   const network = vni < 0 ? 'without I flag' : `vni ${vni}`

@@ -8,7 +8,7 @@ export const VXLAN_OVERHEAD_OCTETS = 50
 export const VNI_MAX = 0xffffff
 
 /** First octet: the VNI is valid. */
-const I_FLAG = 0x08
+export const VXLAN_I_FLAG = 0x08
 const VNI = 4
 /** Second octet: the last one says where the receiver is to finish a checksum. */
 const RCO_FLAG = 0x20
@@ -20,7 +20,7 @@ const RCO_UDP = 0x80
  * Reserved bits are ignored, as the RFC asks of a receiver. VXLAN_HEADER_OCTETS must be there.
  */
 export function vxlanVni(dv: DataView, at: number): number {
-  return (dv.getUint8(at) & I_FLAG) === 0 ? -1 : dv.getUint32(at + VNI) >>> 8
+  return (dv.getUint8(at) & VXLAN_I_FLAG) === 0 ? -1 : dv.getUint32(at + VNI) >>> 8
 }
 
 /** Where checksumming may begin for the header to be able to say so, in octets; even. */
@@ -60,6 +60,6 @@ export function setVxlanMark(dv: DataView, at: number, mark: number): void {
 
 /** Write a header with the I flag, network `vni` (0 to VNI_MAX), and reserved bits zero. */
 export function writeVxlan(dv: DataView, at: number, vni: number): void {
-  dv.setInt32(at, I_FLAG << 24)
+  dv.setInt32(at, VXLAN_I_FLAG << 24)
   dv.setInt32(at + VNI, vni << 8)
 }

@@ -66,6 +66,7 @@ export const networkCreate = z.strictObject({
   labels: labels.default({}),
   attachable: z.boolean().default(true).describe('Tasks of POST /v1/tasks may join'),
   internal: z.boolean().default(false).describe('Its tasks get no way out of the cluster'),
+  encrypted: z.boolean().optional().describe('Seal frames between nodes; so also "ingress" may be made'),
 })
 export type NetworkCreate = z.input<typeof networkCreate>
 

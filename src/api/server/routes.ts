@@ -140,9 +140,9 @@ function addTrace(on: On, trace: TraceControl): void {
 function addNetworks(on: On, control: Control): void {
   on('GET', '/v1/networks', plain(() => control.networks()))
   on('POST', '/v1/networks', withBody(networkCreate, async (body, { response }) => {
-    const { name, subnet, gateway, vni, mtu, labels, attachable, internal } = body
+    const { name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted } = body
     answer(response, 201, await control.createNetwork(
-      { name, subnet, gateway, vni, mtu, labels, attachable, internal }))
+      { name, subnet, gateway, vni, mtu, labels, attachable, internal, ...encrypted === true && { encrypted } }))
   }))
   on('POST', '/v1/networks/prune', withBody(networkPrune, async (spec, { response }) => {
     answer(response, 200, await control.pruneNetworks(spec))

@@ -7,6 +7,7 @@ import { TapmeshError } from '../../base/errors.ts'
 import { makeObjectId } from '../../base/ids.ts'
 import { putLast } from '../../base/lru.ts'
 import type { MeshAddress } from '../mesh/address.ts'
+import type { NetworkKey } from '../sealing/keys.ts'
 import type { ContentKind } from '../secrets/limits.ts'
 import { formatBase36, tryBase36 } from './base36.ts'
 import { certify } from './ca.ts'
@@ -24,7 +25,8 @@ import type { Member, Role } from './member.ts'
 import type { Reached, ReachRequest } from './reach.ts'
 import { type JoinSecrets, roleOfSecret, SECRET_OCTETS } from './token.ts'
 
-const JOIN_COUNTERS = ['joined', 'renewed', 'keys', 'log', 'content', 'program', 'observe', 'reach', ...REFUSALS] as const
+const JOIN_COUNTERS = ['joined', 'renewed', 'keys', 'log', 'content', 'network-key', 'program', 'observe', 'reach',
+  ...REFUSALS] as const
 /** When one that finds its name taken may ask again. */
 const NAME_RETRY_MS = 2000
 /** Wrong tokens of one source within this time; then it has to wait. */
@@ -67,6 +69,8 @@ export type LogPart = Readonly<{ octets: Uint8Array; next: number; isOver: boole
 export type ReadContent = (kind: ContentKind, name: string, member: Member) =>
   Promise<Uint8Array | 'no-content' | 'not-entitled'>
 
+export type ReadNetworkKey = (network: string, member: Member) => NetworkKey | 'no-content' | 'not-entitled'
+
 export type JoinAuthorityEvent = Readonly<
   | { type: 'joined' | 'renewed'; candidate: Candidate; certificate: NodeCertificate }
   | { type: 'refused'; reason: Refusal; text: string; source: string }
@@ -91,6 +95,8 @@ export type JoinAuthorityOptions = Readonly<{
   readLog?: (container: string, from: number | null, tail: number | null) => Promise<LogPart | null>
   /** The content of a secret or config, for a member; or why it gets none. */
   readContent?: ReadContent
+  /** The same of the key of a sealed network. */
+  readNetworkKey?: ReadNetworkKey
   /** Whether this host has a program, for a manager that is to make a service of it. */
   hasProgram?: (question: ProgramQuestion) => boolean
   /** What this member observes of a subject, as JSON, for a manager; undefined: it knows no such subject. */
@@ -174,6 +180,7 @@ export class JoinAuthority {
     if ('type' in member) return member
     if (request.type === 'renew') return await this.#renew(request, member, caller, authorityKey)
     if (request.type === 'content') return await this.#content(request, member)
+    if (request.type === 'network-key') return this.#networkKey(request.network, member)
     return { type: 'keys', ...this.#sharedWith(member) }
   }
 
@@ -184,6 +191,13 @@ export class JoinAuthority {
       return refuse(found, `${member.nodeName} has no task of a service that uses the ${kind} ${name}`)
     }
     return { type: 'content', octets: base64(found) }
+  }
+
+  #networkKey(network: string, member: NodeCertificate): Answer {
+    const key = this.#options.readNetworkKey?.(network, member) ?? 'no-content'
+    if (key === 'no-content') return refuse(key, `this manager knows no sealed network ${network}`)
+    if (key === 'not-entitled') return refuse(key, `${member.nodeName} has no task in the sealed network ${network}`)
+    return { type: 'network-key', key }
   }
 
   /** Any member answers that, but only to managers: what tasks say may be secret. */

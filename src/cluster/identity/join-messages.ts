@@ -3,10 +3,11 @@
 // tasks, and what a member observes, may be asked for again and again. Everything that comes is held to these shapes.
 import { isIP } from 'node:net'
 import { z } from 'zod'
+import { networkKey } from '../sealing/keys.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX } from '../secrets/limits.ts'
 import { CONTENT_NAME } from '../secrets/rows.ts'
 import { RING_TEXT_LENGTH_MAX } from './keyring.ts'
-import { NODE_NAME, ROLES } from './member.ts'
+import { NODE_NAME, OBJECT_ID, ROLES } from './member.ts'
 import { REFUSALS } from './join-error.ts'
 import { STREAM_RESULTS } from './reach.ts'
 
@@ -78,6 +79,10 @@ const content = z.strictObject({
   type: z.literal('content'), protocol, version,
   kind: z.enum(CONTENT_KINDS), name: z.string().regex(CONTENT_NAME),
 })
+/** The newest key of a sealed network, from a manager. */
+const networkKeyRequest = z.strictObject({
+  type: z.literal('network-key'), protocol, version, network: z.string().regex(OBJECT_ID),
+})
 const path = z.string().max(REQUEST_OCTETS_MAX).nullable()
 /** Whether a command could be started: with this PATH, in this folder and root, null for the usual ones. */
 const programQuestion = { program: z.string().min(1).max(REQUEST_OCTETS_MAX), path, workdir: path, rootfs: path }
@@ -95,7 +100,7 @@ const reach = z.strictObject({
   address: z.ipv4(), port, tunnelPort: port,
   word: z.string().regex(/^[0-9a-f]{32}$/),
 })
-const request = z.discriminatedUnion('type', [join, renew, keys, log, content, program, observe, reach])
+const request = z.discriminatedUnion('type', [join, renew, keys, log, content, networkKeyRequest, program, observe, reach])
 
 /** Join secrets as digits of base 36; null for workers. */
 const secrets = z.strictObject({
@@ -127,6 +132,7 @@ const logAnswer = z.strictObject({
 const contentAnswer = z.strictObject({
   type: z.literal('content'), octets: base64(CONTENT_OCTETS_MAX.config),
 })
+const networkKeyAnswer = z.strictObject({ type: z.literal('network-key'), key: networkKey })
 const programAnswer = z.strictObject({ type: z.literal('program'), isThere: z.boolean() })
 const observeAnswer = z.strictObject({ type: z.literal('observe'), body: z.unknown() })
 const reachAnswer = z.strictObject({
@@ -140,7 +146,7 @@ const refused = z.strictObject({
   retryAfterMs: z.int().min(0).max(RETRY_MS_MAX).nullable(),
 })
 const answer = z.discriminatedUnion('type', [joined, renewed, keysAnswer, logAnswer,
-  contentAnswer, programAnswer, observeAnswer, reachAnswer, refused])
+  contentAnswer, networkKeyAnswer, programAnswer, observeAnswer, reachAnswer, refused])
 
 export type Hello = z.output<typeof hello>
 export type JoinRequest = z.output<typeof join>

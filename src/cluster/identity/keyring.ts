@@ -35,7 +35,7 @@ export type KeyRing = Readonly<{
 }>
 
 /** What a signed row says of a ring, without its keys. */
-type RingNotice = Readonly<{ epoch: number; lamport: number; digest: string }>
+export type RingNotice = Readonly<{ epoch: number; lamport: number; digest: string }>
 
 /** The first ring of a cluster. */
 export function makeRing(keys: readonly Uint8Array[], nowMs: number): KeyRing {
@@ -164,7 +164,7 @@ export function compareNotices(a: RingNotice, b: RingNotice): number {
   return a.digest === b.digest ? 0 : a.digest > b.digest ? 1 : -1
 }
 
-const notice = z.strictObject({
+export const ringNotice = z.strictObject({
   epoch: z.int().min(1).max(LAMPORT_MAX),
   lamport: z.int().min(1).max(LAMPORT_MAX),
   digest: z.string().regex(/^[0-9a-f]{64}$/),
@@ -215,7 +215,7 @@ export function encodeNotice(ring: KeyRing): Uint8Array {
 }
 
 export function decodeNotice(octets: Uint8Array): RingNotice | null {
-  return parseJson(Buffer.from(octets).toString(), notice)
+  return parseJson(Buffer.from(octets).toString(), ringNotice)
 }
 
 function parseJson<T>(text: string, schema: z.ZodType<T>): T | null {

@@ -19,23 +19,28 @@ const MODE = 0o600
 export function sealingKey(stateDirectory: string): Uint8Array {
   const directory = identityDirectory(stateDirectory)
   const path = `${directory}/${FILE}`
-  let text: string
+  const text = readKeyFile(path)
+  if (text === null) return makeKey(directory)
+  const key = Buffer.from(text, 'base64')
+  if (key.length === SEALING_KEY_OCTETS) return key
+  throw new ConfigError(`${path} is damaged; put it back from a backup, or take it away: then this `
+    + 'manager gets its secrets and configs from the others again', { path })
+}
+
+/** Null: there is none. @throws ConfigError it is open to others, or cannot be read */
+export function readKeyFile(path: string): string | null {
   try {
     if ((statSync(path).mode & 0o077) !== 0) {
       throw new ConfigError(`${path} is a key and other users may read or write it; once you know `
         + `that nobody has, run: chmod 600 ${path}`, { path })
     }
-    text = readFileSync(path, 'utf8')
+    return readFileSync(path, 'utf8')
   } catch (error) {
     if (error instanceof ConfigError) throw error
     const errno = errnoName(error)
     if (errno !== 'ENOENT') throw new ConfigError(storageText('cannot read', path, errno), { path, errno }, error)
-    return makeKey(directory)
+    return null
   }
-  const key = Buffer.from(text, 'base64')
-  if (key.length === SEALING_KEY_OCTETS) return key
-  throw new ConfigError(`${path} is damaged; put it back from a backup, or take it away: then this `
-    + 'manager gets its secrets and configs from the others again', { path })
 }
 
 function makeKey(directory: string): Uint8Array {

@@ -11,7 +11,7 @@ import type { ContentKind } from './limits.ts'
 import type { ContentFiles } from './rows.ts'
 
 /** What its certificate says. */
-type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager' | 'worker' }>
+export type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager' | 'worker' }>
 
 export type RightsFacts = Readonly<{
   /** By id and previousKey(). */
@@ -29,13 +29,17 @@ export function uses({ secrets = [], configs = [] }: ContentFiles, kind: Content
 }
 
 export function mayHave(asker: Asker, kind: ContentKind, name: string, facts: RightsFacts): boolean {
-  if (asker.role === 'manager') return true
+  return asker.role === 'manager' || runsService(asker, facts, spec => uses(spec, kind, name))
+}
+
+/** Whether it has a task of such a service, and may. */
+export function runsService(asker: Asker, facts: RightsFacts, isSuch: (spec: ServiceSpec) => boolean): boolean {
   const own = facts.tasks.filter(({ node, state }) =>
     node === asker.nodeId && !ENDED_STATES.includes(state))
   return own.some(({ service, slot }) => {
     // During an update tasks of both specs are started.
     const specs = [service, previousKey(service)].flatMap(key => facts.services.get(key)?.spec ?? [])
-    return specs.some(spec => uses(spec, kind, name) && mayRun(asker, spec, slot, facts))
+    return specs.some(spec => isSuch(spec) && mayRun(asker, spec, slot, facts))
   })
 }
 

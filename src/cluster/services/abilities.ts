@@ -14,22 +14,31 @@ const CONSTRAINT = `node.labels.${LABEL}==${VALUE}`
 /** Of a node that knows the marks of packets that are followed: path/trace/follow.ts. */
 const MARKS = 'tapmesh.packet-marks'
 
+/** Of a node that knows sealed networks. */
+const SEALS = 'tapmesh.sealing'
+const SEALS_CONSTRAINT = `node.labels.${SEALS}==1`
+
 /** Labels that a node gives itself. */
-export const OWN_LABELS: Readonly<Record<string, string>> = { [LABEL]: VALUE, [MARKS]: '1' }
+export const OWN_LABELS: Readonly<Record<string, string>> = { [LABEL]: VALUE, [MARKS]: '1', [SEALS]: '1' }
 
 export function takesMarks(labels: Readonly<Record<string, string>>): boolean {
   return labels[MARKS] === '1'
 }
 
-/** The constraints of a service, with what its parts ask of a node. */
-export function withAbilities(spec: Pick<ServiceSpec, typeof TASK_PARTS[number]>, constraints: readonly string[]): string[] {
-  const own = withoutAbilities(constraints)
+export function canSeal(labels: Readonly<Record<string, string>>): boolean {
+  return labels[SEALS] === '1'
+}
+
+/** The constraints of a service, with what its parts ask of a node. @param isSealed one of its networks is */
+export function withAbilities(spec: Pick<ServiceSpec, typeof TASK_PARTS[number]>, constraints: readonly string[],
+  isSealed = false): string[] {
+  const own = [...withoutAbilities(constraints), ...isSealed ? [SEALS_CONSTRAINT] : []]
   return TASK_PARTS.some(part => spec[part] !== undefined) ? [...own, CONSTRAINT] : own
 }
 
 /** What people have said themselves. */
 export function withoutAbilities(constraints: readonly string[]): string[] {
-  return constraints.filter(text => text !== CONSTRAINT)
+  return constraints.filter(text => text !== CONSTRAINT && text !== SEALS_CONSTRAINT)
 }
 
 /** Of what a node says of itself only what it can do, which it alone knows. */

@@ -67,6 +67,7 @@ export function compileRows(state: State, fds: ReadonlyMap<number, number>, gene
       strict: cluster.networks.has(network.id),
       gateway: parseIpv4(network.gateway),
       isIngress: n === ingress,
+      ...network.encrypted === true && { isSealed: true },
     })),
     members: [...named, ...members],
     remotes,
@@ -103,6 +104,7 @@ function namedMembers(state: State, cluster: ClusterRows): MemberRow[] {
 
 /** The VTEPs that serve this network; one named for it alone goes before one named for all. */
 export function memberRows(vteps: VtepRecord[], network: NetworkRecord, n: number): MemberRow[] {
+  if (network.encrypted === true) return [] // they have no keys
   const own = vteps.filter(vtep => vtep.network === network.id)
   const shared = vteps.filter(vtep => vtep.network === null
     && !own.some(other => other.address === vtep.address))

@@ -9,6 +9,7 @@ import {
 import type { FaultRule } from '../../path/faults/rules.ts'
 import { type LearnedRow, mergeLearnedRows } from '../../path/fdb/rows.ts'
 import { makeNewsMemory } from '../../path/fdb/updates.ts'
+import type { SealedTunnel } from '../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
 import type { Traffic } from '../../path/traffic.ts'
 import {
@@ -76,8 +77,8 @@ export class Datapath {
   }
 
   /** Hand table images over, one for each worker. They belong to the workers from now on. */
-  publish(images: readonly ArrayBuffer[]): void {
-    this.#workers.forEach((worker, n) => worker.publish(images[n]!))
+  publish(images: readonly ArrayBuffer[], tunnels: readonly SealedTunnel[]): void {
+    this.#workers.forEach((worker, n) => worker.publish(images[n]!, tunnels))
   }
 
   /** Number of the table images that all workers have, this one or a later one. */

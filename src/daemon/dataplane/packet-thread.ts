@@ -14,6 +14,7 @@ import { BatchedReads, BatchedWrites } from '../../kernel/io/tap-batches.ts'
 import { UdpPort } from '../../kernel/io/udp-port.ts'
 import { Uring, URING_ENTRIES } from '../../kernel/io/uring.ts'
 import { openUringQueues } from '../../kernel/io/uring-queues.ts'
+import { AesGcm } from '../../kernel/libcrypto.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../path/engine.ts'
 import { PlaneFaults } from '../../path/faults/plane-faults.ts'
 import { forget } from '../../path/fdb/fdb.ts'
@@ -25,6 +26,7 @@ import { errorFromHost } from '../../path/lb/published-ports.ts'
 import { adoptTables, makePlane, makeWritesWait } from '../../path/plane.ts'
 import { sendProbes } from '../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../path/probes-state.ts'
+import { type SealedTunnel, Sealing } from '../../path/sealing/associations.ts'
 import { makeTrace } from '../../path/trace/memory.ts'
 import { warmTrace } from '../../path/trace/warm.ts'
 import type { FromWorker, ToWorker, WorkerSpec } from './packet-worker.ts'
@@ -60,6 +62,7 @@ const epoll = new Epoll(ring, spec.spinMicros)
  * tables drop it: a table image that is under way may still name its descriptor.
  */
 const taps = new Map<number, { id: number; tap: TapPort }>()
+let sealedTunnels: readonly SealedTunnel[] = []
 let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
@@ -113,7 +116,7 @@ function takeMessages(): boolean {
     if (received === undefined) return true
     const { message } = received
     if (message.type === 'stop') return stop()
-    if (message.type === 'image') adopt(makeTables(message.image))
+    if (message.type === 'image') adopt(makeTables(message.image), message.tunnels ?? sealedTunnels)
     else if (message.type === 'error') errorFromHost(plane, message.packet)
     else if (message.type === 'warm-trace') warmTrace(plane)
     else if (message.type === 'faults') faults.set(message.rules)
@@ -139,7 +142,7 @@ function tellProbes(): void {
   probes.isFull = false
 }
 
-function adopt(tables: Tables): void {
+function adopt(tables: Tables, tunnels: readonly SealedTunnel[]): void {
   for (const [slot, held] of taps) {
     const stays = slot < tables.slotCount && portWord(tables, slot, PORT_NETWORK) >= 0
       && portWord(tables, slot, PORT_ID) === held.id
@@ -157,6 +160,12 @@ function adopt(tables: Tables): void {
   const before = plane.tables
   adoptTables(plane, tables)
   faults.follow(before)
+  sealedTunnels = tunnels
+  if (tunnels.length > 0) {
+    plane.sealing ??= new Sealing({ ring, cipher: new AesGcm(ring), counters: spec.counters, worker: spec.worker,
+      sourcePorts: spec.sockets.senders.length })
+  }
+  plane.sealing?.adopt(tables, tunnels)
 }
 
 /** What was learned of a network that is no more goes with it. */
@@ -197,6 +206,7 @@ function buryPort(slot: number, errno: number): void {
 function stop(): false {
   for (const slot of taps.keys()) closePort(slot)
   uring?.close()
+  plane.sealing?.adopt(plane.tables, [])
   epoll.close()
   control.close()
   return false

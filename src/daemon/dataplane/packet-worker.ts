@@ -8,6 +8,7 @@ import type { FlowShards } from '../../path/conntrack/table.ts'
 import { type Counters, makeCounters } from '../../path/counters.ts'
 import type { FaultRule } from '../../path/faults/rules.ts'
 import type { LearnedRow } from '../../path/fdb/rows.ts'
+import type { SealedTunnel } from '../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../path/trace/memory.ts'
 import type { Traffic } from '../../path/traffic.ts'
 
@@ -46,7 +47,8 @@ export type WorkerSpec = PlaneSpec & {
 }
 
 export type ToWorker =
-  | { type: 'image'; image: ArrayBuffer }
+  /** `tunnels` null: as before. */
+  | { type: 'image'; image: ArrayBuffer; tunnels: readonly SealedTunnel[] | null }
   | { type: 'error'; packet: Uint8Array }
   | { type: 'faults'; rules: readonly FaultRule[] }
   | ProbesToSend & { type: 'probes' }
@@ -97,6 +99,7 @@ export class PacketWorker {
   readonly #wakeFd: number
   readonly #asks = new Map<number, (rows: LearnedRow[]) => void>()
   readonly #exited: Promise<void>
+  #tunnels: readonly SealedTunnel[] = []
   #lastAsk = 0
   #stopping = false
 
@@ -137,8 +140,9 @@ export class PacketWorker {
   }
 
   /** Hand a table image over. It belongs to the worker from now on. */
-  publish(image: ArrayBuffer): void {
-    this.#send({ type: 'image', image }, [image])
+  publish(image: ArrayBuffer, tunnels = this.#tunnels): void {
+    this.#send({ type: 'image', image, tunnels: tunnels === this.#tunnels ? null : tunnels }, [image])
+    this.#tunnels = tunnels
   }
 
   /** An ICMP error that is for a task of a published port. */

@@ -7,6 +7,7 @@ import { VNI_INGRESS } from '../../cluster/networks/subnets.ts'
 import type { Tap } from '../../kernel/device/tap-device.ts'
 import { buildImage } from '../../path/fib/image.ts'
 import type { ImageRows, PortRow } from '../../path/fib/rows.ts'
+import type { SealedTunnel } from '../../path/sealing/associations.ts'
 import { Balancing, placeAmong } from '../lb/services.ts'
 import { clusterDirectory } from '../records/facts.ts'
 import type { LeftOut } from '../records/image-rows.ts'
@@ -48,6 +49,7 @@ export class Publisher {
   /** The rows that the last image was made of. */
   #link: ClusterLink | null = null
   #revision = 0
+  #tunnels: readonly SealedTunnel[] = []
   /** What the last image of a worker was made of. */
   #rowsOf: (worker: number) => ImageRows = () => ({ generation: 0, networks: [], ports: [], members: [] })
 
@@ -70,9 +72,15 @@ export class Publisher {
     return !this.#isStale && this.#link === link && this.#revision === link.records.revision
   }
 
-  /** The last table image of a worker once more. */
+  /** The last table image of a worker, for packets that are only thought of: where it has a key, they need none. */
   imageOf(worker: number): ArrayBuffer {
-    return buildImage(this.#rowsOf(worker))
+    const rows = this.#rowsOf(worker)
+    const keyed = new Set(this.#tunnels.filter(({ outbound }) => outbound !== null).map(({ address, vni }) => `${vni} ${address}`))
+    const members = rows.members.map(member => {
+      const { isSealed = false, vni } = rows.networks[member.network]!
+      return { ...member, isSealed: isSealed && !keyed.has(`${vni} ${member.address}`) }
+    })
+    return buildImage({ ...rows, members, networks: rows.networks.map(network => ({ ...network, isSealed: false })) })
   }
 
   /** While hundreds of things change, images are made only now and then. */
@@ -109,7 +117,8 @@ export class Publisher {
     const members = traffic.assign(rows.members, rows.networks)
     this.#rowsOf = worker => ({ ...rows, members, seed: this.#seed, firstTurn: firstTurn + worker,
       ports: rows.ports.map(port => ({ ...port, ...this.#heldBy(worker, port.id) })) })
-    datapath.publish(workers.map(worker => buildImage(this.#rowsOf(worker))))
+    this.#tunnels = link?.sealing.tunnels() ?? []
+    datapath.publish(workers.map(worker => buildImage(this.#rowsOf(worker))), this.#tunnels)
     this.#imageAtMs = this.#clock.nowMs() + HELD_IMAGE_MS
   }
 

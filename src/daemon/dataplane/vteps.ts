@@ -37,8 +37,12 @@ export class Vteps {
       throw new ConflictError('remote checksums need real outer ones, or damage would go unseen; '
         + 'set underlay.udpChecksum: true')
     }
-    const network = spec.network === undefined ? null
-      : findNamed('network', state.networks, spec.network).id
+    const named = spec.network === undefined ? null : findNamed('network', state.networks, spec.network)
+    if (named?.encrypted === true) {
+      throw new ConflictError(`network "${named.name}" is encrypted, and only nodes of the cluster get its keys; `
+        + `let ${text} join the cluster, or use a plain network`, { address: text, network: named.name })
+    }
+    const network = named?.id ?? null
     const remoteChecksum = spec.remoteChecksum ?? false
     const record: VtepRecord = { address: text, port, network, remoteChecksum }
     const before = state.vteps

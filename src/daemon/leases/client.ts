@@ -94,6 +94,7 @@ export class AddressClient {
     for (const waitMs of [REASON_MS, this.#waitMs - REASON_MS]) {
       await settlesWithin(given.promise, waitMs)
       const lease = link.records.leases.get(key)
+      if (isHeld(lease) && network.encrypted === true) await link.sealing.awaitKey(network.id)
       if (isHeld(lease)) return { ...one, network: network.id, address: lease.address, lease: key }
       const reason = lacksOf(leaseBook(link.records), network.id, this.#clock.wallMs(),
         this.#core.config.addresses.restSeconds * 1000).get(key)

@@ -15,6 +15,7 @@ import { notInCluster } from '../records/link.ts'
 import { encodeRow } from '../records/shapes.ts'
 import { namedServices, serviceTaskViews } from '../services/show.ts'
 import type { ServiceTaskView } from '../services/views.ts'
+import { peerSealing } from '../sealing/show.ts'
 import { removeVault } from '../secrets/vault.ts'
 import type { LastCluster, State } from '../storage/state.ts'
 import { setPathMtu } from '../underlay/path-mtu.ts'
@@ -178,7 +179,11 @@ export class Cluster implements ClusterControl {
   }
 
   peers(): PeerView[] {
-    return peerViews(this.#needed().members())
+    const life = this.#needed()
+    const sealed = [...life.records.networks].filter(([, { encrypted }]) => encrypted === true)
+      .map(([id, { name }]) => ({ name, sealing: life.sealing.view(id) }))
+    return peerViews(life.members())
+      .map(peer => sealed.length === 0 ? peer : { ...peer, sealed: peerSealing(peer.name, sealed) })
   }
 
   async lookAtTunnels(which?: string): Promise<void> {

@@ -7,6 +7,7 @@ import type { Identity } from '../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../cluster/mesh/contact.ts'
+import { TABLE_SEALING } from '../../cluster/sealing/rows.ts'
 import { OWN_LABELS, takesMarks } from '../../cluster/services/abilities.ts'
 import { makeDrainCounters } from '../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../cluster/services/rows.ts'
@@ -14,12 +15,13 @@ import type { Change, Write } from '../../cluster/tables/events.ts'
 import { tasksOf } from '../records/facts.ts'
 import type { ClusterRows, RemoteEndpoint } from '../records/image-rows.ts'
 import type { ClusterLink } from '../records/link.ts'
-import { endpointWrites } from '../records/own-endpoints.ts'
+import { endpointWrites, ownWrites } from '../records/own-endpoints.ts'
 import { byStamp, type Known, ClusterRecords, recordOf } from '../records/records.ts'
 import {
   encodeRow, type EndpointRow, nodeKey, type NodeRow, ownerOf, SHARED_TABLES, TABLE_NETWORK,
   TABLE_NODE,
 } from '../records/shapes.ts'
+import { NetworkKeys } from '../sealing/network-keys.ts'
 import { openStore, type Store } from '../storage/store.ts'
 import { StoreKeeper } from '../storage/store-keeper.ts'
 import { NO_UNDERLAY } from '../underlay/address.ts'
@@ -39,6 +41,7 @@ const FOLLOW_GAP = { times: 2, minMs: 10, maxMs: 20 }
 export class ClusterLife implements ClusterLink {
   readonly records = new ClusterRecords()
   readonly trust: ClusterTrust
+  readonly sealing: NetworkKeys
   readonly node: ClusterNode
   readonly paths: ClusterPaths
   readonly tunnels: ClusterTunnels
@@ -63,6 +66,7 @@ export class ClusterLife implements ClusterLink {
     const { core, clock, log } = host
     this.#host = host
     this.#following = new Throttle(clock, () => this.#follow(), FOLLOW_GAP)
+    this.sealing = new NetworkKeys(host, this)
     const path = `${core.config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
     this.#keeper = new StoreKeeper(this.#store, { path, unsaved: core.unsaved, clock, log })
@@ -206,7 +210,10 @@ export class ClusterLife implements ClusterLink {
   setEndpoints(rows: ReadonlyMap<number, EndpointRow>): void {
     this.#isPublishing = true
     try {
-      this.node.write(endpointWrites(this.node.tables, this.records, this.nodeId, rows))
+      const { node, nodeId, records } = this
+      const sealings = this.sealing.serve(new Set([...rows.values()].map(({ network }) => network)))
+      node.write([...ownWrites(node.tables, TABLE_SEALING, records.sealings.keys(), nodeId, sealings),
+        ...endpointWrites(node.tables, records, nodeId, rows)])
     } finally {
       this.#isPublishing = false
     }
@@ -234,6 +241,7 @@ export class ClusterLife implements ClusterLink {
   async close(): Promise<void> {
     this.#following.close()
     this.trust.close()
+    this.sealing.close()
     this.paths.close()
     this.tunnels.close()
     await this.node.close()

@@ -14,7 +14,7 @@ import {
   type Identity, joinToken, makeGossipKey, makeGossipKeys,
 } from '../../cluster/identity/identity.ts'
 import {
-  type Candidate, type JoinAuthorityOptions, JoinAuthority, type Objection,
+  type Candidate, type JoinAuthorityOptions, JoinAuthority, type Objection, type ReadNetworkKey,
 } from '../../cluster/identity/join-authority.ts'
 import { JoinError } from '../../cluster/identity/join-error.ts'
 import { JOIN_CONNECTIONS_MAX, JoinServer } from '../../cluster/identity/join-server.ts'
@@ -33,6 +33,7 @@ import {
 import { digestOfSecrets, type JoinSecrets, rotateSecret } from '../../cluster/identity/token.ts'
 import { formatMeshAddress, type MeshAddress } from '../../cluster/mesh/address.ts'
 import type { MeshKeys } from '../../cluster/mesh/events.ts'
+import { TABLE_SEALING } from '../../cluster/sealing/rows.ts'
 import { SIGNED_CONTENT_TABLES } from '../../cluster/secrets/rows.ts'
 import { SIGNED_SERVICE_TABLES } from '../../cluster/services/rows.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../cluster/tables/epochs.ts'
@@ -67,6 +68,7 @@ interface ClusterAccess {
   /** Where this node's gossip arrives. */
   readonly address: MeshAddress
   readonly isCaughtUp: boolean
+  readonly sealing: Readonly<{ give: ReadNetworkKey }>
   readonly reachCaller: Pick<ReachCaller, 'reach'>
   /** Managers that are here, this node perhaps among them. @param all also those that are not */
   managers(all?: boolean): { id: string; address: MeshAddress }[]
@@ -455,6 +457,7 @@ function joinOptions({ clock, core, hasProgram, log, readContent, readLog, versi
   return {
     clock, version, identity, isRemoved, readContent, readLog, hasProgram,
     managers: () => cluster.managers().map(({ address }) => address),
+    readNetworkKey: (network, member) => cluster.sealing.give(network, member),
     seeds: () => cluster.places(),
     observe: async (subject, body) => core.observers.get(subject)?.(body),
     reach: request => cluster.reachCaller.reach(request),
@@ -583,7 +586,7 @@ class KeyRollover {
 /** What only managers may say. */
 const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, ...SIGNED_SERVICE_TABLES, ...SIGNED_CONTENT_TABLES]
 /** Tables in which nobody may speak for another node. */
-const PROVEN = [TABLE_NODE, EPOCHS_TABLE]
+const PROVEN = [TABLE_NODE, EPOCHS_TABLE, TABLE_SEALING]
 
 /** Why a row that came from elsewhere is not taken; null when it is. */
 function rowFault(trust: Trust, row: Row): string | null {

@@ -1,6 +1,7 @@
 // What the daemon shows of its cluster, and what it can be asked to do with it. As in views.ts,
 // nothing here is a live object.
 import { z } from 'zod'
+import { peerSealingShape } from '../sealing/views.ts'
 import type { ServiceTaskView } from '../services/views.ts'
 import { count, counters, labels, time } from '../view-parts.ts'
 import type { TunnelFault } from './tunnel-words.ts'
@@ -96,6 +97,8 @@ export const peerShape = z.strictObject({
   clockAheadMs: z.int().nullable().optional()
     .describe('How far its clock is ahead of that of this node; null: it was not heard for a minute'),
   tunnel: tunnelShape.optional(),
+  sealed: z.array(peerSealingShape).optional()
+    .describe('Sealed networks that both serve, or in which it cannot take part; absent: the cluster has none'),
 }).meta({ id: 'Peer' })
 /** `rttMs`: the round trip of the mesh's own probes. */
 export interface PeerView extends z.output<typeof peerShape> {}

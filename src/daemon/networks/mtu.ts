@@ -1,6 +1,6 @@
 // The MTU that tasks can use: what their network was given, no more than the underlay's device
 // carries, and no more than fits the narrowest path to another member.
-import { VXLAN_OVERHEAD_OCTETS } from '../../wire/vxlan.ts'
+import { tunnelOverheadOctets } from '../../wire/sealed.ts'
 
 /** What every IPv4 host must be able to receive: RFC 791 section 3.1. */
 export const MTU_MIN_OCTETS = 576
@@ -12,7 +12,7 @@ export const MTU_MIN_OCTETS = 576
  * @param underlayMtu  of the underlay's device
  * @param pathMtu      smallest path MTU of all members; null: not known
  */
-export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null): number {
-  const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - VXLAN_OVERHEAD_OCTETS
+export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null, isSealed = false): number {
+  const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - tunnelOverheadOctets(isSealed)
   return Math.max(MTU_MIN_OCTETS, Math.min(givenMtu, carried))
 }

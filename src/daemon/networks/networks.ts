@@ -9,10 +9,11 @@ import {
   checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
   takenByNetwork, VNI_INGRESS,
 } from '../../cluster/networks/subnets.ts'
+import { canSeal } from '../../cluster/services/abilities.ts'
 import { type Holder, parseLeaseKey } from '../../cluster/services/rows.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import { NETWORKS_MAX } from '../../path/fib/image.ts'
-import { VXLAN_OVERHEAD_OCTETS } from '../../wire/vxlan.ts'
+import { tunnelOverheadOctets } from '../../wire/sealed.ts'
 import type { Core } from '../core.ts'
 import { memberRows } from '../dataplane/compile.ts'
 import { checkMembers } from '../dataplane/vteps.ts'
@@ -58,7 +59,9 @@ export class Networks {
   async create(spec: NetworkSpec): Promise<NetworkView> {
     const { state } = this.#core
     checkNetworkName(spec.name)
-    if (spec.name === INGRESS_NETWORK) {
+    const isIngress = spec.name === INGRESS_NETWORK
+    if (spec.encrypted === true) checkSealable(this.#core.link)
+    else if (isIngress) {
       throw new ConflictError(`"${spec.name}" is the network of published ports; it is made with `
         + 'the first of them, so choose another name', { name: spec.name })
     }
@@ -68,7 +71,7 @@ export class Networks {
     if (state.networks.length >= NETWORKS_MAX) {
       throw new LimitError(`this node has ${NETWORKS_MAX} networks, which is the most it can serve`)
     }
-    const network = await this.#plan(spec)
+    const network = await this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, isIngress)
     const { link: cluster } = this.#core
     if (cluster !== null) {
       cluster.checkManager('create networks')
@@ -187,6 +190,8 @@ export class Networks {
       driver: 'overlay',
       ingress: network.vni === VNI_INGRESS,
       peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
+      ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
+        && { sealing: cluster.sealing.view(network.id) },
       endpoints: state.tasks.flatMap(task => task.endpoints
         .filter(endpoint => endpoint.network === network.id)
         .map(endpoint => endpointView(task, endpoint, network))),
@@ -201,19 +206,20 @@ export class Networks {
     const { link: cluster } = this.#core
     // Halves of a split that create the same network are to agree: then both follow its name.
     const derived = cluster !== null && cluster.isSplit
-    const mtuMax = underlay.mtu - VXLAN_OVERHEAD_OCTETS
+    const overheadOctets = tunnelOverheadOctets(spec.encrypted)
+    const mtuMax = underlay.mtu - overheadOctets
     const mtu = spec.mtu ?? mtuMax
     if (mtu < MTU_MIN_OCTETS || mtu > mtuMax) {
       throw new UsageError(`--mtu ${mtu}: it is ${MTU_MIN_OCTETS} to ${mtuMax} here, `
         + `for the underlay ${underlay.device} carries ${underlay.mtu} `
-        + `and VXLAN takes ${VXLAN_OVERHEAD_OCTETS}`, { mtu })
+        + `and ${spec.encrypted === true ? 'sealed ' : ''}VXLAN takes ${overheadOctets}`, { mtu })
     }
     if (spec.vni !== undefined) {
       checkVni(spec.vni, state.networks.map(({ vni, name }) => ({ vni, network: name })))
     }
     if (spec.subnet !== undefined) checkSubnet(spec.subnet, taken)
-    const choice = isIngress ? chooseIngressSubnet(taken) : spec.subnet === undefined
-      ? derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
+    const choice = spec.subnet === undefined
+      ? isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
       : { subnet: formatCidr(parseCidr(spec.subnet)), skipped: [] }
     return {
       id: cluster === null ? makeObjectId() : networkIdOf(spec.name),
@@ -262,11 +268,26 @@ function poolOf(core: Core, network: NetworkRecord): AddressPool {
 }
 
 /** What goes into the tables when a network is created. */
-function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow {
+function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
   const { name, subnet, gateway, vni, labels, createdAt, attachable, internal } = network
-  return {
-    name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
+  const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null }
+  return spec.encrypted === true ? { sealed: row } : row
+}
+
+/** @throws ConflictError that says why there can be no sealed network here */
+function checkSealable(cluster: ClusterLink | null): void {
+  if (cluster === null) {
+    throw new ConflictError('an encrypted network gets its keys from a cluster, and this node is in none; '
+      + 'begin one with: tapmesh init')
   }
+  if (cluster.identity.cluster.insecure) {
+    throw new ConflictError('an encrypted network gets its keys from those of the cluster, and this one has none; '
+      + 'begin one without --insecure')
+  }
+  const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !canSeal(labels))
+  if (old.length === 0) return
+  throw new ConflictError('managers give keys and addresses of an encrypted network, and the release of '
+    + `${old.map(({ name }) => name).join(', ')} cannot; upgrade all managers first`)
 }
 
 // ---- who uses a network, on this node and on all others ----

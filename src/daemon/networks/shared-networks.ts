@@ -1,7 +1,7 @@
 // Networks of the cluster on this node: they follow the shared tables.
 import { LogOnce } from '../../base/log-once.ts'
 import { settleNetworks, type SettledNetwork } from '../../cluster/networks/derived.ts'
-import { VXLAN_OVERHEAD_OCTETS } from '../../wire/vxlan.ts'
+import { tunnelOverheadOctets } from '../../wire/sealed.ts'
 import type { Core } from '../core.ts'
 import type { ClusterLink } from '../records/link.ts'
 import type { NetworkRow } from '../records/shapes.ts'
@@ -43,7 +43,7 @@ export class SharedNetworks {
     }
     for (const network of state.networks.slice()) {
       if (network.scope === 'local' || kept.has(network.id)) continue
-      if (state.tasks.some(task => task.endpoints.some(e => e.network === network.id))) {
+      if (this.#hasTasks(network.id)) {
         this.#tell(network.id, `network ${network.name} was removed, but tasks here still have it`)
       } else {
         this.#networks.drop(network)
@@ -57,8 +57,7 @@ export class SharedNetworks {
   release(): void {
     const { state } = this.#core
     for (const network of state.networks.filter(one => one.scope === 'swarm')) {
-      const used = state.tasks.some(task => task.endpoints.some(e => e.network === network.id))
-      if (used) this.#networks.own(network)
+      if (this.#hasTasks(network.id)) this.#networks.own(network)
       else this.#networks.drop(network)
     }
     this.#once.clear()
@@ -66,13 +65,20 @@ export class SharedNetworks {
     this.#core.publish()
   }
 
+  #hasTasks(networkId: string): boolean {
+    return this.#core.state.tasks.some(task => task.endpoints.some(({ network }) => network === networkId))
+  }
+
   #recordOf(claim: SettledNetwork<NetworkRow & { id: string }>): Omit<NetworkRecord, 'lastGiven'> {
     const { id, name, subnet, gateway, vni, labels, createdAt, attachable, internal } = claim
     const known = this.#core.state.networks.find(network => network.id === id)
-    const mtuMax = this.#core.underlay.mtu - VXLAN_OVERHEAD_OCTETS
+    // A plain network of its name may have been made behind a split: tasks that began sealed never speak in clear.
+    const encrypted = claim.encrypted === true || (known?.encrypted === true && this.#hasTasks(id))
+    const mtuMax = this.#core.underlay.mtu - tunnelOverheadOctets(encrypted)
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
+      ...encrypted || known?.encrypted === true ? { encrypted } : {},
     }
   }
 

@@ -1,6 +1,7 @@
 // The cluster's records as the machines of cluster/services/ take them.
 import { isHeld } from '../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../cluster/secrets/limits.ts'
+import type { RightsFacts } from '../../cluster/secrets/rights.ts'
 import { type DirectoryNetwork, directoryOf } from '../../cluster/services/directory.ts'
 import type {
   EndpointFact, NetworkFact, NodeFact, ServiceFact, TaskFact,
@@ -27,7 +28,7 @@ export function nodeFacts(records: ClusterRecords): NodeFact[] {
   })
 }
 
-export function networkFacts(records: ClusterRecords): NetworkFact[] {
+function networkFacts(records: ClusterRecords): NetworkFact[] {
   return [...records.networks].map(([id, { name }]) => ({ id, name }))
 }
 
@@ -50,6 +51,12 @@ function serviceFact(records: ClusterRecords, id: string, row: Known<ServiceRow>
     if (isHeld(lease)) vips.set(network, lease.address)
   }
   return { id, spec, version, generation, vips }
+}
+
+/** By which is decided what a node is handed. */
+export function rightsFacts(records: ClusterRecords, nodeId: string): RightsFacts {
+  return { services: records.services, tasks: taskFacts(records), nodeSpec: records.nodeSpecs.get(nodeId),
+    nodeLabels: records.nodes.get(nodeId)?.labels ?? {} }
 }
 
 /** Rows of the tasks of one node, by task id. */

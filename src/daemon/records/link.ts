@@ -7,15 +7,27 @@ import type { Contact } from '../../cluster/mesh/contact.ts'
 import type { DrainCounters } from '../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../cluster/services/rows.ts'
 import type { Write } from '../../cluster/tables/events.ts'
+import type { SealedTunnel } from '../../path/sealing/associations.ts'
+import type { SealingView } from '../sealing/views.ts'
 import type { ClusterRows } from './image-rows.ts'
 import type { ClusterRecords } from './records.ts'
 import type { EndpointRow } from './shapes.ts'
+
+/** Sealed networks, by their ids. */
+export interface SealingLink {
+  /** For a task that is to join it. @throws ConflictError that says why this node has none */
+  awaitKey(network: string): Promise<void>
+  /** For the packet workers; the same list as long as nothing is different. */
+  tunnels(): readonly SealedTunnel[]
+  view(network: string): SealingView
+}
 
 export interface ClusterLink {
   readonly nodeId: string
   /** By which other nodes know this one, and it them. */
   readonly identity: Identity
   readonly records: ClusterRecords
+  readonly sealing: SealingLink
   /** It may write signed rows. */
   readonly isManager: boolean
   /** A member is missing: it may live on, and decide things on its side of a split. */

@@ -49,21 +49,21 @@ function givenHostname({ hostname }: TaskRecord): Pick<EndpointRow, 'hostname'> 
 /** What makes the tables say `rows` of this node, and nothing else; empty when they do already. */
 export function endpointWrites(tables: Tables, records: ClusterRecords, nodeId: string,
   rows: ReadonlyMap<number, EndpointRow>): Write[] {
+  return ownWrites(tables, TABLE_ENDPOINT, records.endpoints.keys(), nodeId,
+    new Map([...rows].map(([portId, row]) => [endpointKey(nodeId, portId), row])))
+}
+
+/** The same of any owned table. @param keys of all rows that it has */
+export function ownWrites(tables: Tables, table: string, keys: Iterable<string>, nodeId: string,
+  rows: ReadonlyMap<string, Readonly<Record<string, unknown>>>): Write[] {
   const writes: Write[] = []
-  const wanted = new Set<string>()
-  for (const [portId, row] of rows) {
-    const key = endpointKey(nodeId, portId)
-    wanted.add(key)
-    const known = tables.get(TABLE_ENDPOINT, key)?.value ?? null
+  for (const [key, row] of rows) {
+    const known = tables.get(table, key)?.value ?? null
     const value = encodeRow(row)
-    if (known === null || Buffer.compare(known, value) !== 0) {
-      writes.push({ table: TABLE_ENDPOINT, key, value })
-    }
+    if (known === null || Buffer.compare(known, value) !== 0) writes.push({ table, key, value })
   }
-  for (const { key } of records.endpoints.values()) {
-    if (ownerOf(key) === nodeId && !wanted.has(key)) {
-      writes.push({ table: TABLE_ENDPOINT, key, value: null })
-    }
+  for (const key of keys) {
+    if (!rows.has(key) && ownerOf(key) === nodeId) writes.push({ table, key, value: null })
   }
   return writes
 }

@@ -1,5 +1,6 @@
 // What the shared tables say, understood: nodes, networks and endpoints by their keys. It follows
 // every change of a row and is never written to by anything else.
+import { type SealingRow, sealingRow, TABLE_SEALING } from '../../cluster/sealing/rows.ts'
 import { CONTENT_KINDS, type ContentKind } from '../../cluster/secrets/limits.ts'
 import { contentRow, type ContentRow } from '../../cluster/secrets/rows.ts'
 import {
@@ -52,6 +53,8 @@ export class ClusterRecords {
   readonly ports = new Map<string, Known<PortsRow>>()
   /** By "NODE/PORT". */
   readonly endpoints = new Map<string, Known<EndpointRow>>()
+  /** By "NODE/NETWORK". */
+  readonly sealings = new Map<string, Known<SealingRow>>()
   /** By service id, and by previousKey() of it. */
   readonly services = new Map<string, Known<ServiceRow>>()
   /** By service id. */
@@ -83,6 +86,7 @@ export class ClusterRecords {
         return this.#put(this.subnets, ownerOf(row.key), row, subnetsRow)
       case TABLE_PORTS: return this.#put(this.ports, ownerOf(row.key), row, portsRow)
       case TABLE_ENDPOINT: return this.#put(this.endpoints, row.key, row, endpointRow)
+      case TABLE_SEALING: return this.#put(this.sealings, row.key, row, sealingRow)
       case TABLE_SERVICE: return this.#put(this.services, row.key, row, serviceRow)
       case TABLE_ROLLOUT: return this.#put(this.rollouts, row.key, row, rolloutRow)
       case TABLE_NODE_SPEC: return this.#put(this.nodeSpecs, row.key, row, nodeSpecRow)

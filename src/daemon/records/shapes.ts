@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { parseCidr, tryIpv4 } from '../../base/text.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../cluster/networks/subnets.ts'
+import { TABLE_SEALING } from '../../cluster/sealing/rows.ts'
 import { CONTENT_TABLES } from '../../cluster/secrets/rows.ts'
 import { SERVICE_TABLES, TASK_NAME_MAX } from '../../cluster/services/rows.ts'
 import type { TableSpec } from '../../cluster/tables/events.ts'
@@ -35,6 +36,7 @@ export const SHARED_TABLES: readonly TableSpec[] = [
   { name: TABLE_CLUSTER, owned: false },
   ...SERVICE_TABLES,
   ...CONTENT_TABLES,
+  { name: TABLE_SEALING, owned: true },
 ]
 
 /** What the kernel takes: __NEW_UTS_LEN of linux/utsname.h. */
@@ -62,8 +64,7 @@ export const nodeRow = z.object({
   resources: z.object({ memoryOctets: z.int().min(0), nanoCpus: z.int().min(0) }).optional(),
 })
 
-/** Key: the network's id. Written by managers, signed. */
-export const networkRow = z.object({
+const plainNetwork = z.object({
   name,
   subnet: z.string().max(18),
   gateway: ipv4,
@@ -77,6 +78,14 @@ export const networkRow = z.object({
   internal: z.boolean().default(false),
   createdAt: z.string().max(32),
 })
+
+/**
+ * Key: the network's id. Written by managers, signed. A sealed one is wrapped, so that releases which would carry it
+ * in clear do not understand its row.
+ */
+export const networkRow = z.union([
+  z.object({ sealed: plainNetwork }).transform(({ sealed }) => ({ ...sealed, encrypted: true })), plainNetwork,
+])
 
 /** Key "NODE/PORT", written by the node that has the endpoint. */
 export const endpointRow = z.object({
@@ -129,7 +138,7 @@ export const removedRow = z.object({
 export const forgottenRow = z.object({ count: z.int().min(0) })
 
 export type NodeRow = z.output<typeof nodeRow>
-export type NetworkRow = z.output<typeof networkRow>
+export type NetworkRow = z.output<typeof plainNetwork> & { encrypted?: boolean }
 export type SubnetsRow = z.output<typeof subnetsRow>
 export type PortsRow = z.output<typeof portsRow>
 export type EndpointRow = z.output<typeof endpointRow>

@@ -13,7 +13,7 @@ import { mayHave } from '../../cluster/secrets/rights.ts'
 import { contentId, type FilledFile, type PlacedFile } from '../../cluster/secrets/rows.ts'
 import { digestOf } from '../../cluster/secrets/seal.ts'
 import type { Core } from '../core.ts'
-import { taskFacts } from '../records/facts.ts'
+import { rightsFacts } from '../records/facts.ts'
 import type { ClusterLink } from '../records/link.ts'
 import { entryOf, Vault } from './vault.ts'
 
@@ -138,10 +138,7 @@ export class SecretKeeper {
     const { clock } = this.#parts
     const untilMs = clock.nowMs() + ROW_WAIT_MS
     for (;;) {
-      const { nodes, nodeSpecs, services } = link.records
-      const facts = { services, tasks: taskFacts(link.records), nodeSpec: nodeSpecs.get(member.nodeId),
-        nodeLabels: nodes.get(member.nodeId)?.labels ?? {} }
-      if (mayHave(member, kind, name, facts)) return true
+      if (mayHave(member, kind, name, rightsFacts(link.records, member.nodeId))) return true
       if (clock.nowMs() >= untilMs) return false
       await new Promise(resolve => setTimeout(resolve, ROW_LOOK_MS))
     }

@@ -182,6 +182,9 @@ export class ServiceAgent {
     const { log, tasks } = this.#parts
     try {
       const contents = await this.#parts.contentsOf(link, filesOf(order.service.spec))
+      for (const { id } of order.service.spec.task.networks) {
+        if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
+      }
       const spec = { ...taskSpecOf(order), contents }
       const task = await tasks.withFiles(spec, ready => this.#run(ready, link, order.task))
       // It was taken back in its last moment before it began.

@@ -25,7 +25,7 @@ const SERVICE_NETWORKS_MAX = 8
 const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 
 export type PlanFacts = Readonly<{
-  networks: readonly Readonly<{ id: string; name: string }>[]
+  networks: readonly Readonly<{ id: string; name: string; encrypted?: boolean | undefined }>[]
   services: readonly Readonly<{ id: string; spec: ServiceSpec }>[]
   contents: KnownContents
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
@@ -255,7 +255,8 @@ function checked(draft: Draft, facts: PlanFacts): ServiceSpec {
     throw new UsageError('--rootfs is for --runtime crun: a plain process has the files of the '
       + 'host')
   }
-  return specOf({ ...draft, task: { ...task, networks, constraints: withAbilities(draft, task.constraints) },
+  const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
+  return specOf({ ...draft, task: { ...task, networks, constraints: withAbilities(draft, task.constraints, isSealed) },
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
     ports: planPorts(serviceIdOf(name), name, draft.ports, facts) })
 }

@@ -14,7 +14,7 @@ import type { Core } from '../core.ts'
 import type { PinnedImage } from '../images/images.ts'
 import { checkElsewhere } from '../ingress/host-ports.ts'
 import type { IngressPorts } from '../ingress/ports.ts'
-import { contentFacts, networkFacts, nodeFacts } from '../records/facts.ts'
+import { contentFacts, nodeFacts } from '../records/facts.ts'
 import { type ClusterLink, notInCluster } from '../records/link.ts'
 import { encodeRow } from '../records/shapes.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
@@ -243,7 +243,8 @@ export class Services implements ServiceControl {
   #facts({ records }: ClusterLink): PlanFacts {
     const { mesh, underlay } = this.#core.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
-    return { networks: networkFacts(records), services: namedServices(records), reserved,
+    const networks = [...records.networks].map(([id, { encrypted, name }]) => ({ id, name, encrypted }))
+    return { networks, services: namedServices(records), reserved,
       contents: contentFacts(records) }
   }
 

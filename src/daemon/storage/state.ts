@@ -31,6 +31,8 @@ const network = z.object({
   attachable: z.boolean().default(true),
   /** Its tasks get no way out of the cluster. */
   internal: z.boolean().default(false),
+  /** Frames between nodes are sealed; absent: they are not. */
+  encrypted: z.boolean().optional(),
   skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
   /** Address that was given last, for serial allocation; null before the first. */
   lastGiven: z.number().nullable(),

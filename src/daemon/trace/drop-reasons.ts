@@ -69,6 +69,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   fault_lost: { text: 'a fault that somebody made on purpose has lost it', lookAt: () => 'tapmesh fault ls' },
   fault_queue_full: { text: 'a fault that somebody made on purpose had no room for it',
     lookAt: () => 'tapmesh fault ls' },
+  not_sealed: { text: 'it came in clear, and the network is sealed', lookAt: network },
+  sealed_no_key: { text: 'the network is sealed, and the two nodes have no key in common', lookAt: network },
+  sealed_unknown_key: { text: 'it was sealed by a key that this node does not have', lookAt: network },
+  sealed_bad_tag: { text: 'it was changed on its way, or forged', lookAt: status },
+  sealed_replayed: { text: 'it has come before, or far too late', lookAt: status },
+  sealed_incomplete: { text: 'it was sealed together with datagrams that did not come', lookAt: status },
   too_many_tags: { text: 'it has more than two VLAN tags', lookAt: sender },
 }
 

@@ -4,7 +4,7 @@ import { EAGAIN, ENETUNREACH } from '../constants.ts'
 import { MemoryQueue } from './fake-wire.ts'
 import type { FramePort, Underlay, Waiter } from './port.ts'
 import { DESTINATIONS_MAX, ERRNO_MAX } from './port.ts'
-import { FRAME_OCTETS_MAX, makeRoom, type Ring, VNET_HEADER_OCTETS } from './ring.ts'
+import { FRAME_OCTETS_MAX, makeAddressedRoom, type Ring, VNET_HEADER_OCTETS } from './ring.ts'
 
 const SLOT_OCTETS_MAX = (FRAME_OCTETS_MAX + 128) & ~63
 const AREA_OCTETS = 1 << 20
@@ -14,7 +14,7 @@ export const MEMORY_BATCH = 64
 
 /** Where all ports of one ring that share it receive to, as all TAPs of one worker do. */
 export function makeMemoryArea(ring: Ring): number {
-  return makeRoom(ring, AREA_OCTETS)
+  return makeAddressedRoom(ring, AREA_OCTETS)
 }
 
 /**

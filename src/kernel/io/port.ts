@@ -60,6 +60,21 @@ export interface Underlay {
   close(): void
 }
 
+export type CipherKey = bigint
+
+/**
+ * AES-GCM over records of wire/sealed.ts, whose header gives the nonce and is authenticated. Texts begin where the
+ * ring has an address at hand, and their tag follows them.
+ */
+export interface Cipher {
+  makeKey(octets: Uint8Array): CipherKey
+  freeKey(key: CipherKey): void
+  /** False: nothing of it may be sent. */
+  seal(key: CipherKey, headerAt: number, fromAt: number, toAt: number, octets: number): boolean
+  /** In place. False: it is not what was sealed. */
+  open(key: CipherKey, headerAt: number, at: number, octets: number): boolean
+}
+
 export const DESTINATIONS_MAX = 16_384
 export const ERRNO_MAX = 256
 

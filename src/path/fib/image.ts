@@ -56,7 +56,8 @@ export const NETWORK_SERVICES = 8
 export const NETWORK_GATEWAY = 9
 /** 1: nodes speak there for clients, and tasks with nodes only. */
 export const NETWORK_INGRESS = 10
-export const NETWORK_WORDS = 11
+export const NETWORK_SEALED = 11
+export const NETWORK_WORDS = 12
 
 export const PORT_ID = 0
 export const PORT_FD = 1
@@ -87,7 +88,8 @@ export const MEMBER_MARKS_PARTIAL = 5
 export const MEMBER_TAKES_MARKS = 6
 /** Row of its traffic: traffic.ts. */
 export const MEMBER_TRAFFIC = 7
-export const MEMBER_WORDS = 8
+export const MEMBER_SEALED = 8
+export const MEMBER_WORDS = 9
 
 // Whom the control plane has given a MAC and an address: the ports, and the remote endpoints.
 /** Network in the upper 16 bits, MAC high in the lower. */
@@ -130,7 +132,7 @@ export function buildImage(rows: ImageRows): ArrayBuffer {
     networkWords(networks, ports, members, services),
     portWords(ports, slots, balanced.balanced),
     Int32Array.from(ports, port => port.slot),
-    memberWords(members),
+    memberWords(members, networks),
     stations,
     makeIndex(networks.length, n => hash3(seed, networks[n]!.vni, 0, 0)),
     memberIndex,
@@ -158,8 +160,8 @@ export function buildImage(rows: ImageRows): ArrayBuffer {
 function networkWords(networks: NetworkRow[], ports: PortRow[], members: MemberRow[],
   services: readonly ServiceRow[]): Int32Array {
   const words = new Int32Array(networks.length * NETWORK_WORDS)
-  networks.forEach(({ vni, mtu, learnedMax, strict, gateway = 0, isIngress = false }, n) => {
-    words.set([vni, mtu, 0, 0, 0, 0, learnedMax, strict === true ? 1 : 0, 0, gateway, +isIngress],
+  networks.forEach(({ vni, mtu, learnedMax, strict, gateway = 0, isIngress = false, isSealed = false }, n) => {
+    words.set([vni, mtu, 0, 0, 0, 0, learnedMax, strict === true ? 1 : 0, 0, gateway, +isIngress, +isSealed],
       n * NETWORK_WORDS)
   })
   for (const { network } of services) words[network * NETWORK_WORDS + NETWORK_SERVICES]! += 1
@@ -195,12 +197,14 @@ function portWords(ports: PortRow[], slots: number, balanced: Int32Array): Int32
   return words
 }
 
-function memberWords(members: MemberRow[]): Int32Array {
+function memberWords(members: MemberRow[], networks: NetworkRow[]): Int32Array {
   const words = new Int32Array(members.length * MEMBER_WORDS)
   members.forEach((member, n) => {
     const { remoteChecksum = false, promiscuous = false, marksPartial = false, takesMarks = false, traffic = 0 } = member
-    words.set([member.network, member.address, member.port, remoteChecksum ? 1 : 0,
-      promiscuous ? 1 : 0, marksPartial ? 1 : 0, takesMarks ? 1 : 0, traffic], n * MEMBER_WORDS)
+    // The tag covers all, so nobody needs inner checksums.
+    const isSealed = member.isSealed === true || networks[member.network]?.isSealed === true
+    words.set([member.network, member.address, member.port, remoteChecksum || isSealed ? 1 : 0,
+      promiscuous ? 1 : 0, marksPartial ? 1 : 0, takesMarks ? 1 : 0, traffic, +isSealed], n * MEMBER_WORDS)
   })
   return words
 }

@@ -11,6 +11,8 @@ export type NetworkRow = {
   gateway?: number
   /** The one over which nodes reach the tasks of published ports: see lb/published-ports.ts. */
   isIngress?: boolean
+  /** Nothing goes to its VTEPs in clear, or is taken from them so: see sealing/. */
+  isSealed?: boolean
 }
 
 export type PortRow = {
@@ -44,6 +46,8 @@ export type MemberRow = {
   marksPartial?: boolean
   /** It knows marks of packets that are followed; others must never get one. */
   takesMarks?: boolean
+  /** Nothing goes to it in clear, whatever its network says. */
+  isSealed?: boolean
   /** Row of the table of traffic, its own as long as it is a member; 0: what nobody asks for. */
   traffic?: number
   /** Machines that nobody was told of may be behind it, also in a strict network. */

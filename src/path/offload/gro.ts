@@ -228,7 +228,7 @@ function writeHead(plane: Plane, key: number): void {
 function deliverSingle(plane: Plane, slot: number): void {
   const { frame } = plane
   prepareForPort(plane, frame, plane.mayBePartial)
-  if (plane.isAnswer) applyAnswer(plane, frame, virtioNeedsChecksum(plane.ring.view, plane.vnet))
+  if (plane.isAnswer) applyAnswer(plane, frame, virtioNeedsChecksum(plane.ring.view, frame.vnetAt))
   deliver(plane, slot, frame)
 }
 
@@ -236,7 +236,7 @@ function deliverSingle(plane: Plane, slot: number): void {
 function bundleType(plane: Plane): number {
   const { frame, offload } = plane
   const view = plane.ring.view
-  if (frame.l3At !== frame.at + ETHER_HEADER_OCTETS) return GSO_NONE
+  if (frame.l3At !== frame.at + ETHER_HEADER_OCTETS || frame.at === plane.superframeAt) return GSO_NONE
   const isV4 = frame.etherType === ETHERTYPE_IPV4
   if (isV4 && frame.ipHeaderOctets !== IPV4_HEADER_OCTETS) return GSO_NONE
   if (frame.protocol === PROTOCOL_TCP) {

@@ -22,13 +22,14 @@ import {
   markRemoteChecksum, REMOTE_CHECKSUM_START_MAX, setVxlanMark, VXLAN_HEADER_OCTETS,
 } from '../../wire/vxlan.ts'
 import { COUNT_SEGMENTED, COUNT_UNDERLAY_OUT } from '../counters.ts'
-import { MEMBER_REMOTE_CHECKSUM, MEMBER_TAKES_MARKS, MEMBER_TRAFFIC } from '../fib/image.ts'
+import { MEMBER_REMOTE_CHECKSUM, MEMBER_SEALED, MEMBER_TAKES_MARKS, MEMBER_TRAFFIC } from '../fib/image.ts'
 import { memberWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import type { Frame } from '../frame.ts'
 import {
-  HEAD_LEAD_OCTETS, HEAD_SLOT_OCTETS, HEAD_SLOTS_MAX, headerOf, type Plane, tunnelOne,
+  countFrame, HEAD_LEAD_OCTETS, HEAD_SLOT_OCTETS, HEAD_SLOTS_MAX, headerOf, type Plane,
 } from '../plane.ts'
+import { sealFrame, sealSuperframe } from '../sealing/seal.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 
 // Offsets from the IP, TCP or UDP header, and flags of TCP.
@@ -136,6 +137,19 @@ export function tunnelAlone(plane: Plane, network: number, member: number, flow:
   tunnelOne(plane, header, member, flow, tos)
 }
 
+/** Queue plane.frame, a single one, for one VTEP. `tos` is outerTos() of the frame. */
+function tunnelOne(plane: Plane, headerAt: number, member: number, flow: number,
+  tos: number): void {
+  const { frame } = plane
+  if (memberWord(plane.tables, member, MEMBER_SEALED) !== 0) {
+    return sealFrame(plane, member, flow, tos, headerAt, VXLAN_HEADER_OCTETS, frame.at, frame.lengthOctets)
+  }
+  plane.underlay.queue(member, flow, tos, headerAt, VXLAN_HEADER_OCTETS, frame.at,
+    frame.lengthOctets)
+  countFrame(plane.counters, COUNT_UNDERLAY_OUT, frame.lengthOctets)
+  countTraffic(plane.traffic, memberWord(plane.tables, member, MEMBER_TRAFFIC), TRAFFIC_OUT_FRAMES, 1, frame.lengthOctets)
+}
+
 /** The header of a frame that is followed, for a VTEP that knows marks; one that does not gets none. */
 function markedHeader(plane: Plane, network: number, member: number): number {
   const headerAt = headerOf(plane, network)
@@ -174,6 +188,8 @@ function completeChecksum(plane: Plane): void {
 /** Queue every segment of the super-frame for one VTEP; largestSegment has found it cuttable. */
 function tunnelSegments(plane: Plane, headerAt: number, member: number, flow: number,
   tos: number, isRemote: boolean): void {
+  const isSealed = memberWord(plane.tables, member, MEMBER_SEALED) !== 0
+  if (isSealed && sealSuperframe(plane, headerAt, member, flow, tos)) return
   const { frame, ring } = plane
   const view = ring.view
   const isTcp = virtioGsoType(view, frame.vnetAt) !== GSO_UDP
@@ -201,15 +217,17 @@ function tunnelSegments(plane: Plane, headerAt: number, member: number, flow: nu
     if (isTcp) finishTcp(view, l4At, shift, offset, offset === 0, at + octets === end, sum)
     else finishUdp(view, l4At + shift, l4Octets, sum)
     if (isRemote) leaveChecksum(view, head, l4At, shift, isTcp, foldSum(pseudo + l4Octets))
-    plane.underlay.queue(member, flow, tos, head + HEAD_LEAD_OCTETS - VXLAN_HEADER_OCTETS,
-      VXLAN_HEADER_OCTETS + headOctets, at, octets)
+    const vxlanAt = head + HEAD_LEAD_OCTETS - VXLAN_HEADER_OCTETS
+    if (isSealed) sealFrame(plane, member, flow, tos, vxlanAt, VXLAN_HEADER_OCTETS + headOctets, at, octets)
+    else plane.underlay.queue(member, flow, tos, vxlanAt, VXLAN_HEADER_OCTETS + headOctets, at, octets)
     index += 1
   }
+  plane.counters[COUNT_SEGMENTED]! += index - 1
+  if (isSealed) return
   const octets = frame.lengthOctets + (index - 1) * headOctets
   plane.counters[COUNT_UNDERLAY_OUT]! += index
   plane.counters[COUNT_UNDERLAY_OUT + 1]! += octets
   countTraffic(plane.traffic, memberWord(plane.tables, member, MEMBER_TRAFFIC), TRAFFIC_OUT_FRAMES, index, octets)
-  plane.counters[COUNT_SEGMENTED]! += index - 1
 }
 
 /** Head slots, one behind the other, that no queued datagram uses; those are sent if need be. */

@@ -28,6 +28,10 @@ import type { Plane } from '../plane.ts'
  */
 export function prepareForPort(plane: Plane, frame: Frame, mayBePartial: boolean): void {
   const view = plane.ring.view
+  if (frame.at === plane.superframeAt) {
+    frame.vnetAt = plane.superframeVnet
+    return
+  }
   frame.vnetAt = plane.vnet
   const field = frame.protocol === PROTOCOL_TCP ? TCP_CHECKSUM_FIELD
     : frame.protocol === PROTOCOL_UDP ? UDP_CHECKSUM_FIELD : -1

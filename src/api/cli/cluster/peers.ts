@@ -6,6 +6,7 @@ import {
   addListOptions, beginning, exactly, type Listing, type ListOptions, printList,
 } from '../listing.ts'
 import { print } from '../output.ts'
+import { elapsedText } from '../text.ts'
 import { addExample } from '../words.ts'
 
 const LISTING: Listing<PeerView> = {
@@ -20,6 +21,7 @@ const LISTING: Listing<PeerView> = {
       ms === null ? '-' : `${(ms / 1000).toFixed(1)} s ago` },
     PathMTU: { heading: 'PATH MTU', of: ({ pathMtuOctets: mtu }) => mtu === null ? '-' : `${mtu}` },
     Tunnel: { heading: 'TUNNEL', of: tunnelOf },
+    Sealed: { heading: 'SEALED', of: sealedOf },
     Reason: { heading: 'REASON', of: ({ reason }) => reason },
   },
   table: ['Name', 'Address', 'State', 'RTT', 'Tables', 'LastSeen', 'PathMTU', 'Reason'],
@@ -46,14 +48,27 @@ function tunnelOf({ tunnel }: PeerView): string {
   return out === 'unknown' ? out : faults.length > 0 ? 'wrong source' : 'open'
 }
 
+/** "private (key 3 hours old), other (no key)" */
+function sealedOf({ sealed = [] }: PeerView): string {
+  return sealed.map(({ keyMadeAt, network }) =>
+    `${network} (${keyMadeAt === null ? 'no key' : `key ${elapsedText(keyMadeAt, Date.now()).toLowerCase()} old`})`).join(', ') || '-'
+}
+
+/** With the column of sealed networks, for clusters that have some. */
+function withSealed({ table, terminal, ...rest }: Listing<PeerView>): Listing<PeerView> {
+  return { ...rest, table: table.toSpliced(-1, 0, 'Sealed'),
+    terminal: { ...terminal!, columns: terminal!.columns.toSpliced(-1, 0, 'Sealed') } }
+}
+
 export function define(command: Command): void {
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) => {
     const client = clientOf(command)
     // A daemon from before an upgrade cannot look.
     const peers = await client.peers(true).catch(() => client.peers())
-    printList(LISTING, peers, options)
-    const faults = peers.flatMap(({ tunnel }) => tunnel?.faults ?? [])
+    printList(peers.some(({ sealed }) => sealed !== undefined) ? withSealed(LISTING) : LISTING, peers, options)
+    const faults = peers.flatMap(({ name, sealed = [], tunnel }) => [...tunnel?.faults ?? [],
+      ...sealed.flatMap(({ fault, network }) => fault === null ? [] : [`${name} in the sealed network ${network}: ${fault}`])])
     const isForPeople = process.stdout.isTTY === true && options.json !== true && options.format === undefined
     if (isForPeople && faults.length > 0) print(`\n${faults.join('\n')}`)
   })

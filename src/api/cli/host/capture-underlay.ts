@@ -1,6 +1,6 @@
 // The independent witness: what really passes the underlay, seen by libpcap and not by our own packet path.
 import { openWitness, type WitnessedFrame, WITNESS_SNAP_OCTETS } from '../../../kernel/socket/capture.ts'
-import { frameLine, vxlanLine } from '../../../wire/dump.ts'
+import { frameLine, type OpenSealed, vxlanLine } from '../../../wire/dump.ts'
 import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, typeFieldAt } from '../../../wire/ether.ts'
 import { pcapFileHeader, pcapRecordHeader } from '../../../wire/pcap.ts'
 import { clockText, onStop, openCaptureFile } from './capture-output.ts'
@@ -13,13 +13,15 @@ export type UnderlayCapture = Readonly<{
   /** pcap file, "-" for stdout; undefined: one line per packet on stdout. */
   file: string | undefined
   packetsMax: number
+  /** For lines; a file has what was on the wire. */
+  open: OpenSealed
 }>
 type Sink = Readonly<{ isBehind: boolean; take(witnessed: WitnessedFrame): void; close(): void }>
 
 const ETHERTYPE_OCTETS = 2
 
 /** Captures until `packetsMax` have passed or a signal asks to stop, then says how many it saw. */
-export async function captureUnderlay({ device, filter, port, file, packetsMax }: UnderlayCapture): Promise<void> {
+export async function captureUnderlay({ device, filter, port, file, packetsMax, open }: UnderlayCapture): Promise<void> {
   const over = Promise.withResolvers<void>()
   const stop = () => over.resolve()
   let packets = 0
@@ -35,7 +37,7 @@ export async function captureUnderlay({ device, filter, port, file, packetsMax }
     const witness = openWitness({ device, filter, onFrame, onError: over.reject,
       isBehind: () => sink?.isBehind === true })
     try {
-      sink = makeSink(file, port)
+      sink = makeSink(file, port, open)
       process.stderr.write(`capturing on ${device}, filter "${filter}"\n`)
       await over.promise
     } finally {
@@ -48,10 +50,10 @@ export async function captureUnderlay({ device, filter, port, file, packetsMax }
   process.stderr.write(`${packets} packet${packets === 1 ? '' : 's'} captured\n`)
 }
 
-function makeSink(path: string | undefined, port: number): Sink {
+function makeSink(path: string | undefined, port: number, open: OpenSealed): Sink {
   if (path === undefined) {
     const take = ({ frame, lengthOctets, microseconds, seconds }: WitnessedFrame) => {
-      const line = lineOf(frame, lengthOctets, port)
+      const line = lineOf(frame, lengthOctets, port, open)
       process.stdout.write(`${clockText(seconds * 1e6 + microseconds)} ${line}\n`)
     }
     return { isBehind: false, take, close: () => {} }
@@ -67,10 +69,10 @@ function makeSink(path: string | undefined, port: number): Sink {
 }
 
 /** IP packets with what VXLAN carries; anything else that a filter lets through as plain frame. */
-function lineOf(frame: DataView, lengthOctets: number, port: number): string {
+function lineOf(frame: DataView, lengthOctets: number, port: number, open: OpenSealed): string {
   const typeAt = typeFieldAt(frame, 0, lengthOctets)
   const type = typeAt < 0 ? -1 : frame.getUint16(typeAt)
   if (type !== ETHERTYPE_IPV4 && type !== ETHERTYPE_IPV6) return frameLine(frame, 0, lengthOctets)
   const at = typeAt + ETHERTYPE_OCTETS
-  return vxlanLine(frame, at, lengthOctets - at, port)
+  return vxlanLine(frame, at, lengthOctets - at, port, open)
 }

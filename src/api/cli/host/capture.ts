@@ -32,7 +32,10 @@ export function define(command: Command): void {
       const filter = words.length === 0 ? `udp port ${port}` : words.join(' ')
       // Loaded late: whoever asks for help does not wait for it.
       const { captureUnderlay } = await import('./capture-underlay.ts')
-      await captureUnderlay({ device, filter, port, file: options.write, packetsMax })
+      const { SealedOpener } = await import('./capture-sealed.ts')
+      const opener = new SealedOpener(clientOf(command))
+      if (options.write === undefined) await opener.refresh()
+      await captureUnderlay({ device, filter, port, file: options.write, packetsMax, open: opener.open })
     })
   addSocketOption(command)
   addExample(command, 'tapmesh capture -c 8', 'tapmesh capture host 192.168.56.12 and udp',

@@ -41,12 +41,24 @@ function factsText(status: StatusView, nowMs: number): string {
     ['Names', `for ${counted(dns.servers, 'task')}, others from ${
       dns.upstreams.join(', ') || 'nobody'}`],
     ['Way out', wayOutText(wayOut)],
+    ...sealedRows(status, nowMs),
     ...faultRows(status),
     ...metricsRows(status),
     ...unsaved.map(({ error, since }): [string, string] =>
       ['Not saved', `${error}; tried again each second, for ${elapsedText(since, nowMs).toLowerCase()}`]),
   ]
   return rows.map(([name, value]) => `${name.padEnd(11)}${value}`).join('\n')
+}
+
+function sealedRows({ networks }: StatusView, nowMs: number): [string, string][] {
+  return networks.flatMap(({ name, sealing }) => {
+    if (sealing === undefined) return []
+    const { faults, key, peers, state } = sealing
+    const text = state === 'idle' ? 'no endpoint here' : key === null ? 'no key, so nothing is sent'
+      : `with ${counted(peers.length, 'node')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
+    return [text, ...faults.map(({ node, reason }) => `${node}: ${reason}`)]
+      .map((line): [string, string] => ['Sealed', `${name}: ${line}`])
+  })
 }
 
 /** Nobody is to hunt for a fault that somebody has made on purpose. */

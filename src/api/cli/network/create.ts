@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
+import { asksForSealing } from './options.ts'
 
 type Options = {
   driver: 'overlay'
@@ -10,6 +11,7 @@ type Options = {
   gateway?: string
   vni?: number
   mtu?: number
+  opt?: string[]
   label?: string[]
   attachable?: boolean
   internal?: boolean
@@ -27,8 +29,9 @@ export function define(command: Command): void {
     .option('--gateway <ip>', 'gateway address (default: the first of the subnet)')
     .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next from 4097)',
       wholeNumber('--vni', 0, NUMBER_MAX))
-    .option('--mtu <n>', 'MTU of the tasks (default: that of the underlay less 50)',
+    .option('--mtu <n>', 'MTU of the tasks (default: that of the underlay less 50, encrypted less 84)',
       wholeNumber('--mtu', 0, NUMBER_MAX))
+    .option('-o, --opt <option>', '"encrypted": seal frames between nodes', collect)
     .option('--label <key=value>', 'label, any number of times', collect)
     .option('--attachable', 'tasks of `tapmesh run` may join it (this is so by default)')
     // An option with a value that may be left out would take the name of the network for it.
@@ -38,10 +41,11 @@ export function define(command: Command): void {
       const { driver, subnet, gateway, vni, mtu, label, internal = false } = options
       const attachable = options['attachable=false'] !== true
       const labels = labelsOf(label ?? [])
-      const body = { name, driver, subnet, gateway, vni, mtu, labels, attachable, internal }
+      const body = { name, driver, subnet, gateway, vni, mtu, labels, attachable, internal,
+        ...asksForSealing(options.opt ?? []) && { encrypted: true } }
       print((await clientOf(command).createNetwork(body)).id)
     })
   addSocketOption(command)
-  addExample(command, 'tapmesh network create mynet',
+  addExample(command, 'tapmesh network create mynet', 'tapmesh network create --opt encrypted private',
     'tapmesh network create --subnet 10.9.0.0/24 --vni 5000 --label team=blue mynet')
 }

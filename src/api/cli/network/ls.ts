@@ -21,6 +21,7 @@ const LISTING: Listing<NetworkView> = {
     IPv6: { heading: 'IPV6', of: () => 'false' },
     Internal: { heading: 'INTERNAL', of: ({ internal }) => String(internal) },
     Attachable: { heading: 'ATTACHABLE', of: ({ attachable }) => String(attachable) },
+    Encrypted: { heading: 'ENCRYPTED', of: ({ encrypted = false }) => String(encrypted) },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
     CreatedAt: { heading: 'CREATED AT', of: ({ createdAt }) => createdAt },
   },

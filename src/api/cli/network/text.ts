@@ -12,7 +12,7 @@ const GATEWAY_OPTIONS = {
 }
 
 /**
- * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped and Lacks.
+ * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks and Sealing.
  * Containers are tasks of this node.
  */
 export function networkInspection(network: NetworkView): Record<string, unknown> {
@@ -26,12 +26,21 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
       IPv4Address: `${endpoint.address}/${endpoint.prefix}`, IPv6Address: '',
     }])),
     Options: driver === 'bridge' ? GATEWAY_OPTIONS
-      : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni) },
+      : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' } },
     Labels: labels,
     Peers: peersOf(network),
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,
     Skipped: network.skipped.map(skip => ({ Subnet: skip.subnet, Reason: skip.reason })),
     Lacks: (network.lacks ?? []).map(lack => ({ Name: lack.holder, Reason: lack.reason })),
+    ...network.sealing !== undefined && { Sealing: sealingInspection(network.sealing) },
+  }
+}
+
+function sealingInspection({ faults, key, peers, state }: NonNullable<NetworkView['sealing']>): object {
+  return {
+    State: state, Key: key === null ? null : { ID: key.id, Created: key.madeAt },
+    Peers: peers.map(({ keyId, node }) => ({ Name: node, KeyID: keyId })),
+    Faults: faults.map(({ node, reason }) => ({ Name: node, Reason: reason })),
   }
 }
 

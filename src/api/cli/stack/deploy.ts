@@ -78,7 +78,12 @@ type Changed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
 /** What was made is taken back when something later cannot be: no part of a new stack is left. */
 async function deploy(client: Client, plan: StackPlan, services: readonly ServiceView[]): Promise<Changed[]> {
   const undo: (() => Promise<unknown>)[] = []
-  const networks = new Set((await client.networks()).map(({ name }) => name))
+  const networks = new Map((await client.networks()).map(network => [network.name, network]))
+  const plain = plan.networks.find(({ encrypted, name }) => encrypted === true && networks.has(name) && networks.get(name)?.encrypted !== true)
+  if (plain !== undefined) {
+    throw new ConflictError(`network "${plain.name}" is there already and is not encrypted, which cannot be changed; `
+      + 'give the encrypted one another name, or remove the stack first')
+  }
   const changed: Changed[] = []
   try {
     for (const network of plan.networks) {

@@ -43,6 +43,12 @@ const DROPS: Readonly<Record<DropName, readonly [en: string, zh: string]>> = {
   ingress_apart: ['tasks do not meet in the network of published ports', '任务之间不能通过发布端口的网络互访'],
   ingress_no_flow: ['no service has this port, or the connection is not known', '没有服务使用该端口，或连接没有记录'],
   fault_lost: ['lost on purpose, by tapmesh fault', '由 tapmesh fault 有意丢弃'],
+  not_sealed: ['in clear, but the network is sealed', '网络已加密，收到的却是明文'],
+  sealed_no_key: ['no key in common with the other node', '与对方节点没有共同的密钥'],
+  sealed_unknown_key: ['sealed by a key that is not here', '加密所用的密钥不在本节点'],
+  sealed_bad_tag: ['changed on its way, or forged', '途中被篡改或系伪造'],
+  sealed_replayed: ['it has come before', '重放的数据包'],
+  sealed_incomplete: ['other pieces of it did not come', '其余分片未到达'],
   fault_queue_full: ['too much waits that tapmesh fault delays', 'tapmesh fault 延迟的队列已满'],
   too_many_tags: ['they have more than two VLAN tags', 'VLAN 标签超过两层'],
 }

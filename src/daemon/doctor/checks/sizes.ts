@@ -1,5 +1,6 @@
 // Frames that are lost for their length, or because they travel in trains, while short ones get through: what
 // pings well and then hangs.
+import { SEALED_OVERHEAD_OCTETS } from '../../../wire/sealed.ts'
 import { VXLAN_OVERHEAD_OCTETS } from '../../../wire/vxlan.ts'
 import { type Check, type DoctorParts, findingsOf, IN_NO_CLUSTER, settingText } from '../check.ts'
 
@@ -27,13 +28,14 @@ export const sizes: Check = {
     // Which ones differs from node to node, and from time to time.
     const tried = open.map(name => ({ name, order: Math.random() })).sort((a, b) => a.order - b.order)
       .slice(0, NODES_TRIED_MAX)
-    const mtu = Math.max(...status.networks.map(network => network.mtu), 0) || core.underlay.mtu - VXLAN_OVERHEAD_OCTETS
+    const mtus = status.networks.map(network => network.mtu + (network.encrypted === true ? SEALED_OVERHEAD_OCTETS : 0))
+    const mtu = Math.max(...mtus, 0) || core.underlay.mtu - VXLAN_OVERHEAD_OCTETS
     const found = await Promise.all(tried.map(({ name }) => faultOf(parts, name, mtu)))
     return findingsOf(NAME, parts, found.flatMap(one => one ?? []))
   },
 }
 
-/** @param mtu largest one of a network */
+/** @param mtu largest one of a network, with what sealing adds */
 async function faultOf({ cluster, core }: DoctorParts, name: string, mtu: number,
 ): Promise<{ node: string; text: string; mend: string } | null> {
   const sizeOctets = mtu + VXLAN_OVERHEAD_OCTETS - DATAGRAM_OVERHEAD_OCTETS
@@ -50,6 +52,7 @@ async function faultOf({ cluster, core }: DoctorParts, name: string, mtu: number
     return { node, text: `packets of ${sizeOctets + DATAGRAM_OVERHEAD_OCTETS} octets do not get through, and tasks send such ones `
       + `(MTU ${mtu}): large answers hang. The way takes ${path}`,
     mend: isMeasured ? `make each network anew that sends so much: tapmesh network create --mtu ${path - VXLAN_OVERHEAD_OCTETS} NAME`
+      + (core.state.networks.some(({ encrypted }) => encrypted) ? `   # ${SEALED_OVERHEAD_OCTETS} less if it is encrypted` : '')
       : `let ICMP echo from ${self} in on ${name}, and back: then the way is measured, and the MTU of tasks follows by itself` }
   }
   if (train > 0 || long < ARRIVED_LEAST) return null

@@ -10,7 +10,7 @@ export const status: Check = {
   run: async parts => findingsOf(NAME, parts, complaints(parts.status)),
 }
 
-export function complaints({ faults = 0, lastCluster, metrics, obstacles, underlay, unsaved, wayOut }: StatusView,
+export function complaints({ faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved, wayOut }: StatusView,
 ): { text: string; mend: string }[] {
   const isTold = obstacles.some(({ reason }) => reason === wayOut.reason)
   return [
@@ -18,6 +18,8 @@ export function complaints({ faults = 0, lastCluster, metrics, obstacles, underl
       mend: 'tapmesh fault rm --all   # after a look at: tapmesh fault ls' }],
     ...underlay.fault === null ? [] : [{ text: `the underlay waits for its address: ${underlay.fault}`,
       mend: `ip address add ADDRESS dev ${underlay.device}; or say another underlay.address in the configuration file` }],
+    ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
+      ({ text: `sealed network ${name}: ${reason}`, mend: 'let it reach a manager on the TCP port of the mesh; it asks every 5 s' }))),
     ...unsaved.map(({ error, path }) => ({ text: `what is to outlive the daemon is not saved: ${error}`,
       mend: `make room, or mend the disk: df ${path}` })),
     ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `its tasks do not get out of the cluster: ${

@@ -5,6 +5,7 @@ import { UsageError } from '../../../../base/errors.ts'
 import { errnoName, storageText } from '../../../../base/storage-error.ts'
 import type { ContentCreate, NetworkCreate, ServiceCreate, TaskHealthCheck, TaskUlimit } from '../../../client.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
+import { encryptedOf } from '../../network/options.ts'
 import { IGNORED, type Stack, type StackService } from './shape.ts'
 import { durationMsOf, type StackMount } from './words.ts'
 
@@ -92,12 +93,14 @@ function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): s
 }
 
 function planNetwork(key: string, stack: Stack, names: Names): NetworkCreate {
-  const { attachable = false, driver = 'overlay', internal = false, ipam, labels = {} } = stack.networks?.[key] ?? {}
+  const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} } = stack.networks?.[key] ?? {}
   if (driver !== 'overlay') throw wrong(`networks.${key}.driver`, `"${driver}" is not there; the only driver is "overlay"`)
   const [first, second] = ipam?.config ?? []
   if (second !== undefined) throw wrong(`networks.${key}.ipam.config`, 'a network has one subnet')
+  const encrypted = 'encrypted' in options && encryptedOf(options['encrypted'] ?? '')
+  if (encrypted === null) throw wrong(`networks.${key}.driver_opts.encrypted`, 'allowed are "", "true" and "false"')
   return { name: names.of('networks', key), driver, attachable, internal, subnet: first?.subnet, gateway: first?.gateway,
-    labels: { ...labels, [STACK_LABEL]: names.stack } }
+    labels: { ...labels, [STACK_LABEL]: names.stack }, ...encrypted && { encrypted } }
 }
 
 function planService(key: string, service: StackService, names: Names): NamedService {
@@ -205,7 +208,7 @@ function warningsOf({ networks = {}, services = {} }: Stack): string[] {
   ]), ({ key }) => key)
   return [
     ...[...found].map(([key, all]) => `ignored: ${key} of ${all.map(({ name }) => name).join(', ')}: ${all[0]!.why}`),
-    ...Object.entries(networks).filter(([, one]) => one.driver_opts !== undefined && 'encrypted' in one.driver_opts)
-      .map(([key]) => `networks.${key} is not encrypted: frames go as they are; use a network that you trust, or WireGuard below`),
+    ...Object.entries(networks).flatMap(([key, { driver_opts: options = {} }]) => Object.keys(options)
+      .filter(option => option !== 'encrypted').map(option => `ignored: networks.${key}.driver_opts.${option}: the only one is "encrypted"`)),
   ]
 }

@@ -1,0 +1,20 @@
+// Options of the overlay driver, as `network create --opt` and `driver_opts` of stack files have them.
+import { UsageError } from '../../../base/errors.ts'
+
+const YES = ['', 'true', '1']
+const NO = ['false', '0']
+
+/** Whether the value of "encrypted" asks for sealing; null: it is none that is allowed. */
+export function encryptedOf(value: string): boolean | null {
+  return YES.includes(value.toLowerCase()) ? true : NO.includes(value.toLowerCase()) ? false : null
+}
+
+/** @param words "KEY" or "KEY=VALUE" each @throws UsageError that says what is allowed */
+export function asksForSealing(words: readonly string[]): boolean {
+  return words.map(word => {
+    const match = /^encrypted(?:=(.*))?$/.exec(word)
+    const isWanted = match === null ? null : encryptedOf(match[1] ?? '')
+    if (isWanted !== null) return isWanted
+    throw new UsageError(`--opt ${JSON.stringify(word)}: allowed are encrypted, encrypted=true and encrypted=false`)
+  }).at(-1) ?? false
+}

@@ -1,0 +1,90 @@
+// Which keys of sealed networks a node has, wants and lets go, and by which it seals for whom. No clock, no
+// sockets, no chance of its own.
+import { compareNotices, type RingNotice } from '../identity/keyring.ts'
+import type { NetworkKey } from './keys.ts'
+import { NETWORK_KEYS_MAX, type SealingRow } from './rows.ts'
+
+/** A key that no peer needs any more still opens for so long: they may not have heard of our new one yet. */
+export const RETIRE_MS = 20_000
+
+export type SealingPeer = SealingRow & Readonly<{ node: string; isHere: boolean }>
+
+export type SealedFact = Readonly<{
+  id: string
+  createdAt: string
+  /** "awaited": a task is about to join it. */
+  use: 'served' | 'awaited' | 'none'
+  /** Rows of the other nodes. */
+  peers: readonly SealingPeer[]
+}>
+
+export class KeyHolder {
+  /** Newest first; another list whenever one comes or goes. */
+  #keys: readonly NetworkKey[]
+  readonly #drawSalt: () => string
+  readonly #salts = new Map<string, string>()
+  readonly #unneededSinceMs = new WeakMap<NetworkKey, number>()
+
+  constructor(saved: readonly NetworkKey[], drawSalt: () => string) {
+    this.#keys = saved
+    this.#drawSalt = drawSalt
+  }
+
+  get keys(): readonly NetworkKey[] {
+    return this.#keys
+  }
+
+  keysOf({ id, createdAt }: Pick<SealedFact, 'id' | 'createdAt'>): NetworkKey[] {
+    return this.#keys.filter(key => key.network === id && key.createdAt === createdAt)
+  }
+
+  /** Undefined: this node does not serve it. */
+  saltOf(network: string): string | undefined {
+    return this.#salts.get(network)
+  }
+
+  /** Whether a manager is to be asked. */
+  lacks(network: SealedFact, ring: RingNotice): boolean {
+    return network.use !== 'none' && isOlder(this.keysOf(network)[0], ring)
+  }
+
+  /** A key that was let go never comes back beside a newer one: its windows against replays are gone. */
+  take(key: NetworkKey): void {
+    if (isOlder(this.keysOf({ id: key.network, createdAt: key.createdAt })[0], key.ring)) this.#keys = [key, ...this.#keys]
+  }
+
+  /** The packet workers are new ones, which count from zero. */
+  restart(): void {
+    this.#salts.clear()
+  }
+
+  /** @param networks all that are sealed */
+  step(nowMs: number, networks: readonly SealedFact[], ring: RingNotice): void {
+    const served = new Set(networks.filter(({ use }) => use === 'served').map(({ id }) => id))
+    for (const id of this.#salts.keys()) if (!served.has(id)) this.#salts.delete(id)
+    for (const id of served) if (!this.#salts.has(id)) this.#salts.set(id, this.#drawSalt())
+    const kept = networks.flatMap(network => this.#keep(nowMs, network, ring))
+    if (kept.length < this.#keys.length) this.#keys = kept
+  }
+
+  #keep(nowMs: number, network: SealedFact, ring: RingNotice): NetworkKey[] {
+    const keys = this.keysOf(network).slice(0, NETWORK_KEYS_MAX)
+    // Until the next rotation it has known it anyway, and a task that is started again needs no manager.
+    if (network.use === 'none') return keys.filter(key => !isOlder(key, ring))
+    const needed = new Set([keys[0], ...network.peers.filter(({ isHere }) => isHere).map(peer => commonKey(keys, peer))])
+    for (const key of keys) {
+      if (needed.has(key)) this.#unneededSinceMs.delete(key)
+      else if (!this.#unneededSinceMs.has(key)) this.#unneededSinceMs.set(key, nowMs)
+    }
+    return keys.filter(key => nowMs - (this.#unneededSinceMs.get(key) ?? nowMs) < RETIRE_MS)
+  }
+}
+
+/** The one that seals for a peer: the newest of which it has said that it has it. */
+export function commonKey(own: readonly NetworkKey[], peer: Pick<SealingRow, 'keys'>): NetworkKey | undefined {
+  return own.find(({ id }) => peer.keys.includes(id))
+}
+
+function isOlder(key: NetworkKey | undefined, ring: RingNotice): boolean {
+  return key === undefined || compareNotices(key.ring, ring) < 0
+}

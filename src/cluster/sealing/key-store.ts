@@ -1,0 +1,36 @@
+// Keys of sealed networks on disk, so that a worker goes on after a restart also while no manager answers. They
+// stand beside its identity, and go with it.
+import { z } from 'zod'
+import { replaceFile } from '../../base/atomic-files.ts'
+import { ConfigError } from '../../base/errors.ts'
+import { unwritable } from '../../base/storage-error.ts'
+import { identityDirectory } from '../identity/files.ts'
+import { readKeyFile } from '../identity/sealing-key.ts'
+import { type NetworkKey, networkKey } from './keys.ts'
+
+const FILE = 'network-keys'
+const FORMAT = 1
+const file = z.strictObject({ format: z.literal(FORMAT), keys: z.array(networkKey) })
+
+export const keyStorePath = (stateDirectory: string): string => `${identityDirectory(stateDirectory)}/${FILE}`
+
+/** @throws ConfigError that names the file when it is damaged, open to others, or closed to us */
+export function loadNetworkKeys(path: string): NetworkKey[] {
+  const text = readKeyFile(path)
+  try {
+    return text === null ? [] : file.parse(JSON.parse(text.trim())).keys
+  } catch {
+    // Without its cause: JSON's errors quote the text.
+    throw new ConfigError(`${path} is damaged; take it away: then this node gets the keys of its sealed networks `
+      + 'from a manager again', { path })
+  }
+}
+
+/** @throws StorageError the disk refuses */
+export function saveNetworkKeys(stateDirectory: string, keys: readonly NetworkKey[]): void {
+  try {
+    replaceFile(identityDirectory(stateDirectory), { name: FILE, text: JSON.stringify({ format: FORMAT, keys }), mode: 0o600 })
+  } catch (error) {
+    throw unwritable(keyStorePath(stateDirectory), error)
+  }
+}

@@ -1,0 +1,47 @@
+// hot: which sequence numbers have been seen: RFC 6479, a window for each lane of a sender
+//
+// All workers share them, for who sends a datagram again chooses its source port, and so the worker. A lane comes
+// from one port: only then do two workers meet at its lock.
+import { sealedLane, SEQUENCE_HIGH, SEQUENCE_LOW } from '../../wire/sealed.ts'
+
+const BLOCKS = 128
+const BLOCK_BITS = 32
+/** Records by which one may be overtaken in its lane. */
+export const REPLAY_WINDOW_RECORDS = (BLOCKS - 1) * BLOCK_BITS
+/** Words of a lane: the number of its newest block, as a double; its lock; its blocks. */
+const LOCK = 2
+const FIRST_BLOCK = 4
+const LANE_WORDS = FIRST_BLOCK + BLOCKS
+
+export type ReplayWindows = Readonly<{ lanes: number; words: Int32Array; doubles: Float64Array }>
+
+export function makeReplayWindows(lanes: number): ReplayWindows {
+  const memory = new SharedArrayBuffer(lanes * LANE_WORDS * 4)
+  return { lanes, words: new Int32Array(memory), doubles: new Float64Array(memory) }
+}
+
+/** Whether the record with this header was seen, or is too old to tell. Its lane is one of `windows`. */
+export function isReplayed(windows: ReplayWindows, view: DataView, headerAt: number): boolean {
+  const { doubles, words } = windows
+  const row = sealedLane(view, headerAt) * LANE_WORDS
+  const low = view.getInt32(headerAt + SEQUENCE_LOW)
+  const behind = doubles[row >> 1]! - (view.getUint16(headerAt + SEQUENCE_HIGH) * 2 ** 27 + (low >>> 5))
+  return behind >= BLOCKS || (behind >= 0 && (words[row + FIRST_BLOCK + (low >>> 5 & BLOCKS - 1)]! >> (low & 31) & 1) === 1)
+}
+
+/** Note a record whose tag was right. Answers false when it is replayed. */
+export function admit(windows: ReplayWindows, view: DataView, headerAt: number): boolean {
+  const { doubles, words } = windows
+  const row = sealedLane(view, headerAt) * LANE_WORDS
+  while (Atomics.exchange(words, row + LOCK, 1) === 1) Atomics.wait(words, row + LOCK, 1, 0.05)
+  const isNew = !isReplayed(windows, view, headerAt)
+  if (isNew) {
+    const low = view.getInt32(headerAt + SEQUENCE_LOW)
+    const ahead = view.getUint16(headerAt + SEQUENCE_HIGH) * 2 ** 27 + (low >>> 5) - doubles[row >> 1]!
+    for (let i = 0; i < ahead && i < BLOCKS; i++) words[row + FIRST_BLOCK + ((low >>> 5) - i & BLOCKS - 1)] = 0
+    if (ahead > 0) doubles[row >> 1]! += ahead
+    words[row + FIRST_BLOCK + (low >>> 5 & BLOCKS - 1)]! |= 1 << (low & 31)
+  }
+  Atomics.store(words, row + LOCK, 0)
+  return isNew
+}
