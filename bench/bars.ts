@@ -3,12 +3,13 @@
 import { ROWS } from './rows.ts'
 import type { RowKey } from './rows.ts'
 
-type Reference = '' | '_br' | '_peer'
+type Reference = '' | '_br' | '_peer' | '_limit' | '_sealed' | '_sealed_peer'
 /** `ratio` is to be at least `aim` where more is better, at most `aim` where less is. */
 type Bar = Readonly<{ row: RowKey; setting: 'A' | 'B'; reference: Reference; aim: number }>
 
 const NAMES: Readonly<Record<Reference, string>> = {
-  '': 'kvxlan', _br: 'kvxlan-br', _peer: 'the best other tunnel',
+  '': 'kvxlan', _br: 'kvxlan-br', _peer: 'the best other tunnel', _limit: 'limit',
+  _sealed: 'plain, when sealed', _sealed_peer: 'the best encrypting one, when sealed',
 }
 const MEMORY_MAX_MB = 120
 
@@ -17,6 +18,7 @@ function bar(row: RowKey, setting: Bar['setting'], reference: Reference, aim: nu
 }
 
 const BARS: readonly Bar[] = [
+  bar('tcp1', 'A', '_limit', 0.9),
   bar('tcp1', 'A', '', 0.65), bar('tcp1', 'B', '', 0.95),
   bar('tcp4', 'A', '', 0.5), bar('tcp4', 'B', '', 0.95),
   bar('udp64', 'A', '', 2.4), bar('udp1400', 'A', '', 1),
@@ -25,6 +27,7 @@ const BARS: readonly Bar[] = [
   bar('tcp1', 'A', '_br', 0.8), bar('tcp1', 'B', '_br', 1.05), bar('udp64', 'A', '_br', 4),
   bar('rr', 'A', '_br', 1),
   bar('tcp1', 'A', '_peer', 5), bar('tcp1', 'B', '_peer', 2), bar('udp64', 'A', '_peer', 2),
+  bar('tcp1', 'A', '_sealed', 0.7), bar('tcp1', 'B', '_sealed', 0.85), bar('tcp1', 'A', '_sealed_peer', 8),
 ]
 
 /**

@@ -1,27 +1,31 @@
 // Entry of bench/run: words of the command line -> session -> report.
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { chartOf } from './chart.ts'
 import { compile } from './compile.ts'
 import { closeOnSignals, enter, pick, roundsOf } from './entry.ts'
 import type { Setting } from './hosts.ts'
+import { limit } from './limit.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from './machine.ts'
 import type { Mode, Plan } from './plan.ts'
 import { PLANS } from './plan.ts'
+import { nebula } from './peers/nebula.ts'
 import { ovsAfxdp, ovsTap } from './peers/ovs.ts'
 import { quicktun } from './peers/quicktun.ts'
-import { tinc } from './peers/tinc.ts'
+import { tinc, tincCipher } from './peers/tinc.ts'
 import type { Report } from './report.ts'
 import { insaneValues, reportOf, textOf } from './report.ts'
 import { Session } from './session.ts'
 import type { Subject } from './subjects.ts'
 import { kvxlan, kvxlanBridge, veth } from './subjects.ts'
-import { tapmesh, tapmeshWorkers } from './tapmesh.ts'
+import { tapmesh, tapmeshOf, tapmeshSealed, tapmeshWorkers } from './tapmesh.ts'
 
 const REFERENCES: readonly Subject[] = [veth, kvxlan, kvxlanBridge]
 const PEERS: readonly Subject[] = [tinc, quicktun, ovsTap, ovsAfxdp]
-const KNOWN: readonly Subject[] = [...REFERENCES, tapmesh, ...tapmeshWorkers, ...PEERS]
+const ENCRYPTING_PEERS: readonly Subject[] = [tincCipher, nebula]
+const KNOWN: readonly Subject[] = [...REFERENCES, limit, tapmesh, tapmeshSealed, ...tapmeshWorkers, ...PEERS,
+  ...ENCRYPTING_PEERS]
 const SETTINGS: readonly Setting[] = ['A', 'B']
 const RESULTS = join(import.meta.dirname, 'results')
 
@@ -36,6 +40,7 @@ Usage: bench/run [options]
   -n, --rounds N         how often each row is measured (default 5)
   -p, --subjects LIST    of ${KNOWN.map(({ name }) => name).join(', ')}
       --peers            the other userspace tunnels, too
+      --before TREE      the daemon of another working tree, too
       --json             one JSON object on stdout instead of the table
       --write            also write bench/RESULTS.md, its picture and
                          bench/results/latest.json
@@ -43,7 +48,7 @@ Usage: bench/run [options]
 
 Subjects: veth is the underlay alone; kvxlan the kernel's VXLAN device as endpoint; kvxlan-br the
 same behind a bridge and a veth pair, as Docker wires it; tapmesh a daemon and a task on each host,
-tapmesh-wN one with N packet workers.
+tapmesh-wN one with N packet workers, sealed one in an encrypted network; limit a program that only copies.
 
 Example: bench/run --quick --json | jq .ratios
 `
@@ -62,7 +67,7 @@ function readOptions(words: readonly string[]): Options | null {
     options: {
       quick: { type: 'boolean', short: 'q' }, smoke: { type: 'boolean' },
       settings: { type: 'string', short: 's' }, rounds: { type: 'string', short: 'n' },
-      subjects: { type: 'string', short: 'p' }, peers: { type: 'boolean' },
+      subjects: { type: 'string', short: 'p' }, peers: { type: 'boolean' }, before: { type: 'string' },
       json: { type: 'boolean' }, write: { type: 'boolean' }, help: { type: 'boolean', short: 'h' },
     },
   })
@@ -73,11 +78,12 @@ function readOptions(words: readonly string[]): Options | null {
   const settings = (values.settings ?? (mode === 'quick' ? 'A,B' : 'A')).split(',').map(word => {
     return pick('setting', word, SETTINGS, setting => setting)
   })
-  const usual = mode === 'smoke' ? REFERENCES : [...REFERENCES, tapmesh]
+  const usual = mode === 'smoke' ? REFERENCES : [...REFERENCES, limit, tapmesh, tapmeshSealed]
   const named = values.subjects?.split(',').map(word => {
     return pick('subject', word, KNOWN, subject => subject.name)
   })
-  const subjects = [...new Set([...named ?? usual, ...values.peers ? PEERS : []])]
+  const before = values.before === undefined ? [] : [tapmeshOf(resolve(values.before))]
+  const subjects = [...new Set([...named ?? usual, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
   const roundsMin = values.rounds === undefined ? plan.roundsMin : rounds
   return {
     plan: { ...plan, rounds, roundsMin }, settings: [...new Set(settings)], subjects,
@@ -98,7 +104,7 @@ async function measure(options: Options): Promise<Report> {
   const names = (all: readonly Subject[]) => all.map(subject => subject.name)
   const run = {
     when, mode: plan.mode, settings, subjects: names(subjects), peers: names(PEERS), versions,
-    machine: await machineNow(loadBefore),
+    encryptingPeers: names(ENCRYPTING_PEERS), machine: await machineNow(loadBefore),
   }
   return reportOf(run, outcome)
 }

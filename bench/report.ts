@@ -10,6 +10,8 @@ import type { Failure, Outcome, Sample } from './session.ts'
 
 const OURS = 'tapmesh'
 const REFERENCES = { '': 'kvxlan', _br: 'kvxlan-br' } as const
+const COMPARED = { ...REFERENCES, _limit: 'limit', _before: 'before' } as const
+const SEALED = 'sealed'
 
 export type Figure = Readonly<{
   unit: string
@@ -46,7 +48,9 @@ export type Report = Readonly<{
 const NOTES = [
   'A: the veth pair of the underlay as the kernel makes it; B: tso, gso, gro, tx and rx off.',
   'A ratio is the median of tapmesh divided by the median of the other one: ROW_SETTING by kvxlan, '
-  + 'ROW_SETTING_br by kvxlan-br, ROW_SETTING_peer by the best of the peers.',
+  + 'ROW_SETTING_br by kvxlan-br, ROW_SETTING_peer by the best of the peers, ROW_SETTING_limit and '
+  + 'ROW_SETTING_before by these subjects. ROW_SETTING_sealed is sealed by tapmesh, ROW_SETTING_sealed_peer sealed by '
+  + 'the best peer that encrypts.',
   'Higher is better, except for ping*, rr_p50, rr_p99, udp64_loss, cpu, cpu_tunnel and rss.',
   'udp64 counts what arrives per second when the sender sends flat out; udp64_clean is the highest '
   + 'rate that loses less than 1 %.',
@@ -70,12 +74,13 @@ type Run = Readonly<{
   settings: readonly Setting[]
   subjects: readonly string[]
   peers: readonly string[]
+  encryptingPeers: readonly string[]
   machine: Machine
   versions: Readonly<Record<string, string>>
 }>
 
 export function reportOf(run: Run, outcome: Outcome): Report {
-  const { peers, ...said } = run
+  const { peers, encryptingPeers, ...said } = run
   const figures: Record<string, Record<string, Figures>> = {}
   for (const setting of run.settings) {
     const bySubject: Record<string, Figures> = figures[setting] = {}
@@ -89,7 +94,7 @@ export function reportOf(run: Run, outcome: Outcome): Report {
   return {
     ...said, seconds: round(outcome.seconds), waitedSeconds: round(outcome.waitedSeconds),
     notes: NOTES, repeated: outcome.repeated, disturbed,
-    ratios: ratiosOf(figures, peers), figures, failures: outcome.failures,
+    ratios: ratiosOf(figures, peers, encryptingPeers), figures, failures: outcome.failures,
   }
 }
 
@@ -112,19 +117,22 @@ export function figureOf(
   return { unit, median: median(values), min, max, values, foreignCores }
 }
 
-function ratiosOf(figures: Report['figures'], peers: readonly string[]): Record<string, number> {
+function ratiosOf(figures: Report['figures'], peers: readonly string[], encryptingPeers: readonly string[],
+): Record<string, number> {
   const ratios: Record<string, number> = {}
   for (const [setting, bySubject] of Object.entries(figures)) {
     for (const row of ROWS) {
       const median = (subject: string) => bySubject[subject]?.[row.key]?.median
-      for (const [suffix, reference] of Object.entries(REFERENCES)) {
-        const ratio = ratioOf(median(OURS), median(reference))
+      const compare = (suffix: string, ours: string, others: readonly string[]): void => {
+        const theirs = others.map(median).filter(value => value !== undefined)
+        const best = row.better === 'higher' ? Math.max(...theirs) : Math.min(...theirs)
+        const ratio = theirs.length === 0 ? undefined : ratioOf(median(ours), best)
         if (ratio !== undefined) ratios[`${row.key}_${setting}${suffix}`] = ratio
       }
-      const theirs = peers.map(median).filter(value => value !== undefined)
-      const best = row.better === 'higher' ? Math.max(...theirs) : Math.min(...theirs)
-      const ratio = theirs.length === 0 ? undefined : ratioOf(median(OURS), best)
-      if (ratio !== undefined) ratios[`${row.key}_${setting}_peer`] = ratio
+      for (const [suffix, other] of Object.entries(COMPARED)) compare(suffix, OURS, [other])
+      compare('_peer', OURS, peers)
+      compare('_sealed', SEALED, [OURS])
+      compare('_sealed_peer', SEALED, encryptingPeers)
     }
   }
   return ratios
