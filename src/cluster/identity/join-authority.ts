@@ -317,6 +317,7 @@ export class JoinAuthority {
     if (objection !== null) {
       return refuse(objection.reason, objection.text, objection.retryAfterMs)
     }
+    if (this.#names.holdersOf(nodeName).some(this.#options.isRemoved)) this.#names.free(nodeName)
     if (!this.#names.isFree(nodeName, holder, nowMs)) {
       return refuse('name-in-use', `another node just joined as ${nodeName}`, NAME_RETRY_MS)
     }
@@ -420,6 +421,10 @@ export class Reservations {
   isFree(name: string, holder: string, nowMs: number): boolean {
     const held = this.#held.get(name)
     return held === undefined || held.untilMs <= nowMs || held.holders.includes(holder)
+  }
+
+  holdersOf(name: string): readonly string[] {
+    return this.#held.get(name)?.holders ?? []
   }
 
   /** Whoever had it is gone. */

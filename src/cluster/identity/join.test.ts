@@ -269,6 +269,13 @@ test('of two that join at once with one name, one is let in', async t => {
   t.is((await joinCluster(options(member, { clock }))).through, 'node-1')
 })
 
+test('the name of a node that is removed right after it has joined is free at once', async t => {
+  const removed = new Set<string>()
+  const member = await startedFor(t, manager, { isRemoved: id => removed.has(id) })
+  removed.add((await joinCluster(options(member))).identity.certificate.nodeId)
+  t.is((await joinCluster(options(member))).through, 'node-1')
+})
+
 for (const [name, objection] of [
   ['throws', () => { throw new Error('the store is gone') }],
   ['rejects', () => Promise.reject(new Error('the store is gone'))],
