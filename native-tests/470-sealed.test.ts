@@ -110,7 +110,7 @@ lab.test('state and age of the key are shown; only who serves the network has it
   t.same([await keysOn('node2'), await keysOn('node3')], [[secret], []])
   t.equal(await lab.out('node2', 'stat', '-c%a', KEYS), '600\n')
   t.notMatch(JSON.stringify([await lab.status('node2'), await rowsOf(lab, 'node3', 'sealing'), await lab.log('node2')]), secret)
-  t.match(await lab.tapmesh('node1', 'trace', '--what-if', `tcp ${A}:1234 > ${B}:8000`), /delivered/i)
+  t.match(await lab.tapmesh('node1', 'trace', '--what-if', `tcp ${A}:1234 > ${B}:8000`), /would reach b/)
 })
 
 lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read the keys', async t => {
@@ -121,7 +121,7 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
     'tapmesh', 'capture', '-i', 'eth1', '-c', '4')
   t.match(blind, /VXLAN vni 5000: sealed, spi [0-9a-f]{8}, length 114/)
   t.notMatch(blind, /ICMP/)
-  t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'), /delivered[^]*node2/i)
+  t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'), /answered in [^]*arrives from node1/)
   await pings.stop()
 })
 
@@ -153,7 +153,7 @@ lab.test('a VXLAN device of the kernel cannot be named, is sent nothing, and dro
   await lab.tapmesh('node1', 'vtep', 'add', address)
   await lab.sh('client', `ip link add vx0 type vxlan id ${VNI} dstport 4789; ip link set vx0 up`)
   const { datagram, inner } = await recorded()
-  const capture = await tcpdump(lab, 'client', 'vx0', 'inbound')
+  const capture = await tcpdump(lab, 'client', 'vx0', 'not ip6')
   await ping(lab, 'node1/a', '10.9.0.255', '-b', '-c1', '-W0.1')
   await sendDatagrams(lab, 'node1', address, datagram.toString('hex'), vxlan(VNI, inner))
   await capture.atLeast(1)
@@ -248,13 +248,12 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
 lab.test('a node of the old release is named, does not know the network, and gets none of its tasks', async t => {
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', `rm -r ${STATE}/*`)
-  await lab.tapmesh('node1', 'node', 'rm', '-f', 'node3')
-  await lab.sh('node3', 'sed -i s/node3/elder/ /etc/tapmesh/tapmesh.yaml')
+  await until('node3 is down, and removed', async () => (await lab.run('node1', 'tapmesh', 'node', 'rm', 'node3')).code === 0, SETTLED_MS)
   await old.daemon('node3', 'start')
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'worker'), NODE1)
   await untilWhole(lab, lab.nodes, SETTLED_MS)
   await untilEqual(lab, lab.nodes, SETTLED_MS)
-  t.match(await lab.tapmesh('node1', 'status'), /^Sealed +private: elder: its release knows no sealed networks; upgrade it$/m)
+  t.match(await lab.tapmesh('node1', 'status'), /^Sealed +private: node3: its release knows no sealed networks; upgrade it$/m)
   t.same((await lab.status('node3')).networks.map(({ name }) => name), ['plain'])
   await lab.sh('node1', `tapmesh service create -d --name many --replicas 4 --network private -- sleep 1000`)
   t.same((await untilRunning(lab, 'node1', 'many', 4, SETTLED_MS)).map(({ node }) => node.name).sort(), ['node1', 'node1', 'node2', 'node2'])

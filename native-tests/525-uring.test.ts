@@ -6,7 +6,7 @@ import { useLab } from './lib/lab.ts'
 import { ping, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'python3', 'setpriv', 'prlimit'] } })
+const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'python3'] } })
 const A = '10.0.1.11'
 const B = '10.0.1.12'
 const BURST = 100
@@ -74,13 +74,14 @@ lab.test('a worker that is stopped or killed amid batches holds no device, and t
   await lab.daemon('node1', 'stop')
 })
 
-// kernel.io_uring_disabled is one setting for the whole machine, and an old kernel cannot be had: filters answer as they do.
+// kernel.io_uring_disabled is one setting for the whole machine, an old kernel cannot be had, and not all count a ring
+// as locked memory: filters answer as those do.
 const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
   ['io_uring is disabled', refusing('io_uring_setup', 'EPERM'), /kernel.io_uring_disabled or a seccomp filter/, false],
   ['a seccomp filter hides it', refusing('io_uring_setup', 'ENOSYS'), /a seccomp filter hides it/, false],
   ['the kernel is older than 6.1', refusing('io_uring_setup', 'EINVAL'), /older than Linux 6.1/, false],
   ['the kernel is that of Debian 12', refusing('preadv2', 'EOPNOTSUPP'), /since Linux 6.4/, true],
-  ['no memory may be locked', ['prlimit', '--memlock=0', 'setpriv', '--bounding-set=-ipc_lock'], /LimitMEMLOCK/, false],
+  ['no memory may be locked', refusing('io_uring_setup', 'ENOMEM'), /LimitMEMLOCK/, false],
 ]
 
 for (const [name, words, log, writes] of HOSTS) {

@@ -76,7 +76,7 @@ for (const [name, over] of SPECS) {
 
 /**
  * Where a header may ask for a checksum: from octet `start` on, `offset` octets behind that. This
- * is what Linux 6.18 lets pass; older kernels take a start of 0 too, and so the sender's MAC.
+ * is what Linux 6.18 lets pass; older kernels take a start of 0 too, and so the sender's MAC; 7.3 takes none.
  */
 const TRIES: [what: string, start: number, offset: number][] = [
   ['its address', 20, 6], ['the end of its address', 28, 0], ['its time to live', 20, 2],
@@ -89,10 +89,14 @@ for (const [what, start, offset] of TRIES) {
     const good: Passed = { octets, header: virtioHeader({ flags: 1, start: 34, offset: 6 }) }
     const before = await lab.drops('node1', 'malformed')
     const capture = await tcpdump(lab, 'node2/far', 'eth0', `udp port ${PORT}`)
-    await sendOffloaded(lab, 'node1/a', 'eth0', [tried, tried, tried, good])
+    const passed = await sendOffloaded(lab, 'node1/a', 'eth0', [tried, tried, tried]).then(() => 3, error => {
+      t.match(error.message, /send: Invalid argument at line 1 /, 'the kernel refuses it itself')
+      return 0
+    })
+    await sendOffloaded(lab, 'node1/a', 'eth0', [good])
     await capture.atLeast(1)
     await capture.stop()
-    t.equal(await lab.drops('node1', 'malformed'), before + 3)
+    t.equal(await lab.drops('node1', 'malformed'), before + passed)
     t.same(capture.frames().map(frame => frame.toString('hex', 0, 34)),
       [Buffer.from(octets).toString('hex', 0, 34)], 'the good one, with the headers it has')
   })

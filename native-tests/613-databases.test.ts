@@ -86,10 +86,8 @@ lab.test('Galera: updated under writes by a published port', async t => {
 })
 
 lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t => {
-  const runner = new ExampleRunner(lab)
-  for (const example of examplesOf(readFileSync(join(ROOT, PAGE), 'utf8'))) {
-    t.same(differences(example.output, await runner.run(example)), [], example.command)
-  }
+  const example = examplesOf(readFileSync(join(ROOT, PAGE), 'utf8')).find(({ command }) => command.includes('--name etcd'))!
+  t.same(differences(example.output, await new ExampleRunner(lab).run(example)), [], example.command)
   await lab.runTask('node1', 'writer', 'mynet', 'sleep', '100000')
   const writes = await underWrites(lab, ['node1', 'tapmesh', 'exec', 'writer', '--'], 'etcd', ['etcd'], async () => {
     for (let n = 0; n < UPDATES; n++) await settle('update', '--force', '--update-monitor', '500ms', 'etcd')

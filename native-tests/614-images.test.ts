@@ -8,7 +8,7 @@ import { type KernelState, kernelState } from './lib/kernel-state.ts'
 import { useLab } from './lib/lab.ts'
 import { underLoad } from './lib/request-load.ts'
 import { liveTasksOf, serviceOf, untilLed, untilRunning } from './lib/services.ts'
-import { until } from './lib/wait.ts'
+import { until, within } from './lib/wait.ts'
 
 const SETTLED_MS = 60_000
 const lab = useLab({ nodes: 2, peers: 'cluster', registry: true,
@@ -21,6 +21,7 @@ const tasksOf = (name: string) => lab.api<ServiceTaskView[]>(NODE, `services/${n
 const urls = ['192.168.56.11', '192.168.56.12'].map(address => `http://${address}:8080/`)
 
 let before: KernelState
+let silentCreated: Promise<unknown>
 
 /** A registry that wants a password, and one that takes connections and never answers. */
 const REGISTRIES = `cat >/run/closed.yml <<'YAML'
@@ -42,7 +43,7 @@ lab.test('a registry with two images', async t => {
     await lab.sh(node, `for port in 5001 5002; do printf '[[registry]]\nlocation = "registry:%s"\ninsecure = true\n' $port; done >>/etc/containers/registries.conf`)
   }
   // It takes long until such a registry is given up.
-  lab.start(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'silent', 'registry:5002/web:1')
+  silentCreated = lab.start(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'silent', 'registry:5002/web:1').ended
   await pushImage(lab, NODE, 'web:1', { word: 'one', changes: ['ENV A=b', 'VOLUME /data', 'WORKDIR /www'] })
   await pushImage(lab, NODE, 'web:2', { word: 'two' })
   t.match(await tapmesh('image', 'pull', 'web:1'), 'registry:5000/web:1')
@@ -114,7 +115,8 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
     ['silent', 'registry:5002/web:1', /^No such image: registry:5002\/web:1 \(no answer for 30 seconds\)$/],
   ]
   await Promise.all(rows.map(async ([name, image, says]) => {
-    if (name !== 'silent') await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
+    if (name === 'silent') await within('it is created', silentCreated, SETTLED_MS)
+    else await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
     const task = await until(`${name} is rejected`, async () =>
       (await tasksOf(name)).find(({ state }) => state === 'rejected'), 2 * SETTLED_MS)
     t.match(task.error, says)
