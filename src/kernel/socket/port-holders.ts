@@ -1,6 +1,8 @@
-// Which programs of this machine have which ports: /proc/net of the thread's own network namespace,
+// Which programs of this machine have which ports: the sockets of a network namespace,
 // and the descriptors of all processes.
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { withNetns } from '../namespace/netns.ts'
+import { type Listener, tcpListeners } from './tcp-listeners.ts'
 
 type Transport = 'tcp' | 'udp'
 type HeldPort = Readonly<{
@@ -22,8 +24,30 @@ const INODE_FIELD = 9
 
 /** Ports on which somebody waits for others, of IPv4 and IPv6. One may be there several times. */
 export function heldPorts(): HeldPort[] {
-  return (['tcp', 'udp'] as const).flatMap(protocol => ['', '6'].flatMap(family =>
-    portsIn(readTable(`/proc/net/${protocol}${family}`), protocol)))
+  return [...tcpPorts('self'), ...portsByProc('self', 'udp')]
+}
+
+function tcpPorts(pid: number | 'self'): HeldPort[] {
+  return (pid === 'self' ? tcpListeners() : listenersBeside(pid))?.map(({ address, inode, port }) => ({
+    protocol: 'tcp', port, inode: String(inode), isLocal: LOOPBACK.test(address.swap32().toString('hex').toUpperCase()),
+  })) ?? portsByProc(pid, 'tcp')
+}
+
+/** Null also when the process has ended, or we may not go there. */
+function listenersBeside(pid: number): Listener[] | null {
+  let fd: number | undefined
+  try {
+    fd = openSync(`/proc/${pid}/ns/net`, 'r')
+    return withNetns(fd, tcpListeners)
+  } catch {
+    return null
+  } finally {
+    if (fd !== undefined) closeSync(fd)
+  }
+}
+
+function portsByProc(pid: number | 'self', protocol: Transport): HeldPort[] {
+  return ['', '6'].flatMap(family => portsIn(readTable(`/proc/${pid}/net/${protocol}${family}`), protocol))
 }
 
 /** Ports from which the kernel chooses for who names none: ip_local_port_range, ip-sysctl.rst. */
@@ -40,8 +64,7 @@ export function localPortRange(): Readonly<{ first: number; last: number }> {
  */
 export function openPorts(pid: number, served: readonly string[] = []): Set<string> {
   const { first, last } = localPortRange()
-  const held = (['tcp', 'udp'] as const).flatMap(protocol => ['', '6'].flatMap(family =>
-    portsIn(readTable(`/proc/${pid}/net/${protocol}${family}`), protocol)))
+  const held = [...tcpPorts(pid), ...portsByProc(pid, 'udp')]
   const isServer = ({ port, protocol }: HeldPort): boolean =>
     protocol === 'tcp' || port < first || port > last || served.includes(`${port}/udp`)
   return new Set(held.filter(one => !one.isLocal && isServer(one)).map(({ port, protocol }) => `${port}/${protocol}`))
@@ -49,8 +72,7 @@ export function openPorts(pid: number, served: readonly string[] = []): Set<stri
 
 /** Sockets by which others reach a TCP port in the network namespace of this process, by inode. */
 export function listeners(pid: number, port: number): Set<string> {
-  const held = ['tcp', 'tcp6'].flatMap(name => portsIn(readTable(`/proc/${pid}/net/${name}`), 'tcp'))
-  return new Set(held.filter(one => one.port === port && !one.isLocal).map(({ inode }) => inode))
+  return new Set(tcpPorts(pid).filter(one => one.port === port && !one.isLocal).map(({ inode }) => inode))
 }
 
 /** Whether the process has one of these sockets open. */

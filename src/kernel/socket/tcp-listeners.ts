@@ -1,0 +1,56 @@
+// Listening TCP sockets, by sock_diag(7). /proc/net/tcp says the same, but walks the table of all connections of the
+// machine for it: milliseconds, also where it is empty.
+import { AF_INET, AF_INET6, AF_NETLINK, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK } from '../constants.ts'
+import { addressOf, close, read, send, socket } from '../syscalls.ts'
+
+/** `address`: 4 or 16 octets. */
+export type Listener = Readonly<{ address: Buffer; port: number; inode: number }>
+
+// linux/netlink.h, linux/sock_diag.h, linux/inet_diag.h; offsets are from the netlink header.
+const NETLINK_SOCK_DIAG = 4
+const SOCK_DIAG_BY_FAMILY = 20
+const REQUEST_DUMP = 0x301
+const NLMSG_DONE = 3
+const IPPROTO_TCP = 6
+const STATE_LISTEN = 1 << 10
+const TYPE = 4
+const FLAGS = 6
+const BODY = 16
+const REQUEST = { octets: 72, states: 20 } as const
+const ANSWER = { port: 20, address: 24, inode: 84 } as const
+
+const answers = Buffer.alloc(32_768)
+
+/** Of the network namespace in which the calling thread is. Null: this kernel does not tell so. */
+export function tcpListeners(): Listener[] | null {
+  const fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG)
+  if (fd < 0) return null
+  try {
+    const [four, six] = [dump(fd, AF_INET), dump(fd, AF_INET6)]
+    return four === null || six === null ? null : [...four, ...six]
+  } finally {
+    close(fd)
+  }
+}
+
+/** The kernel makes each part of its answer within our calls, so none is waited for. */
+function dump(fd: number, family: number): Listener[] | null {
+  const request = Buffer.alloc(REQUEST.octets)
+  request.writeUInt32LE(REQUEST.octets)
+  request.writeUInt16LE(SOCK_DIAG_BY_FAMILY, TYPE)
+  request.writeUInt16LE(REQUEST_DUMP, FLAGS)
+  request.set([family, IPPROTO_TCP], BODY)
+  request.writeUInt32LE(STATE_LISTEN, REQUEST.states)
+  send(fd, request, 0)
+  const found: Listener[] = []
+  for (;;) {
+    const octets = read(fd, addressOf(answers), answers.length)
+    if (octets <= 0) return null
+    for (let at = 0; at < octets; at += (answers.readUInt32LE(at) + 3) & ~3) {
+      const type = answers.readUInt16LE(at + TYPE)
+      if (type !== SOCK_DIAG_BY_FAMILY) return type === NLMSG_DONE && answers.readInt32LE(at + BODY) === 0 ? found : null
+      found.push({ port: answers.readUInt16BE(at + ANSWER.port), inode: answers.readUInt32LE(at + ANSWER.inode),
+        address: Buffer.copyBytesFrom(answers, at + ANSWER.address, family === AF_INET ? 4 : 16) })
+    }
+  }
+}
