@@ -87,6 +87,7 @@ lab.test('on a healthy lab all is open, and nothing is said', async t => {
 lab.test('closed one way: said by both ends, the log and the doctor, whose command opens it', async t => {
   await drop(FAR, 'ip saddr 192.168.56.11 udp dport 4789')
   const beganMs = performance.now()
+  await untilWays(NEAR, FAR, 'closed open') // what was found within the last second is not looked at again
   t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED])
   t.comment(`known after ${Math.round(performance.now() - beganMs)} ms`)
   t.match(await typedAt(lab, FAR, 'tapmesh peers'), [/TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED])
@@ -176,10 +177,13 @@ lab.test('a node of the release knows no probes: unknown, never closed, and it g
   await untilWays(NEAR, FAR, 'unknown unknown')
   const probes = async (): Promise<number> => (await lab.status(NEAR)).cluster!.counters['tunnels.probesIn']!
   const before = await probes()
+  // Until its silence was noticed, it was taken for the daemon before it.
+  await untilWays('node2', FAR, 'unknown unknown')
+  const early = await lab.drops(FAR, 'bad_vni')
   await until('node2 was looked at twice more', async () =>
     await ways(NEAR, 'node2') === 'open open' && await probes() >= before + 2)
   t.equal(await ways(NEAR, FAR), 'unknown unknown')
-  t.equal(await lab.drops(FAR, 'bad_vni'), 0)
+  t.equal(await lab.drops(FAR, 'bad_vni'), early)
   t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, /^node2 .* open /, /^node3 .* unknown /])
   t.match(await old.tapmesh(FAR, 'peers'), /node1 .* alive /)
   await old.daemon(FAR, 'stop')

@@ -33,6 +33,8 @@ lab.test('what is counted by peer is what was sent, on both sides', async t => {
   await lab.bareTask('node1', 'a', 'mynet')
   await lab.bareTask('node2', 'b', 'mynet')
   const address = (await lab.task('node2', 'b')).endpoints[0]!.address
+  // Else they tell of their multicast groups meanwhile.
+  for (const task of ['node1/a', 'node2/b']) await lab.out(task, 'sysctl', 'net.ipv6.conf.eth0.disable_ipv6=1')
   await until('b to answer a', async () => (await lab.run('node1/a', 'ping', '-c1', '-W1', address)).code === 0)
   const before = await links()
   await lab.out('node1/a', 'ping', '-q', '-i', '0.01', '-c', String(PINGS), '-s', '1000', address)

@@ -5,6 +5,7 @@ import type { ClusterLink } from '../records/link.ts'
 import { ClusterRecords } from '../records/records.ts'
 import { emptyState } from '../storage/state.ts'
 import { type Published, Publisher } from './publisher.ts'
+import { TrafficTable } from './traffic.ts'
 
 function publisherOf() {
   const clock = new FakeClock(1000)
@@ -15,7 +16,7 @@ function publisherOf() {
     if (all.length !== 2) throw new Error('each worker has tables of its own')
   } }
   const published = { state: emptyState(), taps: new Map(), awaited: new Set(), host: null,
-    link: null as ClusterLink | null, datapath, networksInUse: () => [], log: { warn: () => {} } }
+    link: null as ClusterLink | null, datapath, traffic: new TrafficTable(2), networksInUse: () => [], log: { warn: () => {} } }
   const publisher = new Publisher(published as unknown as Published, clock)
   return { clock, published, publisher, images: () => images }
 }
@@ -23,7 +24,7 @@ function publisherOf() {
 /** @param written how many rows each call of setEndpoints() changes */
 function linkOf(written: number): ClusterLink {
   const records = new ClusterRecords()
-  return { records, nodeId: 'one', setEndpoints: () => { records.revision += written },
+  return { records, nodeId: 'one', sealing: { tunnels: () => [] }, setEndpoints: () => { records.revision += written },
     imageRows: () => ({ networks: new Set(), members: [], endpoints: [] }) } as unknown as ClusterLink
 }
 
