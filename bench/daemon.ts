@@ -80,7 +80,8 @@ async function restarting(): Promise<boolean> {
   const before = await sleepers()
   const tookMs = await timedMs(lab('daemon', 'node2', 'restart'))
   await pause(REST_SECONDS * 1000)
-  const ended = new Set(before).difference(new Set(await sleepers())).size
+  const after = await sleepers()
+  const ended = before.filter(pid => !after.includes(pid)).length
   const isCalledDead = (await lab('logs', 'node1') + await lab('logs', 'node3')).includes('"change":"failed"')
   say(`restart under ${RESTARTED_TASKS} tasks`, `${tookMs} ms, ${ended} ended, ${isCalledDead ? '' : 'not '}called dead`)
   return tookMs < RESTART_MAX_MS && ended === 0 && !isCalledDead

@@ -26,6 +26,8 @@ const KERNELS = '192.168.56.1'
 const INNER_AT = 14 + 20 + 8 + 8
 const OUTER_SOURCE_AT = 26
 const MTU = 1450
+/** Of a packet socket Linux 7.3 takes no smaller segments of TCP: it makes them so large. */
+const TCP_SEGMENT_MIN = 8
 const URL = `http://${B.address}:8000`
 const STREAM_OCTETS = 1_000_000
 /** RFC 9293 section 3.1 */
@@ -46,13 +48,14 @@ function fits(frame: SuperFrame): boolean {
   const heads = frame.octets.length - frame.payload.length - 14
   // The kernel takes a frame that is one segment for a single one, and changes nothing in it.
   return heads + frame.size <= MTU && frame.payload.length > frame.size
+    && (frame.spec.protocol === UDP || frame.size >= TCP_SEGMENT_MIN)
 }
 
 function superFrames(): SuperFrame[] {
   const special: Partial<SuperSpec>[] = [
     {}, { version: 6 }, { protocol: UDP }, { version: 6, protocol: UDP },
     { flags: ACK | 0x89, segments: 3 }, { id: 0xfffe, sequence: 0xffffff00 },
-    { size: 1, segments: 30 }, { segments: 64, size: 1000 }, { tos: 0xb9 }, { options: 10 },
+    { size: TCP_SEGMENT_MIN, segments: 30 }, { size: 1, segments: 30, protocol: UDP }, { segments: 64, size: 1000 }, { tos: 0xb9 }, { options: 10 },
     { version: 6, options: 1 }, { version: 6, options: 2, protocol: UDP },
     { fill: 'ones' }, { fill: 'zeros', protocol: UDP }, { fragment: 0 },
   ]

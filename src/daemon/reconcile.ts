@@ -1,5 +1,6 @@
 // What is wanted against what the kernel has: at start, and then again and again. Every step is a
 // "set", so doing it once more changes nothing when all is well.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Core } from './core.ts'
 import type { WayOut } from './egress/way-out.ts'
 import type { EngineEndpoints } from './engines/endpoints.ts'
@@ -11,6 +12,8 @@ import type { Tasks } from './tasks/tasks.ts'
 export const RECONCILE_MS = 10_000
 /** Most of the time a task waits for answers of the kernel, so others are taken up meanwhile. */
 const RECOVERED_AT_ONCE = 8
+/** Of more tasks than these, all get their frames and names first, and are reconciled once the daemon answers. */
+const THOROUGH_TASKS_MAX = 32
 
 /** Take up all that the state knows of: half-made tasks are undone, whole ones attached again. */
 export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndpoints): Promise<void> {
@@ -21,8 +24,9 @@ export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndp
   const count = waiting.length
   const takeTurns = async () => {
     for (let task = waiting.shift(); task !== undefined; task = waiting.shift()) {
-      await recoverOne(core, tasks, engines, task)
+      await recoverOne(core, tasks, engines, task, count > THOROUGH_TASKS_MAX)
       core.awaited.delete(task.id)
+      await nextTurn() // the mesh is answered meanwhile
     }
   }
   await core.inOneGo(async () => {
@@ -34,13 +38,14 @@ export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndp
     'tasks taken up')
 }
 
-async function recoverOne(core: Core, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord): Promise<void> {
+async function recoverOne(core: Core, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord,
+  isHurried: boolean): Promise<void> {
   try {
     if (!task.complete) {
       core.log.warn({ task: task.name }, 'half-made task undone')
       await tasks.discard(task)
     } else if (task.state === 'exited' || task.state === 'failed') await tasks.tidy(task)
-    else if (!await engines.look(task)) await tasks.recover(task)
+    else if (!await engines.look(task)) await tasks.recover(task, isHurried)
   } catch (error) {
     task.error = String(error instanceof Error ? error.message : error)
     core.log.error({ task: task.name, err: error }, 'task not taken up')
@@ -68,6 +73,7 @@ export class Reconciler {
 
   start(): void {
     this.#timer = setInterval(() => this.soon(), RECONCILE_MS)
+    if (this.#core.state.tasks.length > THOROUGH_TASKS_MAX) this.soon()
   }
 
   stop(): void {

@@ -71,7 +71,7 @@ export class DnsServers {
     const served = this.#served.get(task.id)
     if (inode === null) return
     try {
-      if (served?.inode === inode) served.sockets.look(netns)
+      if (served?.inode === inode) served.sockets.look()
       else this.#serve(task, netns, inode)
       this.#once.forget(task.id)
     } catch (error) {

@@ -10,7 +10,7 @@ import { KernelError } from '../../base/errors.ts'
 import { parseIpv4 } from '../../base/text.ts'
 import { QUERY_OCTETS_MAX } from '../../cluster/dns/message.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
-import { filterGeneration, removeTable, rewritePort } from '../../kernel/firewall/port-rewrite.ts'
+import { filterGeneration, openFilter, removeTable, rewritePort } from '../../kernel/firewall/port-rewrite.ts'
 import { withNetns } from '../../kernel/namespace/netns.ts'
 import { openBound } from '../../kernel/socket/listening.ts'
 import { framed } from './upstream.ts'
@@ -46,6 +46,8 @@ export class DnsSockets {
   readonly #streams = new Set<Socket>()
   readonly #address: number
   readonly #port: number
+  /** A socket to the task's packet filter; -1: the kernel rewrites no ports. */
+  readonly #filter: number
   /** Of the packet filter, when the rules were made. */
   #generation: number
   #isClosed = false
@@ -60,9 +62,10 @@ export class DnsSockets {
   }
 
   /** Takes the descriptors over. */
-  private constructor({ generation, port, tcp, udp }: Opened, parts: DnsSocketsParts) {
+  private constructor({ filter, generation, port, tcp, udp }: Opened, parts: DnsSocketsParts) {
     this.#address = parseIpv4(parts.address)
     this.#port = port
+    this.#filter = filter
     this.#generation = generation
     const { answer, onFailure, onFull } = parts
     const fail = (error: Error): void => {
@@ -89,11 +92,9 @@ export class DnsSockets {
    * Make the rules again if somebody has changed the packet filter of the task since.
    * @throws KernelError
    */
-  look(netns: string): void {
-    if (this.#port === DNS_PORT) return
-    withNetns(netns, () => {
-      if (filterGeneration() !== this.#generation) this.#generation = rewriteHere(this.#address, this.#port)
-    })
+  look(): void {
+    if (this.#filter < 0 || filterGeneration(this.#filter) === this.#generation) return
+    this.#generation = rewrite(this.#filter, this.#address, this.#port)
   }
 
   /** The namespace is free of us when this returns, but for rules that lead nowhere. */
@@ -102,6 +103,7 @@ export class DnsSockets {
     this.#isClosed = true
     this.#udp.close()
     this.#tcp.close()
+    if (this.#filter >= 0) closeDescriptor(this.#filter)
     for (const stream of this.#streams) stream.destroy()
   }
 
@@ -128,25 +130,28 @@ export function removeNameRules(netns: string): void {
   }
 }
 
-type Opened = Readonly<{ udp: number; tcp: number; port: number; generation: number }>
+type Opened = Readonly<{ udp: number; tcp: number; port: number; filter: number; generation: number }>
 
 function openHere(address: number, onLack: DnsSocketsParts['onLack']): Opened {
   const served = openBoth(address, SERVED_PORT, SERVED_PORTS)
+  let filter = -1
   try {
-    return { ...served, generation: rewriteHere(address, served.port) }
+    filter = openFilter()
+    return { ...served, filter, generation: rewrite(filter, address, served.port) }
   } catch (error) {
+    if (filter >= 0) closeDescriptor(filter)
     closeDescriptor(served.udp)
     closeDescriptor(served.tcp)
     if (!(error instanceof KernelError)) throw error
     onLack(error)
-    return { ...openBoth(address, DNS_PORT, 1), generation: 0 }
+    return { ...openBoth(address, DNS_PORT, 1), filter: -1, generation: 0 }
   }
 }
 
 /** @returns the generation of the packet filter with the rules */
-function rewriteHere(address: number, served: number): number {
-  rewritePort({ table: FILTER_TABLE, address, port: DNS_PORT, served })
-  return filterGeneration()
+function rewrite(filter: number, address: number, served: number): number {
+  rewritePort(filter, { table: FILTER_TABLE, address, port: DNS_PORT, served })
+  return filterGeneration(filter)
 }
 
 /** Both sockets at one port, the first of `tries` from `port` downwards that is free. */

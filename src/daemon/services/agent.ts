@@ -62,6 +62,8 @@ export class ServiceAgent {
   #events: LocalEvent[] = []
   readonly #steps: Throttle
   #isStopped = false
+  /** Tasks of which it is being found out where they listen. */
+  #learning = 0
 
   constructor(parts: AgentParts) {
     this.#parts = parts
@@ -238,7 +240,10 @@ export class ServiceAgent {
   /** Tell on how many ports a task listens, unless that is `known`. */
   async #learn(id: string, openPorts: OpenPorts, known: number | undefined): Promise<void> {
     const link = this.#link
-    const listens = await listeningPorts(openPorts, this.#parts.clock)
+    await this.#parts.tasks.recovered
+    this.#learning += 1
+    const listens = await listeningPorts(openPorts, this.#parts.clock, () => this.#learning - 1)
+    this.#learning -= 1
     if (listens !== null && listens !== known) this.#tell(link, { type: 'listening', task: id, listens })
   }
 

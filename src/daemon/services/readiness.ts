@@ -17,6 +17,9 @@ const LOOK_MIN_MS = 50
 const LOOK_MAX_MS = 15_000
 /** What took long until now is looked at less often. */
 const LOOKS_PER_AGE = 10
+/** For each other task whose ports are not known: before the first look, and between two. */
+const STAGGER_MS = 10
+const CROWD_MS = 200
 const PORTS_NAMED_MAX = 3
 
 export type Awaited = Readonly<{
@@ -76,10 +79,13 @@ export async function untilReady(openPorts: OpenPorts, awaited: Awaited, clock: 
 
 /**
  * For tasks that come after this one.
+ * @param others how many tasks are looked at so besides: among many each waits longer, up to its age
  * @returns on how many ports it listens; null: on none, or it has ended
  */
-export async function listeningPorts(openPorts: OpenPorts, clock: Clock): Promise<number | null> {
+export async function listeningPorts(openPorts: OpenPorts, clock: Clock, others = () => 0): Promise<number | null> {
   const beganMs = clock.nowMs()
+  // After a restart all come at once.
+  if (others() > 0) await delay(others() * STAGGER_MS, undefined, { ref: false })
   for (let ageMs = 0; ageMs < LEARN_MS; ageMs = clock.nowMs() - beganMs) {
     const open = openPorts()
     if (open === null) return null
@@ -87,7 +93,7 @@ export async function listeningPorts(openPorts: OpenPorts, clock: Clock): Promis
       await delay(SETTLED_MS, undefined, { ref: false })
       return openPorts()?.size ?? null
     }
-    await delay(lookMs(ageMs), undefined, { ref: false })
+    await delay(Math.max(lookMs(ageMs), Math.min(ageMs, others() * CROWD_MS)), undefined, { ref: false })
   }
   return null
 }

@@ -30,8 +30,7 @@ export async function setLoopbackUp(netns: string): Promise<void> {
  */
 export async function openEndpoint(netns: string, endpoint: EndpointRecord,
   network: NetworkRecord, kind: TapKind): Promise<Tap> {
-  const offload = tapOffload(kind.offload)
-  const tap = withNetns(netns, () => makeTap({ ...kind, name: endpoint.interface, offload }))
+  const tap = openTap(netns, endpoint, kind)
   try {
     await configureEndpoint(netns, endpoint, network)
     return tap
@@ -39,6 +38,11 @@ export async function openEndpoint(netns: string, endpoint: EndpointRecord,
     closeTap(tap)
     throw error
   }
+}
+
+/** The same without a look at its addresses. */
+export function openTap(netns: string, endpoint: EndpointRecord, kind: TapKind): Tap {
+  return withNetns(netns, () => makeTap({ ...kind, name: endpoint.interface, offload: tapOffload(kind.offload) }))
 }
 
 /** Set what the endpoint's device must have. */

@@ -24,7 +24,7 @@ import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } fro
 import { Volumes } from '../volumes/volumes.ts'
 import { backgroundReason } from './background.ts'
 import { TaskCgroups } from './cgroups.ts'
-import { answerDatagrams, netnsOf, openEndpoint, removeNetns } from './endpoints.ts'
+import { answerDatagrams, netnsOf, openEndpoint, openTap, removeNetns } from './endpoints.ts'
 import { execPlaceOf } from './exec-place.ts'
 import { taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
@@ -86,6 +86,11 @@ export class Tasks {
   /** All tasks from before a restart. */
   areRecovered(): void {
     this.#recovered.resolve()
+  }
+
+  /** Settles when all tasks from before the start are taken up. */
+  get recovered(): Promise<void> {
+    return this.#recovered.promise
   }
 
   list(): TaskView[] {
@@ -169,23 +174,31 @@ export class Tasks {
     return this.#viewOf(task)
   }
 
-  /** Make the namespace and every endpoint that is not held yet, and publish them. */
-  async attach(task: TaskRecord): Promise<void> {
+  /**
+   * Make the namespace and every endpoint that is not held yet, and publish them.
+   * @param isKept its namespace is there: only what went with the last daemon is made, devices held and names served
+   */
+  async attach(task: TaskRecord, isKept = false): Promise<void> {
     if (task.handedOver !== undefined) return // it has none yet
     const netns = netnsOf(task)
-    writeTaskFiles(this.#core, task)
-    await ensureNetns(this.#core, task)
+    if (!isKept) {
+      writeTaskFiles(this.#core, task)
+      await ensureNetns(this.#core, task)
+    }
     const opened = new Map<number, Tap>()
     try {
       for (const endpoint of task.endpoints) {
         if (this.#core.taps.has(endpoint.portId)) continue
         const network = this.#core.inUse(this.#networks.find(endpoint.network))
-        const tap = await openEndpoint(netns, endpoint, network, this.#core.tapKind)
+        const tap = isKept ? openTap(netns, endpoint, this.#core.tapKind)
+          : await openEndpoint(netns, endpoint, network, this.#core.tapKind)
         opened.set(endpoint.portId, tap)
         this.#noteKind(task, endpoint, tap)
       }
-      await answerDatagrams(this.#core, task)
-      await this.#wayOut.attach(task)
+      if (!isKept) {
+        await answerDatagrams(this.#core, task)
+        await this.#wayOut.attach(task)
+      }
       this.#dns.look(task)
     } catch (error) {
       for (const tap of opened.values()) closeTap(tap)
@@ -205,14 +218,17 @@ export class Tasks {
       'device of one queue from before: one worker reads it until the task is made anew')
   }
 
-  /** Take up a task from before a restart: its process may live, or have ended meanwhile. */
-  async recover(task: TaskRecord): Promise<void> {
+  /**
+   * Take up a task from before a restart: its process may live, or have ended meanwhile.
+   * @param isHurried what the kernel has kept of it is looked at by the next reconciling
+   */
+  async recover(task: TaskRecord, isHurried: boolean): Promise<void> {
     this.#cgroups.gather(task)
     const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
     this.#streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
-    await this.attach(task)
+    await this.attach(task, isHurried && task.givenNetns === null && restoreNetns(this.#core, task))
     if (lives) this.#watch(task, adoptProcess(task.pid!, task.pidStart!))
   }
 

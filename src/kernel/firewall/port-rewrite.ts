@@ -76,17 +76,27 @@ const REPLY_OCTETS = 8192
 const REPLIES_MAX = 64
 
 /**
+ * A socket to the packet filter of the network namespace of the calling thread. To close one right after a change
+ * waits for a grace period of RCU, some ten milliseconds: who changes many namespaces keeps them.
+ * @throws KernelError
+ */
+export function openFilter(): number {
+  return checkResult('socket', sys.socket(AF_NETLINK,
+    SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), { protocol: 'netfilter' })
+}
+
+/**
  * Make the rules, or make them anew; all at once.
  * @throws KernelError when the kernel has no nf_tables, or does not let us
  */
-export function rewritePort({ address, port, served, table }: PortRewrite): void {
+export function rewritePort(filter: number, { address, port, served, table }: PortRewrite): void {
   // Tables, chains and rules name their table by an attribute of the same number.
   const name = attribute(NFTA_TABLE_NAME, text(table))
   const incoming = { chain: 'in', hook: NF_INET_LOCAL_IN, priority: PRIORITY_IN, address,
     addressAt: IPV4_DESTINATION, portAt: DESTINATION_PORT, from: port, to: served }
   const outgoing = { chain: 'out', hook: NF_INET_LOCAL_OUT, priority: PRIORITY_OUT, address,
     addressAt: IPV4_SOURCE, portAt: SOURCE_PORT, from: served, to: port }
-  ask([
+  ask(filter, [
     message(NFNL_MSG_BATCH_BEGIN, 0, 0, NFNL_SUBSYS_NFTABLES),
     tableMessage(NFT_MSG_NEWTABLE, NLM_F_CREATE, name),
     tableMessage(NFT_MSG_DELTABLE, 0, name), // with what was in it; now it is there surely
@@ -108,17 +118,22 @@ export function rewritePort({ address, port, served, table }: PortRewrite): void
 /** Take the rules away; that there are none is no error. @throws KernelError as rewritePort */
 export function removeTable(table: string): void {
   const name = attribute(NFTA_TABLE_NAME, text(table))
-  ask([
-    message(NFNL_MSG_BATCH_BEGIN, 0, 0, NFNL_SUBSYS_NFTABLES),
-    tableMessage(NFT_MSG_NEWTABLE, NLM_F_CREATE, name), // so that there is one to delete
-    tableMessage(NFT_MSG_DELTABLE, 0, name),
-    message(NFNL_MSG_BATCH_END, 0, 0, NFNL_SUBSYS_NFTABLES),
-  ])
+  const filter = openFilter()
+  try {
+    ask(filter, [
+      message(NFNL_MSG_BATCH_BEGIN, 0, 0, NFNL_SUBSYS_NFTABLES),
+      tableMessage(NFT_MSG_NEWTABLE, NLM_F_CREATE, name), // so that there is one to delete
+      tableMessage(NFT_MSG_DELTABLE, 0, name),
+      message(NFNL_MSG_BATCH_END, 0, 0, NFNL_SUBSYS_NFTABLES),
+    ])
+  } finally {
+    sys.close(filter)
+  }
 }
 
 /** Another number after each change of anybody to the packet filter of this namespace. */
-export function filterGeneration(): number {
-  const [reply] = ask([tableMessage(NFT_MSG_GETGEN, 0)])
+export function filterGeneration(filter: number): number {
+  const [reply] = ask(filter, [tableMessage(NFT_MSG_GETGEN, 0)])
   // One attribute after both headers.
   const isThere = reply !== undefined && reply.length >= HEADER_OCTETS + 12
     && reply.readUInt16LE(HEADER_OCTETS + 6) === NFTA_GEN_ID
@@ -210,23 +225,19 @@ function u16(value: number): Buffer {
 }
 
 /** The kernel does all of it before send(2) returns, and what it has to say waits then. */
-function ask(messages: Buffer[]): Buffer[] {
-  const fd = checkResult('socket', sys.socket(AF_NETLINK,
-    SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), { protocol: 'netfilter' })
-  try {
-    checkResult('send', sys.send(fd, Buffer.concat(messages), 0), { protocol: 'netfilter' })
-    const replies: Buffer[] = []
-    while (replies.length < REPLIES_MAX) {
-      const memory = new Uint8Array(REPLY_OCTETS)
-      const length = sys.read(fd, sys.addressOf(memory), REPLY_OCTETS)
-      if (length === -EAGAIN) break
-      const reply = Buffer.from(memory.buffer, 0, checkResult('read', length, {}))
-      const result = reply.readUInt16LE(4) === NLMSG_ERROR ? reply.readInt32LE(HEADER_OCTETS) : 0
-      if (result < 0) throw new KernelError('nf_tables', -result, {})
-      replies.push(reply)
-    }
-    return replies
-  } finally {
-    sys.close(fd)
+function ask(fd: number, messages: Buffer[]): Buffer[] {
+  checkResult('send', sys.send(fd, Buffer.concat(messages), 0), { protocol: 'netfilter' })
+  const replies: Buffer[] = []
+  while (replies.length < REPLIES_MAX) {
+    const memory = new Uint8Array(REPLY_OCTETS)
+    const length = sys.read(fd, sys.addressOf(memory), REPLY_OCTETS)
+    if (length === -EAGAIN) break
+    replies.push(Buffer.from(memory.buffer, 0, checkResult('read', length, {})))
   }
+  // Only when all are read: none is to be taken for the answer to the next question.
+  for (const reply of replies) {
+    const result = reply.readUInt16LE(4) === NLMSG_ERROR ? reply.readInt32LE(HEADER_OCTETS) : 0
+    if (result < 0) throw new KernelError('nf_tables', -result, {})
+  }
+  return replies
 }

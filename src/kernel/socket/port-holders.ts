@@ -63,10 +63,13 @@ export function localPortRange(): Readonly<{ first: number; last: number }> {
  * @param served ports of servers for certain
  */
 export function openPorts(pid: number, served: readonly string[] = []): Set<string> {
-  const { first, last } = localPortRange()
   const held = [...tcpPorts(pid), ...portsByProc(pid, 'udp')]
-  const isServer = ({ port, protocol }: HeldPort): boolean =>
-    protocol === 'tcp' || port < first || port > last || served.includes(`${port}/udp`)
+  let range: ReturnType<typeof localPortRange> | undefined
+  const isServer = ({ port, protocol }: HeldPort): boolean => {
+    if (protocol === 'tcp' || served.includes(`${port}/udp`)) return true
+    range ??= localPortRange()
+    return port < range.first || port > range.last
+  }
   return new Set(held.filter(one => !one.isLocal && isServer(one)).map(({ port, protocol }) => `${port}/${protocol}`))
 }
 
