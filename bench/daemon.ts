@@ -19,7 +19,7 @@ const NODES = ['node1', 'node2', 'node3']
 const CURL = 'curl -sS --fail-with-body --unix-socket /run/tapmesh/tapmesh.sock'
 const PID = '$(cat /run/tapmesh/tapmesh.pid)'
 /** Those that look, and those that change something. */
-const COMMANDS = ['status', 'service ls', 'node ls', 'network create spare', 'network rm spare']
+const COMMANDS = ['status', 'service ls', 'node ls', 'network create NAME', 'network rm NAME']
 
 const [tree = join(import.meta.dirname, '..')] = parseArgs({ allowPositionals: true }).positionals
 
@@ -94,7 +94,7 @@ async function starting(): Promise<boolean> {
   const tookMs = await timedMs(waitUntil(async () => {
     const node = NODES[round++ % NODES.length]!
     for (const command of COMMANDS) {
-      const seconds = await sh(node, `TIMEFORMAT=%R; { time tapmesh ${command} >/dev/null; } 2>&1`)
+      const seconds = await sh(node, `TIMEFORMAT=%R; { time tapmesh ${command.replace('NAME', `n${round}`)} >/dev/null 2>&3; } 3>&2 2>&1`)
       slowestMs.set(command, Math.max(slowestMs.get(command) ?? 0, Math.round(Number(seconds) * 1000)))
     }
     return await runningTasks() === STARTED_TASKS

@@ -218,6 +218,8 @@ async function restartOne(t: Test): Promise<void> {
   await untilWhole(lab)
   await untilEqual(lab, lab.nodes, SOON_MS)
   t.same(await sleepers(), before, 'none has ended, and none was started')
+  const [task] = (await lab.api<TaskView[]>('node2', 'tasks')).filter(({ service }) => service !== null).slice(-1)
+  t.match(await lab.tapmesh('node2', 'exec', task!.id, '--', 'ping', '-c1', '-w10', 'many0'), / 1 received/, 'names and frames')
   const said = (await lab.log('node2')).split('\n').slice(lines).filter(line => line !== '')
     .map(line => JSON.parse(line) as { msg: string; tasks?: number; tookMs?: number })
   const taken = said.findIndex(({ msg }) => msg === 'tasks taken up')

@@ -64,15 +64,15 @@ export class DnsServers {
     return new TaskNames(this.#parts, task)
   }
 
-  /** Serve the task, whose namespace and loopback are there; again changes nothing. */
-  look(task: TaskRecord): void {
+  /** Serve the task, whose namespace and loopback are there; again changes nothing. @param isKept see DnsSocketsParts */
+  look(task: TaskRecord, isKept = false): void {
     const netns = netnsOf(task)
     const inode = netnsInode(`${NETNS_DIRECTORY}/${netns}`)
     const served = this.#served.get(task.id)
     if (inode === null) return
     try {
       if (served?.inode === inode) served.sockets.look()
-      else this.#serve(task, netns, inode)
+      else this.#serve(task, netns, inode, isKept)
       this.#once.forget(task.id)
     } catch (error) {
       // The task runs without names, and the next look tries again.
@@ -80,12 +80,12 @@ export class DnsServers {
     }
   }
 
-  #serve(task: TaskRecord, netns: string, inode: number): void {
+  #serve(task: TaskRecord, netns: string, inode: number, isKept: boolean): void {
     this.#close(task.id) // another namespace has the name now
     const names = this.namesFor(task)
     const isOfEngine = task.endpoints.some(({ engineId }) => engineId !== undefined)
     const sockets = DnsSockets.open(netns, {
-      address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER,
+      address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER, isKept,
       answer: (octets, isTcp) => names.answer(octets, isTcp),
       onLack: error => this.#lacks(error),
       onFull: () => { this.#counts.streams_full += 1 },

@@ -21,6 +21,8 @@ export const SERVED_PORT = 65_053
 /** So many ports from there downwards are tried, where the task has the first. */
 const SERVED_PORTS = 16
 const FILTER_TABLE = 'tapmesh_names'
+/** Of a packet filter that nobody has changed. */
+const UNTOUCHED_GENERATION = 1
 /** Connections of one task at a time, and how long one may say nothing. */
 export const STREAMS_MAX = 16
 export const STREAM_IDLE_MS = 10_000
@@ -32,6 +34,8 @@ export type DnsSocketsParts = Readonly<{
   /** In the task's namespace, "127.0.0.11" */
   address: string
   answer: Answer
+  /** The rules of an earlier daemon are taken for good until the next look(). */
+  isKept?: boolean
   /** The kernel does not rewrite ports, so the sockets are at port 53 itself. */
   onLack: (error: KernelError) => void
   /** A connection was refused, because there are STREAMS_MAX. */
@@ -58,7 +62,7 @@ export class DnsSockets {
    * @throws KernelError EADDRINUSE when a process of the task has the port
    */
   static open(netns: string | number, parts: DnsSocketsParts): DnsSockets {
-    return new DnsSockets(withNetns(netns, () => openHere(parseIpv4(parts.address), parts.onLack)), parts)
+    return new DnsSockets(withNetns(netns, () => openHere(parseIpv4(parts.address), parts)), parts)
   }
 
   /** Takes the descriptors over. */
@@ -132,12 +136,13 @@ export function removeNameRules(netns: string): void {
 
 type Opened = Readonly<{ udp: number; tcp: number; port: number; filter: number; generation: number }>
 
-function openHere(address: number, onLack: DnsSocketsParts['onLack']): Opened {
+function openHere(address: number, { isKept = false, onLack }: DnsSocketsParts): Opened {
   const served = openBoth(address, SERVED_PORT, SERVED_PORTS)
   let filter = -1
   try {
     filter = openFilter()
-    return { ...served, filter, generation: rewrite(filter, address, served.port) }
+    const hasRules = isKept && served.port === SERVED_PORT && filterGeneration(filter) > UNTOUCHED_GENERATION
+    return { ...served, filter, generation: hasRules ? UNTOUCHED_GENERATION : rewrite(filter, address, served.port) }
   } catch (error) {
     if (filter >= 0) closeDescriptor(filter)
     closeDescriptor(served.udp)

@@ -6,10 +6,11 @@ import {
   obstaclesOf, SUBNETS_TOLD_MAX, type Taken, takenByAddress, takenByRoute, widestSubnets,
 } from '../../cluster/networks/subnets.ts'
 import { addresses } from '../../kernel/netlink/address.ts'
-import { links } from '../../kernel/netlink/link.ts'
+import { linkByIndex } from '../../kernel/netlink/link.ts'
 import { routes } from '../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import type { Core } from '../core.ts'
+import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import type { ClusterLink } from '../records/link.ts'
@@ -26,15 +27,20 @@ const SUBNETS_LOOK_MS = 10_000
  * @param exceptDevice what this one has is left out
  */
 export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promise<Taken[]> {
-  const names = new Map((await links(host)).map(link => [link.index, link.name]))
-  const nameOf = (device: number | null): string | null =>
-    device === null ? null : names.get(device) ?? null
-  const found = (await addresses(host)).filter(one => !one.address.includes(':')
-    && ![exceptDevice, INGRESS_DEVICE].includes(names.get(one.index)))
-  const hostAddresses = found.map(one =>
-    takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
-  const hostRoutes = (await routes(host))
-    .map(({ destination, device }) => ({ destination, device: nameOf(device) }))
+  const names = new Map<number | null, string | undefined>([[null, undefined]])
+  const lookUp = async (indexes: readonly (number | null)[]): Promise<void> => {
+    for (const index of indexes) if (!names.has(index)) names.set(index, (await linkByIndex(host, index!))?.name)
+  }
+  const all = (await addresses(host)).filter(one => !one.address.includes(':'))
+  await lookUp(all.map(({ index }) => index))
+  const hostAddresses = all.filter(one => ![exceptDevice, INGRESS_DEVICE].includes(names.get(one.index)))
+    .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
+  // Those to tasks are known without the names of their hundreds of devices.
+  const gateway = all.find(({ index }) => names.get(index) === GATEWAY_DEVICE)?.address
+  const others = (await routes(host)).filter(({ destination, source }) => source !== gateway || !destination.endsWith('/32'))
+  await lookUp(others.map(({ device }) => device))
+  const hostRoutes = others
+    .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))
     .filter(({ device }) => device === null || !(device === exceptDevice
       || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX)))
     .map(({ destination, device }) => takenByRoute(destination, device))

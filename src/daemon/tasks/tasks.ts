@@ -199,7 +199,7 @@ export class Tasks {
         await answerDatagrams(this.#core, task)
         await this.#wayOut.attach(task)
       }
-      this.#dns.look(task)
+      this.#dns.look(task, isKept)
     } catch (error) {
       for (const tap of opened.values()) closeTap(tap)
       throw error

@@ -1,7 +1,7 @@
 // Which device carries the underlay, asked in the ways in which people name it.
 import { AF_INET } from '../constants.ts'
 import { addresses } from './address.ts'
-import { links } from './link.ts'
+import { linkByIndex, links } from './link.ts'
 import { routes } from './route.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
@@ -40,6 +40,5 @@ export async function defaultRouteDevice(rt: Rtnetlink): Promise<string | null> 
     .filter(route => route.destination === DEFAULT_ROUTE && route.table === RT_TABLE_MAIN)
     .sort((a, b) => a.metric - b.metric)
   if (best === undefined || best.device === null) return null
-  const { device } = best
-  return (await links(rt)).find(link => link.index === device)?.name ?? null
+  return (await linkByIndex(rt, best.device))?.name ?? null
 }

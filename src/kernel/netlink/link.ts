@@ -62,8 +62,17 @@ export async function links(rt: Rtnetlink): Promise<Link[]> {
 export async function linkByName(rt: Rtnetlink, name: string): Promise<Link | null> {
   checkLinkName(name)
   const body = formatBody(netlink.rt.formatLink({}), [[IFLA_IFNAME, text(name)], NO_STATS])
+  return getLink(rt, body, name)
+}
+
+/** For who needs few names: the list of all links is long on a host with many tasks. */
+export function linkByIndex(rt: Rtnetlink, index: number): Promise<Link | null> {
+  return getLink(rt, formatBody(netlink.rt.formatLink({ index }), [NO_STATS]), index)
+}
+
+async function getLink(rt: Rtnetlink, body: Buffer, device: string | number): Promise<Link | null> {
   try {
-    return parseLink(await rt.get(GETLINK, body, { device: name }))
+    return parseLink(await rt.get(GETLINK, body, { device }))
   } catch (error) {
     if (error instanceof KernelError && error.errno === ENODEV) return null
     throw error
