@@ -250,6 +250,7 @@ lab.test('a node of the old release is named, does not know the network, and get
   await lab.sh('node3', `rm -r ${STATE}/*`)
   await until('node3 is down, and removed', async () => (await lab.run('node1', 'tapmesh', 'node', 'rm', 'node3')).code === 0, SETTLED_MS)
   await old.daemon('node3', 'start')
+  // While the keys that the removed one knew are being replaced.
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'worker'), NODE1)
   await untilWhole(lab, lab.nodes, SETTLED_MS)
   await untilEqual(lab, lab.nodes, SETTLED_MS)

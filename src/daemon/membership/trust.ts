@@ -1,6 +1,7 @@
 // Whom this node believes, and by which keys it speaks: rows are checked and signed here, the key
 // ring follows what managers made, and certificates are renewed in time.
 import type { Socket } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
 import { ConflictError } from '../../base/errors.ts'
 import { LogOnce } from '../../base/log-once.ts'
@@ -59,6 +60,8 @@ const FETCH_EVERY_MS = 5000
 const SWEEP_EVERY_MS = 60_000
 /** Between two requests for a certificate: who refused the last one does so for some time. */
 const RENEW_EVERY_MS = 10_000
+/** A timer may end a little before the clock says so. */
+const TIMER_SLACK_MS = 20
 const JOIN_CROWD = 'all connections of joiners are taken, most of them by one address'
 
 /** What it needs to know of the cluster, and to do in it: ClusterLife has it. */
@@ -123,7 +126,7 @@ export class ClusterTrust {
     this.#refused = new RateLimitedLog(host.log, host.clock, 'nobody was let in')
     this.#crowded = new RateLimitedLog(host.log, host.clock, JOIN_CROWD)
     this.joinAuthority = new JoinAuthority(
-      joinOptions(host, cluster, () => this.#identity, this.#isOut, this.#refused))
+      joinOptions(host, cluster, () => this.#identity, this.#isOut, this.#refused, () => this.#untilSwitched()))
     this.#server = new JoinServer({ joinAuthority: this.joinAuthority, identity,
       onCrowd: source => this.#crowded.warn(source, { limit: JOIN_CONNECTIONS_MAX }) })
     this.#timer = setInterval(() => this.#reconcile(), LOOK_MS)
@@ -244,6 +247,13 @@ export class ClusterTrust {
     this.#crowded.close()
     this.#server.close()
     this.#saver.close()
+  }
+
+  /** Right after a node was removed an old key still seals, which a newcomer does not get. */
+  async #untilSwitched(): Promise<void> {
+    const waitMs = this.#rollover.switchInMs()
+    if (waitMs > 0) await delay(waitMs + TIMER_SLACK_MS, undefined, { ref: false })
+    if (waitMs > -EPOCH_GRACE_MS) this.#cluster.node.setKeys(this.meshKeys())
   }
 
   #announceRing(): void {
@@ -453,7 +463,7 @@ const NAME_RETRY_MS = 2000
 /** @param refused whom nobody let in */
 function joinOptions({ clock, core, hasProgram, log, readContent, readLog, version }: ClusterHost, cluster: ClusterAccess,
   identity: () => Identity, isRemoved: (nodeId: string) => boolean,
-  refused: RateLimitedLog): JoinAuthorityOptions {
+  refused: RateLimitedLog, untilSwitched: () => Promise<void>): JoinAuthorityOptions {
   return {
     clock, version, identity, isRemoved, readContent, readLog, hasProgram,
     managers: () => cluster.managers().map(({ address }) => address),
@@ -461,7 +471,10 @@ function joinOptions({ clock, core, hasProgram, log, readContent, readLog, versi
     seeds: () => cluster.places(),
     observe: async (subject, body) => core.observers.get(subject)?.(body),
     reach: request => cluster.reachCaller.reach(request),
-    objection: candidate => objectionTo(candidate, cluster, identity()),
+    objection: async candidate => {
+      if (!candidate.isRenewal) await untilSwitched()
+      return objectionTo(candidate, cluster, identity())
+    },
     onEvent: event => {
       if (event.type === 'refused') {
         const { reason, source, text } = event
@@ -565,6 +578,11 @@ class KeyRollover {
   keysOf(ring: KeyRing): MeshKeys {
     const all = this.#ageMs() < EPOCH_SWITCH_MS ? keysWhileSwitching(ring) : keysForMesh(ring)
     return { primary: all[0]!, all }
+  }
+
+  /** Until the new keys seal; below zero: they do. */
+  switchInMs(): number {
+    return EPOCH_SWITCH_MS - this.#ageMs()
   }
 
   /** Whether other keys are to be used now than when this was asked last; `over` ends it. */
