@@ -78,12 +78,17 @@ async function restarting(): Promise<boolean> {
   await untilRunning(RESTARTED_TASKS)
   const sleepers = async (): Promise<string[]> => (await sh('node2', 'pgrep -x sleep')).split('\n')
   const before = await sleepers()
-  const tookMs = await timedMs(lab('daemon', 'node2', 'restart'))
+  const labMs = await timedMs(lab('daemon', 'node2', 'restart'))
+  // From the signal to when it tells systemd that it is ready.
+  const log = (await lab('logs', 'node2')).trim().split('\n').map(line => JSON.parse(line) as { msg: string; time: string })
+  const atMs = (text: string): number => Date.parse(log.findLast(({ msg }) => msg === text)!.time)
+  const tookMs = atMs('API ready') - atMs('stopping')
   await pause(REST_SECONDS * 1000)
   const after = await sleepers()
   const ended = before.filter(pid => !after.includes(pid)).length
   const isCalledDead = (await lab('logs', 'node1') + await lab('logs', 'node3')).includes('"change":"failed"')
-  say(`restart under ${RESTARTED_TASKS} tasks`, `${tookMs} ms, ${ended} ended, ${isCalledDead ? '' : 'not '}called dead`)
+  say(`restart under ${RESTARTED_TASKS} tasks`, `${tookMs} ms (${labMs} with the lab's script and a status), `
+    + `${ended} ended, ${isCalledDead ? '' : 'not '}called dead`)
   return tookMs < RESTART_MAX_MS && ended === 0 && !isCalledDead
 }
 
