@@ -1,0 +1,25 @@
+// What options of the driver mean for the networks of a stack.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test from 'ava'
+import { planStack } from './plan.ts'
+import { readStack } from './read.ts'
+
+function networkWith(t, options: string) {
+  const folder = mkdtempSync(join(tmpdir(), 'tapmesh-stack-'))
+  t.teardown(() => rmSync(folder, { recursive: true }))
+  const path = join(folder, 'stack.yml')
+  writeFileSync(path, `services: {web: {image: nginx, networks: [back]}}\nnetworks: {back: {driver_opts: {${options}}}}\n`)
+  return planStack('shop', readStack([path], {}).stack).networks[0]
+}
+
+const rows = [['encrypted: ""', true], ['encrypted: "true"', true], ['encrypted: ', true],
+  ['encrypted: 1', true], ['encrypted: "false"', undefined], ['', undefined]]
+for (const [options, encrypted] of rows) {
+  test(`driver_opts {${options}}`, t => t.is(networkWith(t, options).encrypted, encrypted))
+}
+
+test('a value that says neither is refused', t => {
+  t.throws(() => networkWith(t, 'encrypted: maybe'), { message: /networks.back.driver_opts.encrypted.*allowed are "", "true" and "false"/ })
+})
