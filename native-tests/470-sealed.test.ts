@@ -123,6 +123,12 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
   t.notMatch(blind, /ICMP/)
   t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'), /answered in [^]*arrives from node1/)
   await pings.stop()
+  const large = lab.start('node2', 'tapmesh', 'capture', 'udp port 4789 and udp[32] > 1')
+  await until('a super-frame is opened by its last piece', async () => {
+    await download(lab, 'node1/a', URL, OCTETS / 10)
+    return /opened, piece (\d+) of \1: .*10.9.0.12.8000 > 10.9.0.11/.test(large.stdout)
+  }, SETTLED_MS)
+  await large.stop()
 })
 
 lab.test('sent again, changed, from a stranger, of another network, in clear: dropped, counted, no answer', async t => {
@@ -194,7 +200,7 @@ lab.test('a virtual address and published ports, also with the address of the cl
   await lab.tapmesh('node1', 'service', 'rm', 'web')
 })
 
-lab.test('a rotation under load loses no frame; a restart from a copied folder breaks no connection', async t => {
+lab.test('a rotation under load loses no frame; a restart, also from a copied folder with the clock set back, breaks no connection', async t => {
   await iperfServer(lab, 'node2/b')
   const stream = lab.start('node1/a', 'iperf3', '-c', B, '--bidir', '-b', '20M', '-t', '600', '--forceflush')
   const pings = lab.start('node1/a', 'ping', '-i', '0.01', '-w', '300', B)
@@ -211,16 +217,21 @@ lab.test('a rotation under load loses no frame; a restart from a copied folder b
   t.ok(answered.length > 300 && answered.length === Math.max(...answered), `${answered.length} of ${Math.max(...answered)} pings`)
   t.same([await sealedDrops('node1'), await sealedDrops('node2')], before)
   const spis = new Set<number>()
-  for (const meanwhile of ['true', `rm ${STATE}/cluster.db*; cp -a /run/copy/* ${STATE}`]) {
+  let behind
+  for (const isCopy of [false, true, false]) {
     const { datagram } = await recorded()
     spis.add(datagram.readUInt32BE(8))
-    await lab.daemon('node2', 'kill')
-    await lab.sh('node2', meanwhile)
-    await lab.daemon('node2', 'start')
+    await (behind?.stop() ?? lab.daemon('node2', 'kill'))
+    if (isCopy) {
+      await lab.sh('node2', `rm ${STATE}/cluster.db*; cp -a /run/copy/* ${STATE}
+        echo 'const { now } = Date; Date.now = () => now() - 25_000' >/run/behind.cjs`)
+      behind = lab.start('node2', 'env', 'NODE_OPTIONS=--require=/run/behind.cjs', 'tapmesh', 'daemon')
+      await until('it answers', () => lab.status('node2').catch(() => false), SETTLED_MS)
+    } else await lab.daemon('node2', 'start')
     await untilReached(lab, 'node1/a', B)
     await untilDropped(/sealed_unknown_key/, 'node1', [datagram])
   }
-  t.equal(spis.add((await recorded()).datagram.readUInt32BE(8)).size, 3, 'each start has keys of its own')
+  t.equal(spis.add((await recorded()).datagram.readUInt32BE(8)).size, 4, 'each start has keys of its own')
   const seen = stream.stdout.length
   await until('the stream goes on', () => /RX-C.* Mbits\/sec/.test(stream.stdout.slice(seen)), SETTLED_MS)
   await stream.stop()
