@@ -1,4 +1,5 @@
 import test from 'ava'
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { makeRandom, pick } from '../base/prng.ts'
@@ -43,4 +44,13 @@ test('random places and lengths agree', t => {
     const length = pick(random, 65_600)
     t.is(sum(at, length), foldSum(sumOctets(view, at, length, 0)), `seed ${seed} turn ${i}`)
   }
+})
+
+test('a processor without SIMD sums the example of RFC 1071', t => {
+  const program = `import { makeSum } from '${import.meta.resolve('./sum.ts')}'
+    const memory = new WebAssembly.Memory({ initial: 1 })
+    new Uint8Array(memory.buffer).set(Buffer.from('0001f203f4f5f6f7', 'hex'), 3)
+    console.log(makeSum(memory)(3, 8).toString(16))`
+  const flags = ['--no-enable-sse4-1', '--no-enable-ssse3', '--input-type=module']
+  t.is(execFileSync(process.execPath, [...flags, '-e', program], { encoding: 'utf8' }), 'ddf2\n')
 })

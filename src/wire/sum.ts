@@ -1,6 +1,7 @@
 // The checksum's sum over a WebAssembly memory: eight times as fast as the plain one in
 // checksum.ts, which is the reference in tests. scripts/build-wasm assembles the octets from
 // sum.wat.
+import { foldSum, sumOctets } from './checksum.ts'
 
 /** Folded 16-bit sum in network order, not complemented, of `octets` octets at `at`. */
 export type Sum = (at: number, octets: number) => number
@@ -15,6 +16,11 @@ const SUM_WASM = ''
 
 /** @param memory the one that sums will be taken of; it must not grow */
 export function makeSum(memory: WebAssembly.Memory): Sum {
+  // V8 has no SIMD without SSE4.1, which QEMU's processors qemu64 and kvm64 lack.
+  if (!WebAssembly.validate(wasmOctets())) {
+    const view = new DataView(memory.buffer)
+    return (at, octets) => foldSum(sumOctets(view, at, octets, 0))
+  }
   const module = new WebAssembly.Module(wasmOctets())
   const instance = new WebAssembly.Instance(module, { ring: { memory } })
   return instance.exports['sum'] as Sum

@@ -115,6 +115,6 @@ function check(call: string, result: number, device: string): number {
   const hint = errno === ENOENT ? `${TUN_DEVICE} is missing; load the driver with: modprobe tun`
     : errno === EPERM ? 'creating a TAP needs root or CAP_NET_ADMIN'
       : errno === EBUSY ? 'another process holds this TAP; is a second daemon running?'
-        : errno === EINVAL ? 'a device of this name that is no TAP of ours stands in the way' : ''
+        : errno === EINVAL && call === 'TUNSETIFF' ? 'a device of this name that is no TAP of ours stands in the way' : ''
   throw new KernelError(call, errno, { device }, hint)
 }
