@@ -42,6 +42,8 @@ lab.test('a registry with two images', async t => {
   for (const node of lab.nodes) {
     await lab.sh(node, `for port in 5001 5002; do printf '[[registry]]\nlocation = "registry:%s"\ninsecure = true\n' $port; done >>/etc/containers/registries.conf`)
   }
+  await until('the registries listen', async () =>
+    (await lab.sh('client', 'ss -Hltn')).match(/:500[12] /g)?.length === 2, SETTLED_MS)
   // It takes long until such a registry is given up.
   silentCreated = lab.start(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'silent', 'registry:5002/web:1').ended
   await pushImage(lab, NODE, 'web:1', { word: 'one', changes: ['ENV A=b', 'VOLUME /data', 'WORKDIR /www'] })
@@ -95,6 +97,7 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   await lab.out(NODE, 'kill', '-KILL', pid.trim())
   await until('another one runs in its place', async () =>
     (await tasksOf('app')).some(({ state }) => state === 'failed') && (await liveTasksOf(lab, NODE, 'app')).length === 10, SETTLED_MS)
+  await within('"silent" is created', silentCreated, SETTLED_MS)
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
   await untilEqual(lab)
@@ -115,8 +118,7 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
     ['silent', 'registry:5002/web:1', /^No such image: registry:5002\/web:1 \(no answer for 30 seconds\)$/],
   ]
   await Promise.all(rows.map(async ([name, image, says]) => {
-    if (name === 'silent') await within('it is created', silentCreated, SETTLED_MS)
-    else await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
+    if (name !== 'silent') await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
     const task = await until(`${name} is rejected`, async () =>
       (await tasksOf(name)).find(({ state }) => state === 'rejected'), 2 * SETTLED_MS)
     t.match(task.error, says)
