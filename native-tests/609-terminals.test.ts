@@ -192,6 +192,18 @@ lab.test('exec -it is a terminal of its own, that one leaves and that ends with 
   await lab.tapmesh(NODE, 'rm', '-f', 'plain', 'boxed')
 })
 
+lab.test('what crun has not read when a command ends is shown as it was written', async t => {
+  await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...IN, ...BOX, '--', 'sleep', '1000')
+  const command = ['sh', '-c', 'echo ready; until rm /go 2>/dev/null; do sleep 0.05; done; seq 300']
+  const late = `crun=$(pgrep -nx crun); kill -STOP $crun; kill -CHLD $crun; touch /var/lib/box/go
+    timeout 20 sh -c "until pgrep -r Z -P $crun; do sleep 0.05; done" >/dev/null; kill -CONT $crun`
+  for (const words of [['exec', '-it', 'boxed'], ['run', '-it', '--rm', ...IN, ...BOX, '--']]) {
+    const { output } = await atTerminal([['see', 'ready'], ['run', late], ['end']], ...words, ...command)
+    t.same(output.trim().split(/\r+\n/), ['ready', ...Array.from({ length: 300 }, (_, n) => String(n + 1))], words[0])
+  }
+  await lab.tapmesh(NODE, 'rm', '-f', 'boxed')
+})
+
 lab.test('tasks of a service have terminals, too', async t => {
   await lab.tapmesh(NODE, 'network', 'rm', 'mynet')
   await lab.tapmesh(NODE, 'init')

@@ -9,6 +9,7 @@ import type { Log } from '../../base/log.ts'
 import { LogOnce } from '../../base/log-once.ts'
 import { settlesWithin } from '../../base/promises.ts'
 import { copyDescriptor } from '../../kernel/descriptor.ts'
+import { CrunOutput } from '../../kernel/process/crun-output.ts'
 import { setWindow, writeWhatFits } from '../../kernel/process/terminal.ts'
 import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../views.ts'
 import { closeEnds, type StreamEnds } from './stream-ends.ts'
@@ -122,18 +123,21 @@ export class TaskStreams {
     source.unref()
     const closed = Promise.withResolvers<void>()
     let passing = Promise.resolve()
+    const crun = isTerminal ? new CrunOutput() : null
     source.on('error', () => {}) // EIO is the end of a terminal
       .on('close', () => closed.resolve())
       .on('data', octets => {
         source.pause()
-        passing = passing.then(() => this.#pass(from, octets)).then(() => void source.resume())
+        passing = passing.then(() => this.#pass(from, crun?.take(octets) ?? octets)).then(() => void source.resume())
       })
     await closed.promise
     await passing
+    if (crun !== null) await this.#pass(from, crun.rest)
   }
 
   /** Settles when all have taken it; once the task has ended only the log is waited for. */
   async #pass(from: OutputName, octets: Buffer): Promise<void> {
+    if (octets.length === 0) return
     const taken = Promise.all([...this.#clients].map(client => client.output(from, octets)))
     await this.#keep(octets)
     await Promise.race([taken, this.#ending.promise])

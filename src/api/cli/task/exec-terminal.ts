@@ -4,6 +4,7 @@ import { chownSync, closeSync, openSync, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ReadStream } from 'node:tty'
 import { closeDescriptor, copyDescriptor } from '../../../kernel/descriptor.ts'
+import { CrunOutput } from '../../../kernel/process/crun-output.ts'
 import { spawnProgram } from '../../../kernel/process/spawn.ts'
 import {
   openTerminal, resizeBelow, setBlocking, setWindow, writeWhatFits,
@@ -92,12 +93,14 @@ class OwnTerminal implements AttachedTo {
   }
 
   async* output(): AsyncGenerator<TaskOutput, void> {
+    const crun = new CrunOutput()
     try {
-      for await (const octets of this.#source as AsyncIterable<Buffer>) yield { from: 'stdout', octets }
+      for await (const octets of this.#source as AsyncIterable<Buffer>) yield { from: 'stdout', octets: crun.take(octets) }
     } catch {
       // EIO: nobody has the other end any more.
     }
     if (!this.#isOpen) return
+    if (crun.rest.length > 0) yield { from: 'stdout', octets: crun.rest }
     const exitCode = await this.#ended
     this.#letGo()
     yield { from: 'end', exitCode, state: 'exited', error: null }

@@ -1,0 +1,36 @@
+// What is still in a command's terminal when it ends, crun(1) prints as errors of its own: in pieces, each in red
+// behind a time. This makes it the command's output again.
+
+// oxlint-disable no-control-regex
+const HEAD = /\u001b\[1;31m\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z: /
+/** The terminal is still raw then. Real errors, and what the command prints itself, end in "\r\n". */
+const TAIL = '\u001b[0m\n'
+const OTHER_TAIL = '\u001b[0m\r\n'
+const PIECE = new RegExp(`${HEAD.source}([^]{1,255}?)\u001b\\[0m\n`, 'g')
+const PIECE_OCTETS_MAX = 36 + 255 + TAIL.length
+
+export class CrunOutput {
+  #held = ''
+  #isEnding = false
+
+  /** What is to be shown of the next octets. A piece that has only begun is held back. */
+  take(octets: Buffer): Buffer {
+    const text = this.#held + octets.toString('latin1')
+    let end = 0
+    const plain = text.replace(PIECE, (piece: string, output: string, at: number) => {
+      this.#isEnding = true
+      end = at + piece.length
+      return output
+    })
+    const rest = text.slice(end)
+    const at = this.#isEnding && rest.startsWith('\u001b') ? 0 : rest.search(HEAD)
+    const isBegun = at >= 0 && rest.length - at < PIECE_OCTETS_MAX && !rest.includes(OTHER_TAIL, at)
+    this.#held = isBegun ? rest.slice(at) : ''
+    return Buffer.from(plain.slice(0, plain.length - this.#held.length), 'latin1')
+  }
+
+  /** What was held back when no more comes. */
+  get rest(): Buffer {
+    return Buffer.from(this.#held, 'latin1')
+  }
+}
