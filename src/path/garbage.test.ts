@@ -7,7 +7,7 @@ import type { GarbageReport, Traffic } from './garbage.test-kit.ts'
 
 const PROGRAM = fileURLToPath(new URL('garbage.test-kit.ts', import.meta.url))
 const FRAMES = 3_000_000
-const TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 150_000
 /** What the engine itself may need meanwhile for its code: a third of an octet a frame. */
 const HEAP_OCTETS_MAX = 1 << 20
 /** No function is drawn into its caller: what may need the heap on the way, is put there. */

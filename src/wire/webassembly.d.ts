@@ -1,5 +1,6 @@
 // The part of WebAssembly that this project uses; the Node typings leave it to the browser's.
 declare namespace WebAssembly {
+  function validate(octets: Uint8Array): boolean
   class Memory {
     constructor(descriptor: { initial: number; maximum: number })
     readonly buffer: ArrayBuffer

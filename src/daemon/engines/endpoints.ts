@@ -32,7 +32,7 @@ const WATCH_MS = 10
 export const HANDOVER_MS_MAX = 300_000
 const NAME_DIGITS = 12
 /** Whose container a task is, as with other engines. */
-export const CONTAINER_LABEL = 'tapmesh.container'
+const CONTAINER_LABEL = 'tapmesh.container'
 
 type HandedOver = NonNullable<TaskRecord['handedOver']>
 
