@@ -14,7 +14,7 @@ const SRC = join(ROOT, 'src')
  * For tests, for the type checker, for docs/openapi.json; the source of an array of octets, and that of the page's
  * script.
  */
-const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.ts$|\\.d\\.ts$|\\.wat$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
+const LEFT_OUT = new RegExp('\\.test(?:-kit)?\\.(?:ts|py)$|\\.d\\.ts$|\\.wat$|^api/openapi/|^api/ui/page/.*(?:tsx?|json)$|'
   + '^daemon/(?:\\w+/)?view(?:s|-parts)\\.ts$|(?:^|/)vectors(?:/|\\.)')
 /** Beside the JavaScript of a tree are the packages that were made of it. */
 const PACKAGES = 'packages'

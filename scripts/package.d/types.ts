@@ -44,7 +44,7 @@ function declare(outDir: string): void {
       typeRoots: [join(ROOT, 'node_modules', '@types')],
     },
     include: [],
-    files: [join(ROOT, 'src', ENTRY)],
+    files: [ENTRY, 'wire/webassembly.d.ts'].map(file => join(ROOT, 'src', file)),
   }))
   execFileSync(process.execPath, [COMPILER, '--project', config],
     { stdio: ['ignore', 'inherit', 'inherit'], timeout: COMPILER_TIMEOUT_MS })
