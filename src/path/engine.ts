@@ -39,7 +39,8 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
 
 /** The clock is read once a breath. What is too much to age in one breath goes on in the next. */
 function tick(plane: Plane): void {
-  const nowMs = plane.clock.nowMs()
+  plane.stamp(plane.nowMs, 0)
+  const nowMs = plane.nowMs[0]!
   const nowSeconds = Math.floor(nowMs / 1000)
   plane.nowMicros[0] = nowMs * 1000
   const isSameSecond = nowSeconds === plane.nowSeconds

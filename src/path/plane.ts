@@ -1,7 +1,7 @@
 // hot: the state of one packet worker, and the way out of it to a local port
 import type { Clock } from '../base/clock.ts'
 import {
-  EAGAIN, ENOBUFS, ENODEV, ENOMEM, type FramePort, type PortWrites, type Underlay,
+  EAGAIN, ENOBUFS, ENODEV, ENOMEM, type FramePort, type PortWrites, type Stamp, type Underlay,
 } from '../kernel/io/port.ts'
 import { makeAddressedRoom, makeRoom, type Ring } from '../kernel/io/ring.ts'
 import { ecnOuter } from '../wire/ecn.ts'
@@ -64,6 +64,9 @@ export type Plane = {
   readonly probes: Probes
   readonly frame: Frame
   readonly clock: Clock
+  readonly stamp: Stamp
+  /** When this breath began, at index 0. */
+  readonly nowMs: Float64Array
   /** A VXLAN header for each network of the image in use. */
   readonly headers: number
   /** Room for that of a frame that is followed. */
@@ -134,6 +137,8 @@ type PlaneParts = Pick<Plane,
   flows?: FlowShards
   traffic?: Traffic
   trace?: Trace
+  /** Reads `clock` in a cheaper way. */
+  stamp?: Stamp
 }
 
 export function makePlane(parts: PlaneParts): Plane {
@@ -142,6 +147,8 @@ export function makePlane(parts: PlaneParts): Plane {
   const icmpPerSecond = Math.ceil(ICMP_PER_SECOND / workers)
   return {
     ...kept,
+    stamp: parts.stamp ?? ((timesMs, index) => { timesMs[index] = parts.clock.nowMs() }),
+    nowMs: new Float64Array(1),
     ports: new Array<FramePort | undefined>(PORTS_MAX).fill(undefined),
     writes: null,
     sealing: null,

@@ -9,6 +9,7 @@ import { sharedClockOffsetMicros, systemClock } from '../../base/clock.ts'
 import { KernelError } from '../../base/errors.ts'
 import { makeArena } from '../../kernel/io/arena.ts'
 import { Epoll } from '../../kernel/io/epoll.ts'
+import { makeStamp } from '../../kernel/io/stamp.ts'
 import { makeTapArea, TapPort } from '../../kernel/io/tap.ts'
 import { BatchedReads, BatchedWrites } from '../../kernel/io/tap-batches.ts'
 import { UdpPort } from '../../kernel/io/udp-port.ts'
@@ -45,6 +46,7 @@ const plane = makePlane({
   underlay: new UdpPort(ring, spec.sockets, spec.worker),
   counters: spec.counters,
   clock: systemClock,
+  stamp: makeStamp(ring),
   inheritDscp: spec.inheritDscp,
   folds: spec.folds,
   offload: spec.offload,

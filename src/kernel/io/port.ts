@@ -81,6 +81,9 @@ export const ERRNO_MAX = 256
 /** Pieces that one gather may take, the head not counted. */
 export const PIECES_MAX = 256
 
+/** Writes the time there. */
+export type Stamp = (timesMs: Float64Array, index: number) => void
+
 /** Tells which ports have something to receive. */
 export interface Waiter {
   /** Tokens of the ready ports; as many as the last `wait` answered are valid. */

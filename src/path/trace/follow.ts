@@ -39,7 +39,8 @@ export function beginBatch(plane: Plane, on: number): void {
 }
 
 function stamp(plane: Plane, which: number): void {
-  plane.trace.stampMs[which] = plane.trace.originMs + plane.clock.nowMs()
+  plane.stamp(plane.trace.stampMs, which)
+  plane.trace.stampMs[which]! += plane.trace.originMs
 }
 
 /** A frame of the port in `slot`, while something is looked for. @param way what is done with any frame */
