@@ -258,6 +258,12 @@ async function untilUpdated(state: string): Promise<void> {
   }
 }
 
+lab.test('the new command makes tasks and services with a daemon that was not restarted yet', async t => {
+  t.equal(await lab.tapmesh('node1', 'run', '--rm', '--network', 'by-node1', '--', 'echo', 'hello'), 'hello')
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'early', '--replicas', '0', '--', 'sleep', '1')
+  t.equal(await lab.tapmesh('node1', 'service', 'rm', 'early'), 'early')
+})
+
 lab.test('an old node joins by a new manager', async t => {
   await old.tapmesh('node1', 'node', 'update', '--availability', 'drain', 'node3')
   await until('nothing of the service is left on node3', async () =>

@@ -145,7 +145,7 @@ function ratio(option: string): (text: string) => number {
 
 /** @param asked of imageWords() */
 export function createOf(asked: ReturnType<typeof imageWords>, options: CreateOptions): ServiceCreate {
-  const { name, mode, network = [], publish = [], env = [], constraint, label = [], secret = [], config = [] } = options
+  const { name, mode, network = [], publish = [], env = [], constraint, label = [], secret, config } = options
   return {
     ...sharedOf(options), ...asked, name, mode,
     health: newHealthOf(options, true),
@@ -154,8 +154,8 @@ export function createOf(asked: ReturnType<typeof imageWords>, options: CreateOp
     env: environmentOf(env),
     networks: network.map(attachmentOf),
     ports: publish.flatMap(portsOf),
-    secrets: secret.map(words => contentOf('--secret', words)),
-    configs: config.map(words => contentOf('--config', words)),
+    secrets: secret?.map(words => contentOf('--secret', words)),
+    configs: config?.map(words => contentOf('--config', words)),
     constraints: constraint,
     labels: labelsOf(label),
   }
