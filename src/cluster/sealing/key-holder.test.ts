@@ -1,5 +1,5 @@
-// Keys of sealed networks in a seeded cluster: rows come late, the ring rotates on both sides of splits, tasks come
-// and go, daemons start anew. SEED repeats one history.
+// Keys of sealed networks in a seeded cluster: rows and packet workers are late, the ring rotates on both sides of
+// splits, tasks come and go, daemons start anew. SEED repeats one history.
 import { createPrivateKey } from 'node:crypto'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
@@ -59,6 +59,8 @@ class History {
     this.nowMs += STEP_MS
     for (const node of this.nodes) {
       const near = this.nodes.filter(other => other !== node && other.side === node.side)
+      node.inWorkers = node.holder.keys
+      node.holder.markInstalled(node.inWorkers)
       for (const other of near) this.hear(node, other)
       const notice = noticeOf(node.ring)
       for (const network of this.facts(node).filter(one => node.holder.lacks(one, notice))) {
@@ -73,7 +75,7 @@ class History {
     if (this.nowMs - (node.heard.get(other)?.atMs ?? 0) < 4 * STEP_MS && !this.chance(3)) return
     if (other.role === 'manager' && other.ring.current !== node.ring.current) node.ring = adopt(node.ring, other.ring)
     node.heard.set(other, { atMs: this.nowMs, rows: new Map([...other.serves].map(id =>
-      [id, { salt: other.holder.saltOf(id), keys: this.keysOf(other, id).map(key => key.id) }])) })
+      [id, { salt: other.holder.saltOf(id), keys: other.holder.announced({ id, createdAt: '' }).map(key => key.id) }])) })
   }
 
   ask(node, manager, id) {
@@ -101,7 +103,7 @@ class History {
     const [there, back] = [from.heard.get(to).rows.get(id), to.heard.get(from).rows.get(id)]
     const key = commonKey(this.keysOf(from, id), there)
     return there.salt === to.holder.saltOf(id) && back.salt === from.holder.saltOf(id)
-      && this.keysOf(to, id).some(({ secret }) => secret === key?.secret)
+      && [this.keysOf(to, id), to.inWorkers].every(keys => keys.some(({ secret }) => secret === key?.secret))
   }
 }
 

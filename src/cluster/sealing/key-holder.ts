@@ -23,6 +23,7 @@ export class KeyHolder {
   #keys: readonly NetworkKey[]
   readonly #drawSalt: () => string
   readonly #salts = new Map<string, string>()
+  readonly #installed = new WeakSet<NetworkKey>()
   readonly #unneededSinceMs = new WeakMap<NetworkKey, number>()
 
   constructor(saved: readonly NetworkKey[], drawSalt: () => string) {
@@ -36,6 +37,18 @@ export class KeyHolder {
 
   keysOf({ id, createdAt }: Pick<SealedFact, 'id' | 'createdAt'>): NetworkKey[] {
     return this.#keys.filter(key => key.network === id && key.createdAt === createdAt)
+  }
+
+  /** Peers seal by a key as soon as they hear of it, so one that replaces another must be in the packet workers first. */
+  announced(network: Pick<SealedFact, 'id' | 'createdAt'>): NetworkKey[] {
+    const keys = this.keysOf(network)
+    const installed = keys.filter(key => this.#installed.has(key))
+    return installed.length > 0 ? installed : keys
+  }
+
+  /** All packet workers have these. */
+  markInstalled(keys: readonly NetworkKey[]): void {
+    for (const key of keys) this.#installed.add(key)
   }
 
   /** Undefined: this node does not serve it. */

@@ -117,7 +117,7 @@ export class Publisher {
     const members = traffic.assign(rows.members, rows.networks)
     this.#rowsOf = worker => ({ ...rows, members, seed: this.#seed, firstTurn: firstTurn + worker,
       ports: rows.ports.map(port => ({ ...port, ...this.#heldBy(worker, port.id) })) })
-    this.#tunnels = link?.sealing.tunnels() ?? []
+    this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
     datapath.publish(workers.map(worker => buildImage(this.#rowsOf(worker))), this.#tunnels)
     this.#imageAtMs = this.#clock.nowMs() + HELD_IMAGE_MS
   }

@@ -17,8 +17,8 @@ import type { EndpointRow } from './shapes.ts'
 export interface SealingLink {
   /** For a task that is to join it. @throws ConflictError that says why this node has none */
   awaitKey(network: string): Promise<void>
-  /** For the packet workers; the same list as long as nothing is different. */
-  tunnels(): readonly SealedTunnel[]
+  /** For the packet workers, with the image of this number; the same list as long as nothing is different. */
+  tunnels(generation: number): readonly SealedTunnel[]
   view(network: string): SealingView
 }
 

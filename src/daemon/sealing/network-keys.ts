@@ -54,6 +54,8 @@ export class NetworkKeys implements SealingLink {
   readonly #lacks = new Map<string, Lack>()
   readonly #waiting = new Set<Readonly<{ network: string; resolve: () => void }>>()
   #saved: readonly NetworkKey[]
+  /** The keys that the packet workers were given last, with the first image that had them; Infinity: they have it. */
+  #handed: { keys: readonly NetworkKey[]; generation: number } | null = null
   #served: ReadonlySet<string> = new Set()
   /** Whose salts the holder has. */
   #datapath: Core['datapath'] | null = null
@@ -69,7 +71,8 @@ export class NetworkKeys implements SealingLink {
     this.#saver = new Saver({ path: this.#path, clock, log, unsaved,
       write: () => saveNetworkKeys(config.paths.state, this.#holder.keys) })
     this.#looks = new Throttle(clock, () => {
-      if (this.#step()) parts.core.publish()
+      const hasInstalled = this.#noteInstalled()
+      if (this.#step() || hasInstalled) parts.core.publish()
     })
   }
 
@@ -83,13 +86,14 @@ export class NetworkKeys implements SealingLink {
     return new Map(this.#facts().filter(({ use }) => use === 'served').map(network =>
       [sealingRowKey(this.#link.nodeId, network.id), {
         salt: this.#holder.saltOf(network.id)!, lanes: datapath.workers * sockets.senders.length,
-        keys: this.#holder.keysOf(network).map(({ id }) => id), fault: this.#faultOf(network.id),
+        keys: this.#holder.announced(network).map(({ id }) => id), fault: this.#faultOf(network.id),
       }]))
   }
 
-  tunnels(): readonly SealedTunnel[] {
+  tunnels(generation: number): readonly SealedTunnel[] {
     const { nodeId, records } = this.#link
     const { datapath, state } = this.#parts.core
+    if (this.#handed?.keys !== this.#holder.keys) this.#handed = { keys: this.#holder.keys, generation }
     // Workers that count from zero never get the keys of those before them.
     return this.#tunnels.compile(datapath !== this.#datapath ? [] : this.#facts().flatMap(network => {
       const salt = this.#holder.saltOf(network.id)
@@ -154,6 +158,14 @@ export class NetworkKeys implements SealingLink {
       const use = this.#served.has(id) ? 'served' : awaited.has(id) || network.vni === VNI_INGRESS ? 'awaited' : 'none'
       return [{ id, createdAt: network.createdAt, use, peers }]
     })
+  }
+
+  /** Answers whether the packet workers have taken keys since the last look. */
+  #noteInstalled(): boolean {
+    if (this.#handed === null || this.#parts.core.datapath.generation < this.#handed.generation) return false
+    this.#holder.markInstalled(this.#handed.keys)
+    this.#handed.generation = Infinity
+    return true
   }
 
   /** Answers whether keys have come or gone. */
