@@ -10,7 +10,7 @@ import { EXPERIMENT, frame, sendFrames, udpPacket } from './lib/frames.ts'
 import { useLab } from './lib/lab.ts'
 import { makeOctets, SERVER, sha256 } from './lib/octets-server.ts'
 import { tcpdump } from './lib/tcpdump.ts'
-import { curl, ping, untilReached } from './lib/traffic.ts'
+import { curl, ping, untilListens, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 const lab = useLab({
@@ -50,6 +50,8 @@ lab.test('two nodes know the kernel device as a VTEP', async t => {
   for (const node of lab.nodes) await lab.tapmesh(node, 'vtep', 'add', '192.168.56.1')
   await lab.runTask('node1', 'files', `mynet,ip=${TASK}`, process.execPath, SERVER, '8000')
   await lab.runTask('node2', 'web', 'mynet,ip=10.0.1.12', 'tapmesh', 'whoami', '--port', '80')
+  await untilListens(lab, 'node1/files', 8000)
+  await untilListens(lab, 'node2/web', 80)
   await makeDevice('udpcsum')
   t.match(await lab.tapmesh('node1', 'vtep', 'ls'), /192\.168\.56\.1 +4789/)
 })

@@ -2,7 +2,7 @@
 // May run beside another test.
 import { useLab } from './lib/lab.ts'
 import { makeOctets, SERVER, sha256 } from './lib/octets-server.ts'
-import { ping, untilReached } from './lib/traffic.ts'
+import { ping, untilListens, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl'] } })
@@ -26,6 +26,7 @@ lab.test('tasks have the MTU of the underlay less 50', async t => {
   await lab.runTask('node2', 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
   t.match(await lab.out(A, 'ip', 'link', 'show', 'eth0'), 'mtu 1450')
   await untilReached(lab, A, B)
+  await untilListens(lab, 'node2/b', 8000)
 })
 
 lab.test('ping -M do: 1422 octets of data pass, 1423 do not', async t => {
@@ -105,6 +106,7 @@ lab.test('a network too narrow for IPv6 has IPv4, and the rest works', async t =
   t.match(shown, `inet ${address}/24`)
   t.notMatch(shown, 'inet6')
   await untilReached(lab, 'node1/thin', '10.0.9.12')
+  await untilListens(lab, 'node2/files', 8000)
   const got = await lab.sh('node1/thin',
     'curl -sS --fail --max-time 20 http://10.0.9.12:8000/ | sha256sum')
   t.equal(got, `${sha256(makeOctets())}  -\n`)

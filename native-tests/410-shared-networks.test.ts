@@ -1,7 +1,7 @@
 // Networks and endpoints that fill every node's tables by themselves.
 import { rowsOf, untilEqual } from './lib/cluster.ts'
 import { useLab } from './lib/lab.ts'
-import { curl, ping, untilReached } from './lib/traffic.ts'
+import { curl, ping, untilListens, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 /** Rounds in which all nodes start a task at once. */
@@ -32,6 +32,7 @@ lab.test('tasks get addresses of their own, and reach each other without a word'
   }
   const addresses = new Map<string, string>()
   for (const node of lab.nodes) {
+    await untilListens(lab, `${node}/web-${node}`, 80)
     addresses.set(node, (await lab.task(node, `web-${node}`)).endpoints[0]!.address)
   }
   t.equal(new Set(addresses.values()).size, 3, [...addresses.values()].join())

@@ -7,7 +7,7 @@ import { useLab } from './lib/lab.ts'
 import { makeOctets, SERVER, sha256 } from './lib/octets-server.ts'
 import { sizesTold, sumOf, SYNS, whileWide } from './lib/segment-size.ts'
 import { tcpdump } from './lib/tcpdump.ts'
-import { ping, untilReached } from './lib/traffic.ts'
+import { ping, untilListens, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 const lab = useLab({
@@ -73,6 +73,7 @@ lab.test('a path as wide as the devices changes nothing', async () => {
   await untilEqual(lab)
   await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
   await lab.runTask(FAR, 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
+  await untilListens(lab, `${FAR}/b`, 8000)
   await untilReached(lab, A, B)
   await until('all paths are known', async () =>
     Object.values(await pathsOf(NEAR)).every(octets => octets === 1500))

@@ -8,7 +8,7 @@ import { Lab, useLab } from './lib/lab.ts'
 import { RELEASE, useRelease } from './lib/release.ts'
 import { untilLed, untilRunning, untilSteered } from './lib/services.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from './lib/stream-server.ts'
-import { tcpdump } from './lib/tcpdump.ts'
+import { tcpdump, TUNNELLED } from './lib/tcpdump.ts'
 import { curl, iperfServer, ping, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
@@ -40,7 +40,7 @@ async function keysOn(node: string): Promise<string[]> {
 
 /** Whether the marker is to be read on the underlay of node2, when a task there is asked for it. */
 async function showsMarker(where: string, url: string): Promise<boolean> {
-  const capture = await tcpdump(lab, 'node2', 'eth1', 'udp port 4789')
+  const capture = await tcpdump(lab, 'node2', 'eth1', TUNNELLED)
   await curl(lab, where, '-o', '/dev/null', '-H', `X-Marker: ${MARKER}`, `${url}/1000`)
   await until('the answer is captured', () => capture.frames().some(({ length }) => length > 1000))
   await capture.stop()
@@ -56,7 +56,7 @@ async function checkStreams(t, where: string, url: string, octets = OCTETS): Pro
 async function recorded(from = 'a', to = 'b'): Promise<{ datagram: Buffer; inner: string }> {
   const [source, target] = [await lab.task('node1', from), await lab.task('node2', to)].map(task => task.endpoints[0].mac)
   const inner = frame(target, source, EXPERIMENT, '00'.repeat(47))
-  const capture = await tcpdump(lab, 'node2', 'eth1', `udp dst port 4789 and udp[4:2] = ${8 + 26 + 61 + 16}`)
+  const capture = await tcpdump(lab, 'node2', 'eth1', `dst ${NODE2} and ${TUNNELLED} and udp[4:2] = ${8 + 26 + 61 + 16}`)
   await sendFrames(lab, `node1/${from}`, 'eth0', inner)
   await capture.atLeast(1)
   await capture.stop()
@@ -64,10 +64,13 @@ async function recorded(from = 'a', to = 'b'): Promise<{ datagram: Buffer; inner
 }
 
 async function untilDropped(reason: RegExp, from: string, datagrams: (Uint8Array | string)[]): Promise<void> {
-  const count = async () => Object.entries((await lab.status('node2')).drops).reduce((sum, [name, n]) => reason.test(name) ? sum + n : sum, 0)
-  const before = await count()
+  const { drops: before } = await lab.status('node2')
+  const risen = async () => Object.entries((await lab.status('node2')).drops)
+    .map(([name, n]) => [name, n - (before[name] ?? 0)] as const).filter(([, n]) => n !== 0)
   await sendDatagrams(lab, from, NODE2, ...datagrams.map(one => typeof one === 'string' ? one : Buffer.from(one).toString('hex')))
-  await until(`${datagrams.length} drops for ${reason}`, async () => await count() - before >= datagrams.length)
+  await until(`${datagrams.length} drops for ${reason}`,
+    async () => (await risen()).reduce((sum, [name, n]) => reason.test(name) ? sum + n : sum, 0) >= datagrams.length)
+    .catch(async cause => { throw new Error(`${cause.message}; instead: ${(await risen()).join(' ')}`, { cause }) })
 }
 
 lab.test('what cannot be sealed is refused, with what to do', async t => {
@@ -115,10 +118,10 @@ lab.test('state and age of the key are shown; only who serves the network has it
 
 lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read the keys', async t => {
   const pings = lab.start('node1/a', 'ping', '-i', '0.1', '-w', '120', B)
-  t.match(await lab.out('node2', 'tcpdump', '-nc4', '-i', 'eth1', 'udp port 4789'), /VXLAN.*vni 5000/)
-  t.match(await lab.tapmesh('node2', 'capture', '-c', '4'), /VXLAN vni 5000, opened: .*10.9.0.11 > 10.9.0.12: ICMP echo request/)
+  t.match(await lab.out('node2', 'tcpdump', '-nc4', '-i', 'eth1', TUNNELLED), /VXLAN.*vni 5000/)
+  t.match(await lab.tapmesh('node2', 'capture', '-c', '4', TUNNELLED), /VXLAN vni 5000, opened: .*10.9.0.11 > 10.9.0.12: ICMP echo request/)
   const blind = await lab.out('node2', 'setpriv', '--reuid=65534', '--inh-caps=+net_raw,+net_admin', '--ambient-caps=+net_raw,+net_admin',
-    'tapmesh', 'capture', '-i', 'eth1', '-c', '4')
+    'tapmesh', 'capture', '-i', 'eth1', '-c', '4', TUNNELLED)
   t.match(blind, /VXLAN vni 5000: sealed, spi [0-9a-f]{8}, length 114/)
   t.notMatch(blind, /ICMP/)
   t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'), /answered in [^]*arrives from node1/)
@@ -136,7 +139,7 @@ lab.test('sent again, changed, from a stranger, of another network, in clear: dr
   const foreign = (await recorded('e', 'f')).datagram
   datagram.copy(foreign, 4, 4, 8)
   // One that has not arrived, so that only its tag can tell.
-  await lab.out('node2', 'nft', 'add table ip held; add chain ip held in { type filter hook input priority 0; }; add rule ip held in udp dport 4789 udp length 111 drop')
+  await lab.out('node2', 'nft', 'add table ip held; add chain ip held in { type filter hook input priority 0; }; add rule ip held in udp dport 4789 udp length 111 @th,64,8 0x40 drop')
   const fresh = (await recorded()).datagram
   await lab.out('node2', 'nft', 'delete table ip held')
   const inside = await tcpdump(lab, 'node2/b', 'eth0', `ether proto 0x${EXPERIMENT}`)

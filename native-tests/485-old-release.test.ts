@@ -13,7 +13,7 @@ import { nodesOf, rowsOf, tokenOf, untilEqual, untilWhole } from './lib/cluster.
 import { Lab, ROOT, useLab } from './lib/lab.ts'
 import { lostFields, RELEASE, useRelease } from './lib/release.ts'
 import { serviceOf, untilLed, untilRunning } from './lib/services.ts'
-import { curl, ping } from './lib/traffic.ts'
+import { curl, ping, untilListens } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 const FILE_MAX_MS = 900_000
@@ -48,6 +48,7 @@ async function replace(node: string, whose: Lab): Promise<void> {
 /** A network of the cluster has a web server on each node, which is found by its name. */
 async function serveOn(node: string): Promise<void> {
   await running.get(node)!.runTask(node, `on-${node}`, 'mynet', 'tapmesh', 'whoami')
+  await untilListens(lab, `${node}/on-${node}`, 80)
 }
 
 /** What users do with a cluster, from each node to each. */

@@ -48,7 +48,8 @@ for (const [what, faults] of WIRES) {
     const { received } = await ping(lab, B, A_ADDRESS, '-c20', '-i0.02', '-W1', '-s', '4000')
     t.ok(received > 10, `${received} of 20 pings of 4000 octets`)
     const { passed, lost, reordered } = await countsOf(relay)
-    t.ok(passed > 4 * OCTETS / 1400, `TAPMESH_SEED=${SEED}: ${passed} passed`)
+    // The three files. iperf3 ends when it has written all, of which any part may not have left its sockets.
+    t.ok(passed > 3 * OCTETS / 1400, `TAPMESH_SEED=${SEED}: ${passed} passed`)
     t.ok(faults.loss === 0 || lost > passed / 200, `${lost} lost`)
     t.ok(faults.reorder === 0 || reordered > passed / 200, `${reordered} reordered`)
     await relay.stop()

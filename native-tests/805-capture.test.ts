@@ -106,9 +106,9 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
 })
 
 lab.test('of the underlay: times are those of tcpdump', async t => {
-  const beside = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and greater 290')
-  const running = await capture('node1', '-c', '8', '-w', '/run/times.pcap', 'udp port 4789 and greater 290')
-  const lines = await capture('node1', '-c', '8', 'udp port 4789 and greater 290')
+  const beside = await tcpdump(lab, 'node1', 'eth1', `${TUNNELLED} and greater 290`)
+  const running = await capture('node1', '-c', '8', '-w', '/run/times.pcap', `${TUNNELLED} and greater 290`)
+  const lines = await capture('node1', '-c', '8', `${TUNNELLED} and greater 290`)
   t.equal((await pings(4)).received, 4)
   t.same([await running.ended, await lines.ended], [0, 0])
   const times = await beside.decode(['frame.time_epoch'])

@@ -5,6 +5,7 @@ import type { Diagnosis, Finding } from '../src/daemon/doctor/views.ts'
 import { tokenOf, untilWhole } from './lib/cluster.ts'
 import { useLab } from './lib/lab.ts'
 import { untilLed, untilRunning, untilSteered } from './lib/services.ts'
+import { untilListens } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
 const NODE = 'node1'
@@ -73,6 +74,7 @@ const FAULTS: readonly [what: string, node: string, script: string, text: RegExp
 
 lab.test('faults are found, each with its node and with what mends it', async t => {
   lab.start('node3', 'python3', '-m', 'http.server', '8081')
+  await untilListens(lab, 'node3', 8081)
   await serve('busy', 8081)
   await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'broken', '--network', 'mynet', '--', 'nosuchprogram')
   await lab.bareTask(NODE, 'old', 'mynet')

@@ -84,3 +84,6 @@ export async function tsharkFields(pcap: Buffer, fields: readonly string[], filt
     rmSync(folder, { recursive: true })
   }
 }
+
+/** Filter for frames in tunnels. Probes of paths, which come at any time and in many lengths, have VNI 0. */
+export const TUNNELLED = 'udp port 4789 and udp[12:4] >> 8 != 0'

@@ -22,6 +22,11 @@ export async function untilReached(lab: Lab, where: string, target: string): Pro
     (await ping(lab, where, target, '-c1', '-W1')).received === 1)
 }
 
+/** Wait until a program there listens on a TCP port. A task answers pings long before. */
+export async function untilListens(lab: Lab, where: string, port: number): Promise<void> {
+  await until(`${where} listens on port ${port}`, async () => await lab.out(where, 'ss', '-Hltn', `sport = :${port}`) !== '')
+}
+
 /** The body that a URL answers with. */
 export function curl(lab: Lab, where: string, ...words: string[]): Promise<string> {
   return lab.out(where, 'curl', '-sS', '--fail', '--max-time', '20', ...words)
