@@ -1,7 +1,7 @@
 // Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
 // May run beside another test.
 import { useLab } from './lib/lab.ts'
-import { tcpdump, tsharkFields } from './lib/tcpdump.ts'
+import { tcpdump, tsharkFields, TUNNELLED } from './lib/tcpdump.ts'
 import { ping, untilReached } from './lib/traffic.ts'
 import { until } from './lib/wait.ts'
 
