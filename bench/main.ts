@@ -33,7 +33,7 @@ const HELP = `bench/run: measure tapmesh beside the kernel's own VXLAN device.
 
 Usage: bench/run [options]
 
-  -q, --quick            under five minutes: the rows that have bars, others once
+  -q, --quick            about five minutes: the rows that have bars, others once
       --smoke            seconds: does every row of the references give a sane number?
   -s, --settings A,B     A: veth offloads as the kernel sets them; B: all off (default A;
                          A,B with --quick)

@@ -42,7 +42,7 @@ export async function prepare(path: DataPath, effort: Effort): Promise<void> {
     CONNECT_TIMEOUT_MS, `ping with ${path.mtu} octets from ${from.address} to ${to.address}`)
   await to.host.start(['iperf3', '-s', '--forceflush'], to.netns, /Server listening/)
   await startEchoes(to)
-  await iperf(path, 1)
+  await iperf(path, path.warmUpSeconds ?? 1)
   await sendDatagrams(from, to, SMALL_OCTETS, 0, effort.stepSeconds)
 }
 

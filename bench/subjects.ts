@@ -13,6 +13,8 @@ export const BRIDGE = 'br0'
 export type End = Readonly<{ host: Host; netns: Netns; address: string }>
 
 export type DataPath = Readonly<{
+  /** Of TCP that is not counted, where one is too little. */
+  warmUpSeconds?: number
   mtu: number
   ends: readonly [End, End]
   /** Processes that carry the frames; none where the kernel does. */

@@ -13,6 +13,8 @@ const commandOf = (tree: string): string => join(tree, 'bin', 'tapmesh')
 export const TAPMESH = commandOf(ROOT)
 const START_TIMEOUT_MS = 15_000
 const STATUS_TIMEOUT_MS = 5_000
+/** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
+const WARM_UP_SECONDS = 8
 
 /** With one packet worker, as it is when nothing is configured. */
 export const tapmesh: Subject = withWorkers('tapmesh', 1)
@@ -45,7 +47,7 @@ async function raise(hosts: Hosts['pair'], workers: number, tree = ROOT): Promis
     await host.run([TAPMESH, 'vtep', 'add', other.address])
     return addTask(host)
   })
-  return { mtu: TUNNEL_MTU, ends, daemons }
+  return { mtu: TUNNEL_MTU, ends, daemons, warmUpSeconds: WARM_UP_SECONDS }
 }
 
 async function raiseSealed(hosts: Hosts['pair']): Promise<DataPath> {
@@ -55,7 +57,8 @@ async function raiseSealed(hosts: Hosts['pair']): Promise<DataPath> {
   await createNetwork(one, '--opt', 'encrypted')
   const token = await one.run([TAPMESH, 'join-token', '-q', 'worker'])
   await two.run([TAPMESH, 'join', '--token', token.trim(), one.address])
-  return { mtu: TUNNEL_MTU - SEALED_OVERHEAD_OCTETS, ends: await onBoth(hosts, addTask), daemons }
+  return { mtu: TUNNEL_MTU - SEALED_OVERHEAD_OCTETS, ends: await onBoth(hosts, addTask), daemons,
+    warmUpSeconds: WARM_UP_SECONDS }
 }
 
 /** One that answers. */
