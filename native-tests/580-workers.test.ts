@@ -37,12 +37,11 @@ async function tcpCounters(where: string): Promise<Record<string, number>> {
   return kernel
 }
 
-/** How many threads of the daemon run with that nice value: proc(5), stat, field 19. */
+/** How many threads of the daemon run with that nice value; some come and go while they are counted. */
 async function threadsOf(node: string, nice: number): Promise<number> {
   const { pid } = await lab.status(node)
-  const stats = await lab.sh(node, `cat /proc/${pid}/task/*/stat`)
-  return stats.trim().split('\n')
-    .filter(stat => Number(stat.replace(/.*\) /, '').split(' ')[16]) === nice).length
+  const values = await lab.out(node, 'ps', '-L', '-o', 'nice=', '-p', String(pid))
+  return values.trim().split('\n').filter(value => Number(value) === nice).length
 }
 
 /** Neither end has seen a segment overtake another. What is lost is another matter. */
