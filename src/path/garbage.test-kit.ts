@@ -364,6 +364,8 @@ function measure(traffic: string, batch: number, frames: number): GarbageReport 
   if (traffic === 'out-late') makeLate(plane)
   const waiter = new OneReady(traffic.startsWith('out') ? TOKEN_FIRST_PORT : TOKEN_UNDERLAY)
   warmUp(plane, waiter)
+  // What the start left may fill the young generation to the brim, so that the measuring itself has it collected.
+  gc!({ type: 'minor' })
   const before = forwarded(plane)
   const profiler = new GCProfiler()
   profiler.start()

@@ -18,7 +18,7 @@ async function measure(t: ExecutionContext, traffic: Traffic, batch: number, fra
   engine: readonly string[] = []): Promise<GarbageReport> {
   t.timeout(TIMEOUT_MS)
   const { stdout } = await promisify(execFile)(process.execPath,
-    [...engine, PROGRAM, traffic, String(batch), String(frames)], { timeout: TIMEOUT_MS })
+    ['--expose-gc', ...engine, PROGRAM, traffic, String(batch), String(frames)], { timeout: TIMEOUT_MS })
   return JSON.parse(stdout) as GarbageReport
 }
 
