@@ -1,9 +1,9 @@
-// hot: the one door to the OpenSSL that Node carries: AES-128-GCM over octets of the ring. node:crypto makes a
+// hot: the one door to the OpenSSL that Node carries: AES-128-OCB over octets of the ring. node:crypto makes a
 // context and several buffers for each message.
 import koffi from 'koffi'
 import { assert } from '../base/assert.ts'
 import { AUTHENTICATED_OCTETS, copySealed, KEY_OCTETS, NONCE_AT, TAG_OCTETS } from '../wire/sealed.ts'
-import type { Cipher, CipherKey } from './io/port.ts'
+import type { Cipher, CipherKey, KeyUse } from './io/port.ts'
 import { ADDRESS_STEP_OCTETS, makeRoom, type Ring } from './io/ring.ts'
 
 // openssl/evp.h
@@ -11,16 +11,18 @@ const CTRL_GET_TAG = 0x10
 const CTRL_SET_TAG = 0x11
 const ENCRYPT = 1
 const DECRYPT = 0
+const BLOCK_OCTETS = 16
 
-/** In the cipher's own room, behind a header: the tag, and a number that OpenSSL insists on telling. */
+/** Behind a header: the tag, what of a text fills no block, and a number that OpenSSL insists on telling. */
 const TAG = 32
-const WRITTEN = 48
-const ROOM_OCTETS = 64
+const TAIL = 48
+const WRITTEN = 64
+const ROOM_OCTETS = 68
 
 function makeCalls() {
   const node = koffi.load(null)
   return {
-    algorithm: node.func('uintptr_t EVP_aes_128_gcm()'),
+    algorithm: node.func('uintptr_t EVP_aes_128_ocb()'),
     create: node.func('uintptr_t EVP_CIPHER_CTX_new()'),
     free: node.func('void EVP_CIPHER_CTX_free(uintptr_t)'),
     setKey: node.func('int EVP_CipherInit_ex(uintptr_t, uintptr_t, uintptr_t, void *, uintptr_t, int)'),
@@ -31,7 +33,7 @@ function makeCalls() {
   }
 }
 
-export class AesGcm implements Cipher {
+export class AesOcb implements Cipher {
   readonly #ring: Ring
   readonly #calls = makeCalls()
   readonly #room: number
@@ -39,6 +41,7 @@ export class AesGcm implements Cipher {
   readonly #header: bigint
   readonly #nonce: bigint
   readonly #tag: bigint
+  readonly #tail: bigint
   readonly #written: bigint
 
   constructor(ring: Ring) {
@@ -48,14 +51,15 @@ export class AesGcm implements Cipher {
     this.#header = BigInt(address)
     this.#nonce = BigInt(address + NONCE_AT)
     this.#tag = BigInt(address + TAG)
+    this.#tail = BigInt(address + TAIL)
     this.#written = BigInt(address + WRITTEN)
   }
 
-  makeKey(octets: Uint8Array): CipherKey {
+  makeKey(octets: Uint8Array, use: KeyUse): CipherKey {
     const { algorithm, create, setKey } = this.#calls
     const key = BigInt(create())
-    assert(key !== 0n && octets.length === KEY_OCTETS && setKey(key, algorithm(), 0, octets, 0, ENCRYPT) === 1,
-      'OpenSSL takes a key')
+    assert(key !== 0n && octets.length === KEY_OCTETS
+      && setKey(key, algorithm(), 0, octets, 0, use === 'seal' ? ENCRYPT : DECRYPT) === 1, 'OpenSSL takes a key')
     return key
   }
 
@@ -64,18 +68,18 @@ export class AesGcm implements Cipher {
   }
 
   seal(key: CipherKey, headerAt: number, fromAt: number, toAt: number, octets: number): boolean {
-    const { control, finish } = this.#calls
+    const { control } = this.#calls
     const isSealed = this.#run(key, ENCRYPT, headerAt, fromAt, toAt, octets)
-      && finish(key, this.#tag, this.#written) === 1 && control(key, CTRL_GET_TAG, TAG_OCTETS, this.#tag) === 1
+      && this.#finish(key, toAt, octets) && control(key, CTRL_GET_TAG, TAG_OCTETS, this.#tag) === 1
     this.#copyTag(toAt + octets, this.#room + TAG)
     return isSealed
   }
 
   open(key: CipherKey, headerAt: number, at: number, octets: number): boolean {
-    const { control, finish } = this.#calls
+    const { control } = this.#calls
     this.#copyTag(this.#room + TAG, at + octets)
     return this.#run(key, DECRYPT, headerAt, at, at, octets)
-      && control(key, CTRL_SET_TAG, TAG_OCTETS, this.#tag) === 1 && finish(key, this.#tag, this.#written) === 1
+      && control(key, CTRL_SET_TAG, TAG_OCTETS, this.#tag) === 1 && this.#finish(key, at, octets)
   }
 
   #run(key: CipherKey, direction: number, headerAt: number, fromAt: number, toAt: number, octets: number): boolean {
@@ -86,6 +90,16 @@ export class AesGcm implements Cipher {
       && update(key, 0, this.#written, this.#header, AUTHENTICATED_OCTETS) === 1
       && update(key, addresses[toAt / ADDRESS_STEP_OCTETS], this.#written, addresses[fromAt / ADDRESS_STEP_OCTETS],
         octets) === 1
+  }
+
+  /** OpenSSL keeps the tail back until now, and the ring has no address at hand for its place. */
+  #finish(key: CipherKey, textAt: number, textOctets: number): boolean {
+    if (this.#calls.finish(key, this.#tail, this.#written) !== 1) return false
+    const { octets } = this.#ring
+    const tailOctets = textOctets % BLOCK_OCTETS
+    const to = textAt + textOctets - tailOctets
+    for (let i = 0; i < tailOctets; i++) octets[to + i] = octets[this.#room + TAIL + i]!
+    return true
   }
 
   #copyTag(to: number, from: number): void {

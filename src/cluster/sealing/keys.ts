@@ -37,7 +37,7 @@ export function deriveNetworkKey(authorityKey: KeyObject, ring: KeyRing, network
 export function deriveTunnelKey({ secret }: Pick<NetworkKey, 'secret'>, from: TunnelEnd, to: TunnelEnd,
 ): { key: Uint8Array; spi: number } {
   const derived = hkdfSync('sha256', Buffer.from(secret, 'hex'), Buffer.from(from.salt + to.salt, 'hex'),
-    `tapmesh tunnel 1 ${from.node} ${to.node}`, KEY_OCTETS + SPI_OCTETS)
+    `tapmesh tunnel 2 ${from.node} ${to.node}`, KEY_OCTETS + SPI_OCTETS)
   return { key: new Uint8Array(derived, 0, KEY_OCTETS), spi: new DataView(derived).getInt32(KEY_OCTETS) }
 }
 

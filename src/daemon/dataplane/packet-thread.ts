@@ -15,7 +15,7 @@ import { BatchedReads, BatchedWrites } from '../../kernel/io/tap-batches.ts'
 import { UdpPort } from '../../kernel/io/udp-port.ts'
 import { Uring, URING_ENTRIES } from '../../kernel/io/uring.ts'
 import { openUringQueues } from '../../kernel/io/uring-queues.ts'
-import { AesGcm } from '../../kernel/libcrypto.ts'
+import { AesOcb } from '../../kernel/libcrypto.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../path/engine.ts'
 import { PlaneFaults } from '../../path/faults/plane-faults.ts'
 import { forget } from '../../path/fdb/fdb.ts'
@@ -164,7 +164,7 @@ function adopt(tables: Tables, tunnels: readonly SealedTunnel[]): void {
   faults.follow(before)
   sealedTunnels = tunnels
   if (tunnels.length > 0) {
-    plane.sealing ??= new Sealing({ ring, cipher: new AesGcm(ring), counters: spec.counters, worker: spec.worker,
+    plane.sealing ??= new Sealing({ ring, cipher: new AesOcb(ring), counters: spec.counters, worker: spec.worker,
       sourcePorts: spec.sockets.senders.length })
   }
   plane.sealing?.adopt(tables, tunnels)

@@ -61,13 +61,14 @@ export interface Underlay {
 }
 
 export type CipherKey = bigint
+export type KeyUse = 'seal' | 'open'
 
 /**
- * AES-GCM over records of wire/sealed.ts, whose header gives the nonce and is authenticated. Texts begin where the
+ * AES-OCB over records of wire/sealed.ts, whose header gives the nonce and is authenticated. Texts begin where the
  * ring has an address at hand, and their tag follows them.
  */
 export interface Cipher {
-  makeKey(octets: Uint8Array): CipherKey
+  makeKey(octets: Uint8Array, use: KeyUse): CipherKey
   freeKey(key: CipherKey): void
   /** False: nothing of it may be sent. */
   seal(key: CipherKey, headerAt: number, fromAt: number, toAt: number, octets: number): boolean

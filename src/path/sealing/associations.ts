@@ -1,5 +1,5 @@
 // The security associations of one packet worker: by which keys it seals for each VTEP, and opens what comes from it.
-import type { Cipher, CipherKey } from '../../kernel/io/port.ts'
+import type { Cipher, CipherKey, KeyUse } from '../../kernel/io/port.ts'
 import { makeAddressed, makeAddressedRoom, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { RECORD_OCTETS_MAX } from '../../wire/sealed.ts'
 import type { Counters } from '../counters.ts'
@@ -61,8 +61,8 @@ export class Sealing {
   /** With each table image, for members have other numbers in it. */
   adopt(tables: Tables, tunnels: readonly SealedTunnel[]): void {
     const kept = new Map<string, Outbound>()
-    const keep = ({ id, key, spi }: Association): Outbound => {
-      const one = kept.get(id) ?? this.#known.get(id) ?? { spi, key: this.cipher.makeKey(key),
+    const keep = ({ id, key, spi }: Association, use: KeyUse): Outbound => {
+      const one = kept.get(id) ?? this.#known.get(id) ?? { spi, key: this.cipher.makeKey(key, use),
         sequences: new Float64Array(this.sourcePorts).fill(this.sealedRecords[0]!) }
       kept.set(id, one)
       return one
@@ -72,8 +72,8 @@ export class Sealing {
     for (const { address, inbound, outbound, vni } of tunnels) {
       const member = findMember(tables, findNetwork(tables, vni), address | 0)
       if (member < 0) continue
-      this.outbound[member] = outbound === null ? null : keep(outbound)
-      this.inbound[member] = inbound.map(one => ({ spi: one.spi, key: keep(one).key, windows: one.windows }))
+      this.outbound[member] = outbound === null ? null : keep(outbound, 'seal')
+      this.inbound[member] = inbound.map(one => ({ spi: one.spi, key: keep(one, 'open').key, windows: one.windows }))
     }
     for (const [id, { key }] of this.#known) if (!kept.has(id)) this.cipher.freeKey(key)
     this.#known = kept

@@ -8,7 +8,7 @@ import { makeRandom, pick } from '../../base/prng.ts'
 import { makeRing } from '../../cluster/identity/keyring.ts'
 import { KeyHolder } from '../../cluster/sealing/key-holder.ts'
 import { deriveNetworkKey, deriveTunnelKey } from '../../cluster/sealing/keys.ts'
-import { AesGcm } from '../../kernel/libcrypto.ts'
+import { AesOcb } from '../../kernel/libcrypto.ts'
 import { breathe } from '../engine.ts'
 import { payloadOf, udpFrame } from '../frames.test-kit.ts'
 import { Lab, VNI } from '../lab.test-kit.ts'
@@ -32,7 +32,7 @@ function association(from, to, key = KEY) {
 }
 
 function startWorker({ plane }, worker = 0) {
-  plane.sealing = new Sealing({ ring: plane.ring, cipher: new AesGcm(plane.ring), counters: plane.counters, worker,
+  plane.sealing = new Sealing({ ring: plane.ring, cipher: new AesOcb(plane.ring), counters: plane.counters, worker,
     sourcePorts: SOURCE_PORTS })
 }
 
@@ -71,8 +71,9 @@ function sealedLab(inbound = association(...ENDS)) {
 }
 
 test('datagrams are those that another implementation makes by docs/SEALED.md, and its open', t => {
-  const { arrive, large, near, small, wire } = sealedLab()
-  const cases = [[small(), 0], [small(7), 2 ** 32 - 1], [large(), 2 ** 32], [large(20, { last: 1 }), 2 ** 48 - 1]]
+  const { a, arrive, b, large, near, small, wire } = sealedLab()
+  const eachTail = Array.from({ length: 16 }, (_, n) => [{ octets: udpFrame(a, b, payloadOf(100 + n)) }, n])
+  const cases = [...eachTail, [small(7), 2 ** 32 - 1], [large(), 2 ** 32], [large(20, { last: 1 }), 2 ** 48 - 1]]
     .map(([frame, sequence]) => {
       near.plane.sealing.outbound[0].sequences.fill(sequence)
       return { frame, sequence, ours: wire(frame) }
@@ -83,7 +84,7 @@ test('datagrams are those that another implementation makes by docs/SEALED.md, a
     text: hex(frame.header ?? []) + hex(frame.octets), pieces: ours.length,
   })))
   const theirs = JSON.parse(execFileSync('/usr/bin/python3', [join(import.meta.dirname, 'reference.test-kit.py')], { input }))
-  t.deepEqual(theirs.map(pieces => pieces.length), [1, 1, 37, 18])
+  t.deepEqual(theirs.map(pieces => pieces.length), [...eachTail.map(() => 1), 1, 37, 18])
   t.deepEqual(cases.map(({ ours }) => ours.map(hex)), theirs)
   t.deepEqual(arrive(theirs.flat().map(text => Buffer.from(text, 'hex'))), cases.map(({ frame }) => hex(frame.octets)))
 })

@@ -80,7 +80,8 @@ export class SealedOpener {
 }
 
 function opened(key: Uint8Array, header: Buffer, record: Buffer): Buffer | null {
-  const decipher = createDecipheriv('aes-128-gcm', key, header.subarray(NONCE_AT, NONCE_AT + NONCE_OCTETS))
+  const nonce = header.subarray(NONCE_AT, NONCE_AT + NONCE_OCTETS)
+  const decipher = createDecipheriv('aes-128-ocb', key, nonce, { authTagLength: TAG_OCTETS })
     .setAAD(header).setAuthTag(record.subarray(-TAG_OCTETS))
   try {
     return Buffer.concat([decipher.update(record.subarray(0, -TAG_OCTETS)), decipher.final()])
