@@ -10,15 +10,17 @@ import { recordOf, tcpHead } from './records.test-kit.ts'
 
 const WALL_MS = 1_797_557_000_000
 
-type Node = { id: string; own: OwnRecords; nowMs: () => number; note: Parameters<RecordSource['watch']>[1]; watches: () => number }
+type Node = { id: string; own: OwnRecords; nowMs: () => number; note: Parameters<RecordSource['watch']>[1];
+  watches: () => number; filters: () => number }
 
 function makeNode(id: string, aheadMs: number, recent: ReturnType<typeof recordOf>[] = []): Node {
-  const takes = new Set<Node['note']>()
+  const takes = new Map<Node['note'], readonly unknown[]>()
   const nowMs = () => performance.now() + aheadMs
-  const source: RecordSource = { watch: (_, take) => (takes.add(take), () => void takes.delete(take)),
+  const source: RecordSource = { watch: (filters, take) => (takes.set(take, filters), () => void takes.delete(take)),
     recent: async () => ({ records: recent, sinceMs: recent[0]?.monotonicMs ?? null }), hasRecorder: recent.length > 0 }
   return { id, own: new OwnRecords({ source, monotonicMs: nowMs }), nowMs, watches: () => takes.size,
-    note: (records, missed) => takes.forEach(take => take(records, missed)) }
+    filters: () => [...takes.values()].flat().length,
+    note: (records, missed) => takes.forEach((_, take) => take(records, missed)) }
 }
 
 /** node1 asks. @param fault by node id: why it cannot be asked */
@@ -88,6 +90,35 @@ test('packets of three nodes come in the order in which they passed, by one cloc
     t.true(performance.now() < endMs, 'nobody watches any more')
     await new Promise(resolve => setTimeout(resolve, 10))
   }
+})
+
+/** A trace on nodes of which the last one is reached only after `reached`; and the filters that each was given. */
+function traceWithSlowNode(reached: Promise<unknown>) {
+  const { nodes, parts } = makeCluster()
+  const observe: typeof observeNodeOften = async (...words) => {
+    if (words[1] === 'node3') await reached
+    return parts.observe(...words)
+  }
+  const stream = watchCluster({ ...parts, observe }, { filters: [{ kind: 'trace' }], nodes: 'all' }, new AbortController().signal)
+  return { nodes, stream, filters: () => nodes.map(node => node.filters()) }
+}
+
+test('no node marks a packet before all listen, and none is awaited once all mark', async t => {
+  const reached = Promise.withResolvers<void>()
+  const { filters, nodes, stream } = traceWithSlowNode(reached.promise)
+  await stream.next()
+  t.deepEqual(filters(), [0, 0, 0])
+  reached.resolve()
+  while ((await stream.next()).value.awaited.length > 0);
+  t.deepEqual(filters(), [1, 1, 1])
+  t.deepEqual(nodes.map(node => node.watches()), [1, 1, 1])
+  await stream.return(undefined)
+})
+
+test('a node that stays silent does not keep the others from marking', async t => {
+  const { filters, stream } = traceWithSlowNode(new Promise(() => {}))
+  const all = await read(stream, batches => filters().join() === '1,1,0' && batches.at(-1)!.awaited.length === 1)
+  t.deepEqual(all.at(-1)!.awaited, ['node3'])
 })
 
 test('nodes that are down or cannot be asked are named, once, and the others are seen', async t => {

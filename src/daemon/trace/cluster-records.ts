@@ -29,6 +29,8 @@ const SESSION_MS = 8000
 const CALL_AGAIN_MS = 2000
 /** Nodes are told that nobody looks any more; who does not answer in this time finds it out himself. */
 const FAREWELL_MS = 1000
+/** Packets are marked when all nodes listen, or hops would be missing; for a silent one the others wait so long. */
+const LISTEN_WAIT_MS = 3000
 /** What a request has besides its question. */
 const REQUEST_FRAME_OCTETS = 256
 
@@ -106,7 +108,9 @@ type Next = 'never' | number
 class Watcher {
   readonly #parts: ClusterRecordsParts
   readonly #watch: ClusterWatch
-  readonly #question: RecordQuestion
+  #question: RecordQuestion
+  /** Until then at most, nodes are asked without filters; null: they are asked with them. */
+  #listenUntilMs: number | null
   readonly #gathering: Gathering
   /** Nobody reads any more. */
   readonly #over = new AbortController()
@@ -114,6 +118,7 @@ class Watcher {
   readonly #cut = new AbortController()
   readonly #asked = new Map<string, Promise<void>>()
   readonly #awaited = new Map<string, string>()
+  readonly #heard = new Map<string, string>()
   /** By node: what was said of it last. */
   readonly #said = new Map<string, string>()
   readonly #past = new Map<string, PastOfNode>()
@@ -127,7 +132,9 @@ class Watcher {
     this.#parts = parts
     this.#watch = watch
     const { filters, hops, past, program } = watch
-    this.#question = { watch: randomUUID(), filters: [...filters], ...hops === undefined ? {} : { hops },
+    const marks = past !== true && filters.some(({ kind }) => kind === 'trace')
+    this.#listenUntilMs = marks ? parts.clock.monotonicMs() + LISTEN_WAIT_MS : null
+    this.#question = { watch: randomUUID(), filters: marks ? [] : [...filters], ...hops === undefined ? {} : { hops },
       ...program === undefined ? {} : { program }, ...past === true ? { past } : {} }
     this.#gathering = new Gathering(this.#ownId, past)
   }
@@ -146,6 +153,7 @@ class Watcher {
     if (this.#failure !== null) throw this.#failure
     const isPast = this.#watch.past === true
     if (!isPast) this.follow()
+    this.#markWhenAllListen()
     // Of the past the first records may come last.
     if (isPast && this.#asked.size > 0) return null
     if (isPast) this.#rounds -= 1
@@ -177,6 +185,14 @@ class Watcher {
         this.#asked.delete(id)
       }))
     }
+  }
+
+  #markWhenAllListen(): void {
+    if (this.#listenUntilMs === null) return
+    if (this.#awaited.size > 0 && this.#parts.clock.monotonicMs() < this.#listenUntilMs) return
+    this.#listenUntilMs = null
+    this.#question = { ...this.#question, filters: [...this.#watch.filters] }
+    for (const [id, name] of this.#heard) if (this.#asked.has(id)) this.#awaited.set(id, name)
   }
 
   /** Nodes by id, with their names. */
@@ -216,7 +232,7 @@ class Watcher {
     const isLast = this.#over.signal.aborted
     const askedMs = clock.monotonicMs()
     const answer = own.ask(isLast ? { ...this.#question, isLast } : this.#question)
-    this.#take({ nodeId, node, askedMs, answeredMs: clock.monotonicMs(), answer })
+    this.#take(this.#question, { nodeId, node, askedMs, answeredMs: clock.monotonicMs(), answer })
     return isLast || answer.isOver ? 'never' : this.#next(answer)
   }
 
@@ -259,12 +275,13 @@ class Watcher {
   async #session(nodeId: string, node: string, ask: (subject: string, body: unknown) => Promise<unknown>,
   ): Promise<boolean> {
     const { clock } = this.#parts
-    const { program, ...short } = this.#question
-    // What does not fit into a request is sorted out here.
-    const isSent = JSON.stringify(this.#question).length + REQUEST_FRAME_OCTETS <= REQUEST_OCTETS_MAX
-    const question = isSent ? this.#question : short
     const endMs = clock.monotonicMs() + SESSION_MS
     for (let round = 0; clock.monotonicMs() < endMs; round++) {
+      const whole = this.#question
+      const { program, ...short } = whole
+      // What does not fit into a request is sorted out here.
+      const isSent = JSON.stringify(whole).length + REQUEST_FRAME_OCTETS <= REQUEST_OCTETS_MAX
+      const question = isSent ? whole : short
       const isLast = this.#over.signal.aborted
       const isForClock = round < CLOCK_ROUNDS && !isLast
       const askedMs = clock.monotonicMs()
@@ -272,7 +289,7 @@ class Watcher {
       const answeredMs = clock.monotonicMs()
       const answer = answerIn(body)
       const records = isSent ? answer.records : answer.records.filter(record => isWanted({ program }, record))
-      this.#take({ nodeId, node, askedMs, answeredMs, answer: { ...answer, records } })
+      this.#take(whole, { nodeId, node, askedMs, answeredMs, answer: { ...answer, records } })
       if (isLast || answer.isOver) return true
       const pauseMs = isForClock ? 0 : this.#next(answer)
       if (pauseMs > 0) await this.#pause(pauseMs)
@@ -280,10 +297,11 @@ class Watcher {
     return false
   }
 
-  #take(exchange: Parameters<Gathering['take']>[0]): void {
+  #take(asked: RecordQuestion, exchange: Parameters<Gathering['take']>[0]): void {
     const { answer, node, nodeId } = exchange
     this.#gathering.take(exchange)
-    this.#awaited.delete(nodeId)
+    this.#heard.set(nodeId, node)
+    if (asked === this.#question) this.#awaited.delete(nodeId)
     const { hasRecorder, sinceMs } = answer
     if (this.#watch.past !== true || (this.#past.get(nodeId)?.reachesMs ?? null) !== null) return
     this.#past.set(nodeId, { node, hasRecorder, reachesMs: sinceMs === null ? null : answer.monotonicMs - sinceMs })

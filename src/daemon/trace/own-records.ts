@@ -58,6 +58,7 @@ export type RecordAnswer = Readonly<{
 type Watch = {
   /** Ends it in the packet path. */
   end: () => void
+  filters: readonly PacketFilter[]
   waiting: PacketRecord[]
   missed: number
   askedMs: number
@@ -88,7 +89,8 @@ export class OwnRecords {
   }
 
   /**
-   * What was noted since the last question of the same name; the first one begins the watch.
+   * What was noted since the last question of the same name; the first one begins the watch. One that began without
+   * filters takes those of a later question.
    * @throws LimitError there are WATCHES_MAX already, or the packet path has no room for its filters
    */
   ask(asked: RecordQuestion): RecordAnswer {
@@ -119,17 +121,19 @@ export class OwnRecords {
 
   #of(asked: RecordQuestion, nowMs: number): Watch {
     const known = this.#watches.get(asked.watch)
+    if (known?.filters.length === 0 && asked.filters.length > 0) listen(this.#parts.source, asked, known)
     if (known !== undefined) return known
     if (this.#watches.size >= WATCHES_MAX) {
       throw new LimitError(`packets of this node are watched by ${WATCHES_MAX} already, the most that it serves; `
         + 'end one of them')
     }
     const { source } = this.#parts
-    const watch: Watch = { end: () => {}, waiting: [], missed: 0, askedMs: nowMs, isReading: false, sinceMs: null }
+    const watch: Watch = { end: () => {}, filters: asked.filters, waiting: [], missed: 0, askedMs: nowMs,
+      isReading: false, sinceMs: null }
     if (asked.past === true) {
       void readPast(source, asked, watch)
     } else {
-      watch.end = source.watch(asked.filters, (records, missed) => take(watch, asked, records, missed))
+      listen(source, asked, watch)
     }
     this.#watches.set(asked.watch, watch)
     this.#sweepLater()
@@ -149,6 +153,16 @@ export class OwnRecords {
       if (this.#watches.size > 0) this.#sweepLater()
     })
   }
+}
+
+/** The new filters are there before the old ones go, and only they are heard: no record is lost or comes twice. */
+function listen(source: RecordSource, asked: RecordQuestion, watch: Watch): void {
+  const endEarlier = watch.end
+  watch.end = source.watch(asked.filters, (records, missed) => {
+    if (watch.filters === asked.filters) take(watch, asked, records, missed)
+  })
+  watch.filters = asked.filters
+  endEarlier()
 }
 
 async function readPast(source: RecordSource, asked: RecordQuestion, watch: Watch): Promise<void> {
