@@ -10,6 +10,7 @@ import { primeThreadPool } from '../kernel/namespace/netns.ts'
 import { type AddressWatch, watchAddresses } from '../kernel/netlink/address-watch.ts'
 import { addressedDevices } from '../kernel/netlink/device.ts'
 import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
+import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
 import { makeSteering } from '../path/steering.ts'
 import { type Config, needsRestart } from './config.ts'
 import { makeControl } from './control.ts'
@@ -145,6 +146,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     await cluster.move()
   } })
   follower.start()
+  const stopMallocTrim = startMallocTrim()
   const faults = new Faults({ core, clock: systemClock, log })
   log.info({ underlay: underlay.address, device: underlay.device, port: config.underlay.port },
     'daemon ready')
@@ -168,6 +170,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
       : `waits for the address of the underlay: ${core.underlayFault}`,
     reload: fresh => reload(core, fresh),
     stop: async () => {
+      stopMallocTrim()
       faults.close()
       follower.stop()
       reconciler.stop()

@@ -158,6 +158,9 @@ export const MOVE_MOUNT_T_SYMLINKS = 0x10
 // linux/wait.h
 export const WNOHANG = 1
 
+// malloc.h of glibc
+export const M_TRIM_THRESHOLD = -1
+
 // spawn.h of glibc
 export const POSIX_SPAWN_SETSIGDEF = 0x04
 export const POSIX_SPAWN_SETSIGMASK = 0x08

@@ -212,6 +212,10 @@ const cMadvise = libc.func('int madvise(uintptr_t, size_t, int)')
 export const madvise = (address: number, octets: number, advice: number): number =>
   answer(cMadvise(address, octets, advice))
 
+/** These two set no errno; 1: done. */
+export const mallopt: (parameter: number, value: number) => number = libc.func('int mallopt(int, int)')
+export const mallocTrim: (keptOctets: number) => number = libc.func('int malloc_trim(size_t)')
+
 const cMemfdCreate = libc.func('int memfd_create(const char *, unsigned int)')
 /** Answers the descriptor of a file that is in memory and has no path. */
 export const memfdCreate = (name: string, flags: number): number => answer(cMemfdCreate(name, flags))
