@@ -53,7 +53,7 @@ const ALL_PROBES: readonly Probe[] = [
  * The subjects that the bars are set on. The others are visited in so many rounds of each setting:
  * they are further away than their own spread, and a run of all would take an hour.
  */
-const BARRED = new Set(['kvxlan', 'kvxlan-br', 'tapmesh', 'tapmesh-w2', 'tapmesh-w4', 'sealed', 'before'])
+const BARRED = new Set(['kvxlan', 'kvxlan-br', 'tapmesh', 'tapmesh-w2', 'tapmesh-w4', 'sealed', 'nebula', 'before'])
 const OTHERS_ROUNDS: Readonly<Record<Mode, number>> = { full: 2, quick: 1, smoke: 1 }
 
 /** Empty: the subject is not visited. Memory is read last, when the subject has worked. */
