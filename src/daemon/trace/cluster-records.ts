@@ -30,7 +30,7 @@ const CALL_AGAIN_MS = 2000
 /** Nodes are told that nobody looks any more; who does not answer in this time finds it out himself. */
 const FAREWELL_MS = 1000
 /** Packets are marked when all nodes listen, or hops would be missing; for a silent one the others wait so long. */
-const LISTEN_WAIT_MS = 3000
+export const LISTEN_WAIT_MS = 3000
 /** What a request has besides its question. */
 const REQUEST_FRAME_OCTETS = 256
 
@@ -191,6 +191,9 @@ class Watcher {
     if (this.#listenUntilMs === null) return
     if (this.#awaited.size > 0 && this.#parts.clock.monotonicMs() < this.#listenUntilMs) return
     this.#listenUntilMs = null
+    for (const [id, name] of this.#awaited) {
+      this.#say(id, `${name} has not answered in ${LISTEN_WAIT_MS / 1000} s: its hops are missing until it does`)
+    }
     this.#question = { ...this.#question, filters: [...this.#watch.filters] }
     for (const [id, name] of this.#heard) if (this.#asked.has(id)) this.#awaited.set(id, name)
   }

@@ -49,6 +49,18 @@ test('it ends with the last packet that was asked for', async t => {
   t.deepEqual(filters, [{ kind: 'trace', from: '10.0.1.2', count: 10 }])
 })
 
+test('the time of a trace counts from when the nodes watch', async t => {
+  const clock = new FakeClock(1000)
+  const made = new Traces({ clock, names: () => NAMES, watch: async function* watch() {
+    const nothing = { records: [], missed: 0, notes: [], awaited: [], clocks: CLOCKS }
+    clock.advance(2000)
+    yield { ...nothing, awaited: ['node3'] }
+    yield nothing
+    yield { ...nothing, records: PINGED }
+  } })
+  t.is((await linesOf(made.follow({ ...SPEC, timeoutMs: 1000 }, signal()))).at(-1), 'count after 1')
+})
+
 test('packets that others follow are not told', async t => {
   const { made } = traces(PINGED, [])
   const lines = await linesOf(made.follow({ ...SPEC, from: 'b' }, signal()))

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
 import { LimitError } from '../../base/errors.ts'
 import { plural } from '../../base/text.ts'
+import { LISTEN_WAIT_MS } from './cluster-records.ts'
 import { hintsOf } from './hints.ts'
 import { Joiner, SILENCE_MS } from './joiner.ts'
 import { NameBook, type Names } from './names.ts'
@@ -77,7 +78,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
   const either = AbortSignal.any([signal, over.signal])
   const watched = new Set<string>()
   const join = new Joiner(vtep => book.node(vtep), watched)
-  const endMs = clock.nowMs() + spec.timeoutMs
+  let endMs = clock.nowMs() + LISTEN_WAIT_MS + spec.timeoutMs
   const observed = watch(filtersOf(spec, wanted), either)[Symbol.asyncIterator]()
   const told = new Set<string>()
   let clocks: Observed['clocks'] = []
@@ -103,6 +104,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
         }
         if (!isWatching && part.value.awaited.length === 0) {
           isWatching = true
+          endMs = Math.min(endMs, nowMs + spec.timeoutMs)
           yield { watching: wanted.text, nodes: [...watched].sort() }
         }
         for (const record of part.value.records) join.add(record, nowMs)
