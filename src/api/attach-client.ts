@@ -13,6 +13,9 @@ export type TaskOutput =
 
 export const UPGRADE_HEADERS = { connection: 'Upgrade', upgrade: ATTACH_PROTOCOL }
 
+/** Who leaves waits no longer for a task to take what was written. */
+const LAST_INPUT_MS = 2000
+
 /** What the daemon answers when the connection is the task's from now on. */
 export type Upgraded = Readonly<{ response: IncomingMessage; socket: Socket; head: Buffer }>
 
@@ -21,6 +24,7 @@ export class TaskConnection {
   readonly #socket: Socket
   readonly #head: Buffer
   readonly #outflow: Outflow
+  #isClosed = false
 
   constructor({ head, socket }: Upgraded) {
     this.#socket = socket
@@ -44,9 +48,13 @@ export class TaskConnection {
     if (this.#socket.writable) this.#socket.write(windowFrame(window))
   }
 
-  /** The task lives on. */
+  /** The task lives on, and still gets what was written. */
   close(): void {
-    this.#socket.destroy()
+    if (this.#isClosed || this.#socket.destroyed) return
+    this.#isClosed = true
+    // We read on until the daemon hangs up: with a write of its own that fails, it would lose what it has not read.
+    const timer = setTimeout(() => this.#socket.destroy(), LAST_INPUT_MS)
+    this.#socket.once('close', () => clearTimeout(timer)).on('data', () => {}).end()
   }
 
   /**
@@ -57,13 +65,14 @@ export class TaskConnection {
     const reader = new FrameReader()
     try {
       for (const frame of reader.read(this.#head)) yield outputOf(frame)
-      for await (const octets of this.#socket as AsyncIterable<Buffer>) {
+      for await (const octets of this.#socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        if (this.#isClosed) continue
         for (const frame of reader.read(octets)) yield outputOf(frame)
       }
     } catch (error) {
       if (!this.#socket.destroyed) throw error
     } finally {
-      this.#socket.destroy()
+      this.close()
     }
   }
 }

@@ -42,6 +42,37 @@ test('who hangs up leaves, and so does who sends what is no frame', async t => {
   t.deepEqual(asked, ['attach shell', 'leave'])
 })
 
+for (const [what, octets] of [['a key', 1], ['more than the kernel holds', 400_000]] as const) {
+  test(`${what}, written just before leaving, reaches a task that writes meanwhile`, async t => {
+    const { client, control } = await withTask(t)
+    const task = { read: 0, isLeft: false, write: async () => {} }
+    control.attachTask = (_, attached) => {
+      task.write = () => attached.output('stdout', Buffer.from('# '))
+      return { input: async typed => void (task.read += typed.length), endInput() {}, resize() {},
+        leave: () => void (task.isLeft = true) }
+    }
+    const connection = await client.attachTask('shell')
+    const parts = Array.fromAsync(connection.output())
+    void connection.write(Buffer.alloc(octets))
+    connection.close()
+    void task.write()
+    await until(() => task.isLeft, 'he is let go')
+    t.is(task.read, octets)
+    t.deepEqual(await parts, [])
+  })
+}
+
+test('who leaves does not wait for ever for a task that reads nothing', async t => {
+  const { client, control } = await withTask(t)
+  const reads = Promise.withResolvers<void>()
+  control.attachTask = () => ({ input: () => reads.promise, endInput() {}, resize() {}, leave() {} })
+  const connection = await client.attachTask('shell')
+  void connection.write(Buffer.alloc(4_000_000))
+  connection.close()
+  t.deepEqual(await Array.fromAsync(connection.output()), [])
+  reads.resolve()
+})
+
 test('refusals are answers like any other', async t => {
   const { client, socketPath } = await withTask(t)
   await t.throwsAsync(client.attachTask('none'), { code: 'TM_NOT_FOUND', message: 'no task named none' })
