@@ -72,7 +72,7 @@ export class TaskMounts {
     // The files of a task in an image lie upon its own layer, which nobody else changes.
     const running = this.#core.state.tasks.filter(({ complete, image, state }) =>
       complete && image === null && state !== 'exited' && state !== 'failed')
-    const marks = new Map([HOST_ROOT, ...running.map(rootOf)].map(root => [root, markOf(root)]))
+    const marks = new Map([...new Set([HOST_ROOT, ...running.map(rootOf)])].map(root => [root, markOf(root)]))
     const tasks = running.filter(task => marks.get(rootOf(task)) !== this.#marks.get(rootOf(task)))
     const done = (): void => {
       this.#marks.clear()
