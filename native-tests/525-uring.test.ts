@@ -62,16 +62,19 @@ lab.test('what a device refuses is a drop, and was not sent', async t => {
 })
 
 lab.test('a worker that is stopped or killed amid batches holds no device, and the next one takes it', async t => {
-  const flood = lab.start('node1/a', 'ping', '-q', '-f', '-l', '64', '-w', '60', B)
+  t.teardown(() => lab.daemon('node1', 'stop'))
   for (const how of ['stop', 'kill'] as const) {
-    await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > 1000, 40_000)
+    const before = await lab.count('node1', 'frames.tap_in')
+    // One for each round: ping -w ends when a daemon is away for so long that ARP fails.
+    const flood = lab.start('node1/a', 'ping', '-q', '-f', '-l', '64', '-w', '60', B)
+    await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > before + 1000, 40_000)
     await lab.daemon('node1', how)
+    await flood.stop()
     await until('nobody has the device', async () => /NO-CARRIER/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')))
     await lab.daemon('node1', 'start')
     t.equal((await lab.status('node1')).plane.ports, 1)
+    await untilReached(lab, 'node1/a', B)
   }
-  await flood.stop()
-  await lab.daemon('node1', 'stop')
 })
 
 // kernel.io_uring_disabled is one setting for the whole machine, an old kernel cannot be had, and not all count a ring

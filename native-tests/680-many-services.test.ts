@@ -218,7 +218,8 @@ async function restartOne(t: Test): Promise<void> {
   await untilWhole(lab)
   await untilEqual(lab, lab.nodes, SOON_MS)
   t.same(await sleepers(), before, 'none has ended, and none was started')
-  const [task] = (await lab.api<TaskView[]>('node2', 'tasks')).filter(({ service }) => service !== null).slice(-1)
+  // Of two nodes that claim a slot at once one ends its task, which stays in the list.
+  const task = (await lab.api<TaskView[]>('node2', 'tasks')).findLast(({ service, state }) => service !== null && state === 'running')
   t.match(await lab.tapmesh('node2', 'exec', task!.id, '--', 'ping', '-c1', '-w10', 'many0'), / 1 received/, 'names and frames')
   const said = (await lab.log('node2')).split('\n').slice(lines).filter(line => line !== '')
     .map(line => JSON.parse(line) as { msg: string; tasks?: number; tookMs?: number })
