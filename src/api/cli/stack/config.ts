@@ -15,7 +15,7 @@ export function define(command: Command): void {
       if (composeFile.length === 0) throw new UsageError('name a stack file: --compose-file FILE')
       const { stack, warnings } = readStack(composeFile, process.env)
       for (const line of warnings) complain(line)
-      print(stringify(stack, { sortMapEntries: true }).trimEnd())
+      print(stringify(stack, { sortMapEntries: true, aliasDuplicateObjects: false }).trimEnd())
     })
   addExample(command, 'tapmesh stack config -c stack.yml -c production.yml')
 }

@@ -80,3 +80,11 @@ test('a service that is not of the stack is left alone', async t => {
   t.deepEqual([code, stdout], [1, ''])
   t.regex(stderr, /there is a service "shop_web" already that is not of the stack "shop"/)
 })
+
+test('config writes out what anchors stand for', async t => {
+  const { folder, run } = await lab(t)
+  const path = join(folder, 'stack.yml')
+  writeFileSync(path, 'x-logs: &logs {driver: local}\nservices: {web: {image: site, logging: *logs}}\n')
+  t.like(await run('stack', 'config', '-c', path), { code: 0,
+    stdout: 'services:\n  web:\n    image: site\n    logging:\n      driver: local\nversion: "3.13"\nx-logs:\n  driver: local\n' })
+})

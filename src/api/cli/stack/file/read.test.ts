@@ -42,6 +42,7 @@ secrets: {key: {external: {name: real}}}
 configs: {site: {file: ./site.conf}}
 `], { HOME: '/root' })
   t.deepEqual(plain(stack), {
+    version: '3.13', 'x-common': { logging: { driver: 'json-file' } },
     services: { web: {
       logging: { driver: 'json-file' }, image: 'nginx:1', command: ['nginx', '-g', 'daemon off;'],
       ports: [{ mode: 'ingress', target: 80, published: 8080, protocol: 'tcp' },
@@ -61,6 +62,19 @@ configs: {site: {file: ./site.conf}}
     } },
     networks: { front: {}, back: { internal: true } }, volumes: { data: {}, other: { name: 'other', external: true } },
     secrets: { key: { name: 'real', external: true } }, configs: { site: { file: join(folder, 'site.conf') } },
+  })
+})
+
+test('"x-" begins keys for other programs, and names like any other letters', t => {
+  const { stack } = read([`
+version: "3"
+services:
+  x-ray: {image: a, x-note: 1, labels: {x-team: b}, environment: {x-e: f}, networks: {x-net: {}}}
+networks: {x-net: {x-note: 2}}
+`])
+  t.deepEqual(plain(stack), {
+    version: '3.13', networks: { 'x-net': {} },
+    services: { 'x-ray': { image: 'a', 'x-note': 1, labels: { 'x-team': 'b' }, environment: { 'x-e': 'f' }, networks: { 'x-net': {} } } },
   })
 })
 

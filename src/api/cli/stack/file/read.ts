@@ -9,6 +9,7 @@ import { errnoName, storageText } from '../../../../base/storage-error.ts'
 import { mergeStacks } from './merge.ts'
 import { type Stack, stackFile } from './shape.ts'
 import { interpolate, type Variables } from './variables.ts'
+import { isExtension } from './words.ts'
 
 export type ReadStack = Readonly<{
   stack: Stack
@@ -19,6 +20,8 @@ export type ReadStack = Readonly<{
 type Source = Readonly<{ path: string; text: string }>
 
 const FAULTS_MAX = 8
+/** What no version means, and "3". */
+const NEWEST_VERSION = '3.13'
 /** More would be no stack file. */
 const FILE_OCTETS_MAX = 4 << 20
 /** As Docker reads modes: 0440 is octal. */
@@ -30,7 +33,8 @@ export function readStack(paths: readonly string[], variables: Variables): ReadS
   const warnings: string[] = []
   const folder = dirname(resolve(paths.find(path => path !== '-') ?? 'stdin'))
   const stacks = paths.map(path => parseStack({ path, text: textOf(path) }, folder, variables, warnings))
-  return { stack: mergeStacks(stacks), warnings }
+  const { version = '3', ...stack } = mergeStacks(stacks)
+  return { stack: { ...stack, version: version === '3' ? NEWEST_VERSION : version }, warnings }
 }
 
 /** @param folder from which relative paths go */
@@ -45,9 +49,9 @@ export function parseStack(source: Source, folder: string, variables: Variables,
   }
   fillVariables(document, variables, lineAt, warnings)
   const value: unknown = document.toJS({ maxAliasCount: 1000 }) ?? {}
-  const result = stackFile(folder).safeParse(withoutExtensions(value))
+  const result = stackFile(folder).safeParse(value)
   if (!result.success) throw faultOf(result.error, document, lineAt, path)
-  return withEnvironment(result.data, folder, variables)
+  return withEnvironment(withExtensions(result.data, value as Stack), folder, variables)
 }
 
 function textOf(path: string): string {
@@ -76,12 +80,12 @@ function fillVariables(document: Document, variables: Variables, lineAt: (offset
   } })
 }
 
-/** Keys that begin with "x-" are for other programs. */
-function withoutExtensions(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutExtensions)
-  if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).filter(([key]) => !key.startsWith('x-'))
-    .map(([key, part]) => [key, withoutExtensions(part)]))
+/** Docker's normal form has those of the file and of its services. */
+function withExtensions(stack: Stack, written: Stack): Stack {
+  const extensionsOf = (part: object = {}): object => Object.fromEntries(Object.entries(part).filter(([key]) => isExtension(key)))
+  const services = stack.services && Object.fromEntries(Object.entries(stack.services)
+    .map(([name, service]) => [name, { ...service, ...extensionsOf(written.services?.[name]) }]))
+  return { ...stack, ...extensionsOf(written), ...services && { services } }
 }
 
 function faultOf(error: z.ZodError, document: Document, lineAt: (offset: number) => string, file: string): UsageError {

@@ -8,14 +8,22 @@ import { memoryOf } from '../../resource-words.ts'
 import { portsOf } from '../../service/options.ts'
 import { commandOf, duration as durationOf } from '../../words.ts'
 
+/** Among the keys of the format, such a one is for other programs. Names that people give may begin so, too. */
+export const isExtension = (key: string): boolean => key.startsWith('x-')
+
+function withoutExtensions(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).filter(([key]) => !isExtension(key)))
+}
+
 /**
- * An object with these keys alone.
+ * An object with these keys alone, and extensions, which are left out.
  * @param shown those that are named to who writes another one
  */
 export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(shape)) {
-  return z.strictObject(shape, { error: issue => issue.code === 'unrecognized_keys'
+  return z.preprocess(withoutExtensions, z.strictObject(shape, { error: issue => issue.code === 'unrecognized_keys'
     ? `there is no key ${issue.keys.map(key => `"${key}"`).join(', ')}; there are: ${shown.join(', ')}`
-    : 'it is a mapping of keys and values' })
+    : 'it is a mapping of keys and values' }))
 }
 
 // Variables leave texts where numbers are meant.
