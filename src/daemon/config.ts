@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net'
 import { availableParallelism, hostname } from 'node:os'
 import { parse as parseYaml, YAMLError } from 'yaml'
 import { z } from 'zod'
+import { encodingOf } from '../base/encoding.ts'
 import { ConfigError } from '../base/errors.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/log.ts'
 import { tryIpv4 } from '../base/text.ts'
@@ -222,13 +223,8 @@ export function needsRestart(before: Config, after: Config): string[] {
   })
 }
 
-const MARKS: readonly (readonly [encoding: string, ...octets: number[]])[] =
-  [['utf-16le', 0xff, 0xfe], ['utf-16be', 0xfe, 0xff]]
-
-/** UTF-8, or what the file's first octets say, as Windows writes it. */
 function decodeText(octets: Uint8Array, where: string): string {
-  const [encoding] = MARKS.find(([, ...mark]) => mark.every((octet, n) => octets[n] === octet))
-    ?? ['utf-8']
+  const encoding = encodingOf(octets)
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(octets)
   } catch (error) {

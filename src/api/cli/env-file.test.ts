@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { environmentIn } from './env-file.ts'
 
-function read(text: string): string[] {
+function read(text: string | Buffer): string[] {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-env-'))
   try {
     writeFileSync(join(folder, 'env'), text)
@@ -25,4 +25,10 @@ test('what is no variable is named', t => {
   t.throws(() => read('A=1\n=2'), { code: 'TM_USAGE', message: /"=2" is no variable/ })
   t.throws(() => read('A B=1'), { code: 'TM_USAGE' })
   t.throws(() => environmentIn('/no/such'), { code: 'TM_NOT_FOUND', message: /\/no\/such/ })
+})
+
+test('it is the same as other systems save it', t => {
+  for (const saved of ['A=b\rC=d', '\uFEFFA=b\r\nC=d', Buffer.from('\uFEFFA=b\r\nC=d', 'utf16le')]) {
+    t.deepEqual(read(saved), ['A=b', 'C=d'])
+  }
 })

@@ -1,5 +1,6 @@
 // --env-file: a variable a line, as Docker reads them.
 import { readFileSync, statSync } from 'node:fs'
+import { plainText } from '../../base/encoding.ts'
 import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { environmentOf } from './words.ts'
 
@@ -11,7 +12,7 @@ const FILE_OCTETS_MAX = 1 << 20
  * @throws UsageError a line has no key
  */
 export function environmentIn(path: string): string[] {
-  const lines = textOf(path).split(/\r?\n/).map(line => line.trimStart())
+  const lines = textOf(path).split('\n').map(line => line.trimStart())
     .filter(line => line !== '' && !line.startsWith('#'))
   for (const line of lines) {
     if (/^[^\s=]+(?:=|$)/.test(line)) continue
@@ -22,7 +23,7 @@ export function environmentIn(path: string): string[] {
 
 function textOf(path: string): string {
   try {
-    if (statSync(path).size <= FILE_OCTETS_MAX) return readFileSync(path, 'utf8')
+    if (statSync(path).size <= FILE_OCTETS_MAX) return plainText(readFileSync(path))
   } catch (error) {
     throw new NotFoundError(`cannot read --env-file ${path}: ${(error as Error).message}`, { path })
   }

@@ -6,7 +6,7 @@ import test from 'ava'
 import { readStack } from './read.ts'
 
 /** Files of these texts in a folder of their own. */
-function read(texts: string[], variables = {}) {
+function read(texts: (string | Buffer)[], variables = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-stack-'))
   const paths = texts.map((text, n) => join(folder, `${n}.yml`))
   paths.forEach((path, n) => writeFileSync(path, texts[n]!))
@@ -76,6 +76,13 @@ networks: {x-net: {x-note: 2}}
     version: '3.13', networks: { 'x-net': {} },
     services: { 'x-ray': { image: 'a', 'x-note': 1, labels: { 'x-team': 'b' }, environment: { 'x-e': 'f' }, networks: { 'x-net': {} } } },
   })
+})
+
+test('a file is the same with other ends of lines, a byte order mark, and in UTF-16', t => {
+  const text = '# ours\nservices:\n  web: {image: a}\n'
+  for (const saved of [text.replaceAll('\n', '\r'), text.replaceAll('\n', '\r\n'), `\uFEFF${text}`, Buffer.from(`\uFEFF${text}`, 'utf16le')]) {
+    t.deepEqual(read([saved]).stack.services, { web: { image: 'a' } })
+  }
 })
 
 test('a later file counts more: ports by number, volumes by target, all else joined', t => {

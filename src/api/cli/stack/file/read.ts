@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { type Document, isNode, isScalar, LineCounter, parseDocument, type ScalarTag, visit } from 'yaml'
 import type { z } from 'zod'
+import { plainText } from '../../../../base/encoding.ts'
 import { UsageError } from '../../../../base/errors.ts'
 import { errnoName, storageText } from '../../../../base/storage-error.ts'
 import { mergeStacks } from './merge.ts'
@@ -58,7 +59,7 @@ function textOf(path: string): string {
   try {
     const octets = readFileSync(path === '-' ? 0 : path)
     if (octets.length > FILE_OCTETS_MAX) throw new UsageError(`${path} has more than ${FILE_OCTETS_MAX >> 20} MiB, and is no stack file`)
-    return octets.toString('utf8').replace(/^\uFEFF/, '')
+    return plainText(octets)
   } catch (error) {
     const errno = errnoName(error)
     if (errno === null) throw error
@@ -132,7 +133,7 @@ function withEnvironment(stack: Stack, folder: string, variables: Variables): St
 
 /** Lines NAME=VALUE; "#" begins a comment. */
 function environmentIn(path: string): Record<string, string> {
-  return Object.fromEntries(textOf(path).split(/\r?\n/).map(line => line.trimStart())
+  return Object.fromEntries(textOf(path).split('\n').map(line => line.trimStart())
     .filter(line => line !== '' && !line.startsWith('#'))
     .map(line => {
       const at = line.indexOf('=')
