@@ -1,5 +1,5 @@
 // Health checks: who is well gets connections, who is not is replaced, and nobody who asks notices.
-// May run beside another test; takes long.
+// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
 import type { TaskView } from '../src/daemon/views.ts'
 import { untilEqual, untilWhole } from './lib/cluster.ts'
 import { useLab } from './lib/lab.ts'

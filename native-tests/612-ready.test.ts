@@ -1,6 +1,6 @@
 // Servers that listen long after their process has begun: scaled, updated and moved to another node, and
 // each request is answered.
-// May run beside another test; takes long.
+// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
 import { rowsOf } from './lib/cluster.ts'
 import { useLab } from './lib/lab.ts'
 import { type Load, underLoad } from './lib/request-load.ts'

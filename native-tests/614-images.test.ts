@@ -1,6 +1,6 @@
 // Images as tasks and services: pulled, pinned, run upon layers of their own, updated without a lost request,
 // kept from podman's own cleaning, and told about when there are none. All come from a registry in the lab.
-// May run beside another test; takes long.
+// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
 import type { ServiceTaskView } from '../src/daemon/services/views.ts'
 import { untilEqual } from './lib/cluster.ts'
 import { podmanWords, pushImage } from './lib/images.ts'

@@ -1,6 +1,6 @@
 // Tasks that stop, while they are called: no request is lost, connections that last are told in the
 // end, and meanwhile people see how many there are.
-// May run beside another test.
+// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
 import type { ServiceTaskView } from '../src/daemon/services/views.ts'
 import { useLab } from './lib/lab.ts'
 import { underLoad } from './lib/request-load.ts'
