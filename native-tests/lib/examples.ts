@@ -59,8 +59,9 @@ const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b\d\d:\d\d:\d\d(?:\.\d+)?/g, 'TIME'],
   [/\btmg[0-9a-f]{12}\b/g, 'DEVICE'],
   [/\b[0-9a-f]{64}\b/g, 'ID'],
-  [/\b(?=[a-z]*\d)(?=\d*[a-z])[0-9a-z]{25}\b/g, 'ID'],
-  [/\b(?=[a-z]*\d)(?=\d*[a-z])[0-9a-z]{12}\b|\b\d{12}\b/g, 'ID'],
+  [/\b[0-9a-z]{25}\b/g, 'ID'],
+  // One short id in fifty has no digit; it is known by its place: the first column, or the name of a task.
+  [/\b(?=[a-z]*\d)[0-9a-z]{12}\b|^[a-z]{12}(?= +\*? +\S)|(?<=\.)[a-z]{12}(?=@)/g, 'ID'],
   [/(?<=^| )(?!tapmesh_)[a-z]+_[a-z]+(?= |$)/g, 'WORDS'],
   [/\b(?:[Aa]bout an? \w+|[Ll]ess than a second|\d+ (?:second|minute)s?)\b/g, 'AGE'],
   [/\b[\d.]+ ?(?:ms|msec|s|usec|µs)\b/g, 'AGE'],
