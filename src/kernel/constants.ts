@@ -136,6 +136,9 @@ export const EPOLL_CTL_ADD = 1
 export const EPOLL_CTL_DEL = 2
 export const EPOLLIN = 0x001
 
+// asm-generic/poll.h
+export const POLLIN = 0x001
+
 // linux/sched.h
 export const CLONE_FS = 0x00000200
 export const CLONE_NEWNS = 0x00020000

@@ -109,6 +109,10 @@ const cEpollCtl = libc.func('int epoll_ctl(int, int, int, void *)')
 export const epollCtl = (fd: number, op: number, target: number, event: Uint8Array): number =>
   answer(cEpollCtl(fd, op, target, event))
 
+const cPoll = libc.func('int poll(void *, unsigned long, int)')
+/** `fds`: two words for each struct pollfd. */
+export const poll = (fds: Int32Array, timeoutMs: number): number => answer(cPoll(fds, fds.length / 2, timeoutMs))
+
 const cEventfd = libc.func('int eventfd(unsigned int, int)')
 export const eventfd = (initial: number, flags: number): number => answer(cEventfd(initial, flags))
 

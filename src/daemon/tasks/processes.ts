@@ -7,6 +7,7 @@ import type { FilledFile } from '../../cluster/secrets/rows.ts'
 import { closeDescriptor, openMemory } from '../../kernel/descriptor.ts'
 import { withNetns } from '../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../kernel/namespace/netns-directory.ts'
+import { untilEnded } from '../../kernel/process/adopted.ts'
 import { isCgroupPopulated, killCgroup, makeCgroup, pidsInCgroup, removeCgroup } from '../../kernel/process/cgroup.ts'
 import {
   childrenOf, groupOf, isProcess, namespaceOf, pidsInNetns, processStart, signalProcess,
@@ -27,8 +28,6 @@ import { hostnameOf } from './view.ts'
 
 const SHIM = fileURLToPath(new URL('./task-shim.sh', import.meta.url))
 export const ROOT_USER: TaskUser = { uid: 0, gid: 0, groups: [0], home: '/root' }
-/** How often a process that is not our child (from before a restart) is looked at. */
-const ADOPTED_LOOK_MS = 250
 /** How long a killed process may take to be gone; the kernel decides, not the process. */
 const KILL_TIMEOUT_MS = 5000
 
@@ -208,15 +207,7 @@ export function crunWords(directory: string): string[] {
 
 /** Watch a process that an earlier daemon started, until it ends. */
 export function adoptProcess(pid: number, pidStart: string): Started {
-  const ended = new Promise<void>(resolve => {
-    const look = setInterval(() => {
-      if (isProcess(pid, pidStart)) return
-      clearInterval(look)
-      resolve()
-    }, ADOPTED_LOOK_MS)
-    look.unref()
-  })
-  return { pid, pidStart, ended }
+  return { pid, pidStart, ended: untilEnded(pid, pidStart) }
 }
 
 /** Exit code that the shim left: 0 to 255, or null when it was killed before it could. */
