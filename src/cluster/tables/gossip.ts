@@ -3,6 +3,7 @@
 // digests bring (anti-entropy.ts).
 import { pick, type Random32 } from '../../base/prng.ts'
 import { Bodies, DATAGRAM_BODY_OCTETS, encodeRow } from './bodies.ts'
+import { ITEM_OCTETS_MAX } from './codec.ts'
 import type { Post } from './post.ts'
 import { rowId } from './replica.ts'
 import { compareStamps, type Row } from './rows.ts'
@@ -21,6 +22,9 @@ const AGAIN_ROWS_MAX = 256
 const OWN_FANOUT = 12
 /** Peers that are told again in one tick. */
 const AGAIN_FANOUT = 3
+/** Own news of more octets at once goes over streams, if all others get it and so many streams are enough. */
+const BURST_OCTETS = 16_384
+const BURST_STREAMS_MAX = 32
 
 type Piece = { readonly row: Row; readonly octets: Uint8Array; told: number }
 
@@ -33,6 +37,12 @@ function relayFanout(others: number): number {
 function tellLimit(others: number, isOwn: boolean): number {
   const rounds = 2 * Math.ceil(Math.log2(others + 2))
   return isOwn ? Math.min(others, OWN_FANOUT) + rounds : rounds
+}
+
+/** In datagrams it would fill the sockets of the others, and come to each of them many times. */
+function isBurstFor(others: number, pieces: readonly Piece[]): boolean {
+  const octets = pieces.reduce((sum, piece) => sum + piece.octets.length, 0)
+  return octets > BURST_OCTETS && Math.ceil(octets / ITEM_OCTETS_MAX) * others <= BURST_STREAMS_MAX
 }
 
 export class Gossiper {
@@ -112,16 +122,17 @@ export class Gossiper {
   #tell(nowMs: number, pieces: readonly Piece[], isOwn: boolean, fanout: number,
     except: string | null): void {
     if (pieces.length === 0) return
-    const bodies = new Bodies(true)
+    const isBurst = isOwn && fanout >= this.#peers.length && isBurstFor(this.#peers.length, pieces)
+    const bodies = new Bodies(true, isBurst)
     for (const { row, octets } of pieces) bodies.add(row.table, octets)
     const targets = this.choose(fanout, except)
     for (const body of bodies.done()) {
-      for (const to of targets) this.#post.send(nowMs, to, body)
+      for (const to of targets) this.#post.send(nowMs, to, isBurst ? { ...body, isReliable: true } : body)
     }
     const limit = tellLimit(this.#peers.length, isOwn)
     for (const piece of pieces) {
       // A stream loses nothing, and the only other one may be who told us: that is enough, then.
-      const isEnough = piece.octets.length > DATAGRAM_BODY_OCTETS / 2 || targets.length === 0
+      const isEnough = isBurst || piece.octets.length > DATAGRAM_BODY_OCTETS / 2 || targets.length === 0
       this.queue.told(piece, isEnough ? limit : targets.length, limit)
     }
   }

@@ -19,6 +19,32 @@ test('a row that is written is there, told, and persisted before anything else',
   t.true(a.persisted.at(-1)!.rows.some(({ row }) => row.key === 'k'))
 })
 
+/** Octets of what `a` sends for so many rows at once, until it is silent: by peer and way. */
+function toldOf(rows: number, others: number) {
+  const a = new Bench('a')
+  a.peers(...Array.from({ length: others }, (_, n) => peer(`peer${n}`)))
+  a.pass(5000)
+  a.sent = []
+  a.step({ type: 'write', writes: Array.from({ length: rows }, (_, n) =>
+    ({ table: SPECS, key: `key ${n}`, value: octets('x'.repeat(300)) })) })
+  a.pass(5000)
+  const sum = (isReliable: boolean, name?: string) => a.sent
+    .filter(({ reliable, to }) => reliable === isReliable && to === (name ?? to))
+    .reduce((octets, one) => octets + one.octets.length, 0)
+  return { inDatagrams: sum(false), inStreams: sum(true), inStreamsTo: (name: string) => sum(true, name) }
+}
+
+test('hundreds of rows at once go to each of a few others once, over streams', t => {
+  const { inDatagrams, inStreamsTo } = toldOf(800, 2)
+  for (const name of ['peer0', 'peer1']) t.is(Math.floor(inStreamsTo(name) / (800 * 300)), 1, name)
+  t.true(inDatagrams < 5000, `${inDatagrams} octets besides`)
+})
+
+test('few rows, and those that others must pass on, go in datagrams', t => {
+  t.is(toldOf(10, 2).inStreams, 0)
+  t.is(toldOf(800, 20).inStreams, 0)
+})
+
 test('a deletion leaves a tombstone, and what is not there is not deleted', t => {
   const a = acquainted()
   a.write(SPECS, 'k', '1')
