@@ -29,7 +29,7 @@ import { HostPorts } from './ingress/host-ports.ts'
 import { Ingress } from './ingress/ingress.ts'
 import { flowsTo } from './lb/show.ts'
 import { Leases } from './leases/leases.ts'
-import { Cluster } from './membership/cluster.ts'
+import { Cluster, preloadCluster } from './membership/cluster.ts'
 import { Attachments } from './networks/attachments.ts'
 import { HostSubnets } from './networks/host-subnets.ts'
 import { Networks } from './networks/networks.ts'
@@ -108,7 +108,8 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     reconciler?.soon()
     ingress?.look()
   }
-  const tunnel = await openTunnel({ config, tapKind, uring, onPortDead }, underlay, log)
+  const [tunnel] = await Promise.all([openTunnel({ config, tapKind, uring, onPortDead }, underlay, log),
+    preloadCluster(config.paths.state)])
   if (tunnel.datapath.uringFault !== null) onLack('io_uring', new AbsentError(tunnel.datapath.uringFault))
   core = new Core({ config, log, state, tunnel, tapKind, addressWatch })
   core.underlayFault = fault

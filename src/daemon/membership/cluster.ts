@@ -35,6 +35,17 @@ import { Watchers } from './watch.ts'
 const CLUSTER_NAME = 'tapmesh'
 const JOIN_TIMEOUT_MS = 15_000
 
+const hasIdentity = (stateDirectory: string): boolean => isThere(`${stateDirectory}/identity`)
+
+/** Load now what a member will need, while something else is waited for. What fails is told by start(). */
+export async function preloadCluster(stateDirectory: string): Promise<void> {
+  try {
+    if (hasIdentity(stateDirectory)) await Promise.all([import('../../cluster/identity/files.ts'), import('./life.ts')])
+  } catch {
+    // It is tried again there.
+  }
+}
+
 export class Cluster implements ClusterControl {
   readonly #host: ClusterHost
   readonly #turns = new Exclusive()
@@ -50,7 +61,7 @@ export class Cluster implements ClusterControl {
 
   /** It was in a cluster when it stopped, or is. */
   get isMember(): boolean {
-    return isThere(`${this.#stateDirectory}/identity`)
+    return hasIdentity(this.#stateDirectory)
   }
 
   /**

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import { addExample } from '../words.ts'
+import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
 export function define(command: Command): void {
   command
@@ -9,6 +10,7 @@ export function define(command: Command): void {
     .option('--config <file>', 'configuration, in YAML')
     .action(async ({ config }: { config?: string }) => {
       nameProcess()
+      resolveOwnModulesAtOnce()
       // Who started us may have to wait for the rest to be loaded, and hears of it first.
       const { ServiceLife } = await import('../../server/service-life.ts')
       const life = new ServiceLife()
