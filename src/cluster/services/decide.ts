@@ -99,10 +99,17 @@ export class Decider {
         const isWanted = wanted.has(state.slot)
         const next = !isWanted ? NOTHING
           : staying.get(state.slot) ?? spreadTask(placement, service, state)
-        return { ...state, ...next, service, isWanted }
+        return planOf(service, state, next, isWanted)
       })]
     }))
   }
+}
+
+/** Field by field: there is one for each slot at each step, and spreads are slow. */
+function planOf(service: ServiceFact, { slot, holder, successor, losers, leaving, lost, ended }: SlotState,
+  { isVacant, node, others, delayMs, reason }: NextTask, isWanted: boolean): SlotPlan {
+  return { slot, holder, successor, losers, leaving, lost, ended, isVacant, node, others, delayMs, reason, service,
+    isWanted }
 }
 
 function find({ service, rollout, drained }: Circumstances, wanted: ReadonlySet<string>,

@@ -40,6 +40,7 @@ export class OwnTask implements StoppingTask {
   askedMs = -Infinity
   #stop: StopTime | null = null
   #fact: TaskFact | null = null
+  #text: Readonly<{ fact: TaskFact; text: string }> | null = null
 
   constructor(id: string, row: ServiceTaskRow, sinceMs: number) {
     this.id = id
@@ -101,5 +102,12 @@ export class OwnTask implements StoppingTask {
     const keys = Object.keys(row) as (keyof TaskRowValue)[]
     const isSame = last?.node === node && keys.every(key => last[key] === row[key])
     return isSame ? last : this.#fact = { ...row, id: this.id, node, isHidden: false }
+  }
+
+  /** Its row as it is written. */
+  textOf(node: string): string {
+    const fact = this.factOf(node)
+    if (this.#text?.fact !== fact) this.#text = { fact, text: JSON.stringify(this.row) }
+    return this.#text.text
   }
 }

@@ -105,7 +105,7 @@ export class OwnTasks {
     }
     const there = new Set(tasks.filter(task => task.node === this.#node).map(task => task.id))
     for (const own of this.#tasks.values()) {
-      const text = JSON.stringify(own.row)
+      const text = own.textOf(this.#node)
       if (text !== own.written || !there.has(own.id)) write(own.id, text)
       own.written = text
       there.delete(own.id)
