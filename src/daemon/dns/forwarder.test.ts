@@ -154,10 +154,11 @@ test('a lost question is sent again, before the next server is asked', async t =
 })
 
 test('what does not fit the question is not believed, and counted', async t => {
-  const { ask, counts } = await world(t, ({ name, id }) => dnsPacket.encode({ type: 'response',
+  const { ask, counts, options } = await world(t, ({ name, id }) => dnsPacket.encode({ type: 'response',
     id: id ^ 1, questions: [{ name, type: 'A' }],
     answers: [{ name, type: 'A', data: '6.6.6.6' }] }),
   ({ octets }) => octets, answersWith('192.0.2.3'))
+  options.silenceMs = 1000
   t.like(await ask('example.com'), { data: ['192.0.2.3'] })
   t.true(counts.upstream_strange >= 2)
 })
