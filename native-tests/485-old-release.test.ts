@@ -123,9 +123,9 @@ async function keptOn(node: string) {
 
 async function checkKept(t: Test, node: string, before: Awaited<ReturnType<typeof keptOn>>,
 ): Promise<void> {
-  // It answers while it takes up its tasks.
+  // It answers while it takes up its tasks. Which of them do not come, and why, the comparison says.
   await until(`${node} has all endpoints again`, async () =>
-    (await lab.status(node)).endpoints.length >= before.endpoints.length)
+    (await lab.status(node)).endpoints.length >= before.endpoints.length).catch(error => t.fail(error.message))
   t.hasStrict(ordered(await keptOn(node)), ordered(before), `${node} has all that it had`)
 }
 

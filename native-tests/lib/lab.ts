@@ -1,10 +1,12 @@
 // A lab for one test file: up before its first test, gone after its last (docs/LAB.md).
 import { spawn, type ChildProcess } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import type { StatusView, TaskView } from '../../src/daemon/views.ts'
+import { isProcess } from '../../src/kernel/process/processes.ts'
 import { lacking, type Needs } from './needs.ts'
 import { Running } from './running.ts'
 
@@ -13,6 +15,9 @@ export const ROOT = join(import.meta.dirname, '..', '..')
 /** Where the API of a node answers. */
 export const SOCKET = '/run/tapmesh/tapmesh.sock'
 const UP_TIMEOUT_MS = 240_000
+/** As scripts/lab has them. */
+const TOOLS_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const ENTER = join(ROOT, 'scripts', 'lab.d', 'enter')
 
 /** How the nodes know each other: docs/LAB.md. */
 export type Peers = 'cluster' | 'vteps' | 'none'
@@ -46,14 +51,16 @@ function downAfter(pid: number, name: string): ChildProcess {
 }
 
 /** Without what tap adds to every Node that a test starts: a lab runs as it does elsewhere. */
-const scriptOf = (tree: string): string[] =>
-  ['env', '-u', 'NODE_OPTIONS', join(tree, 'scripts', 'lab')]
+const PLAINLY = ['env', '-u', 'NODE_OPTIONS']
+/** Tests beside this one are not to make a restart so slow that the node is called dead. */
+const scriptOf = (tree: string): string[] => [...PLAINLY, 'LAB_START_NICE=-8', join(tree, 'scripts', 'lab')]
 
 /** All of a process are one lab: another `tree` finds the same hosts. */
 export class Lab {
   readonly name = `t${process.pid.toString(36)}`
   readonly lacks: string | false
   readonly nodes: readonly string[]
+  readonly #tree: string
   readonly #script: readonly string[]
   readonly #up: readonly string[]
   readonly #running: Running[] = []
@@ -63,6 +70,7 @@ export class Lab {
   constructor(
     { nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, tree = ROOT }: LabOptions,
   ) {
+    this.#tree = tree
     this.#script = scriptOf(tree)
     this.#up = ['up', '--nodes', String(nodes), ...daemons ? ['--peers', peers] : ['--no-daemon'],
       ...registry ? ['--registry'] : []]
@@ -109,7 +117,11 @@ export class Lab {
   words(where: string, command: readonly string[]): string[] {
     const [host = '', task] = where.split('/')
     const inside = task === undefined ? [] : ['ip', 'netns', 'exec', `tm-${task}`]
-    return [...this.#script, 'exec', '--name', this.name, host, '--', ...inside, ...command]
+    const pid = this.#initOf(host)
+    // The script says what is wrong; where nothing is, it would take three times as long.
+    const enter = pid === null ? [...this.#script, 'exec', '--name', this.name, host, '--']
+      : [...PLAINLY, `PATH=${TOOLS_PATH}:${process.env['PATH']}`, ENTER, this.#tree, host, pid]
+    return [...enter, ...inside, ...command]
   }
 
   /** Run a command to its end; it may fail. */
@@ -176,6 +188,16 @@ export class Lab {
   /** A namespace without a process, as `run` makes it. @param words further options of `run` */
   bareTask(node: string, name: string, network: string, ...words: string[]): Promise<string> {
     return this.tapmesh(node, 'run', '-d', '--name', name, '--network', network, ...words)
+  }
+
+  /** The first process of a host; null: there is none. */
+  #initOf(host: string): string | null {
+    try {
+      const [pid = '', start = ''] = readFileSync(`/run/tapmesh-lab/${this.name}/${host}/init`, 'utf8').split(/\s/)
+      return isProcess(Number(pid), start) ? pid : null
+    } catch {
+      return null
+    }
   }
 
   async #lab(words: string[], timeoutMs: number): Promise<ExecResult> {

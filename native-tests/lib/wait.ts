@@ -2,6 +2,12 @@
 import { setTimeout as pause } from 'node:timers/promises'
 
 const LOOK_EVERY_MS = 20
+/**
+ * A look is a few processes. Beside other tests, what has taken long is looked for less often: they need the
+ * processors, and so does what is waited for.
+ */
+const LOOK_EVERY_MAX_MS = process.env['TEST_BESIDE'] === undefined ? LOOK_EVERY_MS : 300
+const LOOKS_PER_AGE = 8
 export const SOON_MS = 15_000
 
 /**
@@ -10,12 +16,13 @@ export const SOON_MS = 15_000
  */
 export async function until<T>(what: string, look: () => T | false | null | undefined
   | Promise<T | false | null | undefined>, timeoutMs = SOON_MS): Promise<T> {
-  const deadlineMs = performance.now() + timeoutMs
+  const beganMs = performance.now()
   for (;;) {
     const seen = await look()
     if (seen !== false && seen !== null && seen !== undefined) return seen
-    if (performance.now() > deadlineMs) throw new Error(`not within ${timeoutMs} ms: ${what}`)
-    await pause(LOOK_EVERY_MS)
+    const ageMs = performance.now() - beganMs
+    if (ageMs > timeoutMs) throw new Error(`not within ${timeoutMs} ms: ${what}`)
+    await pause(Math.min(Math.max(ageMs / LOOKS_PER_AGE, LOOK_EVERY_MS), LOOK_EVERY_MAX_MS))
   }
 }
 

@@ -25,6 +25,7 @@ const SLOWEST_SHOWN = 10
 const SKIPS_ALLOWED = join(ROOT, 'native-tests', 'SKIPS-ALLOWED')
 
 type Stage = 'types' | 'unit' | 'native' | 'package'
+type Env = Readonly<Record<string, string>>
 type Ended = Readonly<{ code: number | null; late: boolean; stderr: string }>
 
 const STAGES: readonly Stage[] = ['types', 'unit', 'native', 'package']
@@ -41,13 +42,13 @@ const FILES = {
  * only the one of Node is on the PATH: among npm's programs is another `nft`, and tests need the
  * real one.
  */
-function run(argv: readonly string[], maxMs: number, onLine: (line: string) => void) {
+function run(argv: readonly string[], maxMs: number, onLine: (line: string) => void, env: Env = {}) {
   const [program = '', ...words] = argv
   const path = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(join(ROOT, 'node_modules', '.bin', program), words, {
     cwd: ROOT,
     // Each test file is a process, and most of them load the same files: compiled once is enough.
-    env: { NODE_COMPILE_CACHE: COMPILED, ...process.env, PATH: path, FORCE_COLOR: '0' },
+    env: { NODE_COMPILE_CACHE: COMPILED, ...process.env, PATH: path, FORCE_COLOR: '0', ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: maxMs,
   })
@@ -87,7 +88,7 @@ function checked(name: string, ended: Ended, lines: readonly string[]): Result {
   return { name, outcome, text: [...lines, ended.stderr].join('\n').trim() }
 }
 
-async function runTests(stage: Stage, argv: string[], style: Style, maxMs: number) {
+async function runTests(stage: Stage, argv: string[], style: Style, maxMs: number, env: Env = {}) {
   const results: Result[] = []
   const reader = new TapReader(style, result => {
     results.push(stage === 'unit' ? result : { ...result, name: nativeName(result.name) })
@@ -98,7 +99,7 @@ async function runTests(stage: Stage, argv: string[], style: Style, maxMs: numbe
     const [, file, ms] = FILE_TIME.exec(line) ?? []
     if (file !== undefined) files.push([nativeName(file), Number(ms) / 1000])
     reader.line(line)
-  })
+  }, env)
   reader.end()
   showSlowest(files)
   const told = results.some(result => result.outcome === 'failed')
@@ -160,7 +161,7 @@ async function runStage(stage: Stage, filters: readonly string[]): Promise<Resul
 async function runTap(stage: Stage, files: readonly string[], jobs: number): Promise<Result[]> {
   if (files.length === 0) return []
   const argv = ['tap', '--reporter', 'tap', `--jobs=${jobs}`, ...files]
-  return runTests(stage, argv, 'nested', NATIVE_MAX_MS)
+  return runTests(stage, argv, 'nested', NATIVE_MAX_MS, jobs > 1 ? { TEST_BESIDE: 'yes' } : {})
 }
 
 /** Names that may be skipped in CI. A line is "NAME -- REASON"; "#" begins a comment. */
