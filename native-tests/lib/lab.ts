@@ -118,7 +118,7 @@ export class Lab {
     const [host = '', task] = where.split('/')
     const inside = task === undefined ? [] : ['ip', 'netns', 'exec', `tm-${task}`]
     const pid = this.#initOf(host)
-    // The script says what is wrong; where nothing is, it would take three times as long.
+    // The script says what is wrong; where nothing is, it would only take time.
     const enter = pid === null ? [...this.#script, 'exec', '--name', this.name, host, '--']
       : [...PLAINLY, `PATH=${TOOLS_PATH}:${process.env['PATH']}`, ENTER, this.#tree, host, pid]
     return [...enter, ...inside, ...command]
