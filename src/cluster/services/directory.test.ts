@@ -66,3 +66,14 @@ test('a task of run is found by its own name, and a service without VIP has none
   t.like(net!.tasks[0], { name: 'db', address: '10.0.1.7', isTaking: true })
   t.is(net!.services[0]!.vip, null)
 })
+
+test('of one endpoint the task stays the same object until its row or the name of its service changes', t => {
+  const endpoints = [endpoint('2')]
+  const found = (row: TaskFact, service = WEB) =>
+    directoryOf({ networks: NETWORKS, services: [service], tasks: [row], endpoints })[0]!.tasks[0]
+  const running = task('2', 'running')
+  t.is(found(running), found(running))
+  t.is(found(running, { ...WEB, spec: { ...SPEC, name: 'shop' } })?.name, 'shop.2.task2')
+  t.is(found(task('2', 'draining'))?.isTaking, false)
+  t.is(found(task('2', 'failed')), undefined)
+})

@@ -61,8 +61,8 @@ export function directoryOf(facts: DirectoryFacts): DirectoryNetwork[] {
   const byNetwork = Map.groupBy(facts.endpoints, endpoint => endpoint.network)
   return facts.networks.map(network => {
     const found = (byNetwork.get(network.id) ?? [])
-      .flatMap(endpoint => taskAt(endpoint, byContainer, services))
-    const ofService = Map.groupBy(found, one => one.service)
+      .map(endpoint => taskAt(endpoint, byContainer, services)).filter(one => one !== null)
+    const ofService = Map.groupBy(found, one => one.row?.service)
     return {
       id: network.id,
       name: network.name,
@@ -73,16 +73,29 @@ export function directoryOf(facts: DirectoryFacts): DirectoryNetwork[] {
   })
 }
 
-type Found = { service: string | null; id: string; task: DirectoryTask }
+/** A task, and what it was made of. `slotNumber`: NaN where its slot is a node. */
+type Found = Readonly<{
+  task: DirectoryTask
+  id: string
+  slotNumber: number
+  row: TaskFact | undefined
+  serviceName: string | undefined
+}>
 
+/** Of a thousand tasks few differ from one directory to the next; the others stay the same objects. */
+const lastFound = new WeakMap<EndpointFact, Found>()
+
+/** Null when it is not in service. */
 function taskAt(endpoint: EndpointFact, byContainer: ReadonlyMap<string, TaskFact>,
-  services: ReadonlyMap<string, ServiceFact>): Found[] {
+  services: ReadonlyMap<string, ServiceFact>): Found | null {
   const row = byContainer.get(endpoint.taskId)
-  const service = row === undefined ? undefined : services.get(row.service)
-  const isOurs = row === undefined || (service !== undefined && row.node === endpoint.node)
-  if (!isOurs || (row !== undefined && !STATES_IN_SERVICE.includes(row.state))) return []
+  const serviceName = row === undefined ? undefined : services.get(row.service)?.spec.name
+  const last = lastFound.get(endpoint)
+  if (last !== undefined && last.row === row && last.serviceName === serviceName) return last
+  const isOurs = row === undefined || (serviceName !== undefined && row.node === endpoint.node)
+  if (!isOurs || (row !== undefined && !STATES_IN_SERVICE.includes(row.state))) return null
   const task = {
-    name: row === undefined ? endpoint.task : taskName(service!.spec.name, row.slot, row.id),
+    name: row === undefined ? endpoint.task : taskName(serviceName!, row.slot, row.id),
     shortId: endpoint.taskId.slice(0, HOSTNAME_DIGITS),
     hostname: endpoint.hostname ?? null,
     node: endpoint.node,
@@ -91,7 +104,9 @@ function taskAt(endpoint: EndpointFact, byContainer: ReadonlyMap<string, TaskFac
     mac: endpoint.mac,
     isTaking: row === undefined || row.state === 'running',
   }
-  return [{ service: row?.service ?? null, id: row?.id ?? endpoint.taskId, task }]
+  const found = { task, id: row?.id ?? endpoint.taskId, slotNumber: Number(task.slot), row, serviceName }
+  lastFound.set(endpoint, found)
+  return found
 }
 
 /** @param found its tasks there */
@@ -107,7 +122,7 @@ function serviceIn(network: string, { id, spec, vips }: ServiceFact, found: read
 }
 
 function bySlot(a: Found, b: Found): number {
-  return Number(a.task.slot) - Number(b.task.slot) || compare(a.task.slot, b.task.slot)
+  return a.slotNumber - b.slotNumber || compare(a.task.slot, b.task.slot)
     || compare(a.id, b.id)
 }
 

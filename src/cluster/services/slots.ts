@@ -34,17 +34,17 @@ export function leaseSlots(service: Pick<ServiceFact, 'spec' | 'generation'>,
   nodes: readonly NodeFact[], tasks: readonly TaskFact[], rollout: RolloutRow | undefined,
 ): string[] {
   const bySlot = Map.groupBy(tasks, task => task.slot)
-  const slots = new Set([...wantedSlots(service, nodes), ...bySlot.keys()])
   const isWanted = new Set(wantedSlots(service, nodes))
+  const slots = new Set([...isWanted, ...bySlot.keys()])
   const wanted: string[] = []
   for (const slot of slots) {
     const all = bySlot.get(slot) ?? []
-    const sides = new Set(all.filter(isLive).map(task => task.side))
-    if (sides.size === 0 && isWanted.has(slot)) sides.add(lastSide(all))
-    if (sides.size === 1 && replaceOrder(service, rollout, slot) === 'start-first') {
-      sides.add(0).add(1)
-    }
-    for (const side of [...sides].sort()) wanted.push(leaseSlot(slot, side))
+    // A bit for each side.
+    let sides = all.reduce((bits, task) => isLive(task) ? bits | 1 << task.side : bits, 0)
+    if (sides === 0 && isWanted.has(slot)) sides = 1 << lastSide(all)
+    if (sides !== 0 && replaceOrder(service, rollout, slot) === 'start-first') sides = 0b11
+    if ((sides & 0b01) !== 0) wanted.push(leaseSlot(slot, 0))
+    if ((sides & 0b10) !== 0) wanted.push(leaseSlot(slot, 1))
   }
   return wanted
 }

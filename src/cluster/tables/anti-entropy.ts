@@ -212,10 +212,10 @@ class Answer {
 
   #list(table: Table, first: number, last: number): void {
     const listed: Listed[] = []
-    for (const { isFaded, row } of table.tree.entries(first, last)) {
+    for (const { hashHigh, isFaded, row } of table.tree.entries(first, last)) {
       if (isFaded) continue
       const held = this.#parts.held.get(row.table, row.key)
-      const own = listedOf(row)
+      const own = listedOf(row, hashHigh)
       listed.push(held !== undefined && compareListed(held, own) > 0 ? held : own)
     }
     for (const held of this.#parts.held.inside(table.name, first, last)) {
@@ -235,7 +235,7 @@ class Answer {
         if (!entry.isFaded) this.#push.add(entry)
         continue
       }
-      const own = listedOf(entry.row)
+      const own = listedOf(entry.row, entry.hashHigh)
       const order = compareListed(own, their)
       // With the same time and another hash only the whole rows can tell which of the two wins.
       const isOther = order === 0 && own.hash !== their.hash

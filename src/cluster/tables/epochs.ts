@@ -49,14 +49,17 @@ export function compareVersions(a: Row, b: Row): number {
   return compareRows(a, b)
 }
 
-/** What tells another node which version of a row is here: numbers in that order, and a hash. */
-export function listedOf(row: Row): Listed {
-  hashRow(row, scratch)
+/** What tells another node which version of a row is here: numbers in that order, and the upper half of its hash. */
+export function listedOf(row: Row, hash = hashOf(row)): Listed {
   const { key, stamp, table } = row
   const said = table === EPOCHS_TABLE ? decodeOwnerEpoch(row) : null
-  const hash = scratch[0]!
   return said === null ? { key, ms: stamp.ms, counter: stamp.counter, hash }
     : { key, ms: said.epoch, counter: said.isActive ? 0 : 1, hash }
+}
+
+function hashOf(row: Row): number {
+  hashRow(row, scratch)
+  return scratch[0]!
 }
 
 /** Whether the row only says that something is gone, so that it goes itself after a while. */

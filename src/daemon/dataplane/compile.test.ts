@@ -4,7 +4,7 @@ import test from 'ava'
 import { formatIpv4, macOfAddress, parseIpv4 } from '../../base/text.ts'
 import { MEMBERS_MAX, REMOTES_MAX } from '../../path/fib/image.ts'
 import type { ClusterRows, RemoteEndpoint } from '../records/image-rows.ts'
-import { emptyState, type NetworkRecord, type State, type VtepRecord } from '../storage/state.ts'
+import { emptyState, type NetworkRecord, type State, type TaskRecord, type VtepRecord } from '../storage/state.ts'
 import { compileRows } from './compile.ts'
 
 const NONE = { members: 0, remotes: 0, damaged: 0 }
@@ -137,4 +137,15 @@ test('what is more than an image holds is left out, and counted', t => {
   t.is(rows.remotes?.length, REMOTES_MAX)
   t.is(rows.members.length, MEMBERS_MAX)
   t.deepEqual(rows.leftOut, { members: 2, remotes: 3, damaged: 0 })
+})
+
+test('the port of an endpoint that was renumbered has its new addresses', t => {
+  const own = { portId: 1, slot: 0, network: 'red', address: '10.0.1.8', mac: '02:42:0a:00:01:08' }
+  const state = stateOf({ tasks: [{ promiscuous: false, endpoints: [own] } as TaskRecord] })
+  const port = () => compileRows(state, new Map([[1, 7]]), 1).ports[0]
+  t.like(port(), { address: 0x0a000108, macLow: 0x0a000108 })
+  own.address = '10.0.1.9'
+  t.like(port(), { address: 0x0a000109, macLow: 0x0a000108 })
+  own.mac = '02:42:0a:00:01:09'
+  t.like(port(), { address: 0x0a000109, macLow: 0x0a000109 })
 })

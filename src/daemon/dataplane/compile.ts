@@ -45,7 +45,7 @@ export function compileRows(state: State, fds: ReadonlyMap<number, number>, gene
     const network = indexes.get(endpoint.network)
     if (fd === undefined || network === undefined) return []
     const role = isHost ? 'host' : network === ingress ? 'published' : undefined
-    return [portRow({ ...endpoint, promiscuous, fd, network, role })]
+    return [portRow(endpoint, { promiscuous, fd, network, role })]
   }
   const ports = [
     ...state.tasks.flatMap(task => task.endpoints.flatMap(endpoint =>
@@ -77,9 +77,25 @@ export function compileRows(state: State, fds: ReadonlyMap<number, number>, gene
   }
 }
 
-function portRow({ fd, network, promiscuous, role, ...endpoint }: Omit<HostEndpoint, 'network'>
-  & Pick<PortRow, 'fd' | 'network' | 'promiscuous'> & { role: PortRow['role'] }): PortRow {
-  const [macHigh, macLow] = parseMac(endpoint.mac)
+/** Addresses of an endpoint, as texts and as numbers. */
+type Read = Readonly<{ mac: string; text: string } & Pick<PortRow, 'macHigh' | 'macLow' | 'address' | 'linkLocal'>>
+
+const lastRead = new WeakMap<HostEndpoint, Read>()
+
+/** Once, and again when it was renumbered. */
+function readOf(endpoint: HostEndpoint): Read {
+  const { mac, address: text } = endpoint
+  const last = lastRead.get(endpoint)
+  if (last?.mac === mac && last.text === text) return last
+  const [macHigh, macLow] = parseMac(mac)
+  const read = { mac, text, macHigh, macLow, address: parseIpv4(text), linkLocal: linkLocalWords(mac) }
+  lastRead.set(endpoint, read)
+  return read
+}
+
+function portRow(endpoint: HostEndpoint, { fd, network, promiscuous, role }:
+Pick<PortRow, 'fd' | 'network' | 'promiscuous'> & { role: PortRow['role'] }): PortRow {
+  const { address, linkLocal, macHigh, macLow } = readOf(endpoint)
   return {
     id: endpoint.portId,
     slot: endpoint.slot,
@@ -87,8 +103,8 @@ function portRow({ fd, network, promiscuous, role, ...endpoint }: Omit<HostEndpo
     network,
     macHigh,
     macLow,
-    address: parseIpv4(endpoint.address),
-    linkLocal: linkLocalWords(endpoint.mac),
+    address,
+    linkLocal,
     promiscuous,
     ...role === undefined ? {} : { role },
   }

@@ -1,7 +1,8 @@
 // The services of the directory as the packet path takes them: each has a mark in each of its
 // networks, and each backend a number, which they keep as long as they are there.
+import { oncePer } from '../../base/memo.ts'
 import { parseIpv4, tryIpv4 } from '../../base/text.ts'
-import type { DirectoryNetwork, DirectoryService } from '../../cluster/services/directory.ts'
+import type { DirectoryNetwork, DirectoryService, DirectoryTask } from '../../cluster/services/directory.ts'
 import type { PublishedPort } from '../../cluster/services/rows.ts'
 import { BACKENDS_MAX } from '../../path/conntrack/memory.ts'
 import { PUBLISHED_MAX } from '../../path/fib/published.ts'
@@ -32,7 +33,8 @@ type Wanted = Pick<Balanced, 'networkId' | 'service' | 'ports'> & Readonly<{
 
 export class Balancing {
   readonly #marks = new Map<string, number>()
-  readonly #ids = new Map<string, number>()
+  /** Numbers of backends, by the key of their service and their address. */
+  readonly #ids = new Map<string, Map<string, number>>()
   /** Numbers of backends that are gone, the first that is given again first. */
   readonly #freed: number[] = []
   #nextMark = FIRST_MARK
@@ -67,12 +69,11 @@ export class Balancing {
     const wanted = directory.filter(({ id }) => indexes.has(id))
       .flatMap(network => wantedIn(network, ingress))
     this.#leftOut += Math.max(0, wanted.length - SERVICES_MAX)
-    this.#forget(new Set(wanted.flatMap(({ key, service }) =>
-      service.tasks.map(({ address }) => `${key} ${address}`))))
+    this.#forget(new Map(wanted.map(({ key, service }) => [key, service.tasks])))
     this.#all = wanted.slice(0, SERVICES_MAX).map(({ networkId, service, ports, ...rest }) => {
       const row = this.#rowOf(service, indexes.get(networkId)!, rest)
       const before = known.get(row.mark)
-      const isSame = before !== undefined && JSON.stringify(before) === JSON.stringify(row)
+      const isSame = before !== undefined && isSameRow(before, row)
       return { row: isSame ? before : row, networkId, service, ports }
     })
     const published = this.#all.flatMap(publishedRows)
@@ -83,12 +84,10 @@ export class Balancing {
 
   #rowOf({ scheduler, tasks, weights }: DirectoryService, network: number,
     { key, vip }: Pick<Wanted, 'key' | 'vip'>): ServiceRow {
-    const backends = tasks.flatMap((task): BackendRow[] => {
-      const number = this.#idOf(`${key} ${task.address}`)
-      if (number < 0) return []
-      const weight = task.isTaking ? weights[task.slot] ?? 1 : 0
-      return [{ id: number, address: parseIpv4(task.address), weight }]
-    })
+    const ids = this.#ids.get(key) ?? new Map<string, number>()
+    this.#ids.set(key, ids)
+    const backends = tasks.map((task): BackendRow => ({ id: this.#idOf(ids, task.address), address: addressOf(task),
+      weight: task.isTaking ? weights[task.slot] ?? 1 : 0 })).filter(({ id }) => id >= 0)
     return { mark: this.#markOf(key), network, scheduler, backends,
       address: vip === null ? null : parseIpv4(vip) }
   }
@@ -101,23 +100,38 @@ export class Balancing {
   }
 
   /** Answers -1 when all numbers are in use. */
-  #idOf(key: string): number {
-    const known = this.#ids.get(key)
+  #idOf(ids: Map<string, number>, address: string): number {
+    const known = ids.get(address)
     if (known !== undefined) return known
     // Flows of the last owner may still be counted: so a number rests as long as there are others.
     const id = this.#nextId < BACKENDS_MAX ? this.#nextId++ : this.#freed.shift() ?? -1
     if (id < 0) this.#leftOut += 1
-    else this.#ids.set(key, id)
+    else ids.set(address, id)
     return id
   }
 
-  #forget(wanted: ReadonlySet<string>): void {
-    for (const [key, id] of this.#ids) {
-      if (wanted.has(key)) continue
-      this.#ids.delete(key)
-      this.#freed.push(id)
+  #forget(wanted: ReadonlyMap<string, readonly DirectoryTask[]>): void {
+    for (const [key, ids] of this.#ids) {
+      const addresses = new Set(wanted.get(key)?.map(({ address }) => address))
+      for (const [address, id] of ids) {
+        if (addresses.has(address)) continue
+        ids.delete(address)
+        this.#freed.push(id)
+      }
+      if (ids.size === 0) this.#ids.delete(key)
     }
   }
+}
+
+const addressOf = oncePer(({ address }: DirectoryTask) => parseIpv4(address))
+
+/** Of two rows of one mark. */
+function isSameRow(a: ServiceRow, b: ServiceRow): boolean {
+  return a.network === b.network && a.scheduler === b.scheduler && a.address === b.address
+    && a.backends.length === b.backends.length && a.backends.every(({ address, id, weight }, n) => {
+    const other = b.backends[n]!
+    return id === other.id && address === other.address && weight === other.weight
+  })
 }
 
 /**

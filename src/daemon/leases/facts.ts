@@ -1,5 +1,6 @@
 // Addresses of the cluster as its records tell them: who wants one, who has one, and why somebody
 // has none. Every node finds the same; the allocator of a network acts on it.
+import { oncePer } from '../../base/memo.ts'
 import { parseCidr } from '../../base/text.ts'
 import { isHeld, type LeaseFacts, leaseStep } from '../../cluster/leases/allocator.ts'
 import { allocatorOf, missingManagers, shareOf } from '../../cluster/leases/share.ts'
@@ -29,12 +30,14 @@ export function leaseBook(records: ClusterRecords): LeaseBook {
   const nodes = nodeFacts(records)
   return {
     records, nodes, wants: wantsByNetwork(wantingOf(records, nodes)),
-    leases: Map.groupBy(records.leases.values(), ({ key }) => parseLeaseKey(key)?.network ?? ''),
+    leases: Map.groupBy(records.leases.values(), networkOf),
     inUse: new Map([...Map.groupBy(records.endpoints.values(), endpoint => endpoint.network)]
       .map(([id, rows]) => [id, rows.map(({ address, key, stamp }) =>
         ({ address, node: ownerOf(key), stamp }))])),
   }
 }
+
+const networkOf = oncePer(({ key }: Lease) => parseLeaseKey(key)?.network ?? '')
 
 /** Ids of the networks that have leases, or are to have some. */
 export function leasedNetworks({ leases, wants }: LeaseBook): Set<string> {

@@ -1,4 +1,5 @@
 // The cluster's records as the machines of cluster/services/ take them.
+import { oncePer } from '../../base/memo.ts'
 import { isHeld } from '../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../cluster/secrets/limits.ts'
 import type { RightsFacts } from '../../cluster/secrets/rights.ts'
@@ -12,7 +13,7 @@ import {
 } from '../../cluster/services/rows.ts'
 import type { ClusterLink } from './link.ts'
 import type { ClusterRecords, Known } from './records.ts'
-import { ownerOf } from './shapes.ts'
+import { type EndpointRow, ownerOf } from './shapes.ts'
 
 const ACTIVE: NodeSpecRow = { availability: 'active', labels: {} }
 
@@ -74,17 +75,18 @@ function heldLeases(records: ClusterRecords): Map<string, Known<LeaseRow>> {
 export const taskFacts = onceARevision((records): readonly TaskFact[] =>
   [...records.tasks.values()].map(taskFact))
 
-const taskFact = onceARow(
+const taskFact = oncePer(
   ({ key, hidden, stamp: _, writer: __, ...row }: Known<ServiceTaskRow>): TaskFact => ({
     ...row, id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: hidden,
   }))
 
 /** Endpoints of nodes that are here. */
 function endpointFacts(records: ClusterRecords): EndpointFact[] {
-  return [...records.endpoints.values()].filter(row => !row.hidden)
-    .map(({ key, network, address, mac, task, taskId, hostname }) =>
-      ({ node: ownerOf(key), network, address, mac, task, taskId, hostname }))
+  return [...records.endpoints.values()].filter(row => !row.hidden).map(endpointFact)
 }
+
+const endpointFact = oncePer(({ key, network, address, mac, task, taskId, hostname }: Known<EndpointRow>): EndpointFact =>
+  ({ node: ownerOf(key), network, address, mac, task, taskId, hostname }))
 
 /** All that the orchestrator goes by, but for the packet path. */
 export function serviceFactsOf(link: ClusterLink): Omit<ServiceFacts, 'isFollowed'> {
@@ -105,7 +107,7 @@ function plainRows<T extends object>(rows: ReadonlyMap<string, Known<T>>): Map<s
   return new Map([...rows].map(([key, row]) => [key, plainRow(row) as T]))
 }
 
-const plainRow = onceARow(
+const plainRow = oncePer(
   ({ key: _, hidden: __, stamp: ___, writer: ____, ...row }: Known<object>): object => row)
 
 /** Who is to be found where at this moment. */
@@ -123,18 +125,6 @@ function onceARevision<T>(make: (records: ClusterRecords) => T): (records: Clust
     if (last !== undefined && last.revision === records.revision) return last.made
     const made = make(records)
     known.set(records, { revision: records.revision, made })
-    return made
-  }
-}
-
-/** A row that did not change gives the same object again: who compares it need not look into it. */
-function onceARow<R extends object, T>(make: (row: R) => T): (row: R) => T {
-  const known = new WeakMap<R, T>()
-  return row => {
-    const last = known.get(row)
-    if (last !== undefined) return last
-    const made = make(row)
-    known.set(row, made)
     return made
   }
 }

@@ -1,4 +1,5 @@
 // The endpoints of this node as rows of the shared tables.
+import { oncePer } from '../../base/memo.ts'
 import type { Write } from '../../cluster/tables/events.ts'
 import type { Tables } from '../../cluster/tables/tables.ts'
 import type { HostEndpoint } from '../dataplane/compile.ts'
@@ -53,14 +54,15 @@ export function endpointWrites(tables: Tables, records: ClusterRecords, nodeId: 
     new Map([...rows].map(([portId, row]) => [endpointKey(nodeId, portId), row])))
 }
 
+const textOf = oncePer((value: Uint8Array) => new TextDecoder().decode(value))
+
 /** The same of any owned table. @param keys of all rows that it has */
 export function ownWrites(tables: Tables, table: string, keys: Iterable<string>, nodeId: string,
   rows: ReadonlyMap<string, Readonly<Record<string, unknown>>>): Write[] {
   const writes: Write[] = []
   for (const [key, row] of rows) {
     const known = tables.get(table, key)?.value ?? null
-    const value = encodeRow(row)
-    if (known === null || Buffer.compare(known, value) !== 0) writes.push({ table, key, value })
+    if (known === null || textOf(known) !== JSON.stringify(row)) writes.push({ table, key, value: encodeRow(row) })
   }
   for (const key of keys) {
     if (!rows.has(key) && ownerOf(key) === nodeId) writes.push({ table, key, value: null })

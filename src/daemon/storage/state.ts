@@ -260,7 +260,7 @@ export function loadState(directory: string): State {
 export function saveState(directory: string, state: State): void {
   try {
     makeDirectory(directory, 0o700)
-    replaceFile(directory, { name: FILE, text: JSON.stringify(state, null, 1), mode: 0o600 })
+    replaceFile(directory, { name: FILE, text: JSON.stringify(state), mode: 0o600 })
   } catch (error) {
     throw unwritable(statePath(directory), error)
   }
