@@ -23,7 +23,7 @@ export type LeaseFacts = Readonly<{
   share: ((address: number) => boolean) | null
 }>
 
-type LeaseWrite = Readonly<{ key: string; value: LeaseRow | null }>
+export type LeaseWrite = Readonly<{ key: string; value: LeaseRow | null }>
 type LeaseMove = Readonly<{ key: string; before: string; address: string }>
 
 export type LeaseStep = Readonly<{

@@ -1,6 +1,7 @@
 // What this node does for the services: it claims slots that fall to it, has tasks started when
 // they have their addresses, stops those that are not wanted, and keeps a row of each. A machine
 // without clock, chance and processes: step() takes what is known and answers what is to be done.
+import { oncePer } from '../../base/memo.ts'
 import { isHeld } from '../leases/allocator.ts'
 import { claimRow, SLOT_TAKEN } from './claims.ts'
 import { meetsAll } from './constraints.ts'
@@ -56,6 +57,8 @@ export class Orchestrator {
   #isCaughtUp = false
   #now: Now
   #wakeAtMs = Infinity
+  /** When the task that got its addresses last was claimed, and when it got them. Of many they come bit by bit. */
+  #served = { sinceMs: -1, atMs: 0 }
 
   constructor(options: OrchestratorOptions, now: Now) {
     this.#node = options.node
@@ -190,6 +193,7 @@ export class Orchestrator {
     const { nowMs, wallMs } = this.#now
     const isAlone = facts.nodes.every(node => node.id === this.#node || !node.isAlive)
     const starts: StartOrder[] = []
+    const listensOf = oncePer((service: ServiceFact) => listensBefore(service, facts.tasks))
     for (const own of this.#own) {
       const { row } = own
       if (row.desired !== 'running' || own.isStarted || own.isHeldBack) continue
@@ -204,10 +208,10 @@ export class Orchestrator {
       const networks = this.#addresses(facts, service, own)
       if (networks === null) continue
       own.isStarted = true
+      this.#served = { sinceMs: own.sinceMs, atMs: nowMs }
       // An image may have to be pulled first.
       if (service.spec.image === undefined) own.enter('starting', wallMs)
-      starts.push({ task: own.id, service, slot: row.slot, node: self, networks,
-        listens: listensBefore(service, facts.tasks) })
+      starts.push({ task: own.id, service, slot: row.slot, node: self, networks, listens: listensOf(service) })
     }
     return starts
   }
@@ -226,7 +230,7 @@ export class Orchestrator {
         networks.push({ network, address })
         continue
       }
-      const lateMs = own.sinceMs + LEASE_WAIT_MS
+      const lateMs = (own.sinceMs === this.#served.sinceMs ? this.#served.atMs : own.sinceMs) + LEASE_WAIT_MS
       if (lateMs > this.#now.nowMs) this.#wake(lateMs)
       else {
         own.row.error = known === undefined ? `its network ${network} is gone`

@@ -5,6 +5,8 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.ts'
 import { FREE_DELAY_MS } from '../../cluster/leases/allocator.ts'
+import { TABLE_LEASE, TABLE_SERVICE } from '../../cluster/services/rows.ts'
+import { specOf } from '../../cluster/services/services.test-kit.ts'
 import type { Write } from '../../cluster/tables/events.ts'
 import type { Core } from '../core.ts'
 import { Exclusive } from '../exclusive.ts'
@@ -14,7 +16,7 @@ import { ClusterRecords } from '../records/records.ts'
 import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../records/shapes.ts'
 import type { EndpointRecord, TaskRecord } from '../storage/state.ts'
 import { lacksOf, leaseBook } from './facts.ts'
-import { Leases } from './leases.ts'
+import { LEASE_WRITES_MAX, Leases } from './leases.ts'
 
 const COUNTER_BITS = 16n
 const REST_SECONDS = 60
@@ -24,6 +26,8 @@ class World {
   readonly records = new ClusterRecords()
   readonly clock = new FakeClock(1_700_000_000_000)
   readonly nodes = new Map<string, Node>()
+  /** How many leases were written together, each time. */
+  readonly batches: number[] = []
   #counter = 0n
 
   constructor(t: ExecutionContext, subnet: string, roles: Record<string, 'manager' | 'worker'>) {
@@ -45,6 +49,7 @@ class World {
       const stamp = (BigInt(this.clock.wallMs()) << COUNTER_BITS) + this.#counter
       this.records.apply({ table, key, value, hidden, stamp, writer: by })
     }
+    if (writes[0]?.table === TABLE_LEASE) this.batches.push(writes.length)
     if (writes.length > 0) for (const { leases } of this.nodes.values()) leases.follow()
   }
 
@@ -171,4 +176,35 @@ test('a node that starts again asks for what it has', async t => {
   await world.pass(0)
   t.deepEqual(Object.values(world.held()).sort(), ['10.0.1.2', '10.0.1.3'])
   t.is(lacksOf(leaseBook(world.records), 'net', world.clock.wallMs()).size, 0)
+})
+
+/** A service of so many tasks, or none any more. */
+function scale(world: World, replicas: number | null): void {
+  const spec = specOf('many', replicas, { networks: [{ id: 'net', aliases: [] }] }, { endpointMode: 'dnsrr' })
+  world.write('m', [{ table: TABLE_SERVICE, key: 'many',
+    value: replicas === null ? null : encodeRow({ spec, version: 1, generation: 1, createdAt: 1, updatedAt: 1 }) }])
+}
+
+test('hundreds of addresses are given in order and freed, a few in each step', async t => {
+  const world = new World(t, '10.0.0.0/20', { m: 'manager' })
+  const count = 3 * LEASE_WRITES_MAX + 5
+  const batches = [LEASE_WRITES_MAX, LEASE_WRITES_MAX, LEASE_WRITES_MAX, 5]
+  scale(world, count)
+  await world.pass(0)
+  t.deepEqual(world.batches.splice(0), batches)
+  t.deepEqual(Object.values(world.held()), Array.from({ length: count }, (_, n) => `10.0.0.${n + 2}`))
+  scale(world, null)
+  await world.pass(0)
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(world.batches, batches)
+  t.deepEqual(world.held(), {})
+})
+
+test('a command does not wait for the addresses of a large service', async t => {
+  const world = new World(t, '10.0.0.0/20', { m: 'manager' })
+  scale(world, 1000)
+  await world.nodes.get('m')!.run()
+  t.true(world.records.leases.size < 500)
+  for (let n = 0; n < 4; n += 1) await world.pass(0)
+  t.is(new Set(Object.values(world.held())).size, 1001)
 })

@@ -3,10 +3,9 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { Throttle } from '../../base/throttle.ts'
-import { leaseStep } from '../../cluster/leases/allocator.ts'
+import { isHeld, leaseStep, type LeaseWrite } from '../../cluster/leases/allocator.ts'
 import { allocatorOf } from '../../cluster/leases/share.ts'
-import { TABLE_LEASE } from '../../cluster/services/rows.ts'
-import type { Write } from '../../cluster/tables/events.ts'
+import { parseLeaseKey, TABLE_LEASE } from '../../cluster/services/rows.ts'
 import type { Core } from '../core.ts'
 import type { Exclusive } from '../exclusive.ts'
 import type { Networks } from '../networks/networks.ts'
@@ -45,6 +44,11 @@ const CATCH_UP_MS = 100
 const PATIENCE_MS = 5000
 /** Between two steps passes so many times as long as the last one took. */
 const STEP_GAP = { times: 4 }
+/** Where only tasks and endpoints have changed, addresses seldom have to: a step may wait so much longer. */
+const LAZY_TIMES = 40
+const LAZY_MAX_MS = 1000
+/** Of one step, beside those that people wait for: each is signed here and verified by every node, in one go. */
+export const LEASE_WRITES_MAX = 64
 
 type AllocatorParts = Readonly<{
   clock: Clock
@@ -66,6 +70,9 @@ class AddressAllocator {
   #known: ClusterLink | null = null
   #seen: ClusterLink | null = null
   #patientUntilMs = 0
+  /** Of the last step. */
+  #planRevision = -1
+  #tookMs = 0
   readonly #steps: Throttle
   #soon: NodeJS.Immediate | undefined
 
@@ -78,7 +85,9 @@ class AddressAllocator {
   follow(): void {
     this.#soon ??= setImmediate(() => {
       this.#soon = undefined
-      this.#steps.call()
+      const lazyMs = Math.min(LAZY_MAX_MS, Math.floor(this.#tookMs * LAZY_TIMES))
+      if (lazyMs > 0 && this.#parts.link()?.records.planRevision === this.#planRevision) this.#steps.callIn(lazyMs)
+      else this.#steps.call()
     })
   }
 
@@ -92,23 +101,30 @@ class AddressAllocator {
     if (link === null || !link.isManager) return
     if (!this.#knows(link)) return this.#steps.callIn(CATCH_UP_MS)
     const nowMs = this.#parts.clock.wallMs()
+    const beganMs = this.#parts.clock.nowMs()
     const book = leaseBook(link.records)
     const unwanted = new Map<string, number>()
-    const writes: Write[] = []
+    const all: LeaseWrite[] = []
     let nextMs = Infinity
     for (const id of leasedNetworks(book)) {
       if (allocatorOf(id, book.nodes) !== link.nodeId) continue
       const step = this.#stepOf(book, id, link.nodeId, nowMs)
       if (step === null) continue
       for (const [key, sinceMs] of step.unwanted) unwanted.set(key, sinceMs)
-      for (const { key, value } of step.writes) {
-        writes.push({ table: TABLE_LEASE, key, value: value === null ? null : encodeRow(value) })
-      }
+      for (const write of step.writes) all.push(write)
       nextMs = Math.min(nextMs, step.nextMs)
     }
+    const { now = [], later = [] } = byUrgency(all)
+    for (const { key } of later) {
+      const sinceMs = this.#unwanted.get(key)
+      if (sinceMs !== undefined) unwanted.set(key, sinceMs)
+    }
     this.#unwanted = unwanted
-    this.#steps.callIn(nextMs - nowMs)
-    if (writes.length > 0) link.write(writes)
+    this.#planRevision = link.records.planRevision
+    this.#tookMs = this.#parts.clock.nowMs() - beganMs
+    this.#steps.callIn(later.length > 0 ? 0 : nextMs - nowMs)
+    if (now.length === 0) return
+    link.write(now.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value === null ? null : encodeRow(value) })))
   }
 
   /** Until a start is over, rows that are missing here may be there elsewhere. */
@@ -136,4 +152,11 @@ class AddressAllocator {
       return null
     }
   }
+}
+
+/** Which writes are for this step: addresses are given before others are freed. */
+function byUrgency(writes: readonly LeaseWrite[]): Partial<Record<'now' | 'later', LeaseWrite[]>> {
+  const isGiving = ({ value }: LeaseWrite): boolean => isHeld(value ?? undefined)
+  return Object.groupBy([...writes.filter(isGiving), ...writes.filter(write => !isGiving(write))], (write, n) =>
+    n < LEASE_WRITES_MAX || (isGiving(write) && parseLeaseKey(write.key)?.holder.kind === 'ask') ? 'now' : 'later')
 }

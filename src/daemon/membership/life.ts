@@ -36,7 +36,7 @@ import { ClusterTunnels } from './tunnels.ts'
  * With hundreds of tasks that start, rows change hundreds of times a second, and each table image
  * costs milliseconds. But a change is to rule packets soon.
  */
-const FOLLOW_GAP = { times: 4, minMs: 10, maxMs: 100 }
+const FOLLOW_GAP = { times: 8, minMs: 10, maxMs: 500 }
 
 export class ClusterLife implements ClusterLink {
   readonly records = new ClusterRecords()

@@ -75,10 +75,13 @@ export class ClusterRecords {
   misshapen = 0
   /** Another one with each change that is taken up: what was made out of them is old then. */
   revision = 0
+  /** The same without changes of tasks and endpoints, which come by the hundred. */
+  planRevision = 0
 
   /** Take up a change; answers whether anything that the daemon acts on is different now. */
   apply(row: TableRow): boolean {
     this.revision += 1
+    if (row.table !== TABLE_TASK && row.table !== TABLE_ENDPOINT) this.planRevision += 1
     switch (row.table) {
       case TABLE_NODE: return this.#put(this.nodes, ownerOf(row.key), row, nodeRow)
       case TABLE_NETWORK: return this.#put(this.networks, row.key, row, networkRow)
