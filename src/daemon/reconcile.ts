@@ -14,6 +14,8 @@ export const RECONCILE_MS = 10_000
 const RECOVERED_AT_ONCE = 8
 /** Of more tasks than these, all get their frames and names first, and are reconciled once the daemon answers. */
 const THOROUGH_TASKS_MAX = 32
+/** Tasks that are well and are looked at in one round; more of them take turns. A look takes milliseconds. */
+export const ROUND_TASKS_MAX = 32
 
 /** Take up all that the state knows of: half-made tasks are undone, whole ones attached again. */
 export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndpoints): Promise<void> {
@@ -52,14 +54,37 @@ async function recoverOne(core: Core, tasks: Tasks, engines: EngineEndpoints, ta
   }
 }
 
+/** Which tasks are looked at in a round. */
+export class Rota {
+  /** Those that are well; the first has waited longest. */
+  #waiting = new Set<TaskRecord>()
+
+  /** All that have a fault or depend on a container of others, and of the rest those whose turn it is. */
+  take(tasks: readonly TaskRecord[]): TaskRecord[] {
+    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn), ({ error, givenNetns, handedOver }) =>
+      error !== null || givenNetns !== null || handedOver !== undefined ? 'always' : 'well')
+    const here = new Set(well)
+    const line = [...new Set([...this.#waiting, ...well])].filter(task => here.has(task))
+    const due = line.splice(0, ROUND_TASKS_MAX)
+    this.#waiting = new Set([...line, ...due])
+    return [...always, ...due]
+  }
+}
+
+function livesOn({ complete, state }: TaskRecord): boolean {
+  return complete && state !== 'exited' && state !== 'failed'
+}
+
 export class Reconciler {
   readonly #core: Core
   readonly #tasks: Tasks
   readonly #wayOut: WayOut
   readonly #engines: EngineEndpoints
   readonly #changes: Exclusive
+  readonly #rota = new Rota()
   #timer: NodeJS.Timeout | undefined
   #pending = false
+  #isAllWanted = false
   #isLooking = false
   #isStopped = false
 
@@ -72,7 +97,7 @@ export class Reconciler {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.soon(), RECONCILE_MS)
+    this.#timer = setInterval(() => this.#ask(), RECONCILE_MS)
     if (this.#core.state.tasks.length > THOROUGH_TASKS_MAX) this.soon()
   }
 
@@ -83,19 +108,27 @@ export class Reconciler {
 
   /** Look at everything as soon as no other change is under way, and once more if asked meanwhile. */
   soon(): void {
+    this.#isAllWanted = true
+    this.#ask()
+  }
+
+  #ask(): void {
     this.#pending = true
-    if (!this.#isLooking) void this.#lookAtAll()
+    if (!this.#isLooking) void this.#lookAround()
   }
 
   /** Each task has a turn of its own: with a thousand of them others would wait for long. */
-  async #lookAtAll(): Promise<void> {
+  async #lookAround(): Promise<void> {
     this.#isLooking = true
     try {
       while (this.#pending && !this.#isStopped) {
         this.#pending = false
         await this.#changes.runSurely(() => this.#wayOut.look())
         await this.#changes.runSurely(() => this.#engines.sweep())
-        for (const task of this.#core.state.tasks.slice()) {
+        const { tasks } = this.#core.state
+        const due = this.#isAllWanted ? tasks.slice() : this.#rota.take(tasks)
+        this.#isAllWanted = false
+        for (const task of due) {
           if (this.#isStopped) return
           await this.#changes.runSurely(() => this.#look(task))
         }
@@ -109,7 +142,7 @@ export class Reconciler {
 
   async #look(task: TaskRecord): Promise<void> {
     if (!this.#core.state.tasks.includes(task)) return // removed since
-    if (!task.complete || task.state === 'exited' || task.state === 'failed') return
+    if (!livesOn(task)) return
     try {
       if (await this.#engines.look(task) || await this.#tasks.endAbandoned(task)) return
       await this.#tasks.attach(task)
