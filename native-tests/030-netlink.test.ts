@@ -177,3 +177,12 @@ lab('sysctls are those of the namespace', async ({ t }) => {
     errnoName: 'ENOENT', message: /no such device/,
   })
 })
+
+lab('requests are answered without a turn of the event loop', async ({ rt, t }) => {
+  let hasTurned = false
+  setImmediate(() => { hasTurned = true })
+  await setAddress(rt, (await linkByName(rt, 'v0'))!.index, '10.3.0.1/24')
+  t.ok((await addresses(rt)).some(({ address }) => address === '10.3.0.1'))
+  t.equal(await linkByName(rt, 'v2'), null)
+  t.notOk(hasTurned)
+})

@@ -34,6 +34,7 @@ import { Attachments } from './networks/attachments.ts'
 import { HostSubnets } from './networks/host-subnets.ts'
 import { Networks } from './networks/networks.ts'
 import { SharedNetworks } from './networks/shared-networks.ts'
+import { Pace } from './pace.ts'
 import { Reconciler, recoverTasks } from './reconcile.ts'
 import { SecretKeeper } from './secrets/keeper.ts'
 import { Secrets } from './secrets/secrets.ts'
@@ -95,7 +96,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     'the kernel refuses what plane asks for: frames take the slower way')
   const tapKind = probeTapKind(config, onLack)
   const uring = { reads: config.plane.uringReads && probeUringReads(onLack), writes: config.plane.uringWrites }
-  const changes = new Exclusive()
+  const changes = new Exclusive(new Pace(systemClock))
   let reconciler: Reconciler | undefined
   let ingress: Ingress | undefined
   let core: Core | undefined

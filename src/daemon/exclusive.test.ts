@@ -1,5 +1,7 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import test from 'ava'
 import { Exclusive, PEOPLE_IN_A_ROW_MAX, WAITING_MAX } from './exclusive.ts'
+import type { Pace } from './pace.ts'
 
 test('changes take turns, in the order in which they were asked for', async t => {
   const changes = new Exclusive()
@@ -81,4 +83,28 @@ test('what the daemon does by itself takes no place of people', async t => {
   held.resolve()
   t.is(await command, 1)
   await Promise.all(own)
+})
+
+test('the event loop has a turn between two changes', async t => {
+  const changes = new Exclusive()
+  const done: string[] = []
+  await Promise.all([
+    changes.run(() => { setImmediate(() => done.push('other work')) }),
+    changes.run(() => { done.push('second') }),
+  ])
+  t.deepEqual(done, ['other work', 'second'])
+})
+
+test('while changes of the daemon rest, those of people are made; the end does not wait for the rest', async t => {
+  const pace = { restMs: 60_000, run: (change: () => Promise<void>) => change() }
+  const changes = new Exclusive(pace as Pace)
+  const done: string[] = []
+  const own = (name: string) => changes.runSurely(() => { done.push(name) })
+  const [first, second, third] = [own('first'), own('second'), own('third')]
+  await first
+  await changes.run(() => { done.push('person') })
+  await delay(30)
+  t.deepEqual(done, ['first', 'person'])
+  await Promise.all([second, third, changes.close(() => { done.push('last') })])
+  t.deepEqual(done, ['first', 'person', 'second', 'third', 'last'])
 })

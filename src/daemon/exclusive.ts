@@ -4,22 +4,34 @@
 // There are two queues. What a person waits for comes before what the daemon does by itself, such as
 // the start of a thousand tasks of a service; now and then one of the latter has its turn all the
 // same, so that none waits for ever. Within each queue the order is that in which it was asked.
+//
+// A change may hold the thread from its beginning to its end, so the event loop has a turn after each.
+import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promises'
 import { LimitError, TapmeshError } from '../base/errors.ts'
+import type { Pace } from './pace.ts'
 
 /** Requests of people that may wait for their turn. */
 export const WAITING_MAX = 1024
 /** After so many changes for people in a row, one of the daemon's own has its turn. */
 export const PEOPLE_IN_A_ROW_MAX = 8
+/** So soon a rest ends for a person. */
+const REST_LOOK_MS = 10
 
 type Waiting = Readonly<{ key: string | null; run: () => Promise<void> }>
 
 export class Exclusive {
   readonly #people: Waiting[] = []
   readonly #own: Waiting[] = []
+  readonly #pace: Pace | undefined
   #inARow = 0
   #isBusy = false
   #closed = false
   #last: Waiting | undefined
+
+  /** @param pace of the daemon's own changes; without one they follow each other at once */
+  constructor(pace?: Pace) {
+    this.#pace = pace
+  }
 
   /**
    * A change for which somebody waits.
@@ -64,7 +76,8 @@ export class Exclusive {
   #wait<T>(queue: Waiting[], change: () => Promise<T> | T, key: string | null): Promise<T> {
     if (this.#closed) return Promise.reject(stoppingError())
     const { promise, waiting } = taskOf(change, key)
-    queue.push(waiting)
+    const pace = queue === this.#own ? this.#pace : undefined
+    queue.push(pace === undefined ? waiting : { key, run: () => pace.run(waiting.run) })
     this.#begin()
     return promise
   }
@@ -77,8 +90,17 @@ export class Exclusive {
   }
 
   async #work(): Promise<void> {
-    for (let next = this.#next(); next !== undefined; next = this.#next()) await next.run()
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      await next.run()
+      await nextTurn()
+      while (this.#restMs >= 1) await delay(Math.min(this.#restMs, REST_LOOK_MS))
+    }
     this.#isBusy = false
+  }
+
+  get #restMs(): number {
+    const isOwnNext = this.#people.length === 0 && this.#own.length > 0 && !this.#closed
+    return isOwnNext ? this.#pace?.restMs ?? 0 : 0
   }
 
   #next(): Waiting | undefined {

@@ -153,6 +153,11 @@ const cSend = libc.func('long send(int, void *, size_t, int)')
 export const send = (fd: number, octets: Uint8Array, flags: number): number =>
   answer(Number(cSend(fd, octets, octets.length, flags)))
 
+const cRecvfrom = libc.func('long recvfrom(int, void *, size_t, int, void *, void *)')
+/** Fills `octets`, and `address`, a struct sockaddr of the socket's family. */
+export const recvfrom = (fd: number, octets: Uint8Array, flags: number, address: Uint8Array): number =>
+  answer(Number(cRecvfrom(fd, octets, octets.length, flags, address, new Uint32Array([address.length]))))
+
 const cSetsockopt = libc.func('int setsockopt(int, int, int, void *, unsigned int)')
 export const setsockopt = (fd: number, level: number, name: number, value: Uint8Array): number =>
   answer(cSetsockopt(fd, level, name, value, value.length))

@@ -6,7 +6,7 @@ import netlink from 'netlink'
 import { AbsentError, LimitError, TapmeshError } from '../../base/errors.ts'
 import { O_CLOEXEC } from '../constants.ts'
 import { parseAttributes } from '../netlink/message.ts'
-import { openNetlinkSocket } from '../netlink/netlink-socket.ts'
+import { openRequestSocket } from '../netlink/netlink-socket.ts'
 import { Rtnetlink } from '../netlink/rtnetlink.ts'
 import { checkResult } from '../node-error.ts'
 import { isProgram, readProgram } from '../process/read-program.ts'
@@ -117,7 +117,7 @@ function pipeWith(text: string): number {
 
 /** A socket to the packet filter of the calling thread's network namespace. */
 export function openNftables(): Rtnetlink {
-  return new Rtnetlink(openNetlinkSocket(netlink.Protocol.NETFILTER))
+  return new Rtnetlink(openRequestSocket(netlink.Protocol.NETFILTER))
 }
 
 /** A number that changes with each transaction of anybody. @throws KernelError without nftables */

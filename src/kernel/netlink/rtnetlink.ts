@@ -9,7 +9,7 @@ import type { MessageInfo, NetlinkMessage, RawNetlinkSocket } from 'netlink'
 import { KernelError, LimitError, TapmeshError } from '../../base/errors.ts'
 import type { Facts } from '../../base/errors.ts'
 import { EINTR, EMSGSIZE, EPERM } from '../constants.ts'
-import { openNetlinkSocket } from './netlink-socket.ts'
+import { openRequestSocket } from './netlink-socket.ts'
 import { Patience } from './patience.ts'
 
 /**
@@ -218,7 +218,7 @@ export class Rtnetlink {
  * @throws KernelError as the kernel refuses
  */
 export function openRtnetlink(): Rtnetlink {
-  return new Rtnetlink(openNetlinkSocket())
+  return new Rtnetlink(openRequestSocket())
 }
 
 function nameOf(type: number): string {
