@@ -7,7 +7,7 @@ import { TokenBucket } from '../../base/token-bucket.ts'
 import { Bodies, type Body, encodeRow } from './bodies.ts'
 import type { Bulk } from './bulk.ts'
 import type { TablesCounters } from './counters.ts'
-import { compareVersions, listedOf } from './epochs.ts'
+import { compareVersions, listedEntry } from './epochs.ts'
 import type { Held } from './held.ts'
 import {
   encodeList, encodeRoots, encodeSums, encodeWant, type Item, type Listed, type Root,
@@ -212,10 +212,11 @@ class Answer {
 
   #list(table: Table, first: number, last: number): void {
     const listed: Listed[] = []
-    for (const { hashHigh, isFaded, row } of table.tree.entries(first, last)) {
+    for (const entry of table.tree.entries(first, last)) {
+      const { isFaded, row } = entry
       if (isFaded) continue
       const held = this.#parts.held.get(row.table, row.key)
-      const own = listedOf(row, hashHigh)
+      const own = listedEntry(entry)
       listed.push(held !== undefined && compareListed(held, own) > 0 ? held : own)
     }
     for (const held of this.#parts.held.inside(table.name, first, last)) {
@@ -235,7 +236,7 @@ class Answer {
         if (!entry.isFaded) this.#push.add(entry)
         continue
       }
-      const own = listedOf(entry.row, entry.hashHigh)
+      const own = listedEntry(entry)
       const order = compareListed(own, their)
       // With the same time and another hash only the whole rows can tell which of the two wins.
       const isOther = order === 0 && own.hash !== their.hash

@@ -1,6 +1,6 @@
 // How soon nodes compare their tables again.
 import test from 'ava'
-import { DIGEST_MS, DIGEST_NEWS_MS, HOT_PEERS, HOT_ROUNDS } from './digests.ts'
+import { DIGEST_MS, DIGEST_NEWS_MS, FLOOD_MS, FLOOD_ROWS, HOT_PEERS, HOT_ROUNDS } from './digests.ts'
 import { encodeList, encodeRoots, encodeWant } from './item-codec.ts'
 import { lastOf } from './merkle-tree.ts'
 import { Bench, peer, rowOf } from './pair.test-kit.ts'
@@ -57,3 +57,20 @@ test('after news one peer is asked sooner, whom it may not have reached', t => {
   a.pass(LATE * DIGEST_NEWS_MS)
   t.is(digests(a), 0, 'it is not news any more')
 })
+
+for (const whose of ['its own', 'that of others']) {
+  test(`while much news is under way, ${whose}, differences are looked for once a second, and quickly after it`, t => {
+    const a = bench()
+    for (let n = 0; n < 10; n += 1) {
+      const rows = Array.from({ length: FLOOD_ROWS }, (_, i) => rowOf('b', SPECS, `k${n}.${i}`, 'new'))
+      if (whose === 'its own') a.step({ type: 'write', writes: rows })
+      else a.get(b, rows, 0, true)
+      a.hear(b, encodeList(SPECS, 0, 0, []))
+      a.pass(FLOOD_MS / 2)
+    }
+    const count = digests(a)
+    t.true(Math.abs(count - 5) <= 1, `${count} digests in 5 s`)
+    a.pass(FLOOD_MS + 2 * LATE * DIGEST_MS)
+    t.true(digests(a) >= HOT_ROUNDS * HOT_PEERS)
+  })
+}

@@ -1,5 +1,6 @@
 // With whom to compare digests and when: with one peer a second, sooner after news and while
-// differences are found, and at once with those who have just come.
+// differences are found, and at once with those who have just come. But not sooner while much news is under way:
+// then all differ, and to find out where costs more than the news itself.
 import { pick, type Random32 } from '../../base/prng.ts'
 import type { AntiEntropy } from './anti-entropy.ts'
 import type { Gossiper } from './gossip.ts'
@@ -14,6 +15,9 @@ export const HOT_ROUNDS = 5
 const DIGEST_HOT_MS = 200
 /** Peers that are asked in each of them. */
 export const HOT_PEERS = 2
+/** After so many rows of news at once, no round comes early for so long. */
+export const FLOOD_ROWS = 32
+export const FLOOD_MS = 1_000
 /** How many of those who have just come are asked at once. */
 const GREETED = 3
 /** A peer that is sending many rows is waited for so long, before another may. */
@@ -28,6 +32,7 @@ export class Digests {
   readonly #equal = new Map<string, Equality>()
   /** rounds that follow each other quickly */
   #hotRounds = 0
+  #floodUntilMs = -Infinity
   #bulkFrom = ''
   #bulkUntilMs = -1
 
@@ -50,17 +55,22 @@ export class Digests {
 
   tick(): void {
     const { nowMs, random, timers } = this.#parts
-    const count = this.#hotRounds > 0 ? HOT_PEERS : 1
-    for (const peer of this.#gossiper.choose(count, null)) this.begin(peer)
-    const periodMs = this.#hotRounds > 0 ? DIGEST_HOT_MS : DIGEST_MS
-    this.#hotRounds = Math.max(this.#hotRounds - 1, 0)
-    timers.soon('digest', nowMs + about(periodMs, random))
+    const isHot = this.#hotRounds > 0 && !this.#isFlooded
+    for (const peer of this.#gossiper.choose(isHot ? HOT_PEERS : 1, null)) this.begin(peer)
+    if (isHot) this.#hotRounds -= 1
+    timers.soon('digest', nowMs + about(isHot ? DIGEST_HOT_MS : DIGEST_MS, random))
   }
 
-  /** There was news. */
-  newsCame(): void {
+  /** So many rows are under way together, from here or from others. */
+  noteNews(rows: number): void {
+    if (rows >= FLOOD_ROWS) this.#floodUntilMs = this.#parts.nowMs + FLOOD_MS
+  }
+
+  /** There was news of others. */
+  newsCame(rows: number): void {
     const { nowMs, random, timers } = this.#parts
-    timers.soon('digest', nowMs + about(DIGEST_NEWS_MS, random))
+    this.noteNews(rows)
+    if (!this.#isFlooded) timers.soon('digest', nowMs + about(DIGEST_NEWS_MS, random))
   }
 
   /** New peers are asked at once: a few of many, so that one who comes is not asked by all. */
@@ -99,7 +109,7 @@ export class Digests {
   /** Somebody differs, or may: the next rounds follow each other quickly. */
   hurry(): void {
     this.#hotRounds = HOT_ROUNDS
-    this.#parts.timers.soon('digest', this.#parts.nowMs + DIGEST_HOT_MS)
+    if (!this.#isFlooded) this.#parts.timers.soon('digest', this.#parts.nowMs + DIGEST_HOT_MS)
   }
 
   /** Whether this peer may send many rows: one at a time, or all would send the same. */
@@ -109,6 +119,10 @@ export class Digests {
     this.#bulkFrom = peer
     this.#bulkUntilMs = nowMs + BULK_SILENCE_MS
     return true
+  }
+
+  get #isFlooded(): boolean {
+    return this.#parts.nowMs < this.#floodUntilMs
   }
 }
 

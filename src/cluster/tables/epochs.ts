@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { hashRow } from './hash.ts'
 import type { Listed } from './item-codec.ts'
+import type { Entry } from './merkle-tree.ts'
 import { compareRows, type Row } from './rows.ts'
 
 export const EPOCHS_TABLE = 'epochs'
@@ -49,17 +50,18 @@ export function compareVersions(a: Row, b: Row): number {
   return compareRows(a, b)
 }
 
-/** What tells another node which version of a row is here: numbers in that order, and the upper half of its hash. */
-export function listedOf(row: Row, hash = hashOf(row)): Listed {
+/** What tells another node which version of a row is here: numbers in that order, and a hash. */
+export function listedOf(row: Row): Listed {
+  hashRow(row, scratch)
+  return listedEntry({ row, hashHigh: scratch[0]! })
+}
+
+/** The same of a row whose hash is known. */
+export function listedEntry({ row, hashHigh: hash }: Pick<Entry, 'row' | 'hashHigh'>): Listed {
   const { key, stamp, table } = row
   const said = table === EPOCHS_TABLE ? decodeOwnerEpoch(row) : null
   return said === null ? { key, ms: stamp.ms, counter: stamp.counter, hash }
     : { key, ms: said.epoch, counter: said.isActive ? 0 : 1, hash }
-}
-
-function hashOf(row: Row): number {
-  hashRow(row, scratch)
-  return scratch[0]!
 }
 
 /** Whether the row only says that something is gone, so that it goes itself after a while. */

@@ -125,7 +125,7 @@ export class Mailbox {
       if (isSmall) counters.newsDropped += this.#gossiper.put(aged.row, aged.ageMs, false)
     }
     if (accepted === 0) return
-    if (item.isNews) this.#digests.newsCame()
+    if (item.isNews) this.#digests.newsCame(accepted)
     else this.#digests.differed(from)
   }
 

@@ -169,7 +169,9 @@ export class Tables {
   #handle(event: TablesEvent): void {
     switch (event.type) {
       case 'start': return this.#start()
-      case 'write': return this.#own.write(event.writes)
+      case 'write':
+        this.#digests.noteNews(event.writes.length)
+        return this.#own.write(event.writes)
       case 'message': return this.#mailbox.receive(event.from, event.octets)
       case 'peers': return this.#setPeers(event.peers)
       case 'tick': return
