@@ -174,7 +174,8 @@ lab.test('a daemon that goes to the background says how it stays', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'service', 'create', '--name', 'proxy', '--network', 'shop',
     '--restart-delay', '100ms', '--', 'haproxy', '-D', '-f', '/run/own.cfg')
   t.equal(code, 1)
-  t.match(stderr, `proxy.1 failed 3 times: ${hint}`)
+  // Another one may fail between two looks of the command.
+  t.match(stderr, new RegExp(`proxy\\.1 failed [3-9] times: ${hint}`))
   t.match(await lab.tapmesh('node1', 'service', 'ps', '--no-trunc', 'proxy'), new RegExp(`Complete .* ago +"${hint}"`))
   await lab.tapmesh('node1', 'service', 'update', '-q', '--args', 'haproxy -f /run/own.cfg -db', 'proxy')
   t.equal((await liveTasksOf(lab, 'node1', 'proxy')).length, 1)

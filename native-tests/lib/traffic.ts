@@ -1,4 +1,5 @@
 // Traffic as a user makes it: ping, curl, iperf3.
+import { readFileSync } from 'node:fs'
 import type { Lab } from './lab.ts'
 import type { Running } from './running.ts'
 import { until } from './wait.ts'
@@ -59,6 +60,13 @@ export async function iperf(lab: Lab, where: string, target: string,
 }
 
 const UDP_TRIES = 5
+const UDP_BUFFER_OCTETS = 2 << 20
+
+/** The usual buffer of a socket holds a dozen large datagrams: a few ms in which iperf3 does not run. */
+function udpBufferOctets(): number {
+  return Math.min(UDP_BUFFER_OCTETS,
+    ...['rmem_max', 'wmem_max'].map(name => Number(readFileSync(`/proc/sys/net/core/${name}`, 'utf8'))))
+}
 
 /**
  * One run of iperf3 with UDP that loses at most `lossMax` of its packets. A machine without a free
@@ -72,7 +80,7 @@ export async function iperfUdp(lab: Lab, where: string, target: string, lossMax:
   ...words: string[]): Promise<number> {
   const losses: string[] = []
   while (losses.length < UDP_TRIES) {
-    const { end } = await iperf(lab, where, target, '--udp', ...words)
+    const { end } = await iperf(lab, where, target, '--udp', '--window', String(udpBufferOctets()), ...words)
     const { packets = 0, lost_packets: lost = 0 } = end.sum ?? {}
     if (packets > 0 && lost <= packets * lossMax) return packets
     losses.push(`${lost} of ${packets}`)
