@@ -14,6 +14,7 @@ import { Running } from './running.ts'
 export const ROOT = join(import.meta.dirname, '..', '..')
 /** Where the API of a node answers. */
 export const SOCKET = '/run/tapmesh/tapmesh.sock'
+const LAST_LINES = 25
 const UP_TIMEOUT_MS = 240_000
 /** As scripts/lab has them. */
 const TOOLS_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -80,7 +81,22 @@ export class Lab {
 
   /** A test that is skipped when the machine lacks what this lab, or `needs`, ask for. */
   test(name: string, body: (t: Test) => Promise<void>, needs: Needs = {}): void {
-    t.test(name, { skip: this.lacks === false ? lacking(needs) : this.lacks }, body)
+    t.test(name, { skip: this.lacks === false ? lacking(needs) : this.lacks }, async t => {
+      try {
+        await body(t)
+      } catch (error) {
+        await this.#tellLastLines(t)
+        throw error
+      }
+    })
+  }
+
+  /** They go with the lab, and may be all that says why a daemon has ended. */
+  async #tellLastLines(t: Test): Promise<void> {
+    for (const node of this.nodes) {
+      const log = await this.log(node).catch(String)
+      for (const line of log.trim().split('\n').slice(-LAST_LINES)) t.comment(`${node}: ${line}`)
+    }
   }
 
   /** Whoever makes this lab, it does not outlive this process. */
