@@ -14,12 +14,20 @@ const KERNEL_BUFFER_OCTETS = 1 << 20
 
 type Cap = {
   open(device: string, filter: string, bufferOctets: number, packet: Buffer): string
+  /** A second call does nothing. */
   close(): void
+  removeAllListeners(): void
   on(event: 'packet', handler: (lengthOctets: number) => void): void
 }
 
-/** A Cap that could not be opened must not be collected: its end stops a poll that never began. */
-const unopened: Cap[] = []
+/**
+ * No Cap may be collected, nor opened again: a handle inside it stays among those of the event loop for ever, which would
+ * write to freed memory. And the end of one that could not be opened stops a poll that never began.
+ */
+const kept: Cap[] = []
+/** Of all of them, so that those that are kept hold no buffer each. */
+const packet = Buffer.from(new ArrayBuffer(PACKET_OCTETS))
+const frame = new DataView(packet.buffer)
 
 /**
  * Call `onFrame` for each packet that fits `filter`, pcap-filter(7), until the answer is called. The frame is
@@ -30,21 +38,16 @@ export function watchArrivals(device: string, filter: string,
   onFrame: (frame: DataView, lengthOctets: number) => void): () => void {
   assert(isMainThread, 'arrivals are watched on the main thread')
   const { Cap } = loadNativePackage('cap', 'looking at what arrives') as { Cap: new () => Cap }
-  const packet = Buffer.from(new ArrayBuffer(PACKET_OCTETS))
-  const frame = new DataView(packet.buffer)
   const cap = new Cap()
+  kept.push(cap)
   try {
     cap.open(device, filter, KERNEL_BUFFER_OCTETS, packet)
   } catch (error) {
-    unopened.push(cap)
     throw new AbsentError(`cannot look at what arrives at ${device}: ${(error as Error).message}`, { device }, error)
   }
-  let isOpen = true
-  cap.on('packet', lengthOctets => {
-    if (isOpen) onFrame(frame, lengthOctets)
-  })
+  cap.on('packet', lengthOctets => onFrame(frame, lengthOctets))
   return () => {
-    if (isOpen) cap.close()
-    isOpen = false
+    cap.removeAllListeners()
+    cap.close()
   }
 }
