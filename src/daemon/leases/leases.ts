@@ -44,7 +44,10 @@ const CATCH_UP_MS = 100
 const PATIENCE_MS = 5000
 /** Between two steps passes so many times as long as the last one took. */
 const STEP_GAP = { times: 4 }
-/** Where only tasks and endpoints have changed, addresses seldom have to: a step may wait so much longer. */
+/**
+ * A step may wait so much longer where only tasks and endpoints have changed, for addresses seldom have to then; and for
+ * the rest of a large service, whose tasks start one after the other anyway.
+ */
 const LAZY_TIMES = 40
 const LAZY_MAX_MS = 1000
 /** Of one step, beside those that people wait for: each is signed here and verified by every node, in one go. */
@@ -72,7 +75,7 @@ class AddressAllocator {
   #patientUntilMs = 0
   /** Of the last step. */
   #planRevision = -1
-  #tookMs = 0
+  #lazyMs = 0
   readonly #steps: Throttle
   #soon: NodeJS.Immediate | undefined
 
@@ -85,8 +88,8 @@ class AddressAllocator {
   follow(): void {
     this.#soon ??= setImmediate(() => {
       this.#soon = undefined
-      const lazyMs = Math.min(LAZY_MAX_MS, Math.floor(this.#tookMs * LAZY_TIMES))
-      if (lazyMs > 0 && this.#parts.link()?.records.planRevision === this.#planRevision) this.#steps.callIn(lazyMs)
+      const isSamePlan = this.#parts.link()?.records.planRevision === this.#planRevision
+      if (isSamePlan && this.#lazyMs > 0) this.#steps.callIn(this.#lazyMs)
       else this.#steps.call()
     })
   }
@@ -121,10 +124,11 @@ class AddressAllocator {
     }
     this.#unwanted = unwanted
     this.#planRevision = link.records.planRevision
-    this.#tookMs = this.#parts.clock.nowMs() - beganMs
-    this.#steps.callIn(later.length > 0 ? 0 : nextMs - nowMs)
+    this.#lazyMs = Math.min(LAZY_MAX_MS, Math.floor((this.#parts.clock.nowMs() - beganMs) * LAZY_TIMES))
+    this.#steps.callIn(later.length > 0 ? this.#lazyMs : nextMs - nowMs)
     if (now.length === 0) return
     link.write(now.map(({ key, value }) => ({ table: TABLE_LEASE, key, value: value === null ? null : encodeRow(value) })))
+    if (later.length > 0) this.#planRevision = link.records.planRevision // these rows are no reason to hurry
   }
 
   /** Until a start is over, rows that are missing here may be there elsewhere. */
