@@ -5,7 +5,7 @@ const rank = file => LONG.test(file) ? 0 : 1
 
 export default {
   extensions: ['ts'],
-  files: ['src/**/*.test.ts'],
+  files: ['{src,scripts,bench}/**/*.test.ts'],
   workerThreads: false,
   timeout: '2m',
   sortTestFiles: (one, other) => rank(one) - rank(other),

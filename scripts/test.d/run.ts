@@ -32,8 +32,8 @@ const STAGES: readonly Stage[] = ['types', 'unit', 'native', 'package']
 /** Those that are run when none is named: packages are built and installed on request only. */
 const USUAL_STAGES: readonly Stage[] = ['types', 'unit', 'native']
 const FILES = {
-  unit: 'src/**/*.test.ts',
-  native: 'native-tests/*.test.ts',
+  unit: '{src,scripts}/**/*.test.ts',
+  native: 'native-tests/!(package)/*.test.ts',
   package: 'native-tests/package/*.test.ts',
 }
 

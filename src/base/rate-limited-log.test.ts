@@ -1,6 +1,6 @@
 // What others can cause at will is said once a minute for each source, with how many there were.
 import test from 'ava'
-import { FakeClock } from './fake-clock.ts'
+import { FakeClock } from './fake-clock.test-kit.ts'
 import type { Log } from './log.ts'
 import {
   MANY_SOURCES, RateLimit, RateLimitedLog, SAY_EVERY_MS, SOURCES_MAX,

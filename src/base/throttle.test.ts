@@ -1,6 +1,6 @@
 // What many changes ask for is done at the first of them, or soon, and not more often than is good.
 import test from 'ava'
-import { FakeClock } from './fake-clock.ts'
+import { FakeClock } from './fake-clock.test-kit.ts'
 import { Throttle } from './throttle.ts'
 
 const GAP_MS = 10

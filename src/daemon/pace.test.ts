@@ -1,5 +1,5 @@
 import test from 'ava'
-import { FakeClock } from '../base/fake-clock.ts'
+import { FakeClock } from '../base/fake-clock.test-kit.ts'
 import { Pace, REST_MAX_MS } from './pace.ts'
 
 /** A thread that has just made a change, for which it worked and waited so long. */

@@ -1,13 +1,13 @@
 // Hosts in memory for the tests of the switch: planes with memory ports, joined by memory underlays
 // whose wires may lose and reorder. Time moves only when a test moves it.
 import { assert } from '../base/assert.ts'
-import { FakeClock } from '../base/fake-clock.ts'
+import { FakeClock } from '../base/fake-clock.test-kit.ts'
 import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
 import { makeArena } from '../kernel/io/arena.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
-} from '../kernel/io/fake-port.ts'
-import { MemoryQueue, type WireFaults } from '../kernel/io/fake-wire.ts'
+} from '../kernel/io/fake-port.test-kit.ts'
+import { MemoryQueue, type WireFaults } from '../kernel/io/fake-wire.test-kit.ts'
 import type { FramePort, PortWrites } from '../kernel/io/port.ts'
 import { makeRing, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'

@@ -1,7 +1,7 @@
 // Members that ask a manager for the content of a secret or config.
 import { randomBytes } from 'node:crypto'
 import test, { type ExecutionContext } from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { CONTENT_OCTETS_MAX } from '../secrets/limits.ts'
 import { fetchContent } from './content-client.ts'
 import type { Identity } from './identity.ts'

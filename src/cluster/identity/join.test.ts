@@ -4,7 +4,7 @@ import { createServer as createTcpServer, type Server, type Socket } from 'node:
 import { tmpdir } from 'node:os'
 import { createServer as createTlsServer } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { MEMBER_LIFE_MS } from './ca.ts'
 import { formatPem, isPairOf } from './certificates.ts'
 import { createIdentity, loadIdentity } from './files.ts'

@@ -1,6 +1,6 @@
 // Managers that ask members for the output of tasks, piece by piece over one connection.
 import test, { type ExecutionContext } from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Identity } from './identity.ts'
 import type { JoinAuthorityOptions } from './join-authority.ts'
 import { JoinError } from './join-error.ts'

@@ -1,7 +1,7 @@
 // Members that ask managers for certificates and keys: both ends must be members, of the same
 // cluster, and not removed.
 import test, { type ExecutionContext } from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { MEMBER_LIFE_MS } from './ca.ts'
 import { isPairOf, makeKeyPair } from './certificates.ts'
 import { makeGossipKey, makeGossipKeys, type Identity } from './identity.ts'

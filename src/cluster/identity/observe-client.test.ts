@@ -1,7 +1,7 @@
 // Managers that ask members for what they observe, again and again over one connection.
 import test from 'ava'
 import { UsageError } from '../../base/errors.ts'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Identity } from './identity.ts'
 import { JoinError } from './join-error.ts'
 import { OBSERVED_OCTETS_MAX } from './join-messages.ts'

@@ -1,6 +1,6 @@
 // Managers that ask members whether they have a program.
 import test from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Identity } from './identity.ts'
 import { JoinError } from './join-error.ts'
 import { makeCluster, makeMember, NOW_MS, startedFor, type TestMember } from './join.test-kit.ts'

@@ -2,7 +2,7 @@
 // network that is not there. The same seed gives the same run, so a test that fails prints its seed
 // and can be had again.
 import type { Alarm } from '../../base/alarm.ts'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import { formatMeshAddress, type MeshAddress } from '../mesh/address.ts'
 import { MeshDriver } from '../mesh/driver.ts'
@@ -11,7 +11,7 @@ import { Mesh, type MeshOptions } from '../mesh/mesh.ts'
 import { KEEP_ALIVE_TIMINGS } from '../mesh/tunnel-peer.ts'
 import { isGone } from '../swim/members.ts'
 import { GOOD_CONDITIONS, FakeNetwork, FakeTransport, type NetworkConditions }
-  from './fake-transport.ts'
+  from './fake-transport.test-kit.ts'
 
 /** When the first member is started; later boots are this much later. */
 const FIRST_EPOCH = 1_790_000_000

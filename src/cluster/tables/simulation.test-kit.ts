@@ -1,7 +1,7 @@
 // A world of nodes with tables and nothing else, in virtual time: a network that loses, doubles,
 // delays and cuts by a seed, disks that survive or do not, clocks that are wrong, and a membership
 // that learns of everything a little later. The same seed gives the same run.
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { Contact } from '../mesh/contact.ts'
 import { TABLES_MESSAGE } from './codec.ts'

@@ -1,6 +1,6 @@
 // When the tables of the packet workers are made, and of what.
 import test from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { ClusterLink } from '../records/link.ts'
 import { ClusterRecords } from '../records/records.ts'
 import { emptyState } from '../storage/state.ts'

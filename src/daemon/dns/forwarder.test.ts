@@ -2,7 +2,7 @@
 // believed only when they fit, kept for their time, and never for longer than four seconds.
 import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { type Query, RCODES, readQuery } from '../../cluster/dns/message.ts'
 import { makeDnsCounts } from './counts.ts'
 import { FORWARDS_MAX, Forwarder, type Way } from './forwarder.ts'

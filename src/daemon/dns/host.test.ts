@@ -3,7 +3,7 @@ import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { HOST_LOOK_MS, HostResolver } from './host.ts'
 
 test('it follows the file: written, replaced, and gone', t => {

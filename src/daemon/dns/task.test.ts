@@ -2,7 +2,7 @@
 // networks as they are at that moment, and the outside only as far as the task may ask there.
 import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { makeRandom } from '../../base/prng.ts'
 import { SEARCH_MEMORY_MS } from '../../cluster/dns/search-domains.ts'
 import { ClusterRecords } from '../records/records.ts'

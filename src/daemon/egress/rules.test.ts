@@ -1,5 +1,5 @@
 // The table of the packet filter: what it says, in the words of nft(8), and that nothing else is
-// touched. That the kernel takes it is shown in native-tests/670-way-out.
+// touched. That the kernel takes it is shown in native-tests/networking/egress.test.ts.
 import test from 'ava'
 import type { NftCommand } from '../../kernel/firewall/nft.ts'
 import { noRules, wayOutRules } from './rules.ts'

@@ -1,7 +1,7 @@
 // The list of faults: who is told what, how they end, and what they do to gossip.
 import test, { type ExecutionContext } from 'ava'
 import type { Alarm } from '../../base/alarm.ts'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Log } from '../../base/log.ts'
 import { formatIpv4 } from '../../base/text.ts'
 import { carry, isCut } from '../../cluster/mesh/cables.ts'

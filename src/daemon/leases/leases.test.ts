@@ -3,7 +3,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { FREE_DELAY_MS } from '../../cluster/leases/allocator.ts'
 import { TABLE_LEASE, TABLE_SERVICE } from '../../cluster/services/rows.ts'
 import { specOf } from '../../cluster/services/services.test-kit.ts'

@@ -1,6 +1,6 @@
 // When a task counts as healthy, and when not any more. Time is virtual, checks answer at once.
 import test from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { HealthCheck } from '../../cluster/services/rows.ts'
 import { CHECKS_AT_ONCE, HealthMonitor, type Verdict } from './health.ts'
 

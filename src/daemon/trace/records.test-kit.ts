@@ -1,5 +1,5 @@
 // Records of packets for tests: what is not said is as in a frame of UDP that a task has sent.
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { PacketRecord } from '../../path/trace/reader.ts'
 import { OwnRecords, type RecordSource } from './own-records.ts'
 

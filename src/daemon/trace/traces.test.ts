@@ -1,6 +1,6 @@
 // A trace from its words to its lines, over records that are made up.
 import test from 'ava'
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { Seen } from './order.ts'
 import { called, NAMES, PINGED, seen, syn } from './trace.test-kit.ts'
 import { type Observed, type TraceFilter, Traces } from './traces.ts'

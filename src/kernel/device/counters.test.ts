@@ -1,4 +1,4 @@
-// How /proc/net/dev is read; its meaning is shown by native-tests/570-back-pressure.
+// How /proc/net/dev is read; its meaning is shown by native-tests/offloads/back-pressure.test.ts.
 import test from 'ava'
 import { type DeviceCounts, parseDeviceCounts, readDeviceCounts } from './counters.ts'
 

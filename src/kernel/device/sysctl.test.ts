@@ -1,4 +1,4 @@
-// What is refused before a file is opened; the files themselves: native-tests/030-netlink.
+// What is refused before a file is opened; the files themselves: native-tests/kernel/netlink.test.ts.
 import test from 'ava'
 import type { SysctlPath } from './sysctl.ts'
 import { readSysctl, writeSysctl } from './sysctl.ts'

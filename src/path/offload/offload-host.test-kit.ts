@@ -1,6 +1,6 @@
 // One host for the tests of super-frames: a packet worker without its thread. Its ports pass virtio
 // headers, and its underlay brings datagrams as a real one does: many at once, end to end.
-import { FakeClock } from '../../base/fake-clock.ts'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { linkLocalWords, parseIpv4, parseMac } from '../../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay } from '../../kernel/io/port.ts'
 import { FRAME_OCTETS_MAX, makeRing, makeRoom, type Ring } from '../../kernel/io/ring.ts'

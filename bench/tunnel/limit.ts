@@ -1,0 +1,22 @@
+// The goal for one stream: limit.c, which only copies.
+import { compile, programOf } from '../common/compile.ts'
+import { moveToEndpoint, onBoth, type Subject, TUNNEL_MTU } from './subjects.ts'
+
+/** So that a super-frame fits into one train. */
+const SUPERFRAME_OCTETS_MAX = 65_400
+
+export const limit: Subject = {
+  name: 'limit',
+  needs: {},
+  version: async () => '',
+  async raise(hosts) {
+    await compile('tunnel/limit')
+    const daemons = await onBoth(hosts, (host, other) =>
+      host.start([programOf('limit'), host.address, other.address], null, /ready/))
+    const ends = await onBoth(hosts, async host => {
+      await host.run(['ip', 'link', 'set', 'tap0', 'gso_max_size', String(SUPERFRAME_OCTETS_MAX)])
+      return moveToEndpoint(host, 'tap0')
+    })
+    return { mtu: TUNNEL_MTU, ends, daemons }
+  },
+}

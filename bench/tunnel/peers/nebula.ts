@@ -1,0 +1,40 @@
+// Nebula with its usual cipher, AES-256-GCM, and as large an MTU as the underlay takes.
+import { copyFileSync, writeFileSync } from 'node:fs'
+import { fileIn, type Host } from '../../common/hosts.ts'
+import { firstMatch } from '../../common/machine.ts'
+import { onBoth, type Subject, tunnelAddress } from '../subjects.ts'
+
+const PORT = 4242
+const MTU = 1440
+const BUFFER_OCTETS = 8 << 20
+const AUTHORITY = ['/run/ca.crt', '/run/ca.key'] as const
+
+export const nebula: Subject = {
+  name: 'nebula',
+  needs: { nebula: 'nebula', 'nebula-cert': 'nebula' },
+  version: () => firstMatch(['dpkg-query', '-W', '-f', '${Version}', 'nebula'], /(\S+)/),
+  async raise(hosts) {
+    const [one, two] = hosts
+    await one.run(['nebula-cert', 'ca', '-name', 'bench', '-out-crt', AUTHORITY[0], '-out-key', AUTHORITY[1]])
+    for (const path of AUTHORITY) copyFileSync(fileIn(one, path), fileIn(two, path))
+    const daemons = await onBoth(hosts, async (host, other) => {
+      await host.run(['nebula-cert', 'sign', '-ca-crt', AUTHORITY[0], '-ca-key', AUTHORITY[1], '-name', host.name,
+        '-ip', `${tunnelAddress(host)}/24`, '-out-crt', '/run/host.crt', '-out-key', '/run/host.key'])
+      writeFileSync(fileIn(host, '/run/nebula.yml'), JSON.stringify(configOf(host, other)))
+      return host.start(['nebula', '-config', '/run/nebula.yml'], null, /interface is active/)
+    })
+    const ends = await onBoth(hosts, async host => ({ host, netns: null, address: tunnelAddress(host) }))
+    return { mtu: MTU, ends, daemons }
+  },
+}
+
+function configOf(host: Host, other: Host): object {
+  const all = [{ port: 'any', proto: 'any', host: 'any' }]
+  return {
+    pki: { ca: AUTHORITY[0], cert: '/run/host.crt', key: '/run/host.key' },
+    static_host_map: { [tunnelAddress(other)]: [`${other.address}:${PORT}`] },
+    listen: { host: host.address, port: PORT, read_buffer: BUFFER_OCTETS, write_buffer: BUFFER_OCTETS },
+    tun: { mtu: MTU },
+    firewall: { inbound: all, outbound: all },
+  }
+}

@@ -1,0 +1,98 @@
+// The subject of it all: one daemon per host, started and told what to do as a user does.
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { exec } from '../../src/base/exec.ts'
+import { SEALED_OVERHEAD_OCTETS } from '../../src/wire/sealed.ts'
+import type { Host, Hosts, Running } from '../common/hosts.ts'
+import { BenchError, fileIn, lastWords, waitUntil } from '../common/hosts.ts'
+import type { DataPath, End, Subject } from './subjects.ts'
+import { onBoth, TUNNEL_MTU, tunnelAddress, VNI } from './subjects.ts'
+
+const ROOT = join(import.meta.dirname, '..', '..')
+const commandOf = (tree: string): string => join(tree, 'bin', 'tapmesh')
+export const TAPMESH = commandOf(ROOT)
+const START_TIMEOUT_MS = 15_000
+const STATUS_TIMEOUT_MS = 5_000
+/** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
+const WARM_UP_SECONDS = 8
+
+/** With one packet worker, as it is when nothing is configured. */
+export const tapmesh: Subject = withWorkers('tapmesh', 1)
+/** With several of them. They are not part of the usual runs; see docs/decisions/0018. */
+export const tapmeshWorkers: readonly Subject[] = [2, 4].map(workers =>
+  withWorkers(`tapmesh-w${workers}`, workers))
+
+/** In an encrypted network, for which the two are a cluster. */
+export const tapmeshSealed: Subject = { name: 'sealed', needs: {}, version: async () => '', raise: raiseSealed }
+
+/** The daemon of another working tree, to measure a change in turns. */
+export function tapmeshOf(tree: string): Subject {
+  return { name: 'before', needs: {}, version: () => version(tree), raise: hosts => raise(hosts, 1, tree) }
+}
+
+function withWorkers(name: string, workers: number): Subject {
+  return { name, needs: {}, version, raise: hosts => raise(hosts, workers) }
+}
+
+export async function version(root = ROOT): Promise<string> {
+  const version = await exec([commandOf(root), '--version'])
+  const commit = await exec(['git', '-C', root, 'describe', '--always', '--dirty'])
+  return `${version.stdout.trim().replace(/^tapmesh /, '')} (${commit.stdout.trim() || 'no git'})`
+}
+
+async function raise(hosts: Hosts['pair'], workers: number, tree = ROOT): Promise<DataPath> {
+  const daemons = await onBoth(hosts, host => startDaemon(host, workers, tree))
+  const ends = await onBoth(hosts, async (host, other) => {
+    await createNetwork(host)
+    await host.run([TAPMESH, 'vtep', 'add', other.address])
+    return addTask(host)
+  })
+  return { mtu: TUNNEL_MTU, ends, daemons, warmUpSeconds: WARM_UP_SECONDS }
+}
+
+async function raiseSealed(hosts: Hosts['pair']): Promise<DataPath> {
+  const [one, two] = hosts
+  const daemons = await onBoth(hosts, host => startDaemon(host, 1))
+  await one.run([TAPMESH, 'init'])
+  await createNetwork(one, '--opt', 'encrypted')
+  const token = await one.run([TAPMESH, 'join-token', '-q', 'worker'])
+  await two.run([TAPMESH, 'join', '--token', token.trim(), one.address])
+  return { mtu: TUNNEL_MTU - SEALED_OVERHEAD_OCTETS, ends: await onBoth(hosts, addTask), daemons,
+    warmUpSeconds: WARM_UP_SECONDS }
+}
+
+/** One that answers. */
+export async function startDaemon(host: Host, workers: number, tree = ROOT): Promise<Running> {
+  // Under the host's own /run, so that it goes with the host.
+  writeFileSync(fileIn(host, '/run/tapmesh.yaml'), configOf(host, workers))
+  const daemon = await host.start([commandOf(tree), 'daemon', '--config', '/run/tapmesh.yaml'])
+  let over = false
+  void daemon.ended.then(() => void (over = true))
+  await waitUntil(async () => over || await answers(host), START_TIMEOUT_MS, 'tapmesh daemon')
+    .catch((error: Error) => {
+      throw new BenchError(`${error.message}: ${lastWords(daemon.output())}`)
+    })
+  if (over) throw new BenchError(`tapmesh daemon ended: ${lastWords(daemon.output())}`)
+  return daemon
+}
+
+async function answers(host: Host): Promise<boolean> {
+  if (!existsSync(fileIn(host, '/run/tapmesh/tapmesh.sock'))) return false
+  return await host.run([TAPMESH, 'status'], null, STATUS_TIMEOUT_MS).then(() => true, () => false)
+}
+
+function configOf(host: Host, workers: number): string {
+  return `node:\n  name: ${host.name}\nunderlay:\n  address: ${host.address}\n`
+    + `paths:\n  run: /run/tapmesh\n  state: /run/tapmesh-state\nplane:\n  workers: ${workers}\n`
+}
+
+async function createNetwork(host: Host, ...options: string[]): Promise<void> {
+  await host.run([TAPMESH, 'network', 'create', '--subnet', '10.77.0.0/24', '--vni', String(VNI), ...options, 'bench'])
+}
+
+async function addTask(host: Host): Promise<End> {
+  const name = `e${host.index}`
+  const address = tunnelAddress(host)
+  await host.run([TAPMESH, 'run', '-d', '--name', name, '--network', `bench,ip=${address}`])
+  return { host, netns: `tm-${name}`, address }
+}

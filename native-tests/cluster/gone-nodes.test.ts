@@ -1,0 +1,122 @@
+// Nodes that left or were removed, and come back with what they had: they are told that they are
+// out, and go. One that comes back from a backup and never left is in again.
+// May run beside another test; takes long.
+import type { Test } from 'tap'
+import type { StatusView, TaskView } from '../../src/daemon/views.ts'
+import {
+  clusterOf, cut, nodesOf, peersOf, rowsOf, tokenOf, untilEqual, untilWhole,
+} from '../harness/cluster.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilRunning, untilSteered } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl'] } })
+const STATE = '/var/lib/tapmesh'
+const KEPT = '/var/lib/kept'
+const SEED = '192.168.56.11:7946'
+const OTHERS = ['node1', 'node2']
+
+const idOf = async (node: string) => (await clusterOf(lab, node))!.nodeId
+
+/** A copy of all that node3 knows, as a backup has it. */
+async function backUp(): Promise<void> {
+  await lab.daemon('node3', 'stop')
+  await lab.sh('node3', `rm -rf ${KEPT}; cp -a ${STATE} ${KEPT}`)
+  await lab.daemon('node3', 'start')
+}
+
+async function restore(): Promise<void> {
+  await lab.daemon('node3', 'stop')
+  await lab.sh('node3', `rm -rf ${STATE}/identity ${STATE}/cluster.db*
+    cp -a ${KEPT}/identity ${KEPT}/cluster.db* ${STATE}`)
+  await lab.daemon('node3', 'start')
+}
+
+async function join(role: 'worker' | 'manager'): Promise<void> {
+  await lab.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', role), SEED)
+  await untilWhole(lab)
+}
+
+/** node3 comes back with its copy, is told that it is out, and says so. */
+async function isSentAway(test: Test): Promise<void> {
+  await restore()
+  const status = await until('node3 is in no cluster', async () => {
+    const seen = await lab.status('node3')
+    return seen.cluster === null && seen
+  })
+  test.match(status.lastCluster, { name: 'lab', end: 'removed' } as Partial<StatusView['lastCluster']>)
+  test.match(await lab.tapmesh('node3', 'status'),
+    /\nCluster +inactive\nRemoved +from cluster "lab" by \S+, .* ago; to join again: tapmesh join --token TOKEN 192/)
+  test.equal((await nodesOf(lab, 'node1')).length, OTHERS.length)
+}
+
+lab.test('a node that has not left comes back from its backup', async t => {
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--replicas', '3',
+    '--publish', '8080:80', '--', 'tapmesh', 'whoami')
+  const before = await idOf('node3')
+  await backUp()
+  await untilWhole(lab)
+  await restore()
+  await untilWhole(lab)
+  await untilEqual(lab)
+  t.equal(await idOf('node3'), before)
+  t.equal((await rowsOf(lab, 'node1', 'cluster')).filter(row => row.key.startsWith('removed/')).length, 0)
+})
+
+lab.test('one that was removed meanwhile leaves, and its tasks of services end', async t => {
+  await untilRunning(lab, 'node1', 'web', 3, 60_000)
+  await untilSteered(lab, 'node3', 8080)
+  await lab.daemon('node3', 'stop')
+  await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
+  await lab.daemon('node3', 'start')
+  await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null)
+  await until('no task of a service is left', async () =>
+    (await lab.api<TaskView[]>('node3', 'tasks')).length === 0)
+  t.match(await lab.log('node3'), /a manager has removed this node; it leaves the cluster/)
+  const asked = await lab.run('client', 'curl', '-s', '--max-time', '3', 'http://192.168.56.13:8080/')
+  t.not(asked.code, 0, 'nobody answers on published ports')
+  await isSentAway(t)
+  await join('worker')
+  t.equal((await lab.status('node3')).lastCluster, null)
+})
+
+lab.test('one that has left does not come back with a copy of its identity', async t => {
+  await backUp()
+  await untilWhole(lab)
+  const id = await idOf('node3')
+  const left = await lab.run('node3', 'tapmesh', 'leave')
+  t.same([left.code, left.stdout, left.stderr], [0, 'Node left the cluster.\n', ''])
+  t.equal((await lab.status('node3')).lastCluster, null)
+  await untilEqual(lab, OTHERS)
+  t.ok((await rowsOf(lab, 'node2', 'cluster')).some(row => row.key === `removed/${id}`))
+  await isSentAway(t)
+  for (const node of OTHERS) {
+    t.notOk((await peersOf(lab, node)).some(peer => peer.name === 'node3' && peer.state === 'alive'))
+  }
+})
+
+lab.test('a leave that nobody hears is said, and a manager can make good for it', async t => {
+  await join('manager')
+  await backUp()
+  await untilWhole(lab)
+  const id = await idOf('node3')
+  await cut(lab, 'node3', true)
+  const left = await lab.run('node3', 'tapmesh', 'leave', '--force')
+  t.equal(left.code, 0)
+  t.match(left.stderr, new RegExp(`^tapmesh: no manager has heard it: .* tapmesh node rm -f ${id}\n$`))
+  t.match(await lab.tapmesh('node3', 'status'), new RegExp(`\nLeft +cluster "lab" .* node rm -f ${id}\n`))
+  await lab.tapmesh('node1', 'node', 'rm', '-f', id)
+  await cut(lab, 'node3', false)
+  await isSentAway(t)
+})
+
+lab.test('a manager ends the certificate of a node that is in no list', async t => {
+  const id = 'n'.repeat(25)
+  const refused = await lab.run('node1', 'tapmesh', 'node', 'rm', id)
+  t.equal(refused.code, 1)
+  t.match(refused.stderr, /^tapmesh: there is no node "n+" any more; to end its certificate, .* use --force\n$/)
+  t.equal(await lab.tapmesh('node1', 'node', 'rm', '-f', id), id)
+  await until('node2 knows it', async () =>
+    (await rowsOf(lab, 'node2', 'cluster')).some(row => row.key === `removed/${id}`))
+  await untilWhole(lab, OTHERS)
+})

@@ -1,0 +1,90 @@
+// The underlay of a node gets another address, while its daemon runs and while it does not, or the
+// first one long after the daemon has started: the node is found there, and frames go there.
+// May run beside another test.
+import { peersOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['ping', 'ip', 'openssl'] } })
+const CONFIG = '/etc/tapmesh/tapmesh.yaml'
+const STATE = '/var/lib/tapmesh'
+
+/** As DHCP does it: the old one goes, another one comes. */
+const readdress = (node: string, address: string) => lab.sh(node,
+  `ip -4 address flush dev eth1; ip address add ${address}/24 dev eth1`)
+
+const configure = (node: string, underlay: string) => lab.sh(node,
+  `printf 'node:\\n  name: ${node}\\nunderlay:\\n  ${underlay}\\n' >${CONFIG}`)
+
+/** Everybody finds the node there, and frames reach its task from those of the others. */
+async function untilAt(node: string, address: string): Promise<void> {
+  for (const other of lab.nodes.filter(one => one !== node)) {
+    await until(`${other} sees ${node} alive at ${address}`, async () =>
+      (await peersOf(lab, other)).some(peer => peer.name === node && peer.state === 'alive'
+        && peer.mesh === `${address}:7946`))
+  }
+  await untilWhole(lab)
+  await untilEqual(lab)
+  const [{ address: task } = { address: '' }] = (await lab.status(node)).endpoints
+  for (const other of lab.nodes.filter(one => one !== node)) {
+    await untilReached(lab, `${other}/on-${other}`, task)
+  }
+}
+
+lab.test('a cluster whose nodes name a device, not an address', async t => {
+  for (const node of lab.nodes) {
+    await configure(node, 'device: eth1')
+    await lab.daemon(node, 'restart')
+  }
+  await lab.tapmesh('node1', 'init')
+  const token = await tokenOf(lab, 'node1', 'worker')
+  for (const node of ['node2', 'node3']) {
+    await lab.tapmesh(node, 'join', '--token', token, '192.168.56.11')
+  }
+  await untilWhole(lab)
+  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await untilEqual(lab)
+  for (const node of lab.nodes) await lab.bareTask(node, `on-${node}`, 'mynet')
+  await untilAt('node2', '192.168.56.12')
+  t.equal((await lab.status('node2')).underlay.fault, null)
+})
+
+lab.test('another address while the daemon runs: gossip and tunnels follow', async t => {
+  const { pid } = await lab.status('node2')
+  await readdress('node2', '192.168.56.22')
+  await untilAt('node2', '192.168.56.22')
+  t.match(await lab.status('node2'), { pid, underlay: { address: '192.168.56.22', fault: null } })
+  await until('its certificate names the new address', async () => /192\.168\.56\.22/.test(
+    await lab.sh('node2', `openssl x509 -in ${STATE}/identity/node.crt -noout -text`)))
+})
+
+lab.test('another address while the daemon is away, of a manager', async t => {
+  await lab.daemon('node1', 'stop')
+  await readdress('node1', '192.168.56.21')
+  await lab.daemon('node1', 'start')
+  await untilAt('node1', '192.168.56.21')
+  t.match(await lab.tapmesh('node1', 'join-token', 'worker'), / 192\.168\.56\.21:7946/)
+})
+
+lab.test('no address yet: the daemon answers, says so, and goes on when it comes', async t => {
+  await lab.daemon('node3', 'stop')
+  await lab.sh('node3', 'ip -4 address flush dev eth1')
+  await lab.daemon('node3', 'start')
+  t.match(await lab.tapmesh('node3', 'status'), new RegExp('\\nUnderlay +waits for its address: '
+    + 'underlay\\.device eth1 is not there or has no IPv4 address; there is 10\\.0\\.2\\.15 \\(eth0\\)'))
+  t.match(await lab.tapmesh('node3', 'ps'), /on-node3/, 'its tasks are still there')
+  await lab.sh('node3', 'ip address add 192.168.56.33/24 dev eth1')
+  await untilAt('node3', '192.168.56.33')
+  t.notMatch(await lab.tapmesh('node3', 'status'), /waits/)
+})
+
+lab.test('an address that nobody has: the setting is named, and what there is', async t => {
+  await configure('node3', 'address: 192.168.56.99')
+  await lab.daemon('node3', 'restart')
+  t.equal((await lab.status('node3')).underlay.fault,
+    'underlay.address 192.168.56.99 is on no device of this machine; there is 192.168.56.33 (eth1) '
+    + 'and 10.0.2.15 (eth0); set underlay.address or underlay.device')
+  await lab.sh('node3', 'ip address add 192.168.56.99/24 dev eth1')
+  await untilAt('node3', '192.168.56.99')
+})

@@ -1,0 +1,133 @@
+// The disk of the state folder is full, or cannot be written: packets go on, nothing that was known
+// is lost, and who asks for a change is told what to do.
+// May run beside another test.
+import type { StatusView } from '../../src/daemon/views.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'curl'] } })
+const NODE = 'node1'
+const STATE = '/var/lib/tapmesh'
+const CONFIG = '/etc/tapmesh/tapmesh.yaml'
+const DAEMON = `tapmesh daemon --config ${CONFIG}`
+const LOG_OCTETS_MAX = 1 << 20
+const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
+
+const fill = () => lab.sh(NODE, `dd if=/dev/zero of=${STATE}/fill bs=4096 2>/dev/null || true`)
+
+/** What a command says that must be refused. */
+async function refusal(...words: string[]): Promise<string> {
+  const { code, stderr } = await lab.run(NODE, 'tapmesh', ...words)
+  if (code === 0) throw new Error(`not refused: ${words.join(' ')}`)
+  return stderr
+}
+
+async function unsaved(): Promise<string[]> {
+  const status = await lab.api<StatusView>(NODE, 'status')
+  return status.unsaved.map(({ path }) => path.slice(STATE.length + 1)).toSorted()
+}
+
+lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
+  await lab.daemon(NODE, 'stop')
+  await lab.sh(NODE, `mkdir /run/kept; cp -a ${STATE}/. /run/kept
+    mount -t tmpfs -o size=8m,mode=700 state ${STATE}; cp -a /run/kept/. ${STATE}
+    printf 'tasks:\\n  logOctetsMax: ${LOG_OCTETS_MAX}\\n' >>${CONFIG}`)
+  await lab.daemon(NODE, 'start')
+  await tapmesh('network', 'create', 'mynet')
+  await lab.runTask(NODE, 'web', 'mynet,ip=10.0.1.11', 'sleep', '1000')
+  await lab.runTask(NODE, 'short', 'mynet', 'sh', '-c', 'trap "exit 7" TERM; while :; do sleep 0.1; done')
+  await until('node2 has the network', async () =>
+    (await lab.run('node2', 'tapmesh', 'network', 'inspect', 'mynet')).code === 0)
+  await lab.bareTask('node2', 'user', 'mynet')
+  await untilReached(lab, 'node2/user', '10.0.1.11')
+  t.same(await unsaved(), [])
+})
+
+lab.test('a full disk: changes are refused by name, packets and what happens anyway go on',
+  async t => {
+    await fill()
+    const said = /^tapmesh: disk full: cannot write \/var\/lib\/tapmesh\/\S+; make room in \/var\/lib/
+    t.match(await refusal('network', 'create', 'other'), said)
+    t.match(await refusal('run', '-d', '--network', 'mynet', '--', 'sleep', '1000'), said)
+    t.match(await refusal('service', 'create', '--network', 'mynet', '--', 'sleep', '1000'), said)
+    await tapmesh('stop', 'short')
+    t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
+    t.match(await unsaved(), ['cluster.db', 'state.json'])
+    t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.json.*tried again/m)
+    await untilReached(lab, 'node2/user', '10.0.1.11')
+  })
+
+lab.test('a daemon that is killed then starts on the full disk with all that was known', async t => {
+  const { pid } = await lab.task(NODE, 'web')
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  t.match(await lab.task(NODE, 'web'), { pid, state: 'running' })
+  t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
+  await untilReached(lab, 'node2/user', '10.0.1.11')
+})
+
+lab.test('with room again, what was not saved is, and commands work', async t => {
+  await lab.sh(NODE, `rm ${STATE}/fill`)
+  await tapmesh('network', 'create', 'other')
+  await until('all is saved', async () => (await unsaved()).length === 0)
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
+  t.match(await tapmesh('network', 'ls'), /mynet[^]*other/)
+  await tapmesh('rm', 'short')
+})
+
+lab.test('a task whose output has filled the disk is removed, and its room with it', async t => {
+  // Less than would be cut.
+  await lab.runTask(NODE, 'loud', 'mynet', 'sh', '-c',
+    `head -c ${LOG_OCTETS_MAX - 1000} /dev/zero; exec sleep 1000`)
+  await until('it has said it', async () =>
+    Number(await lab.sh(NODE, `cat ${STATE}/tasks/*/output.log | wc -c`)) > LOG_OCTETS_MAX - 2000)
+  await fill()
+  await tapmesh('rm', '-f', 'loud')
+  await tapmesh('network', 'rm', 'other')
+  t.match(await tapmesh('network', 'create', 'third'), /^\w+$/, 'there is room for it')
+  await lab.sh(NODE, `rm ${STATE}/fill`)
+})
+
+lab.test('a log that grows faster than the disk is cut, though there is no room for a copy',
+  async t => {
+    await lab.runTask(NODE, 'flood', 'mynet', 'sh', '-c',
+      'while :; do head -c 800000 /dev/zero | tr "\\0" x; echo; sleep 0.1; done')
+    const cuts = async () => (await lab.log(NODE)).split('\n')
+      .filter(line => line.includes('"task log cut"')).length
+    await until('it was cut again and again', async () => await cuts() >= 3)
+    t.equal(await lab.sh(NODE, `cat ${STATE}/tasks/*/output.log.1 | tr -d 'x\\n' | wc -c`), '0\n')
+    await tapmesh('rm', '-f', 'flood')
+    await until('all is saved', async () => (await unsaved()).length === 0)
+    t.match((await lab.task(NODE, 'web')).state, 'running')
+  })
+
+lab.test('a state folder that cannot be written is called that, and not damaged', async t => {
+  await lab.daemon(NODE, 'stop')
+  await lab.sh(NODE, `mount --bind ${STATE} ${STATE}; mount -o remount,bind,ro ${STATE}`)
+  const { code, stderr } = await lab.run(NODE, 'sh', '-c', `${DAEMON} >/dev/null`)
+  t.equal(code, 1)
+  t.match(stderr, /^tapmesh: read-only file system: cannot write \S+cluster\.db; mount \/var\/lib/)
+  t.notMatch(stderr, /damaged|move/)
+  await lab.out(NODE, 'umount', STATE)
+  await lab.daemon(NODE, 'start')
+  t.match((await lab.task(NODE, 'web')).state, 'running')
+})
+
+for (const [name, command] of [
+  ['a full disk', `exec ${DAEMON} >/dev/full 2>&1`],
+  ['a reader who is gone', `${DAEMON} 2>&1 | true`],
+] as const) {
+  lab.test(`a log that goes to ${name}: the daemon goes on, and counts`, async t => {
+    await lab.daemon('node2', 'stop')
+    const daemon = lab.start('node2', 'sh', '-c', command)
+    await until('it answers', async () => (await lab.run('node2', 'tapmesh', 'status')).code === 0)
+    await untilReached(lab, 'node2/user', '10.0.1.11')
+    t.ok(await lab.count('node2', 'log.lines_lost') > 0)
+    await lab.sh('node2', 'kill "$(cat /run/tapmesh/tapmesh.pid)"')
+    await daemon.ended
+    await lab.daemon('node2', 'start')
+  })
+}

@@ -1,0 +1,100 @@
+// Databases whose members are the tasks of one service: each keeps its files and its name, and an update
+// goes on when the member before is whole again, so that nothing that was acknowledged is lost.
+// May run beside another test; takes long.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import { differences, ExampleRunner, examplesOf } from '../harness/examples.ts'
+import { ROOT, useLab } from '../harness/lab.ts'
+import { liveTasksOf, untilLed } from '../harness/services.ts'
+import { until, within } from '../harness/wait.ts'
+import { underWrites, type Writes } from './write-load.ts'
+
+const UPDATES = 3
+const SETTLED_MS = 240_000
+/** By scripts/setup. */
+const DATABASES = join(ROOT, 'node_modules', '.databases')
+const PAGE = 'docs/OPERATING.md'
+
+t.setTimeout(900_000)
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { files: [DATABASES] } })
+
+/** `service`, which returns when the service is as it is to be. */
+async function settle(...words: string[]): Promise<void> {
+  const running = lab.start('node1', 'tapmesh', 'service', ...words)
+  const code = await within(`service ${words[0]}`, running.ended, SETTLED_MS)
+  if (code !== 0) throw new Error(`service ${words[0]}: exit ${code}: ${running.stdout}${running.stderr}`)
+}
+
+/** What a command prints in each member. */
+async function inMembers(service: string, ...command: string[]): Promise<string[]> {
+  const tasks = await liveTasksOf(lab, 'node1', service)
+  return Promise.all(tasks.map(({ container, node }) =>
+    lab.tapmesh(node!.name, 'exec', container!, '--', ...command)))
+}
+
+const told = ({ acknowledged, faults }: Writes): string =>
+  `${acknowledged} writes, ${faults.length} connections broke off: ${[...new Set(faults)].join('; ')}`
+
+lab.test('the hosts have the databases, as if they were installed there', async () => {
+  for (const host of [...lab.nodes, 'client']) {
+    await lab.sh(host, `cd '${DATABASES}'; mount -t overlay -o lowerdir=usr:/usr overlay /usr
+      useradd -r mysql; mkdir -p /var/lib/mysql /var/lib/etcd`)
+  }
+  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+})
+
+const SQL = ['mariadb', '--no-defaults', '-h', '127.0.0.1', '-u', 'root', '-N', '-e']
+
+lab.test('Galera: updated under writes by a published port', async t => {
+  // Who gives its data to another is well, too.
+  const health = `${SQL.join(' ')} "SHOW STATUS WHERE Variable_name IN ('wsrep_local_state_comment',
+    'wsrep_ready')" | tr '\\n\\t' '  ' | grep -E '(Synced|Donor/Desynced) wsrep_ready ON'`
+  await settle('create', '--name', 'galera', '--network', 'mynet', '--replicas', '3', '-p', '3306:3306',
+    '--hostname', 'galera-{{.Task.Slot}}', '--mount', 'source=galera-{{.Task.Slot}},target=/var/lib/mysql',
+    '--update-order', 'stop-first', '--update-monitor', '500ms', '--stop-grace-period', '1m',
+    '--health-cmd', health, '--health-interval', '1s', '--health-timeout', '10s', '--health-retries', '10',
+    '--health-start-period', '5m', '--', 'sh', join(import.meta.dirname, 'galera-member.sh'))
+  await inMembers('galera', ...SQL, `CREATE DATABASE IF NOT EXISTS test;
+    CREATE TABLE IF NOT EXISTS test.numbers (n INT PRIMARY KEY, members INT);
+    CREATE USER IF NOT EXISTS writer; GRANT ALL ON test.* TO writer`)
+  await untilLed(lab, 'galera', 3)
+  const nodes = lab.nodes.map((_, n) => `192.168.56.${11 + n}`)
+  const writes = await underWrites(lab, ['client'], 'galera', nodes, async () => {
+    for (let n = 0; n < UPDATES; n++) {
+      await settle('update', '--force', 'galera')
+      t.same(await inMembers('galera', ...SQL, "SHOW STATUS LIKE 'wsrep_cluster_size'"),
+        Array.from({ length: 3 }, () => 'wsrep_cluster_size\t3'), 'all members are back')
+    }
+  })
+  t.comment(told(writes))
+  t.same(writes.faults.filter(fault => /not yet prepared|refused/.test(fault)), [],
+    'nobody was led to a member that was not ready')
+  const all = Array.from({ length: 3 }, () => `${writes.acknowledged}\t${writes.acknowledged - 1}\t2`)
+  const stored = () => inMembers('galera', ...SQL, 'SELECT COUNT(*), MAX(n), MIN(members) FROM test.numbers')
+  t.same(await stored(), all, 'each has all that was acknowledged, and never were two away')
+  // One after the other: who stops last knows that it has all, and begins first. Of three at once none does.
+  for (const left of [2, 1, 0]) {
+    await settle('scale', `galera=${left}`)
+    await until(`${left} are left`, async () => (await lab.api<ServiceTaskView[]>('node1', 'services/galera/tasks'))
+      .filter(({ state }) => state !== 'shutdown').length === left, SETTLED_MS)
+  }
+  await settle('scale', 'galera=3')
+  t.same(await stored(), all, 'also when all were stopped')
+  await lab.tapmesh('node1', 'service', 'rm', 'galera')
+})
+
+lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t => {
+  const example = examplesOf(readFileSync(join(ROOT, PAGE), 'utf8')).find(({ command }) => command.includes('--name etcd'))!
+  t.same(differences(example.output, await new ExampleRunner(lab).run(example)), [], example.command)
+  await lab.runTask('node1', 'writer', 'mynet', 'sleep', '100000')
+  const writes = await underWrites(lab, ['node1', 'tapmesh', 'exec', 'writer', '--'], 'etcd', ['etcd'], async () => {
+    for (let n = 0; n < UPDATES; n++) await settle('update', '--force', '--update-monitor', '500ms', 'etcd')
+  })
+  t.comment(told(writes))
+  await until('each member has all that was acknowledged', async () => {
+    const keys = await inMembers('etcd', 'etcdctl', 'get', 'n/', '--prefix', '--keys-only', '--consistency=s')
+    return keys.length === 3 && keys.every(text => text.match(/^n\//gm)?.length === writes.acknowledged)
+  })
+})

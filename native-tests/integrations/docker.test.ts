@@ -1,0 +1,189 @@
+// Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
+// what is left when the daemon or the engine is killed.
+// May run beside another test; takes long.
+import type { TaskView } from '../../src/daemon/views.ts'
+import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilLed, untilRunning } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['busybox', 'curl'], files: [DOCKERD] } })
+const [one, two] = lab.nodes.map(node => new Docker(lab, node)) as [Docker, Docker]
+const PLUGIN = '/run/docker/plugins/tapmesh.sock'
+const CREATE = ['network', 'create', '-d', 'tapmesh']
+const OURS = ['--ipam-driver', 'tapmesh', '--ipam-opt']
+
+const tasks = (node = 'node1') => lab.api<TaskView[]>(node, 'tasks')
+/** Devices of ours and of containers that stand in the host. */
+const devices = async (node = 'node1') =>
+  (await lab.out(node, 'ls', '/sys/class/net')).split('\n').filter(name => name.startsWith('tmd'))
+
+/** A page, asked for inside a container. */
+const page = (docker: Docker, container: string, url: string) =>
+  docker.out('exec', container, '/usr/bin/curl', '-sS', '--fail', '--max-time', '10', `http://${url}/`)
+
+async function untilReached(docker: Docker, container: string, target: string): Promise<void> {
+  await until(`${container} reaches ${target}`, async () =>
+    (await docker.run('exec', container, 'ping', '-c', '1', '-W', '1', target)).code === 0)
+}
+
+/** Nothing of containers is left in this host, but Docker's own bridge. */
+async function untilClean(node = 'node1'): Promise<void> {
+  await until(`nothing of containers is left in ${node}`, async () =>
+    (await tasks(node)).every(({ service }) => service !== null) && (await devices(node)).length === 0)
+}
+
+lab.test('docker.plugin: the socket comes with the daemon', async t => {
+  await Promise.all(lab.nodes.map(async node => {
+    await lab.sh(node, `printf 'docker:\n  plugin: ${PLUGIN}\n  engine: ${ENGINE_SOCKET}\n' >>/etc/tapmesh/tapmesh.yaml`)
+    await lab.daemon(node, 'restart')
+    t.equal(await lab.out(node, 'stat', '-c', '%a', PLUGIN), '660\n')
+  }))
+})
+
+/** One call of the engine's protocol. */
+async function ask(name: string, body: object): Promise<Record<string, unknown>> {
+  return JSON.parse(await lab.out('node1', 'curl', '-s', '--max-time', '20', '--unix-socket', PLUGIN,
+    `http://plugin/${name}`, '-d', JSON.stringify(body))) as Record<string, unknown>
+}
+
+async function killAnd(then: () => Promise<unknown> = async () => {}): Promise<void> {
+  await lab.daemon('node1', 'kill')
+  await then()
+  await lab.daemon('node1', 'start')
+}
+
+lab.test('a daemon that is killed between two steps of the engine goes on', async t => {
+  for (const network of ['mynet', 'second']) await lab.tapmesh('node1', 'network', 'create', network)
+  const pool = 'mynet/10.0.1.0/24'
+  const both = { NetworkID: 'a1'.repeat(32), EndpointID: 'b2'.repeat(32) }
+  const { Address } = await ask('IpamDriver.RequestAddress', { PoolID: pool, Address: '10.0.1.50' })
+  t.equal(Address, '10.0.1.50/24')
+  await killAnd()
+  const join = { ...both, SandboxKey: '/run/engine/none' }
+  t.match(await ask('NetworkDriver.CreateEndpoint', { ...both, Interface: { Address } }), { Interface: { MacAddress: '02:42:0a:00:01:32' } })
+  t.match(await ask('NetworkDriver.Join', join), { InterfaceName: { SrcName: 'tmdb2b2b2b2b2b2' } })
+  t.same(await ask('NetworkDriver.Join', join), await ask('NetworkDriver.Join', join))
+
+  // As the engine does it, in a namespace that has no name.
+  const living = lab.start('node1', 'unshare', '-n', 'sh', '-c', 'echo $$ >/run/box.pid; exec sleep 1000')
+  await killAnd(() => lab.sh('node1', `pid=$(cat /run/box.pid); ip link set tmdb2b2b2b2b2b2 netns "$pid"
+    nsenter -t "$pid" -n sh -ec 'ip link set tmdb2b2b2b2b2b2 name eth0; ip address add ${Address} dev eth0; ip link set eth0 up'`))
+  const task = await until('the endpoint is found', async () => (await tasks()).find(({ givenNetns }) => givenNetns !== null))
+  t.match(task, { name: 'container-b2b2b2b2b2b2', endpoints: [{ interface: 'eth0', address: '10.0.1.50' }] })
+  await lab.bareTask('node2', 'peer', 'mynet')
+  await until('it is reached', async () => (await lab.run('node2/peer', 'ping', '-c1', '-W1', '10.0.1.50')).code === 0)
+  await lab.tapmesh('node2', 'rm', 'peer')
+
+  // The engine takes the device back, and nobody hears of the end.
+  await killAnd(() => lab.sh('node1', `nsenter -t "$(cat /run/box.pid)" -n sh -ec 'ip link set eth0 down
+    ip link set eth0 name tmdb2b2b2b2b2b2; ip link set tmdb2b2b2b2b2b2 netns 1'`))
+  await untilClean()
+  for (const name of ['Leave', 'DeleteEndpoint']) t.same(await ask(`NetworkDriver.${name}`, both), {})
+  t.same(await ask('IpamDriver.ReleaseAddress', { PoolID: pool, Address: '10.0.1.50' }), {})
+  t.equal(await lab.out('node1', 'ls', '/run/netns'), '')
+  await living.stop('SIGKILL')
+})
+
+lab.test('a network of Docker is one of tapmesh, or is refused with the reason', async t => {
+  await Promise.all([one, two].map(async docker => {
+    await docker.prepare()
+    await docker.start('--live-restore')
+    await docker.makeImage()
+  }))
+  const rows: [what: string, words: string[], refusal: RegExp][] = [
+    ['addresses of Docker', ['mynet'], /addresses come from tapmesh, too: add --ipam-driver tapmesh/],
+    ['no such network', [...OURS, 'network=nobody', 'mynet'], /no network of tapmesh is called "nobody"/],
+    ['no network named', [...OURS.slice(0, 2), 'mynet'], /no network of tapmesh was named/],
+    ['another subnet', [...OURS, 'network=mynet', '--subnet', '10.9.0.0/24', 'mynet'], /subnet of network "mynet" is 10\.0\.1\.0\/24/],
+    ['a range', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--ip-range', '10.0.1.64/26', 'mynet'], /leave out --ip-range/],
+    ['a gateway', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--gateway', '10.0.1.9', 'mynet'], /is 10\.0\.1\.1: leave out/],
+  ]
+  for (const [what, words, refusal] of rows) t.match(await one.refusal(...CREATE, ...words), refusal, what)
+  for (const docker of [one, two]) {
+    await docker.out(...CREATE, ...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', 'mynet')
+    await docker.out(...CREATE, '--ipam-driver', 'tapmesh', '--subnet', '10.0.3.0/24', 'second')
+  }
+  await untilClean()
+})
+
+lab.test('containers of two nodes, services and tasks find each other', async t => {
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'hello', '--network', 'mynet', '--replicas', '2',
+    '-p', '8080:80', '--', 'tapmesh', 'whoami')
+  await one.begin('web', 'mynet', '-p', '8081:80')
+  await two.begin('far', 'mynet', '--ip', '10.0.1.77')
+  await untilRunning(lab, 'node1', 'hello', 2)
+  await untilLed(lab, 'hello', 2)
+  await untilReached(one, 'web', 'far')
+  await untilReached(two, 'far', 'web')
+  t.equal(await page(one, 'web', 'far'), 'node2', 'a container of the other node, by its name')
+  t.equal(await page(two, 'far', 'web'), 'node1')
+  t.match(await page(one, 'web', 'hello'), /^Hostname: /m, 'a service, by its name and virtual address')
+  t.match(await page(one, 'web', '192.168.56.11:8080'), /^Hostname: /m, 'the published port of its node')
+  // This is the engine's own rule, unless it runs with --iptables=false.
+  await lab.sh('node1', `nft 'add table ip engine
+    add chain ip engine out { type nat hook postrouting priority 100; }
+    add rule ip engine out ip saddr 172.16.0.0/12 oifname != docker_gwbridge masquerade'`)
+  t.match(await page(one, 'web', '192.168.56.12:8080'), /^Hostname: /m, 'and of another one')
+  t.equal(await lab.out('client', 'curl', '-s', '--max-time', '5', 'http://192.168.56.11:8081/'), 'node1\n', 'docker run -p')
+  t.match(await tasks(), { length: 2 })
+  const id = await one.out('inspect', '-f', '{{.Id}}', 'web')
+  t.match(await lab.task('node1', 'web'), { endpoints: [{ interface: 'eth0', network: 'mynet' }], wayOut: null,
+    hostname: id.slice(0, 12), labels: { 'tapmesh.container': id } })
+  t.match(await lab.tapmesh('node1', 'network', 'inspect', 'mynet'), /"web"/)
+})
+
+lab.test('addresses that are used, and two networks for a container', async t => {
+  t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--ip', '10.0.1.77', 'box', 'true'), /10\.0\.1\.77/)
+  t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--mac-address', '02:42:00:00:00:01', 'box', 'true'),
+    /the MAC follows from the address/)
+  await one.out('rm', '-f', ...(await one.out('ps', '-aq', '--filter', 'status=created')).split('\n'))
+  await one.out('network', 'connect', 'second', 'web')
+  await two.begin('near', 'second')
+  await untilReached(one, 'web', 'near')
+  await untilReached(two, 'near', 'web')
+  t.match(await lab.task('node1', 'web'), { endpoints: [{ network: 'mynet' }, { network: 'second' }] })
+  await one.out('network', 'disconnect', 'mynet', 'web')
+  t.match(await lab.task('node1', 'web'), { endpoints: [{ network: 'second' }] })
+  await one.out('network', 'connect', 'mynet', 'web')
+  await untilReached(one, 'web', 'far')
+  t.match(await devices(), [])
+  await two.out('rm', '-f', 'near')
+  await one.out('network', 'disconnect', 'second', 'web')
+})
+
+lab.test('containers go on when the daemon is killed, and when the engine is', async t => {
+  const { address } = (await lab.task('node1', 'web')).endpoints[0]!
+  await lab.daemon('node1', 'kill')
+  await lab.daemon('node1', 'start')
+  await untilReached(two, 'far', address)
+  t.equal(await page(one, 'web', 'far'), 'node2', 'names are answered, too')
+  await one.stop('KILL')
+  await one.start('--live-restore')
+  t.equal(await page(one, 'web', 'hello').then(text => text.split(':')[0]), 'Hostname')
+  await one.out('restart', '-t', '0', 'web')
+  await untilReached(one, 'web', 'far')
+  t.equal((await tasks()).filter(({ name }) => name === 'web').length, 1)
+})
+
+lab.test('an engine that is killed ends its containers when it starts again, and nothing of them is left', async t => {
+  await one.stop('KILL')
+  await one.start()
+  t.equal(await one.out('ps', '-q'), '')
+  await untilClean()
+  await one.out('start', 'web')
+  await untilReached(one, 'web', 'far')
+})
+
+lab.test('all of it goes with the containers and networks', async t => {
+  await lab.tapmesh('node1', 'service', 'rm', 'hello')
+  await one.out('rm', '-f', 'web')
+  await two.out('rm', '-f', 'far')
+  for (const docker of [one, two]) await docker.out('network', 'rm', 'mynet', 'second')
+  for (const node of lab.nodes) await untilClean(node)
+  for (const network of ['mynet', 'second']) {
+    await until(`${network} is in use no more`, async () => (await lab.run('node1', 'tapmesh', 'network', 'rm', network)).code === 0)
+  }
+  t.equal(await lab.out('node1', 'ls', '/run/netns'), '')
+  for (const docker of [one, two]) await docker.stop()
+})

@@ -1,0 +1,78 @@
+// Docker's engine in hosts of the lab, as scripts/setup has unpacked it. Nothing comes from a registry.
+import { join } from 'node:path'
+import type { ExecResult } from '../../src/base/exec.ts'
+import { type Lab, ROOT } from '../harness/lab.ts'
+import { until } from '../harness/wait.ts'
+
+const UNPACKED = join(ROOT, 'node_modules', '.databases')
+const SCRIPT = join(import.meta.dirname, 'docker-engine.sh')
+const HOME = '/run/engine'
+/** What a test needs that uses this. */
+export const DOCKERD = join(UNPACKED, 'usr', 'sbin', 'dockerd')
+export const ENGINE_SOCKET = `${HOME}/docker.sock`
+const DOCKER = ['env', `DOCKER_HOST=unix://${ENGINE_SOCKET}`, join(UNPACKED, 'usr', 'bin', 'docker')]
+
+/** The engine of one host. */
+export class Docker {
+  readonly #lab: Lab
+  readonly #node: string
+
+  constructor(lab: Lab, node: string) {
+    this.#lab = lab
+    this.#node = node
+  }
+
+  /** Once, before the first start(). */
+  async prepare(): Promise<void> {
+    this.#lab.start(this.#node, 'unshare', '-m', '--propagation', 'unchanged', SCRIPT, 'hold', UNPACKED)
+    await until('the engine has its mounts', async () =>
+      (await this.#lab.run(this.#node, 'test', '-s', `${HOME}/mounts.pid`)).code === 0)
+  }
+
+  /** @param options of dockerd */
+  async start(...options: string[]): Promise<void> {
+    const running = this.#lab.start(this.#node, SCRIPT, 'start', UNPACKED, ...options)
+    let hasEnded = false
+    void running.ended.then(() => { hasEnded = true })
+    await until(`Docker's engine answers in ${this.#node}`, async () => {
+      if (hasEnded) throw new Error(await this.#lab.out(this.#node, 'tail', '-n', '20', `${HOME}/log`))
+      return (await this.run('version')).code === 0
+    }, 60_000)
+  }
+
+  async stop(signal: 'TERM' | 'KILL' = 'TERM'): Promise<void> {
+    await this.#lab.sh(this.#node, `pid=$(cat ${HOME}/pid); kill -${signal} "$pid"
+      timeout 60 tail --pid="$pid" -f /dev/null`)
+  }
+
+  /** An image of one busybox, "box", with a page that says the host's name. */
+  async makeImage(): Promise<void> {
+    await this.#lab.sh(this.#node, `cd ${HOME}; mkdir -p box/bin box/www; cp "$(command -v busybox)" box/bin
+      chroot box /bin/busybox --install -s /bin; hostname >box/www/index.html
+      ln -s usr/lib usr/lib64 box # with the machine's /usr in it, the container has curl
+      tar -C box -cf box.tar .; rm -r box`)
+    await this.out('import', '-c', 'CMD ["httpd","-f","-h","/www"]', `${HOME}/box.tar`, 'box')
+  }
+
+  run(...words: string[]): Promise<ExecResult> {
+    return this.#lab.run(this.#node, ...DOCKER, ...words)
+  }
+
+  /** What a command prints that must not fail. */
+  async out(...words: string[]): Promise<string> {
+    return (await this.#lab.out(this.#node, ...DOCKER, ...words)).trim()
+  }
+
+  /** What is said of a command that must fail. */
+  async refusal(...words: string[]): Promise<string> {
+    const { code, stderr, stdout } = await this.run(...words)
+    if (code === 0) throw new Error(`docker ${words.join(' ')} did not fail: ${stdout}`)
+    return stderr
+  }
+
+  /** A container in the background that serves the page. */
+  async begin(name: string, network: string, ...options: string[]): Promise<void> {
+    await this.out('run', '-d', '--name', name, '--pull', 'never', '--network', network, '--dns', '127.0.0.12',
+      '-v', '/usr:/usr:ro', ...options, 'box')
+  }
+}

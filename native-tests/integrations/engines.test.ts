@@ -1,0 +1,221 @@
+// Containers of other engines in networks of tapmesh: a namespace that somebody else has made, the plugins called by
+// hand as engines call them, and podman with CNI.
+// May run beside another test.
+import type { TaskView } from '../../src/daemon/views.ts'
+import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { ROOT, SOCKET, useLab } from '../harness/lab.ts'
+import { untilRunning } from '../harness/services.ts'
+import { ping, untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 2, peers: 'cluster', registry: true, needs: { tools: ['podman', 'busybox', 'ping', 'curl', 'nft'] } })
+const NODE = 'node1'
+const BOX = 'b0c5'.repeat(16)
+
+type Answer = { code: number; answer: Record<string, unknown> | null }
+
+let before: KernelState
+
+/** Numbers of namespaces come and go, for the kernel gives them when somebody looks. */
+async function stateOf(node: string): Promise<KernelState> {
+  const state = await kernelState(lab, node)
+  return { ...state, namespaces: [...new Set(state.namespaces.map(line => line.split(' ')[0]!))].toSorted(),
+    mounts: state.mounts.toSorted() }
+}
+
+/** POST /v1/tasks */
+async function run(body: object): Promise<{ status: string; view: TaskView & { error: { message: string } } }> {
+  const text = await lab.out(NODE, 'curl', '-s', '--max-time', '20', '--unix-socket', SOCKET, '-w', '\n%{http_code}',
+    'http://tapmesh/v1/tasks', '-d', JSON.stringify(body))
+  const at = text.lastIndexOf('\n')
+  return { status: text.slice(at + 1), view: JSON.parse(text.slice(0, at)) }
+}
+
+/** The plugin with this environment, these words, and this on its stdin. */
+async function plugin(env: Record<string, string>, input: object, ...words: string[]): Promise<Answer> {
+  const { code, stdout } = await lab.run(NODE, 'env', ...Object.entries(env).map(([key, value]) => `${key}=${value}`),
+    'sh', '-c', 'input=$1; shift; echo "$input" | tapmesh-plugin "$@"', 'sh', JSON.stringify(input), ...words)
+  return { code, answer: stdout === '' ? null : JSON.parse(stdout) as Answer['answer'] }
+}
+
+const CONF = { cniVersion: '1.0.0', name: 'pods', type: 'tapmesh', network: 'mynet' }
+const cni = (command: string, env: Record<string, string> = {}, conf: object = {}): Promise<Answer> =>
+  plugin({ CNI_COMMAND: command, CNI_CONTAINERID: BOX, CNI_NETNS: '/run/netns/hand', CNI_IFNAME: 'eth0', ...env },
+    { ...CONF, ...conf })
+
+const devicesIn = async (netns: string): Promise<string[]> =>
+  (JSON.parse(await lab.out(NODE, 'ip', '-n', netns, '-j', 'link')) as { ifname: string }[]).map(one => one.ifname)
+
+/** Nothing of ours is in the namespace any more, and who lives there is well. */
+async function isLeft(netns: string): Promise<boolean> {
+  return (await devicesIn(netns)).join() === 'lo'
+    && await lab.out(NODE, 'ip', 'netns', 'exec', netns, 'nft', 'list', 'tables') === ''
+}
+
+lab.test('a network with a service and a task on the other node', async t => {
+  for (const network of ['mynet', 'second']) await lab.tapmesh(NODE, 'network', 'create', network)
+  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'hello', '--network', 'mynet', '--replicas', '2',
+    '--constraint', 'node.hostname==node2', '--', 'tapmesh', 'whoami')
+  await untilRunning(lab, NODE, 'hello', 2)
+  await lab.bareTask('node2', 'far', 'mynet')
+  await lab.sh(NODE, 'for name in hand other; do ip netns add $name; done')
+  before = await stateOf(NODE)
+  t.ok(before.namespaces.includes('hand'))
+})
+
+lab.test('a task gives its networks to a namespace that somebody else has made', async t => {
+  const living = lab.start(NODE, 'ip', 'netns', 'exec', 'hand', 'sleep', '1000')
+  const { status, view } = await run({ name: 'guest', netns: '/run/netns/hand',
+    networks: [{ network: 'mynet', address: '10.0.1.77', interface: 'net0' }, { network: 'second' }] })
+  t.equal(status, '201', JSON.stringify(view))
+  t.match(view, { givenNetns: '/run/netns/hand', netns: 'tm-guest', pid: null })
+  t.same(await devicesIn('hand'), ['lo', 'net0', 'eth2', 'tm-out'])
+  await untilReached(lab, `${NODE}/guest`, (await lab.task('node2', 'far')).endpoints[0]!.address)
+  await untilReached(lab, 'node2/far', '10.0.1.77')
+  t.match(await lab.out(`${NODE}/guest`, 'busybox', 'nslookup', 'far', '127.0.0.11'), /Name:\s+far/)
+
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  await untilReached(lab, 'node2/far', '10.0.1.77')
+  t.equal((await lab.task(NODE, 'guest')).id, view.id)
+
+  await lab.tapmesh(NODE, 'rm', 'guest')
+  t.ok(await isLeft('hand'))
+  t.match(await lab.out(NODE, 'ip', 'netns', 'pids', 'hand'), /^\d+\n$/, 'who lives there lives on')
+  await living.stop()
+})
+
+lab.test('what is no namespace for a task is refused, and nothing changes', async t => {
+  const rows: [what: string, body: object, status: string, message: RegExp][] = [
+    ['of the host', { netns: '/proc/1/ns/net' }, '409', /network namespace of the host/],
+    ['none', { netns: '/run/netns/nobody' }, '400', /is no network namespace/],
+    ['a file', { netns: '/etc/hosts' }, '400', /is no network namespace/],
+    ['below a file', { netns: '/etc/hosts/x' }, '400', /is no network namespace/],
+    ['of a task', { netns: '/run/netns/tm-far' }, '409', /network namespace of task "far" already/],
+    ['with a command', { netns: '/run/netns/hand', command: ['true'] }, '400', /leave out `netns`, or the command/],
+    ['with such a device', { netns: '/run/netns/hand' }, '409', /has a device "eth0" already/],
+  ]
+  await lab.bareTask(NODE, 'far', 'mynet')
+  await lab.sh(NODE, 'ip -n hand tuntap add eth0 mode tap')
+  for (const [what, body, status, message] of rows) {
+    const got = await run({ name: 'guest', networks: [{ network: 'mynet' }], ...body })
+    t.equal(got.status, status, what)
+    t.match(got.view.error.message, message, what)
+  }
+  t.same(await devicesIn('hand'), ['lo', 'eth0'])
+  await lab.sh(NODE, 'ip -n hand link del eth0')
+  await lab.tapmesh(NODE, 'rm', 'far')
+  t.same(await stateOf(NODE), before)
+})
+
+lab.test('a task ends with the namespace that it was given', async t => {
+  await lab.sh(NODE, 'ip netns add short')
+  await run({ name: 'kept', netns: '/run/netns/short', networks: [{ network: 'mynet' }] })
+  await lab.daemon(NODE, 'stop')
+  await lab.sh(NODE, 'ip netns del short')
+  await lab.daemon(NODE, 'start')
+  const { error } = await until('the task has ended', async () => {
+    const task = await lab.task(NODE, 'kept')
+    return task.state === 'exited' && task
+  })
+  t.equal(error, 'the network namespace /run/netns/short is gone')
+  await lab.tapmesh(NODE, 'rm', 'kept')
+
+  await lab.sh(NODE, 'ip netns add short')
+  await run({ name: 'brief', netns: '/run/netns/short', networks: [{ network: 'mynet' }], remove: true })
+  await lab.sh(NODE, 'ip netns del short')
+  await until('the task is gone', async () => (await lab.run(NODE, 'tapmesh', 'inspect', 'brief')).code !== 0)
+  t.same(await stateOf(NODE), before)
+})
+
+lab.test('CNI: each call may come twice, in any order, and for what is gone', async t => {
+  t.same(await cni('DEL'), { code: 0, answer: null })
+  t.match(await cni('CHECK'), { code: 1, answer: { code: 100, msg: /has no eth0/ } })
+  const first = await cni('ADD', { CNI_ARGS: 'IgnoreUnknown=1;K8S_POD_NAME=box;IP=10.0.1.99' })
+  t.match(first, { code: 0, answer: { cniVersion: '1.0.0',
+    interfaces: [{ name: 'eth0', mac: '02:42:0a:00:01:63', sandbox: '/run/netns/hand' }],
+    ips: [{ interface: 0, address: '10.0.1.99/24' }], dns: { nameservers: ['127.0.0.11'] } } })
+  t.same(await cni('ADD'), first)
+  t.same(await cni('CHECK', {}, { prevResult: first.answer }), { code: 0, answer: null })
+  await untilReached(lab, 'node2/far', '10.0.1.99')
+  t.match(await lab.out('node2/far', 'busybox', 'nslookup', 'box', '127.0.0.11'), '10.0.1.99')
+
+  t.match(await cni('ADD', { CNI_IFNAME: 'eth1' }, { network: 'second', cniVersion: '0.4.0' }),
+    { code: 0, answer: { cniVersion: '0.4.0', ips: [{ version: '4' }] } })
+  t.same(await devicesIn('hand'), ['lo', 'eth0', 'tm-out', 'eth1'])
+  t.match(await cni('ADD', {}, { network: 'second' }), { code: 1, answer: { code: 100, msg: /has eth0 already/ } })
+  t.match(await cni('ADD', { CNI_NETNS: '/run/netns/nobody' }), { code: 1, answer: { code: 7 } })
+  for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_IFNAME: 'eth1' }), { code: 0, answer: null })
+  t.equal((await ping(lab, 'node2/far', '10.0.1.99')).received, 1, 'the other interface stays')
+
+  // The container was started again, and nobody has said that it had ended.
+  t.match(await cni('ADD', { CNI_NETNS: '/run/netns/other' }), { code: 0 })
+  t.ok(await isLeft('hand'))
+  t.same(await cni('GC', {}, { 'cni.dev/valid-attachments': [{ containerID: BOX, ifname: 'eth0' }] }), { code: 0, answer: null })
+  t.notOk(await isLeft('other'))
+  t.same(await cni('GC', {}, { 'cni.dev/valid-attachments': [] }), { code: 0, answer: null })
+  t.ok(await isLeft('other'))
+  for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_NETNS: '' }), { code: 0, answer: null })
+  t.same(await stateOf(NODE), before)
+})
+
+lab.test('netavark: create, setup and teardown', async t => {
+  const network = { name: 'mynet', id: 'a1'.repeat(32), driver: 'tapmesh', dns_enabled: true, options: null }
+  const created = await plugin({}, network, 'create')
+  t.match(created, { code: 0, answer: { ...network, dns_enabled: false, ipam_options: { driver: 'none' },
+    subnets: [{ subnet: '10.0.1.0/24', gateway: '10.0.1.1' }] } })
+  t.match(await plugin({}, { ...network, name: 'nobody' }, 'create'), { code: 1, answer: { error: /nobody/ } })
+  const asked = { container_id: BOX, container_name: 'box', network: created.answer,
+    network_options: { interface_name: 'eth0', static_ips: ['10.0.1.98'] } }
+  for (const _ of ['once', 'again']) {
+    t.same(await plugin({}, asked, 'setup', '/run/netns/hand'), { code: 0, answer: {
+      dns_search_domains: [], dns_server_ips: ['127.0.0.11'],
+      interfaces: { eth0: { mac_address: '02:42:0a:00:01:62', subnets: [{ ipnet: '10.0.1.98/24' }] } } } })
+  }
+  await untilReached(lab, 'node2/far', '10.0.1.98')
+  for (const _ of ['once', 'again']) {
+    t.same(await plugin({}, asked, 'teardown', '/run/netns/hand'), { code: 0, answer: null })
+  }
+  t.same(await stateOf(NODE), before)
+})
+
+/** podman with a store of its own, and the plugin where it looks for plugins. */
+const PODMAN = ['env', 'CONTAINERS_CONF=/run/engine/containers.conf', 'podman', '--log-level', 'error',
+  '--root', '/var/lib/tapmesh/engine', '--runroot', '/run/engine/podman', '--cgroup-manager', 'cgroupfs']
+const SETUP = `mkdir -p /run/engine/plugins /run/engine/net.d /run/engine/box/bin
+ln -s "$(command -v tapmesh-plugin)" /run/engine/plugins/tapmesh
+echo '{"cniVersion":"1.0.0","name":"mynet","plugins":[{"type":"tapmesh"}]}' >/run/engine/net.d/mynet.conflist
+cat >/run/engine/containers.conf <<TOML
+[network]
+network_backend = "cni"
+cni_plugin_dirs = ["/run/engine/plugins"]
+network_config_dir = "/run/engine/net.d"
+TOML
+cp "$(command -v busybox)" /run/engine/box/bin
+for name in sleep ping; do ln -s busybox /run/engine/box/bin/$name; done
+ln -s usr/lib usr/lib64 /run/engine/box # with the machine's /usr in it, the container has curl
+tar -C /run/engine/box -cf /run/engine/box.tar .`
+
+lab.test('podman: a container finds tasks and services, and they find it, also after a new daemon', async t => {
+  const podman = (...words: string[]) => lab.out(NODE, ...PODMAN, ...words)
+  const start = (name: string, ...words: string[]) => podman('run', '-d', '--name', name, '--network', 'mynet',
+    '--cgroups=disabled', '--pull=never', '-v', '/usr:/usr:ro', ...words, 'localhost/box', '/bin/sleep', '1000')
+  t.match(await lab.out(NODE, 'sh', '-c', 'command -v tapmesh-plugin'), ROOT)
+  await lab.sh(NODE, SETUP)
+  await podman('import', '/run/engine/box.tar', 'localhost/box')
+  await start('box', '--ip', '10.0.1.97')
+  await start('crate')
+  const look = async (): Promise<void> => {
+    await untilReached(lab, 'node2/far', '10.0.1.97')
+    await podman('exec', 'box', '/bin/ping', '-c1', '-W5', 'crate')
+    await podman('exec', 'crate', '/bin/ping', '-c1', '-W5', 'far')
+    t.match(await podman('exec', 'box', '/usr/bin/curl', '-sS', '--max-time', '10', 'http://hello/'), /^Hostname: /m)
+  }
+  await look()
+  await lab.daemon(NODE, 'restart')
+  await look()
+  await podman('rm', '--force', '--time', '0', 'box', 'crate')
+  t.same((await stateOf(NODE)).namespaces, before.namespaces)
+  t.same((await stateOf(NODE)).devices, before.devices)
+  t.notMatch(await lab.tapmesh(NODE, 'ps'), /box|crate/)
+})

@@ -1,0 +1,72 @@
+// Ports that are published by the thousand, and addresses that a host gets while they are.
+// May run beside another test.
+import { useLab } from '../harness/lab.ts'
+import { untilLed, untilRunning } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl', 'python3'] } })
+const QUICK = ['-q', '--update-monitor', '200ms']
+
+/** The first line that a published port answers, or '' . */
+const ask = async (address, port) => (await lab.run('client', 'curl', '-s', '--max-time', '2',
+  `http://${address}:${port}/`)).stdout.split('\n')[0]
+
+const descriptors = async node => {
+  const { pid } = await lab.status(node)
+  return Number(await lab.sh(node, `ls /proc/${pid}/fd | wc -l`))
+}
+
+lab.test('a thousand ports are published by one rule, without a socket for each', async t => {
+  const before = await descriptors('node2')
+  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'media', '-p',
+    '30000-30999:30000-30999', '--', 'sh', '-c',
+    'tapmesh whoami --port 30000 & tapmesh whoami --port 30500 & exec tapmesh whoami --port 30999')
+  await untilRunning(lab, 'node1', 'media', 1)
+  await untilLed(lab, 'media', 1)
+  for (const port of [30_000, 30_500, 30_999]) {
+    await until(`port ${port} answers`, async () =>
+      (await ask('192.168.56.12', port)).startsWith('Hostname: '))
+  }
+  const rules = (await lab.out('node2', 'ip', 'rule')).split('\n').filter(line => /4096/.test(line))
+  t.equal(rules.length, 1)
+  t.match(rules[0], /ipproto tcp dport 30000-30999 lookup 4096/)
+  t.ok(await descriptors('node2') < before + 50)
+  t.match(await lab.tapmesh('node2', 'service', 'ls'), /\*:30000-30999->30000-30999\/tcp/)
+})
+
+lab.test('a program that has one port of a range keeps it, and is named', async t => {
+  const program = lab.start('node2', 'python3', '-c',
+    'import socket, time; s = socket.create_server(("", 30700)); time.sleep(1000)')
+  await until('it is seen', async () =>
+    /"30700\/tcp":"python3 \(pid \d+\)"/.test(await lab.log('node2')), 30_000)
+  const rules = await lab.out('node2', 'ip', 'rule')
+  t.match(rules, /dport 30000-30699 lookup 4096/)
+  t.match(rules, /dport 30701-30999 lookup 4096/)
+  await program.stop('SIGKILL')
+  const { code, stderr } = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name',
+    'twice', '-p', '30100:80', '--', 'sleep', '9')
+  t.equal(code, 1)
+  t.match(stderr, /port 30100\/tcp is published by service "media" already/)
+})
+
+lab.test('an address that a host gets answers on published ports at once', async t => {
+  await lab.out('node2', 'ip', 'address', 'add', '192.168.56.100/24', 'dev', 'eth1')
+  await until('it answers', async () =>
+    (await ask('192.168.56.100', 30_000)).startsWith('Hostname: '), 5000)
+  t.match(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096'), /^192\.168\.56\.100 /m)
+  await lab.out('node2', 'ip', 'address', 'del', '192.168.56.100/24', 'dev', 'eth1')
+  await until('its route goes, too', async () =>
+    !/192\.168\.56\.100 /.test(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')), 5000)
+})
+
+lab.test('two services have the same port of mode "host", each on its node', async t => {
+  for (const name of ['edge1', 'edge2']) {
+    await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', name, '-p', 'host,8443:80',
+      '--hostname', name, '--', 'tapmesh', 'whoami')
+  }
+  const seen = await until('both answer', async () => {
+    const lines = await Promise.all(['192.168.56.11', '192.168.56.12'].map(one => ask(one, 8443)))
+    return lines.every(line => line !== '') && lines
+  }, 30_000)
+  t.same(seen.toSorted(), ['Hostname: edge1', 'Hostname: edge2'])
+})

@@ -1,0 +1,151 @@
+// Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
+// May run beside another test.
+import { useLab } from '../harness/lab.ts'
+import { tcpdump, tsharkFields, TUNNELLED } from '../harness/tcpdump.ts'
+import { ping, untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['ping', 'tcpdump', 'tshark', 'capinfos'], libpcap: true } })
+const A = 'node1/a'
+const B = '10.0.1.12'
+const FILE = '/run/all.pcapng'
+const FIELDS = ['frame.interface_name', 'ip.src', 'ip.dst', 'icmp.type', 'icmp.seq', 'frame.len', 'frame.cap_len']
+/** Ethernet, IPv4 and ICMP, and 200 octets of data; 80 of them are kept. */
+const LENGTHS = ['242', '80']
+
+/** The way of one ping and its answer. */
+const way = (sequence: number): string[][] => [
+  ...['node1 from-task', 'node1 to-tunnel', 'node2 from-tunnel', 'node2 to-task'].map(hop => [hop, '10.0.1.11', B, '8']),
+  ...['node2 from-task', 'node2 to-tunnel', 'node1 from-tunnel', 'node1 to-task'].map(hop => [hop, B, '10.0.1.11', '0']),
+].map(row => [...row, String(sequence), ...LENGTHS])
+
+const pings = (count: number): Promise<{ received: number }> => ping(lab, A, B, `-c${count}`, '-i0.2', '-W2', '-s200')
+
+/** What tshark reads of a file of node1. */
+async function fieldsOf(path: string, fields: readonly string[]): Promise<string[][]> {
+  return tsharkFields(Buffer.from(await lab.sh('node1', `base64 ${path}`), 'base64'), fields)
+}
+
+/** Begins `tapmesh capture` on a node, and waits until all nodes watch. */
+async function capture(node: string, ...words: string[]) {
+  const running = lab.start(node, 'tapmesh', 'capture', ...words)
+  await until('it captures', () => running.stderr.includes('capturing on'))
+  return running
+}
+
+lab.test('two managers and a worker, and a task on each', async () => {
+  const { stdout } = await lab.run('node1', 'tapmesh', 'init')
+  const worker = /--token \S+ \S+/.exec(stdout)![0].split(' ')
+  const manager = (await lab.tapmesh('node1', 'join-token', '-q', 'manager')).trim()
+  await lab.tapmesh('node2', 'join', '--token', manager, worker.at(-1)!)
+  await lab.tapmesh('node3', 'join', ...worker)
+  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  for (const [n, name] of ['a', 'b', 'c'].entries()) {
+    const node = `node${n + 1}`
+    await until(`${node} knows the network`, async () => (await lab.run(node, 'tapmesh', 'network', 'inspect', 'mynet')).code === 0)
+    await lab.bareTask(node, name, `mynet,ip=10.0.1.1${n + 1}`)
+  }
+  await untilReached(lab, A, B)
+})
+
+lab.test('a file: each hop of each packet, in the order of its way, with its true length', async t => {
+  const running = await capture('node1', '--node', 'all', '--network', 'mynet', '-c', '24', '-w', FILE, 'icmp')
+  t.match(running.stderr, 'capturing on node1, node2, node3, all hops, filter "icmp"')
+  t.equal((await pings(3)).received, 3)
+  t.equal(await running.ended, 0, running.stderr)
+  t.match(running.stderr, /24 packets captured, clocks aligned to \d+ µs/)
+  t.same(await fieldsOf(FILE, FIELDS), [1, 2, 3].flatMap(way))
+  t.match(await lab.out('node1', 'capinfos', FILE), /Strict time order: +True/)
+})
+
+lab.test('through a pipe into tshark, as it comes', async t => {
+  const running = lab.start('node1', 'bash', '-c',
+    `tapmesh capture --node all -c 8 -w - icmp | tshark -n -r - -T fields ${FIELDS.map(field => `-e ${field}`).join(' ')}`)
+  await until('it captures', () => running.stderr.includes('capturing on'))
+  t.equal((await pings(1)).received, 1)
+  t.equal(await running.ended, 0, running.stderr)
+  t.same(running.stdout.trim().split('\n').map(line => line.split('\t')), way(1))
+})
+
+lab.test('lines, of some hops; drops say why', async t => {
+  const running = await capture('node1', '--hop', 'to-tunnel,dropped', '--node', 'node2,self', '-c', '2', 'icmp or udp port 9')
+  t.equal((await pings(1)).received, 1)
+  t.equal(await running.ended, 0)
+  const time = String.raw`\d\d:\d\d:\d\d\.\d{6}`
+  t.match(running.stdout, new RegExp(`^${time} node1 to-tunnel 192\\.168\\.56\\.12: .* 10\\.0\\.1\\.11 > ${B}: ICMP echo request, .*\n`
+    + `${time} node2 to-tunnel 192\\.168\\.56\\.11: .*: ICMP echo reply, .*\n$`))
+  const dropped = ['--hop', 'dropped', '--node', 'all', '-c', '1']
+  const drops = await capture('node1', ...dropped)
+  const written = await capture('node1', ...dropped, '-w', FILE)
+  // From an address that is not the task's own.
+  await lab.out('node2/b', 'ip', 'address', 'add', '10.0.1.99/24', 'dev', 'eth0')
+  await lab.run('node2/b', 'ping', '-c1', '-W1', '-I', '10.0.1.99', '10.0.1.11')
+  t.same([await drops.ended, await written.ended], [0, 0])
+  const [reason] = /(?<=node2 dropped )\w+(?=: )/.exec(drops.stdout) ?? []
+  t.match(reason, /^spoofed_/)
+  t.same(await fieldsOf(FILE, ['frame.interface_name', 'frame.comment']), [['node2 dropped', reason]])
+  await lab.out('node2/b', 'ip', 'address', 'del', '10.0.1.99/24', 'dev', 'eth0')
+})
+
+lab.test('what does not compile ends with the words of libpcap', async t => {
+  t.match(await lab.run('node1', 'tapmesh', 'capture', '--node', 'all', 'tcp prt 80'),
+    { code: 1, stderr: /can't parse filter expression: syntax error/ })
+})
+
+lab.test('a full disk: the file stays well formed, and is named', async t => {
+  await lab.sh('node1', 'mkdir /run/small; mount -t tmpfs -o size=8k small /run/small')
+  for (const words of [['--hop'], ['-i', 'eth1', 'udp port 4789']]) {
+    const running = await capture('node1', '-w', '/run/small/x', ...words)
+    const load = lab.start(A, 'ping', '-q', '-i0.005', '-s900', B)
+    t.equal(await running.ended, 1)
+    await load.stop()
+    t.match(running.stderr, /disk full: cannot write \/run\/small\/x; make room in/)
+    t.match(await lab.run('node1', 'capinfos', '-c', '/run/small/x'), { code: 0, stdout: /Number of packets/, stderr: '' })
+  }
+  await lab.out('node1', 'umount', '/run/small')
+})
+
+lab.test('of the underlay: times are those of tcpdump', async t => {
+  const beside = await tcpdump(lab, 'node1', 'eth1', `${TUNNELLED} and greater 290`)
+  const running = await capture('node1', '-c', '8', '-w', '/run/times.pcap', `${TUNNELLED} and greater 290`)
+  const lines = await capture('node1', '-c', '8', `${TUNNELLED} and greater 290`)
+  t.equal((await pings(4)).received, 4)
+  t.same([await running.ended, await lines.ended], [0, 0])
+  const times = await beside.decode(['frame.time_epoch'])
+  t.equal(times.length, 8)
+  t.same(await fieldsOf('/run/times.pcap', ['frame.time_epoch']), times)
+  t.same(lines.stdout.match(/(?<=^\d\d:\d\d:\d\d\.)\d{6}/gm), times.map(([time]) => time!.split('.')[1]!.slice(0, 6)))
+})
+
+lab.test('a worker has its own packets, and says so', async t => {
+  const running = await capture('node3', '--node', 'all', '-c', '4', 'icmp')
+  t.match(running.stderr, 'note: this node is a worker: only its own packets are seen')
+  t.match(running.stderr, 'capturing on node3, all hops')
+  t.equal((await ping(lab, 'node3/c', B, '-c1', '-W2')).received, 1)
+  t.equal(await running.ended, 0)
+  t.same(running.stdout.match(/node\d \S+/g), ['node3 from-task', 'node3 to-tunnel', 'node3 from-tunnel', 'node3 to-task'])
+  t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'), { code: 1, stderr: /only managers look at packets/ })
+})
+
+lab.test('the past: how to have it, and then what has passed', async t => {
+  t.match(await lab.run('node1', 'tapmesh', 'capture', '--past'),
+    { code: 1, stderr: /node1: the flight recorder is off; set plane\.recorderOctets/, stdout: '' })
+  await lab.sh('node1', "printf 'plane:\\n  recorderOctets: 4194304\\n' >>/etc/tapmesh/tapmesh.yaml")
+  await lab.daemon('node1', 'restart')
+  await untilReached(lab, A, B)
+  t.equal((await pings(2)).received, 2)
+  const past = await lab.run('node1', 'tapmesh', 'capture', '--past', '--node', 'all', 'icmp and greater 242')
+  t.match(past, { code: 0, stderr: /^node1: the last \d+\.\d s\n/m })
+  t.match(past.stderr, /^node2: the flight recorder is off/m)
+  t.same(past.stdout.match(/node\d \S+/g), ['from-task', 'from-tunnel', 'from-task', 'from-tunnel'].map(hop => `node1 ${hop}`))
+})
+
+lab.test('a node that goes down is named, and the others are seen', async t => {
+  const running = await capture('node1', '--node', 'all', 'icmp')
+  await lab.daemon('node2', 'kill')
+  await until('node2 is missed', () => /^note: .*node2/m.test(running.stderr))
+  await lab.run(A, 'ping', '-c1', '-W1', B)
+  await until('the ping is seen', () => running.stdout.includes('node1 from-task a: '))
+  await running.stop()
+  t.match(running.stderr, /\d+ packets? captured/)
+})

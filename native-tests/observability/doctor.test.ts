@@ -1,0 +1,154 @@
+// tapmesh doctor finds nothing on a healthy lab, and each fault that is planted there; what it says mends it.
+// And a report has no secrets in it.
+// May run beside another test; takes long.
+import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
+import { tokenOf, untilWhole } from '../harness/cluster.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { untilListens } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const NODE = 'node1'
+/** What the daemon sets right by itself every 10 seconds is planted again, until the doctor has come in time. */
+const FOUND_MS = 60_000
+const STATE = '/var/lib/tapmesh/state.json'
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['nft', 'python3', 'tar'] } })
+
+type Found = Readonly<{ code: number; findings: readonly Finding[]; diagnosis: Diagnosis }>
+
+async function diagnose(node: string): Promise<Found> {
+  const { code, stdout } = await lab.run(node, 'tapmesh', 'doctor', '--json')
+  const diagnosis = JSON.parse(stdout) as Diagnosis
+  return { code, diagnosis, findings: diagnosis.checks.flatMap(({ findings }) => findings) }
+}
+
+/** A service that publishes a port. */
+const serve = (name: string, port: number, ...words: string[]) => lab.tapmesh(NODE, 'service', 'create', '-d', '--name', name,
+  '--network', 'mynet', '-p', `${port}:80`, ...words, '--', 'tapmesh', 'whoami', '--port', '80')
+
+lab.test('a young lab is healthy, and so is one whose tasks begin, and one that works', async t => {
+  t.match(await lab.run(NODE, 'tapmesh', 'doctor'), { code: 0, stdout: /^none of \d+ checks found anything\n$/ })
+  await lab.createNetwork('mynet', [NODE])
+  await serve('web', 8080, '--replicas', '3')
+  t.same((await diagnose(NODE)).findings, [])
+  await untilRunning(lab, NODE, 'web', 3)
+  await untilLed(lab, 'web', 3)
+  for (const node of lab.nodes) await untilSteered(lab, node, 8080)
+  const { code, diagnosis, findings } = await diagnose(NODE)
+  t.same([code, findings, diagnosis.nodes, diagnosis.notes], [0, [], lab.nodes, []])
+})
+
+lab.test('a daemon that does not run', async t => {
+  await lab.daemon('node3', 'stop')
+  const { code, findings } = await until('node3 is missed', async () => {
+    const found = await diagnose(NODE)
+    return found.findings.some(({ node }) => node === 'node3') && found
+  }, FOUND_MS)
+  t.equal(code, 1)
+  t.match(findings.find(({ node }) => node === 'node3'), { check: 'nodes', text: /^its daemon does not run; the machine 192.168.56.13 answers$/,
+    mend: /^systemctl start tapmesh / })
+})
+
+/** What is planted, where, by which script, and what the doctor says of it. It can be planted again. */
+const FAULTS: readonly [what: string, node: string, script: string, text: RegExp, mend: RegExp][] = [
+  ['a firewall that forwards nothing', 'node2', 'nft list table inet f >/dev/null 2>&1 '
+    + "|| nft 'add table inet f; add chain inet f fw { type filter hook forward priority 0; policy drop; }'",
+  /^published ports do not answer: chain fw of the table inet f .* drops what comes for 8080\/tcp/, /^nft insert rule inet f fw oifname tm-ingress/],
+  ['no forwarding', 'node2', 'sysctl -qw net.ipv4.ip_forward=0',
+    /^net.ipv4.ip_forward is 0: published ports do not answer \(8080\/tcp/, /^sysctl -w net.ipv4.ip_forward=1$/],
+  ['a device that forwards nothing', NODE, 'sysctl -qw net.ipv4.conf.eth1.forwarding=0',
+    /^published ports do not answer: net.ipv4.conf.eth1.forwarding is 0/, /^sysctl -w net.ipv4.conf.eth1.forwarding=1$/],
+  ['a rule of routing that is gone', 'node3', 'while ip rule del dport 8080 ipproto tcp 2>/dev/null; do :; done',
+    /^the rule for the published port 8080 is gone/, /^ip rule add priority 99 ipproto tcp dport 8080 lookup 4096/],
+  ['a route where a network is', 'node3', 'ip route replace 10.0.1.0/25 dev eth0',
+    /^network mynet \(10.0.1.0\/24\) overlaps route 10.0.1.0\/25 dev eth0/, /^ip route del 10.0.1.0\/25 dev eth0 /],
+  ['strict paths, and a way back by another device', 'node3',
+    'sysctl -qw net.ipv4.conf.eth1.rp_filter=1; ip route replace 192.168.56.12/32 via 10.0.2.2 dev eth0',
+    /^rp_filter drops what node2 sends by eth1, for the way back to 192.168.56.12 leads by eth0$/,
+    /^sysctl -w net.ipv4.conf.eth1.rp_filter=2$/],
+  ['a port that another program has', 'node3', ':', /^python3 \(pid \d+\) has port 8081\/tcp, which is published/, /^kill \d+ /],
+  ['a task whose program is missing', NODE, ':',
+    /^0 of 1 tasks of service broken run; broken.1: cannot run "nosuchprogram"/, /^tapmesh service ps broken /],
+  ['what is left of a task', NODE, ':', /left of tasks that are gone: tm-old, /, /^tapmesh doctor --clean /],
+]
+
+lab.test('faults are found, each with its node and with what mends it', async t => {
+  lab.start('node3', 'python3', '-m', 'http.server', '8081')
+  await untilListens(lab, 'node3', 8081)
+  await serve('busy', 8081)
+  await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'broken', '--network', 'mynet', '--', 'nosuchprogram')
+  await lab.bareTask(NODE, 'old', 'mynet')
+  await lab.out(NODE, 'ip', 'netns', 'add', 'tm-foreign')
+  await lab.daemon(NODE, 'stop')
+  await lab.sh(NODE, `python3 - <<'END'
+import json
+state = json.load(open('${STATE}'))
+state['tasks'] = [task for task in state['tasks'] if task['name'] != 'old']
+json.dump(state, open('${STATE}', 'w'))
+END`)
+  await Promise.all([lab.daemon(NODE, 'start'), lab.daemon('node3', 'start')])
+  await untilWhole(lab)
+  const { code, findings } = await until('all faults are found', async () => {
+    await Promise.all(FAULTS.map(([, node, script]) => lab.sh(node, script)))
+    const found = await diagnose(NODE)
+    return FAULTS.every(([, , , text]) => found.findings.some(one => text.test(one.text))) && found
+  }, FOUND_MS)
+  t.equal(code, 1)
+  for (const [what, node, , text, mend] of FAULTS) {
+    t.match(findings.find(one => text.test(one.text)), { node, mend }, what)
+  }
+  // As somebody would do who reads them.
+  for (const { check, mend, node } of findings.filter(one => !['gossip', 'services'].includes(one.check))) {
+    const { code: ended, stderr } = await lab.run(node, 'bash', '-c', mend)
+    t.ok(ended === 0 || stderr.includes('File exists'), `${check}: ${mend}: ${stderr}`)
+  }
+  await lab.tapmesh(NODE, 'service', 'rm', 'broken')
+  await lab.sh('node3', 'ip route del 192.168.56.12')
+  await until('nothing is found any more', async () => (await diagnose(NODE)).findings.length === 0, FOUND_MS)
+  const namespaces = await lab.out(NODE, 'ip', 'netns')
+  t.ok(namespaces.includes('tm-foreign') && !namespaces.includes('tm-old'), 'what is somebody else\'s stays')
+})
+
+/** Each of them stands where a secret may be, and must stand nowhere in a report. */
+const markers = Object.fromEntries(['env', 'argument', 'label', 'said', 'health', 'secret', 'config', 'registry', 'serviceenv']
+  .map((place, n) => [place, `marker${place}${(n + 7) * 7919}x`])) as Record<string, string>
+
+lab.test('a report has all nodes, and no secrets', async t => {
+  const { argument, config, env, health, label, registry, said, secret, serviceenv } = markers
+  await lab.tapmesh(NODE, 'run', '-d', '--name', 'a', '--network', 'mynet', '--env', `PASSWORD=${env}`, '--label', `l=${label}`,
+    '--', 'sh', '-c', `echo ${said}; : ${argument}; exec sleep 600`)
+  await lab.sh(NODE, `echo ${secret} | tapmesh secret create key -; echo ${config} | tapmesh config create site -`)
+  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'ill', '--network', 'mynet', '--env', `KEY=${serviceenv}`,
+    '--secret', 'key', '--config', 'site', '--health-cmd', `echo ${health}; exit 1`, '--health-interval', '200ms', '--health-retries', '2',
+    '--', 'sh', '-c', `echo ${said}; exec sleep 600`)
+  // As `tapmesh login` leaves it.
+  await lab.sh(NODE, `mkdir -p /var/lib/tapmesh/images && umask 077 && echo '{"auths":{"a.example":{"auth":"${registry}"}}}' >/var/lib/tapmesh/images/auth.json`)
+  await until('the health check has spoken', async () => (await lab.tapmesh(NODE, 'service', 'ps', '--no-trunc', 'ill')).includes(health!), FOUND_MS)
+  const tokens = await Promise.all((['worker', 'manager'] as const).map(role => tokenOf(lab, NODE, role)))
+  t.match(await lab.tapmesh(NODE, 'report', '-o', '/run/report.tar.gz'), /^\/run\/report.tar.gz \([\d.]+ KiB\) has status, .*\nLook through it before you send it/)
+  const all = await lab.sh(NODE, 'cd /run && tar xzf report.tar.gz && find tapmesh-report -type f | sort && find tapmesh-report -type f -exec cat {} +')
+  for (const node of lab.nodes) {
+    for (const file of ['status.json', 'tasks.json', 'log.txt', 'routes.txt', 'firewall.txt', 'host.txt']) {
+      t.ok(all.includes(`tapmesh-report/${node}/${file}\n`), `${node}/${file}`)
+    }
+  }
+  t.ok(all.includes('"KEY=…"'), 'names of variables are told')
+  t.ok(all.includes('unhealthy: …'))
+  const secrets = { ...markers, ...Object.fromEntries(tokens.map((token, n) => [`token ${n}`, token.split('-').at(-1)!])) }
+  for (const [place, text] of Object.entries(secrets)) {
+    for (const form of [text, Buffer.from(text).toString('base64').slice(0, -4)]) t.notOk(all.includes(form), place)
+  }
+  t.equal((await lab.out(NODE, 'stat', '-c', '%a', '/run/report.tar.gz')).trim(), '600')
+  await lab.tapmesh(NODE, 'service', 'rm', 'ill')
+})
+
+lab.test('a node alone is healthy, too, in a cluster and in none, and a worker looks at itself', async t => {
+  const token = await tokenOf(lab, NODE, 'worker')
+  await lab.tapmesh('node2', 'leave', '--force')
+  await lab.tapmesh('node3', 'leave', '--force')
+  t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [] } })
+  await lab.tapmesh('node2', 'init')
+  t.match(await diagnose('node2'), { code: 0, findings: [], diagnosis: { nodes: ['node2'], notes: [] } })
+  await lab.tapmesh('node3', 'join', '--token', token, '192.168.56.11')
+  t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [/^this node is a worker, so only it was looked at/] } })
+})

@@ -1,0 +1,192 @@
+// UDP port 4789 between nodes: closed one way or both, narrow, without trains, wanted by the kernel, and a node
+// that knows no probes. Each is found and named, what is said mends it, and of a healthy lab nothing is said.
+// May run beside another test.
+import type { Test } from 'tap'
+import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
+import type { PeerView } from '../../src/daemon/membership/views.ts'
+import { untilEqual, untilWhole } from '../harness/cluster.ts'
+import { Lab, useLab } from '../harness/lab.ts'
+import { RELEASE, useRelease } from '../harness/release.ts'
+import { ping, untilReached } from '../harness/traffic.ts'
+import { typedAt } from '../harness/typed.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 3, peers: 'cluster',
+  needs: { tools: ['nft', 'ping', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
+const tree = useRelease(lab.lacks === false)
+/** A look takes two seconds until it is sure. A busy machine takes longer. */
+const SOON_MS = 20_000
+const [NEAR, FAR] = ['node1', 'node3'] as const
+const CLOSED = 'node1 -> node3: UDP 4789 is closed, 7946 is open. Their tasks cannot speak. Open it on node3.'
+const LOGGED = 'frames do not get through between two nodes'
+
+/** The ways between `node` and `other`, as `node` sees them now: "open closed" is out and in. */
+async function ways(node: string, other: string): Promise<string> {
+  const tunnel = (await lab.api<PeerView[]>(node, 'peers?look=true')).find(({ name }) => name === other)?.tunnel
+  return `${tunnel?.out} ${tunnel?.in}`
+}
+
+async function untilWays(node: string, other: string, wanted: string): Promise<void> {
+  let seen = ''
+  await until(`${node} sees the ways to ${other} as ${wanted}`, async () => {
+    seen = await ways(node, other)
+    return seen === wanted
+  }, SOON_MS).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
+}
+
+/** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
+const drop = (node: string, rule: string): Promise<string> => lab.sh(node, `nft -f - <<'NFT'
+table inet site
+delete table inet site
+table inet site {
+  chain input {
+    type filter hook input priority 0
+    ${rule} drop
+  }
+}
+NFT`)
+
+async function findings(): Promise<readonly Finding[]> {
+  const { stdout } = await lab.run(NEAR, 'tapmesh', 'doctor', '--json')
+  return (JSON.parse(stdout) as Diagnosis).checks.flatMap(one => one.findings)
+}
+
+const untilSilent = (): Promise<unknown> =>
+  until('the doctor finds nothing', async () => (await findings()).length === 0, SOON_MS)
+
+/** The doctor says all of these, each of its node; answers what mends them. */
+async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]): Promise<string[]> {
+  let all: readonly Finding[] = []
+  const find = ([node, text]: typeof wanted[number]): Finding | undefined =>
+    all.find(one => one.node === node && text.test(one.text))
+  await until('the doctor says it', async () => {
+    all = await findings()
+    return wanted.every(find)
+  }, SOON_MS).catch(error => t.fail(String(error), { found: all }))
+  return wanted.map(one => find(one)?.mend ?? '')
+}
+
+lab.test('on a healthy lab all is open, and nothing is said', async t => {
+  await lab.createNetwork('mynet', [NEAR])
+  await untilEqual(lab)
+  await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
+  await lab.bareTask(FAR, 'b', 'mynet,ip=10.0.1.13')
+  await untilReached(lab, `${NEAR}/a`, '10.0.1.13')
+  for (const node of lab.nodes) {
+    for (const other of lab.nodes) if (other !== node) await untilWays(node, other, 'open open')
+    t.notMatch(await lab.log(node), LOGGED)
+    t.equal(await lab.drops(node, 'bad_vni'), 0)
+  }
+  const lines = await typedAt(lab, NEAR, 'tapmesh peers')
+  t.match(lines, [/ TUNNEL /, /^node2 .* alive +open /, /^node3 .* alive +open /])
+  t.equal(lines.length, 3)
+  t.match(await lab.tapmesh(NEAR, 'peers'), /^PEER +ADDRESS +STATE +RTT +TABLES +LAST SEEN +PATH MTU +REASON\n/,
+    'a program reads what it has always read')
+})
+
+lab.test('closed one way: said by both ends, the log and the doctor, whose command opens it', async t => {
+  await drop(FAR, 'ip saddr 192.168.56.11 udp dport 4789')
+  const beganMs = performance.now()
+  await untilWays(NEAR, FAR, 'closed open') // what was found within the last second is not looked at again
+  t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED])
+  t.comment(`known after ${Math.round(performance.now() - beganMs)} ms`)
+  t.match(await typedAt(lab, FAR, 'tapmesh peers'), [/TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED])
+  t.match(await lab.tapmesh(NEAR, 'ping', '-c1', FAR), CLOSED)
+  t.match(await lab.tapmesh(NEAR, 'status'), `Tunnels    ${CLOSED}`)
+  t.equal((await ping(lab, `${NEAR}/a`, '10.0.1.13', '-c1', '-W1')).received, 0)
+  const [way, mend] = await found(t, ['node1 → node3', /^UDP 4789 is closed, 7946 is open: /],
+    [FAR, new RegExp('^what node1 sends to UDP 4789 reaches eth1 and is dropped there: '
+      + 'rule "ip saddr 192.168.56.11 udp dport 4789 drop" of chain input of the table inet site ')])
+  t.equal(way, 'let UDP 4789 from node1 in on node3')
+  await lab.sh(FAR, mend!)
+  await untilReached(lab, `${NEAR}/a`, '10.0.1.13')
+  await untilWays(NEAR, FAR, 'open open')
+  for (const node of [NEAR, FAR]) {
+    const log = await until('the log says that it is open', async () => {
+      const text = await lab.log(node)
+      return text.includes('frames get through between two nodes again') && text
+    })
+    t.equal(log.split(LOGGED).length, 2, `${node} has said it once`)
+  }
+})
+
+lab.test('closed both ways, on the way: then it does not arrive', async t => {
+  await lab.sh(NEAR, `nft -f - <<'NFT'
+table inet between {
+  chain output { type filter hook output priority 0; ip daddr 192.168.56.13 udp dport 4789 drop; }
+  chain input { type filter hook prerouting priority -400; ip saddr 192.168.56.13 udp dport 4789 drop; }
+}
+NFT`)
+  await untilWays(NEAR, FAR, 'closed closed')
+  await untilWays(FAR, NEAR, 'closed closed')
+  t.equal(await ways(NEAR, 'node2'), 'open open')
+  t.match(await found(t, [FAR, /^what node1 sends to UDP 4789 does not reach eth1$/]), [/^let UDP 4789 through on the way /])
+  await lab.sh(NEAR, 'nft delete table inet between')
+  await untilWays(FAR, NEAR, 'open open')
+})
+
+/** Sends a frame of a network, and what looks like a probe, again and again; prints each answer. */
+const STRANGER = `import socket, sys
+udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+udp.bind(('192.168.56.1', 7946))
+udp.settimeout(0.2)
+while True:
+    for octets in sys.argv[1:]: udp.sendto(bytes.fromhex(octets), ('192.168.56.11', 4789))
+    try: print('answer', udp.recv(2000), flush=True)
+    except TimeoutError: pass`
+
+lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who gets no answer', async t => {
+  const { vni } = (await lab.status(NEAR)).networks.find(({ name }) => name === 'mynet')!
+  const stranger = lab.start('client', 'python3', '-c', STRANGER,
+    '0800000000000000 02746d507200 02746d507200 88b5 0003 616263',
+    `08000000${vni.toString(16).padStart(6, '0')}00 ffffffffffff 020000000001 9000 ${'00'.repeat(46)}`)
+  await drop(FAR, 'udp dport 4789 meta length 1401-1500')
+  t.match(await found(t, ['node1 → node3', /^packets of 1500 octets do not get through, .*\(MTU 1450\).* takes 1400$/],
+    [NEAR, /^192\.168\.56\.1 is no node, and sends frames to UDP 4789: /]),
+  [/ tapmesh network create --mtu 1350 /, /^close UDP 4789 to it; /])
+  await stranger.stop()
+  t.equal(stranger.stdout, '')
+  t.ok((await lab.status(NEAR)).cluster!.counters['tunnels.refused']! > 0, 'it is counted')
+  for (const [node, task] of [[NEAR, 'a'], [FAR, 'b']] as const) await lab.tapmesh(node, 'rm', '-f', task)
+  await untilEqual(lab)
+  await lab.tapmesh(NEAR, 'network', 'rm', 'mynet')
+  await lab.createNetwork('mynet', [NEAR], '--mtu', '1350')
+  await untilSilent()
+})
+
+lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants the same port', async t => {
+  const add = 'ip link add vx0 type vxlan id 42 dstport 4789 dev eth1'
+  await lab.sh(FAR, add)
+  await drop(FAR, 'udp dport 4789 meta length > 1500')
+  const [setting, mend] = await found(t, ['node1 → node3', /^datagrams that leave in trains do not arrive/],
+    [FAR, /^the VXLAN device vx0 is to have UDP 4789/])
+  t.match(setting, /plane\.udpSegment: false/)
+  await lab.sh(FAR, `nft delete table inet site; ${mend}`)
+  await lab.daemon(FAR, 'stop')
+  await lab.sh(FAR, `${add}; ip link set vx0 up`)
+  const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '20', 'tapmesh', 'daemon')
+  t.not(code, 0)
+  t.match(stderr + stdout, /UDP 192\.168\.56\.13:4789 is in use by a VXLAN device of the kernel /)
+  await lab.sh(FAR, mend!)
+})
+
+lab.test('a node of the release knows no probes: unknown, never closed, and it gets none', async t => {
+  const old = new Lab({ nodes: 3, tree })
+  await old.daemon(FAR, 'start')
+  await untilWhole(lab)
+  await untilWays(NEAR, FAR, 'unknown unknown')
+  const probes = async (): Promise<number> => (await lab.status(NEAR)).cluster!.counters['tunnels.probesIn']!
+  const before = await probes()
+  // Until its silence was noticed, it was taken for the daemon before it.
+  await untilWays('node2', FAR, 'unknown unknown')
+  const early = await lab.drops(FAR, 'bad_vni')
+  await until('node2 was looked at twice more', async () =>
+    await ways(NEAR, 'node2') === 'open open' && await probes() >= before + 2)
+  t.equal(await ways(NEAR, FAR), 'unknown unknown')
+  t.equal(await lab.drops(FAR, 'bad_vni'), early)
+  t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, /^node2 .* open /, /^node3 .* unknown /])
+  t.match(await old.tapmesh(FAR, 'peers'), /node1 .* alive /)
+  await old.daemon(FAR, 'stop')
+  await lab.daemon(FAR, 'start')
+  await untilWays(NEAR, FAR, 'open open')
+})

@@ -1,0 +1,100 @@
+// TAPs by io_uring: it spares system calls, counts what is refused, leaves nothing, and where a host forbids it the
+// daemon does without.
+// May run beside another test.
+import { join } from 'node:path'
+import { useLab } from '../harness/lab.ts'
+import { ping, untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'python3'] } })
+const A = '10.0.1.11'
+const B = '10.0.1.12'
+const BURST = 100
+const refusing = (call: string, errno: string) => ['python3', join(import.meta.dirname, 'refuse-call.py'), call, errno]
+
+/** Datagrams that wait for node1 together; each is longer than the one before, so none joins another. */
+async function burst(from: string, to: string): Promise<void> {
+  const { pid } = await lab.status('node1')
+  await lab.out('node1', 'kill', '-STOP', String(pid))
+  await lab.out(from, 'python3', '-c', `import socket
+s = socket.socket(type=socket.SOCK_DGRAM)
+for n in range(${BURST}): s.sendto(bytes(1 + n), ('${to}', 9))`)
+  await lab.out('node1', 'kill', '-CONT', String(pid))
+}
+
+/** Plain reads and writes of node1's packet worker, which is the thread that comes before others. */
+async function plainCalls(): Promise<number> {
+  const { pid } = await lab.status('node1')
+  return Number(await lab.sh('node1', `thread=$(ps -Lo nice=,tid= -p ${pid} | sort -n | awk 'NR == 1 { print $2 }')
+    awk '/^sysc/ { sum += $2 } END { print sum }' /proc/${pid}/task/$thread/io`))
+}
+
+/** Datagrams that a task got for ports that nobody has. */
+const arrivedAt = async (task: string) => Number(await lab.sh(task, "awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp"))
+
+lab.test('frames that wait together share system calls, both ways', async t => {
+  await lab.createNetwork('mynet', lab.nodes)
+  await lab.bareTask('node1', 'a', `mynet,ip=${A}`)
+  await lab.bareTask('node2', 'b', `mynet,ip=${B}`)
+  await untilReached(lab, 'node2/b', A)
+  for (const [from, to, address] of [['node1/a', 'node2/b', B], ['node2/b', 'node1/a', A]]) {
+    const before = await plainCalls()
+    await burst(from, address)
+    await until('all have arrived', async () => await arrivedAt(to) === BURST)
+    const calls = await plainCalls() - before
+    t.ok(calls > 0 && calls < BURST / 2, `from ${from}: ${calls} plain calls for ${BURST} frames`)
+  }
+})
+
+lab.test('what a device refuses is a drop, and was not sent', async t => {
+  // The daemon sets a device up again within ten seconds; then this is tried anew.
+  const { before, after } = await until('a burst meets a device that is down', async () => {
+    await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'down')
+    const first = await lab.status('node1')
+    await burst('node2/b', A)
+    await until('all have come', async () => await lab.count('node1', 'frames.underlay_in') >= first.counters['frames.underlay_in'] + BURST)
+    const last = await lab.status('node1')
+    return /state DOWN/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')) && { before: first, after: last }
+  }, 60_000)
+  t.ok(after.drops['tap_down'] - before.drops['tap_down'] >= BURST)
+  for (const name of ['frames.tap_out', 'octets.tap_out']) t.equal(after.counters[name], before.counters[name], name)
+  await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'up')
+})
+
+lab.test('a worker that is stopped or killed amid batches holds no device, and the next one takes it', async t => {
+  t.teardown(() => lab.daemon('node1', 'stop'))
+  for (const how of ['stop', 'kill'] as const) {
+    const before = await lab.count('node1', 'frames.tap_in')
+    // One for each round: ping -w ends when a daemon is away for so long that ARP fails.
+    const flood = lab.start('node1/a', 'ping', '-q', '-f', '-l', '64', '-w', '60', B)
+    await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > before + 1000, 40_000)
+    await lab.daemon('node1', how)
+    await flood.stop()
+    await until('nobody has the device', async () => /NO-CARRIER/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')))
+    await lab.daemon('node1', 'start')
+    t.equal((await lab.status('node1')).plane.ports, 1)
+    await untilReached(lab, 'node1/a', B)
+  }
+})
+
+// kernel.io_uring_disabled is one setting for the whole machine, an old kernel cannot be had, and not all count a ring
+// as locked memory: filters answer as those do.
+const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
+  ['io_uring is disabled', refusing('io_uring_setup', 'EPERM'), /kernel.io_uring_disabled or a seccomp filter/, false],
+  ['a seccomp filter hides it', refusing('io_uring_setup', 'ENOSYS'), /a seccomp filter hides it/, false],
+  ['the kernel is older than 6.1', refusing('io_uring_setup', 'EINVAL'), /older than Linux 6.1/, false],
+  ['the kernel is that of Debian 12', refusing('preadv2', 'EOPNOTSUPP'), /since Linux 6.4/, true],
+  ['no memory may be locked', refusing('io_uring_setup', 'ENOMEM'), /LimitMEMLOCK/, false],
+]
+
+for (const [name, words, log, writes] of HOSTS) {
+  lab.test(`${name}: the daemon does without, and says why`, async t => {
+    const daemon = lab.start('node1', ...words, 'tapmesh', 'daemon')
+    t.teardown(() => daemon.stop())
+    const { plane } = await until('the daemon answers', () => lab.status('node1').catch(() => false as const), 30_000)
+    t.match(plane.features, { uringReads: false, uringWrites: writes })
+    t.match(daemon.stdout + daemon.stderr, log)
+    await untilReached(lab, 'node2/b', A)
+    t.equal((await ping(lab, 'node2/b', A, '-q', '-l', '32', '-c', '32', '-w', '10')).received, 32)
+  })
+}

@@ -1,0 +1,155 @@
+// A Debian of its own for a test: debootstrap makes it, its systemd is the first process of new
+// namespaces (boot-host.sh). Nothing of it is outside its folder, and it ends with the test.
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process'
+import {
+  existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { exec, type ExecResult } from '../../src/base/exec.ts'
+import { cgroupMount } from '../../src/kernel/process/cgroup.ts'
+import { until, within } from '../harness/wait.ts'
+
+const PACKAGES = 'systemd,systemd-sysv,iproute2,iputils-ping,nftables,curl,crun,busybox-static'
+const BOOT = join(import.meta.dirname, 'boot-host.sh')
+const BOOTSTRAP_TIMEOUT_MS = 600_000
+const BOOT_TIMEOUT_MS = 60_000
+const COMMAND_TIMEOUT_MS = 120_000
+const POWER_OFF_TIMEOUT_MS = 60_000
+const SPACES = ['--mount', '--pid', '--net', '--uts', '--ipc', '--cgroup', '--root', '--wdns=/']
+const ENVIRONMENT = ['env', '-i', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin', 'HOME=/root', 'LC_ALL=C']
+
+/** Debian 12 and 13, each with the number of its host: the last one of its address. */
+const NUMBERS = { bookworm: 1, trixie: 2 }
+export type Release = keyof typeof NUMBERS
+
+export class DebianHost {
+  readonly root: string
+  readonly name: string
+  /** Of its eth1. */
+  readonly address: string
+  readonly #folder: string
+  readonly #cgroup: string
+  #boot: ChildProcess | undefined
+  #ended: Promise<unknown> = Promise.resolve()
+  #pid = 0
+
+  private constructor(folder: string, release: Release) {
+    this.name = `host${NUMBERS[release]}`
+    this.address = `192.168.56.1${NUMBERS[release]}`
+    this.#folder = folder
+    this.root = join(folder, 'root')
+    const mount = cgroupMount(readFileSync('/proc/self/mountinfo', 'utf8'))
+    this.#cgroup = join(mount ?? '/sys/fs/cgroup', `tapmesh-test-${process.pid}-${this.name}`)
+  }
+
+  /**
+   * DEBIAN_ROOTS in the environment: a folder where each release is kept by its name, and copied
+   * from; one that is not there is made. DEBIAN_ROOT: that of bookworm alone.
+   */
+  static async make(release: Release = 'bookworm'): Promise<DebianHost> {
+    const { DEBIAN_ROOT: one, DEBIAN_ROOTS: kept } = process.env
+    const host = new DebianHost(mkdtempSync(join(tmpdir(), 'tapmesh-debian-')), release)
+    const ready = release === 'bookworm' && one !== undefined ? one
+      : kept === undefined ? undefined : join(kept, release)
+    if (ready === undefined) await bootstrap(release, host.root)
+    else {
+      if (!existsSync(ready)) {
+        // Under its name it is whole.
+        await bootstrap(release, `${ready}.${process.pid}`)
+        renameSync(`${ready}.${process.pid}`, ready)
+      }
+      execFileSync('cp', ['--archive', ready, host.root])
+    }
+    writeFileSync(join(host.root, 'etc/hostname'), `${host.name}\n`) // it had that of this machine
+    return host
+  }
+
+  /** Returns when systemd says that it has come up. */
+  async boot(): Promise<void> {
+    mkdirSync(this.#cgroup)
+    // It begins in a group of its own, which is the root of all groups as the host sees them.
+    const words = ['-c', 'echo 0 >"$1/cgroup.procs" && exec sh "$2" "$3" "$4" "$5"', 'sh',
+      this.#cgroup, BOOT, this.root, this.name, this.address]
+    this.#boot = spawn('sh', words, { stdio: 'ignore' })
+    this.#ended = new Promise(resolve => this.#boot!.once('close', resolve))
+    await until('the first process', () => this.#findFirst(), BOOT_TIMEOUT_MS)
+    await until('systemd is up', async () => {
+      const { stdout } = await this.run('systemctl', 'is-system-running')
+      return ['running', 'degraded'].includes(stdout.trim())
+    }, BOOT_TIMEOUT_MS)
+  }
+
+  /** Bring the eth1 of another host into the network of this one's. */
+  async connect(other: DebianHost): Promise<void> {
+    const wire = `wire-${other.name}`
+    const net = `/proc/${this.#pid}/ns/net`
+    execFileSync('nsenter', [`--net=/proc/${other.#pid}/ns/net`, 'ip', 'link', 'set', 'wire1',
+      'netns', String(this.#pid), 'name', wire])
+    execFileSync('nsenter', [`--net=${net}`, 'ip', '-batch', '-'], { input: [
+      'link add lan type bridge stp_state 0 forward_delay 0',
+      'link set lan up', 'link set wire1 master lan', `link set ${wire} master lan`,
+      `link set ${wire} up`, ''].join('\n') })
+  }
+
+  /** Shut it down as its user does; answers when it is off. */
+  async powerOff(): Promise<void> {
+    await this.run('systemctl', '--no-block', 'poweroff')
+    await within(`${this.name} is off`, this.#ended, POWER_OFF_TIMEOUT_MS)
+  }
+
+  /** systemd moves itself to init.scope as soon as it has read its units. */
+  #findFirst(): boolean {
+    try {
+      const pids = readFileSync(join(this.#cgroup, 'init.scope', 'cgroup.procs'), 'utf8')
+      this.#pid = pids.trim().split('\n').map(Number).find(pid =>
+        readFileSync(`/proc/${pid}/comm`, 'utf8') === 'systemd\n') ?? 0
+    } catch {
+      this.#pid = 0
+    }
+    return this.#pid > 0
+  }
+
+  /** Run a command to its end; it may fail. */
+  run(...command: string[]): Promise<ExecResult> {
+    return exec(['nsenter', '--target', String(this.#pid), ...SPACES, '--',
+      ...ENVIRONMENT, ...command], COMMAND_TIMEOUT_MS)
+  }
+
+  /** Run a command that must not fail; answers its stdout. */
+  async out(...command: string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.run(...command)
+    if (code === 0) return stdout.trim()
+    throw new Error(`${command.join(' ')}: exit ${code}: ${stderr}${stdout}`)
+  }
+
+  sh(script: string): Promise<string> {
+    return this.out('bash', '-euc', script)
+  }
+
+  /** Every path of its disk, but for what logs and the package system write at any time. */
+  async paths(): Promise<string[]> {
+    const listing = await this.out('find', '/', '-xdev',
+      '(', '-path', '/var/log', '-o', '-path', '/var/lib/dpkg', '-o', '-path', '/var/lib/systemd',
+      '-o', '-path', '/var/cache', ')', '-prune', '-o', '-print')
+    return listing.split('\n').sort()
+  }
+
+  async end(): Promise<void> {
+    if (this.#boot !== undefined) {
+      // With the first process the kernel ends all of its namespace.
+      writeFileSync(join(this.#cgroup, 'cgroup.kill'), '1')
+      await this.#ended
+      await until('its groups are empty', () =>
+        readFileSync(join(this.#cgroup, 'cgroup.events'), 'utf8').includes('populated 0'))
+      execFileSync('find', [this.#cgroup, '-depth', '-type', 'd', '-delete'])
+    }
+    rmSync(this.#folder, { recursive: true, force: true })
+  }
+}
+
+async function bootstrap(release: Release, folder: string): Promise<void> {
+  const { code, stdout, stderr } = await exec(['debootstrap', '--variant=minbase',
+    `--include=${PACKAGES}`, release, folder], BOOTSTRAP_TIMEOUT_MS)
+  if (code !== 0) throw new Error(`debootstrap ${release}: ${stdout.slice(-500)}${stderr}`)
+}

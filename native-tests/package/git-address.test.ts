@@ -1,0 +1,74 @@
+// What npm installs from a git address: a branch of built files, in a project and for everybody; and
+// the types and errors that a program of that project sees.
+// May run beside another test; takes long.
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { useLab } from '../harness/lab.ts'
+import { mainJob } from './main-job.ts'
+import { plain, ROOT, startInstalled } from './npm-installed.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'tapmesh-git-'))
+const project = join(folder, 'project')
+const repository = join(folder, 'tapmesh.git')
+const address = `git+file://${repository}#release`
+const inProject = join(project, 'node_modules', '.bin', 'tapmesh')
+const lab = useLab({ nodes: 2, daemons: false, needs: { tools: ['npm', 'git', 'ping', 'curl'] } })
+
+t.setTimeout(800_000)
+t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+
+lab.test('a branch of built files is made, and once only', async t => {
+  const make = () => plain(join(ROOT, 'scripts', 'package'), 'git', '--out', repository)
+  t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n$/ })
+  t.match(await make(), { code: 0, stdout: /has these files already\n$/ })
+  const log = await plain('git', '-C', repository, 'log', '--format=%s', 'release')
+  t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+ for npm\n$/)
+})
+
+lab.test('npm installs it in a project and for everybody, and the main job runs', async t => {
+  mkdirSync(project)
+  writeFileSync(join(project, 'package.json'), '{ "type": "module" }\n')
+  const { version } = JSON.parse(
+    readFileSync(join(ROOT, 'node_modules/@types/node/package.json'), 'utf8')) as { version: string }
+  const quietly = ['--no-audit', '--no-fund']
+  const installed = await Promise.all([
+    plain('npm', 'install', '--prefix', project, ...quietly, address, `@types/node@${version}`),
+    plain('npm', 'install', '--global', '--prefix', folder, ...quietly, address),
+  ])
+  for (const { code, stderr } of installed) t.equal(code, 0, stderr)
+  const [first, second] = await Promise.all([
+    startInstalled(lab, 'node1', inProject),
+    startInstalled(lab, 'node2', join(folder, 'bin', 'tapmesh')),
+  ])
+  await mainJob(t, first!, second!, '192.168.56.11')
+})
+
+lab.test('the example of docs/API.md is sound for a strict compiler, and runs', async t => {
+  const [, example = ''] = /```ts\n(import .* from 'tapmesh\/client'\n[^]*?)```/.exec(
+    readFileSync(join(ROOT, 'docs', 'API.md'), 'utf8')) ?? []
+  writeFileSync(join(project, 'example.ts'), example)
+  writeFileSync(join(project, 'wrong.ts'), `import { makeClient } from 'tapmesh/client'
+    export const vni: string = (await makeClient().network('mynet')).vni\n`)
+  const compile = (file: string) => plain('env', '-C', project, process.execPath,
+    join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', '--strict', '--pretty', 'false',
+    '--target', 'es2023', '--module', 'nodenext', '--types', 'node', file)
+  t.match(await compile('example.ts'), { code: 0, stdout: '' })
+  t.match(await compile('wrong.ts'), { stdout: /^wrong\.ts\(2,\d+\): error TS2322: .*\n$/ })
+  t.match(readFileSync(join(project, 'node_modules/tapmesh/dist/daemon/views.d.ts'), 'utf8'),
+    /interface TaskView \{[^}]*\/\*\* As `ip netns` shows it \*\/\n +netns: string;/,
+    'an editor shows what a field is')
+  const run = () => lab.out('node1', 'env', '-u', 'NODE_OPTIONS', process.execPath,
+    join(project, 'example.ts'))
+  t.equal(await run(), 'node1 Ready\nnode2 Ready\nmade api\n')
+  t.match(await run(), /there is a network "api" already\n$/)
+})
+
+lab.test('a branch that was not built says what to install', async t => {
+  const other = join(folder, 'source')
+  mkdirSync(join(other, 'bin'), { recursive: true })
+  await plain('cp', join(ROOT, 'bin', 'tapmesh'), join(other, 'bin'))
+  t.match(await plain(join(other, 'bin', 'tapmesh'), '--version'),
+    { code: 1, stderr: /^tapmesh: .*: npm install --global git\+URL#release\n$/ })
+})

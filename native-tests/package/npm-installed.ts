@@ -1,0 +1,29 @@
+// tapmesh as npm has installed it somewhere, with daemons of it on the hosts of a lab.
+import { join } from 'node:path'
+import { exec, type ExecResult } from '../../src/base/exec.ts'
+import type { Lab } from '../harness/lab.ts'
+import type { InstalledHost } from './main-job.ts'
+import { until } from '../harness/wait.ts'
+
+export const ROOT = join(import.meta.dirname, '..', '..')
+/** npm fetches 60 MB, of which nearly all is Node. */
+const TIMEOUT_MS = 400_000
+const START_TIMEOUT_MS = 60_000
+
+/** A command as it runs without what tap adds to every Node that a test starts. */
+export function plain(...command: string[]): Promise<ExecResult> {
+  return exec(['env', '-u', 'NODE_OPTIONS', ...command], TIMEOUT_MS)
+}
+
+/** Start the daemon of an installation on a node of a lab that has none. */
+export async function startInstalled(lab: Lab, node: string, command: string):
+  Promise<InstalledHost> {
+  const running = lab.start(node, command, 'daemon', '--config', '/etc/tapmesh/tapmesh.yaml')
+  const host = { command, out: (...words: string[]) => lab.out(node, ...words) }
+  const early = running.ended.then(code => {
+    throw new Error(`the daemon of ${node} ended (${code}): ${running.stdout}${running.stderr}`)
+  })
+  await Promise.race([early, until(`the daemon of ${node} answers`, () =>
+    host.out(command, 'status').catch(() => false), START_TIMEOUT_MS)])
+  return host
+}

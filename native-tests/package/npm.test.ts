@@ -1,0 +1,80 @@
+// The package for npm: made, installed as a person would, and running the main job from where npm
+// has put it.
+// May run beside another test; takes long.
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import t from 'tap'
+import { useLab } from '../harness/lab.ts'
+import { mainJob } from './main-job.ts'
+import { plain, ROOT, startInstalled } from './npm-installed.ts'
+import { until } from '../harness/wait.ts'
+
+const folder = mkdtempSync(join(tmpdir(), 'tapmesh-npm-'))
+const command = join(folder, 'bin', 'tapmesh')
+const lab = useLab({
+  nodes: 2, daemons: false,
+  needs: { tools: ['npm', 'ping', 'curl'], cap: true, rawSocket: true },
+})
+
+t.setTimeout(800_000)
+t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+
+lab.test('made: JavaScript and types, without tests', async t => {
+  const made = await plain(join(ROOT, 'scripts', 'package'), 'npm', '--out', folder)
+  t.equal(made.code, 0, made.stderr)
+  const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-*.tgz', folder)
+  const files = stdout.trim().split('\n')
+  for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/tasks/task-shim.sh',
+    'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin',
+    'node_modules/cap/build/Release/cap.node',
+    'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)
+  t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), [])
+})
+
+lab.test('where npm fails, its own words are shown', async t => {
+  const full = join(folder, 'full')
+  writeFileSync(full, '')
+  const bin = join(folder, 'npm')
+  writeFileSync(bin, '#!/bin/sh\necho "npm error ENOSPC" >&2\nexit 1\n', { mode: 0o755 })
+  const made = await plain('env', `PATH=${folder}:${process.env['PATH']}`,
+    join(ROOT, 'scripts', 'package'), 'npm', '--out', folder)
+  rmSync(bin)
+  t.match(made, { code: 1, stderr: 'npm error ENOSPC\npackage: npm pack failed, see above\n' })
+})
+
+lab.test('JavaScript made in the tree leaves the packages there alone', async t => {
+  const tree = join(folder, 'dist')
+  await plain('mkdir', '-p', join(tree, 'packages', 'kept'), join(tree, 'old'))
+  const node = ['node', '--disable-warning=ExperimentalWarning']
+  const made = await plain(...node, join(ROOT, 'scripts/package.d/javascript.ts'), tree)
+  t.equal(made.code, 0, made.stderr)
+  t.ok(existsSync(join(tree, 'packages', 'kept')))
+  t.notOk(readdirSync(tree).includes('old'))
+})
+
+lab.test('installed below node_modules, it runs there', async t => {
+  const { code, stderr } = await plain('sh', '-c',
+    'npm install --global --prefix "$0" --no-audit --no-fund "$0"/tapmesh-*.tgz', folder)
+  t.equal(code, 0, stderr)
+  t.match(await plain(command, '--version'), { code: 0, stdout: /^tapmesh \d+\.\d+\.\d+\n$/ })
+  const settings = join(folder, 'nothing.yaml')
+  t.match(await plain(command, 'daemon', '--config', settings),
+    { code: 1, stderr: /^tapmesh: cannot read the config file .*ENOENT\n$/ })
+})
+
+lab.test('two nodes: tasks reach each other, paths are probed, packets are captured', async t => {
+  const [first, second] = await Promise.all(
+    lab.nodes.map(node => startInstalled(lab, node, command)))
+  await mainJob(t, first!, second!, '192.168.56.11')
+  await until('the path is measured', async () =>
+    (await first!.out(command, 'ping', '-c1', 'node2')).includes('Path MTU: 1500 octets'))
+  const captured = second!.out(command, 'capture', '-c', '3')
+  let isOver = false
+  captured.finally(() => { isOver = true }).catch(() => {})
+  await until('three packets are captured', async () => {
+    await first!.out(command, 'exec', 'asker', '--', 'curl', '-s', 'http://web/')
+    return isOver
+  })
+  t.match(await captured, /192\.168\.56\.11.*192\.168\.56\.12.*vni 4097/i)
+})

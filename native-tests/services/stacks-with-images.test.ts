@@ -1,0 +1,196 @@
+// Stack files of the kinds that people publish, and the first steps of tutorials as they are printed: both with
+// images under their usual names, small ones that the test makes.
+// May run beside another test; takes long.
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { ROOT, useLab } from '../harness/lab.ts'
+import { lacking } from '../harness/needs.ts'
+import { pushPublishedImages } from './published-images.ts'
+import { liveTasksOf, untilRunning } from '../harness/services.ts'
+import { typedAt } from '../harness/typed.ts'
+import { until } from '../harness/wait.ts'
+
+t.setTimeout(600_000)
+const lab = useLab({ nodes: 2, peers: 'cluster', registry: true,
+  needs: { tools: ['podman', 'docker-registry', 'crun', 'curl', 'script', 'python3'], files: ['/bin/busybox'] } })
+const NODE = 'node1'
+const ADDRESSES = ['192.168.56.11', '192.168.56.12']
+/** A task that hears no signal is killed after ten seconds. */
+const GONE_MS = 60_000
+const before = new Map<string, KernelState>()
+
+const page = (port: number, query = '', address = ADDRESSES[1]) =>
+  lab.out('client', 'curl', '-sS', '--max-time', '10', `http://${address}:${port}/${query}`)
+const untilPage = (port: number, shows: RegExp) => until(`port ${port} shows ${shows}`, async () => {
+  const { code, stdout } = await lab.run('client', 'curl', '-s', '--max-time', '5', `http://${ADDRESSES[0]}:${port}/`)
+  return code === 0 && shows.test(stdout)
+}, GONE_MS)
+
+/** `edit` is a script for sed: who changes a stack changes its file. */
+const deploy = (stack: string, { edit = '', words = '', variables = '' } = {}) =>
+  lab.sh(NODE, `cd ${join(ROOT, 'native-tests', 'services', 'stacks', stack)}
+    sed -E '${edit}' stack.yml | ${variables} tapmesh stack deploy ${words} -c - ${stack}`)
+
+/** All of a stack goes, but for its volumes; those go by hand. */
+async function remove(t: Test, stack: string, ...volumes: string[]): Promise<void> {
+  await lab.tapmesh(NODE, 'stack', 'rm', stack)
+  for (const kind of ['service', 'network', 'config', 'secret']) {
+    await until(`no ${kind} of ${stack} is left`, async () => !(await lab.tapmesh(NODE, kind, 'ls')).includes(`${stack}_`), GONE_MS)
+  }
+  for (const node of lab.nodes) {
+    await until(`no task of ${stack} is on ${node}`, async () =>
+      await lab.tapmesh(node, 'ps', '-aq', '--filter', `label=com.docker.stack.namespace=${stack}`) === ''
+      && !(await lab.tapmesh(node, 'ps', '-a')).includes(`${stack}_`), GONE_MS)
+  }
+  const left = (await Promise.all(lab.nodes.map(node => lab.tapmesh(node, 'volume', 'ls', '-q')))).join('\n')
+  t.same([...new Set(left.split('\n').filter(name => name !== ''))].toSorted(), volumes)
+  for (const node of lab.nodes) await lab.tapmesh(node, 'volume', 'prune', '-af')
+}
+
+lab.test('images of the names that people use', async () => {
+  for (const node of lab.nodes) before.set(node, await kernelState(lab, node))
+  await pushPublishedImages(lab, 'client')
+})
+
+lab.test('a web application with its database and cache', async t => {
+  await deploy('shop')
+  await untilRunning(lab, NODE, 'shop_web', 2, GONE_MS)
+  await untilRunning(lab, NODE, 'shop_cache', 1, GONE_MS)
+  await untilPage(8080, /^Shop 1\.0/)
+  t.match(await page(8080, '?add=tea'), /^Shop 1\.0 on [0-9a-f]{12}\nGoods: tea\nVisits: [1-9]/m)
+  t.match(await lab.tapmesh(NODE, 'stack', 'services', 'shop'), /shop_web .* 2\/2 +shop\/web:1\.0 +\*:8080->80\/tcp/)
+  const [db] = await liveTasksOf(lab, NODE, 'shop_db')
+  t.equal(await lab.tapmesh(db!.node!.name, 'exec', db!.container!, 'stat', '-c', '%a', '/run/secrets/db_password'), '400')
+  // Nobody outside reaches what is not published, and the inner network has no way out.
+  t.notMatch(await lab.tapmesh(db!.node!.name, 'exec', db!.container!, 'ip', 'route'), 'default')
+
+  const said = await deploy('shop', { variables: 'WEB_TAG=1.1', words: '--prune',
+    edit: 's/replicas: 2/replicas: 3/; /^      - cache$/d; /^  cache:/,/^$/d' })
+  t.match(said, /^Removing service shop_cache$/m)
+  await until('three of the new tag run', async () => /_web .* 3\/3 +shop\/web:1\.1/.test(
+    await lab.tapmesh(NODE, 'service', 'ls')), GONE_MS)
+  await untilPage(8080, /^Shop 1\.1 on [0-9a-f]{12}\nGoods: tea\nVisits: 0$/m)
+  await remove(t, 'shop', 'shop_db-data')
+})
+
+lab.test('monitoring, with an agent on each node that reads the files of its host', async t => {
+  const canLimit = lacking({ limits: ['memory'] }) === false
+  await deploy('monitoring', { words: canLimit ? '-c memory.yml' : '' })
+  await untilPage(3000, /nodename="node1"[^]*nodename="node2"|nodename="node2"[^]*nodename="node1"/)
+  const [agent] = await untilRunning(lab, NODE, 'monitoring_node-exporter', 2)
+  const inAgent = (...words: string[]) => lab.run(agent!.node!.name, 'tapmesh', 'exec', agent!.container!, ...words)
+  t.equal((await inAgent('hostname')).stdout, `${agent!.node!.name}\n`)
+  t.match((await inAgent('touch', '/rootfs/tmp/mine')).stderr, /Read-only file system/)
+  t.match(await page(9090), String.raw`node_exclude ^/(sys|proc|dev|host|etc)($|/)`)
+
+  await deploy('monitoring', { variables: 'PROMETHEUS_TAG=v2.54.0', words: '--prune',
+    edit: '/^  grafana:$/,/^$/d; s/replicas: 1/replicas: 2/' })
+  await until('two of the new tag run', async () => /_prometheus .* 2\/2 +prom\/prometheus:v2\.54\.0/.test(
+    await lab.tapmesh(NODE, 'service', 'ls')), GONE_MS)
+  t.notMatch(await lab.tapmesh(NODE, 'service', 'ls'), 'grafana')
+  await untilPage(9090, /nodename="node1"/)
+  await remove(t, 'monitoring', 'monitoring_grafana', 'monitoring_prometheus')
+})
+
+lab.test('votes go by a queue and a worker to a database', async t => {
+  await deploy('voting')
+  await untilPage(5000, /^Cats vs Dogs!/)
+  await untilRunning(lab, NODE, 'voting_redis', 1, GONE_MS)
+  await untilPage(5001, /^/)
+  await until('a vote is counted', async () => {
+    await page(5000, '?vote=a')
+    return /^ *[1-9]\d* a$/m.test(await page(5001))
+  }, GONE_MS)
+  const [vote] = await untilRunning(lab, NODE, 'voting_vote', 2)
+  const { code } = await lab.run(vote!.node!.name, 'tapmesh', 'exec', vote!.container!, 'nslookup', 'db')
+  t.not(code, 0, 'the other network has no name here')
+
+  await deploy('voting', { variables: 'VOTE_TAG=after', words: '--prune', edit: '/^  result:$/,/^$/d; s/replicas: 2/replicas: 3/' })
+  await untilPage(5000, /^Tea vs Coffee!/)
+  await untilRunning(lab, NODE, 'voting_vote', 3, GONE_MS)
+  t.equal((await lab.run('client', 'curl', '-s', '--max-time', '5', `http://${ADDRESSES[0]}:5001/`)).stdout, '')
+  await remove(t, 'voting', 'voting_db-data')
+})
+
+/** What is typed, and what is then on the terminal. $ID is the task on this node of the service that is named in front. */
+type Step = readonly [line: string, shows: RegExp, service?: string]
+
+/** What stood before it in a line of the terminal is gone. */
+const ERASED = '\u001b[2K'
+const ID_LINE = /^[0-9a-z]{25}$/m
+const CONVERGED = /verify: Service converged/
+/** Each by another reader, all at the same time. */
+const TUTORIALS: readonly (readonly Step[])[] = [
+  [
+    ['tapmesh network create --driver overlay go-demo', ID_LINE],
+    ['tapmesh service create --name go-demo-db --network go-demo mongo', CONVERGED],
+    ['tapmesh service inspect --pretty go-demo-db', /^ Image:\s+mongo:latest@sha256:[^]*^Networks: go-demo /m],
+    ['tapmesh service create --name util --network go-demo --mode global alpine sleep 1000000000', CONVERGED],
+    ['tapmesh service ps util', /^(\S+ +util\.[0-9a-z]{25} +alpine:latest +node[12] +Running .*\n?){2}$/m],
+    ['tapmesh exec -it $ID apk add --update drill', /Installing drill/, 'util'],
+    ['tapmesh exec -it $ID drill go-demo-db', /^go-demo-db\.\s+600\s+IN\s+A\s+10\.0\.\d+\.\d+$/m, 'util'],
+    ['tapmesh exec -it $ID ping -c 1 go-demo-db', /1 packets received/, 'util'],
+    ['tapmesh exec -it $ID ping -c 1 tasks.go-demo-db', /1 packets received/, 'util'],
+    ['tapmesh exec -it $ID ip addr', /inet 10\.0\.\d+\.\d+\/24 .*eth0/, 'util'],
+    ['tapmesh service scale go-demo-db=0', /^go-demo-db scaled to 0$/m],
+    ['tapmesh exec -it $ID drill go-demo-db', /^$/, 'util'],
+    ['tapmesh service rm go-demo-db util', /^util$/m],
+  ],
+  [
+    ['tapmesh network create -d overlay demo', ID_LINE],
+    ['tapmesh service create --name whoami -p 8000:8000 --network demo -d jwilder/whoami', ID_LINE],
+    ['tapmesh service create --name test -d --network demo busybox:1.28.3 /bin/sh -c "while true;do sleep 3600;done"', ID_LINE],
+    ['tapmesh service scale whoami=3', CONVERGED],
+    ['curl http://127.0.0.1:8000', /^I'm [0-9a-f]{12}$/m],
+    ['tapmesh service ps whoami', /^(\S+ +whoami\.\d +jwilder\/whoami:latest +node[12] +Running .*\n?){3}$/m],
+    ['tapmesh exec -it $ID ping -c 1 whoami', /1 packets received/, 'test'],
+    ['tapmesh exec -it $ID ifconfig', /^eth0 [^]*inet addr:10\.0\.\d+\.\d+/m, 'test'],
+    ['tapmesh exec -it $ID nslookup whoami', /Server:\s+127\.0\.0\.11[^]*Address: 10\.0\.\d+\.\d+/, 'test'],
+    ['tapmesh exec -it $ID nslookup tasks.whoami', /(Name:\s+tasks\.whoami\s+Address: 10\.0\.\d+\.\d+\s*){3}/, 'test'],
+    ['tapmesh service rm whoami test', /^test$/m],
+  ],
+  [
+    ['tapmesh service create --name front nginx:latest', CONVERGED],
+    ['tapmesh service ls', /front +replicated +1\/1 +nginx:latest/],
+    ['tapmesh container ls', /^ID +NAME +IMAGE +COMMAND .*\n[^]* front\.1\.\S+ +nginx:latest +"nginx -g 'daemon o/m, 'front'],
+    ['tapmesh service update front --replicas 3', CONVERGED],
+    ['tapmesh service ps front', /^(\S+ +front\.\d +nginx:latest +node[12] +Running .*\n?){3}$/m],
+    ['tapmesh service rm front', /^front$/m],
+    ['tapmesh network create -d overlay mynet', ID_LINE],
+    ['tapmesh service create --name web --network mynet -p 8080:80 --replicas 2 containous/whoami', CONVERGED],
+    ['tapmesh service ls', /web +replicated +2\/2 +containous\/whoami:latest +\*:8080->80\/tcp/],
+    ['curl http://192.168.56.11:8080 http://192.168.56.12:8080',
+      /^Hostname: (\S+)\nRemoteAddr: 10\.0\.0\.\d+:\d+\nHostname: (?!\1)\S+\nRemoteAddr: 10\.0\.0\./m],
+    ['tapmesh service rm web', /^web$/m],
+  ],
+]
+
+lab.test('what tutorials have is typed, and shows what they print', async t => {
+  await Promise.all(TUTORIALS.map(async steps => {
+    for (const [line, shows, service] of steps) {
+      const [node, id] = service === undefined ? [NODE, ''] : await placeOfOne(service)
+      const lines = await typedAt(lab, node, line.replace('$ID', id), 160)
+      t.match(lines.map(text => text.split(ERASED).at(-1)).join('\n'), shows, line)
+    }
+  }))
+})
+
+async function placeOfOne(service: string): Promise<[node: string, id: string]> {
+  const [task] = await until(`${service} runs`, async () => {
+    const tasks = await liveTasksOf(lab, NODE, service)
+    return tasks.length > 0 && tasks
+  })
+  return [task!.node!.name, task!.container!]
+}
+
+lab.test('nothing is left', async t => {
+  await lab.tapmesh(NODE, 'network', 'prune', '-f')
+  for (const node of lab.nodes) {
+    await until(`no task is on ${node}`, async () => await lab.tapmesh(node, 'ps', '-aq') === '', GONE_MS)
+    t.equal(await lab.tapmesh(node, 'volume', 'ls', '-q'), '', 'volumes of images go with their tasks')
+    await lab.tapmesh(node, 'image', 'prune', '-af')
+    t.same(await kernelState(lab, node), before.get(node))
+  }
+})

@@ -1,0 +1,74 @@
+// Stack files: deployed, changed and removed, with images of a registry in the lab and with plain commands.
+// May run beside another test; takes long.
+import { until } from '../harness/wait.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilRunning } from '../harness/services.ts'
+
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl'] } })
+const SHOP = `
+services:
+  web:
+    command: tapmesh whoami --port 80
+    ports: ["8080:80"]
+    networks: [front, back]
+    deploy: {replicas: 2, update_config: {monitor: 100ms}}
+  db:
+    command: ["sh", "-c", "grep -q quick /etc/tapmesh-mode && test -r /run/secrets/password && exec sleep 1000"]
+    networks: {back: {aliases: [database]}}
+    configs: [{source: mode, target: /etc/tapmesh-mode}]
+    secrets: [password]
+    volumes: ["data:/var/lib/misc"]
+networks: {front: , back: {internal: true}}
+volumes: {data: }
+configs: {mode: {file: mode.conf}}
+secrets: {password: {file: password.txt}}
+`
+const write = (text: string) => lab.sh('node1', `mkdir -p /etc/shop && cd /etc/shop && printf 'quick\\n' >mode.conf
+  printf 'hidden word' >password.txt; cat >stack.yml <<'YAML'\n${text}\nYAML`)
+const deploy = (...words: string[]) => lab.run('node1', 'tapmesh', 'stack', 'deploy', ...words, '-c', '/etc/shop/stack.yml', 'shop')
+
+lab.test('a stack of two services with networks, a volume, a config and a secret', async t => {
+  await write(SHOP)
+  const { code, stderr, stdout } = await deploy('--detach=false')
+  t.equal(code, 0, stderr)
+  t.match(stdout, /Creating network shop_front[^]*Creating service shop_db/)
+  const [task] = await untilRunning(lab, 'node1', 'shop_web', 2)
+  t.match(await lab.out('client', 'curl', '-s', 'http://192.168.56.12:8080/'), /Hostname: /)
+  const place = { node: task!.node!.name, task: task!.container! }
+  t.match(await lab.tapmesh(place.node, 'exec', place.task, 'getent', 'hosts', 'db'), /^10\./, 'by its short name')
+  t.match(await lab.tapmesh(place.node, 'exec', place.task, 'getent', 'hosts', 'database'), /^10\./)
+  t.match(await lab.tapmesh('node2', 'stack', 'ls'), /^shop +2$/m)
+})
+
+lab.test('deployed again it changes what is different, and nothing else', async t => {
+  const versions = async (): Promise<Record<string, number>> => Object.fromEntries(
+    (JSON.parse(await lab.tapmesh('node1', 'service', 'ls', '--json')) as { name: string; version: number }[])
+      .map(({ name, version }) => [name, version]))
+  const before = await versions()
+  t.match(await deploy(), { code: 0, stderr: '' })
+  t.same(await versions(), before)
+  await write(SHOP.replace('replicas: 2', 'replicas: 3').replace('internal: true', 'internal: true, labels: {a: b}'))
+  t.match(await deploy('--detach=false'), { code: 0 })
+  t.same(await versions(), { ...before, shop_web: before['shop_web']! + 1 })
+  await untilRunning(lab, 'node1', 'shop_web', 3)
+})
+
+lab.test('what cannot be deployed whole leaves nothing', async t => {
+  await write(`services:
+  first: {command: sleep 1000}
+  second: {command: sleep 1000, ports: ["8080:80"]}`)
+  const { code, stderr } = await lab.run('node1', 'tapmesh', 'stack', 'deploy', '-c', '/etc/shop/stack.yml', 'other')
+  t.equal(code, 1)
+  t.match(stderr, /port 8080\/tcp is published by service "shop_web" already/)
+  t.notMatch(await lab.tapmesh('node1', 'service', 'ls'), /other_/)
+  t.notMatch(await lab.tapmesh('node1', 'network', 'ls'), /other_/)
+})
+
+lab.test('it goes with all that it made, but for its volumes', async t => {
+  t.match(await lab.run('node1', 'tapmesh', 'stack', 'rm', 'shop'), { code: 0, stderr: '' })
+  for (const kind of ['service', 'network', 'config', 'secret']) {
+    t.notMatch(await lab.tapmesh('node1', kind, 'ls'), /shop_/)
+  }
+  await until('its volume is there', async () => (await Promise.all(lab.nodes.map(node =>
+    lab.tapmesh(node, 'volume', 'ls', '-q')))).join().includes('shop_data'))
+})

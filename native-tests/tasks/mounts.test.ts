@@ -1,0 +1,207 @@
+// Mounts of tasks: files of the host, volumes and memory, for plain commands and in root file systems;
+// volumes that outlive tasks, and slots of services that stay where theirs are.
+// May run beside another test; takes long.
+import type { Test } from 'tap'
+import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import { untilEqual } from '../harness/cluster.ts'
+import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { useLab } from '../harness/lab.ts'
+import { liveTasksOf, untilRunning } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+
+const SETTLED_MS = 60_000
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun'], files: ['/bin/busybox'] } })
+const NODE = 'node1'
+const BOX = '/var/lib/box'
+
+const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
+const run = (...words: string[]) => lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet', ...words)
+/** What a shell in a task says, with these options of `run`. */
+async function said(options: readonly string[], script: string): Promise<string> {
+  const { code, stdout, stderr } = await run(...options, '--', 'sh', '-c', script)
+  if (code !== 0) throw new Error(`${options.join(' ')}: exit ${code}: ${stdout}${stderr}`)
+  return stdout.trim()
+}
+/** Both kinds of tasks: what holds for one holds for the other. */
+const kinds: [name: string, options: string[]][] = [['plain', []], ['in a root file system', ['--rootfs', BOX]]]
+
+let before: KernelState
+
+lab.test('a place to look at', async t => {
+  await tapmesh('network', 'create', 'mynet')
+  for (const node of lab.nodes) {
+    await lab.sh(node, `mkdir -p ${BOX}/bin ${BOX}/etc ${BOX}/tmp ${BOX}/var/lib/srv/here ${BOX}/var/lib/opt/full /var/lib/srv/here /var/lib/srv/away /var/lib/opt/full
+      cp /bin/busybox ${BOX}/bin; chroot ${BOX} /bin/busybox --install -s /bin
+      echo outside >/var/lib/srv/away/file; ln -s /var/lib/srv/away ${BOX}/var/lib/srv/link
+      echo first >${BOX}/var/lib/opt/full/file; chown 33:34 ${BOX}/var/lib/opt/full /var/lib/opt/full; chmod 750 ${BOX}/var/lib/opt/full /var/lib/opt/full
+      mkdir -p '/var/lib/srv/a, "b" ü/sub'; echo odd >'/var/lib/srv/a, "b" ü/file'; echo "on $(cat /proc/sys/kernel/hostname)" >/var/lib/srv/a.conf`)
+  }
+  before = await kernelState(lab, NODE)
+  t.same(before.namespaces, [])
+})
+
+for (const [kind, options] of kinds) {
+  lab.test(`files and folders of the host, ${kind}`, async t => {
+    const odd = 'type=bind,"src=/var/lib/srv/a, ""b"" ü",dst=/var/lib/srv/here'
+    t.equal(await said([...options, '--mount', odd], 'cat /var/lib/srv/here/file; echo new >/var/lib/srv/here/new'), 'odd')
+    t.equal(await lab.out(NODE, 'cat', '/var/lib/srv/a, "b" ü/new'), 'new\n')
+    t.match(await said([...options, '--mount', `${odd},ro`], '(echo x >/var/lib/srv/here/new) || cat /var/lib/srv/here/new'), /new$/)
+    t.match(await said([...options, '-v', '/var/lib/srv/a.conf:/etc/hosts:ro'], 'cat /etc/hosts; (: >/etc/hosts) || echo no'),
+      /^on .*\n(?:.*\n)?no$/, 'a file, also in place of one that each task has')
+    await said([...options, '-v', '/var/lib/srv/made/here:/var/lib/srv/here'], ': >/var/lib/srv/here/a')
+    t.equal(await lab.out(NODE, 'ls', '/var/lib/srv/made/here'), 'a\n', 'the source of -v is made')
+    t.match(await run(...options, '--mount', 'type=bind,src=/var/lib/srv/none,dst=/var/lib/srv/here', '--', 'true'),
+      { code: 2, stderr: /invalid mount: bind source path does not exist on node1: \/var\/lib\/srv\/none/ })
+    t.match(await run(...options, '-v', '/var/lib/srv/a.conf:/var/lib/srv/here', '--', 'true'),
+      { code: 2, stderr: /\/var\/lib\/srv\/a\.conf is a file, and \/var\/lib\/srv\/here is none/ })
+  })
+
+  lab.test(`mounts upon mounts, and memory, ${kind}`, async t => {
+    const nested = ['--mount', 'type=bind,src=/var/lib/srv/away,dst=/var/lib/srv/here/deep/er', '--tmpfs', '/var/lib/srv/here:size=1m,mode=700',
+      '-v', '/var/lib/srv/a.conf:/var/lib/srv/here/conf', '-w', '/var/lib/srv/here/deep/er']
+    t.match(await said([...options, ...nested], 'cat file ../../conf; stat -c %a ../..; df -k ../.. | tail -n 1; pwd'),
+      /^outside\non .*\n700\n.* 1024 .*\n\/var\/lib\/srv\/here\/deep\/er$/)
+    // What the first hides is the source of the second.
+    t.equal(await said([...options, '--tmpfs', '/var/lib/srv', '--mount', 'type=bind,src=/var/lib/srv/away,dst=/var/lib/srv/x'],
+      'cat /var/lib/srv/x/file; ls /var/lib/srv'), 'outside\nx')
+  })
+
+  lab.test(`read-only, but for what is mounted, ${kind}`, async t => {
+    const options2 = [...options, '--read-only', '--tmpfs', '/var/lib/srv/here', '-v', 'scratch:/var/lib/opt/full']
+    t.equal(await said(options2, `for at in / /tmp /etc /var/lib/srv /var/lib/srv/here /var/lib/opt/full /dev/shm; do
+      (: >$at/.try) 2>/dev/null && { echo $at; rm $at/.try; }; done; echo >/dev/null; test -s /etc/hosts`),
+    '/var/lib/srv/here\n/var/lib/opt/full\n/dev/shm')
+    t.equal((await run(...options2, '--', 'sh', '-c', 'exit 23')).code, 23)
+    await tapmesh('volume', 'rm', 'scratch')
+  })
+
+  lab.test(`volumes outlive their tasks, ${kind}`, async t => {
+    const volume = [...options, '-v', 'data:/var/lib/opt/full']
+    const first = await said(volume, 'stat -c "%u %g %a" /var/lib/opt/full; ls /var/lib/opt/full; echo kept >/var/lib/opt/full/mine')
+    t.equal(first, kind === 'plain' ? '33 34 750' : '33 34 750\nfile', 'new ones begin as what they lie upon')
+    t.match(await said(volume, 'cat /var/lib/opt/full/*'), /kept$/)
+    t.match(await tapmesh('volume', 'ls'), /^DRIVER +VOLUME NAME\nlocal +data$/)
+    await tapmesh('run', '-d', '--name', 'user', '--network', 'mynet', ...volume, '--', 'sleep', '1000')
+    t.match(await lab.run(NODE, 'tapmesh', 'volume', 'rm', 'data'), { code: 1, stderr: /in use by task "user"/ })
+    const [{ Mountpoint }] = JSON.parse(await tapmesh('volume', 'inspect', 'data'))
+    t.equal(await lab.out(NODE, 'cat', `${Mountpoint}/mine`), 'kept\n')
+    await tapmesh('rm', '-f', 'user')
+    t.equal(await tapmesh('volume', 'rm', 'data'), 'data')
+    t.equal(await tapmesh('volume', 'ls', '-q'), '')
+  })
+
+  lab.test(`volumes without a name go with their task, if it does, ${kind}`, async t => {
+    await said([...options, '-v', '/var/lib/srv/here'], ': >/var/lib/srv/here/a')
+    t.equal(await tapmesh('volume', 'ls', '-q'), '')
+    await tapmesh('run', '-d', '--name', 'one', '--network', 'mynet', ...options, '--mount', 'dst=/var/lib/srv/here', '--', 'true')
+    await tapmesh('wait', 'one')
+    t.match(await tapmesh('volume', 'ls', '-q'), /^[0-9a-f]{64}$/)
+    await tapmesh('rm', 'one')
+    t.match(await tapmesh('volume', 'prune', '-f'), /^Deleted Volumes:\n[0-9a-f]{64}$/)
+  })
+}
+
+lab.test('links of a root file system lead nowhere else', async t => {
+  t.equal(await said(['--rootfs', BOX, '--tmpfs', '/var/lib/srv/link/new'], ': >/var/lib/srv/away/new/a; ls /var/lib/srv/away'), 'new')
+  t.equal(await lab.out(NODE, 'ls', '/var/lib/srv/away'), 'file\n')
+  await lab.sh(NODE, `rm -r ${BOX}/var/lib/srv/away`)
+})
+
+lab.test('on the host nothing is made to mount upon', async t => {
+  t.match(await run('--tmpfs', '/var/lib/srv/none', '--', 'true'),
+    { code: 2, stderr: /there is no folder \/var\/lib\/srv\/none on node1 to mount upon/ })
+  t.not((await lab.run(NODE, 'ls', '/var/lib/srv/none')).code, 0)
+})
+
+lab.test('a program may lie in a mount', async t => {
+  await lab.sh(NODE, 'mkdir -p /var/lib/srv/tools; printf "#!/bin/sh\\necho works in \\$PWD" >/var/lib/srv/tools/own; chmod 755 /var/lib/srv/tools/own')
+  for (const [kind, options] of kinds) {
+    const { stdout } = await run(...options, '-v', '/var/lib/srv/tools:/var/lib/srv/here', '-w', '/var/lib/srv/here', '--', '/var/lib/srv/here/own')
+    t.equal(stdout, 'works in /var/lib/srv/here\n', kind)
+  }
+})
+
+const tasksOf = (name: string) => lab.api<ServiceTaskView[]>(NODE, `services/${name}/tasks`)
+
+/** Waits until the one task of a service runs, and its volume says how many have begun with it. */
+async function untilBegun(t: Test, name: string, times: number): Promise<void> {
+  const [task] = await untilRunning(lab, NODE, name, 1, SETTLED_MS)
+  const text = await until(`${name} has begun ${times} times`, async () => {
+    const { stdout } = await lab.run(task!.node!.name, 'tapmesh', 'exec', task!.container!, 'cat', '/var/lib/srv/here/log')
+    const log = stdout.trim()
+    return log.split('\n').length >= times && log
+  })
+  t.equal(text, Array.from({ length: times }, () => 'begun').join('\n'))
+}
+
+lab.test('data of a service outlive an update and a restart of the daemon', async t => {
+  await tapmesh('service', 'create', '--name', 'db', '--network', 'mynet', '--mount',
+    'source=data-{{.Task.Slot}},target=/var/lib/srv/here', '--restart-delay', '1s', '--', 'sh', '-c',
+    'echo begun >>/var/lib/srv/here/log; exec sleep 1000')
+  const [{ node }] = await liveTasksOf(lab, NODE, 'db') as [ServiceTaskView]
+  const home = node!.name
+  await untilBegun(t, 'db', 1)
+  await tapmesh('service', 'update', '--force', 'db')
+  await untilBegun(t, 'db', 2)
+  await lab.daemon(home, 'kill')
+  await lab.daemon(home, 'start')
+  await untilEqual(lab)
+  await untilBegun(t, 'db', 2)
+  t.equal(await lab.tapmesh(home, 'volume', 'ls', '-q'), 'data-1')
+  await tapmesh('service', 'update', '--read-only', '--mount-add', 'type=tmpfs,target=/tmp', 'db')
+  await untilBegun(t, 'db', 3)
+  t.match(await tapmesh('service', 'inspect', '--pretty', 'db'), /Mounts:\n Target:\t\/var\/lib\/srv\/here\n  Source:\tdata-/)
+})
+
+lab.test('a slot waits for the node of its volume, and says so', async t => {
+  const [{ node }] = await liveTasksOf(lab, NODE, 'db') as [ServiceTaskView]
+  const home = node!.name
+  await tapmesh('node', 'update', '--availability', 'drain', home)
+  const pending = await until('it waits', async () =>
+    (await tasksOf('db')).find(({ state }) => state === 'pending'), SETTLED_MS)
+  t.match(pending.error, new RegExp(`^volume "data-1" is on ${home}, whose availability is "drain"; .*--constraint-add`))
+  await tapmesh('node', 'update', '--availability', 'active', home)
+  await untilBegun(t, 'db', 4)
+  await tapmesh('service', 'update', '--constraint-add', `node.hostname!=${home}`, 'db')
+  await untilBegun(t, 'db', 1)
+  await tapmesh('service', 'rm', 'db')
+})
+
+lab.test('a source that one node lacks: refused there with the reason, started elsewhere', async t => {
+  await lab.sh('node2', 'mkdir /var/lib/srv/only')
+  await tapmesh('service', 'create', '-d', '--name', 'picky', '--network', 'mynet', '--replicas', '2', '--restart-delay',
+    '2s', '--mount', 'type=bind,source=/var/lib/srv/only,target=/var/lib/srv/here', '--', 'sleep', '1000')
+  const tasks = await untilRunning(lab, NODE, 'picky', 2, SETTLED_MS)
+  t.same(tasks.map(task => task.node!.name), ['node2', 'node2'])
+  const refused = (await tasksOf('picky')).filter(({ state }) => state === 'rejected')
+  t.ok(refused.length > 0)
+  for (const task of refused) {
+    t.match(task.error, 'bind source path does not exist on node1: /var/lib/srv/only')
+    const next = tasks.find(({ slot }) => slot === task.slot)!
+    t.ok(Date.parse(next.createdAt) - Date.parse(task.stateAt) >= 1900, 'no faster than the delay')
+  }
+  await tapmesh('service', 'rm', 'picky')
+})
+
+lab.test('a daemon that is killed while it fills a volume leaves none that counts as whole', async t => {
+  await lab.sh(NODE, `mkdir -p ${BOX}/var/lib/opt/much; cd ${BOX}/var/lib/opt/much; for n in $(seq 4000); do echo $n >$n; done`)
+  const starting = lab.start(NODE, 'tapmesh', 'run', '-d', '--name', 'much', '--network', 'mynet', '--rootfs', BOX,
+    '-v', 'much:/var/lib/opt/much', '--', 'sleep', '1000')
+  await until('it copies', async () =>
+    (await lab.run(NODE, 'sh', '-c', 'ls /var/lib/tapmesh/volumes/.work/*/_data/1')).code === 0)
+  await lab.daemon(NODE, 'kill')
+  await starting.ended
+  await lab.daemon(NODE, 'start')
+  const names = (await tapmesh('volume', 'ls', '-q')).split('\n')
+  if (names.includes('much')) t.equal(await lab.sh(NODE, 'ls /var/lib/tapmesh/volumes/much/_data | wc -l'), '4000\n')
+  await until('what was left is swept', async () =>
+    (await lab.sh(NODE, 'ls /var/lib/tapmesh/volumes/.work')) === '')
+  await lab.run(NODE, 'tapmesh', 'rm', '-f', 'much')
+  t.equal(await said(['--rootfs', BOX, '-v', 'much:/var/lib/opt/much'], 'ls /var/lib/opt/much | wc -l'), '4000')
+  await tapmesh('volume', 'rm', 'much')
+})
+
+lab.test('nothing is left', async t => {
+  await until('all tasks are gone', async () => await tapmesh('ps', '-aq') === '', SETTLED_MS)
+  t.same(await kernelState(lab, NODE), before)
+})
