@@ -41,6 +41,17 @@ test('the settings of the release are still understood', t => {
   t.like(parseConfig(JSON.stringify(SETTINGS), 'x.yaml'), SETTINGS)
 })
 
+test('timers have defaults and limits, and a change needs a restart', t => {
+  const defaults = parseConfig('', 'x.yaml')
+  t.deepEqual(defaults.timers, { failureDetectionMultiplier: 1, reconcileSeconds: 10, keyRotationGapSeconds: 30 })
+  const changed = parseConfig('timers: {reconcileSeconds: 0.5}', 'x.yaml')
+  t.deepEqual(changed.timers, { ...defaults.timers, reconcileSeconds: 0.5 })
+  t.deepEqual(needsRestart(defaults, changed), ['timers.reconcileSeconds'])
+  for (const name of Object.keys(defaults.timers)) {
+    t.throws(() => parseConfig(`timers: {${name}: 0}`, 'x.yaml'), { message: new RegExp(`timers.${name}: `) })
+  }
+})
+
 const listens: [text: string, host: string | undefined][] = [
   ['192.168.56.11:9464', '192.168.56.11'], ['[fd00::1]:9464', 'fd00::1'], ['localhost:9464', 'localhost'],
   [':9464', undefined],

@@ -8,6 +8,7 @@ import { encodingOf } from '../base/encoding.ts'
 import { ConfigError } from '../base/errors.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/log.ts'
 import { tryIpv4 } from '../base/text.ts'
+import { ROTATE_GAP_MS } from '../cluster/identity/keyring.ts'
 import { REST_MS } from '../cluster/networks/ipam.ts'
 import { SENDERS_MAX } from '../kernel/io/underlay.ts'
 import { FLOWS_DEFAULT, FLOWS_MAX } from '../path/conntrack/memory.ts'
@@ -122,6 +123,14 @@ const file = z.strictObject({
     /** A freed address is not given again for so long. Set it alike on all managers. */
     restSeconds: z.number().min(1).max(86_400).default(REST_MS / 1000),
   }).default({ restSeconds: REST_MS / 1000 }),
+  timers: z.strictObject({
+    /** Multiplies the time before a silent node is doubtful, suspect and dead. Use one value on all nodes. */
+    failureDetectionMultiplier: z.number().min(1).max(60).default(1),
+    /** How often the daemon compares devices, routes, rules and mounts with what they should be. */
+    reconcileSeconds: z.number().min(0.5).max(3600).default(10),
+    /** Shortest time between two key rotations. */
+    keyRotationGapSeconds: z.number().min(1).max(3600).default(ROTATE_GAP_MS / 1000),
+  }).prefault({}),
   /** How tasks reach what is outside of the cluster: a network between each and its host. */
   wayOut: z.strictObject({
     enabled: yesNo.default(true),
@@ -156,6 +165,7 @@ export type Config = Readonly<{
   paths: { run: string; state: string; socket: string; pidFile: string }
   log: File['log']
   addresses: File['addresses']
+  timers: File['timers']
   wayOut: File['wayOut']
   docker: File['docker']
   tasks: File['tasks']
@@ -187,7 +197,7 @@ export function parseConfig(text: string, where: string): Config {
     const faults = result.error.issues.map(issue => faultText(issue))
     throw new ConfigError(`${where}: ${faults.join('; ')}`, { path: where, faults: faults.length })
   }
-  const { node, underlay, mesh, plane, paths, log, addresses, wayOut, docker, tasks, metrics } = result.data
+  const { node, underlay, mesh, plane, paths, log, addresses, timers, wayOut, docker, tasks, metrics } = result.data
   return {
     node: { name: node.name ?? hostname() },
     underlay: { ...underlay, sourcePorts: sourcePortsOf(result.data, where) },
@@ -196,6 +206,7 @@ export function parseConfig(text: string, where: string): Config {
     paths: { ...paths, socket: `${paths.run}/tapmesh.sock`, pidFile: `${paths.run}/tapmesh.pid` },
     log,
     addresses,
+    timers,
     wayOut,
     docker,
     tasks,
@@ -214,7 +225,7 @@ function sourcePortsOf({ underlay, plane: { workers } }: File, where: string): n
 
 /** What of a changed configuration only a restart brings: the paths of the values, dotted. */
 export function needsRestart(before: Config, after: Config): string[] {
-  const parts = ['node', 'underlay', 'mesh', 'plane', 'paths', 'addresses', 'wayOut', 'docker'] as const
+  const parts = ['node', 'underlay', 'mesh', 'plane', 'paths', 'addresses', 'timers', 'wayOut', 'docker'] as const
   return parts.flatMap(part => {
     const old = before[part] as Record<string, unknown>
     const now = after[part] as Record<string, unknown>

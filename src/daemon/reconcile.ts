@@ -9,7 +9,6 @@ import type { TaskRecord } from './storage/state.ts'
 import { configureEndpoint, netnsOf } from './tasks/endpoints.ts'
 import type { Tasks } from './tasks/tasks.ts'
 
-export const RECONCILE_MS = 10_000
 /** Most of the time a task waits for answers of the kernel, so others are taken up meanwhile. */
 const RECOVERED_AT_ONCE = 8
 /** Of more tasks than these, all get their frames and names first, and are reconciled once the daemon answers. */
@@ -97,7 +96,7 @@ export class Reconciler {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#ask(), RECONCILE_MS)
+    this.#timer = setInterval(() => this.#ask(), this.#core.config.timers.reconcileSeconds * 1000)
     if (this.#core.state.tasks.length > THOROUGH_TASKS_MAX) this.soon()
   }
 

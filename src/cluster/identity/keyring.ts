@@ -141,9 +141,9 @@ export function rotationDueMs(ring: KeyRing): number {
 }
 
 /** Milliseconds until a rotation on command may be made; 0: now. */
-export function rotationWaitMs(ring: KeyRing, nowMs: number): number {
+export function rotationWaitMs(ring: KeyRing, nowMs: number, gapMs = ROTATE_GAP_MS): number {
   const sinceMs = nowMs - ring.rotatedAtMs
-  return sinceMs < 0 || sinceMs >= ROTATE_GAP_MS ? 0 : ROTATE_GAP_MS - sinceMs
+  return sinceMs < 0 || sinceMs >= gapMs ? 0 : gapMs - sinceMs
 }
 
 /** One manager rotates when it is due: of those alive the one with the lowest id. */

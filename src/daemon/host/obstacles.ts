@@ -17,8 +17,6 @@ import { needsOf } from './needs.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
 
-/** How often the host is looked at. */
-export const OBSTACLES_LOOK_MS = 10_000
 /** Who asks for the state is told what was so at most this long ago, if it can be had in time. */
 const FRESH_MS = 1000
 /** Of a subnet, as the first task has it. */
@@ -50,7 +48,7 @@ export class Obstacles {
   }
 
   start(): void {
-    this.#timer = setInterval(() => void this.look(), OBSTACLES_LOOK_MS)
+    this.#timer = setInterval(() => void this.look(), this.#parts.core.config.timers.reconcileSeconds * 1000)
     this.#timer.unref()
     void this.look()
   }

@@ -10,8 +10,6 @@ import {
 } from '../records/shapes.ts'
 import { portKey, type Steered } from './steered-ports.ts'
 
-/** How often the ports of this machine are looked at. */
-export const PORTS_LOOK_MS = 10_000
 /** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
 const PORT_OF_THE_MOMENT = 32_768
 
@@ -45,7 +43,7 @@ export class HostPorts {
     if (link === this.#link) return
     this.#link = link
     clearInterval(this.#timer)
-    this.#timer = setInterval(() => this.#look(link), PORTS_LOOK_MS)
+    this.#timer = setInterval(() => this.#look(link), this.#core.config.timers.reconcileSeconds * 1000)
     this.#timer.unref()
     this.#look(link)
   }

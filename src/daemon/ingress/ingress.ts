@@ -19,8 +19,6 @@ import { IngressErrors } from './errors.ts'
 import { IngressPorts } from './ports.ts'
 import { type Steered, steeredRanges } from './steered-ports.ts'
 
-/** How often the kernel is looked at: it may have lost a rule, or a port to a program. */
-export const INGRESS_LOOK_MS = 10_000
 /** After a failure: a device that workers have not let go of yet, most times. */
 const RETRY_MS = 300
 
@@ -61,7 +59,8 @@ export class Ingress {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.look(), INGRESS_LOOK_MS)
+    // The kernel may have lost a rule, or a program may have taken a port.
+    this.#timer = setInterval(() => this.look(), this.#parts.core.config.timers.reconcileSeconds * 1000)
     this.#timer.unref()
     // Whoever moves an address here, as keepalived does, wants to be answered at once.
     this.#unwatch = this.#parts.core.addressWatch.listen(({ address }) => {

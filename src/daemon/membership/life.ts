@@ -76,6 +76,7 @@ export class ClusterLife implements ClusterLink {
       label: identity.cluster.id, keys: this.trust.meshKeys(), address: this.address,
       isAddressAbsent: core.underlay === NO_UNDERLAY, store: this.#keeper, clock,
       log: log.child({ room: 'cluster' }),
+      failureDetectionMultiplier: core.config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
       onTls: socket => this.trust.accept(socket),
       onOther: octets => this.reachCaller.hear(octets),

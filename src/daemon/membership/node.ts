@@ -13,6 +13,7 @@ import { RateLimitedLog } from '../../base/rate-limited-log.ts'
 import { formatMeshAddress, type MeshAddress, sameAddress } from '../../cluster/mesh/address.ts'
 import { MeshDriver } from '../../cluster/mesh/driver.ts'
 import type { MeshKeys, MeshNews } from '../../cluster/mesh/events.ts'
+import { failureDetectionTimings } from '../../cluster/mesh/failure-detection.ts'
 import { Mesh } from '../../cluster/mesh/mesh.ts'
 import { STREAMS_MAX } from '../../cluster/mesh/transport.ts'
 import { NodeTransport } from '../../cluster/mesh/transport.node.ts'
@@ -41,6 +42,8 @@ type ClusterNodeParts = Readonly<{
   /** It keeps rows also while the disk does not take them: saving never fails. */
   store: Pick<Store, 'epoch' | 'restored' | 'save'>
   clock: Clock
+  /** See `failureDetectionTimings`; absent: 1. */
+  failureDetectionMultiplier?: number
   log: Log
   /** Why a row that came from elsewhere is not taken; null when it is. */
   check: (row: Row) => string | null
@@ -92,6 +95,7 @@ export class ClusterNode {
       epoch, meta: encodeMeta({ id: nodeId, epoch }), label, keys,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
       hasKeepAlive: member => decodeMeta(member.meta) !== null,
+      ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
     })
     const limited = (sentence: string) => new RateLimitedLog(parts.log, clock, sentence)
     this.#crowded = limited('all streams of gossip are taken, most of them by one address')

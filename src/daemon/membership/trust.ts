@@ -198,13 +198,17 @@ export class ClusterTrust {
     return this.token(role)
   }
 
+  #rotationGapMs(): number {
+    return this.#host.core.config.timers.keyRotationGapSeconds * 1000
+  }
+
   /** @throws ConflictError on a worker, in an insecure cluster, too soon after the last time */
   rotateKeys(): void {
     this.#cluster.checkManager('rotate keys')
     const { cluster, ring } = this.#identity
     if (cluster.insecure) throw new ConflictError('this cluster has no keys: it is insecure')
     const wallMs = this.#host.clock.wallMs()
-    const waitMs = rotationWaitMs(ring, wallMs)
+    const waitMs = rotationWaitMs(ring, wallMs, this.#rotationGapMs())
     if (waitMs > 0) {
       throw new ConflictError('the keys were rotated a moment ago, and every node must have them '
         + `before the next; try again in ${Math.ceil(waitMs / 1000)} s`, { waitMs })
@@ -413,7 +417,7 @@ export class ClusterTrust {
     try {
       if (isReplacementDue(ring, this.revocations.removedMembers)) return this.#replaceKeys()
       const isDue = wallMs >= rotationDueMs(ring) || this.revocations.isOpenToAny(ring)
-      if (isDue && rotationWaitMs(ring, wallMs) === 0) this.rotateKeys()
+      if (isDue && rotationWaitMs(ring, wallMs, this.#rotationGapMs()) === 0) this.rotateKeys()
     } catch (error) {
       // Perhaps the disk is full. It stays due, and what else is to be done does not wait for it.
       this.#notRenewed(error as Error)

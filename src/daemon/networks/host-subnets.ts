@@ -18,9 +18,6 @@ import type { ClusterRecords } from '../records/records.ts'
 import { encodeRow, nodeKey, TABLE_SUBNETS } from '../records/shapes.ts'
 import type { NetworkRecord } from '../storage/state.ts'
 
-/** How often the routes of this machine are looked at. */
-const SUBNETS_LOOK_MS = 10_000
-
 /**
  * What this machine uses: its addresses and routes, each with the reason. A route to a single task
  * is no subnet of its own: it lies in that of the gateway's device.
@@ -84,7 +81,7 @@ export class HostSubnets {
     if (link === this.#link) return this.#compare(link)
     this.#link = link
     clearInterval(this.#timer)
-    this.#timer = setInterval(() => void this.#look(link), SUBNETS_LOOK_MS)
+    this.#timer = setInterval(() => void this.#look(link), this.#core.config.timers.reconcileSeconds * 1000)
     this.#timer.unref()
     void this.#look(link)
   }

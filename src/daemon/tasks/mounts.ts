@@ -14,8 +14,6 @@ import { netnsOf } from './endpoints.ts'
 import { mountedFiles, taskDirectory } from './files.ts'
 import { HOST_ROOT, inRoot } from './rootfs.ts'
 
-/** For what was not seen to change, and for root file systems of tasks, which are not watched. */
-const MOUNTS_LOOK_MS = 10_000
 const LINKS_MAX = 40
 
 export type MountedTask = Readonly<{
@@ -48,7 +46,7 @@ export class TaskMounts {
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.look(), MOUNTS_LOOK_MS)
+    this.#timer = setInterval(() => this.look(), this.#core.config.timers.reconcileSeconds * 1000)
     this.look()
   }
 

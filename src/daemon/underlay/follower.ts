@@ -15,8 +15,6 @@ import { moveTunnels } from './advertise.ts'
 
 /** A change of address is often two: the old one goes, the new one comes. */
 const GATHER_MS = 100
-/** How often the addresses are looked at without a word of the kernel, which may get lost. */
-const LOOK_MS = 10_000
 
 export type UnderlayFollowerParts = Readonly<{
   core: Core
@@ -91,7 +89,8 @@ export class UnderlayFollower {
       }
     } finally {
       this.#isLooking = false
-      this.#lookIn(LOOK_MS)
+      // Address notifications from the kernel can be lost.
+      this.#lookIn(this.#parts.core.config.timers.reconcileSeconds * 1000)
     }
   }
 
