@@ -7,6 +7,7 @@ export default {
   extensions: ['ts'],
   files: ['{src,scripts,bench}/**/*.test.ts'],
   workerThreads: false,
-  timeout: '2m',
+  require: ['./scripts/test.d/record-time.ts'],
+  timeout: '5m',
   sortTestFiles: (one, other) => rank(one) - rank(other),
 }

@@ -4,7 +4,6 @@ import { cpus, loadavg, release, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { AbsentError } from '../../src/base/errors.ts'
 import { exec } from '../../src/base/exec.ts'
-import type { Subject } from '../tunnel/subjects.ts'
 import { systemCallNs, wakeMicros } from './waking.ts'
 
 export type Machine = Readonly<{
@@ -28,7 +27,7 @@ const NEEDS: Readonly<Record<string, string>> = {
 }
 
 /** @throws AbsentError that names everything that is missing at once */
-export function checkMachine(subjects: readonly Pick<Subject, 'needs'>[]): void {
+export function checkMachine(subjects: readonly { needs: typeof NEEDS }[]): void {
   if (process.getuid?.() !== 0) {
     throw new AbsentError('the bench makes network namespaces: run it as root')
   }
@@ -67,7 +66,7 @@ export function loadNow(): number {
 }
 
 export async function versionsOf(
-  subjects: readonly Pick<Subject, 'name' | 'version'>[],
+  subjects: readonly { name: string; version(): Promise<string> }[],
 ): Promise<Record<string, string>> {
   const said: Record<string, string> = {
     Debian: readFileSync('/etc/debian_version', 'utf8').trim(),

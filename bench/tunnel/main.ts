@@ -32,6 +32,7 @@ const RESULTS = join(import.meta.dirname, '..', 'results')
 const HELP = `bench/run: measure tapmesh beside the kernel's own VXLAN device.
 
 Usage: bench/run [options]
+       bench/run --check [FILE…]   check the latency and throughput bounds in bench/bounds
 
   -q, --quick            about five minutes: the rows that have bars, others once
       --smoke            seconds: does every row of the references give a sane number?

@@ -1,19 +1,27 @@
-// A lab for one test file: up before its first test, gone after its last (docs/LAB.md).
+// The lab of a test process: up before its first test, removed after its last (docs/LAB.md).
 import { spawn, type ChildProcess } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { type Client, makeClient, type NetworkCreate, type TaskRun } from '../../src/api/client.ts'
+import { askJson } from '../../src/api/http-client.ts'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
+import type { Config } from '../../src/daemon/config.ts'
 import type { StatusView, TaskView } from '../../src/daemon/views.ts'
 import { isProcess } from '../../src/kernel/process/processes.ts'
 import { lacking, type Needs } from './needs.ts'
+import { removeObjects } from './reset.ts'
 import { Running } from './running.ts'
+import { DEADLINE_MS } from './wait.ts'
 
 /** This working tree. */
 export const ROOT = join(import.meta.dirname, '..', '..')
 /** Where the API of a node answers. */
 export const SOCKET = '/run/tapmesh/tapmesh.sock'
+const CONFIG = '/etc/tapmesh/tapmesh.yaml'
+/** A daemon that other tests starve of CPU must not be declared dead. */
+const TEST_TIMERS: Timers = { failureDetectionMultiplier: 20 }
 const LAST_LINES = 25
 const UP_TIMEOUT_MS = 240_000
 /** As scripts/lab has them. */
@@ -22,6 +30,7 @@ const ENTER = join(ROOT, 'scripts', 'lab.d', 'enter')
 
 /** How the nodes know each other: docs/LAB.md. */
 export type Peers = 'cluster' | 'vteps' | 'none'
+export type Timers = Partial<Config['timers']>
 export type LabOptions = Readonly<{
   nodes: number
   peers?: Peers
@@ -32,14 +41,24 @@ export type LabOptions = Readonly<{
   registry?: boolean
   /** Whose daemons and commands run in the hosts: of this working tree, or of another one. */
   tree?: string
+  /**
+   * The `timers` setting of every daemon that this object starts. Failure detection is 20 times slower than in
+   * production unless this overrides it. false: no such setting, as for another `tree`.
+   */
+  timers?: Timers | false
 }>
 
-/** A lab for the file that calls this. */
+/** The lab of the previous file in this process. */
+let previous: Lab | undefined
+
+/** A lab for the calling file. Files that run in one process share it: scripts/test.d/tiers.ts. */
 export function useLab(options: LabOptions): Lab {
   const lab = new Lab(options)
   if (lab.lacks !== false) return lab
-  t.before(() => lab.up())
-  t.teardown(() => lab.down())
+  const before = previous
+  previous = lab
+  t.before(() => before === undefined ? lab.up() : lab.takeOver(before))
+  if (before === undefined) t.teardown(() => previous!.down())
   return lab
 }
 
@@ -53,8 +72,7 @@ function downAfter(pid: number, name: string): ChildProcess {
 
 /** Without what tap adds to every Node that a test starts: a lab runs as it does elsewhere. */
 const PLAINLY = ['env', '-u', 'NODE_OPTIONS']
-/** Tests beside this one are not to make a restart so slow that the node is called dead. */
-const scriptOf = (tree: string): string[] => [...PLAINLY, 'LAB_START_NICE=-8', join(tree, 'scripts', 'lab')]
+const scriptOf = (tree: string): string[] => [...PLAINLY, join(tree, 'scripts', 'lab')]
 
 /** All of a process are one lab: another `tree` finds the same hosts. */
 export class Lab {
@@ -64,17 +82,21 @@ export class Lab {
   readonly #tree: string
   readonly #script: readonly string[]
   readonly #up: readonly string[]
+  readonly #peers: Peers | null
+  readonly #timers: Timers | false
   readonly #running: Running[] = []
   #guard: ChildProcess | undefined
+  #hasFailed = false
 
   /** Without a word about peers, each node is told the VTEPs of the others. */
-  constructor(
-    { nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, tree = ROOT }: LabOptions,
-  ) {
+  constructor({
+    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, tree = ROOT, timers = tree === ROOT && {},
+  }: LabOptions) {
     this.#tree = tree
     this.#script = scriptOf(tree)
-    this.#up = ['up', '--nodes', String(nodes), ...daemons ? ['--peers', peers] : ['--no-daemon'],
-      ...registry ? ['--registry'] : []]
+    this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : []]
+    this.#peers = daemons ? peers : null
+    this.#timers = timers && { ...TEST_TIMERS, ...timers }
     this.lacks = lacking(needs)
     this.nodes = Array.from({ length: nodes }, (_, i) => `node${i + 1}`)
   }
@@ -85,14 +107,16 @@ export class Lab {
       try {
         await body(t)
       } catch (error) {
-        await this.#tellLastLines(t)
+        await this.#noteFailure(t)
         throw error
       }
+      if (!t.passing()) await this.#noteFailure(t)
     })
   }
 
-  /** They go with the lab, and may be all that says why a daemon has ended. */
-  async #tellLastLines(t: Test): Promise<void> {
+  /** Prints the end of each daemon's log, which is deleted with the lab. */
+  async #noteFailure(t: Test): Promise<void> {
+    this.#hasFailed = true
     for (const node of this.nodes) {
       const log = await this.log(node).catch(String)
       for (const line of log.trim().split('\n').slice(-LAST_LINES)) t.comment(`${node}: ${line}`)
@@ -106,7 +130,38 @@ export class Lab {
 
   async up(): Promise<void> {
     this.guard()
-    await this.#lab([...this.#up], UP_TIMEOUT_MS)
+    await this.#lab([...this.#up, '--no-daemon'], UP_TIMEOUT_MS)
+    for (const node of this.nodes) this.#writeTimers(node)
+    if (this.#peers !== null) await this.#lab([...this.#up, '--peers', this.#peers], UP_TIMEOUT_MS)
+  }
+
+  /**
+   * Continues with the hosts and daemons of the previous file, without the objects that it created. After a failure
+   * the lab is rebuilt, so that one failure does not cause others.
+   */
+  async takeOver(other: Lab): Promise<void> {
+    const shapeOf = (lab: Lab) => JSON.stringify([lab.#up, lab.#peers, lab.#timers])
+    if (shapeOf(this) !== shapeOf(other)) {
+      throw new Error(`files that share a lab need the same options: ${shapeOf(other)} and ${shapeOf(this)}`)
+    }
+    if (other.#hasFailed) return other.down().then(() => this.up())
+    this.#guard = other.#guard
+    await Promise.all(other.#running.map(one => one.stop('SIGKILL')))
+    await removeObjects(this.nodes.map(node => this.client(node)))
+  }
+
+  /** The setting is the file's first line, so tests can still append to the last section. */
+  #writeTimers(node: string): void {
+    const path = this.path(node, CONFIG)
+    const rest = readFileSync(path, 'utf8').replace(/^timers: .*\n/, '')
+    writeFileSync(path, this.#timers === false ? rest : `timers: ${JSON.stringify(this.#timers)}\n${rest}`)
+  }
+
+  /** Where this process finds a file of a host. */
+  path(host: string, path: string): string {
+    const pid = this.#initOf(host)
+    if (pid === null) throw new Error(`host ${host} of lab ${this.name} is not running`)
+    return `/proc/${pid}/root${path}`
   }
 
   async down(): Promise<void> {
@@ -118,6 +173,7 @@ export class Lab {
 
   /** Start, stop, kill or restart the daemon of a node, and wait until that is done. */
   async daemon(node: string, what: 'start' | 'stop' | 'kill' | 'restart'): Promise<void> {
+    if (what.endsWith('start')) this.#writeTimers(node)
     await this.#lab(['daemon', node, what], UP_TIMEOUT_MS)
   }
 
@@ -142,7 +198,7 @@ export class Lab {
 
   /** Run a command to its end; it may fail. */
   run(where: string, ...command: string[]): Promise<ExecResult> {
-    return exec(this.words(where, command))
+    return exec(this.words(where, command), 2 * DEADLINE_MS)
   }
 
   /** Run a command that must not fail; answers its stdout. */
@@ -168,11 +224,14 @@ export class Lab {
     return (await this.out(node, 'tapmesh', ...words)).trim()
   }
 
-  /** What the API of a node answers; a program's way in, and quicker than a command. */
+  /** The typed API client of a node. Use it instead of `tapmesh` unless the CLI is under test. */
+  client(node: string): Client {
+    return makeClient({ socketPath: this.path(node, SOCKET), timeoutMs: DEADLINE_MS })
+  }
+
+  /** The response to GET /v1/PATH. */
   async api<T>(node: string, path: string): Promise<T> {
-    const url = `http://tapmesh/v1/${path}`
-    return JSON.parse(await this.out(node, 'curl', '-s', '--fail-with-body', '--max-time', '10',
-      '--unix-socket', SOCKET, url)) as T
+    return await askJson(this.path(node, SOCKET), { method: 'GET', path: `/v1/${path}`, timeoutMs: DEADLINE_MS }) as T
   }
 
   status(node: string): Promise<StatusView> {
@@ -192,18 +251,19 @@ export class Lab {
   }
 
   /** The same network, under the same name, on some nodes. */
-  async createNetwork(name: string, nodes: readonly string[], ...options: string[]): Promise<void> {
-    for (const node of nodes) await this.tapmesh(node, 'network', 'create', ...options, name)
+  async createNetwork(name: string, nodes: readonly string[], options: Partial<NetworkCreate> = {}): Promise<void> {
+    for (const node of nodes) await this.client(node).createNetwork({ name, ...options })
   }
 
-  /** Start a task and leave it. @returns its id */
+  /** Starts a task. @param network "NAME" or "NAME,ip=ADDRESS" @returns its id */
   runTask(node: string, name: string, network: string, ...command: string[]): Promise<string> {
-    return this.tapmesh(node, 'run', '-d', '--name', name, '--network', network, '--', ...command)
+    return this.bareTask(node, name, network, { command })
   }
 
-  /** A namespace without a process, as `run` makes it. @param words further options of `run` */
-  bareTask(node: string, name: string, network: string, ...words: string[]): Promise<string> {
-    return this.tapmesh(node, 'run', '-d', '--name', name, '--network', network, ...words)
+  /** A namespace without a process, unless `options` has a command. @returns its id */
+  async bareTask(node: string, name: string, network: string, options: Partial<TaskRun> = {}): Promise<string> {
+    const [which = '', address] = network.split(',ip=')
+    return (await this.client(node).runTask({ name, networks: [{ network: which, address }], ...options })).id
   }
 
   /** The first process of a host; null: there is none. */

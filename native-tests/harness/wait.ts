@@ -2,20 +2,18 @@
 import { setTimeout as pause } from 'node:timers/promises'
 
 const LOOK_EVERY_MS = 20
-/**
- * A look is a few processes. Beside other tests, what has taken long is looked for less often: they need the
- * processors, and so does what is waited for.
- */
-const LOOK_EVERY_MAX_MS = process.env['TEST_BESIDE'] === undefined ? LOOK_EVERY_MS : 300
+/** The polling interval grows with the wait, which leaves the CPU to what is being waited for. */
+const LOOK_EVERY_MAX_MS = 250
 const LOOKS_PER_AGE = 8
-export const SOON_MS = 15_000
+/** Detects a hang. It is no bound on speed: those are in bench/bounds. */
+export const DEADLINE_MS = 60_000
 
 /**
  * Look again and again until `look` answers something that is not false, null or undefined.
  * @throws Error that says what did not come, and what was seen last
  */
 export async function until<T>(what: string, look: () => T | false | null | undefined
-  | Promise<T | false | null | undefined>, timeoutMs = SOON_MS): Promise<T> {
+  | Promise<T | false | null | undefined>, timeoutMs = DEADLINE_MS): Promise<T> {
   const beganMs = performance.now()
   for (;;) {
     const seen = await look()
@@ -28,7 +26,7 @@ export async function until<T>(what: string, look: () => T | false | null | unde
 
 /** Settles as `promise` does, or throws when the time is over. */
 export async function within<T>(
-  what: string, promise: Promise<T>, timeoutMs = SOON_MS,
+  what: string, promise: Promise<T>, timeoutMs = DEADLINE_MS,
 ): Promise<T> {
   const late = Promise.withResolvers<never>()
   const timer = setTimeout(
@@ -50,7 +48,7 @@ export async function quiet(what: string, count: () => number, quietMs: number):
       sinceMs = performance.now()
     }
     return performance.now() - sinceMs >= quietMs
-  }, SOON_MS + quietMs)
+  }, DEADLINE_MS + quietMs)
 }
 
 /** Wait until two looks in a row see the same. @returns what they saw */

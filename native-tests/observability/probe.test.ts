@@ -15,7 +15,7 @@ const lab = useLab({ nodes: 3, peers: 'cluster',
   needs: { tools: ['nft', 'ping', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
 const tree = useRelease(lab.lacks === false)
 /** A look takes two seconds until it is sure. A busy machine takes longer. */
-const SOON_MS = 20_000
+const DEADLINE_MS = 20_000
 const [NEAR, FAR] = ['node1', 'node3'] as const
 const CLOSED = 'node1 -> node3: UDP 4789 is closed, 7946 is open. Their tasks cannot speak. Open it on node3.'
 const LOGGED = 'frames do not get through between two nodes'
@@ -31,7 +31,7 @@ async function untilWays(node: string, other: string, wanted: string): Promise<v
   await until(`${node} sees the ways to ${other} as ${wanted}`, async () => {
     seen = await ways(node, other)
     return seen === wanted
-  }, SOON_MS).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
+  }, DEADLINE_MS).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
 }
 
 /** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
@@ -52,7 +52,7 @@ async function findings(): Promise<readonly Finding[]> {
 }
 
 const untilSilent = (): Promise<unknown> =>
-  until('the doctor finds nothing', async () => (await findings()).length === 0, SOON_MS)
+  until('the doctor finds nothing', async () => (await findings()).length === 0, DEADLINE_MS)
 
 /** The doctor says all of these, each of its node; answers what mends them. */
 async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]): Promise<string[]> {
@@ -62,7 +62,7 @@ async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]
   await until('the doctor says it', async () => {
     all = await findings()
     return wanted.every(find)
-  }, SOON_MS).catch(error => t.fail(String(error), { found: all }))
+  }, DEADLINE_MS).catch(error => t.fail(String(error), { found: all }))
   return wanted.map(one => find(one)?.mend ?? '')
 }
 

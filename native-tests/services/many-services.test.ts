@@ -22,7 +22,7 @@ const GROWTH_KB = 98_304
 /** Networks and services that two nodes create at once. */
 const SAME = 50
 const REST_SECONDS = 1
-const SOON_MS = 30_000
+const DEADLINE_MS = 30_000
 const ROOT = '/var/lib/box'
 const FILE_MAX_MS = 480_000
 
@@ -75,7 +75,7 @@ lab.test('three nodes, which let an address rest for a second only', async t => 
 lab.test('B10: the VIP is the first address after the gateway, and tasks follow it', async t => {
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'first', '--network', 'mynet',
     '--replicas', '2', '--', 'sleep', '10000')
-  await untilRunning(lab, 'node1', 'first', 2, SOON_MS)
+  await untilRunning(lab, 'node1', 'first', 2, DEADLINE_MS)
   const [first] = (await servicesOf(lab, 'node2')).filter(({ name }) => name === 'first')
   t.same(first!.vips.map(({ address }) => address), ['10.0.1.2/24'])
   for (const place of await placesOf('first')) {
@@ -140,7 +140,7 @@ lab.test('from service create to the first ping by name', async t => {
     const beganMs = Date.now()
     await lab.tapmesh('node1', 'service', 'create', '-d', '--name', `quick${n}`, '--network',
       'mynet', '--', 'sleep', '10000')
-    const answered = await until('it is pinged', () => /\d{13}/.exec(pinging.stdout)?.[0], SOON_MS)
+    const answered = await until('it is pinged', () => /\d{13}/.exec(pinging.stdout)?.[0], DEADLINE_MS)
     tookMs.push(Number(answered) - beganMs)
   }
   t.comment(`answered after ${tookMs.join(', ')} ms`)
@@ -157,7 +157,7 @@ lab.test('--runtime crun: tasks of a service in a root file system of their own'
   const logs = await until('both have spoken', async () => {
     const text = await lab.tapmesh('node3', 'service', 'logs', 'box')
     return text.match(/\| +1 sh$/gm)?.length === 2 && text
-  }, SOON_MS)
+  }, DEADLINE_MS)
   t.match(logs, /\| \/bin$/m)
   t.notMatch(logs, /\| \/home$/m)
   const [place] = await placesOf('box')
@@ -165,7 +165,7 @@ lab.test('--runtime crun: tasks of a service in a root file system of their own'
     /Name:\s+hello/)
   await lab.tapmesh('node1', 'service', 'rm', 'box')
   await until('nothing of it is left', async () =>
-    JSON.stringify(await kernelState(lab, 'node1')) === JSON.stringify(before), SOON_MS)
+    JSON.stringify(await kernelState(lab, 'node1')) === JSON.stringify(before), DEADLINE_MS)
 })
 
 lab.test(`two nodes create ${SAME} networks and services at once: all end equal`, async t => {
@@ -174,7 +174,7 @@ lab.test(`two nodes create ${SAME} networks and services at once: all end equal`
     await ask(node, 'POST', names('same', SAME).map((name, n) => ['services',
       { name, replicas: 0, command: ['sleep', '1000'], networks: [{ network: `net${n}` }] }]))
   }))
-  await untilEqual(lab, lab.nodes, SOON_MS)
+  await untilEqual(lab, lab.nodes, DEADLINE_MS)
   const seen = await Promise.all(lab.nodes.map(async node => {
     const networks = (await lab.api<NetworkView[]>(node, 'networks'))
       .filter(({ scope }) => scope === 'swarm')
@@ -194,8 +194,8 @@ lab.test(`two nodes create ${SAME} networks and services at once: all end equal`
   await until('they use the networks no more', async () => {
     await ask('node3', 'DELETE', names('net', SAME).map(name => [`networks/${name}`]))
     return (await lab.status('node3')).networks.length === 1
-  }, SOON_MS)
-  await untilEqual(lab, lab.nodes, SOON_MS)
+  }, DEADLINE_MS)
+  await untilEqual(lab, lab.nodes, DEADLINE_MS)
 })
 
 /** Also none that has ended. */
@@ -216,7 +216,7 @@ async function restartOne(t: Test): Promise<void> {
   await lab.daemon('node2', 'start')
   const { plane } = await lab.status('node2')
   await untilWhole(lab)
-  await untilEqual(lab, lab.nodes, SOON_MS)
+  await untilEqual(lab, lab.nodes, DEADLINE_MS)
   t.same(await sleepers(), before, 'none has ended, and none was started')
   // Of two nodes that claim a slot at once one ends its task, which stays in the list.
   const task = (await lab.api<TaskView[]>('node2', 'tasks')).findLast(({ service, state }) => service !== null && state === 'running')
@@ -277,7 +277,7 @@ lab.test(`${SERVICES} services of ${REPLICAS} tasks come up and go away, and lea
     const { id } = (await lab.status('node1')).networks.find(({ name }) => name === 'large')!
     await until('all addresses are free again', async () =>
       (await rowsOf(lab, 'node2', 'lease')).filter(({ deleted, key }) =>
-        !deleted && key.startsWith(`${id}/`)).length <= 1, SOON_MS)
+        !deleted && key.startsWith(`${id}/`)).length <= 1, DEADLINE_MS)
     const { endpoints } = await lab.status('node1')
     t.equal(endpoints.filter(({ network }) => network === 'large').length, 0)
     await lab.tapmesh('node1', 'network', 'rm', 'large')

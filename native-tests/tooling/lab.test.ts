@@ -10,7 +10,7 @@ const NAME = `a${process.pid.toString(36)}`
 const OTHER = `b${process.pid.toString(36)}`
 const STATE_ROOT = '/run/tapmesh-lab'
 const UP_MAX_MS = 10_000
-const SOON_MS = 5_000
+const DEADLINE_MS = 5_000
 
 const lab = (...words: string[]) => exec([LAB, ...words, '--name', NAME])
 const run = (host: string, ...command: string[]) =>
@@ -36,7 +36,7 @@ function dwellers(netNamespaces: readonly string[]): string[] {
 }
 
 async function soon(holds: () => boolean | Promise<boolean>): Promise<boolean> {
-  const deadlineMs = Date.now() + SOON_MS
+  const deadlineMs = Date.now() + DEADLINE_MS
   while (!await holds()) {
     if (Date.now() > deadlineMs) return false
     await wait(20)

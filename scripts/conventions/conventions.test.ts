@@ -36,7 +36,7 @@ test('the tree: imports close no circle', t => {
 })
 
 test('every file that docs/ARCHITECTURE.md names is there', t => {
-  const page = readFileSync(posix.join(SRC, '../../docs/ARCHITECTURE.md'), 'utf8')
+  const page = readFileSync(posix.join(SRC, '../docs/ARCHITECTURE.md'), 'utf8')
   const there = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).map(path => `/src/${path}`)
   const named = [...page.matchAll(/(?<![\w./-])[\w/.-]+\.(?:ts|sh)\b/g)].map(([path]) => path)
   t.true(named.length > 100)

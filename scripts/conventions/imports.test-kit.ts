@@ -73,7 +73,7 @@ export function importFaults({ path, text }: Source): string[] {
 
 function relativeFault(written: string, target: string): string | undefined {
   if (!/\.(?:tsx?|json)$/.test(written)) return 'a relative import ends in .ts'
-  if (target.startsWith('..') && target !== '../../package.json') return 'that is outside of src'
+  if (target.startsWith('..') && target !== '../package.json') return 'that is outside of src'
   return undefined
 }
 

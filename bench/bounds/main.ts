@@ -1,0 +1,39 @@
+// Entry of bench/run --check: runs the *.check.ts files one at a time and prints each value with its bound.
+import { globSync } from 'node:fs'
+import { runNative } from '../../scripts/test.d/native.ts'
+import { ROOT } from '../../scripts/test.d/program.ts'
+import { failureText, resultLine, totals } from '../../scripts/test.d/report.ts'
+import type { Result } from '../../scripts/test.d/tap.ts'
+import { AbsentError, UsageError } from '../../src/base/errors.ts'
+import { enter } from '../common/entry.ts'
+import { takeLock } from '../common/lock.ts'
+
+const MEASURED = /(?<=^# measured ).*/gm
+
+async function main(): Promise<number> {
+  const filters = process.argv.slice(2)
+  const all = globSync('bench/bounds/*.check.ts', { cwd: ROOT }).sort()
+  const unmatched = filters.find(filter => !all.some(file => file.includes(filter)))
+  if (unmatched !== undefined) {
+    throw new UsageError(`no file in bench/bounds matches "${unmatched}"; see bench/run --help`)
+  }
+  if (process.getuid?.() !== 0) throw new AbsentError('the checks create network namespaces; run them with sudo')
+  const unlock = await takeLock()
+  const results: Result[] = []
+  for (const file of all.filter(one => filters.length === 0 || filters.some(filter => one.includes(filter)))) {
+    await runNative([file], report => {
+      for (const result of report.results) {
+        console.log(resultLine(result))
+        for (const [line] of result.text.matchAll(MEASURED)) console.log(`             ${line}`)
+      }
+      results.push(...report.results)
+    })
+  }
+  await unlock()
+  const failed = results.filter(({ outcome }) => outcome === 'failed')
+  for (const result of failed) console.log(failureText(result))
+  console.log(`\n${totals(results)}`)
+  return failed.length > 0 ? 1 : 0
+}
+
+await enter('bench/run', main)

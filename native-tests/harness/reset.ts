@@ -1,0 +1,34 @@
+// Empties a lab between two test files that share it.
+import { type Client, ConflictError, NotFoundError } from '../../src/api/client.ts'
+import { until } from './wait.ts'
+
+/** Removes every fault, service, task, secret, config, volume and network, except for the ingress network. */
+export async function removeObjects(clients: readonly Client[]): Promise<void> {
+  await until('the objects of the previous test file are removed', async () => {
+    let found = 0
+    for (const client of clients) found += await removeOnce(client)
+    return found === 0
+  })
+}
+
+/** @returns how many objects the node still had */
+async function removeOnce(client: Client): Promise<number> {
+  let found = 0
+  const removeAll = async (objects: readonly { name: string }[], remove: (name: string) => Promise<unknown>) => {
+    found += objects.length
+    await Promise.all(objects.map(({ name }) => remove(name).catch(error => {
+      // Another node has removed it, or it is still in use: the next round tries again.
+      if (!(error instanceof NotFoundError || error instanceof ConflictError)) throw error
+    })))
+  }
+  await client.removeFaults()
+  if (await client.cluster() !== null) {
+    await removeAll(await client.services(), client.removeService)
+    await removeAll(await client.secrets(), client.removeSecret)
+    await removeAll(await client.configs(), client.removeConfig)
+  }
+  await removeAll(await client.tasks(), name => client.removeTask(name, true))
+  await removeAll(await client.volumes(), client.removeVolume)
+  await removeAll((await client.networks()).filter(({ name }) => name !== 'ingress'), client.removeNetwork)
+  return found
+}

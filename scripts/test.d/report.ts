@@ -1,0 +1,43 @@
+// Judges skipped tests, and formats the results of a run.
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ROOT } from './program.ts'
+import type { Outcome, Result } from './tap.ts'
+import type { FileTime } from './unit.ts'
+
+const SKIPS_ALLOWED = 'native-tests/SKIPS-ALLOWED'
+const SLOWEST_SHOWN = 10
+
+/** A line is "NAME -- REASON"; "#" starts a comment. */
+function allowedSkips(): string[] {
+  const lines = readFileSync(join(ROOT, SKIPS_ALLOWED), 'utf8').split('\n').map(line => line.trim())
+  return lines.filter(line => line !== '' && !line.startsWith('#')).map(line => {
+    const [name = '', reason = ''] = line.split(' -- ')
+    if (reason.trim() === '') throw new Error(`${SKIPS_ALLOWED}: no reason after " -- ": ${line}`)
+    return name.trim()
+  })
+}
+
+/** In CI, a skipped test fails unless it is listed. */
+export function judgeSkip(result: Result): Result {
+  if (process.env['CI'] !== 'true' || result.outcome !== 'skipped' || allowedSkips().includes(result.name)) return result
+  return { name: result.name, outcome: 'failed', text: `skipped in CI and not listed in ${SKIPS_ALLOWED}: ${result.text}` }
+}
+
+export function resultLine({ name, outcome, text }: Result): string {
+  return `  ${outcome.padEnd(8)} ${name}${outcome === 'skipped' ? `: ${text}` : ''}`
+}
+
+export function totals(results: readonly Result[]): string {
+  const count = (outcome: Outcome): number => results.filter(result => result.outcome === outcome).length
+  return `${count('passed')} passed, ${count('failed')} failed, ${count('skipped')} skipped`
+}
+
+export function slowestFiles(times: readonly FileTime[]): string {
+  return times.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_SHOWN)
+    .map(({ name, seconds }) => `  ${seconds.toFixed(1).padStart(6)} s  ${name}`).join('\n')
+}
+
+export function failureText({ name, text }: Result): string {
+  return `\nFAILED ${name}\n${text.replace(/^/gm, '  ')}`
+}
