@@ -50,5 +50,17 @@ export async function untilEqual(lab: Lab, nodes = lab.nodes, timeoutMs?: number
 
 /** Cuts `node` off from all the others, until that is undone or its daemon stops. */
 export async function cut(lab: Lab, node: string, isCut: boolean): Promise<void> {
-  await lab.tapmesh(node, 'fault', ...isCut ? ['add', '--partition'] : ['rm', '--all'])
+  const client = lab.client(node)
+  await (isCut ? client.addFault({ partition: true }) : client.removeFaults())
+}
+
+/** Joins `node` to the cluster through `manager`, at that manager's gossip address. */
+export async function joinThrough(lab: Lab, manager: string, node: string, role: 'worker' | 'manager'): Promise<void> {
+  const { address } = (await clusterOf(lab, manager))!
+  await lab.client(node).joinCluster({ token: await tokenOf(lab, manager, role), seeds: [address] })
+}
+
+/** The state of `peer` as `node` sees it; undefined if it does not know the peer. */
+export async function stateOf(lab: Lab, node: string, peer: string): Promise<PeerView['state'] | undefined> {
+  return (await peersOf(lab, node)).find(({ name }) => name === peer)?.state
 }
