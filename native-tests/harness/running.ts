@@ -29,6 +29,10 @@ export class Running {
     this.ended.catch(() => {})
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid
+  }
+
   write(text: string): void {
     this.#child.stdin!.write(text)
   }

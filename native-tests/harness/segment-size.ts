@@ -19,7 +19,7 @@ export async function whileWide<P, T>(lab: Lab, devices: readonly Device[], mtu:
     const now = await Promise.all(devices.map(({ where, name }) =>
       lab.out(where, 'cat', `/sys/class/net/${name}/mtu`)))
     return now.every(text => Number(text) === mtu) && [prepared, found] as const
-  }, 60_000)
+  })
 }
 
 /** A counter of all nodes together. */
@@ -33,6 +33,16 @@ export const SYNS = 'tcp[tcpflags] & tcp-syn != 0'
 
 /** Sizes that were told, by who told them: "10.0.1.11 1310", each once. */
 export async function sizesTold(capture: Tcpdump): Promise<string[]> {
-  const rows = await capture.decode(['ip.src', 'tcp.options.mss_val'])
-  return [...new Set(rows.map(([source, size]) => `${source} ${size}`))].sort()
+  await capture.stop()
+  return [...new Set(capture.frames().map(frame => `${frame.subarray(26, 30).join('.')} ${mssOf(frame)}`))].sort()
+}
+
+/** The MSS option of a TCP segment in IPv4 over Ethernet (RFC 9293, 3.2), or '' if it has none. */
+function mssOf(frame: Buffer): number | '' {
+  const tcpAt = 14 + (frame[14]! & 0x0f) * 4
+  const end = tcpAt + (frame[tcpAt + 12]! >> 4) * 4
+  for (let at = tcpAt + 20; at < end; at += frame[at]! < 2 ? 1 : Math.max(2, frame[at + 1]!)) {
+    if (frame[at] === 2) return frame.readUInt16BE(at + 2)
+  }
+  return ''
 }

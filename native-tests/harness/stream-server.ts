@@ -52,7 +52,7 @@ export function streamServer(port: number): string[] {
 /** Wait until the server answers. @param url such as http://10.0.1.2:8000 */
 export async function untilStreams(lab: Lab, where: string, url: string): Promise<void> {
   await until(`${url} answers`, async () =>
-    (await lab.run(where, 'curl', '-s', '--max-time', '2', `${url}/1`)).code === 0)
+    (await lab.run(where, 'curl', '-s', '--connect-timeout', '2', '--max-time', '20', `${url}/1`)).code === 0)
 }
 
 /** Get a stream. @returns the SHA-256 of what came */

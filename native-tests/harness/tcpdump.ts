@@ -1,15 +1,19 @@
 // What passes a device: taken by tcpdump, taken apart by tshark, so neither is ours.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { exec } from '../../src/base/exec.ts'
 import type { Lab } from './lab.ts'
 import type { Running } from './running.ts'
-import { until } from './wait.ts'
+import { DEADLINE_MS, until } from './wait.ts'
 
 const FILE_HEADER_OCTETS = 24
 const RECORD_HEADER_OCTETS = 16
 const CAPTURED_OCTETS_AT = 8
+/** On a device with offloads each frame takes 64 KiB of the buffer, so the default holds only 32. */
+const BUFFER_KIB = 16_384
+/** Options of tcpdump(8) with room for about 20,000 frames of an ordinary MTU. */
+export const BULK: readonly string[] = ['-s', '1600', '-B', '32768']
 
 /**
  * Start tcpdump on a device, and wait until it sees all that passes.
@@ -19,9 +23,20 @@ const CAPTURED_OCTETS_AT = 8
 export async function tcpdump(lab: Lab, where: string, device: string, filter: string,
   ...options: string[]): Promise<Tcpdump> {
   const running = lab.start(where, 'tcpdump', '-i', device, '-n', '-U', '--immediate-mode',
-    '-Z', 'root', '-w', '-', ...options, filter)
+    '-B', String(BUFFER_KIB), '-Z', 'root', '-w', '-', ...options, filter)
   await until(`tcpdump on ${device} of ${where}`, () => running.stderr.includes('listening on'))
   return new Tcpdump(running)
+}
+
+/** Whether a process and its descendants have ended, or sleep for another reason than a full output. */
+function isIdle(pid: number | string | undefined): boolean {
+  try {
+    const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, 'utf8')
+    return /^State:\s+[SZ]/m.test(read('status')) && !/write|send/.test(read('wchan'))
+      && (read(`task/${pid}/children`).match(/\d+/g) ?? []).every(isIdle)
+  } catch {
+    return true
+  }
 }
 
 export class Tcpdump {
@@ -54,7 +69,9 @@ export class Tcpdump {
     await until(`${count} frames`, () => this.frames().length >= count)
   }
 
+  /** Stops after all frames that have passed so far are written: on a signal tcpdump discards its buffer. */
   async stop(): Promise<void> {
+    await until('tcpdump has emptied its buffer', () => isIdle(this.#running.pid))
     await this.#running.stop()
   }
 
@@ -77,7 +94,7 @@ export async function tsharkFields(pcap: Buffer, fields: readonly string[], filt
     writeFileSync(file, pcap)
     const words = ['tshark', '-n', '-r', file, '-T', 'fields', ...options,
       ...(filter === '' ? [] : ['-Y', filter]), ...fields.flatMap(field => ['-e', field])]
-    const { code, stdout, stderr } = await exec(words)
+    const { code, stdout, stderr } = await exec(words, 2 * DEADLINE_MS)
     if (code !== 0) throw new Error(`tshark: ${stderr}`)
     return stdout.split('\n').filter(line => line !== '').map(line => line.split('\t'))
   } finally {

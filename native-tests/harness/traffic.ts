@@ -1,20 +1,38 @@
 // Traffic as a user makes it: ping, curl, iperf3.
-import { readFileSync } from 'node:fs'
 import type { Lab } from './lab.ts'
 import type { Running } from './running.ts'
-import { until } from './wait.ts'
+import { DEADLINE_MS, until } from './wait.ts'
+
+const DEADLINE_SECONDS = String(DEADLINE_MS / 1000)
+/** Options of ping(8) for one request that is expected to be answered. */
+export const ONE_REPLY: readonly string[] = ['-c1', `-W${DEADLINE_SECONDS}`]
 
 export type Pinged = { sent: number; received: number; text: string }
 
-/** Send echo requests, by default one that is answered within 2 s. @param options of ping(8) */
+/**
+ * Sends echo requests; by default one, whose reply is awaited until the deadline.
+ * @param options of ping(8). Where no reply is expected, pass `-c1 -W1`.
+ */
 export async function ping(lab: Lab, where: string, target: string,
   ...options: string[]): Promise<Pinged> {
-  const words = options.length === 0 ? ['-c1', '-W2'] : options
+  const words = options.length === 0 ? ONE_REPLY : options
   const { stdout, stderr } = await lab.run(where, 'ping', '-n', ...words, target)
   const counted = /(\d+) packets transmitted, (\d+) received/.exec(stdout)
   return {
     sent: Number(counted?.[1] ?? 0), received: Number(counted?.[2] ?? 0), text: stdout + stderr,
   }
+}
+
+/**
+ * Sends `count` echo requests, each after the reply to the previous one, and stops at the first that is lost.
+ * `ping -c COUNT` waits only two round trips for its last reply, whatever `-W` is.
+ */
+export async function pingEach(lab: Lab, where: string, target: string, count: number,
+  ...options: string[]): Promise<Pinged> {
+  const { stdout, stderr } = await lab.run(where, 'sh', '-c', 'for n in $(seq "$0"); do "$@" || exit; done',
+    String(count), 'ping', '-n', ...ONE_REPLY, ...options, target)
+  const occurrences = (text: string): number => stdout.split(text).length - 1
+  return { sent: occurrences('1 packets transmitted'), received: occurrences(', 1 received'), text: stdout + stderr }
 }
 
 /** Wait until a ping is answered. */
@@ -30,13 +48,17 @@ export async function untilListens(lab: Lab, where: string, port: number): Promi
 
 /** The body that a URL answers with. */
 export function curl(lab: Lab, where: string, ...words: string[]): Promise<string> {
-  return lab.out(where, 'curl', '-sS', '--fail', '--max-time', '20', ...words)
+  return lab.out(where, 'curl', '-sS', '--fail', '--max-time', DEADLINE_SECONDS, ...words)
 }
+
+const iperfServers = new Set<Running>()
 
 /** An iperf3 server, ready for clients until it is stopped. */
 export async function iperfServer(lab: Lab, where: string): Promise<Running> {
   const server = lab.start(where, 'iperf3', '--server', '--forceflush')
   await until(`iperf3 server in ${where}`, () => server.stdout.includes('Server listening'))
+  iperfServers.add(server)
+  void server.ended.then(() => iperfServers.delete(server))
   return server
 }
 
@@ -53,37 +75,14 @@ export type Iperf = {
 /** @param words options of the client, as `['-n', '10M', '-R']` */
 export async function iperf(lab: Lab, where: string, target: string,
   ...words: string[]): Promise<Iperf> {
+  const offsets = [...iperfServers].map(server => [server, server.stdout.length] as const)
   const { stdout } = await lab.run(where, 'iperf3', '--json', '--client', target, ...words)
   const result = JSON.parse(stdout) as Iperf & { error?: string }
   if (result.error !== undefined) throw new Error(`iperf3: ${result.error}`)
+  // After each run a server reopens its socket, and refuses clients until it has.
+  await until('the iperf3 server listens again', () => offsets.every(([server, offset]) => {
+    const output = server.stdout.slice(offset)
+    return !iperfServers.has(server) || output.lastIndexOf('Server listening') >= output.lastIndexOf('Accepted conn')
+  }))
   return result
-}
-
-const UDP_TRIES = 5
-const UDP_BUFFER_OCTETS = 2 << 20
-
-/** The usual buffer of a socket holds a dozen large datagrams: a few ms in which iperf3 does not run. */
-function udpBufferOctets(): number {
-  return Math.min(UDP_BUFFER_OCTETS,
-    ...['rmem_max', 'wmem_max'].map(name => Number(readFileSync(`/proc/sys/net/core/${name}`, 'utf8'))))
-}
-
-/**
- * One run of iperf3 with UDP that loses at most `lossMax` of its packets. A machine without a free
- * processor loses packets in the kernel's queues, so a run may be repeated; a way that is broken
- * loses them every time.
- * @param words as for iperf
- * @returns the packets of that run
- * @throws Error with the losses of all UDP_TRIES runs
- */
-export async function iperfUdp(lab: Lab, where: string, target: string, lossMax: number,
-  ...words: string[]): Promise<number> {
-  const losses: string[] = []
-  while (losses.length < UDP_TRIES) {
-    const { end } = await iperf(lab, where, target, '--udp', '--window', String(udpBufferOctets()), ...words)
-    const { packets = 0, lost_packets: lost = 0 } = end.sum ?? {}
-    if (packets > 0 && lost <= packets * lossMax) return packets
-    losses.push(`${lost} of ${packets}`)
-  }
-  throw new Error(`UDP is lost again and again: ${losses.join(', ')}`)
 }

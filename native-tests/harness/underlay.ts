@@ -1,0 +1,42 @@
+// The underlay of a lab: the VTEPs that its nodes know, and the offloads of its devices.
+import type { Lab, LabOptions } from './lab.ts'
+
+/** For labs whose tests change devices by hand: the daemon does not change them back meanwhile. */
+export const NO_RECONCILING: LabOptions['timers'] = { reconcileSeconds: 3600 }
+export const CLIENT_ADDRESS = '192.168.56.1'
+const OFFLOADS = ['tso', 'gso', 'gro', 'tx', 'rx', 'tx-udp-segmentation']
+
+export function addressOf(node: string): string {
+  return `192.168.56.1${node.slice('node'.length)}`
+}
+
+/** Makes `addresses` the only VTEPs of a node. */
+export async function setVteps(lab: Lab, node: string, addresses: readonly string[]): Promise<void> {
+  const client = lab.client(node)
+  for (const { address } of await client.vteps()) {
+    if (!addresses.includes(address)) await client.removeVtep({ address })
+  }
+  for (const address of addresses) await client.addVtep({ address })
+}
+
+/** 'on' is what a veth pair has, 'off' what a plain wire has. */
+export async function setOffloads(lab: Lab, setting: 'on' | 'off', hosts: readonly string[]): Promise<void> {
+  for (const host of hosts) await lab.out(host, 'ethtool', '-K', 'eth1', ...OFFLOADS.flatMap(name => [name, setting]))
+}
+
+/**
+ * Undoes what an earlier file did to a shared lab: `nodes` know only each other, all offloads are on, and the client
+ * has no VXLAN device.
+ */
+export async function resetUnderlay(lab: Lab, nodes: readonly string[] = lab.nodes): Promise<void> {
+  for (const node of lab.nodes) {
+    await setVteps(lab, node, nodes.includes(node) ? nodes.filter(other => other !== node).map(addressOf) : [])
+  }
+  await setOffloads(lab, 'on', [...lab.nodes, 'client'])
+  await lab.sh('client', '! ip link show vx0 || ip link delete vx0')
+}
+
+/** The forwarding table of a node, a line for each entry: "NETWORK MAC VTEP". */
+export async function learnedBy(lab: Lab, node: string): Promise<string[]> {
+  return (await lab.client(node).learned()).map(({ mac, network, via }) => `${network} ${mac} ${via}`)
+}
