@@ -7,7 +7,7 @@
 # TAPMESH_BOX=debian/bookworm64   another box; it must be Debian or Ubuntu with systemd
 # TAPMESH_MEMORY=768              megabytes of each machine; TAPMESH_CPUS=1
 # TAPMESH_OFFLINE=1               the machines install nothing but what is in dist/packages
-# TAPMESH_EMULATE=1               libvirt without KVM: slow, and works anywhere
+# TAPMESH_EMULATE=1               libvirt without KVM: slow, and works anywhere; vagrant/vmlab sets it
 
 nodes = File.readlines(File.join(__dir__, "vagrant", "nodes"), chomp: true)
   .reject { |line| line.empty? || line.start_with?("#") }.map(&:split)
@@ -20,6 +20,9 @@ abort "TAPMESH_MEMORY=#{memory}: a node needs 512 megabytes at least" if memory 
 packages = File.join(__dir__, "dist", "packages")
 Dir.mkdir(File.dirname(packages)) unless Dir.exist?(File.dirname(packages))
 Dir.mkdir(packages) unless Dir.exist?(packages)
+
+# Machines start in parallel, and each runs the trigger.
+packaging = Mutex.new
 
 Vagrant.configure("2") do |config|
   config.vm.box = ENV.fetch("TAPMESH_BOX", "debian/bookworm64")
@@ -35,9 +38,11 @@ Vagrant.configure("2") do |config|
   config.trigger.before :up do |trigger|
     trigger.name = "package"
     trigger.ruby do
-      if Dir.glob(File.join(packages, "tapmesh_*.deb")).empty?
-        system(File.join(__dir__, "scripts", "package"), "deb") or
-          raise "scripts/package could not make the package; it needs Linux with dpkg"
+      packaging.synchronize do
+        if Dir.glob(File.join(packages, "tapmesh_*.deb")).empty?
+          system(File.join(__dir__, "scripts", "package"), "deb") or
+            raise "scripts/package could not make the package; it needs Linux with dpkg"
+        end
       end
     end
   end

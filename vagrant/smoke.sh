@@ -9,7 +9,8 @@ set -euo pipefail
 
 root=$(cd -- "$(dirname -- "$(readlink -f -- "${BASH_SOURCE[0]}")")/.." && pwd -P)
 readonly root network=smoke port=18080
-readonly soon_seconds=60 boot_seconds=${SMOKE_BOOT_SECONDS:-900}
+# These detect a hang; they are no bounds on speed.
+readonly soon_seconds=${SMOKE_WAIT_SECONDS:-120} boot_seconds=${SMOKE_BOOT_SECONDS:-900}
 lab='' passed=0 failed=0 work=''
 
 main() {
@@ -43,6 +44,7 @@ main() {
 # ---- how a check is run, and how a node is reached ----
 
 # $1: what it is called; $2: a function that prints what it saw, and fails if that is not right.
+# "set -e" has no effect in that function, so it must return on each failure.
 check() {
   local seen
   if seen=$("$2" 2>&1); then
@@ -69,7 +71,7 @@ on() {
   if [[ $lab != '' ]]; then
     "$root/scripts/lab" exec --name "$lab" "$node" -- "$@"
   else
-    ssh -nF "$ssh_config" -o ConnectTimeout=20 "$node" sudo "$(printf '%q ' "$@")"
+    ssh -nF "$ssh_config" -o ConnectTimeout="$soon_seconds" "$node" sudo "$(printf '%q ' "$@")"
   fi
 }
 
@@ -82,6 +84,9 @@ await() {
     sleep 0.5
   done
 }
+
+# Like await with the usual deadline, but on failure shows the output of one more attempt.
+eventually() { await "$soon_seconds" "$@" || "$@"; }
 
 power_off() {
   if [[ $lab == '' ]]; then (cd "$root" && vagrant halt --force "$1"); return; fi
@@ -104,7 +109,7 @@ clean_tasks() {
   for node in "${nodes[@]}"; do on "$node" tapmesh rm -f "smoke-$node" >/dev/null 2>&1 || true; done
   remove_service 2>/dev/null || true
   if has_network "${nodes[0]}" >/dev/null 2>&1; then
-    await 30 on "${nodes[0]}" tapmesh network rm "$network" || true
+    await "$soon_seconds" on "${nodes[0]}" tapmesh network rm "$network" || true
   fi
 }
 
@@ -132,8 +137,8 @@ has_network() { on "$1" tapmesh network inspect "$network"; }
 
 network_everywhere() {
   local node
-  on "${nodes[0]}" tapmesh network create "$network"
-  for node in "${nodes[@]}"; do await "$soon_seconds" has_network "$node"; done
+  on "${nodes[0]}" tapmesh network create "$network" || return
+  for node in "${nodes[@]}"; do eventually has_network "$node" || return; done
   echo "made on ${nodes[0]}, known on ${#nodes[@]}"
 }
 
@@ -149,7 +154,7 @@ address_of() {
 tasks_started() {
   local node
   for node in "${nodes[@]}"; do
-    start_task "$node"
+    start_task "$node" || return
     address_of "$node" >"$work/$node"
     [[ -s $work/$node ]] || { echo "smoke-$node has no address"; return 1; }
   done
@@ -158,7 +163,7 @@ tasks_started() {
 
 # $1: from which node; $2: to the task of which.
 answers_ping() {
-  on "$1" tapmesh exec "smoke-$1" -- ping -c 1 -W 2 "$(<"$work/$2")"
+  on "$1" tapmesh exec "smoke-$1" -- ping -c 1 -w 10 "$(<"$work/$2")"
 }
 
 pings_cross() {
@@ -166,34 +171,42 @@ pings_cross() {
   for from in "${nodes[@]}"; do
     for to in "${nodes[@]}"; do
       [[ $from != "$to" ]] || continue
-      await "$soon_seconds" answers_ping "$from" "$to" ||
-        { answers_ping "$from" "$to"; echo "$from to $to: no answer"; return 1; }
+      eventually answers_ping "$from" "$to" || { echo "$from to $to: no answer"; return 1; }
       pairs=$(( pairs + 1 ))
     done
   done
   echo "$pairs pairs of nodes answer"
 }
 
+# $1: the node whose task asks; $2: the node whose task answers.
+page_names_client() {
+  local page
+  page=$(on "$1" tapmesh exec "smoke-$1" -- curl -s --max-time 20 "http://$(<"$work/$2")/") ||
+    { echo "$1 to $2: no page"; return 1; }
+  grep -q "RemoteAddr: $(<"$work/$1"):" <<<"$page" || { echo "$page"; return 1; }
+}
+
 curls_cross() {
-  local from=${nodes[0]} to page
-  for to in "${nodes[@]:1}"; do
-    page=$(on "$from" tapmesh exec "smoke-$from" -- \
-      curl -s --max-time 20 "http://$(<"$work/$to")/") || { echo "$from to $to: no page"; return 1; }
-    grep -q "RemoteAddr: $(<"$work/$from"):" <<<"$page" || { echo "$page"; return 1; }
-  done
+  local to
+  for to in "${nodes[@]:1}"; do eventually page_names_client "${nodes[0]}" "$to" || return; done
   echo "pages of $(( ${#nodes[@]} - 1 )) nodes, each saw the address of the asking task"
+}
+
+# $1: the file that tcpdump writes.
+ping_is_captured() {
+  answers_ping "${nodes[0]}" "${nodes[1]}"
+  grep -q VXLAN "$1"
 }
 
 # What tcpdump decodes, for one ping between two nodes.
 vxlan_on_wire() {
-  local from=${nodes[0]} to=${nodes[1]} seen="$work/seen" watching
-  on "$from" timeout 30 tcpdump -c 2 --immediate-mode -lni any 'udp dst port 4789' >"$seen" \
-    2>"$seen.err" &
-  watching=$!
-  await 20 grep -q 'listening on' "$seen.err" || { cat "$seen.err"; return 1; }
-  on "$from" tapmesh exec "smoke-$from" -- ping -c 3 -i 0.3 -W 2 "$(<"$work/$to")" >/dev/null
-  wait "$watching" || true
-  grep -m 1 -o 'VXLAN, flags \[I\] (0x08), vni [0-9]*' "$seen" || { cat "$seen"; return 1; }
+  local seen="$work/seen" icmp_in_vxlan='udp dst port 4789 and udp[28:2] = 0x0800 and udp[39] = 1'
+  on "${nodes[0]}" timeout $(( 2 * soon_seconds )) tcpdump -c 1 --immediate-mode -lni any "$icmp_in_vxlan" \
+    >"$seen" 2>"$seen.err" &
+  await "$soon_seconds" grep -q 'listening on' "$seen.err" || { cat "$seen.err"; return 1; }
+  await "$soon_seconds" ping_is_captured "$seen"
+  wait $! || true
+  grep -m 1 -o 'VXLAN, flags \[I\] (0x08), vni [0-9]*' "$seen" || { cat "$seen" "$seen.err"; return 1; }
 }
 
 runs_everywhere() {
@@ -202,7 +215,7 @@ runs_everywhere() {
 
 # A page of the service, by its name; "Hostname: …" tells which task has answered.
 who_answers() {
-  on "${nodes[0]}" tapmesh exec "smoke-${nodes[0]}" -- curl -s --max-time 10 "http://$network/" |
+  on "${nodes[0]}" tapmesh exec "smoke-${nodes[0]}" -- curl -s --max-time 20 "http://$network/" |
     grep -o '^Hostname: [0-9a-f]*'
 }
 
@@ -211,38 +224,41 @@ remove_service() { on "${nodes[0]}" tapmesh service rm "$network" >/dev/null; }
 # A service with a task for each node. $@: more of its words.
 start_service() {
   on "${nodes[0]}" tapmesh service create -d --name "$network" --network "$network" \
-    --replicas "${#nodes[@]}" "$@" -- tapmesh whoami >/dev/null
+    --replicas "${#nodes[@]}" "$@" -- tapmesh whoami >/dev/null || return
   await "$soon_seconds" runs_everywhere ||
     { on "${nodes[0]}" tapmesh service ps "$network"; return 1; }
 }
 
-# So many connections as there are tasks, each to another one.
-vip_goes_round() {
+# As many connections as there are tasks, each to a different one.
+each_task_answers_once() {
   local count=${#nodes[@]} number
-  start_service
-  await "$soon_seconds" who_answers || { echo "nobody answers at http://$network/"; return 1; }
-  for (( number = 0; number < count; number++ )); do who_answers; done >"$work/answers"
-  remove_service
+  for (( number = 0; number < count; number++ )); do
+    who_answers || { echo "no answer from http://$network/" >&2; return 1; }
+  done >"$work/answers"
   [[ $(sort -u "$work/answers" | wc -l) == "$count" ]] || { cat "$work/answers"; return 1; }
-  echo "$count connections, $count tasks"
+}
+
+# A task is running before its server listens, and before every node has learned of it.
+vip_goes_round() {
+  local code=0
+  start_service && eventually each_task_answers_once || code=1
+  remove_service && (( code == 0 )) && echo "${#nodes[@]} connections, ${#nodes[@]} tasks"
 }
 
 # $1: a node; $2: an address that the page is asked for there.
 has_page() {
-  on "$1" curl -sf --max-time 10 "http://$2:$port/" || { echo "$1: no page of $2:$port"; return 1; }
+  on "$1" curl -sf --max-time 20 "http://$2:$port/" || { echo "$1: no page of $2:$port"; return 1; }
 }
 
 # The port of the service, on the address of each node from the first one, and on its loopback.
 port_answers() {
   local number
-  start_service --publish "$port:80"
+  start_service --publish "$port:80" || return
   for number in "${!nodes[@]}"; do
-    await "$soon_seconds" has_page "${nodes[0]}" "${addresses[number]}" ||
-      has_page "${nodes[0]}" "${addresses[number]}"
-    await "$soon_seconds" has_page "${nodes[number]}" 127.0.0.1 ||
-      has_page "${nodes[number]}" 127.0.0.1
+    eventually has_page "${nodes[0]}" "${addresses[number]}" || return
+    eventually has_page "${nodes[number]}" 127.0.0.1 || return
   done
-  remove_service
+  remove_service || return
   echo "port $port of ${#nodes[@]} nodes, by their addresses and by 127.0.0.1"
 }
 
@@ -250,21 +266,21 @@ sees_down() { on "${nodes[0]}" tapmesh node ls | grep " $last " | grep -q ' Down
 
 node_goes() {
   local last=${nodes[-1]} began=$SECONDS
-  power_off "$last"
+  power_off "$last" || return
   await "$soon_seconds" sees_down || { on "${nodes[0]}" tapmesh node ls; return 1; }
-  answers_ping "${nodes[0]}" "${nodes[1]}" >/dev/null || { echo 'the others are cut'; return 1; }
+  eventually answers_ping "${nodes[0]}" "${nodes[1]}" || { echo 'the others cannot reach each other'; return 1; }
   echo "$last is down after $(( SECONDS - began )) s, the others go on"
 }
 
 node_comes() {
   local last=${nodes[-1]} began=$SECONDS
-  power_on "$last"
+  power_on "$last" || return
   await "$boot_seconds" sees_ready "${nodes[0]}" "${#nodes[@]}" ||
     { on "${nodes[0]}" tapmesh node ls; return 1; }
   # The others call it ready by what they hear of it; its API answers some seconds later.
-  await "$soon_seconds" on "$last" tapmesh status || { on "$last" tapmesh status; return 1; }
+  eventually on "$last" tapmesh status || return
   on "$last" tapmesh rm -f "smoke-$last" >/dev/null 2>&1 || true
-  start_task "$last"
+  start_task "$last" || return
   address_of "$last" >"$work/$last"
   await "$soon_seconds" answers_ping "${nodes[0]}" "$last" ||
     { echo "no answer from a task of $last"; return 1; }
