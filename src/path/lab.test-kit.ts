@@ -6,8 +6,8 @@ import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.
 import { makeArena } from '../kernel/io/arena.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
-} from '../kernel/io/fake-port.test-kit.ts'
-import { MemoryQueue, type WireFaults } from '../kernel/io/fake-wire.test-kit.ts'
+} from '../kernel/io/memory-port.ts'
+import { MemoryQueue, type WireFaults } from '../kernel/io/memory-wire.ts'
 import type { FramePort, PortWrites } from '../kernel/io/port.ts'
 import { makeRing, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'

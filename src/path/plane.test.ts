@@ -1,7 +1,7 @@
 // The two ways out of the switch when they are shut: ports that are full or gone, and a kernel that
 // refuses datagrams. And the breath that drives it all.
 import test from 'ava'
-import { MemoryQueue } from '../kernel/io/fake-wire.test-kit.ts'
+import { MemoryQueue } from '../kernel/io/memory-wire.ts'
 import type { DropName } from './counters.ts'
 import { breathe, TOKEN_WAKE } from './engine.ts'
 import { payloadOf, station, udpFrame } from './frames.test-kit.ts'

@@ -4,8 +4,8 @@ import { type Clock } from '../../base/clock.ts'
 import { formatIpv4 } from '../../base/text.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
-} from '../../kernel/io/fake-port.test-kit.ts'
-import { MemoryQueue } from '../../kernel/io/fake-wire.test-kit.ts'
+} from '../../kernel/io/memory-port.ts'
+import { MemoryQueue } from '../../kernel/io/memory-wire.ts'
 import { makeRing, type Ring } from '../../kernel/io/ring.ts'
 import { SHARD_NOW_SECONDS } from '../../path/conntrack/memory.ts'
 import type { FlowShards } from '../../path/conntrack/table.ts'

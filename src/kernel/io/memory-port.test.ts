@@ -2,8 +2,8 @@ import test from 'ava'
 import { makeRandom } from '../../base/prng.ts'
 import {
   makeMemoryArea, MEMORY_BATCH, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
-} from './fake-port.test-kit.ts'
-import { type Delivery, MemoryQueue, type WireFaults } from './fake-wire.test-kit.ts'
+} from './memory-port.ts'
+import { type Delivery, MemoryQueue, type WireFaults } from './memory-wire.ts'
 import { FRAME_OCTETS_MAX, makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from './ring.ts'
 
 const ENETUNREACH = 101

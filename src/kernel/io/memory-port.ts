@@ -1,7 +1,7 @@
-// Fake ports in memory: the same interfaces without a kernel, for tests, benches and examples.
+// Ports in memory: the same interfaces without a kernel, for the dry run of `tapmesh trace` and for tests.
 import { assert } from '../../base/assert.ts'
 import { EAGAIN, ENETUNREACH } from '../constants.ts'
-import { MemoryQueue } from './fake-wire.test-kit.ts'
+import { MemoryQueue } from './memory-wire.ts'
 import type { FramePort, Underlay, Waiter } from './port.ts'
 import { DESTINATIONS_MAX, ERRNO_MAX } from './port.ts'
 import { FRAME_OCTETS_MAX, makeAddressedRoom, type Ring, VNET_HEADER_OCTETS } from './ring.ts'

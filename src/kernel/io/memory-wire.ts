@@ -1,4 +1,4 @@
-// A wire in memory, between two ports of fake-port.test-kit.ts. It may lose and reorder, by a seeded
+// A wire in memory, between two ports of memory-port.ts. It may lose and reorder, by a seeded
 // generator, so that a failing run can be repeated.
 import type { Random32 } from '../../base/prng.ts'
 
