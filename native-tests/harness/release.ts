@@ -1,6 +1,6 @@
 // The release with which everything goes on working, as a working tree beside this one, and what to
 // compare with it.
-import { symlinkSync, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -10,11 +10,21 @@ import { ROOT } from './lab.ts'
 /** Its commit. */
 export const RELEASE = '6749a84'
 
+/** The release has no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
+const FAILURE_DETECTION = {
+  'src/cluster/swim/timings.ts': ['probeIntervalMs', 'probeTimeoutMs', 'evidenceMs'],
+  'src/cluster/tunnel-peer.ts': ['doubtfulAfterMs', 'witnessMs'],
+}
+/** How long the release's scripts/lab waits for a daemon. */
+const LAB_DEADLINES = { 'scripts/lab.d/daemons': ['daemon_answers_seconds', 'daemon_stops_seconds'] }
+const LAB_DEADLINE_FACTOR = 5
+
 /**
  * Where the tree of the release stands from the first test to the last, with the packages of this one.
  * @param isThere false: there is no such commit, and nothing is unpacked
+ * @param failureDetectionMultiplier has the effect of today's setting, by changing constants in the unpacked copy
  */
-export function useRelease(isThere: boolean): string {
+export function useRelease(isThere: boolean, failureDetectionMultiplier = 1): string {
   const tree = mkdtempSync(join(tmpdir(), 'tapmesh-release-'))
   t.teardown(() => rmSync(tree, { recursive: true, force: true }))
   if (!isThere) return tree
@@ -23,8 +33,23 @@ export function useRelease(isThere: boolean): string {
       'git -C "$0" archive "$1" bin scripts src package.json | tar -xC "$2"', ROOT, RELEASE, tree])
     if (code !== 0) throw new Error(`commit ${RELEASE} cannot be unpacked: ${stderr}`)
     symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
+    scaleConstants(tree, FAILURE_DETECTION, failureDetectionMultiplier)
+    scaleConstants(tree, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
   })
   return tree
+}
+
+/** Multiplies the number in "NAME: 123" or "NAME=123". @param names by file */
+function scaleConstants(tree: string, names: Readonly<Record<string, readonly string[]>>, factor: number): void {
+  for (const [file, constants] of Object.entries(names)) {
+    let text = readFileSync(join(tree, file), 'utf8')
+    for (const name of constants) {
+      const value = new RegExp(`(?<=\\b${name}(?:: |=))\\d+\\b`)
+      if (!value.test(text)) throw new Error(`${file} of commit ${RELEASE} has no constant ${name}`)
+      text = text.replace(value, digits => String(Math.round(Number(digits) * factor)))
+    }
+    writeFileSync(join(tree, file), text)
+  }
 }
 
 /**
