@@ -1,18 +1,22 @@
 // VTEPs that are named by hand: flood and learn with head-end replication, as RFC 7348 has it.
-// May run beside another test.
 import { BROADCAST, EXPERIMENT, frame, sendFrames } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, type Tcpdump } from '../harness/tcpdump.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'curl', 'tcpdump', 'perl'] } })
+const lab = useLab({ nodes: 3, timers: NO_RECONCILING, needs: {
+  tools: ['ping', 'tcpdump', 'perl', 'ethtool', 'bridge'],
+} })
 const A_MAC = '02:42:0a:00:01:0b'
 const ADDRESS = new Map([['node1', '192.168.56.11'], ['node2', '192.168.56.12'],
   ['node3', '192.168.56.13']])
 const NOWHERE = '02:42:0a:00:01:77'
 /** A datagram of VXLAN around an experimental frame: its EtherType stands 8 + 8 + 12 octets in. */
 const ON_THE_WIRE = `udp port 4789 and udp[28:2] = 0x${EXPERIMENT}`
+/** ARP whose sender is 10.0.1.15: other tasks probe their neighbours at times of their own. */
+const FROM_D = 'udp[44:4] = 0x0a00010f'
 
 const vtep = (node: string, ...words: string[]) => lab.tapmesh(node, 'vtep', ...words)
 const experiment = (to: string, word: string) => frame(to, A_MAC, EXPERIMENT, word)
@@ -35,6 +39,7 @@ async function arriving(to: string, from: string, atLeast: number,
 }
 
 lab.test('vtep add, ls and rm', async t => {
+  await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   const listed = (await vtep('node1', 'ls')).split('\n').map(line => line.split(/ +/))
   t.same(listed, [
@@ -72,12 +77,12 @@ lab.test('a broadcast goes to every VTEP, once', async t => {
     await capture.stop()
     t.same(innerFrames(capture, 'node1').toSorted(), sent.toSorted())
   }
-  t.ok(await lab.count('node1', 'frames.flooded') >= flooded + 4)
+  await until('four copies are counted', async () => await lab.count('node1', 'frames.flooded') >= flooded + 4)
 })
 
 lab.test('ARP of node1 is seen on both VTEPs', async t => {
   const captures = await Promise.all(['node2', 'node3'].map(node =>
-    tcpdump(lab, node, 'eth1', 'udp port 4789')))
+    tcpdump(lab, node, 'eth1', 'udp port 4789 and udp[28:2] = 0x0806')))
   await ping(lab, 'node1/a', '10.0.1.99', '-c1', '-W1')
   for (const capture of captures) {
     await capture.atLeast(1)
@@ -102,17 +107,17 @@ lab.test('what was learned goes to one VTEP only', async t => {
 
 lab.test('a MAC that moves to another host is followed', async t => {
   const moved = await lab.count('node1', 'fdb.moved')
-  await lab.tapmesh('node2', 'rm', 'b')
+  await lab.client('node2').removeTask('b')
   await lab.bareTask('node3', 'b', 'mynet,ip=10.0.1.12')
   await untilReached(lab, 'node3/b', '10.0.1.11')
-  t.ok(await lab.count('node1', 'fdb.moved') > moved)
+  await until('the move is counted', async () => await lab.count('node1', 'fdb.moved') > moved)
   t.match(await lab.tapmesh('node1', 'fdb', 'ls'), /mynet +02:42:0a:00:01:0c +192\.168\.56\.13 /)
   t.equal((await ping(lab, 'node1/a', '10.0.1.12')).received, 1)
 })
 
 lab.test('what comes from the tunnel never goes back into it', async t => {
   await lab.bareTask('node2', 'c', 'mynet,ip=10.0.1.14')
-  await vtep('node2', 'rm', '192.168.56.13')
+  await lab.client('node2').removeVtep({ address: '192.168.56.13' })
   const stray = frame(BROADCAST, '02:42:0a:00:01:0e', EXPERIMENT, '73747261')
   const inside = await tcpdump(lab, 'node1/a', 'eth0', `ether proto 0x${EXPERIMENT}`)
   const last = experiment(BROADCAST, '6c617374')
@@ -124,15 +129,15 @@ lab.test('what comes from the tunnel never goes back into it', async t => {
   t.same(seen, [last], 'node1 sends its own, and does not pass on that of node2')
   t.equal(inside.frames()[0]?.toString('hex'), stray)
   await inside.stop()
-  await vtep('node2', 'add', '192.168.56.13')
+  await lab.client('node2').addVtep({ address: '192.168.56.13' })
 })
 
 lab.test('ARP for an endpoint of the same node is answered at home', async t => {
   await lab.bareTask('node1', 'd', 'mynet,ip=10.0.1.15')
   const answered = await lab.count('node1', 'arp.answered')
-  const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and udp[28:2] = 0x0806')
+  const capture = await tcpdump(lab, 'node1', 'eth1', `udp port 4789 and udp[28:2] = 0x0806 and ${FROM_D}`)
   t.equal((await ping(lab, 'node1/d', '10.0.1.11')).received, 1)
-  t.ok(await lab.count('node1', 'arp.answered') > answered)
+  await until('the answer is counted', async () => await lab.count('node1', 'arp.answered') > answered)
   await ping(lab, 'node1/d', '10.0.1.98', '-c1', '-W1')
   await capture.atLeast(1)
   await capture.stop()
@@ -141,10 +146,10 @@ lab.test('ARP for an endpoint of the same node is answered at home', async t => 
 })
 
 lab.test('a VTEP may serve one network only', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'other')
+  await lab.createNetwork('other', ['node1'])
   await lab.bareTask('node1', 'o', 'other')
   const mac = (await lab.task('node1', 'o')).endpoints[0]!.mac
-  await vtep('node1', 'rm', '192.168.56.13')
+  await lab.client('node1').removeVtep({ address: '192.168.56.13' })
   await vtep('node1', 'add', '192.168.56.13', '--network', 'other')
   const own = frame(BROADCAST, mac, EXPERIMENT, '6f74686572')
   const seen = await arriving('node3', 'node1', 1, async () => {
@@ -157,8 +162,8 @@ lab.test('a VTEP may serve one network only', async t => {
 lab.test('one that was removed is sent nothing, and not listened to', async t => {
   const unknown = await lab.drops('node1', 'unknown_vtep')
   t.equal((await ping(lab, 'node3/b', '10.0.1.11', '-c1', '-W1')).received, 0)
-  t.ok(await lab.drops('node1', 'unknown_vtep') > unknown)
-  await vtep('node1', 'rm', '192.168.56.12')
+  await until('the drop is counted', async () => await lab.drops('node1', 'unknown_vtep') > unknown)
+  await lab.client('node1').removeVtep({ address: '192.168.56.12' })
   const none = await lab.drops('node1', 'no_vtep')
   await sendFrames(lab, 'node1/o', 'eth0', experiment(BROADCAST, '6e6f6e65'))
   await sendFrames(lab, 'node1/a', 'eth0', experiment(NOWHERE, '6e6f6e65'))

@@ -5,29 +5,31 @@
 //   blue, VNI 5002   node3 10.9.0.8   client 10.9.0.9 (a kernel VXLAN device)
 //
 // Every node is a VTEP of every other, so each broadcast reaches all of them.
-// May run beside another test.
 import { BROADCAST, EXPERIMENT, frame, sendFrames } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
-import { curl, ping, untilReached } from '../harness/traffic.ts'
+import { curl, ping, untilListens, untilReached } from '../harness/traffic.ts'
+import { CLIENT_ADDRESS, learnedBy, NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({
   nodes: 3,
-  needs: { tools: ['ping', 'curl', 'tcpdump', 'bridge', 'perl'], links: ['vxlan'] },
+  timers: NO_RECONCILING,
+  needs: { tools: ['ping', 'curl', 'tcpdump', 'bridge', 'perl', 'ethtool', 'ss'], links: ['vxlan'] },
 })
 const EIGHT = '10.9.0.8'
 const EIGHT_MAC = '02:42:0a:09:00:08'
 const NINE = '10.9.0.9'
 const NINE_MAC = '02:42:0a:09:00:09'
-const SUBNET = ['--subnet', '10.9.0.0/24']
+const SUBNET = '10.9.0.0/24'
 const BLUE = '626c7565'
 const RED = '726564'
 
 lab.test('red and blue have the same subnet, on different hosts', async t => {
-  await lab.createNetwork('red', ['node1', 'node2'], ...SUBNET, '--vni', '5001')
-  await lab.createNetwork('blue', ['node3'], ...SUBNET, '--vni', '5002')
-  for (const node of lab.nodes) await lab.tapmesh(node, 'vtep', 'add', '192.168.56.1')
+  await resetUnderlay(lab)
+  await lab.createNetwork('red', ['node1', 'node2'], { subnet: SUBNET, vni: 5001 })
+  await lab.createNetwork('blue', ['node3'], { subnet: SUBNET, vni: 5002 })
+  for (const node of lab.nodes) await lab.client(node).addVtep({ address: CLIENT_ADDRESS })
   for (const [node, network, address] of [
     ['node1', 'red', EIGHT], ['node2', 'red', NINE], ['node3', 'blue', EIGHT],
   ] as const) {
@@ -47,7 +49,7 @@ lab.test('red and blue have the same subnet, on different hosts', async t => {
 })
 
 lab.test('one node cannot have both, and says why', async t => {
-  const refused = await lab.run('node1', 'tapmesh', 'network', 'create', ...SUBNET, 'blue')
+  const refused = await lab.run('node1', 'tapmesh', 'network', 'create', '--subnet', SUBNET, 'blue')
   t.match(refused, { code: 1, stderr: /10\.9\.0\.0\/24.*red/ })
 })
 
@@ -57,10 +59,9 @@ lab.test('each gets the page of its own network', async t => {
     ['node1/web', NINE, await hostname('node2')], ['node2/web', EIGHT, await hostname('node1')],
     ['node3/web', NINE, 'client'], ['client', EIGHT, await hostname('node3')],
   ] as const
+  for (const [where] of rows) await untilListens(lab, where, 80)
   for (const [from, to, name] of rows) {
     await untilReached(lab, from, to)
-    await until(`a web server for ${from}`, async () =>
-      (await lab.run(from, 'curl', '-s', `http://${to}/`)).code === 0)
     t.match(await curl(lab, from, `http://${to}/`), `Hostname: ${name}\n`, `${from} to ${to}`)
   }
 })
@@ -87,14 +88,14 @@ lab.test('a broadcast of blue reaches the nodes of red, which drop and count it'
 })
 
 lab.test('what blue sends is not learned in red', async t => {
-  const learned = (node: string) => lab.tapmesh(node, 'fdb', 'ls')
-  t.notMatch(await learned('node1'), /192\.168\.56\.(13|1) /)
-  t.match(await learned('node1'), new RegExp(`red +${NINE_MAC} +192\\.168\\.56\\.12 `))
-  t.match(await learned('node3'), new RegExp(`blue +${NINE_MAC} +192\\.168\\.56\\.1 `))
+  const learned = async (node: string) => (await learnedBy(lab, node)).join('\n')
+  t.notMatch(await learned('node1'), /192\.168\.56\.(13|1)$/m)
+  t.match(await learned('node1'), new RegExp(`red +${NINE_MAC} +192\\.168\\.56\\.12$`, 'm'))
+  t.match(await learned('node3'), new RegExp(`blue +${NINE_MAC} +192\\.168\\.56\\.1$`, 'm'))
 })
 
 lab.test('two networks of one node do not mix either', async t => {
-  await lab.createNetwork('green', ['node1', 'node2'], '--subnet', '10.10.0.0/24')
+  await lab.createNetwork('green', ['node1', 'node2'], { subnet: '10.10.0.0/24' })
   await lab.bareTask('node1', 'green', 'green,ip=10.10.0.8')
   await lab.bareTask('node2', 'green', 'green,ip=10.10.0.9')
   const greenMac = '02:42:0a:0a:00:08'

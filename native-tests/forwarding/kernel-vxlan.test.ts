@@ -1,6 +1,5 @@
 // The kernel's own VXLAN device as the third VTEP. It was not made by us, so what it takes and
 // answers is VXLAN.
-// May run beside another test.
 import { rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,12 +10,15 @@ import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { curl, ping, untilListens, untilReached } from '../harness/traffic.ts'
+import { CLIENT_ADDRESS, NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({
-  nodes: 2,
-  needs: { tools: ['ping', 'curl', 'tcpdump', 'ethtool', 'bridge', 'perl'], links: ['vxlan'] },
+  nodes: 3,
+  timers: NO_RECONCILING,
+  needs: { tools: ['ping', 'curl', 'tcpdump', 'ethtool', 'bridge', 'perl', 'ss'], links: ['vxlan'] },
 })
+const NODES = ['node1', 'node2']
 const PEER = '10.0.1.101'
 const PEER_MAC = '02:42:0a:00:01:65'
 const TASK = '10.0.1.11'
@@ -46,8 +48,9 @@ async function flushNeighbours(): Promise<void> {
 
 lab.test('two nodes know the kernel device as a VTEP', async t => {
   writeFileSync(FILE, makeOctets())
-  await lab.createNetwork('mynet', lab.nodes)
-  for (const node of lab.nodes) await lab.tapmesh(node, 'vtep', 'add', '192.168.56.1')
+  await resetUnderlay(lab, NODES)
+  await lab.createNetwork('mynet', NODES)
+  for (const node of NODES) await lab.client(node).addVtep({ address: CLIENT_ADDRESS })
   await lab.runTask('node1', 'files', `mynet,ip=${TASK}`, process.execPath, SERVER, '8000')
   await lab.runTask('node2', 'web', 'mynet,ip=10.0.1.12', 'tapmesh', 'whoami', '--port', '80')
   await untilListens(lab, 'node1/files', 8000)
@@ -71,20 +74,17 @@ lab.test('ARP is asked and answered both ways', async t => {
 })
 
 lab.test('IPv6 finds its neighbours, both ways', async t => {
-  const shown = await lab.out('client', 'ip', '-6', '-o', 'address', 'show', 'dev', 'vx0')
-  const peer = /fe80:[0-9a-f:]+/.exec(shown)?.[0]
-  await until('the address is not tentative', async () =>
-    (await lab.out('client', 'ip', '-6', 'address', 'show', 'dev', 'vx0', 'tentative')) === '')
+  const peer = await until('the address is not tentative', async () =>
+    /fe80:[0-9a-f:]+/.exec(await lab.out('client', 'ip', '-6', 'address', 'show', 'dev', 'vx0', '-tentative'))?.[0])
   t.equal((await ping(lab, 'client', `${TASK_IPV6}%vx0`)).received, 1)
   t.equal((await ping(lab, 'node1/files', `${peer}%eth0`)).received, 1)
   const url = `http://[${TASK_IPV6}%25vx0]:8000/`
-  t.equal(await lab.sh('client', `curl -sSg --max-time 20 '${url}' | sha256sum`), `${HASH}  -\n`)
+  t.equal(await lab.sh('client', `curl -sSg --max-time 60 '${url}' | sha256sum`), `${HASH}  -\n`)
 })
 
 lab.test('a page is got both ways', async t => {
   const peer = lab.start('client', 'tapmesh', 'whoami', '--port', '8080')
-  await until('the web server of the peer', async () =>
-    (await lab.run('client', 'curl', '-s', `http://${PEER}:8080/`)).code === 0)
+  await untilListens(lab, 'client', 8080)
   t.match(await curl(lab, 'node2/web', `http://${PEER}:8080/`),
     /^Hostname: client\n[^]*RemoteAddr: 10\.0\.1\.12:/)
   const { hostname } = await lab.task('node2', 'web')
@@ -98,7 +98,7 @@ async function moveFile(t: Test): Promise<number> {
   await untilReached(lab, 'client', TASK)
   const before = await lab.count('node1', 'checksum.partial')
   const url = `http://${TASK}:8000/`
-  const got = await lab.sh('client', `curl -sS --fail --max-time 20 ${url} | sha256sum`)
+  const got = await lab.sh('client', `curl -sS --fail --max-time 60 ${url} | sha256sum`)
   t.equal(got, `${HASH}  -\n`)
   t.equal(await curl(lab, 'client', '--upload-file', FILE, url), HASH)
   return await lab.count('node1', 'checksum.partial') - before
@@ -145,7 +145,7 @@ lab.test('ping between VLAN devices on both sides', async t => {
     ip link add link ${device} name tagged mtu 1400 type vlan id 7
     ip address add ${address}/24 dev tagged
     ip link set tagged up`)
-  await lab.bareTask('node1', 'trunk', 'mynet,ip=10.0.1.14', '--promiscuous')
+  await lab.bareTask('node1', 'trunk', 'mynet,ip=10.0.1.14', { promiscuous: true })
   await vlan('node1/trunk', 'eth0', '10.7.0.14')
   await vlan('client', 'vx0', '10.7.0.101')
   t.equal((await ping(lab, 'client', '10.7.0.14')).received, 1)

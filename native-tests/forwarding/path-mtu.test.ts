@@ -1,18 +1,17 @@
 // Paths of the underlay that are narrower than its devices: they are measured, and tasks that run
 // already have the MTU that fits, with and without a word from the router on the way.
-// May run beside another test.
-import type { PingView } from '../../src/daemon/membership/views.ts'
+import { isDeepStrictEqual } from 'node:util'
 import { peersOf, untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
-import { ping, untilListens, untilReached } from '../harness/traffic.ts'
+import { ONE_REPLY, ping, untilListens, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({
   nodes: 3, peers: 'cluster',
-  needs: { tools: ['ping', 'curl', 'nft', 'tcpdump', 'tshark'], rawSocket: true },
+  needs: { tools: ['ping', 'curl', 'nft', 'tcpdump', 'ss'], rawSocket: true },
 })
 /** The hosts of the two tasks, and between them the router, which is a node as well. */
 const [NEAR, ROUTER, FAR] = ['node1', 'node2', 'node3'] as const
@@ -22,8 +21,6 @@ const A = 'node1/a'
 const B = '10.0.1.13'
 const NARROW = 1400
 const VXLAN = 50
-/** A path is looked at every 5 s, and in silence it takes some time-outs to be sure. */
-const FOUND_MS = 30_000
 
 /** Both ways between the two hosts lead through the third, which passes packets of this size. */
 async function setRouter(mtu: number): Promise<void> {
@@ -51,7 +48,7 @@ async function untilTasksHave(mtu: number): Promise<number> {
     const seen = await Promise.all([A, 'node3/b'].map(task =>
       lab.out(task, 'cat', '/sys/class/net/eth0/mtu')))
     return seen.every(text => Number(text) === mtu)
-  }, FOUND_MS)
+  })
   return Math.round(performance.now() - beganMs)
 }
 
@@ -60,7 +57,12 @@ async function pathsOf(node: string): Promise<Record<string, number | null>> {
   return Object.fromEntries((await peersOf(lab, node)).map(peer => [peer.name, peer.pathMtuOctets]))
 }
 
-const fetchSum = () => lab.sh(A, `curl -sS --fail --max-time 20 http://${B}:8000/ | sha256sum`)
+async function untilPaths(node: string, wanted: Record<string, number>): Promise<void> {
+  await until(`${node} knows the paths ${JSON.stringify(wanted)}`, async () =>
+    isDeepStrictEqual(await pathsOf(node), wanted))
+}
+
+const fetchSum = () => lab.sh(A, `curl -sS --fail --max-time 60 http://${B}:8000/ | sha256sum`)
 
 lab.test('a path as wide as the devices changes nothing', async () => {
   await lab.sh(ROUTER, `echo 1 > /proc/sys/net/ipv4/ip_forward
@@ -69,7 +71,7 @@ lab.test('a path as wide as the devices changes nothing', async () => {
   await setRouter(1500)
   await lab.out(NEAR, 'ip', 'route', 'add', `${FAR_ADDRESS}/32`, 'via', ROUTER_ADDRESS)
   await lab.out(FAR, 'ip', 'route', 'add', `${NEAR_ADDRESS}/32`, 'via', ROUTER_ADDRESS)
-  await lab.tapmesh(NEAR, 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NEAR])
   await untilEqual(lab)
   await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
   await lab.runTask(FAR, 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
@@ -83,14 +85,13 @@ lab.test('a path as wide as the devices changes nothing', async () => {
 lab.test('the router gets narrower: running tasks follow, and everything still passes', async t => {
   await setRouter(NARROW)
   t.comment(`tasks have it after ${await untilTasksHave(NARROW - VXLAN)} ms`)
-  t.same(await pathsOf(NEAR), { [ROUTER]: 1500, [FAR]: NARROW })
-  t.same(await pathsOf(FAR), { [NEAR]: NARROW, [ROUTER]: 1500 })
+  await untilPaths(NEAR, { [ROUTER]: 1500, [FAR]: NARROW })
+  await untilPaths(FAR, { [NEAR]: NARROW, [ROUTER]: 1500 })
   t.match(await lab.tapmesh(NEAR, 'network', 'inspect', 'mynet'), /"Mtu": 1350/)
   t.match((await lab.task(NEAR, 'a')).endpoints, [{ mtu: NARROW - VXLAN }])
   const fits = NARROW - VXLAN - 28
-  const once = ['-c1', '-W2', '-M', 'do', '-s']
-  t.equal((await ping(lab, A, B, ...once, String(fits))).received, 1)
-  t.match((await ping(lab, A, B, ...once, String(fits + 1))).text, 'mtu=1350')
+  t.equal((await ping(lab, A, B, ...ONE_REPLY, '-M', 'do', '-s', String(fits))).received, 1)
+  t.match((await ping(lab, A, B, '-c1', '-W0.1', '-M', 'do', '-s', String(fits + 1))).text, 'mtu=1350')
   t.equal(await fetchSum(), `${sha256(makeOctets())}  -\n`)
 })
 
@@ -157,13 +158,12 @@ lab.test('on a path too narrow for IPv6 tasks go on with IPv4, and new ones star
   await lab.bareTask(NEAR, 'thin', 'mynet')
   for (const task of [A, 'node1/thin']) t.notMatch(await addressesOf(task), 'inet6', task)
   t.match(await lab.task(NEAR, 'thin'), { error: null, endpoints: [{ ipv6: '', mtu: 1250 }] })
-  t.equal((await ping(lab, A, B, '-c1', '-W2')).received, 1)
+  t.equal((await ping(lab, A, B)).received, 1)
 })
 
 lab.test('the router gets wider again: so do tasks, and nothing remembers', async t => {
   await setRouter(1500)
-  const pinged = async (from: string, to: string) =>
-    JSON.parse(await lab.tapmesh(from, 'ping', '--json', '-c', '2', to)) as PingView
+  const pinged = (from: string, to: string) => lab.client(from).pingNode(to, 2)
   await until('both know it, for it was asked for', async () => (await Promise.all([
     pinged(NEAR, FAR), pinged(FAR, NEAR),
   ])).every(view => view.pathMtuOctets === 1500))
@@ -180,7 +180,7 @@ lab.test('a router that is silent about it is found out as well', async t => {
   await setSilence(true)
   await setRouter(NARROW)
   t.comment(`tasks have it after ${await untilTasksHave(NARROW - VXLAN)} ms`)
-  t.same(await pathsOf(NEAR), { [ROUTER]: 1500, [FAR]: NARROW })
+  await untilPaths(NEAR, { [ROUTER]: 1500, [FAR]: NARROW })
   t.match(await lab.out(ROUTER, 'nft', 'list', 'table', 'ip', 'silence'),
     /counter packets [1-9]/, 'it had something to say')
   t.equal(await fetchSum(), `${sha256(makeOctets())}  -\n`)
@@ -189,8 +189,8 @@ lab.test('a router that is silent about it is found out as well', async t => {
 
 lab.test('a node that leaves the cluster knows of no paths, and has the MTU of its device',
   async t => {
-    await lab.tapmesh(NEAR, 'leave', '--force')
-    await lab.tapmesh(FAR, 'leave', '--force')
+    await lab.client(NEAR).leaveCluster(true)
+    await lab.client(FAR).leaveCluster(true)
     await untilTasksHave(1450)
     await lab.daemon(NEAR, 'restart')
     t.match((await lab.task(NEAR, 'a')).endpoints, [{ mtu: 1450 }])

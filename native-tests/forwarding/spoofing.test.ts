@@ -1,16 +1,17 @@
 // Who may send what: an endpoint only from its own addresses, an underlay host only if it is a
 // given VTEP. All else is dropped, and counted under a name.
-// May run beside another test.
 import type { Test } from 'tap'
 import {
   arp, BROADCAST, EXPERIMENT, frame, sendDatagrams, sendFrames, udpPacket, vxlan,
 } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
+import { ONE_REPLY, ping, untilReached } from '../harness/traffic.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl', 'tcpdump', 'perl'] } })
+const lab = useLab({ nodes: 3, timers: NO_RECONCILING, needs: { tools: ['ping', 'tcpdump', 'perl', 'ethtool'] } })
+const NODES = ['node1', 'node2']
 const A = 'node1/a'
 const A_IP = '10.0.1.11'
 const A_MAC = '02:42:0a:00:01:0b'
@@ -19,6 +20,8 @@ const B_MAC = '02:42:0a:00:01:0c'
 const STRANGER = '10.0.1.99'
 const STRANGER_MAC = '02:42:de:ad:00:01'
 const VNI = 4097
+/** What node1 had dropped before this file began. */
+let earlierDrops: Readonly<Record<string, number>> = {}
 
 /** What was counted under `reason` on node1 while `body` ran, once it is `wanted` or more. */
 async function dropsDuring(reason: string, wanted: number, body: () => Promise<unknown>) {
@@ -45,13 +48,15 @@ async function leaves(t: Test, where: string, octets: string): Promise<boolean> 
 }
 
 lab.test('an endpoint, and one that is promiscuous', async t => {
-  await lab.createNetwork('mynet', lab.nodes)
+  await resetUnderlay(lab, NODES)
+  await lab.createNetwork('mynet', NODES)
   await lab.bareTask('node1', 'a', `mynet,ip=${A_IP}`)
-  await lab.bareTask('node1', 'free', 'mynet,ip=10.0.1.21', '--promiscuous')
-  await lab.bareTask('node2', 'b', `mynet,ip=${B_IP}`, '--promiscuous')
+  await lab.bareTask('node1', 'free', 'mynet,ip=10.0.1.21', { promiscuous: true })
+  await lab.bareTask('node2', 'b', `mynet,ip=${B_IP}`, { promiscuous: true })
   await untilReached(lab, A, B_IP)
   await untilReached(lab, 'node1/free', B_IP)
   t.match(await lab.task('node1', 'free'), { promiscuous: true })
+  earlierDrops = (await lab.status('node1')).drops
 })
 
 const spoofed: [name: string, reason: string, octets: string][] = [
@@ -111,6 +116,7 @@ lab.test('a kernel takes no IPv4 out of what is carried unread', async t => {
   t.equal(await taken(), before)
   const plain = frame(B_MAC, A_MAC, '0800', udpPacket(A_IP, B_IP), '8100000088a80000')
   t.ok(await leaves(t, A, plain), 'its own address behind two tags')
+  await until('it is taken', async () => await taken() > before)
   t.equal(await taken(), before + 1, 'is taken')
 })
 
@@ -121,8 +127,8 @@ lab.test('the same with ordinary programs: an address that was added', async t =
   await dropsDuring('spoofed_address', 1, async () => {
     t.equal((await ping(lab, A, B_IP, '-c1', '-W1', '-I', STRANGER)).received, 0)
   })
-  t.equal((await ping(lab, 'node1/free', B_IP, '-c1', '-W2', '-I', '10.0.1.98')).received, 1)
-  t.equal((await ping(lab, A, B_IP, '-c1', '-W2', '-I', A_IP)).received, 1, 'its own goes on')
+  t.equal((await ping(lab, 'node1/free', B_IP, ...ONE_REPLY, '-I', '10.0.1.98')).received, 1)
+  t.equal((await ping(lab, A, B_IP, ...ONE_REPLY, '-I', A_IP)).received, 1, 'its own goes on')
 })
 
 lab.test('the same with ordinary programs: a macvlan device', async t => {
@@ -136,7 +142,7 @@ lab.test('the same with ordinary programs: a macvlan device', async t => {
   await dropsDuring('spoofed_mac', 1, async () => {
     t.equal((await ping(lab, A, B_IP, '-c1', '-W1', '-I', 'mv0')).received, 0)
   })
-  t.equal((await ping(lab, 'node1/free', B_IP, '-c1', '-W2', '-I', 'mv0')).received, 1)
+  t.equal((await ping(lab, 'node1/free', B_IP, ...ONE_REPLY, '-I', 'mv0')).received, 1)
   for (const where of [A, 'node1/free']) await lab.out(where, 'ip', 'link', 'delete', 'mv0')
 }, { links: ['macvlan'] })
 
@@ -184,7 +190,7 @@ lab.test('a frame for a MAC that is not here is for promiscuous endpoints, or dr
   await capture.stop()
   t.same(capture.frames().map(one => one.toString('hex')), [lost])
   t.equal(await lab.drops('node1', 'unknown_mac'), before)
-  await lab.tapmesh('node1', 'rm', 'free')
+  await lab.client('node1').removeTask('free')
   await lab.out('node2/b', 'ip', 'neigh', 'flush', 'all') // or it would ask where `free` is
   t.equal(await dropsDuring('unknown_mac', 1, () =>
     sendDatagrams(lab, 'node2', NODE1, vxlan(VNI, lost))), 1)
@@ -194,6 +200,7 @@ lab.test('every drop has a name in status --json', async t => {
   const { drops } = JSON.parse(await lab.tapmesh('node1', 'status', '--json')) as
     { drops: Record<string, number> }
   const reasons = [...spoofed, ...refused].map(row => row[1])
-  for (const reason of reasons) t.ok(drops[reason]! > 0, reason)
-  t.match(await lab.tapmesh('node1', 'status'), /^DROPPED +COUNT\n[^]*^unknown_vtep +3$/m)
+  for (const reason of reasons) t.ok(drops[reason]! > earlierDrops[reason]!, reason)
+  t.match(await lab.tapmesh('node1', 'status'),
+    new RegExp(`^DROPPED +COUNT\n[^]*^unknown_vtep +${earlierDrops['unknown_vtep']! + 3}$`, 'm'))
 })

@@ -1,51 +1,35 @@
 // What is on the wire, as tcpdump and tshark see it: plain VXLAN (RFC 7348) and nothing else.
-// May run beside another test.
 import { readFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, tsharkFields } from '../harness/tcpdump.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
-import { quiet, until } from '../harness/wait.ts'
+import { ONE_REPLY, ping, pingEach, untilReached } from '../harness/traffic.ts'
+import { until, within } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'tcpdump', 'tshark', 'ethtool', 'nft'] } })
 const A = 'node1/a'
 const B = '10.0.1.12'
-const FOUR_PINGS = ['-c4', '-i0.2', '-W2']
 const FLOWS = 8
-/** Longer than the pause before a host says again which groups it has joined: RFC 9777, 9.11. */
-const QUIET_MS = 1500
 const FIELDS = ['ip.src', 'ip.dst', 'udp.srcport', 'udp.dstport', 'vxlan.flags', 'vxlan.vni',
-  'icmp.type', 'icmp.seq', 'ip.ttl', 'ip.flags.df', 'udp.checksum.status', 'frame.len']
+  'icmp.type', 'icmp.ident', 'ip.ttl', 'ip.flags.df', 'udp.checksum.status', 'frame.len']
 /** tshark says 1 for a good checksum, 3 for one that is not there. */
 const CHECKSUM_GOOD = '1'
 const CHECK = ['-o', 'udp.check_checksum:TRUE']
 
-/** Both sides know each other's MAC, so that a ping is nothing but echo request and reply. */
-async function untilNeighbours(): Promise<void> {
-  for (const [where, other] of [[A, B], ['node2/b', '10.0.1.11']] as const) {
-    // Who asks itself knows at once; who was only asked would make sure later.
-    await lab.out(where, 'ip', 'neigh', 'flush', 'all')
-    await untilReached(lab, where, other)
-    await until(`${other} is a neighbour`, async () =>
-      (await lab.out(where, 'ip', 'neigh', 'show', other)).includes('REACHABLE'))
+/** Without IPv6 and ARP the tasks send nothing of their own accord, so a capture has only what a test sends. */
+async function silenceTasks(): Promise<void> {
+  for (const [where, other, mac] of [[A, B, '02:42:0a:00:01:0c'], ['node2/b', '10.0.1.11', '02:42:0a:00:01:0b']]) {
+    await lab.sh(where, `sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1
+      ip neigh replace ${other} lladdr ${mac} dev eth0 nud permanent`)
   }
+  await untilReached(lab, A, B)
 }
 
-/** Nothing is on udp/4789 but what a test sends from now on. */
-async function settle(): Promise<void> {
-  const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789')
-  await quiet('udp port 4789', () => capture.frames().length, QUIET_MS)
-  await capture.stop()
-  await untilNeighbours()
-}
-
-/** Four pings, and all that was on udp/4789 of node1 meanwhile and until it was quiet again. */
+/** Four pings, and all that was on udp/4789 of node1 meanwhile. */
 async function capturePings(t: Test) {
-  await settle()
   const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789')
-  t.equal((await ping(lab, A, B, ...FOUR_PINGS)).received, 4)
+  t.equal((await pingEach(lab, A, B, 4)).received, 4)
   await capture.atLeast(8)
-  await quiet('udp port 4789', () => capture.frames().length, QUIET_MS)
   return capture.decode(FIELDS, '', ...CHECK)
 }
 
@@ -59,15 +43,16 @@ lab.test('two nodes whose devices leave no checksum undone', async t => {
 })
 
 lab.test('four pings are four requests and four replies in VXLAN 4097', async t => {
+  await silenceTasks()
   const rows = await capturePings(t)
   t.equal(rows.length, 8, 'nothing else is on udp/4789')
   const outer = { there: '192.168.56.11,10.0.1.11', back: '192.168.56.12,10.0.1.12' }
   for (const [n, row] of rows.entries()) {
-    const [source, , from, to, flags, vni, type, sequence, ttl, df, checksum, octets] = row
+    const [source, , from, to, flags, vni, type, identifier, ttl, df, checksum, octets] = row
     t.equal(source, n % 2 === 0 ? outer.there : outer.back, 'request and reply in turn')
     t.match({ to, flags, vni }, { to: '4789', flags: '0x0800', vni: '4097' })
     t.equal(type, n % 2 === 0 ? '8' : '0')
-    t.equal(sequence?.split(',')[0], String(Math.floor(n / 2) + 1))
+    t.equal(identifier, rows[n - n % 2]![FIELDS.indexOf('icmp.ident')], 'a reply follows its request')
     t.match(ttl, /^64,64$/, 'outer and inner')
     t.match(df, /^1,/, 'a VTEP does not fragment')
     t.equal(checksum, CHECKSUM_GOOD, 'the outer UDP checksum is real')
@@ -78,7 +63,6 @@ lab.test('four pings are four requests and four replies in VXLAN 4097', async t 
 })
 
 lab.test('the outer source port is of the flow: steady within, different between', async t => {
-  await untilNeighbours()
   const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and src host 192.168.56.11')
   await lab.sh(A, `for port in {1..${FLOWS}}; do
     for n in 1 2 3; do echo "$n" >/dev/udp/${B}/$port; done; done`)
@@ -106,7 +90,7 @@ lab.test('DSCP and ECN of the inner packet are on the outer one', async t => {
   const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and src host 192.168.56.11')
   const tos = [0xb8, 0x02, 0x01, 0x03, 0x28]
   for (const one of tos) {
-    t.equal((await ping(lab, A, B, '-c1', '-W2', '-Q', String(one))).received, 1)
+    t.equal((await ping(lab, A, B, ...ONE_REPLY, '-Q', String(one))).received, 1)
   }
   const rows = await capture.decode(['ip.dsfield'], 'icmp.type == 8')
   t.same(rows.map(([both]) => both), tos.map(one => {
@@ -123,8 +107,9 @@ lab.test('congestion on the way is told inside, or the packet is dropped', async
   await nft('add rule ip jam out udp dport 4789 ip ecn set ce')
   const capture = await tcpdump(lab, 'node2/b', 'eth0', 'icmp')
   const dropped = await lab.drops('node2', 'ecn_congestion')
-  t.equal((await ping(lab, A, B, '-c1', '-W2', '-Q', '2')).received, 1)
+  t.equal((await ping(lab, A, B, ...ONE_REPLY, '-Q', '2')).received, 1)
   t.equal((await ping(lab, A, B, '-c1', '-W1')).received, 0, 'not ECN-capable: RFC 6040, 4.2')
+  await until('the drop is counted', async () => await lab.drops('node2', 'ecn_congestion') > dropped)
   t.equal(await lab.drops('node2', 'ecn_congestion'), dropped + 1)
   await nft('delete table ip jam')
   const rows = await capture.decode(['ip.dsfield.ecn'], 'icmp.type == 8')
@@ -137,7 +122,7 @@ lab.test('an outer UDP checksum of zero is sent when so configured, and always t
   t.equal((await lab.status('node1')).underlay.udpChecksum, false)
   await untilReached(lab, A, B)
   const capture = await tcpdump(lab, 'node2', 'eth1', 'udp port 4789')
-  t.equal((await ping(lab, A, B, ...FOUR_PINGS)).received, 4)
+  t.equal((await pingEach(lab, A, B, 4)).received, 4)
   const rows = await capture.decode(['ip.src', 'udp.checksum'], 'icmp', ...CHECK)
   for (const [source = '', checksum = ''] of rows) {
     const fromNode1 = source.startsWith('192.168.56.11')
@@ -149,18 +134,19 @@ lab.test('an outer UDP checksum of zero is sent when so configured, and always t
 lab.test('dscp: zero and ttl are used, and ECN is carried all the same', async t => {
   await lab.sh('node1', "printf '  dscp: zero\\n  ttl: 7\\n' >>/etc/tapmesh/tapmesh.yaml")
   await lab.daemon('node1', 'restart')
+  await untilReached(lab, A, B)
   const capture = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and src host 192.168.56.11')
-  t.equal((await ping(lab, A, B, '-c1', '-W2', '-Q', '0xba')).received, 1)
+  t.equal((await ping(lab, A, B, ...ONE_REPLY, '-Q', '0xba')).received, 1)
   const rows = await capture.decode(['ip.dsfield', 'ip.ttl'], 'icmp.type == 8')
   t.same(rows, [['0x02,0xba', '7,64']])
 })
 
 lab.test('tapmesh capture sees the same, through libpcap', async t => {
-  await settle()
+  await silenceTasks()
   const capture = lab.start('node1', 'tapmesh', 'capture', '-c', '8', 'udp', 'port', '4789')
   await until('it captures', () => capture.stderr.includes('capturing on eth1'))
-  t.equal((await ping(lab, A, B, ...FOUR_PINGS)).received, 4)
-  t.equal(await capture.ended, 0)
+  t.equal((await pingEach(lab, A, B, 4)).received, 4)
+  t.equal(await within('the end of the capture', capture.ended), 0)
   const lines = capture.stdout.trim().split('\n')
   t.equal(lines.length, 8)
   const way = (from: number, to: number) => new RegExp(`192\\.168\\.56\\.${from}[.:]\\d+ > `
@@ -170,20 +156,20 @@ lab.test('tapmesh capture sees the same, through libpcap', async t => {
 }, { libpcap: true })
 
 lab.test('tapmesh capture writes what tshark reads', async t => {
-  await settle()
+  await silenceTasks()
   const capture = lab.start('node1', 'bash', '-c',
     'tapmesh capture -c 8 -w - | tshark -n -r - -T fields '
     + '-e vxlan.vni -e icmp.type')
   await until('it captures', () => capture.stderr.includes('capturing on eth1'))
-  t.equal((await ping(lab, A, B, ...FOUR_PINGS)).received, 4)
-  t.equal(await capture.ended, 0, capture.stderr)
+  t.equal((await pingEach(lab, A, B, 4)).received, 4)
+  t.equal(await within('the end of the capture', capture.ended), 0, capture.stderr)
   t.same(capture.stdout.trim().split('\n'),
     Array.from({ length: 8 }, (_, n) => `4097\t${n % 2 === 0 ? 8 : 0}`))
   const file = `/tmp/tapmesh-${lab.name}.pcap`
   const written = lab.start('node1', 'tapmesh', 'capture', '-c', '2', '-w', file)
   await until('it captures', () => written.stderr.includes('capturing on eth1'))
   t.equal((await ping(lab, A, B)).received, 1)
-  t.equal(await written.ended, 0)
+  t.equal(await within('the end of the capture', written.ended), 0)
   const rows = await tsharkFields(readFileSync(file), ['vxlan.vni', 'icmp.type'])
   t.same(rows, [['4097', '8'], ['4097', '0']])
   await lab.out('node1', 'rm', file)

@@ -1,4 +1,6 @@
 // The underlay of a lab: the VTEPs that its nodes know, and the offloads of its devices.
+import { readFileSync } from 'node:fs'
+import { exec } from '../../src/base/exec.ts'
 import type { Lab, LabOptions } from './lab.ts'
 
 /** For labs whose tests change devices by hand: the daemon does not change them back meanwhile. */
@@ -22,6 +24,20 @@ export async function setVteps(lab: Lab, node: string, addresses: readonly strin
 /** 'on' is what a veth pair has, 'off' what a plain wire has. */
 export async function setOffloads(lab: Lab, setting: 'on' | 'off', hosts: readonly string[]): Promise<void> {
   for (const host of hosts) await lab.out(host, 'ethtool', '-K', 'eth1', ...OFFLOADS.flatMap(name => [name, setting]))
+}
+
+/** Sets the MTU of the switch, its ports (scripts/lab.d/anchor) and the nodes, and restarts their daemons. */
+export async function setUnderlayMtu(lab: Lab, mtu: number): Promise<void> {
+  const anchor = readFileSync(`/run/tapmesh-lab/${lab.name}/init`, 'utf8').split(' ')[0] ?? ''
+  for (const device of [...lab.nodes, 'client', 'lan']) {
+    const words = ['ip', 'link', 'set', device, 'mtu', String(mtu)]
+    const { code, stderr } = await exec(['nsenter', '--target', anchor, '--net', ...words])
+    if (code !== 0) throw new Error(`${device}: ${stderr}`)
+  }
+  await Promise.all(lab.nodes.map(async node => {
+    await lab.out(node, 'ip', 'link', 'set', 'eth1', 'mtu', String(mtu))
+    await lab.daemon(node, 'restart')
+  }))
 }
 
 /**

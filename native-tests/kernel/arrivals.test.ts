@@ -1,8 +1,8 @@
 // Looks at what arrives, by the package `cap`, in a process of their own.
-// May run beside another test.
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
 import { lacking } from '../harness/needs.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
 
 const LOOKS = `
 import { createSocket } from 'node:dgram'
@@ -30,7 +30,8 @@ const HEADERS_OCTETS = 42
 
 t.test('a look that has ended leaves nothing freed in the event loop', { skip: lacking({ cap: true }) }, async t => {
   const { code, stderr, stdout } = await exec(['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh',
-    'env', '-u', 'NODE_OPTIONS', ...SPOILING, process.execPath, '--expose-gc', '--input-type=module', '--eval', LOOKS])
+    'env', '-u', 'NODE_OPTIONS', ...SPOILING, process.execPath, '--expose-gc', '--input-type=module', '--eval', LOOKS],
+  DEADLINE_MS)
   t.equal(code, 0, stderr)
   t.same(stdout.trim().split('\n').map(Number), Array.from({ length: 10 }, (_, n) => HEADERS_OCTETS + n + 1))
 })

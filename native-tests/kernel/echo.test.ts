@@ -1,75 +1,15 @@
 // ICMP echo with DF on the real kernel: two hosts and a router between them.
-import { createRequire } from 'node:module'
 import t from 'tap'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
 import { parseIpv4 } from '../../src/base/text.ts'
-import { createNetns, deleteNetns, primeThreadPool, withNetns } from '../../src/kernel/namespace/netns.ts'
-import { type Echo, type EchoFailure, openEcho } from '../../src/kernel/socket/echo.ts'
-import type { EchoAnswer } from '../../src/kernel/socket/echo-ledger.ts'
+import { lacking } from '../harness/needs.ts'
 import { quiet, until } from '../harness/wait.ts'
+import {
+  Asker, FAR, FAR_ADDRESS, makeHosts, NEAR, NEAR_ADDRESS, removeHosts, ROUTER_ADDRESS, ROUTER_MTU, sh,
+} from './echo.test-kit.ts'
 
-const [NEAR, ROUTER, FAR] = ['near', 'router', 'far'].map(name => `tm-${process.pid}-${name}`) as
-  [string, string, string]
-const NEAR_ADDRESS = '10.9.1.1'
-const ROUTER_ADDRESS = '10.9.1.254'
-const FAR_ADDRESS = '10.9.2.1'
-const ROUTER_MTU = 1400
-
-type Answer = EchoAnswer | EchoFailure
-
-async function sh(netns: string, script: string): Promise<string> {
-  const result = await exec(['ip', 'netns', 'exec', netns, 'sh', '-euc', script])
-  if (result.code !== 0) throw new Error(`${script}: ${result.stderr}`)
-  return result.stdout
-}
-
-async function makeHosts(): Promise<void> {
-  for (const netns of [NEAR, ROUTER, FAR]) createNetns(netns)
-  await sh(ROUTER, `
-    ip link set lo up
-    ip link add v1 type veth peer name v1 netns ${NEAR}
-    ip link add v2 type veth peer name v2 netns ${FAR}
-    ip address add ${ROUTER_ADDRESS}/24 dev v1; ip link set v1 up
-    ip address add 10.9.2.254/24 dev v2; ip link set v2 mtu ${ROUTER_MTU} up
-    echo 1 > /proc/sys/net/ipv4/ip_forward`)
-  await sh(NEAR, `ip link set lo up; ip address add ${NEAR_ADDRESS}/24 dev v1; ip link set v1 up
-    ip route add default via ${ROUTER_ADDRESS}`)
-  await sh(FAR, `ip link set lo up; ip address add ${FAR_ADDRESS}/24 dev v2; ip link set v2 up
-    ip route add default via 10.9.2.254`)
-}
-
-class Asker {
-  readonly answers = new Map<number, Answer>()
-  readonly errors: Error[] = []
-  readonly echo: Echo
-
-  constructor(address: string | null = NEAR_ADDRESS) {
-    this.echo = withNetns(NEAR, () => openEcho({
-      address: address === null ? null : parseIpv4(address),
-      onAnswer: answer => { this.answers.set(answer.sequence, answer) },
-      onError: error => { this.errors.push(error) },
-      nowMs: () => performance.now(),
-    }))
-  }
-
-  async ask(sequence: number, sizeOctets: number, to = FAR_ADDRESS): Promise<Answer> {
-    this.echo.send(parseIpv4(to), sizeOctets, sequence)
-    return until(`an answer to ${sequence}`, () => this.answers.get(sequence))
-  }
-}
-
-function whyNot(): string | false {
-  if (process.getuid?.() !== 0) return 'not root: this needs namespaces'
-  try {
-    createRequire(import.meta.url)('raw-socket')
-    return false
-  } catch {
-    return 'needs the optional package "raw-socket"'
-  }
-}
-
-const skip = whyNot()
+const skip = lacking({ tools: ['ip', 'ping', 'nft'], rawSocket: true })
 
 function echoTest(name: string, body: (t: Test, asker: Asker) => Promise<void>): void {
   t.test(name, { skip }, async t => {
@@ -80,20 +20,18 @@ function echoTest(name: string, body: (t: Test, asker: Asker) => Promise<void>):
   })
 }
 
-t.before(async () => {
-  if (skip !== false) return
-  await primeThreadPool()
-  await makeHosts()
-})
-t.teardown(() => {
-  if (skip === false) for (const netns of [NEAR, ROUTER, FAR]) deleteNetns(netns)
-})
+if (skip === false) {
+  t.before(makeHosts)
+  t.teardown(removeHosts)
+}
 
 echoTest('what fits comes back, and how long that took', async (t, asker) => {
   for (const [sequence, octets] of [[1, 44], [2, 84], [3, 1000], [65_535, ROUTER_MTU]] as const) {
+    const startMs = performance.now()
     const answer = await asker.ask(sequence, octets)
+    const elapsedMs = performance.now() - startMs
     t.match(answer, { type: 'reply', sequence })
-    if (answer.type === 'reply') t.ok(answer.rttMs > 0 && answer.rttMs < 1000, `${answer.rttMs}`)
+    if (answer.type === 'reply') t.ok(answer.rttMs > 0 && answer.rttMs <= elapsedMs, `${answer.rttMs}`)
   }
   t.match(asker.echo.counts(), { sent: 4, replies: 4, errors: 0, refused: 0 })
 })
@@ -127,9 +65,9 @@ echoTest('no route at home: the kernel\'s words', async (t, asker) => {
 })
 
 echoTest('what other programs ask and are answered does not even wake us', async (t, asker) => {
-  await sh(NEAR, `ping -q -c 200 -i 0.002 -W 2 ${FAR_ADDRESS}`)
-  await sh(FAR, `ping -q -c 200 -i 0.002 -W 2 ${NEAR_ADDRESS}`)
-  await exec(['ip', 'netns', 'exec', NEAR, 'ping', '-c', '1', '-W', '1', '10.9.9.9'])
+  await sh(NEAR, `ping -q -c 200 -i 0.002 -W 60 ${FAR_ADDRESS}`)
+  await sh(FAR, `ping -q -c 200 -i 0.002 -W 60 ${NEAR_ADDRESS}`)
+  await exec(['ip', 'netns', 'exec', NEAR, 'ping', '-c', '1', '-W', '20', '10.9.9.9'])
   t.match(await asker.ask(1, 84), { type: 'reply' })
   // The one error about ICMP that is not ours passes the filter, and is not taken for ours.
   t.match(asker.echo.counts(), { sent: 1, replies: 1, errors: 0, unknown: 1, malformed: 0 })

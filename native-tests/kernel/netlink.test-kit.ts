@@ -5,9 +5,9 @@ import { exec } from '../../src/base/exec.ts'
 import { createNetns, deleteNetns, primeThreadPool, withNetns } from '../../src/kernel/namespace/netns.ts'
 import { linkByName } from '../../src/kernel/netlink/link.ts'
 import { openRtnetlink, Rtnetlink } from '../../src/kernel/netlink/rtnetlink.ts'
+import { until } from '../harness/wait.ts'
 
 export const NETNS = `tm-${process.pid}-netlink`
-const CARRIER_TIMEOUT_MS = 5000
 
 export type Json = Record<string, unknown>
 export type Lab = { rt: Rtnetlink; t: Test; changes: () => number }
@@ -48,12 +48,8 @@ export function lab(name: string, body: (lab: Lab) => Promise<void>): void {
 
 /** The kernel notices the carrier of a veth a little after both ends are up. */
 async function carriersUp(): Promise<void> {
-  const endMs = performance.now() + CARRIER_TIMEOUT_MS
-  for (;;) {
-    const states = (await ipJson('link show type veth')).map(link => link['operstate'])
-    if (states.every(state => state === 'UP')) return
-    if (performance.now() > endMs) throw new Error(`veth: ${states.join(', ')}`)
-  }
+  await until('both ends have a carrier', async () =>
+    (await ipJson('link show type veth')).every(link => link['operstate'] === 'UP'))
 }
 
 export async function indexOf(rt: Rtnetlink, name: string): Promise<number> {

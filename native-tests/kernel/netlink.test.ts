@@ -1,6 +1,5 @@
 // Links, addresses and sysctls on the real kernel, compared with what `ip -j` says of the same
 // namespace.
-// May run beside another test.
 import { readdirSync, readFileSync } from 'node:fs'
 import { readSysctl, writeSysctl } from '../../src/kernel/device/sysctl.ts'
 import { deleteNetns, withNetns } from '../../src/kernel/namespace/netns.ts'
@@ -131,11 +130,13 @@ lab('who listens hears of each address that comes and goes, on any device', asyn
     { index: v0, family: 2, address: '10.0.1.8', prefix: 24, isThere: false },
     { index: v1, family: 10, address: 'fd00::8', prefix: 64, isThere: false },
   ]
+  const ours = () => seen.filter(({ address }) => /^(10|fd)/.test(address))
   await ip('address add 10.0.1.8/24 dev v0')
   await ip('address add fd00::8/64 dev v1 nodad')
+  // The kernel announces an IPv6 address from a work queue.
+  await until('both addresses are announced', () => ours().length >= 2)
   await ip('address del 10.0.1.8/24 dev v0')
   await ip('link del v1')
-  const ours = () => seen.filter(({ address }) => /^(10|fd)/.test(address))
   await until('the last address is gone', () =>
     ours().some(({ address, isThere }) => address === 'fd00::8' && !isThere))
   t.strictSame(ours(), wanted)

@@ -1,5 +1,5 @@
 // Named network namespaces on the real kernel: life cycle, leftovers, and no thread stays away.
-// May run beside another test.
+// Its first test needs a thread pool that is not primed, so it comes first in a process.
 import { closeSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs'
 import { readlink } from 'node:fs/promises'
 import t from 'tap'
@@ -8,13 +8,13 @@ import { KernelError } from '../../src/base/errors.ts'
 import { exec } from '../../src/base/exec.ts'
 import * as netns from '../../src/kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../src/kernel/namespace/netns-directory.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
 
 const HERE = '/proc/thread-self/ns/net'
 const MINE = `tm-${process.pid}`
 const CYCLES = 1000
 /** More than libuv's pool has threads. */
 const POOL_READS = 16
-const CYCLES_TIMEOUT_S = 60
 
 const here = () => readlinkSync(HERE)
 const main = here()
@@ -151,7 +151,7 @@ netnsTest('a process that cannot come home ends', async t => {
     try { withNetns('${name}', loseHome) } catch (error) { console.log('caught', error.code) }
     setTimeout(() => console.log('went on'), 10_000)
   `
-  const result = await exec([process.execPath, '--input-type=module', '--eval', script])
+  const result = await exec([process.execPath, '--input-type=module', '--eval', script], DEADLINE_MS)
   t.equal(result.stdout, 'caught TM_STRANDED\n')
   t.match(result.stderr, /cannot return to the daemon's network namespace/)
   t.equal(result.code, 1)
@@ -160,8 +160,7 @@ netnsTest('a process that cannot come home ends', async t => {
 netnsTest('many cycles leak no descriptor and no name', async t => {
   const name = `${MINE}-cycle`
   const before = openDescriptors()
-  const endMs = performance.now() + CYCLES_TIMEOUT_S * 1000
-  for (let cycle = 0; cycle < CYCLES && performance.now() < endMs; cycle += 1) {
+  for (let cycle = 0; cycle < CYCLES; cycle += 1) {
     netns.createNetns(name)
     netns.withNetns(name, () => undefined)
     netns.deleteNetns(name)

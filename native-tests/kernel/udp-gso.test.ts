@@ -31,7 +31,7 @@ const HEAD_OCTETS = 8
 const BODY_STEP = 64
 const BODY_OCTETS_MAX = 9000
 const QUEUED_MAX = 4096
-const skip = lacking({})
+const skip = lacking({ tools: ['ip', 'tc'] })
 
 /** What one recvmsg brought. */
 type Train = { octets: number; segment: number; tos: number; numbers: number[] }
@@ -340,7 +340,7 @@ t.test('a device that is slow, and has no neighbours', { skip }, async () => {
     ['neighbour', 'add', SHAPED, 'lladdr', '02:00:00:00:00:02', 'dev', DEVICE],
     ['ntable', 'change', 'name', 'arp_cache', 'dev', DEVICE, 'retrans', '50'],
   ]) await exec(['ip', '-n', NETNS, ...words])
-  await exec(['tc', '-n', NETNS, 'qdisc', 'add', 'dev', DEVICE, 'root', 'tbf', 'rate', '80kbit',
+  await exec(['tc', '-n', NETNS, 'qdisc', 'add', 'dev', DEVICE, 'root', 'tbf', 'rate', '800bit',
     'burst', '2000', 'limit', '4000'])
 })
 

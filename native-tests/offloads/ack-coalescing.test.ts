@@ -1,14 +1,14 @@
 // Segments that need not travel: acknowledgments and FINs without data that go with the segment
 // next to them. No connection notices, what is sent is right, and it can be switched off.
-// May run beside another test.
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
-import { tcpdump } from '../harness/tcpdump.ts'
+import { BULK, tcpdump } from '../harness/tcpdump.ts'
 import { settled, until } from '../harness/wait.ts'
+import { makeTcpPatient } from './patient-tcp.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster',
-  needs: { tools: ['python3', 'tcpdump', 'tshark', 'ethtool', 'nstat', 'ip'] } })
+  needs: { tools: ['python3', 'tcpdump', 'tshark', 'ethtool', 'nstat', 'ip', 'ss'] } })
 const PROGRAM = join(import.meta.dirname, 'endings.py')
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 /** The client and the server; and a server on the node of the client. */
@@ -26,8 +26,6 @@ const FINS = 'udp dst port 4789 and udp[8 + 8 + 14 + 20 + 13] & 1 != 0'
 /** By inner addresses and ports, each direction is one: some FINs are sent more than once. */
 const countFlows = (frames: Buffer[]) =>
   new Set(frames.map(frame => frame.toString('hex', 76, 88))).size
-/** What passes is not lost: room for 32 MiB of whole frames. */
-const ROOMY = ['-s', '1600', '-B', '32768']
 
 type Kind = 'short' | 'half' | 'slow' | 'first'
 type Counts = Record<'read' | 'acks' | 'fins' | 'sent' | 'delivered' | 'drops', number>
@@ -49,8 +47,13 @@ async function countsOf(node: string): Promise<Counts> {
 }
 
 /** The counts of both nodes when nothing is under way. */
-const settledCounts = () =>
-  settled('what nodes count', () => Promise.all(lab.nodes.map(countsOf)))
+async function settledCounts(): Promise<Counts[]> {
+  for (const where of [A, B, NEAR]) {
+    await until(`the connections of ${where} are closed`, async () =>
+      await lab.out(where, 'ss', '-Htn', 'state', 'connected', 'exclude', 'time-wait') === '')
+  }
+  return settled('what nodes count', () => Promise.all(lab.nodes.map(countsOf)))
+}
 
 /** What `fn` adds to the counts of each node. */
 async function added(fn: () => Promise<void>): Promise<[Counts, Counts]> {
@@ -64,7 +67,7 @@ async function added(fn: () => Promise<void>): Promise<[Counts, Counts]> {
 
 /** Start to look at the tunnel; what it answers is whole, or it throws. */
 async function capture(filter = 'udp port 4789', countOf = (frames: Buffer[]) => frames.length) {
-  const seen = await tcpdump(lab, 'node1', 'eth1', filter, ...ROOMY)
+  const seen = await tcpdump(lab, 'node1', 'eth1', filter, ...BULK)
   return async (count: number) => {
     await until(`${count} frames, or flows`, () => countOf(seen.frames()) >= count)
     const rows = await seen.decode(['ip.src', 'udp.srcport', 'tcp.stream', 'tcp.flags',
@@ -142,15 +145,16 @@ async function untilAnswered(host: string): Promise<void> {
 lab.test('a client, and a server on each node', async () => {
   // A veth pair hands trains over whole, with their checksums undone: these are to be seen.
   for (const node of lab.nodes) await lab.out(node, 'ethtool', '-K', 'eth1', 'tx', 'off')
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'])
   await lab.bareTask('node1', 'a', `mynet,ip=${A_ADDRESS}`)
   await lab.runTask('node1', 'near', `mynet,ip=${NEAR_ADDRESS}`, 'python3', PROGRAM, 'serve')
   await until('node2 knows the network', async () =>
-    (await lab.run('node2', 'tapmesh', 'network', 'inspect', 'mynet')).code === 0)
+    (await lab.client('node2').networks()).some(({ name }) => name === 'mynet'))
   await lab.runTask('node2', 'b', `mynet,ip=${B_ADDRESS}`, 'python3', PROGRAM, 'serve')
   // What kernels say at times of their own is not to be counted.
   for (const where of [A, B, NEAR]) {
     await lab.out(where, 'sysctl', '-qw', 'net.ipv6.conf.eth0.disable_ipv6=1')
+    await makeTcpPatient(lab, where)
   }
   const known: [string, string, string][] = [[A, B_ADDRESS, '0c'], [B, A_ADDRESS, '0b'],
     [A, NEAR_ADDRESS, '0d'], [NEAR, A_ADDRESS, '0b']]

@@ -1,11 +1,12 @@
 // A TAP's own queue that is full: nothing blocks, and what the kernel dropped in front of the daemon
 // is counted, to the frame.
-// May run beside another test.
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
+import { whileStopped } from './while-stopped.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'perl', 'ip'] } })
+const lab = useLab({ nodes: 2, timers: NO_RECONCILING, needs: { tools: ['ping', 'perl', 'ip', 'ethtool'] } })
 const A = 'node1/a'
 const B_ADDRESS = '10.0.1.12'
 const B_MAC = '02:42:0a:00:01:0c'
@@ -33,6 +34,7 @@ async function counted(): Promise<Counted> {
 }
 
 lab.test('a network with a task on each node', async t => {
+  await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.bareTask('node1', 'a', 'mynet,ip=10.0.1.11')
   await lab.bareTask('node2', 'b', `mynet,ip=${B_ADDRESS}`)
@@ -42,11 +44,8 @@ lab.test('a network with a task on each node', async t => {
 })
 
 lab.test('what a full queue drops is counted, and nothing else is lost', async t => {
-  const { pid } = await lab.status('node1')
   const before = await counted()
-  await lab.out('node1', 'kill', '-STOP', String(pid))
-  await send(SENT)
-  await lab.out('node1', 'kill', '-CONT', String(pid))
+  await whileStopped(lab, 'node1', () => send(SENT))
   const after = await until('all frames are accounted for', async () => {
     const now = await counted()
     return now.sent - before.sent + now.dropped - before.dropped >= SENT && now
@@ -54,13 +53,13 @@ lab.test('what a full queue drops is counted, and nothing else is lost', async t
   const dropped = after.dropped - before.dropped
   t.ok(dropped >= SENT - QUEUE_FRAMES && dropped < SENT - QUEUE_FRAMES + STRAY_FRAMES_MAX,
     `${dropped} of ${SENT} dropped`)
-  const left = after.left - before.left
-  t.ok(left > QUEUE_FRAMES - STRAY_FRAMES_MAX, `${left} went into the tunnel`)
+  await until('what was queued has gone into the tunnel', async () =>
+    (await counted()).left - before.left > QUEUE_FRAMES - STRAY_FRAMES_MAX)
 })
 
 lab.test('it stays counted when the task is gone, and begins at zero with a new one', async t => {
   const { dropped } = await counted()
-  await lab.tapmesh('node1', 'rm', '-f', 'a')
+  await lab.client('node1').removeTask('a', true)
   t.equal((await counted()).dropped, dropped)
   await lab.bareTask('node1', 'a', 'mynet,ip=10.0.1.11')
   await untilReached(lab, A, B_ADDRESS)

@@ -8,13 +8,16 @@ import {
   anySpec, specOf, superFrame, type SuperFrame, type SuperSpec,
 } from '../../src/path/offload/superpacket.test-kit.ts'
 import { useLab } from '../harness/lab.ts'
-import { sendOffloaded } from './packet-sender.ts'
 import { streamHash, streamServer, untilStreams, uploadWhole } from '../harness/stream-server.ts'
-import { type Tcpdump, tcpdump } from '../harness/tcpdump.ts'
+import { BULK, type Tcpdump, tcpdump } from '../harness/tcpdump.ts'
+import { untilListens } from '../harness/traffic.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { settled, until } from '../harness/wait.ts'
+import { sendOffloaded } from './packet-sender.ts'
+import { makeTcpPatient } from './patient-tcp.ts'
 
-const lab = useLab({ nodes: 2, needs: {
-  tools: ['curl', 'tcpdump', 'tshark', 'ethtool', 'perl', 'bridge'], links: ['vxlan'],
+const lab = useLab({ nodes: 2, timers: NO_RECONCILING, needs: {
+  tools: ['curl', 'tcpdump', 'ethtool', 'perl', 'bridge', 'ss'], links: ['vxlan'],
 } })
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const FRAMES = 60
@@ -88,6 +91,7 @@ function innerOf(capture: Tcpdump, source: string): Buffer[] {
 }
 
 lab.test('a task of ours, and a device of the kernel\'s, with the same addresses', async () => {
+  await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.bareTask('node1', 'a', `mynet,ip=${A.address}`)
   await lab.runTask('node2', 'b', `mynet,ip=${B.address}`, ...streamServer(8000))
@@ -106,6 +110,9 @@ lab.test('a task of ours, and a device of the kernel\'s, with the same addresses
     bridge -n tm-kernel fdb append 00:00:00:00:00:00 dst 192.168.56.12 dev vx0
     ip -n tm-kernel address add ${A.address}/24 dev vx0
     ip -n tm-kernel link set vx0 up`)
+  await makeTcpPatient(lab, 'client/kernel', 'vx0')
+  for (const where of ['node1/a', 'node2/b']) await makeTcpPatient(lab, where)
+  await untilListens(lab, 'node2/b', 8000)
   await untilStreams(lab, 'node1/a', URL)
 })
 
@@ -127,7 +134,7 @@ lab.test('super-frames are cut into the same packets, octet for octet', async t 
   const count = wanted.flat().length
   t.ok(frames.length === FRAMES && count > 500, `${count} segments`)
   const capture = await tcpdump(lab, 'node2', 'eth1',
-    `udp dst port 4789 and (src host ${OURS} or src host ${KERNELS})`)
+    `udp dst port 4789 and (src host ${OURS} or src host ${KERNELS})`, ...BULK)
   const before = await lab.status('node1')
   await sendSlowly('node1/a', 'eth0', frames, () => innerOf(capture, OURS).length)
   const after = await lab.status('node1')
@@ -201,12 +208,14 @@ lab.test('a stream of TCP is on the wire as the kernel has it', async t => {
   for (const [from, source] of [['node1/a', OURS], ['client/kernel', KERNELS]] as const) {
     if (source === KERNELS) {
       // Two at once with the same addresses would take each other's packets.
-      await lab.tapmesh('node1', 'rm', '-f', 'a')
-      await lab.tapmesh('node2', 'vtep', 'add', KERNELS)
+      await lab.client('node1').removeTask('a', true)
+      await lab.client('node2').addVtep({ address: KERNELS })
     }
     await untilStreams(lab, from, URL)
+    await until('earlier connections are closed', async () =>
+      await lab.out(from, 'ss', '-Htn', 'state', 'connected', 'exclude', 'time-wait') === '')
     const before = await countFolded()
-    const capture = await tcpdump(lab, 'node2', 'eth1', `udp dst port 4789 and src host ${source}`)
+    const capture = await tcpdump(lab, 'node2', 'eth1', `udp dst port 4789 and src host ${source}`, ...BULK)
     t.equal(await uploadWhole(lab, from, URL, STREAM_OCTETS), streamHash(STREAM_OCTETS))
     // FIN is the last that comes.
     await until('the end of the connection', () => innerOf(capture, source)

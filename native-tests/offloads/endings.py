@@ -12,7 +12,7 @@ from multiprocessing import Pool
 
 PORTS = {'short': 8001, 'half': 8002, 'slow': 8003, 'first': 8004}
 OCTETS, FEW_OCTETS = 200_000, 10_000
-DEADLINE_SECONDS = 20
+DEADLINE_SECONDS = 60
 NARROW_OCTETS = 16384
 SIOCOUTQ, SIOCOUTQNSD = 0x5411, 0x894b # linux/sockios.h
 

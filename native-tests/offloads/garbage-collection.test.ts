@@ -1,18 +1,19 @@
 // Forwarding makes no garbage, in the daemon itself: the collector has nothing to do in any packet
-// worker while frames of all sizes pass. PACKETS makes it longer, for example to 10000000.
+// worker while frames of all sizes pass. PACKETS makes it longer, for example to 10000000
+// (raise TAP_TIMEOUT with it).
 import { join } from 'node:path'
-import t from 'tap'
 import type { Test } from 'tap'
 import { tokenOf, untilEqual } from '../harness/cluster.ts'
-import { SOCKET, useLab } from '../harness/lab.ts'
+import { useLab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
 import { iperf, iperfServer, ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 const PACKETS = Number(process.env['PACKETS'] ?? 1_000_000)
-const PACKETS_PER_SECOND_MIN = 20_000
 /** Code that was seldom run is interpreted, and boxes its numbers: rounds until it is compiled. */
 const WARM_ROUNDS_MAX = 12
+/** A round lasts a fixed time, so a slow machine gets more of them. */
+const WARM_FRAMES_MAX = 12_000_000
 /** What the start left may fill the young generation to the brim: then the next window counts. */
 const WINDOWS_MAX = 2
 const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'iperf3'] } })
@@ -26,8 +27,6 @@ const MAIN = join(import.meta.dirname, '..', '..', 'src', 'api', 'cli', 'main.ts
 /** As bin/tapmesh starts it, and each collection is a line that names its heap. */
 const TRACED = [process.execPath, '--trace-gc', '--max-semi-space-size=1', MAIN, 'daemon',
   '--config', CONFIG]
-
-t.setTimeout((240 + 3 * PACKETS / PACKETS_PER_SECOND_MIN) * 1000)
 
 /** The heaps in order of their first collection, and how often each was collected. */
 function collections(text: string): Map<string, number> {
@@ -60,8 +59,7 @@ async function startTraced(workers: number): Promise<Running> {
   await lab.sh('node1', `sed -i '/^plane:/,$d' ${CONFIG}
     printf 'plane:\\n  workers: ${workers}\\n' >>${CONFIG}`)
   const daemon = lab.start('node1', ...TRACED)
-  await until('the daemon answers', async () => (await lab.run('node1', 'curl', '-s', '--fail',
-    '--unix-socket', SOCKET, 'http://tapmesh/v1/status')).code === 0)
+  await until('the daemon answers', () => lab.status('node1').catch(() => false))
   return daemon
 }
 
@@ -83,7 +81,7 @@ async function collectionsOfWindow(t: Test, daemon: Running, heaps: string[]): P
 
 /** Let traffic pass until a whole round of it leaves the heaps of the workers alone. */
 async function warmUp(t: Test, daemon: Running, workers: number): Promise<string[]> {
-  for (let rounds = 1; rounds <= WARM_ROUNDS_MAX; rounds++) {
+  for (let rounds = 1; rounds <= WARM_ROUNDS_MAX || (await work()).frames < WARM_FRAMES_MAX; rounds++) {
     const begin = daemon.stdout.length
     await round()
     // The first is the main thread's. Each worker has loaded its program, which left garbage; so has
@@ -95,7 +93,7 @@ async function warmUp(t: Test, daemon: Running, workers: number): Promise<string
       return heaps
     }
   }
-  t.fail(`the workers still make garbage after ${WARM_ROUNDS_MAX} rounds`)
+  t.fail(`the workers still make garbage after ${WARM_ROUNDS_MAX} rounds and ${WARM_FRAMES_MAX} frames`)
   return []
 }
 
@@ -128,12 +126,12 @@ for (const workers of [1, 2]) {
 lab.test(`no collection in a sealed network over ${PACKETS} packets`, async t => {
   target = '10.9.0.11'
   await lab.daemon('node1', 'start')
-  await lab.tapmesh('node2', 'init')
-  await lab.tapmesh('node1', 'join', '--token', await tokenOf(lab, 'node2', 'worker'), '192.168.56.12')
-  await lab.createNetwork('private', ['node2'], '--opt', 'encrypted', '--subnet', '10.9.0.0/24')
+  await lab.client('node2').initCluster({})
+  await lab.client('node1').joinCluster({ token: await tokenOf(lab, 'node2', 'worker'), seeds: ['192.168.56.12'] })
+  await lab.createNetwork('private', ['node2'], { encrypted: true, subnet: '10.9.0.0/24' })
   await untilEqual(lab)
-  await lab.tapmesh('node1', 'network', 'connect', '--ip', target, 'private', 'a')
-  await lab.tapmesh('node2', 'network', 'connect', 'private', 'b')
+  await lab.client('node1').connectTask('private', { task: 'a', address: target })
+  await lab.client('node2').connectTask('private', { task: 'b' })
   await lab.daemon('node1', 'stop')
   await check(t, 1)
 })

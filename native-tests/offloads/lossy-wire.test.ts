@@ -1,13 +1,13 @@
 // A wire that loses 1 % and reorders 2 % of the datagrams: TCP completes, octet for octet, and the
 // daemons have nothing to complain of. Kernels without netem can do this too, for the wire is a
-// program (lib/lossy-relay.ts), which each node takes for the other one.
-// May run beside another test.
+// program (lossy-relay.ts), which each node takes for the other one.
 import { useLab } from '../harness/lab.ts'
 import { countsOf, startRelay } from './lossy-relay.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { iperf, iperfServer, ping } from '../harness/traffic.ts'
+import { resetUnderlay, setVteps } from '../harness/underlay.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl', 'iperf3'] } })
+const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl', 'iperf3', 'ethtool'] } })
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 const RELAY = '192.168.56.1'
 const NODES = ['192.168.56.11', '192.168.56.12'] as const
@@ -16,13 +16,14 @@ const A_ADDRESS = '10.0.1.11'
 const URL = `http://${A_ADDRESS}:8000`
 const OCTETS = 10_000_000
 const HASH = streamHash(OCTETS)
+/** What each node had dropped before this file began. */
+const earlierDrops = new Map<string, Readonly<Record<string, number>>>()
 
 lab.test('two nodes that know only the relay', async () => {
+  await resetUnderlay(lab)
   for (const node of lab.nodes) {
-    for (const { address } of (await lab.status(node)).vteps) {
-      await lab.tapmesh(node, 'vtep', 'rm', address)
-    }
-    await lab.tapmesh(node, 'vtep', 'add', RELAY)
+    await setVteps(lab, node, [RELAY])
+    earlierDrops.set(node, (await lab.status(node)).drops)
   }
   await lab.createNetwork('mynet', lab.nodes)
   await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
@@ -45,7 +46,9 @@ for (const [what, faults] of WIRES) {
     const { end } = await iperf(lab, B, A_ADDRESS, '-n', String(OCTETS), '-P', '8')
     t.ok(end.sum_sent.bytes >= OCTETS, `${end.sum_sent.bytes} octets`)
     await server.stop()
-    const { received } = await ping(lab, B, A_ADDRESS, '-c20', '-i0.02', '-W1', '-s', '4000')
+    // When 40 replies are in, each of the first 20 requests has been answered or lost.
+    const { text } = await ping(lab, B, A_ADDRESS, '-c40', '-i0.02', '-w60', '-s', '4000')
+    const received = [...text.matchAll(/bytes from .* icmp_seq=(\d+)/g)].filter(([, n]) => Number(n) <= 20).length
     t.ok(received > 10, `${received} of 20 pings of 4000 octets`)
     const { passed, lost, reordered } = await countsOf(relay)
     // The three files. iperf3 ends when it has written all, of which any part may not have left its sockets.
@@ -59,7 +62,7 @@ for (const [what, faults] of WIRES) {
 lab.test('the daemons dropped nothing', async t => {
   for (const node of lab.nodes) {
     const dropped = Object.entries((await lab.status(node)).drops).filter(([reason, count]) =>
-      count > 0 && reason !== 'unknown_mac' && reason !== 'underlay_receive_full')
+      count > earlierDrops.get(node)![reason]! && reason !== 'unknown_mac' && reason !== 'underlay_receive_full')
     t.same(dropped, [], node)
   }
 })

@@ -1,6 +1,5 @@
 // A sender like a virtual machine: it gives the kernel frames with virtio headers, whose checksums
 // are partial and which stand for several datagrams. And what a task may try with such headers.
-// May run beside another test.
 import { station } from '../../src/path/frames.test-kit.ts'
 import {
   A, B, firstDifference, type Passed, UDP, virtioHeader, virtioWords,
@@ -11,22 +10,24 @@ import { sendOffloaded } from './packet-sender.ts'
 import type { Running } from '../harness/running.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { untilReached } from '../harness/traffic.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'perl', 'tcpdump', 'tshark'] } })
+const lab = useLab({ nodes: 2, timers: NO_RECONCILING, needs: { tools: ['ping', 'perl', 'tcpdump', 'ethtool'] } })
 const NEIGHBOUR = station('10.0.1.4')
 /** The port that super-frames of the kit go to. */
 const PORT = 5201
 
 /** Prints what each UDP datagram holds, in hexadecimal; over IPv6, and so over IPv4 too. */
 const LISTEN = `
-  const socket = require('node:dgram').createSocket('udp6')
-  socket.on('message', octets => console.log(octets.toString('hex')))
-  socket.bind(${PORT}, () => console.log('listening'))
+  $| = 1;
+  socket(S, AF_INET6, SOCK_DGRAM, 0) && bind(S, pack_sockaddr_in6(${PORT}, IN6ADDR_ANY)) or die "bind: $!";
+  print "listening\\n";
+  while (recv(S, my $data, 65536, 0)) { print unpack("H*", $data), "\\n" }
 `
 
 async function listen(where: string): Promise<Running> {
-  const running = lab.start(where, process.execPath, '-e', LISTEN)
+  const running = lab.start(where, 'perl', '-MSocket=:all', '-e', LISTEN)
   await until(`listener in ${where}`, () => running.stdout.includes('listening'))
   return running
 }
@@ -43,6 +44,7 @@ const partsOf = (payload: Uint8Array, size: number): Uint8Array[] =>
     payload.subarray(n * size, (n + 1) * size))
 
 lab.test('a sender, a neighbour, and somebody on the other node', async () => {
+  await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.bareTask('node1', 'a', `mynet,ip=${A.address}`)
   await lab.bareTask('node1', 'near', `mynet,ip=${NEIGHBOUR.address}`)

@@ -1,12 +1,13 @@
 // TAPs by io_uring: it spares system calls, counts what is refused, leaves nothing, and where a host forbids it the
-// daemon does without.
-// May run beside another test.
+// daemon does without. It leaves the daemon of node1 stopped, so it comes last in a shared lab.
 import { join } from 'node:path'
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
+import { settled, until } from '../harness/wait.ts'
+import { whileStopped } from './while-stopped.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'python3'] } })
+const lab = useLab({ nodes: 2, timers: NO_RECONCILING, needs: { tools: ['ping', 'python3', 'ethtool', 'ps'] } })
 const A = '10.0.1.11'
 const B = '10.0.1.12'
 const BURST = 100
@@ -14,12 +15,9 @@ const refusing = (call: string, errno: string) => ['python3', join(import.meta.d
 
 /** Datagrams that wait for node1 together; each is longer than the one before, so none joins another. */
 async function burst(from: string, to: string): Promise<void> {
-  const { pid } = await lab.status('node1')
-  await lab.out('node1', 'kill', '-STOP', String(pid))
-  await lab.out(from, 'python3', '-c', `import socket
+  await whileStopped(lab, 'node1', () => lab.out(from, 'python3', '-c', `import socket
 s = socket.socket(type=socket.SOCK_DGRAM)
-for n in range(${BURST}): s.sendto(bytes(1 + n), ('${to}', 9))`)
-  await lab.out('node1', 'kill', '-CONT', String(pid))
+for n in range(${BURST}): s.sendto(bytes(1 + n), ('${to}', 9))`))
 }
 
 /** Plain reads and writes of node1's packet worker, which is the thread that comes before others. */
@@ -33,6 +31,7 @@ async function plainCalls(): Promise<number> {
 const arrivedAt = async (task: string) => Number(await lab.sh(task, "awk '/^Udp: [0-9]/ { print $3 }' /proc/net/snmp"))
 
 lab.test('frames that wait together share system calls, both ways', async t => {
+  await resetUnderlay(lab)
   await lab.createNetwork('mynet', lab.nodes)
   await lab.bareTask('node1', 'a', `mynet,ip=${A}`)
   await lab.bareTask('node2', 'b', `mynet,ip=${B}`)
@@ -47,17 +46,15 @@ lab.test('frames that wait together share system calls, both ways', async t => {
 })
 
 lab.test('what a device refuses is a drop, and was not sent', async t => {
-  // The daemon sets a device up again within ten seconds; then this is tried anew.
-  const { before, after } = await until('a burst meets a device that is down', async () => {
-    await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'down')
-    const first = await lab.status('node1')
-    await burst('node2/b', A)
-    await until('all have come', async () => await lab.count('node1', 'frames.underlay_in') >= first.counters['frames.underlay_in'] + BURST)
-    const last = await lab.status('node1')
-    return /state DOWN/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')) && { before: first, after: last }
-  }, 60_000)
-  t.ok(after.drops['tap_down'] - before.drops['tap_down'] >= BURST)
-  for (const name of ['frames.tap_out', 'octets.tap_out']) t.equal(after.counters[name], before.counters[name], name)
+  await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'down')
+  const before = await lab.status('node1')
+  await burst('node2/b', A)
+  await until('all are dropped', async () => await lab.drops('node1', 'tap_down') >= before.drops['tap_down'] + BURST)
+  const after = await settled('what node1 has sent', async () => {
+    const { counters } = await lab.status('node1')
+    return { 'frames.tap_out': counters['frames.tap_out'], 'octets.tap_out': counters['octets.tap_out'] }
+  })
+  for (const name of ['frames.tap_out', 'octets.tap_out']) t.equal(after[name], before.counters[name], name)
   await lab.out('node1/a', 'ip', 'link', 'set', 'eth0', 'up')
 })
 
@@ -65,9 +62,8 @@ lab.test('a worker that is stopped or killed amid batches holds no device, and t
   t.teardown(() => lab.daemon('node1', 'stop'))
   for (const how of ['stop', 'kill'] as const) {
     const before = await lab.count('node1', 'frames.tap_in')
-    // One for each round: ping -w ends when a daemon is away for so long that ARP fails.
-    const flood = lab.start('node1/a', 'ping', '-q', '-f', '-l', '64', '-w', '60', B)
-    await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > before + 1000, 40_000)
+    const flood = lab.start('node1/a', 'ping', '-q', '-f', '-l', '64', B)
+    await until('frames pass', async () => await lab.count('node1', 'frames.tap_in') > before + 1000)
     await lab.daemon('node1', how)
     await flood.stop()
     await until('nobody has the device', async () => /NO-CARRIER/.test(await lab.out('node1/a', 'ip', 'link', 'show', 'eth0')))
@@ -91,10 +87,11 @@ for (const [name, words, log, writes] of HOSTS) {
   lab.test(`${name}: the daemon does without, and says why`, async t => {
     const daemon = lab.start('node1', ...words, 'tapmesh', 'daemon')
     t.teardown(() => daemon.stop())
-    const { plane } = await until('the daemon answers', () => lab.status('node1').catch(() => false as const), 30_000)
+    const { plane } = await until('the daemon answers', () => lab.status('node1').catch(() => false as const))
     t.match(plane.features, { uringReads: false, uringWrites: writes })
-    t.match(daemon.stdout + daemon.stderr, log)
+    await until(`the log has ${log}`, () => log.test(daemon.stdout + daemon.stderr))
     await untilReached(lab, 'node2/b', A)
-    t.equal((await ping(lab, 'node2/b', A, '-q', '-l', '32', '-c', '32', '-w', '10')).received, 32)
+    const { received, text } = await ping(lab, 'node2/b', A, '-q', '-l', '32', '-c', '32', '-w', '60')
+    t.ok(received >= 32, text)
   })
 }

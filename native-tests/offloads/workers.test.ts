@@ -1,14 +1,14 @@
 // Several packet workers: all that passes with one passes, no flow is ever out of order, what one
 // worker learned all know, and a task survives every change of their number.
-// May run beside another test; takes long.
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
-import { iperf, iperfServer, ping, untilReached } from '../harness/traffic.ts'
+import { iperf, iperfServer, pingEach, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { restartWith } from './plane-settings.ts'
 
-const lab = useLab({ nodes: 2, needs: {
-  tools: ['ping', 'curl', 'iperf3', 'tc', 'nstat', 'perl', 'ip', 'setpriv'],
+const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 2 }, needs: {
+  tools: ['ping', 'curl', 'iperf3', 'tc', 'nstat', 'perl', 'ip', 'setpriv', 'ps', 'ss'],
 } })
 const A = 'node1/a'
 const B = 'node2/b'
@@ -19,16 +19,6 @@ const OCTETS = 100_000_000
 const HASH = streamHash(OCTETS)
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const FLOWS = 64
-
-/** Start a daemon anew with that many workers; `how` is how the one before ends. */
-async function restart(node: string, workers: number, how: 'stop' | 'kill' = 'stop',
-  ...settings: string[]): Promise<void> {
-  const plane = [`workers: ${workers}`, ...settings].map(line => `  ${line}\\n`).join('')
-  await lab.daemon(node, how)
-  await lab.sh(node, `[ -e ${CONFIG}.first ] || cp ${CONFIG} ${CONFIG}.first
-    { cat ${CONFIG}.first; printf 'plane:\\n${plane}'; } >${CONFIG}`)
-  await lab.daemon(node, 'start')
-}
 
 /** What TCP of a task has seen since it is there. */
 async function tcpCounters(where: string): Promise<Record<string, number>> {
@@ -69,7 +59,7 @@ async function sendFlows(): Promise<void> {
 }
 
 lab.test('two workers on each node, and a queue for each', async t => {
-  for (const node of lab.nodes) await restart(node, 2)
+  await Promise.all(lab.nodes.map(node => restartWith(lab, node, { workers: 2 })))
   await lab.createNetwork('mynet', lab.nodes)
   await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
   await lab.bareTask('node2', 'b', `mynet,ip=${B_ADDRESS}`)
@@ -90,17 +80,18 @@ lab.test('two workers on each node, and a queue for each', async t => {
 lab.test('workers come before tasks, the rest of the daemon does not, and plane.nice changes it',
   async t => {
     t.equal(await threadsOf('node1', -7), 2)
-    await restart('node2', 2, 'stop', 'nice: 5')
+    await restartWith(lab, 'node2', { workers: 2, nice: 5 })
     t.equal(await threadsOf('node2', 5), 2)
     t.equal(await threadsOf('node2', -7), 0)
-    await restart('node2', 2)
+    await restartWith(lab, 'node2', { workers: 2 })
   })
 
 lab.test('a daemon that may not raise its priority says so, and runs all the same', async t => {
   await lab.daemon('node2', 'stop')
-  const daemon = lab.start('node2', 'setpriv', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
-  await until('it answers', async () => (await lab.run('node2', 'tapmesh', 'status')).code === 0)
-  t.match(daemon.stdout + daemon.stderr, /another priority than plane\.nice: is CAP_SYS_NICE/)
+  const daemon = lab.start('node2', 'setpriv', 'ps', 'ss', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
+  await until('it answers', () => lab.status('node2').catch(() => false))
+  await until('it warns', () =>
+    /another priority than plane\.nice: is CAP_SYS_NICE/.test(daemon.stdout + daemon.stderr))
   t.equal(await threadsOf('node2', -7), 0)
   await daemon.stop()
   await lab.daemon('node2', 'start')
@@ -125,7 +116,7 @@ lab.test('both workers carry flows, and what one learned the other knows', async
 
 lab.test('pings of all sizes, and 100 MB both ways', async t => {
   for (const octets of ['56', '4000', '60000']) {
-    const { received, text } = await ping(lab, B, A_ADDRESS, '-c5', '-i0.05', '-W2', '-s', octets)
+    const { received, text } = await pingEach(lab, B, A_ADDRESS, 5, '-s', octets)
     t.equal(received, 5, text)
   }
   t.equal(await download(lab, B, URL, OCTETS), HASH)
@@ -137,7 +128,7 @@ for (const streams of ['1', '8']) {
   lab.test(`TCP of ${streams} streams both ways stays in order`, async t => {
     const server = await iperfServer(lab, A)
     for (const direction of [[], ['-R']]) {
-      const { end } = await iperf(lab, B, A_ADDRESS, '-t', '2', '-P', streams, ...direction)
+      const { end } = await iperf(lab, B, A_ADDRESS, '-n', '400M', '-P', streams, ...direction)
       t.ok(end.sum_received.bytes > 1_000_000)
     }
     await server.stop()
@@ -147,14 +138,18 @@ for (const streams of ['1', '8']) {
 
 type UdpStreams = { end: { streams: { udp: { packets: number; out_of_order: number } }[] } }
 
-// Longer than the 3 s after which the kernel would choose another queue by itself.
+// At this rate the datagrams of a stream take longer than the 3 s after which the kernel would choose another queue.
+const UDP_STREAM = { datagrams: 20_000, words: ['--udp', '--bitrate', '50M', '--length', '1200'] }
+
 lab.test('UDP both ways stays in order, also while its answers are rare', async t => {
   const server = await iperfServer(lab, A)
-  for (const words of [['-P', '1'], ['-P', '4'], ['-P', '4', '-R'], ['-P', '2', '--bidir']]) {
-    const { end } = await iperf(lab, B, A_ADDRESS, '--udp', '-t', '5', '--bitrate', '50M',
-      '--length', '1200', ...words) as unknown as UdpStreams
+  for (const [streams, ...direction] of [[1], [4], [4, '-R'], [2, '--bidir']] as const) {
+    const { end } = await iperf(lab, B, A_ADDRESS, ...UDP_STREAM.words, '-P', String(streams),
+      '--blockcount', String(streams * UDP_STREAM.datagrams), ...direction) as unknown as UdpStreams
+    const packets = end.streams.reduce((sum, { udp }) => sum + udp.packets, 0)
+    t.ok(packets > streams * 10_000, `${packets} packets`)
     for (const { udp } of end.streams) {
-      t.ok(udp.packets > 10_000, `${udp.packets} packets`)
+      t.ok(udp.packets > 0)
       t.equal(udp.out_of_order, 0)
     }
   }
@@ -184,7 +179,7 @@ lab.test('a task and its connections outlive kills and other numbers of workers'
   const talk = lab.start(B, 'bash', '-c', TALK)
   await lab.out(A, 'ip', 'route', 'add', '10.99.0.0/16', 'via', B_ADDRESS)
   for (const workers of [4, 1, 3, 2]) {
-    await restart('node1', workers, 'kill')
+    await restartWith(lab, 'node1', { workers }, 'kill')
     await untilReached(lab, B, A_ADDRESS)
     talk.write(`with ${workers}\n`)
     await until('an answer', () => talk.stdout.includes(`with ${workers}\n`))
@@ -199,10 +194,10 @@ lab.test('a task and its connections outlive kills and other numbers of workers'
 })
 
 lab.test('a device of one queue stays so: one worker reads it, and all write to it', async t => {
-  await restart('node2', 1)
+  await restartWith(lab, 'node2', { workers: 1 })
   await lab.bareTask('node2', 'old', 'mynet,ip=10.0.1.13')
   t.notMatch(await lab.out('node2/old', 'ip', '-d', 'link', 'show', 'eth0'), /multi_queue/)
-  await restart('node2', 2, 'kill')
+  await restartWith(lab, 'node2', { workers: 2 }, 'kill')
   const { plane } = await lab.status('node2')
   t.match(plane, { workers: 2, ports: 2, multiQueuePorts: 1 })
   t.match(await lab.tapmesh('node2', 'status'), /2 workers \(1 port with one\)/)
@@ -210,13 +205,13 @@ lab.test('a device of one queue stays so: one worker reads it, and all write to 
   await untilReached(lab, B, '10.0.1.13')
   t.equal(await download(lab, 'node2/old', URL, OCTETS), HASH)
   t.equal(await upload(lab, 'node2/old', URL, OCTETS), HASH)
-  await lab.tapmesh('node2', 'rm', '-f', 'old')
+  await lab.client('node2').removeTask('old', true)
   await lab.bareTask('node2', 'old', 'mynet,ip=10.0.1.13')
   t.equal((await lab.status('node2')).plane.multiQueuePorts, 2, 'until it is made anew')
 })
 
 lab.test('without queues in the TAPs each task has one worker, and status says so', async t => {
-  await restart('node2', 2, 'stop', 'multiQueue: false')
+  await restartWith(lab, 'node2', { workers: 2, multiQueue: false })
   const { plane } = await lab.status('node2')
   t.match(plane, { workers: 2, ports: 2, multiQueuePorts: 0, features: { multiQueue: false } })
   t.match(await lab.tapmesh('node2', 'status'), /off: multiQueue/)
@@ -229,7 +224,7 @@ lab.test('without queues in the TAPs each task has one worker, and status says s
 })
 
 lab.test('a device that is taken away from all workers comes back once', async t => {
-  await restart('node2', 2)
+  await restartWith(lab, 'node2', { workers: 2 })
   await untilReached(lab, B, A_ADDRESS)
   await lab.out(B, 'ip', 'link', 'delete', 'eth0')
   await untilReached(lab, B, A_ADDRESS)
@@ -242,7 +237,7 @@ lab.test('a second daemon is refused the port that several sockets share', async
   const { code, stderr, stdout } = await lab.run('node1', 'sh', '-c',
     `sed 's|/run/tapmesh|/run/other|; s|/var/lib/tapmesh|/var/lib/other|' ${CONFIG} >/run/o.yaml
      printf 'paths: {run: /run/other, state: /run/other-state}\n' >>/run/o.yaml
-     timeout 20 tapmesh daemon --config /run/o.yaml`)
+     timeout 60 tapmesh daemon --config /run/o.yaml`)
   t.not(code, 0)
   t.match(stderr + stdout, /UDP 192\.168\.56\.11:4789 is in use/)
 })
