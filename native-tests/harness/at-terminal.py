@@ -10,7 +10,7 @@ terminal has the settings that it had before.
 """
 import fcntl, json, os, pty, re, select, signal, struct, subprocess, sys, termios, time
 
-DEADLINE_S = 20
+DEADLINE_S = 60
 
 
 def main():

@@ -35,4 +35,10 @@ export async function pushImage(lab: Lab, host: string, name: string,
     cd /; rm -r "$at"`)
 }
 
+/** Creates a root file system that holds only busybox, in place of whatever is at `path`. */
+export async function makeRootfs(lab: Lab, host: string, path: string): Promise<void> {
+  await lab.sh(host, `rm -rf ${path}; mkdir -p ${path}/bin; cp /bin/busybox ${path}/bin
+    chroot ${path} /bin/busybox --install -s /bin`)
+}
+
 export const podmanWords: readonly string[] = PODMAN.split(' ')

@@ -1,7 +1,9 @@
 // What tests of services ask of a lab.
+import { textOf } from '../../src/api/http-client.ts'
 import type { BalancedView } from '../../src/daemon/lb/views.ts'
 import type { ServiceTaskView, ServiceView } from '../../src/daemon/services/views.ts'
 import type { TaskView } from '../../src/daemon/views.ts'
+import { untilEqual } from './cluster.ts'
 import type { Lab } from './lab.ts'
 import { until } from './wait.ts'
 
@@ -47,6 +49,36 @@ export async function untilLed(lab: Lab, service: string, tasks: number,
       const all = await lab.api<BalancedView[]>(node, 'lb/services')
       const found = all.find(one => one.service === service && one.network === 'ingress')
       return found?.backends.filter(({ weight }) => weight > 0).length === tasks
-    }, 30_000)
+    })
   }
+}
+
+/** Waits until no node sends new connections to this task. */
+export async function untilNotLed(lab: Lab, task: ServiceTaskView): Promise<void> {
+  for (const node of lab.nodes) {
+    await until(`${node} sends no new connections to ${task.name}`, async () => (await lab.client(node).balanced())
+      .every(({ backends }) => backends.every(backend => !backend.task.endsWith(task.id) || backend.weight === 0)))
+  }
+}
+
+/** Waits until the update or rollback of a service is in `state`. */
+export async function untilUpdate(lab: Lab, node: string, name: string, state: string): Promise<void> {
+  await until(`the update of ${name} is ${state}`, async () =>
+    (await serviceOf(lab, node, name)).update?.state === state)
+}
+
+/** Runs the CLI once every node has received the changes made so far. */
+export async function tapmeshInSync(lab: Lab, node: string, ...words: string[]): Promise<string> {
+  await untilEqual(lab)
+  return lab.tapmesh(node, ...words)
+}
+
+/** The output of a task so far, without surrounding white space. */
+export async function taskOutput(lab: Lab, node: string, name: string): Promise<string> {
+  return (await textOf(lab.client(node).taskLog(name))).trim()
+}
+
+/** The output of a service's tasks so far, one entry per line. */
+export async function serviceOutput(lab: Lab, node: string, name: string): Promise<string[]> {
+  return (await Array.fromAsync(lab.client(node).serviceLogs(name))).flatMap(one => 'line' in one ? [one.line] : [])
 }
