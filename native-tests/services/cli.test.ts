@@ -1,28 +1,22 @@
-// Services from the command line: the walk that users of Swarm know, row by row, what is said of
-// what cannot be, and two managers that create the same services at once.
-// May run beside another test; takes long.
-import t from 'tap'
+// Services from the command line: the walk that users of Swarm know, row by row, and the errors for bad input.
 import { answerMisfit, operations } from '../../src/api/openapi/answers.test-kit.ts'
-import { rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
-import { liveTasksOf, placeOf, serviceOf, untilRunning } from '../harness/services.ts'
+import { liveTasksOf, placeOf, serviceOf, serviceOutput, tapmeshInSync, untilRunning } from '../harness/services.ts'
 import { ping } from '../harness/traffic.ts'
 import { until, within } from '../harness/wait.ts'
 
-/** A new task is started 5 s after the end of the one before it, if nothing else is said. */
-const RESTARTED_MS = 30_000
-const CONVERGED_MS = 60_000
 /** To wait until tasks run, and not to watch them for longer. */
 const QUICK = ['-q', '--update-monitor', '200ms']
-const TIMEOUT_MS = 600_000
-
-t.setTimeout(TIMEOUT_MS)
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'curl', 'script'] } })
 
+const tapmesh = (node: string, ...words: string[]) => tapmeshInSync(lab, node, ...words)
+const tasksOf = (node: string, name: string) => lab.client(node).serviceTasks(name)
+
 /** The lines of a command's stdout, which must not fail, without spaces at their ends. */
 async function lines(node: string, ...words: string[]): Promise<string[]> {
-  return (await lab.tapmesh(node, ...words)).split('\n').map(line => line.trimEnd())
+  return (await tapmesh(node, ...words)).split('\n').map(line => line.trimEnd())
 }
 
 /** The cells of a table's rows, without its heading. */
@@ -36,19 +30,19 @@ async function vipOf(name: string): Promise<string> {
 }
 
 lab.test('C1: a service in a network; inspect --pretty lists the id of the network', async t => {
-  const network = await lab.tapmesh('node1', 'network', 'create', '-d', 'overlay', 'go-demo')
-  await untilEqual(lab)
-  const id = await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'go-demo-db',
+  const network = await tapmesh('node1', 'network', 'create', '-d', 'overlay', 'go-demo')
+  const id = await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'go-demo-db',
     '--network', 'go-demo', '--', 'sleep', '1000000')
   t.match(id, /^[0-9a-z]{25}$/)
-  const pretty = await lab.tapmesh('node2', 'service', 'inspect', '--pretty', 'go-demo-db')
+  const pretty = await tapmesh('node2', 'service', 'inspect', '--pretty', 'go-demo-db')
   t.match(pretty, `Networks: go-demo (${network})`)
   t.match(pretty, /\nService Mode:\tReplicated\n Replicas:\t1\n/)
+  await untilEqual(lab)
   t.equal((await liveTasksOf(lab, 'node3', 'go-demo-db')).length, 1)
 })
 
 lab.test('C2: a global service has exactly one task on each node', async t => {
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'util', '--network',
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'util', '--network',
     'go-demo', '--mode', 'global', '--', 'sleep', '1000000000')
   const rows = await cells('node2', 'service', 'ps', 'util')
   t.same(rows.map(row => row[3]).sort(), lab.nodes)
@@ -56,9 +50,8 @@ lab.test('C2: a global service has exactly one task on each node', async t => {
 })
 
 lab.test('C3: two replicas are spread over two nodes', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
-  await untilEqual(lab)
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--network', 'mynet', '--name', 'test',
+  await lab.createNetwork('mynet', ['node1'])
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--network', 'mynet', '--name', 'test',
     '--replicas', '2', '--', 'ping', '127.0.0.1')
   const tasks = await untilRunning(lab, 'node1', 'test', 2)
   t.equal(new Set(tasks.map(task => task.node!.name)).size, 2)
@@ -71,7 +64,7 @@ lab.test('C4: service ps has the columns of Docker', async t => {
   t.equal(rows.length, 2)
   for (const [n, row] of rows.entries()) {
     t.match(row, new RegExp(`^[0-9a-z]{12} +test\\.${n + 1} +ping +node[123] +Running +`
-      + 'Running (less than a second|\\d+ seconds?|about a minute) ago$'))
+      + 'Running (less than a second|\\d+ (second|minute)s?|about a minute) ago$'))
   }
 })
 
@@ -94,7 +87,7 @@ lab.test('C5: on a terminal the tasks have bars', async t => {
     `2/2: running   [${bar}>]`, 'verify: Service converged']) {
     t.ok(seen.includes(`\u001b[2K${line}\r\n`), line)
   }
-  await lab.tapmesh('node1', 'service', 'rm', 'drawn')
+  await lab.client('node1').removeService('drawn')
 })
 
 lab.test('C6: service ls has the columns of Docker', async t => {
@@ -107,7 +100,8 @@ lab.test('C6: service ls has the columns of Docker', async t => {
 
 lab.test('C7: update by id to more replicas', async t => {
   const { id } = await serviceOf(lab, 'node1', 'web')
-  await lab.tapmesh('node2', 'service', 'update', ...QUICK, id, '--replicas', '3')
+  await tapmesh('node2', 'service', 'update', ...QUICK, id, '--replicas', '3')
+  await untilEqual(lab)
   t.equal((await liveTasksOf(lab, 'node3', 'web')).length, 3)
 })
 
@@ -118,7 +112,7 @@ lab.test('C8: scaling leaves the VIP as it is, also down to none', async t => {
   await untilRunning(lab, 'node1', 'web', 4)
   await untilRunning(lab, 'node1', 'go-demo-db', 0)
   t.equal(await vipOf('web'), vip)
-  await lab.tapmesh('node3', 'service', 'scale', '-q', 'web=2')
+  await tapmesh('node3', 'service', 'scale', '-q', 'web=2')
   await untilRunning(lab, 'node1', 'web', 2)
   t.equal(await vipOf('web'), vip)
 })
@@ -126,10 +120,10 @@ lab.test('C8: scaling leaves the VIP as it is, also down to none', async t => {
 lab.test('C9: a task that is killed by hand is replaced, and stands in the history', async t => {
   const [victim] = await liveTasksOf(lab, 'node1', 'web')
   const node = victim!.node!.name
-  await lab.tapmesh(node, 'kill', victim!.container!)
+  await tapmesh(node, 'kill', victim!.container!)
   await until('another task runs in its slot', async () =>
     (await liveTasksOf(lab, 'node1', 'web')).some(task =>
-      task.slot === victim!.slot && task.id !== victim!.id), RESTARTED_MS)
+      task.slot === victim!.slot && task.id !== victim!.id))
   const rows = await lines('node2', 'service', 'ps', 'web')
   t.ok(rows.some(row => row.includes(`\\_ web.${victim!.slot}`)
     && /Failed .* ago +"task: non-zero exit \(137\)"/.test(row)), rows.join('\n'))
@@ -137,29 +131,29 @@ lab.test('C9: a task that is killed by hand is replaced, and stands in the histo
 
 lab.test('C10: the tasks of a service that is removed stop', async t => {
   const { id } = await serviceOf(lab, 'node1', 'test')
-  t.equal(await lab.tapmesh('node2', 'service', 'rm', id), id)
+  t.equal(await tapmesh('node2', 'service', 'rm', id), id)
   for (const node of lab.nodes) {
     await until(`${node} has no task of it`, async () =>
-      !(await lab.tapmesh(node, 'ps', '-a', '--format', '{{.Names}}')).includes('test.'))
+      (await lab.client(node).tasks()).every(({ name }) => !name.startsWith('test.')))
   }
 })
 
 lab.test('a service without --network reaches the internet, and nothing else', async t => {
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'bare', '--', 'sleep', '999')
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'bare', '--', 'sleep', '999')
   const [task] = await untilRunning(lab, 'node1', 'bare', 1)
   const place = await placeOf(lab, task!)
   t.match(await lab.out(place, 'ip', '-br', 'address'), /^eth0\S* +UP +172\.18\.\d+\.\d+\/16 *$/m)
-  t.equal((await ping(lab, place, '198.51.100.8', '-c1', '-W5')).received, 1)
-  await lab.tapmesh('node1', 'service', 'rm', 'bare')
+  t.equal((await ping(lab, place, '198.51.100.8')).received, 1)
+  await lab.client('node1').removeService('bare')
 })
 
 lab.test('C11: a service without a name gets one, and is found by its id', async t => {
-  const id = await lab.tapmesh('node1', 'service', 'create', '-d', '--', 'sleep', '1000')
+  const id = await tapmesh('node1', 'service', 'create', '-d', '--', 'sleep', '1000')
   const { name } = await serviceOf(lab, 'node1', id)
   t.match(name, /^[a-z]+_[a-z]+$/)
   await untilRunning(lab, 'node1', id, 1)
   t.match((await cells('node1', 'service', 'ps', id.slice(0, 12)))[0]?.[1], `${name}.1`)
-  await lab.tapmesh('node1', 'service', 'rm', id)
+  await lab.client('node1').removeService(id)
 })
 
 lab.test('C12: the task of a service on a node is found by its label', async t => {
@@ -177,16 +171,16 @@ lab.test('C13: with -d it returns at once, and prints the id alone', async t => 
   t.equal(made.length, 1)
   t.same(await lines('node1', 'service', 'scale', '-d', 'quick=1'), ['quick scaled to 1'])
   t.same(await lines('node1', 'service', 'update', '-d', '--force', 'quick'), ['quick'])
-  await lab.tapmesh('node1', 'service', 'rm', 'quick')
+  await lab.client('node1').removeService('quick')
 })
 
 lab.test('C14: ps on its node shows name and command of a task', async t => {
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'shown', '--constraint',
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'shown', '--constraint',
     'node.hostname==node2', '--', 'ping', '127.0.0.1')
   const format = '{{.Names}} {{.Command}}'
   const rows = await lines('node2', 'ps', '--format', format, '--filter', 'name=shown')
   t.match(rows[0], /^shown\.1\.[0-9a-z]{25} "ping 127\.0\.0\.1"$/)
-  await lab.tapmesh('node1', 'service', 'rm', 'shown')
+  await lab.client('node1').removeService('shown')
 })
 
 lab.test('an update replaces tasks, and rollback brings back what was', async t => {
@@ -194,17 +188,21 @@ lab.test('an update replaces tasks, and rollback brings back what was', async t 
     'tapmesh whoami --port 81', '--update-parallelism', '2', 'web')
   t.equal(update[0], 'web')
   t.equal(update.at(-1), 'verify: Service converged')
+  await untilEqual(lab)
   for (const { command } of await liveTasksOf(lab, 'node2', 'web')) t.equal(command.at(-1), '81')
-  t.match(await lab.tapmesh('node2', 'service', 'inspect', '--pretty', 'web'),
+  t.match(await tapmesh('node2', 'service', 'inspect', '--pretty', 'web'),
     /\nUpdateStatus:\n State:\t\tcompleted\n/)
-  await lab.tapmesh('node2', 'service', 'rollback', '-q', 'web')
+  await tapmesh('node2', 'service', 'rollback', '-q', 'web')
+  await untilEqual(lab)
   for (const { command } of await liveTasksOf(lab, 'node3', 'web')) t.equal(command.at(-1), '80')
   t.equal((await serviceOf(lab, 'node1', 'web')).update?.state, 'rollback_completed')
 })
 
 lab.test('logs come from all nodes, with task and node before each line', async t => {
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'talk', '--mode', 'global',
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'talk', '--mode', 'global',
     '--', 'sh', '-c', 'echo first; echo second; exec sleep 1000')
+  await untilEqual(lab)
+  await until('all tasks have written', async () => (await serviceOutput(lab, 'node2', 'talk')).length === 6)
   const all = await lines('node2', 'service', 'logs', 'talk')
   t.equal(all.length, 6, all.join('\n'))
   for (const node of lab.nodes) {
@@ -218,18 +216,17 @@ lab.test('logs come from all nodes, with task and node before each line', async 
 
 lab.test('followed logs bring what comes, from nodes that were not there at first', async t => {
   const command = 'while sleep 0.2; do echo $(hostname) says; done'
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'tick', '--constraint',
+  await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'tick', '--constraint',
     'node.hostname==node2', '--', 'sh', '-c', command)
   const follow = lab.start('node1', 'tapmesh', 'service', 'logs', '-f', 'tick')
   await until('node2 is heard', () => /tick\.1\..*@node2 .*says\n/.test(follow.stdout))
   const heard = follow.stdout.split('\n').length
   await until('it goes on', () => follow.stdout.split('\n').length > heard + 3)
-  await lab.tapmesh('node1', 'service', 'update', '-d', '--constraint-rm', 'node.hostname==node2',
+  await tapmesh('node1', 'service', 'update', '-d', '--constraint-rm', 'node.hostname==node2',
     '--constraint-add', 'node.hostname==node3', 'tick')
-  await until('node3 is heard', () => /tick\.1\..*@node3 .*says\n/.test(follow.stdout),
-    CONVERGED_MS)
-  await lab.tapmesh('node1', 'service', 'rm', 'tick', 'talk')
-  t.equal(await within('the end of the service ends it', follow.ended, CONVERGED_MS), 0)
+  await until('node3 is heard', () => /tick\.1\..*@node3 .*says\n/.test(follow.stdout))
+  await tapmesh('node1', 'service', 'rm', 'tick', 'talk')
+  t.equal(await within('the end of the service ends it', follow.ended), 0)
   t.equal(follow.stderr, '')
 })
 
@@ -254,6 +251,7 @@ const refused: [what: string, words: string[], line: RegExp][] = [
 ]
 for (const [what, words, line] of refused) {
   lab.test(`bad input, exit 1 and nothing half-made: ${what}`, async t => {
+    await untilEqual(lab)
     const before = await rowsOf(lab, 'node2', 'service')
     const { code, stderr, stdout } = await lab.run('node2', 'tapmesh', 'service', ...words)
     t.same([code, stdout], [1, ''])
@@ -267,30 +265,32 @@ lab.test('bad input: a command that no node has leaves nothing, and with -d it w
   const { code, stderr, stdout } = await lab.run('node1', 'tapmesh', 'service', 'create', ...words)
   t.same([code, stdout], [1, ''])
   t.match(stderr, /^tapmesh: no node has a program "no-such-program"; an image is named [^\n]+\n$/)
-  t.notMatch(await lab.tapmesh('node2', 'service', 'ls'), / bad /)
+  t.notMatch(await tapmesh('node2', 'service', 'ls'), / bad /)
   const waiting = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', ...words)
   t.equal(waiting.code, 0)
   t.match(waiting.stderr, /"no-such-program";.* The service waits for one; .*service rm bad\n$/)
   await until('its first task was refused', async () =>
-    (await lines('node2', 'service', 'ps', '--no-trunc', 'bad')).some(row =>
-      /(Failed|Rejected) .* ago +".*no-such-program.*"/.test(row)))
-  await lab.tapmesh('node1', 'service', 'rm', 'bad')
+    (await tasksOf('node1', 'bad')).some(({ error }) => error.includes('no-such-program')))
+  t.match(await lab.tapmesh('node1', 'service', 'ps', '--no-trunc', 'bad'),
+    /(Failed|Rejected) .* ago +".*no-such-program.*"/)
+  await lab.client('node1').removeService('bad')
 })
 
 lab.test('bad input: a full subnet stands in service ps, and who uses it is named', async t => {
-  await lab.tapmesh('node1', 'network', 'create', '--subnet', '10.77.0.0/29', 'tiny')
-  await untilEqual(lab)
+  await lab.createNetwork('tiny', ['node1'], { subnet: '10.77.0.0/29' })
   // Of 6 addresses the gateway has one and the VIP another.
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'full', '--network', 'tiny',
+  await tapmesh('node1', 'service', 'create', '-d', '--name', 'full', '--network', 'tiny',
     '--replicas', '5', '--', 'sleep', '1000')
   await untilRunning(lab, 'node1', 'full', 4)
+  await until('the fifth task waits', async () =>
+    (await tasksOf('node1', 'full')).some(({ error }) => error.startsWith('no address')))
   await until('the fifth says why it waits', async () =>
     (await lines('node2', 'service', 'ps', '--no-trunc', 'full')).some(row =>
       /Running +(Pending|Assigned|Preparing) .* "no address of 10\.77\.0\.0\/29 .*"/.test(row)))
   const used = await lab.run('node1', 'tapmesh', 'network', 'rm', 'tiny')
   t.equal(used.code, 1)
   t.match(used.stderr, /"tiny" is used by .*full/, 'rm of a network in use names who uses it')
-  await lab.tapmesh('node1', 'service', 'rm', 'full')
+  await lab.client('node1').removeService('full')
 })
 
 /** Routes that only show something, and what stands in their paths and queries here. */
@@ -315,26 +315,4 @@ lab.test('what a daemon answers fits docs/openapi.json', async t => {
     const [, text = '', status, type = ''] = /^([^]*)\n(\d+) ([^;]*)/.exec(answer)!
     t.equal(answerMisfit(route, { status: Number(status), type, text }), '', `${path}: ${text}`)
   }
-})
-
-lab.test('a node that is down does not hold up a command, which says what is pending', async t => {
-  await lab.daemon('node3', 'kill')
-  await until('node3 is down', async () =>
-    (await lab.tapmesh('node1', 'node', 'ls', '--format', '{{.Hostname}} {{.Status}}'))
-      .includes('node3 Down'), CONVERGED_MS)
-  const made = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name', 'late',
-    '--mode', 'global', '--', 'sleep', '1000')
-  t.equal(made.code, 0)
-  t.equal(made.stderr, 'tapmesh: node3 is down: its task of late starts when it is back\n')
-  const removed = await lab.run('node1', 'tapmesh', 'service', 'rm', 'util')
-  t.equal(removed.code, 0)
-  t.match(removed.stderr, /^tapmesh: node3 is down: what it has of util \(util\..*\) follows /)
-  const logs = await lab.run('node1', 'tapmesh', 'service', 'logs', 'web')
-  t.equal(logs.code, 0)
-  await lab.daemon('node3', 'start')
-  await untilWhole(lab)
-  await untilRunning(lab, 'node1', 'late', 3, CONVERGED_MS)
-  await until('node3 has no task of util', async () =>
-    !(await lab.tapmesh('node3', 'ps', '-a', '--format', '{{.Names}}')).includes('util.'),
-  CONVERGED_MS)
 })

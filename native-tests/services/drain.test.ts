@@ -1,9 +1,7 @@
 // Tasks that stop, while they are called: no request is lost, connections that last are told in the
 // end, and meanwhile people see how many there are.
-// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { useLab } from '../harness/lab.ts'
-import { underLoad } from '../harness/request-load.ts'
+import { ADAPTIVE, underLoad } from '../harness/request-load.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
@@ -23,8 +21,9 @@ const HOLDER = `use IO::Socket::INET; $| = 1;
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['perl', 'ip'] } })
 const urls = lab.nodes.map((_, n) => `http://192.168.56.${11 + n}:8080/`)
 
-const tasksOf = (name: string) =>
-  lab.api<ServiceTaskView[]>('node1', `services/${name}/tasks`)
+const client = () => lab.client('node1')
+const tasksOf = (name: string) => client().serviceTasks(name)
+const drainCounts = () => Promise.all(['toldOut', 'toldIn', 'askedIn'].map(drainsSum))
 
 /** What the nodes have said to each other about tasks that stop, all of them together. */
 async function drainsSum(name: string): Promise<number> {
@@ -33,45 +32,49 @@ async function drainsSum(name: string): Promise<number> {
 }
 
 lab.test('scaling up and down loses no request', async t => {
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--replicas', '3', '-p',
-    '8080:80', '--', 'tapmesh', 'whoami', '--port', '80')
-  await untilRunning(lab, 'node1', 'web', 3, 60_000)
+  const before = await drainCounts()
+  await client().createService({ name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }],
+    command: ['tapmesh', 'whoami', '--port', '80'] })
+  await untilRunning(lab, 'node1', 'web', 3)
   await untilLed(lab, 'web', 3)
   for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   const load = await underLoad(lab, urls, async () => {
     for (const count of [5, 2]) {
-      await lab.tapmesh('node1', 'service', 'scale', '-d', `web=${count}`)
-      await untilRunning(lab, 'node1', 'web', count, 60_000)
+      await client().updateService('web', { replicas: count })
+      await untilRunning(lab, 'node1', 'web', count)
       await until('those that stop have stopped', async () =>
-        (await tasksOf('web')).every(({ state }) => state !== 'draining'), 30_000)
+        (await tasksOf('web')).every(({ slot }) => Number(slot) <= count))
     }
-  })
+  }, ADAPTIVE)
   t.comment(`${load.answers} answers: ${JSON.stringify(load.hosts)}`)
   t.strictSame(load.faults, [])
-  const [told, heard, asked] = [await drainsSum('toldOut'), await drainsSum('toldIn'),
-    await drainsSum('askedIn')]
+  const [told = 0, heard = 0, asked = 0] = (await drainCounts()).map((count, n) => count - before[n]!)
   t.comment(`three tasks stopped: ${told} messages said that, ${asked} asked for it`)
   t.ok(heard >= 2 && told <= 3 * 2 + asked, 'each other node tells the node of the task, once')
-  await lab.tapmesh('node1', 'service', 'rm', 'web')
+  await client().removeService('web')
 })
 
 lab.test('connections that last are counted while their task drains, and then told', async t => {
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'talk', '--replicas', '2', '-p',
-    '8081:80', '--stop-grace-period', '10s', '--', 'perl', '-e', STUBBORN)
-  await untilRunning(lab, 'node1', 'talk', 2, 60_000)
+  // The grace period outlasts the test, which kills the task when it has seen the drain.
+  await client().createService({ name: 'talk', replicas: 2, ports: [{ published: 8081, target: 80 }],
+    stopGraceMs: 600_000, command: ['perl', '-e', STUBBORN] })
+  await untilRunning(lab, 'node1', 'talk', 2)
   await untilLed(lab, 'talk', 2)
   await untilSteered(lab, 'node1', 8081)
   const holders = [1, 2, 3, 4].map(() => lab.start('client', 'perl', '-e', HOLDER,
     '192.168.56.11:8081'))
   for (const holder of holders) await until('it is open', () => holder.stdout.includes('open'))
-  await lab.tapmesh('node1', 'service', 'scale', '-d', 'talk=1')
-  await until('two flows are shown', async () =>
-    /Draining, 2 flows/.test(await lab.tapmesh('node1', 'service', 'ps', 'talk')))
+  await client().updateService('talk', { replicas: 1 })
+  const draining = await until('two flows are counted', async () =>
+    (await tasksOf('talk')).find(({ flows, state }) => state === 'draining' && flows === 2))
+  await untilLed(lab, 'talk', 1)
   const fresh = lab.start('client', 'perl', '-e', HOLDER, '192.168.56.11:8081')
   await until('a new connection goes elsewhere', () => fresh.stdout.includes('open'))
   t.match(await lab.tapmesh('node1', 'service', 'ps', 'talk'), /Draining, 2 flows/)
   const over = () => holders.filter(({ stdout }) => stdout.includes('over')).length
-  await until('the two are told', () => over() === 2, 30_000)
+  t.equal(over(), 0)
+  await lab.client(draining.node!.name).killTask(draining.container!)
+  await until('the two are told', () => over() === 2)
   t.notOk(fresh.stdout.includes('over'))
   for (const one of [...holders, fresh]) await one.stop()
 })

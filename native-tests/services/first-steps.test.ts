@@ -1,7 +1,5 @@
 // What people who know Docker Swarm type first, in their order and in their words, and what they then
 // see: on a terminal where they have one.
-// May run beside another test; takes long.
-import t from 'tap'
 import type { Test } from 'tap'
 import type { ServiceView } from '../../src/daemon/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
@@ -11,12 +9,9 @@ import { curl } from '../harness/traffic.ts'
 import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
-const FILE_MAX_MS = 600_000
-const REPLACED_MS = 30_000
-t.setTimeout(FILE_MAX_MS)
-
 const lab = useLab({ nodes: 3, peers: 'none',
-  needs: { tools: ['ping', 'curl', 'script', 'nslookup', 'haproxy'] } })
+  needs: { tools: ['ping', 'curl', 'script', 'ip', 'nslookup', 'haproxy'] } })
+const QUICK = ['-q', '--update-monitor=200ms']
 const ADDRESSES = ['192.168.56.11', '192.168.56.12', '192.168.56.13'] as const
 
 const typed = (node: string, line: string, columns?: number) => typedAt(lab, node, line, columns)
@@ -56,9 +51,9 @@ lab.test('a swarm is begun, and two nodes join at the port that they know', asyn
 lab.test('a service in a network, and one on each node that looks for it', async t => {
   t.match(await lab.tapmesh('node1', 'network', 'create', '--driver', 'overlay', 'shop'), /^[0-9a-z]{25}$/)
   await untilEqual(lab)
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'store', '--network', 'shop', 'sleep', '1000000')
+  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'store', '--network', 'shop', 'sleep', '1000000')
   t.match(await lab.tapmesh('node1', 'service', 'inspect', '--pretty', 'store'), /^Networks: shop /m)
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'probe', '--network', 'shop', '--mode', 'global',
+  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'probe', '--network', 'shop', '--mode', 'global',
     'sleep', '1000000000')
   const rows = await typed('node1', 'tapmesh service ps store')
   t.same(headingsOf(t, rows, 120).filter(one => !['ERROR', 'PORTS'].includes(one)),
@@ -72,17 +67,19 @@ lab.test('a service in a network, and one on each node that looks for it', async
 lab.test('in a task: names, addresses and routes', async t => {
   const id = await lab.tapmesh('node2', 'ps', '-q', '--filter', 'label=com.docker.swarm.service.name=probe')
   t.match(id, /^[0-9a-f]{12}$/)
+  await untilEqual(lab)
   const inTask = async (command: string) => (await typed('node2', `tapmesh exec -it ${id} ${command}`)).join('\n')
   const { vips } = await lab.api<ServiceView>('node1', 'services/store')
   const vip = vips[0]!.address.split('/')[0]!
   const asked = await inTask('nslookup store')
   t.match(asked, /Server:\s+127\.0\.0\.11/)
   t.match(asked, `Address: ${vip}`)
-  t.match(await inTask('ping -c 1 -W 5 store'), /1 received/)
-  t.match(await inTask('ping -c 1 -W 5 tasks.store'), /1 received/)
+  t.match(await inTask('ping -c 1 -W 60 store'), /1 received/)
+  t.match(await inTask('ping -c 1 -W 60 tasks.store'), /1 received/)
   t.match(await inTask('ip addr'), /inet 10\.0\.1\.\d+\/24 .*eth0/)
   t.match(await inTask('ip route'), /^default via 172\.18\.0\.1 dev eth1/m)
   await lab.tapmesh('node1', 'service', 'scale', '-q', 'store=0')
+  await untilEqual(lab)
   await until('nobody has that name', async () => /NXDOMAIN/.test(
     (await lab.run('node2', 'tapmesh', 'exec', id, 'nslookup', 'store')).stdout))
 })
@@ -143,7 +140,7 @@ lab.test('a container that is removed by hand is replaced', async () => {
   await until('another one runs in its place', async () => {
     const tasks = await liveTasksOf(lab, 'node1', 'front')
     return tasks.length === 3 && !tasks.some(({ id }) => id === victim!.id)
-  }, REPLACED_MS)
+  })
 })
 
 lab.test('an image that nobody has is told, and what names a program is one', async t => {
@@ -153,10 +150,10 @@ lab.test('an image that nobody has is told, and what names a program is one', as
   }
   const create = ['service', 'create', '--name', 'named']
   await refused(t, 1, /no node has a program "nginx:2"; an image is named without "--"/, 'service', 'update', '--args', 'nginx:2', 'front')
-  await lab.tapmesh('node1', ...create, '-q', 'sleep', '1000')
+  await lab.tapmesh('node1', ...create, ...QUICK, 'sleep', '1000')
   // A program that one node has is one, wherever it is asked for.
   await lab.sh('node3', 'mkdir -p /run/own; ln -s /bin/sleep /run/own/only-here')
-  await lab.tapmesh('node1', 'service', 'create', '-q', '--name', 'there', '--constraint', 'node.hostname==node3',
+  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'there', '--constraint', 'node.hostname==node3',
     '/run/own/only-here', '1000')
   await lab.tapmesh('node1', 'service', 'rm', 'named', 'there')
 })
@@ -175,7 +172,7 @@ lab.test('a daemon that goes to the background says how it stays', async t => {
     '--restart-delay', '100ms', '--', 'haproxy', '-D', '-f', '/run/own.cfg')
   t.equal(code, 1)
   // Another one may fail between two looks of the command.
-  t.match(stderr, new RegExp(`proxy\\.1 failed [3-9] times: ${hint}`))
+  t.match(stderr, new RegExp(`proxy\\.1 failed (?:[3-9]|\\d\\d+) times: ${hint}`))
   t.match(await lab.tapmesh('node1', 'service', 'ps', '--no-trunc', 'proxy'), new RegExp(`Complete .* ago +"${hint}"`))
   await lab.tapmesh('node1', 'service', 'update', '-q', '--args', 'haproxy -f /run/own.cfg -db', 'proxy')
   t.equal((await liveTasksOf(lab, 'node1', 'proxy')).length, 1)

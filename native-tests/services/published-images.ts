@@ -1,11 +1,10 @@
 // Small images with the names of those that people run, made in a host of the lab: one busybox, with
-// programs that behave like those of the image (native-tests/stacks/programs).
-import { join } from 'node:path'
-import { type Lab, ROOT } from '../harness/lab.ts'
+// programs that behave like those of the image (stacks/programs).
+import { podmanWords } from '../harness/images.ts'
+import type { Lab } from '../harness/lab.ts'
 
-const TESTS = join(ROOT, 'native-tests')
-/** podman as a person has it on that host: its store is not that of the daemon. */
-const PODMAN = 'podman --root /run/made/store --runroot /run/made/run --storage-driver overlay --log-level error'
+const HERE = import.meta.dirname
+const PODMAN = podmanWords.join(' ')
 
 const serve = (port: number, page: string) => ['serve', String(port), `${page}-page`]
 const redis = { Cmd: ['redis-server'], Volumes: { '/data': {} }, WorkingDir: '/data' }
@@ -42,7 +41,7 @@ export async function pushPublishedImages(lab: Lab, host: string): Promise<void>
     mkdir /run/base; cd /run/base; mkdir -p bin etc tmp data/db usr/bin usr/local/bin usr/share/nginx/html usr/share/packages
     chmod 1777 tmp
     cp /bin/busybox bin; chroot . /bin/busybox --install -s /bin
-    cp ${TESTS}/stacks/programs/* usr/local/bin; mv usr/local/bin/drill usr/share/packages
+    cp ${HERE}/stacks/programs/* usr/local/bin; mv usr/local/bin/drill usr/share/packages
     printf 'root:x:0:0::/root:/bin/sh\\npostgres:x:70:70::/var/lib/postgresql:/bin/sh\\nnobody:x:65534:65534::/:/bin/false\\n' >etc/passwd
     printf 'root:x:0:\\npostgres:x:70:\\nnobody:x:65534:\\n' >etc/group
     echo '<title>Welcome to nginx!</title>' >usr/share/nginx/html/index.html
@@ -50,5 +49,5 @@ export async function pushPublishedImages(lab: Lab, host: string): Promise<void>
     ${PODMAN} import -q -c 'ENV PATH=/usr/local/bin:/usr/bin:/bin' /run/base.tar registry:5000/base
     ${PODMAN} push -q registry:5000/base
     rm -r /run/base /run/base.tar
-    python3 ${TESTS}/lib/push-variants.py http://192.168.56.1:5000 base <<'JSON'\n${JSON.stringify(IMAGES)}\nJSON`)
+    python3 ${HERE}/push-variants.py http://192.168.56.1:5000 base <<'JSON'\n${JSON.stringify(IMAGES)}\nJSON`)
 }

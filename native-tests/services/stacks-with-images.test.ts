@@ -1,32 +1,35 @@
 // Stack files of the kinds that people publish, and the first steps of tutorials as they are printed: both with
 // images under their usual names, small ones that the test makes.
-// May run beside another test; takes long.
 import { join } from 'node:path'
-import t from 'tap'
 import type { Test } from 'tap'
-import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { untilEqual } from '../harness/cluster.ts'
+import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { pushPublishedImages } from './published-images.ts'
-import { liveTasksOf, untilRunning } from '../harness/services.ts'
+import { liveTasksOf, untilRunning, untilSteered } from '../harness/services.ts'
 import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
-t.setTimeout(600_000)
 const lab = useLab({ nodes: 2, peers: 'cluster', registry: true,
   needs: { tools: ['podman', 'docker-registry', 'crun', 'curl', 'script', 'python3'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const ADDRESSES = ['192.168.56.11', '192.168.56.12']
-/** A task that hears no signal is killed after ten seconds. */
-const GONE_MS = 60_000
+/** Detects a hang: a rolling update of images pulls, and kills tasks that ignore their signal after ten seconds. */
+const DEPLOYED_MS = 180_000
 const before = new Map<string, KernelState>()
 
 const page = (port: number, query = '', address = ADDRESSES[1]) =>
-  lab.out('client', 'curl', '-sS', '--max-time', '10', `http://${address}:${port}/${query}`)
+  lab.out('client', 'curl', '-sS', '--max-time', '60', `http://${address}:${port}/${query}`)
 const untilPage = (port: number, shows: RegExp) => until(`port ${port} shows ${shows}`, async () => {
   const { code, stdout } = await lab.run('client', 'curl', '-s', '--max-time', '5', `http://${ADDRESSES[0]}:${port}/`)
   return code === 0 && shows.test(stdout)
-}, GONE_MS)
+}, DEPLOYED_MS)
+
+async function untilPorts(...ports: number[]): Promise<void> {
+  await untilEqual(lab)
+  for (const port of ports) await untilSteered(lab, 'node2', port)
+}
 
 /** `edit` is a script for sed: who changes a stack changes its file. */
 const deploy = (stack: string, { edit = '', words = '', variables = '' } = {}) =>
@@ -36,17 +39,24 @@ const deploy = (stack: string, { edit = '', words = '', variables = '' } = {}) =
 /** All of a stack goes, but for its volumes; those go by hand. */
 async function remove(t: Test, stack: string, ...volumes: string[]): Promise<void> {
   await lab.tapmesh(NODE, 'stack', 'rm', stack)
-  for (const kind of ['service', 'network', 'config', 'secret']) {
-    await until(`no ${kind} of ${stack} is left`, async () => !(await lab.tapmesh(NODE, kind, 'ls')).includes(`${stack}_`), GONE_MS)
-  }
-  for (const node of lab.nodes) {
-    await until(`no task of ${stack} is on ${node}`, async () =>
-      await lab.tapmesh(node, 'ps', '-aq', '--filter', `label=com.docker.stack.namespace=${stack}`) === ''
-      && !(await lab.tapmesh(node, 'ps', '-a')).includes(`${stack}_`), GONE_MS)
-  }
-  const left = (await Promise.all(lab.nodes.map(node => lab.tapmesh(node, 'volume', 'ls', '-q')))).join('\n')
-  t.same([...new Set(left.split('\n').filter(name => name !== ''))].toSorted(), volumes)
-  for (const node of lab.nodes) await lab.tapmesh(node, 'volume', 'prune', '-af')
+  await until(`nothing of ${stack} is left`, async () => {
+    const client = lab.client(NODE)
+    const lists = await Promise.all([client.services(), client.networks(), client.configs(), client.secrets(),
+      ...lab.nodes.map(node => lab.client(node).tasks())])
+    return lists.flat().every(({ name }) => !name.startsWith(`${stack}_`))
+  }, DEPLOYED_MS)
+  const left = await Promise.all(lab.nodes.map(node => lab.client(node).volumes()))
+  t.same([...new Set(left.flat().map(({ name }) => name))].toSorted(), volumes)
+  for (const node of lab.nodes) await lab.client(node).pruneVolumes({ all: true })
+}
+
+/** Waits until `count` tasks of a service run, and all of them in `image`. */
+async function untilImage(name: string, image: string, count: number): Promise<void> {
+  await until(`${count} tasks of ${name} run in ${image}`, async () => {
+    const tasks = await liveTasksOf(lab, NODE, name)
+    return tasks.length === count && tasks.every(task => task.image!.includes(image))
+  }, DEPLOYED_MS)
+  await untilEqual(lab)
 }
 
 lab.test('images of the names that people use', async () => {
@@ -56,9 +66,11 @@ lab.test('images of the names that people use', async () => {
 
 lab.test('a web application with its database and cache', async t => {
   await deploy('shop')
-  await untilRunning(lab, NODE, 'shop_web', 2, GONE_MS)
-  await untilRunning(lab, NODE, 'shop_cache', 1, GONE_MS)
+  await untilRunning(lab, NODE, 'shop_web', 2, DEPLOYED_MS)
+  await untilRunning(lab, NODE, 'shop_cache', 1, DEPLOYED_MS)
   await untilPage(8080, /^Shop 1\.0/)
+  await untilRunning(lab, NODE, 'shop_db', 1, DEPLOYED_MS)
+  await untilPorts(8080)
   t.match(await page(8080, '?add=tea'), /^Shop 1\.0 on [0-9a-f]{12}\nGoods: tea\nVisits: [1-9]/m)
   t.match(await lab.tapmesh(NODE, 'stack', 'services', 'shop'), /shop_web .* 2\/2 +shop\/web:1\.0 +\*:8080->80\/tcp/)
   const [db] = await liveTasksOf(lab, NODE, 'shop_db')
@@ -69,8 +81,9 @@ lab.test('a web application with its database and cache', async t => {
   const said = await deploy('shop', { variables: 'WEB_TAG=1.1', words: '--prune',
     edit: 's/replicas: 2/replicas: 3/; /^      - cache$/d; /^  cache:/,/^$/d' })
   t.match(said, /^Removing service shop_cache$/m)
-  await until('three of the new tag run', async () => /_web .* 3\/3 +shop\/web:1\.1/.test(
-    await lab.tapmesh(NODE, 'service', 'ls')), GONE_MS)
+  await untilImage('shop_web', 'shop/web:1.1', 3)
+  await until('the list shows the new tag', async () => /_web .* 3\/3 +shop\/web:1\.1/.test(
+    await lab.tapmesh(NODE, 'service', 'ls')))
   await untilPage(8080, /^Shop 1\.1 on [0-9a-f]{12}\nGoods: tea\nVisits: 0$/m)
   await remove(t, 'shop', 'shop_db-data')
 })
@@ -83,13 +96,15 @@ lab.test('monitoring, with an agent on each node that reads the files of its hos
   const inAgent = (...words: string[]) => lab.run(agent!.node!.name, 'tapmesh', 'exec', agent!.container!, ...words)
   t.equal((await inAgent('hostname')).stdout, `${agent!.node!.name}\n`)
   t.match((await inAgent('touch', '/rootfs/tmp/mine')).stderr, /Read-only file system/)
+  await untilPorts(9090)
   t.match(await page(9090), String.raw`node_exclude ^/(sys|proc|dev|host|etc)($|/)`)
 
   await deploy('monitoring', { variables: 'PROMETHEUS_TAG=v2.54.0', words: '--prune',
     edit: '/^  grafana:$/,/^$/d; s/replicas: 1/replicas: 2/' })
-  await until('two of the new tag run', async () => /_prometheus .* 2\/2 +prom\/prometheus:v2\.54\.0/.test(
-    await lab.tapmesh(NODE, 'service', 'ls')), GONE_MS)
-  t.notMatch(await lab.tapmesh(NODE, 'service', 'ls'), 'grafana')
+  await untilImage('monitoring_prometheus', 'prom/prometheus:v2.54.0', 2)
+  const listed = await lab.tapmesh(NODE, 'service', 'ls')
+  t.match(listed, /_prometheus .* 2\/2 +prom\/prometheus:v2\.54\.0/)
+  t.notMatch(listed, 'grafana')
   await untilPage(9090, /nodename="node1"/)
   await remove(t, 'monitoring', 'monitoring_grafana', 'monitoring_prometheus')
 })
@@ -97,20 +112,22 @@ lab.test('monitoring, with an agent on each node that reads the files of its hos
 lab.test('votes go by a queue and a worker to a database', async t => {
   await deploy('voting')
   await untilPage(5000, /^Cats vs Dogs!/)
-  await untilRunning(lab, NODE, 'voting_redis', 1, GONE_MS)
+  await untilRunning(lab, NODE, 'voting_redis', 1, DEPLOYED_MS)
   await untilPage(5001, /^/)
+  await untilPorts(5000, 5001)
   await until('a vote is counted', async () => {
     await page(5000, '?vote=a')
     return /^ *[1-9]\d* a$/m.test(await page(5001))
-  }, GONE_MS)
+  }, DEPLOYED_MS)
   const [vote] = await untilRunning(lab, NODE, 'voting_vote', 2)
   const { code } = await lab.run(vote!.node!.name, 'tapmesh', 'exec', vote!.container!, 'nslookup', 'db')
   t.not(code, 0, 'the other network has no name here')
 
   await deploy('voting', { variables: 'VOTE_TAG=after', words: '--prune', edit: '/^  result:$/,/^$/d; s/replicas: 2/replicas: 3/' })
   await untilPage(5000, /^Tea vs Coffee!/)
-  await untilRunning(lab, NODE, 'voting_vote', 3, GONE_MS)
-  t.equal((await lab.run('client', 'curl', '-s', '--max-time', '5', `http://${ADDRESSES[0]}:5001/`)).stdout, '')
+  await untilRunning(lab, NODE, 'voting_vote', 3, DEPLOYED_MS)
+  await until('the port of the removed service is closed', async () =>
+    (await lab.run('client', 'curl', '-s', '--max-time', '5', `http://${ADDRESSES[0]}:5001/`)).stdout === '')
   await remove(t, 'voting', 'voting_db-data')
 })
 
@@ -121,6 +138,8 @@ type Step = readonly [line: string, shows: RegExp, service?: string]
 const ERASED = '\u001b[2K'
 const ID_LINE = /^[0-9a-z]{25}$/m
 const CONVERGED = /verify: Service converged/
+/** Commands that show the effect of an earlier one, which may take time to reach a task or a server to listen. */
+const AWAITS_CHANGE = /^curl |\$ID (?:drill|nslookup|ping) /
 /** Each by another reader, all at the same time. */
 const TUTORIALS: readonly (readonly Step[])[] = [
   [
@@ -170,9 +189,14 @@ const TUTORIALS: readonly (readonly Step[])[] = [
 lab.test('what tutorials have is typed, and shows what they print', async t => {
   await Promise.all(TUTORIALS.map(async steps => {
     for (const [line, shows, service] of steps) {
+      await untilEqual(lab)
       const [node, id] = service === undefined ? [NODE, ''] : await placeOfOne(service)
-      const lines = await typedAt(lab, node, line.replace('$ID', id), 160)
-      t.match(lines.map(text => text.split(ERASED).at(-1)).join('\n'), shows, line)
+      const screen = async () => (await typedAt(lab, node, line.replace('$ID', id), 160))
+        .map(text => text.split(ERASED).at(-1)).join('\n')
+      t.match(!AWAITS_CHANGE.test(line) ? await screen() : await until(`${line} shows ${shows}`, async () => {
+        const text = await screen()
+        return shows.test(text) && { text }
+      }).then(({ text }) => text), shows, line)
     }
   }))
 })
@@ -188,9 +212,9 @@ async function placeOfOne(service: string): Promise<[node: string, id: string]> 
 lab.test('nothing is left', async t => {
   await lab.tapmesh(NODE, 'network', 'prune', '-f')
   for (const node of lab.nodes) {
-    await until(`no task is on ${node}`, async () => await lab.tapmesh(node, 'ps', '-aq') === '', GONE_MS)
-    t.equal(await lab.tapmesh(node, 'volume', 'ls', '-q'), '', 'volumes of images go with their tasks')
-    await lab.tapmesh(node, 'image', 'prune', '-af')
-    t.same(await kernelState(lab, node), before.get(node))
+    await until(`no task is on ${node}`, async () => (await lab.client(node).tasks()).length === 0, DEPLOYED_MS)
+    t.same(await lab.client(node).volumes(), [], 'volumes of images go with their tasks')
+    await lab.client(node).pruneImages(true)
+    t.same(await awaitKernelState(lab, node, before.get(node)!), before.get(node))
   }
 })

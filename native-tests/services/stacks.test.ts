@@ -1,10 +1,10 @@
-// Stack files: deployed, changed and removed, with images of a registry in the lab and with plain commands.
-// May run beside another test; takes long.
-import { until } from '../harness/wait.ts'
+// Stack files: deployed, changed and removed, with plain commands.
+import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilRunning } from '../harness/services.ts'
+import { tapmeshInSync, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { curl } from '../harness/traffic.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'getent'] } })
 const SHOP = `
 services:
   web:
@@ -18,6 +18,7 @@ services:
     configs: [{source: mode, target: /etc/tapmesh-mode}]
     secrets: [password]
     volumes: ["data:/var/lib/misc"]
+    deploy: {update_config: {monitor: 100ms}}
 networks: {front: , back: {internal: true}}
 volumes: {data: }
 configs: {mode: {file: mode.conf}}
@@ -27,23 +28,32 @@ const write = (text: string) => lab.sh('node1', `mkdir -p /etc/shop && cd /etc/s
   printf 'hidden word' >password.txt; cat >stack.yml <<'YAML'\n${text}\nYAML`)
 const deploy = (...words: string[]) => lab.run('node1', 'tapmesh', 'stack', 'deploy', ...words, '-c', '/etc/shop/stack.yml', 'shop')
 
+async function objectNames(): Promise<string> {
+  const client = lab.client('node1')
+  const lists = await Promise.all([client.services(), client.networks(), client.configs(), client.secrets()])
+  return lists.flat().map(({ name }) => name).join('\n')
+}
+
 lab.test('a stack of two services with networks, a volume, a config and a secret', async t => {
+  for (const node of lab.nodes) await lab.out(node, 'mkdir', '-p', '/var/lib/misc')
   await write(SHOP)
   const { code, stderr, stdout } = await deploy('--detach=false')
   t.equal(code, 0, stderr)
   t.match(stdout, /Creating network shop_front[^]*Creating service shop_db/)
   const [task] = await untilRunning(lab, 'node1', 'shop_web', 2)
-  t.match(await lab.out('client', 'curl', '-s', 'http://192.168.56.12:8080/'), /Hostname: /)
+  await untilEqual(lab)
+  await untilLed(lab, 'shop_web', 2)
+  await untilSteered(lab, 'node2', 8080)
+  t.match(await curl(lab, 'client', 'http://192.168.56.12:8080/'), /Hostname: /)
   const place = { node: task!.node!.name, task: task!.container! }
   t.match(await lab.tapmesh(place.node, 'exec', place.task, 'getent', 'hosts', 'db'), /^10\./, 'by its short name')
   t.match(await lab.tapmesh(place.node, 'exec', place.task, 'getent', 'hosts', 'database'), /^10\./)
-  t.match(await lab.tapmesh('node2', 'stack', 'ls'), /^shop +2$/m)
+  t.match(await tapmeshInSync(lab, 'node2', 'stack', 'ls'), /^shop +2$/m)
 })
 
 lab.test('deployed again it changes what is different, and nothing else', async t => {
   const versions = async (): Promise<Record<string, number>> => Object.fromEntries(
-    (JSON.parse(await lab.tapmesh('node1', 'service', 'ls', '--json')) as { name: string; version: number }[])
-      .map(({ name, version }) => [name, version]))
+    (await lab.client('node1').services()).map(({ name, version }) => [name, version]))
   const before = await versions()
   t.match(await deploy(), { code: 0, stderr: '' })
   t.same(await versions(), before)
@@ -60,15 +70,12 @@ lab.test('what cannot be deployed whole leaves nothing', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'stack', 'deploy', '-c', '/etc/shop/stack.yml', 'other')
   t.equal(code, 1)
   t.match(stderr, /port 8080\/tcp is published by service "shop_web" already/)
-  t.notMatch(await lab.tapmesh('node1', 'service', 'ls'), /other_/)
-  t.notMatch(await lab.tapmesh('node1', 'network', 'ls'), /other_/)
+  t.notMatch(await objectNames(), /other_/)
 })
 
 lab.test('it goes with all that it made, but for its volumes', async t => {
   t.match(await lab.run('node1', 'tapmesh', 'stack', 'rm', 'shop'), { code: 0, stderr: '' })
-  for (const kind of ['service', 'network', 'config', 'secret']) {
-    t.notMatch(await lab.tapmesh('node1', kind, 'ls'), /shop_/)
-  }
-  await until('its volume is there', async () => (await Promise.all(lab.nodes.map(node =>
-    lab.tapmesh(node, 'volume', 'ls', '-q')))).join().includes('shop_data'))
+  t.notMatch(await objectNames(), /shop_/)
+  const volumes = await Promise.all(lab.nodes.map(node => lab.client(node).volumes()))
+  t.ok(volumes.flat().some(({ name }) => name === 'shop_data'), 'its volume is there')
 })

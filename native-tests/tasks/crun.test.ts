@@ -1,10 +1,11 @@
 // Tasks in a root file system, run by crun: what they see, how they end, who may enter them, and
 // that they outlive the daemon.
-// May run beside another test.
+import { makeRootfs } from '../harness/images.ts'
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
+import { taskOutput } from '../harness/services.ts'
 import { ping } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 1, needs: { tools: ['ping', 'crun'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
@@ -28,11 +29,11 @@ let before: KernelState
 let files = ''
 
 lab.test('a root file system of one busybox', async t => {
-  await lab.sh(NODE, `mkdir -p ${ROOT}/bin ${ROOT}/etc ${ROOT}/tmp ${ROOT}/srv
-    cp /bin/busybox ${ROOT}/bin; chroot ${ROOT} /bin/busybox --install -s /bin
+  await makeRootfs(lab, NODE, ROOT)
+  await lab.sh(NODE, `mkdir -p ${ROOT}/etc ${ROOT}/tmp ${ROOT}/srv
     printf 'root:x:0:0::/root:/bin/sh\\nweb:x:1000:1000::/home/web:/bin/sh\\n' >${ROOT}/etc/passwd
     printf 'root:x:0:\\nweb:x:1000:\\nadm:x:4:web\\n' >${ROOT}/etc/group`)
-  await tapmesh('network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   before = await kernelState(lab, NODE)
   t.same(before.namespaces, [])
 })
@@ -43,7 +44,7 @@ lab.test('the command sees that root, its own processes, network and name', asyn
   t.match(await output('--', 'ps', '-o', 'pid,args'), /^PID +COMMAND\n +1 ps -o pid,args$/)
   t.equal(await output('--', 'ls', '/sys/class/net'), 'eth0\neth1\nlo')
   t.equal(await output('--hostname', 'box', '--', 'hostname'), 'box')
-  t.match(await output('--', 'sh', '-c', 'ping -c1 -W2 "$(hostname)"'), '1 packets received')
+  t.match(await output('--', 'sh', '-c', 'ping -c1 -W60 "$(hostname)"'), '1 packets received')
   t.match(await output('--', 'cat', '/etc/resolv.conf'), /^nameserver 127\.0\.0\.11$/m)
   t.equal(await output('-w', '/srv', '-e', 'A=b', '--', 'sh', '-c', 'echo "$A $PWD $HOME $PATH"'),
     'b /srv /root /usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin')
@@ -65,22 +66,23 @@ lab.test('output, exit codes and signals are those of the command', async t => {
     { code: 41, stdout: 'out\nerr\n' })
   await run('-d', '--name', 'tidy', '--', 'sh', '-c',
     `trap "echo bye; exit 5" TERM; echo ready; ${LOOP}`)
-  await until('it is ready', async () => await tapmesh('logs', 'tidy') === 'ready')
-  await tapmesh('stop', 'tidy')
+  await until('it is ready', async () => await taskOutput(lab, NODE, 'tidy') === 'ready')
+  await lab.client(NODE).stopTask('tidy', DEADLINE_MS)
   t.match(await lab.task(NODE, 'tidy'),
     { state: 'exited', exitCode: 5, runtime: 'crun', rootfs: ROOT })
   t.equal(await tapmesh('logs', 'tidy'), 'ready\nbye')
   await run('-d', '--name', 'deaf', '--stop-grace-period', '200ms', '--', 'sh', '-c',
     `trap "" TERM; echo ready; sleep 4330 & ${LOOP}`)
-  await until('it is ready', async () => await tapmesh('logs', 'deaf') === 'ready')
+  await until('it is ready', async () => await taskOutput(lab, NODE, 'deaf') === 'ready')
   await tapmesh('stop', 'deaf')
   t.match(await lab.task(NODE, 'deaf'), { state: 'exited', exitCode: 137 })
   t.equal((await lab.run(NODE, 'pgrep', '-fx', 'sleep 4330')).code, 1)
-  await tapmesh('rm', 'tidy', 'deaf')
+  for (const name of ['tidy', 'deaf']) await lab.client(NODE).removeTask(name)
 })
 
 lab.test('exec enters it', async t => {
   await run('-d', '--name', 'box', '-u', 'web', '-e', 'A=b', '--', 'sleep', '4331')
+  await until('its command runs', async () => (await lab.run(NODE, 'pgrep', '-fx', 'sleep 4331')).code === 0)
   const inside = (...words: string[]) => tapmesh('exec', 'box', '--', ...words)
   t.match(await inside('ps', '-o', 'args'), /^COMMAND\nsleep 4331\n/)
   t.equal(await inside('sh', '-c', 'echo "$A $(id -u) $(hostname)"'),
@@ -97,7 +99,7 @@ lab.test('it keeps its files in /etc when those of the root file system are repl
   await lab.sh(NODE, `cd ${ROOT}/etc; for file in resolv.conf hosts; do
     echo '# replaced' >.new; mv .new $file; done`)
   await until('the daemon mounts its own again', async () =>
-    (await lab.log(NODE)).includes('tasks have their own again'))
+    (await lab.log(NODE)).includes('tasks have their own again') && await seen() === own)
   t.equal(await seen(), own)
   await lab.sh(NODE, `cd ${ROOT}/etc; : >resolv.conf; : >hosts`)
 })
@@ -111,7 +113,7 @@ lab.test('it outlives the daemon, is adopted, and is entered and stopped as befo
   await tapmesh('stop', '-t', '0', 'box')
   t.match(await lab.task(NODE, 'box'), { state: 'exited', exitCode: 137 })
   t.equal((await lab.run(NODE, 'pgrep', '-fx', 'sleep 4331')).code, 1)
-  await tapmesh('rm', 'box')
+  await lab.client(NODE).removeTask('box')
 })
 
 lab.test('one that ended while no daemon was there is shown with its exit code', async t => {
@@ -119,19 +121,19 @@ lab.test('one that ended while no daemon was there is shown with its exit code',
   await run('-d', '--name', 'alone', '--', 'sh', '-c', 'read -r code </tmp/end; exit "$code"')
   const { pid } = await lab.task(NODE, 'alone')
   await lab.daemon(NODE, 'kill')
-  await lab.sh(NODE, `echo 23 >${ROOT}/tmp/end; while test -e /proc/${pid}; do :; done
+  await lab.sh(NODE, `echo 23 >${ROOT}/tmp/end; while test -e /proc/${pid}; do sleep 0.02; done
     rm ${ROOT}/tmp/end`)
   await lab.daemon(NODE, 'start')
   t.match(await lab.task(NODE, 'alone'), { state: 'exited', exitCode: 23, endpoints: [] })
-  await tapmesh('rm', 'alone')
+  await lab.client(NODE).removeTask('alone')
 })
 
 lab.test('when crun itself is killed, nothing of the task runs on', async t => {
   await run('-d', '--name', 'orphan', '--', 'sleep', '4332')
-  await lab.sh(NODE, 'until pgrep -fx "sleep 4332"; do :; done; pkill -KILL -x crun')
+  await lab.sh(NODE, 'until pgrep -fx "sleep 4332"; do sleep 0.02; done; pkill -KILL -x crun')
   t.equal(await tapmesh('wait', 'orphan'), '137')
   t.equal((await lab.run(NODE, 'pgrep', '-fx', 'sleep 4332')).code, 1)
-  await tapmesh('rm', 'orphan')
+  await lab.client(NODE).removeTask('orphan')
 })
 
 lab.test('what cannot be run is refused before anything is made', async t => {

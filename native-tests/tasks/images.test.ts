@@ -1,18 +1,16 @@
 // Images as tasks and services: pulled, pinned, run upon layers of their own, updated without a lost request,
 // kept from podman's own cleaning, and told about when there are none. All come from a registry in the lab.
-// It runs alone: a request is lost when its client or server gets no processor for as long as a drain lasts.
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { podmanWords, pushImage } from '../harness/images.ts'
-import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
-import { underLoad } from '../harness/request-load.ts'
-import { liveTasksOf, serviceOf, untilLed, untilRunning } from '../harness/services.ts'
-import { until, within } from '../harness/wait.ts'
+import { ADAPTIVE, underLoad } from '../harness/request-load.ts'
+import { liveTasksOf, serviceOf, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { DEADLINE_MS, until, within } from '../harness/wait.ts'
 
-const SETTLED_MS = 60_000
 const lab = useLab({ nodes: 2, peers: 'cluster', registry: true,
-  needs: { tools: ['podman', 'docker-registry', 'crun', 'curl'], files: ['/bin/busybox'] } })
+  needs: { tools: ['podman', 'docker-registry', 'crun', 'curl', 'python3', 'tc'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
@@ -23,6 +21,8 @@ const urls = ['192.168.56.11', '192.168.56.12'].map(address => `http://${address
 let before: KernelState
 let silentCreated: Promise<unknown>
 
+/** bcrypt of "secret". */
+const SECRET_HASH = '$2b$05$xlyuBPIxkbYY5N.CXHfom.zZaiJE8R3HPWWWB9kx/ErbRx4vwaEua'
 /** A registry that wants a password, and one that takes connections and never answers. */
 const REGISTRIES = `cat >/run/closed.yml <<'YAML'
 version: 0.1
@@ -30,20 +30,20 @@ storage: {filesystem: {rootdirectory: /var/lib/tapmesh-registry}}
 auth: {htpasswd: {realm: lab, path: /run/users}}
 http: {addr: "192.168.56.1:5001"}
 YAML
-printf 'joe:%s\\n' "$(python3 -W ignore -c "import crypt; print(crypt.crypt('secret', crypt.mksalt(crypt.METHOD_BLOWFISH, rounds=32)))")" >/run/users
+echo 'joe:${SECRET_HASH}' >/run/users
 exec >/dev/null 2>&1 # who goes on in the background would hold the output of this shell
 docker-registry serve /run/closed.yml & exec python3 -c "import socket, time
 s = socket.create_server(('192.168.56.1', 5002)); time.sleep(1000)"`
 
 lab.test('a registry with two images', async t => {
-  await tapmesh('network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   before = await kernelState(lab, NODE)
   lab.start('client', 'bash', '-c', REGISTRIES)
   for (const node of lab.nodes) {
     await lab.sh(node, `for port in 5001 5002; do printf '[[registry]]\nlocation = "registry:%s"\ninsecure = true\n' $port; done >>/etc/containers/registries.conf`)
   }
   await until('the registries listen', async () =>
-    (await lab.sh('client', 'ss -Hltn')).match(/:500[12] /g)?.length === 2, SETTLED_MS)
+    (await lab.sh('client', 'ss -Hltn')).match(/:500[12] /g)?.length === 2)
   // It takes long until such a registry is given up.
   silentCreated = lab.start(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'silent', 'registry:5002/web:1').ended
   await pushImage(lab, NODE, 'web:1', { word: 'one', changes: ['ENV A=b', 'VOLUME /data', 'WORKDIR /www'] })
@@ -68,10 +68,11 @@ lab.test('a task sees the files, environment, folder and volumes of its image, a
 
 lab.test('ten tasks on two nodes answer by VIP and published port', async t => {
   await tapmesh('service', 'create', '-q', '--name', 'app', '--network', 'mynet', '--replicas', '10', '-p', '8080:80',
-    '--stop-grace-period', '1s', '--update-monitor', '1s', 'web:1')
-  const tasks = await untilRunning(lab, NODE, 'app', 10, SETTLED_MS)
+    '--stop-grace-period', '3s', '--update-monitor', '1s', 'web:1')
+  const tasks = await untilRunning(lab, NODE, 'app', 10)
   t.equal(new Set(tasks.map(task => task.node!.name)).size, 2)
   await untilLed(lab, 'app', 10)
+  for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   for (const url of urls) t.equal(await lab.out('client', 'curl', '-s', url), 'Hostname: one\n')
   t.equal((await run('web:1', 'wget', '-qO-', 'http://app/')).stdout, 'Hostname: one\n')
   t.match(await tapmesh('service', 'ls'), / 10\/10 +web:1 +\*:8080->80\/tcp/)
@@ -80,8 +81,11 @@ lab.test('ten tasks on two nodes answer by VIP and published port', async t => {
 })
 
 lab.test('an update to another image loses no request', async t => {
-  const { answers, faults, hosts } = await underLoad(lab, urls, () => tapmesh('service', 'update', '-q', '--image',
-    'web:2', '--update-parallelism', '5', '--update-order', 'start-first', 'app'), { perSecond: 50 })
+  const { answers, faults, hosts } = await underLoad(lab, urls, async untilServers => {
+    await tapmesh('service', 'update', '-q', '--image', 'web:2', '--update-parallelism', '5', '--update-order',
+      'start-first', 'app')
+    await untilServers(2)
+  }, { ...ADAPTIVE, perSecond: 50 })
   t.same(faults, [], `${answers} answers`)
   t.same(Object.keys(hosts).sort(), ['one', 'two'])
   t.equal((await serviceOf(lab, NODE, 'app')).update!.state, 'completed')
@@ -96,12 +100,12 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   const { stdout: pid } = await lab.run(NODE, 'pgrep', '-o', '-x', 'crun')
   await lab.out(NODE, 'kill', '-KILL', pid.trim())
   await until('another one runs in its place', async () =>
-    (await tasksOf('app')).some(({ state }) => state === 'failed') && (await liveTasksOf(lab, NODE, 'app')).length === 10, SETTLED_MS)
-  await within('"silent" is created', silentCreated, SETTLED_MS)
+    (await tasksOf('app')).some(({ state }) => state === 'failed') && (await liveTasksOf(lab, NODE, 'app')).length === 10)
+  await within('"silent" is created', silentCreated)
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
   await untilEqual(lab)
-  await untilRunning(lab, NODE, 'app', 10, SETTLED_MS)
+  await untilRunning(lab, NODE, 'app', 10)
   await untilLed(lab, 'app', 10)
   for (const { container, node } of (await liveTasksOf(lab, NODE, 'app')).slice(0, 4)) {
     t.equal((await lab.tapmesh(node!.name, 'exec', container!, 'cat', '/www/index.html')), 'Hostname: two')
@@ -120,7 +124,7 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
   await Promise.all(rows.map(async ([name, image, says]) => {
     if (name !== 'silent') await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
     const task = await until(`${name} is rejected`, async () =>
-      (await tasksOf(name)).find(({ state }) => state === 'rejected'), 2 * SETTLED_MS)
+      (await tasksOf(name)).find(({ state }) => state === 'rejected'), 2 * DEADLINE_MS)
     t.match(task.error, says)
   }))
   t.equal((await liveTasksOf(lab, NODE, 'app')).length, 10)
@@ -130,24 +134,26 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
   for (const node of lab.nodes) {
     t.match(await lab.sh(node, 'echo secret | tapmesh login -u joe --password-stdin registry:5001'), 'Login Succeeded')
   }
-  await untilRunning(lab, NODE, 'closed', 1, SETTLED_MS)
-  await tapmesh('service', 'rm', 'closed')
+  await untilRunning(lab, NODE, 'closed', 1)
+  await lab.client(NODE).removeService('closed')
   t.notMatch(await lab.log(NODE), 'secret')
 })
 
 lab.test('two nodes pull at once, a pull that breaks off is taken up, and a full disk is told', async t => {
   await pushImage(lab, NODE, 'big:1', { ballast: 40 << 20 })
-  await lab.sh('client', 'tc qdisc add dev eth1 root tbf rate 60mbit burst 64kbit latency 400ms')
   const full = await lab.sh('node2', `used=$(df -k --output=used /var/lib/tapmesh | tail -n 1)
     mount -o remount,size=$((used + 20000))k /var/lib/tapmesh; tapmesh run --network mynet big:1 2>&1 || true
     mount -o remount,size=50% /var/lib/tapmesh`)
   t.match(full, /No such image: big:1 \(no space left on device\)/)
+  // So slow that no pull finishes before the registry is killed.
+  await lab.sh('client', 'tc qdisc add dev eth1 root tbf rate 4mbit burst 64kbit latency 400ms')
   const pulling = Promise.all(lab.nodes.map(node => lab.tapmesh(node, 'pull', 'big:1')))
   await until('both have begun', async () => (await Promise.all(lab.nodes.map(node =>
     lab.api<{ layers: number; name: string }[]>(node, 'images/pulls')))).every(pulls => pulls.some(({ layers, name }) => name === 'big:1' && layers > 0)))
-  await lab.sh('client', 'kill "$(pgrep -o -x docker-registry)"')
-  await lab.sh('client', 'tc qdisc del dev eth1 root')
-  await lab.up()
+  // One script restarts the registry, so that it is back before the nodes have used up their attempts.
+  lab.start('client', 'bash', '-c', `pid=$(pgrep -o -x docker-registry); mapfile -d '' words </proc/$pid/cmdline
+    kill -KILL $pid; tc qdisc del dev eth1 root
+    while ss -Hltn sport = :5000 | grep -q .; do sleep 0.05; done; exec "\${words[@]}" >/dev/null 2>&1`)
   t.same(await pulling, ['registry:5000/big:1', 'registry:5000/big:1'])
 })
 
@@ -163,17 +169,17 @@ lab.test('an image says how its tasks end, and how they are', async t => {
     more: ['HEALTHCHECK --interval=500ms CMD test -e /data/file'] })
   await tapmesh('run', '-d', '--name', 'well', '--network', 'mynet', 'well:1')
   await until('it is healthy', async () => (await lab.task(NODE, 'well')).health?.status === 'healthy')
-  await tapmesh('stop', 'well')
+  await lab.client(NODE).stopTask('well', DEADLINE_MS)
   t.match(await lab.task(NODE, 'well'), { state: 'exited', exitCode: 7, image: 'well:1' })
-  await tapmesh('rm', 'well')
+  await lab.client(NODE).removeTask('well')
 })
 
 lab.test('nothing is left but the images, and they can be removed', async t => {
-  await tapmesh('service', 'rm', 'app')
-  await until('all tasks are gone', async () => await tapmesh('ps', '-aq') === '', SETTLED_MS)
-  await until('nothing is pulled', async () => (await lab.api<unknown[]>(NODE, 'images/pulls')).length === 0, SETTLED_MS)
+  await lab.client(NODE).removeService('app')
+  await until('all tasks are gone', async () => (await lab.client(NODE).tasks()).length === 0)
+  await until('nothing is pulled', async () => (await lab.api<unknown[]>(NODE, 'images/pulls')).length === 0)
   t.equal(await lab.sh(NODE, 'ls /var/lib/tapmesh/images/layers'), '')
   t.match(await tapmesh('image', 'prune', '-af'), /^Deleted Images:\n[^]*Total reclaimed space: [\d.]+MiB$/)
   t.equal(await tapmesh('images', '-q'), '')
-  t.same(await kernelState(lab, NODE), before)
+  t.same(await awaitKernelState(lab, NODE, before), before)
 })

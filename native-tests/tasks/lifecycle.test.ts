@@ -1,13 +1,14 @@
 // The life of a task: what `run` makes in the kernel, how people enter it, how it ends, and that
 // nothing of it is left.
-// May run beside another test.
-import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
+import { taskOutput } from '../harness/services.ts'
+import { ping } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 1 })
+const lab = useLab({ nodes: 1, needs: { tools: ['ping', 'script', 'nsenter'] } })
 const NODE = 'node1'
-const TERM_IGNORED = 'trap "" TERM; while :; do sleep 0.05; done'
+const TERM_IGNORED = 'trap "" TERM; echo ready; while :; do sleep 0.05; done'
 
 type Link = {
   ifname: string
@@ -19,6 +20,7 @@ type Link = {
 }
 
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
+const client = () => lab.client(NODE)
 
 let before: KernelState
 
@@ -98,7 +100,7 @@ lab.test('what it writes is kept, with environment and folder as asked', async t
   t.match(await tapmesh('ps', '-a'), /talk .*Exited \(3\)/)
   t.notMatch(await tapmesh('ps'), 'talk')
   t.notMatch(await lab.out(NODE, 'ip', 'netns'), 'tm-talk', 'an ended task holds no namespace')
-  await tapmesh('rm', 'talk')
+  await client().removeTask('talk')
 })
 
 lab.test('run in the foreground has the output and the exit code of the command', async t => {
@@ -107,7 +109,7 @@ lab.test('run in the foreground has the output and the exit code of the command'
   const kept = await run('--name', 'kept', '--', 'sh', '-c', 'echo out; exit 41')
   t.match(kept, { code: 41, stdout: 'out\n' })
   t.match(await lab.task(NODE, 'kept'), { state: 'exited', exitCode: 41 })
-  await tapmesh('rm', 'kept')
+  await client().removeTask('kept')
   t.match(await run('--rm', '--name', 'gone', '--', 'sh', '-c', 'exit 7'), { code: 7, stdout: '' })
   t.notMatch(await tapmesh('ps', '-a'), 'gone')
   const started = await run('--', 'no-such-program')
@@ -127,11 +129,11 @@ lab.test('Ctrl-C is passed on to a task in the foreground', async t => {
 lab.test('stop sends TERM, and KILL to what does not end in time', async t => {
   await lab.runTask(NODE, 'tidy', 'mynet', 'sh', '-c',
     'trap "exit 5" TERM; echo ready; while :; do sleep 0.05; done')
-  await lab.runTask(NODE, 'deaf', 'mynet', 'sh', '-c', `echo ready; ${TERM_IGNORED}`)
+  await lab.runTask(NODE, 'deaf', 'mynet', 'sh', '-c', TERM_IGNORED)
   for (const name of ['tidy', 'deaf']) {
-    await until(`${name} is ready`, async () => await tapmesh('logs', name) === 'ready')
+    await until(`${name} is ready`, async () => await taskOutput(lab, NODE, name) === 'ready')
   }
-  await tapmesh('stop', 'tidy')
+  await tapmesh('stop', '--time', '60', 'tidy')
   t.match(await lab.task(NODE, 'tidy'), { state: 'exited', exitCode: 5 })
   const began = performance.now()
   await tapmesh('stop', '--time', '1', 'deaf')
@@ -142,23 +144,23 @@ lab.test('stop sends TERM, and KILL to what does not end in time', async t => {
 
 lab.test('what a command leaves behind in its namespace ends with it', async t => {
   await lab.runTask(NODE, 'parent', 'mynet', 'sh', '-c', 'setsid sleep 4321 & echo $!')
-  t.equal(await tapmesh('wait', 'parent'), '0')
+  t.match(await client().waitTask('parent'), { exitCode: 0 })
   t.notMatch(await lab.sh(NODE, 'ps -eo args'), 'sleep 4321')
-  await tapmesh('rm', 'parent')
+  await client().removeTask('parent')
 })
 
 lab.test('without a command there is only the namespace', async t => {
   const id = await lab.bareTask(NODE, 'bare', 'mynet')
   t.match(await lab.task(NODE, 'bare'),
     { pid: null, command: [], endpoints: [{ interface: 'eth0' }] })
-  t.equal((await lab.run('node1/bare', 'ping', '-c1', '-W2', '10.0.1.8')).code, 0)
+  t.equal((await ping(lab, 'node1/bare', '10.0.1.8')).received, 1)
   t.equal(await tapmesh('exec', 'bare', '--', 'hostname'), id.slice(0, 12))
   t.match(await tapmesh('ps'), 'bare')
   await tapmesh('rm', 'bare')
 })
 
 lab.test('a task may join two networks, as eth0 and eth2: eth1 is the way out', async t => {
-  await tapmesh('network', 'create', 'second')
+  await lab.createNetwork('second', [NODE])
   await tapmesh('run', '-d', '--name', 'both', '--network', 'second', '--network', 'mynet')
   const addresses = await lab.out('node1/both', 'ip', '-4', '-o', 'address')
   t.match(addresses, /eth0 +inet 10\.0\.3\./)
@@ -166,8 +168,8 @@ lab.test('a task may join two networks, as eth0 and eth2: eth1 is the way out', 
   t.match(addresses, /eth2 +inet 10\.0\.1\./)
   t.match(await lab.run(NODE, 'tapmesh', 'network', 'rm', 'second'),
     { code: 1, stderr: /used by both/ })
-  await tapmesh('rm', 'both')
-  await tapmesh('network', 'rm', 'second')
+  await client().removeTask('both')
+  await client().removeNetwork('second')
 })
 
 lab.test('a running task is removed only when told to', async t => {
@@ -178,10 +180,6 @@ lab.test('a running task is removed only when told to', async t => {
 })
 
 lab.test('nothing is left: process, namespace, device, mount, file', async t => {
-  const after = await until('no process is left', async () => {
-    const state = await kernelState(lab, NODE)
-    return state.processes.length === before.processes.length && state
-  })
-  t.same(after, before)
+  t.same(await awaitKernelState(lab, NODE, before), before)
   t.same(await lab.api(NODE, 'tasks'), [])
 })

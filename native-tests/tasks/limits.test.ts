@@ -1,17 +1,21 @@
 // Limits of tasks: the kernel keeps them, and who goes beyond one is ended, named, and harms nobody else.
-// May run beside another test.
+import { setTimeout as pause } from 'node:timers/promises'
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
+import { makeRootfs } from '../harness/images.ts'
 import { kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilRunning } from '../harness/services.ts'
+import { serviceOutput, tapmeshInSync, taskOutput, untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
+import { cpuShare } from './cpu-share.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun', 'prlimit'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun', 'prlimit', 'perl'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const BOX = ['--rootfs', '/var/lib/box']
 const BURN = ['--', 'sh', '-c', 'while :; do :; done']
-const TICKS_A_SECOND = 100 // USER_HZ of every port of Linux
+/** Becomes three processes. It forks again if a health check has used up the limit for a moment. */
+const THREE = ['--', 'perl', '-e', `$| = 1; for (1, 2) { select undef, undef, undef, 0.05 until defined($pid = fork);
+  $pid or last } print "forked\\n" if $pid; sleep 1000`]
 const LIMITED = { limits: ['cpu', 'pids'] } as const
 
 const run = (name: string, ...words: string[]) =>
@@ -19,36 +23,29 @@ const run = (name: string, ...words: string[]) =>
 const ended = (name: string) => until(`${name} has ended`, async () => {
   const task = await lab.task(NODE, name)
   return task.state === 'exited' && task
-}, 60_000)
-const output = (name: string) => lab.tapmesh(NODE, 'logs', name)
+})
+const output = (name: string) => taskOutput(lab, NODE, name)
+const remove = (...names: string[]) => Promise.all(names.map(name => lab.client(NODE).removeTask(name, true)))
 const groupsOf = async (node: string) => (await kernelState(lab, node)).groups
 
+lab.test('a network and a root file system for tasks with limits', async t => {
+  await lab.createNetwork('mynet', [NODE])
+  await makeRootfs(lab, NODE, '/var/lib/box')
+  await untilEqual(lab)
+  t.same(await groupsOf(NODE), [])
+})
+
 lab.test('half a processor is half a processor, in a root file system, too', async t => {
-  await lab.tapmesh(NODE, 'network', 'create', 'mynet')
-  await lab.sh(NODE, `mkdir -p /var/lib/box/bin; cp /bin/busybox /var/lib/box/bin
-    chroot /var/lib/box /bin/busybox --install -s /bin`)
   await run('plain', '--cpus', '0.5', ...BURN)
   await run('boxed', '--limit-cpu', '0.5', ...BOX, ...BURN)
-  for (const name of ['plain', 'boxed']) {
+  await Promise.all(['plain', 'boxed'].map(async name => {
     const { cgroups } = await lab.task(NODE, name)
-    const stats = cgroups.map(group => `${group}/cpu.stat`).join(' ')
-    // What it has used when 10 s are over, by its own processes and by the clock of the same script; and in how
-    // many of the kernel's periods the limit has stopped it.
-    const look = `used() { for pid in $(cat ${cgroups[0]}/cgroup.procs); do cut -d" " -f14,15 /proc/$pid/stat; done |
-        awk '{ sum += $1 + $2 } END { print sum }'; }
-      stat() { cat ${stats} 2>/dev/null | awk -v name="$1" '$1 == name { sum += $2 } END { print sum + 0 }'; }
-      ticks=$(used) periods=$(stat nr_periods) stopped=$(stat nr_throttled) began=$(date +%s%N)
-      sleep 10
-      echo $(($(used) - ticks)) $(($(date +%s%N) - began)) $(($(stat nr_throttled) - stopped)) $(($(stat nr_periods) - periods))`
-    // On a machine that has other things to do it may get less, and then not by its limit.
-    await until(`${name} has half a processor`, async () => {
-      const [ticks = 0, tookNs = 1, stopped = 0, periods = 1] = (await lab.sh(NODE, look)).split(' ').map(Number)
-      const share = ticks / TICKS_A_SECOND / (tookNs / 1e9)
-      t.ok(share < 0.55, `${name} has had ${share.toFixed(3)} processors, and was stopped in ${stopped} of ${periods} periods`)
-      return share > 0.45 || stopped < periods / 2
-    }, 120_000)
-  }
-  await lab.tapmesh(NODE, 'rm', '-f', 'plain', 'boxed')
+    const files = cgroups.flatMap(group => ['max', 'cfs_quota_us', 'cfs_period_us'].map(file => `${group}/cpu.${file}`))
+    t.match(await lab.sh(NODE, `cat ${files.join(' ')} 2>/dev/null || true`), /^50000\s100000\n$/, 'quota and period')
+    const share = await cpuShare(lab, NODE, name, 4)
+    t.ok(share < 0.55, `${name} has had ${share.toFixed(3)} CPUs`)
+  }))
+  await remove('plain', 'boxed')
   t.same(await groupsOf(NODE), [])
 }, LIMITED)
 
@@ -61,21 +58,22 @@ lab.test('a task that forks without end fills its own limit, and its neighbour f
   const { cgroups, pid } = await lab.task(NODE, 'forks')
   t.ok(Number(await lab.sh(NODE, `cat ${cgroups[0]}/cgroup.procs | wc -l`)) <= 10)
   t.ok(pid !== null, 'it runs on')
-  await lab.tapmesh(NODE, 'rm', '-f', 'forks', 'neighbour')
+  await remove('forks', 'neighbour')
 }, LIMITED)
 
 lab.test('commands beside a task count to its limits', async t => {
-  await run('full', '--pids-limit', '4', '--', 'sh', '-c', 'sleep 1000 & sleep 1000 & wait')
+  await run('full', '--pids-limit', '4', ...THREE)
+  await until('it has forked', async () => await output('full') === 'forked')
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'exec', 'full', 'sh', '-c', 'sleep 0 & sleep 0 & wait')
   t.not(code, 0)
   t.match(stderr, /fork/i)
   await run('sick', '--pids-limit', '4', '--health-interval', '200ms', '--health-retries', '1', '--health-cmd',
-    'sleep 0 & sleep 0 & sleep 0 & wait', '--', 'sh', '-c', 'sleep 1000 & sleep 1000 & wait')
+    'sleep 0 & sleep 0 & sleep 0 & wait', ...THREE)
   t.match(await until('the check is refused a process', async () => {
     const { health } = await lab.task(NODE, 'sick')
     return health?.status === 'unhealthy' && health.output
   }), /fork/i)
-  await lab.tapmesh(NODE, 'rm', '-f', 'full', 'sick')
+  await remove('full', 'sick')
 }, LIMITED)
 
 lab.test('ulimits are those of the command, also where it is somebody else, or in a root file system', async t => {
@@ -85,7 +83,7 @@ lab.test('ulimits are those of the command, also where it is somebody else, or i
     await run(name, ...ulimits, ...words, ...look)
     t.equal((await ended(name)).exitCode, 0)
     t.equal(await output(name), '1024\n2048\n0', name)
-    await lab.tapmesh(NODE, 'rm', name)
+    await remove(name)
   }
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'run', '-d', '--network', 'mynet', '--ulimit', 'nofile=-1', '--', 'true')
   t.equal(code, 2)
@@ -102,27 +100,29 @@ lab.test('an update changes a limit, and 0 takes it back', async t => {
     const read = async (...files: string[]) => (await lab.sh(node,
       `cat ${cgroups.flatMap(group => files.map(file => `${group}/${file}`)).join(' ')} 2>/dev/null || true`)).trim()
     return { pids: await read('pids.max'), cpu: await read('cpu.max', 'cpu.cfs_quota_us'),
-      output: await until('it has said what it may open', () => lab.tapmesh(NODE, 'service', 'logs', '--raw', task!.id)
-        .then(text => text !== '' && text)) }
+      output: await until('it has said what it may open', async () =>
+        (await serviceOutput(lab, NODE, task!.id))[0]) }
   }
   t.match(await look(), { output: '100', pids: '50', cpu: /^50000/ })
-  await lab.tapmesh('node2', 'service', 'update', '--limit-pids', '60', '--limit-cpu', '0', '--ulimit-rm', 'nofile', '--ulimit-add',
-    'nofile=200', 'web')
+  await tapmeshInSync(lab, 'node2', 'service', 'update', '--limit-pids', '60', '--limit-cpu', '0',
+    '--ulimit-rm', 'nofile', '--ulimit-add', 'nofile=200', 'web')
+  await untilEqual(lab)
   const after = await look()
   t.match(after, { output: '200', pids: '60' })
   t.notMatch(after.cpu, /^\d/)
   t.match(JSON.parse(await lab.tapmesh(NODE, 'service', 'inspect', 'web'))[0].Spec.TaskTemplate.Resources, { Limits: { Pids: 60 } })
-  await lab.tapmesh(NODE, 'service', 'rm', 'web')
+  await lab.client(NODE).removeService('web')
 }, LIMITED)
 
 lab.test('what no node has is said at once, and the tasks wait', async t => {
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'big', '--reserve-memory', '64t', '--', 'sleep', '1000')
   t.equal(code, 0)
   t.match(stderr, /no node has 64 TiB free/)
-  t.match(await lab.tapmesh('node2', 'service', 'ps', '--no-trunc', 'big'), /Pending .*no suitable node \(insufficient resources on 2 nodes\)/)
-  await lab.tapmesh('node2', 'service', 'update', '-d', '--reserve-memory', '1m', 'big')
-  await untilRunning(lab, NODE, 'big', 1, 60_000)
-  await lab.tapmesh(NODE, 'service', 'rm', 'big')
+  t.match(await tapmeshInSync(lab, 'node2', 'service', 'ps', '--no-trunc', 'big'),
+    /Pending .*no suitable node \(insufficient resources on 2 nodes\)/)
+  await tapmeshInSync(lab, 'node2', 'service', 'update', '-d', '--reserve-memory', '1m', 'big')
+  await untilRunning(lab, NODE, 'big', 1)
+  await lab.client(NODE).removeService('big')
   const { Resources } = JSON.parse(await lab.tapmesh(NODE, 'node', 'inspect', 'node2'))[0].Description
   t.ok(Resources.MemoryBytes > 2 ** 20 && Resources.NanoCPUs >= 1e9)
 })
@@ -131,21 +131,24 @@ lab.test('a daemon that is killed leaves the limits, and no group for ever', asy
   await until('no group is left', async () => (await groupsOf(NODE)).length === 0)
   await run('kept', '--cpus', '0.5', '--pids-limit', '10', '--', 'sleep', '1000')
   const { cgroups, pid } = await lab.task(NODE, 'kept')
-  for (const delay of ['0.05', '0.1', '0.2', '0.4']) {
+  for (const delayMs of [50, 100, 200, 400]) {
     // It may have come to any line of the start when its daemon is killed.
-    await lab.sh(NODE, `tapmesh run -d --network mynet --pids-limit 10 -- sleep 1000 >/dev/null 2>&1 & sleep ${delay}`)
+    const starting = lab.start(NODE, ...'tapmesh run -d --network mynet --pids-limit 10 -- sleep 1000'.split(' '))
+    await pause(delayMs)
     await lab.daemon(NODE, 'kill')
+    await starting.ended
     t.ok((await lab.sh(NODE, `cat ${cgroups.map(group => `${group}/cgroup.procs`).join(' ')}`)).includes(String(pid)))
     await lab.daemon(NODE, 'start')
   }
   await untilWhole(lab)
   await untilEqual(lab)
-  const tasks = (await lab.tapmesh(NODE, 'ps', '-aq')).split('\n')
-  await lab.tapmesh(NODE, 'rm', '-f', ...tasks)
+  const tasks = (await lab.client(NODE).tasks()).map(({ id }) => id)
+  await remove(...tasks)
   t.same(await groupsOf(NODE), [])
 }, LIMITED)
 
 lab.test('a host that cannot keep a limit refuses the task, and has others', async t => {
+  await until('node2 has no task', async () => (await lab.client('node2').tasks()).length === 0)
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', 'mkdir /run/none; mount --bind /run/none /sys/fs/cgroup')
   await lab.daemon('node2', 'start')
@@ -180,7 +183,7 @@ lab.test('a task over its memory is ended and named, and its neighbour does not 
   const failed = await until('its task has failed', async () =>
     (await lab.api<ServiceTaskView[]>(NODE, 'services/hungry/tasks')).find(({ state }) => state === 'failed'))
   t.equal(failed.error, 'task: non-zero exit (137): out of memory (limit 64 MiB)')
-  await lab.tapmesh(NODE, 'service', 'rm', 'hungry')
-  await lab.tapmesh(NODE, 'rm', '-f', 'plain', 'boxed', 'neighbour')
+  await lab.client(NODE).removeService('hungry')
+  await remove('plain', 'boxed', 'neighbour')
   await until('no group is left', async () => (await groupsOf(NODE)).length === 0)
 }, { limits: ['memory'] })

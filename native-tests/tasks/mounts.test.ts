@@ -1,20 +1,19 @@
 // Mounts of tasks: files of the host, volumes and memory, for plain commands and in root file systems;
 // volumes that outlive tasks, and slots of services that stay where theirs are.
-// May run beside another test; takes long.
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
-import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilRunning } from '../harness/services.ts'
-import { until } from '../harness/wait.ts'
+import { until, within } from '../harness/wait.ts'
 
-const SETTLED_MS = 60_000
 const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const BOX = '/var/lib/box'
 
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
+const client = () => lab.client(NODE)
 const run = (...words: string[]) => lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet', ...words)
 /** What a shell in a task says, with these options of `run`. */
 async function said(options: readonly string[], script: string): Promise<string> {
@@ -28,7 +27,7 @@ const kinds: [name: string, options: string[]][] = [['plain', []], ['in a root f
 let before: KernelState
 
 lab.test('a place to look at', async t => {
-  await tapmesh('network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   for (const node of lab.nodes) {
     await lab.sh(node, `mkdir -p ${BOX}/bin ${BOX}/etc ${BOX}/tmp ${BOX}/var/lib/srv/here ${BOX}/var/lib/opt/full /var/lib/srv/here /var/lib/srv/away /var/lib/opt/full
       cp /bin/busybox ${BOX}/bin; chroot ${BOX} /bin/busybox --install -s /bin
@@ -72,7 +71,7 @@ for (const [kind, options] of kinds) {
       (: >$at/.try) 2>/dev/null && { echo $at; rm $at/.try; }; done; echo >/dev/null; test -s /etc/hosts`),
     '/var/lib/srv/here\n/var/lib/opt/full\n/dev/shm')
     t.equal((await run(...options2, '--', 'sh', '-c', 'exit 23')).code, 23)
-    await tapmesh('volume', 'rm', 'scratch')
+    await client().removeVolume('scratch')
   })
 
   lab.test(`volumes outlive their tasks, ${kind}`, async t => {
@@ -85,16 +84,16 @@ for (const [kind, options] of kinds) {
     t.match(await lab.run(NODE, 'tapmesh', 'volume', 'rm', 'data'), { code: 1, stderr: /in use by task "user"/ })
     const [{ Mountpoint }] = JSON.parse(await tapmesh('volume', 'inspect', 'data'))
     t.equal(await lab.out(NODE, 'cat', `${Mountpoint}/mine`), 'kept\n')
-    await tapmesh('rm', '-f', 'user')
+    await client().removeTask('user', true)
     t.equal(await tapmesh('volume', 'rm', 'data'), 'data')
-    t.equal(await tapmesh('volume', 'ls', '-q'), '')
+    t.same(await client().volumes(), [])
   })
 
   lab.test(`volumes without a name go with their task, if it does, ${kind}`, async t => {
     await said([...options, '-v', '/var/lib/srv/here'], ': >/var/lib/srv/here/a')
-    t.equal(await tapmesh('volume', 'ls', '-q'), '')
+    t.same(await client().volumes(), [])
     await tapmesh('run', '-d', '--name', 'one', '--network', 'mynet', ...options, '--mount', 'dst=/var/lib/srv/here', '--', 'true')
-    await tapmesh('wait', 'one')
+    await client().waitTask('one')
     t.match(await tapmesh('volume', 'ls', '-q'), /^[0-9a-f]{64}$/)
     await tapmesh('rm', 'one')
     t.match(await tapmesh('volume', 'prune', '-f'), /^Deleted Volumes:\n[0-9a-f]{64}$/)
@@ -125,7 +124,7 @@ const tasksOf = (name: string) => lab.api<ServiceTaskView[]>(NODE, `services/${n
 
 /** Waits until the one task of a service runs, and its volume says how many have begun with it. */
 async function untilBegun(t: Test, name: string, times: number): Promise<void> {
-  const [task] = await untilRunning(lab, NODE, name, 1, SETTLED_MS)
+  const [task] = await untilRunning(lab, NODE, name, 1)
   const text = await until(`${name} has begun ${times} times`, async () => {
     const { stdout } = await lab.run(task!.node!.name, 'tapmesh', 'exec', task!.container!, 'cat', '/var/lib/srv/here/log')
     const log = stdout.trim()
@@ -136,8 +135,8 @@ async function untilBegun(t: Test, name: string, times: number): Promise<void> {
 
 lab.test('data of a service outlive an update and a restart of the daemon', async t => {
   await tapmesh('service', 'create', '--name', 'db', '--network', 'mynet', '--mount',
-    'source=data-{{.Task.Slot}},target=/var/lib/srv/here', '--restart-delay', '1s', '--', 'sh', '-c',
-    'echo begun >>/var/lib/srv/here/log; exec sleep 1000')
+    'source=data-{{.Task.Slot}},target=/var/lib/srv/here', '--restart-delay', '1s', '--update-monitor', '200ms', '--',
+    'sh', '-c', 'echo begun >>/var/lib/srv/here/log; exec sleep 1000')
   const [{ node }] = await liveTasksOf(lab, NODE, 'db') as [ServiceTaskView]
   const home = node!.name
   await untilBegun(t, 'db', 1)
@@ -156,23 +155,24 @@ lab.test('data of a service outlive an update and a restart of the daemon', asyn
 lab.test('a slot waits for the node of its volume, and says so', async t => {
   const [{ node }] = await liveTasksOf(lab, NODE, 'db') as [ServiceTaskView]
   const home = node!.name
-  await tapmesh('node', 'update', '--availability', 'drain', home)
+  await client().updateNode(home, { availability: 'drain' })
   const pending = await until('it waits', async () =>
-    (await tasksOf('db')).find(({ state }) => state === 'pending'), SETTLED_MS)
+    (await tasksOf('db')).find(({ state }) => state === 'pending'))
   t.match(pending.error, new RegExp(`^volume "data-1" is on ${home}, whose availability is "drain"; .*--constraint-add`))
-  await tapmesh('node', 'update', '--availability', 'active', home)
+  await client().updateNode(home, { availability: 'active' })
   await untilBegun(t, 'db', 4)
   await tapmesh('service', 'update', '--constraint-add', `node.hostname!=${home}`, 'db')
   await untilBegun(t, 'db', 1)
-  await tapmesh('service', 'rm', 'db')
+  await client().removeService('db')
 })
 
 lab.test('a source that one node lacks: refused there with the reason, started elsewhere', async t => {
   await lab.sh('node2', 'mkdir /var/lib/srv/only')
   await tapmesh('service', 'create', '-d', '--name', 'picky', '--network', 'mynet', '--replicas', '2', '--restart-delay',
     '2s', '--mount', 'type=bind,source=/var/lib/srv/only,target=/var/lib/srv/here', '--', 'sleep', '1000')
-  const tasks = await untilRunning(lab, NODE, 'picky', 2, SETTLED_MS)
+  const tasks = await untilRunning(lab, NODE, 'picky', 2)
   t.same(tasks.map(task => task.node!.name), ['node2', 'node2'])
+  await untilEqual(lab)
   const refused = (await tasksOf('picky')).filter(({ state }) => state === 'rejected')
   t.ok(refused.length > 0)
   for (const task of refused) {
@@ -180,15 +180,18 @@ lab.test('a source that one node lacks: refused there with the reason, started e
     const next = tasks.find(({ slot }) => slot === task.slot)!
     t.ok(Date.parse(next.createdAt) - Date.parse(task.stateAt) >= 1900, 'no faster than the delay')
   }
-  await tapmesh('service', 'rm', 'picky')
+  await client().removeService('picky')
 })
 
 lab.test('a daemon that is killed while it fills a volume leaves none that counts as whole', async t => {
   await lab.sh(NODE, `mkdir -p ${BOX}/var/lib/opt/much; cd ${BOX}/var/lib/opt/much; for n in $(seq 4000); do echo $n >$n; done`)
+  // The watcher stops the daemon as soon as it copies, or has copied.
+  const watcher = lab.start(NODE, 'sh', '-c', `cd /var/lib/tapmesh/volumes; echo ready
+    until test -e .work/*/_data/1 || test -d much; do sleep 0.005; done; kill -STOP ${(await lab.status(NODE)).pid}`)
+  await until('the watcher runs', () => watcher.stdout.includes('ready'))
   const starting = lab.start(NODE, 'tapmesh', 'run', '-d', '--name', 'much', '--network', 'mynet', '--rootfs', BOX,
     '-v', 'much:/var/lib/opt/much', '--', 'sleep', '1000')
-  await until('it copies', async () =>
-    (await lab.run(NODE, 'sh', '-c', 'ls /var/lib/tapmesh/volumes/.work/*/_data/1')).code === 0)
+  t.equal(await within('the daemon copies', watcher.ended), 0)
   await lab.daemon(NODE, 'kill')
   await starting.ended
   await lab.daemon(NODE, 'start')
@@ -198,10 +201,10 @@ lab.test('a daemon that is killed while it fills a volume leaves none that count
     (await lab.sh(NODE, 'ls /var/lib/tapmesh/volumes/.work')) === '')
   await lab.run(NODE, 'tapmesh', 'rm', '-f', 'much')
   t.equal(await said(['--rootfs', BOX, '-v', 'much:/var/lib/opt/much'], 'ls /var/lib/opt/much | wc -l'), '4000')
-  await tapmesh('volume', 'rm', 'much')
+  await client().removeVolume('much')
 })
 
 lab.test('nothing is left', async t => {
-  await until('all tasks are gone', async () => await tapmesh('ps', '-aq') === '', SETTLED_MS)
-  t.same(await kernelState(lab, NODE), before)
+  await until('all tasks are gone', async () => (await client().tasks()).length === 0)
+  t.same(await awaitKernelState(lab, NODE, before), before)
 })

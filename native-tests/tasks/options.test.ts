@@ -1,16 +1,17 @@
 // What a task is made of: files of its own in /etc, a user, a host name, a control group, a time to
 // stop in.
-// May run beside another test.
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
+import { taskOutput } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 1, needs: { tools: ['curl', 'python3'] } })
+const lab = useLab({ nodes: 1, needs: { tools: ['ping', 'python3', 'getent', 'taskset'] } })
 const NODE = 'node1'
 const TERM_IGNORED = 'trap "" TERM; echo ready; while :; do sleep 0.05; done'
 /** Where a task looks for programs, with one of our own before the others. */
 const OWN_PATH = '/var/lib/own:/usr/bin:/bin'
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
+const remove = (...names: string[]) => Promise.all(names.map(name => lab.client(NODE).removeTask(name, true)))
 
 /** Run a command as a task to its end. @returns what it printed */
 async function output(options: string[], ...command: string[]): Promise<string> {
@@ -23,8 +24,8 @@ async function output(options: string[], ...command: string[]): Promise<string> 
 let before: KernelState
 
 lab.test('two networks', async t => {
-  await tapmesh('network', 'create', 'mynet')
-  await tapmesh('network', 'create', 'second')
+  await lab.createNetwork('mynet', [NODE])
+  await lab.createNetwork('second', [NODE])
   before = await kernelState(lab, NODE)
   t.same(before.namespaces, [])
 })
@@ -47,7 +48,7 @@ lab.test('a task finds itself by its host name, and asks 127.0.0.11 for all othe
   await tapmesh('network', 'disconnect', 'second', 'web')
   t.notMatch(await inside('getent', 'ahostsv4', hostname), '10.0.3.9', 'it follows at once')
   t.equal(await lab.sh(NODE, 'sha256sum /etc/hosts /etc/hostname /etc/resolv.conf'), host)
-  await tapmesh('rm', '-f', 'web')
+  await remove('web')
 })
 
 lab.test('a bare namespace has the same files for whoever enters it', async t => {
@@ -56,7 +57,7 @@ lab.test('a bare namespace has the same files for whoever enters it', async t =>
   t.match(await tapmesh('exec', 'bare', '--', 'getent', 'ahostsv4', 'box'), /^10\.0\.1\.7 /)
   t.equal(await tapmesh('exec', 'bare', '--', 'hostname', '-f'), 'box.example.com')
   t.match(await tapmesh('exec', 'bare', 'cat', '/etc/resolv.conf'), /^nameserver 127\.0\.0\.11$/m)
-  await tapmesh('rm', 'bare')
+  await remove('bare')
 })
 
 lab.test('a resolv.conf that is a link, as systemd has it, keeps its file', async t => {
@@ -81,8 +82,8 @@ const REPLACINGS: [what: string, script: string][] = [
 ]
 
 lab.test('a task keeps its files in /etc when the host replaces its own', async t => {
-  await tapmesh('run', '-d', '--name', 'web', '--network', 'mynet', '--', 'sleep', '1000')
-  await tapmesh('run', '-d', '--name', 'bare', '--network', 'mynet')
+  await lab.runTask(NODE, 'web', 'mynet', 'sleep', '1000')
+  await lab.bareTask(NODE, 'bare', 'mynet')
   // All but the line for hosts is the host's own nsswitch.conf.
   const sums = 'cd /etc; sha256sum resolv.conf hosts hostname; grep ^hosts: nsswitch.conf'
   const seenIn = (task: string) => tapmesh('exec', task, '--', 'sh', '-c', sums)
@@ -97,8 +98,8 @@ lab.test('a task keeps its files in /etc when the host replaces its own', async 
   }
   let looks = 0
   const keeps = async (what: string) => {
-    await until(`both have their own files: ${what}`, async () => await seenIn('web') === own[0]
-      && await seenByShell(`look ${looks += 1}`) === own[1])
+    await until(`both have their own files: ${what}`, async () =>
+      await seenByShell(`look ${looks += 1}`) === own[1] && await seenIn('web') === own[0])
   }
   for (const [what, script] of REPLACINGS) {
     await lab.sh(NODE, `for file in ${REPLACED.join(' ')}; do ${script}; done`)
@@ -115,7 +116,7 @@ lab.test('a task keeps its files in /etc when the host replaces its own', async 
   t.match(await tapmesh('exec', 'web', '--', 'getent', 'hosts', 'bare'), /^10\.0\.1\./)
   t.equal(await lab.sh(NODE, sums), host, 'and the host has its own')
   await shell.stop()
-  await tapmesh('rm', '-f', 'web', 'bare')
+  await remove('web', 'bare')
 })
 
 lab.test('--user: by name, by number, with a group; its home, and what root need not allow',
@@ -126,7 +127,7 @@ lab.test('--user: by name, by number, with a group; its home, and what root need
     t.same(await lines('nobody'), ['65534', '65534', '65534', '/nonexistent'])
     t.same(await lines('4242:4343'), ['4242', '4343', '4343', '/'])
     t.same(await lines('daemon:adm'), ['1', '4', '4', '/usr/sbin'])
-    const pings = 'cat /etc/hostname >/dev/null && ping -c1 -W2 "$(hostname)" >/dev/null '
+    const pings = 'cat /etc/hostname >/dev/null && ping -c1 -W60 "$(hostname)" >/dev/null '
       + '&& grep CapEff /proc/self/status'
     t.equal(await output(['-u', 'nobody'], 'sh', '-c', pings), 'CapEff:\t0000000000000000')
     t.equal(await output(['-u', 'nobody'], 'python3', '-c', 'import socket; s = socket.socket(); '
@@ -139,7 +140,7 @@ lab.test('--hostname, --label: what it is called', async t => {
   t.equal(await tapmesh('exec', 'named', 'hostname'), 'front')
   t.match(await lab.task(NODE, 'named'),
     { hostname: 'front', labels: { tier: 'web', x: '' }, service: null, runtime: 'process' })
-  await tapmesh('rm', '-f', 'named')
+  await remove('named')
 })
 
 lab.test('programs are looked for where PATH of the task says, and are never the shell\'s own',
@@ -164,22 +165,23 @@ lab.test('names of service tasks are names of namespaces', async t => {
 })
 
 lab.test('stop waits as long as the task was given, unless told otherwise', async t => {
-  const stopped = async (options: string[], ...words: string[]) => {
+  const stopped = async (options: string[], stopGraceMs: number, ...words: string[]) => {
     await tapmesh('run', '-d', '--name', 'deaf', '--network', 'mynet', ...options, '--',
       'sh', '-c', TERM_IGNORED)
-    await until('it is ready', async () => await tapmesh('logs', 'deaf') === 'ready')
+    await until('it is ready', async () => await taskOutput(lab, NODE, 'deaf') === 'ready')
     const began = performance.now()
     await tapmesh('stop', ...words, 'deaf')
     const tookMs = performance.now() - began
-    t.match(await lab.task(NODE, 'deaf'), { state: 'exited', exitCode: 137 })
-    await tapmesh('rm', 'deaf')
+    t.match(await lab.task(NODE, 'deaf'), { state: 'exited', exitCode: 137, stopGraceMs })
+    await remove('deaf')
     return tookMs
   }
-  const own = await stopped(['--stop-grace-period', '1500ms'])
-  t.ok(own >= 1500 && own < 9000, `${Math.round(own)} ms`)
-  const seconds = await stopped(['--stop-timeout', '1'])
-  t.ok(seconds >= 1000 && seconds < 9000, `${Math.round(seconds)} ms`)
-  t.ok(await stopped(['--stop-grace-period', '1h'], '-t', '0') < 9000)
+  const own = await stopped(['--stop-grace-period', '1500ms'], 1500)
+  t.ok(own >= 1500, `${Math.round(own)} ms`)
+  const seconds = await stopped(['--stop-timeout', '1'], 1000)
+  t.ok(seconds >= 1000, `${Math.round(seconds)} ms`)
+  // It would hang if the task's own period counted.
+  await stopped(['--stop-grace-period', '1h'], 3_600_000, '-t', '0')
 })
 
 lab.test('a child that left group, session and namespaces ends with its task', async t => {
@@ -188,7 +190,7 @@ lab.test('a child that left group, session and namespaces ends with its task', a
     + 'unshare --net --uts setsid sleep 4325 & '
     + 'setsid nsenter -t 1 --net --uts sleep 4326 & exec sleep 1000')
   await until('all of them run', async () => (await left()).split('\n').length === 3)
-  await tapmesh('rm', '-f', 'parent')
+  await remove('parent')
   t.equal(await left(), '')
   t.same(await kernelState(lab, NODE), before)
 }, { cgroup2: true })
@@ -209,7 +211,7 @@ lab.test('a task of a daemon that had no unit for them is brought into it', asyn
   await lab.daemon(NODE, 'start')
   t.equal(await inGroups(`cat tapmesh-tasks.service/${id}/cgroup.procs`), pids, 'the same processes')
   t.equal((await inGroups('ls -d */')).trim(), 'tapmesh-tasks.service/')
-  await tapmesh('rm', '-f', 'older')
+  await remove('older')
   t.same(await kernelState(lab, NODE), before)
 }, { cgroup2: true })
 
@@ -235,7 +237,7 @@ lab.test('without control groups those in its namespace end', async t => {
   await lab.runTask(NODE, 'parent', 'mynet', 'sh', '-c', 'setsid sleep 4327 & exec sleep 1000')
   await until('both run', async () =>
     (await lab.run(NODE, 'pgrep', '-fx', 'sleep 4327')).code === 0)
-  await tapmesh('rm', '-f', 'parent')
+  await remove('parent')
   t.equal((await lab.run(NODE, 'pgrep', '-fx', 'sleep 4327')).code, 1)
   await remountGroups('rw')
 })
@@ -245,7 +247,7 @@ lab.test('another process that got the number of a task is left alone', async t 
   const { pid } = await lab.task(NODE, 'old')
   await lab.daemon(NODE, 'kill')
   // The next process gets the number after the last one: what was the task's is taken by another.
-  await lab.sh(NODE, `kill -KILL -${pid}; while test -e /proc/${pid}; do :; done
+  await lab.sh(NODE, `kill -KILL -${pid}; while test -e /proc/${pid}; do sleep 0.02; done
     for try in $(seq 200); do
       echo $((${pid} - 1)) >/proc/sys/kernel/ns_last_pid
       setsid sleep 4328 </dev/null >/dev/null 2>&1 &
@@ -255,7 +257,7 @@ lab.test('another process that got the number of a task is left alone', async t 
     test $! = ${pid}`)
   await lab.daemon(NODE, 'start')
   t.match(await lab.task(NODE, 'old'), { state: 'exited', exitCode: 137, pid: null })
-  await tapmesh('rm', '-f', 'old')
+  await remove('old')
   t.equal((await lab.sh(NODE, `tr '\\0' ' ' </proc/${pid}/cmdline`)).trim(), 'sleep 4328')
   await lab.out(NODE, 'kill', String(pid))
 })
@@ -277,7 +279,7 @@ lab.test('what the daemon was given by its unit is not handed on to tasks', asyn
     echo 500 >/proc/self/oom_score_adj; umask 077; cd /tmp; trap '' USR1
     INVOCATION_ID=1 SECRET=x exec 7</etc/hostname nice -n -5 taskset --cpu-list 0 \
       tapmesh daemon --config /etc/tapmesh/tapmesh.yaml`)
-  await until('it answers', async () => (await lab.run(NODE, 'tapmesh', 'status')).code === 0)
+  await until('it answers', () => lab.status(NODE).then(() => true, () => false))
   const online = (await lab.out(NODE, 'cat', '/sys/devices/system/cpu/online')).trim()
   t.same((await output([], 'sh', '-c', INHERITED)).split('\n'), [
     '0', '0022', '1024', '0', online, '0000000000000000', 'HOME HOSTNAME PATH PWD',

@@ -1,17 +1,15 @@
 // Secrets and configs: tasks read them as files, and they stand nowhere else. Gossip is in the clear here,
 // so that one can look into it.
-// May run beside another test; takes long.
 import { createHash } from 'node:crypto'
 import type { Test } from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { clusterOf, rowsOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { untilRunning } from '../harness/services.ts'
+import { serviceOutput, untilRunning } from '../harness/services.ts'
 import { tcpdump, type Tcpdump } from '../harness/tcpdump.ts'
 import { until } from '../harness/wait.ts'
 
-const SETTLED_MS = 60_000
-const lab = useLab({ nodes: 3, peers: 'none',
+const lab = useLab({ nodes: 3, peers: 'none', timers: { failureDetectionMultiplier: 3 },
   needs: { tools: ['curl', 'crun', 'tcpdump', 'tar'], files: ['/bin/busybox'] } })
 const SEED = '192.168.56.11:7946'
 /** What a node looks for, a line each. It stands in memory and on no command line. */
@@ -37,7 +35,7 @@ async function makeSecret(node: string, name: string): Promise<string> {
 
 /** The one task of a service, when it runs. */
 async function taskOf(node: string, service: string): Promise<ServiceTaskView> {
-  return (await untilRunning(lab, node, service, 1, SETTLED_MS))[0]!
+  return (await untilRunning(lab, node, service, 1))[0]!
 }
 
 /** What a script says beside the task. */
@@ -76,11 +74,12 @@ lab.test('two managers and a worker', async () => {
   await lab.tapmesh('node2', 'join', '--token', await tokenOf(lab, 'node1', 'manager'), SEED)
   await lab.tapmesh(WORKER, 'join', '--token', await tokenOf(lab, 'node1', 'worker'), SEED)
   await untilWhole(lab)
+  await untilEqual(lab)
   for (const node of lab.nodes) {
     await lab.out(node, 'touch', '/run/began')
     captures.push(await tcpdump(lab, node, 'eth1', 'port 7946'))
   }
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'])
   await untilEqual(lab)
 })
 
@@ -94,7 +93,7 @@ lab.test('a task on a worker reads what was made on a manager', async t => {
     '--', 'sh', '-c', 'sha256sum </run/secrets/app/own; exec sleep 1000')
   const { id } = await taskOf('node1', 'db')
   await until('it has read its own', async () =>
-    (await lab.tapmesh('node1', 'service', 'logs', '--raw', id)).includes(digestOf(marker)))
+    (await serviceOutput(lab, 'node1', id)).join().includes(digestOf(marker)))
   t.equal(await inTask('node1', 'db', `cd /run/secrets; stat -c '%u %g %a' db-password app/own; sha256sum <db-password
     cat /etc/tapmesh-site.conf; touch x 2>&1; stat -f -c %T /etc/tapmesh-site.conf`),
   [`0 0 444`, '65534 65534 400', `${digestOf(marker)}  -`, 'listen 80',
@@ -114,13 +113,14 @@ lab.test('a daemon that starts anew leaves the files to their task', async t => 
   const { id } = await taskOf('node1', 'db')
   await lab.daemon(WORKER, 'restart')
   await untilWhole(lab)
+  await untilEqual(lab)
   t.equal((await taskOf('node1', 'db')).id, id)
   t.equal(await inTask('node1', 'db', 'sha256sum </run/secrets/db-password'), `${digestOf(markers[0]!)}  -`)
 })
 
 lab.test('the manager where it was made is gone, and another one serves it', async t => {
   await lab.daemon('node1', 'stop')
-  await until('node2 knows', async () => (await lab.tapmesh('node2', 'node', 'ls')).includes('Down'), SETTLED_MS)
+  await until('node2 knows', async () => (await lab.client('node2').node('node1')).status === 'Down')
   const { id } = await taskOf('node2', 'db')
   await lab.tapmesh('node2', 'service', 'update', '--force', 'db')
   t.not((await taskOf('node2', 'db')).id, id)
@@ -157,14 +157,15 @@ lab.test('a worker is given what its tasks use, and nothing else', async t => {
 lab.test('without a manager a task waits, and says for what', async t => {
   const { container } = await taskOf('node2', 'db')
   for (const node of ['node1', 'node2']) await lab.daemon(node, 'stop')
-  await lab.tapmesh(WORKER, 'kill', container!)
+  await lab.client(WORKER).killTask(container!)
   const tasks = await until('the reason is told', async () => {
     const all = await lab.api<ServiceTaskView[]>(WORKER, 'services/db/tasks')
     return all.some(({ error }) => error.startsWith('secret db-password-2 is on no manager that answers')) && all
-  }, SETTLED_MS)
+  })
   t.same(tasks.filter(({ state }) => state === 'running'), [])
   for (const node of ['node1', 'node2']) await lab.daemon(node, 'start')
   await untilWhole(lab)
+  await untilEqual(lab)
   t.equal(await inTask('node2', 'db', 'sha256sum </run/secrets/db-password'), `${digestOf(markers[1]!)}  -`)
 })
 
@@ -178,9 +179,10 @@ lab.test('in a root file system, and for a single task of a manager', async t =>
 })
 
 lab.test('what a task has goes with it', async t => {
-  await lab.tapmesh('node2', 'service', 'rm', 'db')
+  await lab.client('node2').removeService('db')
   await until('its places are gone', async () =>
     (await lab.sh(WORKER, 'ls -d /run/secrets /etc/tapmesh-site.conf 2>/dev/null || :')) === '')
+  await untilEqual(lab)
   t.equal(await lab.tapmesh('node1', 'secret', 'rm', 'db-password-2', 'other'), 'db-password-2\nother')
   await lab.tapmesh('node2', 'leave')
   t.equal(await lab.sh('node2', 'ls /var/lib/tapmesh | grep -x -e secrets -e identity || :'), '')

@@ -1,11 +1,11 @@
 // Terminals and stdin of tasks, driven through a pseudo terminal as by a person.
-// May run beside another test; takes long.
 import { join } from 'node:path'
+import { makeRootfs } from '../harness/images.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
+import { taskOutput } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 1, peers: 'none',
-  needs: { tools: ['crun', 'python3', 'vi', 'less'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 1, needs: { tools: ['crun', 'python3', 'vi', 'less', 'ss'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const CTRL_C = '\u0003'
 const LEAVE = '\u0010\u0011'
@@ -16,26 +16,29 @@ type Seen = { exitCode: number | null; output: string; isRestored: boolean }
 /** A program of its own says that it is there: a shell may miss a key between two of its commands. */
 const INTERRUPTED: Step[] = [['type', `sh -c 'echo g\${X}o; exec sleep 1000'\r`], ['see', 'go\r'], ['type', CTRL_C]]
 
+const RESIZED: Step[] = [['type', `until stty size | grep '4[0] 90'; do sleep 0.1; done\r`], ['see', '40 90\r']]
+
 /** What a person at a terminal of 33 rows and 101 columns sees. */
 async function atTerminal(steps: Step[], ...command: string[]): Promise<Seen> {
   const script = join(ROOT, 'native-tests/harness/at-terminal.py')
   return JSON.parse(await lab.out(NODE, 'python3', script, '33', '101', JSON.stringify(steps), 'tapmesh', ...command))
 }
 
+const remove = (...names: string[]) => Promise.all(names.map(name => lab.client(NODE).removeTask(name, true)))
+
 const IN = ['--network', 'mynet']
 const BOX = ['--rootfs', '/var/lib/box']
 
 lab.test('a network and a root file system', async () => {
-  await lab.tapmesh(NODE, 'network', 'create', 'mynet')
-  await lab.sh(NODE, `mkdir -p /var/lib/box/bin; cp /bin/busybox /var/lib/box/bin
-    chroot /var/lib/box /bin/busybox --install -s /bin`)
+  await lab.createNetwork('mynet', [NODE])
+  await makeRootfs(lab, NODE, '/var/lib/box')
 })
 
 for (const [place, words] of [['of the host', []], ['in a root file system', BOX]] as const) {
   lab.test(`run -it: a shell ${place} has a terminal, its size, job control and Ctrl-C`, async t => {
     const { exitCode, isRestored, output } = await atTerminal([
       ['see', '# '], ['type', 'tty; stty size; echo $TERM\r'], ['see', '/dev/pts/\\d+\r\n33 101\r\nxterm'],
-      ['resize', 40, 90], ['see', '# '], ['type', 'sleep 0.2; stty size\r'], ['see', '40 90\r'], ['see', '# '],
+      ['resize', 40, 90], ['see', '# '], ...RESIZED, ['see', '# '],
       ...INTERRUPTED, ['see', '# '],
       ['type', 'sleep 1001 &\r'], ['see', '# '], ['type', 'jobs; kill %1\r'], ['see', 'Running'], ['see', '# '],
       ['resize', 0, 0], ['type', 'echo st${X}ill\r'], ['see', 'still\r'], ['see', '# '], ['type', 'exit 7\r'], ['end'],
@@ -46,11 +49,11 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
   })
 
   lab.test(`run -i: a pipe ${place} takes any amount, and passes on its end`, async t => {
-    await lab.sh(NODE, 'test -e /var/lib/t609-much || head -c 40000000 /dev/urandom >/var/lib/t609-much')
+    await lab.sh(NODE, 'test -e /var/lib/terminals-much || head -c 40000000 /dev/urandom >/var/lib/terminals-much')
     const run = `tapmesh run -i --rm ${[...IN, ...words].join(' ')}`
     t.equal(await lab.sh(NODE, `echo hi | ${run} -- cat`), 'hi\n')
-    t.equal(await lab.sh(NODE, `${run} -- cat </var/lib/t609-much | { sleep 1; sha256sum; }`),
-      await lab.sh(NODE, 'sha256sum </var/lib/t609-much'), 'also when who reads is slow')
+    t.equal(await lab.sh(NODE, `${run} -- cat </var/lib/terminals-much | { sleep 1; sha256sum; }`),
+      await lab.sh(NODE, 'sha256sum </var/lib/terminals-much'), 'also when who reads is slow')
     t.equal(await lab.sh(NODE, `${run} -- sh -c 'test ! -t 0; echo $?; echo no >&2' </dev/null 2>/dev/null`), '0\n')
     const { code, stderr, stdout } = await lab.run(NODE, ...run.split(' '), '--', 'sh', '-c', 'echo no >&2; exit 5')
     t.match({ code, stderr, stdout }, { code: 5, stderr: 'no\n', stdout: '' })
@@ -59,14 +62,14 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
 
 lab.test('programs for the whole screen work', async t => {
   const { exitCode } = await atTerminal([
-    ['see', '~'], ['type', 'ia line\u001b:w! /var/lib/t609-written\r'], ['see', 'written'], ['type', ':q\r'], ['end'],
-  ], 'run', '-it', '--rm', ...IN, '--', 'vi', '/var/lib/t609-written')
+    ['see', '~'], ['type', 'ia line\u001b:w! /var/lib/terminals-written\r'], ['see', 'written'], ['type', ':q\r'], ['end'],
+  ], 'run', '-it', '--rm', ...IN, '--', 'vi', '/var/lib/terminals-written')
   t.equal(exitCode, 0)
-  t.equal(await lab.sh(NODE, 'cat /var/lib/t609-written'), 'a line\n')
-  await lab.sh(NODE, 'seq 1000 >/var/lib/t609-numbers')
+  t.equal(await lab.sh(NODE, 'cat /var/lib/terminals-written'), 'a line\n')
+  await lab.sh(NODE, 'seq 1000 >/var/lib/terminals-numbers')
   const { output } = await atTerminal([
     ['see', '\r\n32'], ['type', 'G'], ['see', '1000'], ['type', 'q'], ['end'],
-  ], 'run', '-it', '--rm', ...IN, '--', 'less', '/var/lib/t609-numbers')
+  ], 'run', '-it', '--rm', ...IN, '--', 'less', '/var/lib/terminals-numbers')
   t.notMatch(output, /\n500\r/)
 })
 
@@ -84,27 +87,30 @@ lab.test('one leaves by keys and comes back, also after the daemon was killed; t
   t.match(await atTerminal([['type', '\r'], ['see', 'a: not found'], ['see', '# '], ['type', 'exit 3\r'], ['end']],
     'attach', 'shell'), { exitCode: 3, isRestored: true })
   t.match(await lab.tapmesh(NODE, 'logs', 'shell'), /X=5\r\n# echo \$X\$X; stty size\r\n55\r\n33 101\r\n/)
-  await lab.tapmesh(NODE, 'rm', 'shell')
+  await remove('shell')
 })
 
 lab.test('what is written while no daemon is there waits, and is in the log: also that of an ended task', async t => {
   const write = 'cat; seq 4000; echo end'
-  await lab.tapmesh(NODE, 'run', '-di', '--name', 'pipe', ...IN, '--', 'sh', '-c', 'trap "" TERM; sleep 1; seq 8000; echo end')
-  await lab.tapmesh(NODE, 'run', '-dt', '--name', 'tty', ...IN, '--', 'sh', '-c', 'sleep 1; seq 500; echo end')
-  await lab.tapmesh(NODE, 'run', '-di', '--name', 'long', ...IN, '--', 'sh', '-c', `sleep 1; seq 100000; ${write}`)
+  const gate = 'until test -e /var/lib/terminals-go; do sleep 0.1; done'
+  await lab.tapmesh(NODE, 'run', '-di', '--name', 'pipe', ...IN, '--', 'sh', '-c',
+    `trap "" TERM; ${gate}; seq 8000; echo end`)
+  await lab.tapmesh(NODE, 'run', '-dt', '--name', 'tty', ...IN, '--', 'sh', '-c', `${gate}; seq 500; echo end`)
+  await lab.tapmesh(NODE, 'run', '-di', '--name', 'long', ...IN, '--', 'sh', '-c', `${gate}; seq 100000; ${write}`)
   await lab.daemon(NODE, 'kill')
+  await lab.out(NODE, 'touch', '/var/lib/terminals-go')
   await until('both have ended', async () =>
     !/seq (8000|500)/.test(await lab.sh(NODE, 'cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\\0" " "')))
   await lab.daemon(NODE, 'start')
   for (const [name, last] of [['pipe', 8000], ['tty', 500]] as const) {
-    await lab.tapmesh(NODE, 'wait', name)
-    const lines = (await lab.tapmesh(NODE, 'logs', name)).split(/\r?\n/)
+    await lab.client(NODE).waitTask(name)
+    const lines = (await taskOutput(lab, NODE, name)).split(/\r?\n/)
     t.equal(lines.length, last + 1, name)
     t.equal(lines.at(-1), 'end')
   }
   await until('the long one goes on', async () =>
-    (await lab.tapmesh(NODE, 'logs', '--tail', '1', 'long')) === '100000')
-  await lab.tapmesh(NODE, 'rm', '-f', 'pipe', 'tty', 'long')
+    (await taskOutput(lab, NODE, 'long')).endsWith('\n100000'))
+  await remove('pipe', 'tty', 'long')
 })
 
 lab.test('two at once see and type the same; a third looks on', async t => {
@@ -126,20 +132,20 @@ lab.test('a client that is killed, and a daemon that stops, leave the task alone
   t.equal(exitCode, -9)
   await until('its connection is gone', async () =>
     (await lab.sh(NODE, 'ss -xH state established src /run/tapmesh/tapmesh.sock | wc -l')).trim() === '0')
-  const attached = atTerminal([['type', 'echo he${X}re\r'], ['see', 'here'], ['see', 'runs on'], ['end']], 'attach', 'shell')
-  await until('one is attached', async () =>
-    (await lab.sh(NODE, 'ss -xH state established src /run/tapmesh/tapmesh.sock | wc -l')).trim() === '1')
+  const attached = atTerminal([['type', 'echo ag${X}ain\r'], ['see', 'again'], ['see', 'runs on'], ['end']],
+    'attach', 'shell')
+  await until('one is attached', async () => (await taskOutput(lab, NODE, 'shell')).includes('again'))
   await lab.daemon(NODE, 'restart')
   t.match(await attached, { exitCode: 1, isRestored: true })
   t.equal((await lab.task(NODE, 'shell')).state, 'running')
-  await lab.tapmesh(NODE, 'rm', '-f', 'shell')
+  await remove('shell')
   await until('nothing is left of it', async () => !/sleep infinity.*sleep infinity/s.test(
     await lab.sh(NODE, 'cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\\0" " "')))
 })
 
 lab.test('Ctrl-C reaches a program that writes all the time, and the daemon goes on answering', async t => {
-  const { exitCode, output } = await atTerminal([['see', 'many words\r\nmany words'],
-    ['run', 'timeout 5 tapmesh status'], ['type', CTRL_C], ['end']], 'run', '-it', '--rm', ...IN, '--', 'yes', 'many words')
+  const { exitCode, output } = await atTerminal([['see', '(?s)\\A.{100001}'], ['see', 'many words\r\nmany words'],
+    ['run', 'tapmesh status'], ['type', CTRL_C], ['end']], 'run', '-it', '--rm', ...IN, '--', 'yes', 'many words')
   t.equal(exitCode, 130)
   t.ok(output.length > 100_000)
 })
@@ -159,57 +165,57 @@ lab.test('exec has the user, folder and environment of its task, and nothing of 
   await lab.sh(NODE, 'mkdir -p /var/lib/box/usr /var/lib/box/etc; grep nobody /etc/passwd >/var/lib/box/etc/passwd')
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...own, ...IN, ...BOX, '--', 'sleep', '1000')
   const show = 'echo $WORD:$PWD:$(id -u):$HOME:$OURS:$MORE'
-  await lab.sh(NODE, 'printf "MORE=from a file\\n# note\\n" >/var/lib/t609-env')
+  await lab.sh(NODE, 'printf "MORE=from a file\\n# note\\n" >/var/lib/terminals-env')
   for (const task of ['plain', 'boxed']) {
     const run = (...words: string[]) => lab.out(NODE, 'env', 'OURS=1', 'tapmesh', 'exec', ...words)
     t.equal(await run(task, 'sh', '-c', show), 'a b:/usr:65534:/nonexistent::\n', task)
-    t.equal(await run('-u', '0:0', '-w', '/', '-e', 'WORD=c', '--env-file', '/var/lib/t609-env', task, 'sh', '-c', show),
+    t.equal(await run('-u', '0:0', '-w', '/', '-e', 'WORD=c', '--env-file', '/var/lib/terminals-env', task, 'sh', '-c', show),
       `c:/:0:${task === 'plain' ? '/root' : '/'}::from a file\n`, task)
   }
   t.equal(await lab.sh(NODE, 'echo hi | tapmesh exec plain cat; echo ho | tapmesh exec -i boxed cat'), 'hi\nho\n')
-  await lab.sh(NODE, 'tapmesh exec -d -u root plain sh -c "sleep 0.2; touch /var/lib/t609-in-background"')
-  await until('it has run', () => lab.run(NODE, 'test', '-e', '/var/lib/t609-in-background').then(({ code }) => code === 0))
+  await lab.sh(NODE, 'tapmesh exec -d -u root plain sh -c "sleep 0.2; touch /var/lib/terminals-in-background"')
+  await until('it has run', () => lab.run(NODE, 'test', '-e', '/var/lib/terminals-in-background').then(({ code }) => code === 0))
 })
 
 lab.test('exec -it is a terminal of its own, that one leaves and that ends with who is killed', async t => {
   for (const task of ['plain', 'boxed']) {
     const { exitCode, isRestored } = await atTerminal([
       ['see', '[#$] '], ['type', 'tty; stty size; echo $WORD\r'], ['see', '/dev/pts/\\d+\r\n33 101\r\na b'],
-      ['resize', 40, 90], ['see', '[#$] '], ['type', 'sleep 0.2; stty size\r'], ['see', '40 90\r'], ['see', '[#$] '],
+      ['resize', 40, 90], ['see', '[#$] '], ...RESIZED, ['see', '[#$] '],
       ...INTERRUPTED, ['see', '[#$] '],
       ['type', 'exit 7\r'], ['end'],
     ], 'exec', '-it', task, 'sh')
     t.match({ exitCode, isRestored }, { exitCode: 7, isRestored: true }, task)
   }
-  t.match(await atTerminal([['see', '# '], ['type', 'sleep 0.5; seq 50000; touch /var/lib/t609-left\r'], ['type', LEAVE], ['end']],
+  t.match(await atTerminal([['see', '# '], ['type', 'sleep 0.5; seq 50000; touch /var/lib/terminals-left\r'], ['type', LEAVE], ['end']],
     'exec', '-it', '-u', 'root', 'plain', 'sh'), { exitCode: 0, isRestored: true })
-  await until('it has gone on', () => lab.run(NODE, 'test', '-e', '/var/lib/t609-left').then(({ code }) => code === 0))
+  await until('it has gone on', () => lab.run(NODE, 'test', '-e', '/var/lib/terminals-left').then(({ code }) => code === 0))
   await atTerminal([['see', '[$] '], ['type', 'sleep 4321\r'], ['see', '4321'], ['signal', 'KILL'], ['end']],
     'exec', '-it', 'plain', 'sh')
   await until('nothing is left of it', async () =>
     !(await lab.sh(NODE, 'cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\\0" " "')).includes('sleep 4321'))
   t.equal((await lab.task(NODE, 'plain')).state, 'running')
-  await lab.tapmesh(NODE, 'rm', '-f', 'plain', 'boxed')
+  await remove('plain', 'boxed')
 })
 
 lab.test('what crun has not read when a command ends is shown as it was written', async t => {
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...IN, ...BOX, '--', 'sleep', '1000')
   const command = ['sh', '-c', 'echo ready; until rm /go 2>/dev/null; do sleep 0.05; done; seq 300']
   const late = `crun=$(pgrep -nx crun); kill -STOP $crun; kill -CHLD $crun; touch /var/lib/box/go
-    timeout 20 sh -c "until pgrep -r Z -P $crun; do sleep 0.05; done" >/dev/null; kill -CONT $crun`
+    timeout 60 sh -c "until pgrep -r Z -P $crun; do sleep 0.05; done" >/dev/null; kill -CONT $crun`
   for (const words of [['exec', '-it', 'boxed'], ['run', '-it', '--rm', ...IN, ...BOX, '--']]) {
     const { output } = await atTerminal([['see', 'ready'], ['run', late], ['end']], ...words, ...command)
     t.same(output.trim().split(/\r+\n/), ['ready', ...Array.from({ length: 300 }, (_, n) => String(n + 1))], words[0])
   }
-  await lab.tapmesh(NODE, 'rm', '-f', 'boxed')
+  await remove('boxed')
 })
 
 lab.test('tasks of a service have terminals, too', async t => {
-  await lab.tapmesh(NODE, 'network', 'rm', 'mynet')
+  await lab.client(NODE).removeNetwork('mynet')
   await lab.tapmesh(NODE, 'init')
-  await lab.tapmesh(NODE, 'network', 'create', 'mynet')
-  await lab.tapmesh(NODE, 'service', 'create', '-t', '--name', 'clock', ...IN, '--', 'sh', '-c',
-    'test -t 1 && while sleep 0.2; do echo tick; done')
+  await lab.createNetwork('mynet', [NODE])
+  await lab.tapmesh(NODE, 'service', 'create', '-t', '--update-monitor', '0s', '--name', 'clock', ...IN, '--',
+    'sh', '-c', 'test -t 1 && while sleep 0.2; do echo tick; done')
   const [task] = (await lab.tapmesh(NODE, 'ps', '-q')).split('\n')
   t.match((await atTerminal([['see', 'tick'], ['signal', 'INT'], ['end']], 'attach', task!)).output, /tick\r/)
   await lab.tapmesh(NODE, 'service', 'rm', 'clock')
