@@ -7,7 +7,6 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../harness/wait.ts'
 
 const ASK_EVERY_MS = 250
-const OPEN_MS = 20_000
 
 /** Connections by the name that answered first. */
 export type Held = { open: Record<string, number>; over: Record<string, number> }
@@ -49,7 +48,7 @@ async function hold(count: number, targets: readonly string[]): Promise<void> {
     const [host = '', port] = targets[n % targets.length]!.split(':')
     return new Connection(host, Number(port))
   })
-  await until('all have been answered', () => all.every(({ name }) => name !== ''), OPEN_MS)
+  await until('all have been answered', () => all.every(({ name }) => name !== ''))
   console.log('open')
   const timer = setInterval(() => all.forEach(one => one.ask()), ASK_EVERY_MS)
   await new Promise(resolve => process.stdin.once('data', resolve))

@@ -3,7 +3,7 @@
 # usage: made-up-reset.py HOST PORT
 import socket, struct, sys
 
-DEADLINE_SECONDS = 20
+DEADLINE_SECONDS = 60
 RST = 4
 
 def checksum(octets):

@@ -8,7 +8,7 @@ def question(ident, name, kind):
     return struct.pack('>HHHHHH', ident, 0x0100, 1, 0, 0, 0) + labels + b'\0' + struct.pack('>HH', kind, 1)
 
 sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-sock.settimeout(5)
+sock.settimeout(60)
 sock.connect(('127.0.0.11', 53))
 began = time.monotonic()
 asked = {11: 1, 22: 28}

@@ -1,11 +1,11 @@
 // Ports that are published by the thousand, and addresses that a host gets while they are.
-// May run beside another test.
+import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['curl', 'python3'] } })
-const QUICK = ['-q', '--update-monitor', '200ms']
+const lab = useLab({ nodes: 2, peers: 'cluster', timers: { reconcileSeconds: 3 },
+  needs: { tools: ['curl', 'python3', 'ip', 'ss'] } })
 
 /** The first line that a published port answers, or '' . */
 const ask = async (address, port) => (await lab.run('client', 'curl', '-s', '--max-time', '2',
@@ -18,7 +18,7 @@ const descriptors = async node => {
 
 lab.test('a thousand ports are published by one rule, without a socket for each', async t => {
   const before = await descriptors('node2')
-  await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'media', '-p',
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'media', '-p',
     '30000-30999:30000-30999', '--', 'sh', '-c',
     'tapmesh whoami --port 30000 & tapmesh whoami --port 30500 & exec tapmesh whoami --port 30999')
   await untilRunning(lab, 'node1', 'media', 1)
@@ -38,8 +38,11 @@ lab.test('a program that has one port of a range keeps it, and is named', async 
   const program = lab.start('node2', 'python3', '-c',
     'import socket, time; s = socket.create_server(("", 30700)); time.sleep(1000)')
   await until('it is seen', async () =>
-    /"30700\/tcp":"python3 \(pid \d+\)"/.test(await lab.log('node2')), 30_000)
-  const rules = await lab.out('node2', 'ip', 'rule')
+    /"30700\/tcp":"python3 \(pid \d+\)"/.test(await lab.log('node2')))
+  const rules = await until('the range is split', async () => {
+    const text = await lab.out('node2', 'ip', 'rule')
+    return text.includes('dport 30000-30699') && text.includes('dport 30701-') && text
+  })
   t.match(rules, /dport 30000-30699 lookup 4096/)
   t.match(rules, /dport 30701-30999 lookup 4096/)
   await program.stop('SIGKILL')
@@ -49,24 +52,25 @@ lab.test('a program that has one port of a range keeps it, and is named', async 
   t.match(stderr, /port 30100\/tcp is published by service "media" already/)
 })
 
-lab.test('an address that a host gets answers on published ports at once', async t => {
+lab.test('an address that a host gets answers on published ports', async t => {
   await lab.out('node2', 'ip', 'address', 'add', '192.168.56.100/24', 'dev', 'eth1')
   await until('it answers', async () =>
-    (await ask('192.168.56.100', 30_000)).startsWith('Hostname: '), 5000)
+    (await ask('192.168.56.100', 30_000)).startsWith('Hostname: '))
   t.match(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096'), /^192\.168\.56\.100 /m)
   await lab.out('node2', 'ip', 'address', 'del', '192.168.56.100/24', 'dev', 'eth1')
   await until('its route goes, too', async () =>
-    !/192\.168\.56\.100 /.test(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')), 5000)
+    !/192\.168\.56\.100 /.test(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')))
 })
 
 lab.test('two services have the same port of mode "host", each on its node', async t => {
   for (const name of ['edge1', 'edge2']) {
-    await lab.tapmesh('node1', 'service', 'create', ...QUICK, '--name', name, '-p', 'host,8443:80',
-      '--hostname', name, '--', 'tapmesh', 'whoami')
+    await lab.tapmesh('node1', 'service', 'create', '-d', '--name', name, '-p', 'host,8443:80', '--hostname', name,
+      '--', ...WHOAMI)
+    await untilRunning(lab, 'node1', name, 1)
   }
   const seen = await until('both answer', async () => {
     const lines = await Promise.all(['192.168.56.11', '192.168.56.12'].map(one => ask(one, 8443)))
     return lines.every(line => line !== '') && lines
-  }, 30_000)
+  })
   t.same(seen.toSorted(), ['Hostname: edge1', 'Hostname: edge2'])
 })

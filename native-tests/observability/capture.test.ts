@@ -1,25 +1,37 @@
 // Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
-// May run beside another test.
+// It leaves the daemon of node2 down, so it is the last file of its lab.
+import { deployNetwork } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, tsharkFields, TUNNELLED } from '../harness/tcpdump.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
+import { ONE_REPLY, ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { formMixedCluster } from './mixed-cluster.ts'
 
-const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['ping', 'tcpdump', 'tshark', 'capinfos'], libpcap: true } })
+const lab = useLab({ nodes: 3, peers: 'none',
+  needs: { tools: ['ping', 'tcpdump', 'tshark', 'capinfos', 'mount'], libpcap: true } })
 const A = 'node1/a'
 const B = '10.0.1.12'
 const FILE = '/run/all.pcapng'
-const FIELDS = ['frame.interface_name', 'ip.src', 'ip.dst', 'icmp.type', 'icmp.seq', 'frame.len', 'frame.cap_len']
-/** Ethernet, IPv4 and ICMP, and 200 octets of data; 80 of them are kept. */
-const LENGTHS = ['242', '80']
+const FIELDS = ['frame.interface_name', 'ip.src', 'ip.dst', 'icmp.type', 'frame.len', 'frame.cap_len']
+/** Ethernet, IPv4 and ICMP. */
+const HEADER_BYTES = 42
+const CAPTURED_BYTES = 80
+
+/** The pings of a series are told apart by their length. */
+const dataBytes = (sequence: number): number => 199 + sequence
 
 /** The way of one ping and its answer. */
 const way = (sequence: number): string[][] => [
   ...['node1 from-task', 'node1 to-tunnel', 'node2 from-tunnel', 'node2 to-task'].map(hop => [hop, '10.0.1.11', B, '8']),
   ...['node2 from-task', 'node2 to-tunnel', 'node1 from-tunnel', 'node1 to-task'].map(hop => [hop, B, '10.0.1.11', '0']),
-].map(row => [...row, String(sequence), ...LENGTHS])
+].map(row => [...row, String(HEADER_BYTES + dataBytes(sequence)), String(CAPTURED_BYTES)])
 
-const pings = (count: number): Promise<{ received: number }> => ping(lab, A, B, `-c${count}`, '-i0.2', '-W2', '-s200')
+/** Each request is sent after the previous reply. */
+async function pings(count: number): Promise<{ received: number }> {
+  let received = 0
+  for (let n = 1; n <= count; n++) received += (await ping(lab, A, B, ...ONE_REPLY, `-s${dataBytes(n)}`)).received
+  return { received }
+}
 
 /** What tshark reads of a file of node1. */
 async function fieldsOf(path: string, fields: readonly string[]): Promise<string[][]> {
@@ -34,17 +46,12 @@ async function capture(node: string, ...words: string[]) {
 }
 
 lab.test('two managers and a worker, and a task on each', async () => {
-  const { stdout } = await lab.run('node1', 'tapmesh', 'init')
-  const worker = /--token \S+ \S+/.exec(stdout)![0].split(' ')
-  const manager = (await lab.tapmesh('node1', 'join-token', '-q', 'manager')).trim()
-  await lab.tapmesh('node2', 'join', '--token', manager, worker.at(-1)!)
-  await lab.tapmesh('node3', 'join', ...worker)
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await formMixedCluster(lab)
+  await deployNetwork(lab, 'mynet')
   for (const [n, name] of ['a', 'b', 'c'].entries()) {
-    const node = `node${n + 1}`
-    await until(`${node} knows the network`, async () => (await lab.run(node, 'tapmesh', 'network', 'inspect', 'mynet')).code === 0)
-    await lab.bareTask(node, name, `mynet,ip=10.0.1.1${n + 1}`)
+    await lab.bareTask(`node${n + 1}`, name, `mynet,ip=10.0.1.1${n + 1}`)
   }
+  await untilReached(lab, 'node3/c', B)
   await untilReached(lab, A, B)
 })
 
@@ -111,6 +118,7 @@ lab.test('of the underlay: times are those of tcpdump', async t => {
   const lines = await capture('node1', '-c', '8', `${TUNNELLED} and greater 290`)
   t.equal((await pings(4)).received, 4)
   t.same([await running.ended, await lines.ended], [0, 0])
+  await beside.atLeast(8)
   const times = await beside.decode(['frame.time_epoch'])
   t.equal(times.length, 8)
   t.same(await fieldsOf('/run/times.pcap', ['frame.time_epoch']), times)
@@ -121,7 +129,7 @@ lab.test('a worker has its own packets, and says so', async t => {
   const running = await capture('node3', '--node', 'all', '-c', '4', 'icmp')
   t.match(running.stderr, 'note: this node is a worker: only its own packets are seen')
   t.match(running.stderr, 'capturing on node3, all hops')
-  t.equal((await ping(lab, 'node3/c', B, '-c1', '-W2')).received, 1)
+  t.equal((await ping(lab, 'node3/c', B)).received, 1)
   t.equal(await running.ended, 0)
   t.same(running.stdout.match(/node\d \S+/g), ['node3 from-task', 'node3 to-tunnel', 'node3 from-tunnel', 'node3 to-task'])
   t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'), { code: 1, stderr: /only managers look at packets/ })

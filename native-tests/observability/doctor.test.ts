@@ -1,18 +1,18 @@
 // tapmesh doctor finds nothing on a healthy lab, and each fault that is planted there; what it says mends it.
 // And a report has no secrets in it.
-// May run beside another test; takes long.
 import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
 import { tokenOf, untilWhole } from '../harness/cluster.ts'
+import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 const NODE = 'node1'
-/** What the daemon sets right by itself every 10 seconds is planted again, until the doctor has come in time. */
-const FOUND_MS = 60_000
 const STATE = '/var/lib/tapmesh/state.json'
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['nft', 'python3', 'tar'] } })
+// A stopped daemon must become doubtful, which takes about a second times the multiplier.
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 8 },
+  needs: { tools: ['nft', 'ip', 'ss', 'sysctl', 'python3', 'tar'], rawSocket: true } })
 
 type Found = Readonly<{ code: number; findings: readonly Finding[]; diagnosis: Diagnosis }>
 
@@ -22,15 +22,21 @@ async function diagnose(node: string): Promise<Found> {
   return { code, diagnosis, findings: diagnosis.checks.flatMap(({ findings }) => findings) }
 }
 
+/** For polling: what `diagnose` finds on NODE, without starting the CLI. */
+const findingsNow = async (): Promise<Finding[]> =>
+  (await lab.client(NODE).doctor()).checks.flatMap(({ findings }) => findings)
+
+const IN_MYNET = [{ network: 'mynet' }]
+
 /** A service that publishes a port. */
-const serve = (name: string, port: number, ...words: string[]) => lab.tapmesh(NODE, 'service', 'create', '-d', '--name', name,
-  '--network', 'mynet', '-p', `${port}:80`, ...words, '--', 'tapmesh', 'whoami', '--port', '80')
+const serve = (name: string, published: number, replicas = 1) => lab.client(NODE)
+  .createService({ name, replicas, networks: IN_MYNET, ports: [{ published, target: 80 }], command: WHOAMI })
 
 lab.test('a young lab is healthy, and so is one whose tasks begin, and one that works', async t => {
   t.match(await lab.run(NODE, 'tapmesh', 'doctor'), { code: 0, stdout: /^none of \d+ checks found anything\n$/ })
   await lab.createNetwork('mynet', [NODE])
-  await serve('web', 8080, '--replicas', '3')
-  t.same((await diagnose(NODE)).findings, [])
+  await serve('web', 8080, 3)
+  t.same(await findingsNow(), [])
   await untilRunning(lab, NODE, 'web', 3)
   await untilLed(lab, 'web', 3)
   for (const node of lab.nodes) await untilSteered(lab, node, 8080)
@@ -40,10 +46,9 @@ lab.test('a young lab is healthy, and so is one whose tasks begin, and one that 
 
 lab.test('a daemon that does not run', async t => {
   await lab.daemon('node3', 'stop')
-  const { code, findings } = await until('node3 is missed', async () => {
-    const found = await diagnose(NODE)
-    return found.findings.some(({ node }) => node === 'node3') && found
-  }, FOUND_MS)
+  await until('node3 is missed', async () =>
+    (await findingsNow()).some(({ check, node }) => node === 'node3' && check === 'nodes'))
+  const { code, findings } = await diagnose(NODE)
   t.equal(code, 1)
   t.match(findings.find(({ node }) => node === 'node3'), { check: 'nodes', text: /^its daemon does not run; the machine 192.168.56.13 answers$/,
     mend: /^systemctl start tapmesh / })
@@ -76,7 +81,7 @@ lab.test('faults are found, each with its node and with what mends it', async t 
   lab.start('node3', 'python3', '-m', 'http.server', '8081')
   await untilListens(lab, 'node3', 8081)
   await serve('busy', 8081)
-  await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'broken', '--network', 'mynet', '--', 'nosuchprogram')
+  await lab.client(NODE).createService({ name: 'broken', networks: IN_MYNET, command: ['nosuchprogram'] })
   await lab.bareTask(NODE, 'old', 'mynet')
   await lab.out(NODE, 'ip', 'netns', 'add', 'tm-foreign')
   await lab.daemon(NODE, 'stop')
@@ -88,11 +93,12 @@ json.dump(state, open('${STATE}', 'w'))
 END`)
   await Promise.all([lab.daemon(NODE, 'start'), lab.daemon('node3', 'start')])
   await untilWhole(lab)
+  // The daemon repairs some faults by itself, so they are planted again until the doctor has seen them all.
   const { code, findings } = await until('all faults are found', async () => {
     await Promise.all(FAULTS.map(([, node, script]) => lab.sh(node, script)))
     const found = await diagnose(NODE)
     return FAULTS.every(([, , , text]) => found.findings.some(one => text.test(one.text))) && found
-  }, FOUND_MS)
+  })
   t.equal(code, 1)
   for (const [what, node, , text, mend] of FAULTS) {
     t.match(findings.find(one => text.test(one.text)), { node, mend }, what)
@@ -102,9 +108,9 @@ END`)
     const { code: ended, stderr } = await lab.run(node, 'bash', '-c', mend)
     t.ok(ended === 0 || stderr.includes('File exists'), `${check}: ${mend}: ${stderr}`)
   }
-  await lab.tapmesh(NODE, 'service', 'rm', 'broken')
+  await lab.client(NODE).removeService('broken')
   await lab.sh('node3', 'ip route del 192.168.56.12')
-  await until('nothing is found any more', async () => (await diagnose(NODE)).findings.length === 0, FOUND_MS)
+  await until('nothing is found any more', async () => (await findingsNow()).length === 0)
   const namespaces = await lab.out(NODE, 'ip', 'netns')
   t.ok(namespaces.includes('tm-foreign') && !namespaces.includes('tm-old'), 'what is somebody else\'s stays')
 })
@@ -123,7 +129,8 @@ lab.test('a report has all nodes, and no secrets', async t => {
     '--', 'sh', '-c', `echo ${said}; exec sleep 600`)
   // As `tapmesh login` leaves it.
   await lab.sh(NODE, `mkdir -p /var/lib/tapmesh/images && umask 077 && echo '{"auths":{"a.example":{"auth":"${registry}"}}}' >/var/lib/tapmesh/images/auth.json`)
-  await until('the health check has spoken', async () => (await lab.tapmesh(NODE, 'service', 'ps', '--no-trunc', 'ill')).includes(health!), FOUND_MS)
+  await until('the health check has spoken', async () =>
+    (await lab.client(NODE).serviceTasks('ill')).some(({ error }) => error.includes(health!)))
   const tokens = await Promise.all((['worker', 'manager'] as const).map(role => tokenOf(lab, NODE, role)))
   t.match(await lab.tapmesh(NODE, 'report', '-o', '/run/report.tar.gz'), /^\/run\/report.tar.gz \([\d.]+ KiB\) has status, .*\nLook through it before you send it/)
   const all = await lab.sh(NODE, 'cd /run && tar xzf report.tar.gz && find tapmesh-report -type f | sort && find tapmesh-report -type f -exec cat {} +')
@@ -139,16 +146,15 @@ lab.test('a report has all nodes, and no secrets', async t => {
     for (const form of [text, Buffer.from(text).toString('base64').slice(0, -4)]) t.notOk(all.includes(form), place)
   }
   t.equal((await lab.out(NODE, 'stat', '-c', '%a', '/run/report.tar.gz')).trim(), '600')
-  await lab.tapmesh(NODE, 'service', 'rm', 'ill')
+  await lab.client(NODE).removeService('ill')
 })
 
 lab.test('a node alone is healthy, too, in a cluster and in none, and a worker looks at itself', async t => {
   const token = await tokenOf(lab, NODE, 'worker')
-  await lab.tapmesh('node2', 'leave', '--force')
-  await lab.tapmesh('node3', 'leave', '--force')
+  for (const node of ['node2', 'node3']) await lab.client(node).leaveCluster(true)
   t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [] } })
-  await lab.tapmesh('node2', 'init')
+  await lab.client('node2').initCluster({})
   t.match(await diagnose('node2'), { code: 0, findings: [], diagnosis: { nodes: ['node2'], notes: [] } })
-  await lab.tapmesh('node3', 'join', '--token', token, '192.168.56.11')
+  await lab.client('node3').joinCluster({ token, seeds: ['192.168.56.11'] })
   t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [/^this node is a worker, so only it was looked at/] } })
 })

@@ -6,11 +6,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { makeClient } from '../../src/api/client.ts'
 import { makeRandom } from '../../src/base/prng.ts'
 import type { Lab } from '../harness/lab.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
 
 export type Foretold = { flows: number; wrong: string[]; backends: Record<string, number> }
 
 const FIRST_PORT = 20_000
-const DEADLINE_MS = 10_000
 const LOOK_MS = 5
 
 export async function foretell(lab: Lab, where: string, service: string, count: number, seed: number,

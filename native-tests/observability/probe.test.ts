@@ -1,9 +1,7 @@
 // UDP port 4789 between nodes: closed one way or both, narrow, without trains, wanted by the kernel, and a node
 // that knows no probes. Each is found and named, what is said mends it, and of a healthy lab nothing is said.
-// May run beside another test.
 import type { Test } from 'tap'
-import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
-import type { PeerView } from '../../src/daemon/membership/views.ts'
+import type { Finding } from '../../src/daemon/doctor/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { RELEASE, useRelease } from '../harness/release.ts'
@@ -12,17 +10,15 @@ import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster',
-  needs: { tools: ['nft', 'ping', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
+  needs: { tools: ['nft', 'ip', 'ping', 'python3', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
 const tree = useRelease(lab.lacks === false)
-/** A look takes two seconds until it is sure. A busy machine takes longer. */
-const DEADLINE_MS = 20_000
 const [NEAR, FAR] = ['node1', 'node3'] as const
 const CLOSED = 'node1 -> node3: UDP 4789 is closed, 7946 is open. Their tasks cannot speak. Open it on node3.'
 const LOGGED = 'frames do not get through between two nodes'
 
 /** The ways between `node` and `other`, as `node` sees them now: "open closed" is out and in. */
 async function ways(node: string, other: string): Promise<string> {
-  const tunnel = (await lab.api<PeerView[]>(node, 'peers?look=true')).find(({ name }) => name === other)?.tunnel
+  const tunnel = (await lab.client(node).peers(true)).find(({ name }) => name === other)?.tunnel
   return `${tunnel?.out} ${tunnel?.in}`
 }
 
@@ -31,7 +27,7 @@ async function untilWays(node: string, other: string, wanted: string): Promise<v
   await until(`${node} sees the ways to ${other} as ${wanted}`, async () => {
     seen = await ways(node, other)
     return seen === wanted
-  }, DEADLINE_MS).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
+  }).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
 }
 
 /** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
@@ -47,12 +43,11 @@ table inet site {
 NFT`)
 
 async function findings(): Promise<readonly Finding[]> {
-  const { stdout } = await lab.run(NEAR, 'tapmesh', 'doctor', '--json')
-  return (JSON.parse(stdout) as Diagnosis).checks.flatMap(one => one.findings)
+  return (await lab.client(NEAR).doctor()).checks.flatMap(one => one.findings)
 }
 
 const untilSilent = (): Promise<unknown> =>
-  until('the doctor finds nothing', async () => (await findings()).length === 0, DEADLINE_MS)
+  until('the doctor finds nothing', async () => (await findings()).length === 0)
 
 /** The doctor says all of these, each of its node; answers what mends them. */
 async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]): Promise<string[]> {
@@ -62,7 +57,7 @@ async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]
   await until('the doctor says it', async () => {
     all = await findings()
     return wanted.every(find)
-  }, DEADLINE_MS).catch(error => t.fail(String(error), { found: all }))
+  }).catch(error => t.fail(String(error), { found: all }))
   return wanted.map(one => find(one)?.mend ?? '')
 }
 
@@ -86,10 +81,8 @@ lab.test('on a healthy lab all is open, and nothing is said', async t => {
 
 lab.test('closed one way: said by both ends, the log and the doctor, whose command opens it', async t => {
   await drop(FAR, 'ip saddr 192.168.56.11 udp dport 4789')
-  const beganMs = performance.now()
   await untilWays(NEAR, FAR, 'closed open') // what was found within the last second is not looked at again
   t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED])
-  t.comment(`known after ${Math.round(performance.now() - beganMs)} ms`)
   t.match(await typedAt(lab, FAR, 'tapmesh peers'), [/TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED])
   t.match(await lab.tapmesh(NEAR, 'ping', '-c1', FAR), CLOSED)
   t.match(await lab.tapmesh(NEAR, 'status'), `Tunnels    ${CLOSED}`)
@@ -147,10 +140,10 @@ lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who g
   await stranger.stop()
   t.equal(stranger.stdout, '')
   t.ok((await lab.status(NEAR)).cluster!.counters['tunnels.refused']! > 0, 'it is counted')
-  for (const [node, task] of [[NEAR, 'a'], [FAR, 'b']] as const) await lab.tapmesh(node, 'rm', '-f', task)
+  for (const [node, task] of [[NEAR, 'a'], [FAR, 'b']] as const) await lab.client(node).removeTask(task, true)
   await untilEqual(lab)
-  await lab.tapmesh(NEAR, 'network', 'rm', 'mynet')
-  await lab.createNetwork('mynet', [NEAR], '--mtu', '1350')
+  await lab.client(NEAR).removeNetwork('mynet')
+  await lab.createNetwork('mynet', [NEAR], { mtu: 1350 })
   await untilSilent()
 })
 
@@ -164,7 +157,7 @@ lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants
   await lab.sh(FAR, `nft delete table inet site; ${mend}`)
   await lab.daemon(FAR, 'stop')
   await lab.sh(FAR, `${add}; ip link set vx0 up`)
-  const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '20', 'tapmesh', 'daemon')
+  const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '100', 'tapmesh', 'daemon')
   t.not(code, 0)
   t.match(stderr + stdout, /UDP 192\.168\.56\.13:4789 is in use by a VXLAN device of the kernel /)
   await lab.sh(FAR, mend!)

@@ -1,0 +1,57 @@
+// What the tests of published ports share: addresses of nodes, services that publish ports, and a UDP exchange.
+import type { ServiceTaskView } from '../../src/api/client.ts'
+import { deploy, type Deployment, WHOAMI } from '../harness/deploy.ts'
+import type { Lab } from '../harness/lab.ts'
+import { untilLed, untilSteered } from '../harness/services.ts'
+
+export type Link = {
+  ifname: string
+  address: string
+  mtu: number
+  addr_info: { family: string; local: string }[]
+}
+
+export const WEB: Deployment = { name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }], command: WHOAMI }
+
+/** A task's command: on UDP port 53, answers a number with that many bytes, and all else with its host name. */
+export const UDP_SERVER: string[] = ['perl', '-e', `use Socket; use Sys::Hostname;
+  socket(S, AF_INET, SOCK_DGRAM, 0); bind(S, sockaddr_in(53, INADDR_ANY)) or die "$!";
+  while (defined(my $from = recv(S, my $word, 2000, 0))) {
+    send(S, $word > 0 ? "x" x $word : hostname(), 0, $from) }`]
+
+const UDP_CLIENT = `use IO::Socket::INET;
+  my $s = IO::Socket::INET->new(Proto => "udp", PeerAddr => $ARGV[0]) or die "$@";
+  $s->send($ARGV[1]); alarm 60; my $name; defined $s->recv($name, 65535) or $name = $!; print $name`
+
+/** A Perl program that holds the TCP port in its argument, and prints "open" or why it cannot. */
+export const HOLDER = `use IO::Socket::INET; $| = 1;
+  my $l = IO::Socket::INET->new(LocalPort => $ARGV[0], Listen => 1) or die "taken: $!\\n";
+  print "open\\n"; sleep 600`
+
+export const addressOf = (node: string): string => `192.168.56.${10 + Number(node.slice(4))}`
+
+/** Sends one datagram. @returns the response, or the error */
+export const ask = (lab: Lab, from: string, target: string, word = 'x'): Promise<string> =>
+  lab.out(from, 'perl', '-e', UDP_CLIENT, target, word)
+
+/** Creates a service, and waits until its first port is served and every node forwards all its ports. */
+export async function publish(lab: Lab, service: Deployment): Promise<ServiceTaskView[]> {
+  const { name, ports = [], replicas } = service
+  const tasks = await deploy(lab, service, ports[0]?.target)
+  await untilLed(lab, name, replicas ?? 1)
+  for (const node of lab.nodes) {
+    for (const { protocol, published } of ports) await untilSteered(lab, node, published!, protocol)
+  }
+  return tasks
+}
+
+/** The address that the node has in the ingress network. */
+export async function ingressAddressOf(lab: Lab, node: string): Promise<string> {
+  const link = await lab.out(node, 'ip', '-br', 'link', 'show', 'dev', 'tm-ingress')
+  const mac = /02:42(:[0-9a-f]{2}){4}/.exec(link)![0]
+  return mac.split(':').slice(2).map(byte => parseInt(byte, 16)).join('.')
+}
+
+export async function linksOf(lab: Lab, where: string, ...words: string[]): Promise<Link[]> {
+  return JSON.parse(await lab.out(where, 'ip', '-j', 'address', ...words)) as Link[]
+}

@@ -1,0 +1,23 @@
+// What the VIP tests share: a network "mynet" with a client task on each node, and services in it.
+import { untilEqual } from '../harness/cluster.ts'
+import { deploy, type Deployment, deployNetwork, untilBalanced } from '../harness/deploy.ts'
+import type { Lab } from '../harness/lab.ts'
+import { untilReached } from '../harness/traffic.ts'
+
+export const clientOn = (node: string): string => `${node}/client-${node}`
+
+export async function setUpClients(lab: Lab): Promise<void> {
+  await deployNetwork(lab, 'mynet')
+  await Promise.all(lab.nodes.map(node => lab.bareTask(node, `client-${node}`, 'mynet')))
+  await untilEqual(lab)
+  for (const [n, node] of lab.nodes.entries()) {
+    const next = lab.nodes[(n + 1) % lab.nodes.length]!
+    await untilReached(lab, clientOn(node), (await lab.task(next, `client-${next}`)).endpoints[0]!.address)
+  }
+}
+
+/** @param port that the tasks open @returns the VIP, once every node balances it */
+export async function deployVip(lab: Lab, service: Deployment, port: number): Promise<string> {
+  await deploy(lab, { networks: [{ network: 'mynet' }], ...service }, port)
+  return untilBalanced(lab, service.name, 'mynet', service.replicas ?? 1)
+}

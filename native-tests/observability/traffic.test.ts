@@ -1,0 +1,29 @@
+// The traffic counters of a link, in the API and in the metrics, are what was sent.
+import { useLab } from '../harness/lab.ts'
+import { until } from '../harness/wait.ts'
+import { linkSums, setUpPair } from './link-counters.ts'
+
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'sysctl'] } })
+const PINGS = 50
+/** Headers of Ethernet, IPv4 and ICMP, and 1,000 bytes of data. */
+const PING_BYTES = 14 + 20 + 8 + 1000
+const ENDS = [['node1', 'node2'], ['node2', 'node1']] as const
+
+lab.test('what is counted by peer is what was sent, on both sides', async t => {
+  const address = await setUpPair(lab)
+  const before = await Promise.all(ENDS.map(([node, peer]) => linkSums(lab, node, peer)))
+  await lab.out('node1/a', 'ping', '-q', '-i', '0.01', '-c', String(PINGS), '-W60', '-s', '1000', address)
+  for (const [n, [node, peer]] of ENDS.entries()) {
+    const old = before[n]!
+    const now = await until(`${node} has counted all`, async () => {
+      const sums = await linkSums(lab, node, peer)
+      return Math.min(sums.inFrames - old.inFrames, sums.outFrames - old.outFrames) >= PINGS && sums
+    })
+    t.same(now, { inFrames: old.inFrames + PINGS, inOctets: old.inOctets + PINGS * PING_BYTES,
+      outFrames: old.outFrames + PINGS, outOctets: old.outOctets + PINGS * PING_BYTES }, node)
+    t.match(await lab.client(node).metrics(),
+      `\ntapmesh_link_transmit_frames_total{network="mynet",peer="${peer}"} ${now.outFrames}\n`)
+  }
+  t.match(await lab.client('node2').traffic('node1'),
+    { nodes: [{ node: 'node1', tasks: [{ task: 'a', network: 'mynet' }] }] })
+})
