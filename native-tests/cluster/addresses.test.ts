@@ -1,32 +1,27 @@
 // Addresses without a central store: nodes ask at once, halves of a split give each their own, a
 // full subnet says so, and no network lies where a route of any node is.
-// May run beside another test.
 import { formatIpv4, parseCidr } from '../../src/base/text.ts'
 import { allocatorOf, shareOf } from '../../src/cluster/leases/share.ts'
 import type { NodeFact } from '../../src/cluster/services/facts.ts'
 import { cut, nodesOf, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
-import { useLab } from '../harness/lab.ts'
-import { ping } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { Lab, useLab } from '../harness/lab.ts'
+import { untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 
 const TASKS = 30
 const SPLIT_TASKS = 10
 const REST_SECONDS = 2
-const SETTLED_MS = 10_000
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'ip', 'ping'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ip', 'ping'] } })
+/** The same hosts, with daemons that notice a split. */
+const watchful = new Lab({ nodes: 3, timers: { failureDetectionMultiplier: 3 } })
 
 type Endpoint = { network: string; address: string; task: string }
 
 /** Start so many tasks on a node, all at once. */
 async function runMany(node: string, name: string, network: string, count: number): Promise<void> {
-  await lab.sh(node, `pids=
-    for n in $(seq ${count}); do
-      curl -sS --fail-with-body --max-time 60 --unix-socket /run/tapmesh/tapmesh.sock \
-        -d '{"name":"${name}-'$n'","networks":[{"network":"${network}"}]}' \
-        http://tapmesh/v1/tasks & pids="$pids $!"
-    done
-    for pid in $pids; do wait $pid; done`)
+  await Promise.all(Array.from({ length: count }, (_, n) => lab.bareTask(node, `${name}-${n + 1}`, network)))
 }
 
 /** Last octets of all endpoints in a network, in order, as one node sees them. */
@@ -67,7 +62,7 @@ async function clashOf(networkName: string): Promise<Clash> {
 const distinct = (hosts: readonly number[]): boolean => new Set(hosts).size === hosts.length
 
 lab.test('two nodes start tasks at once: all addresses differ and follow one another', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'many')
+  await lab.createNetwork('many', ['node1'])
   await untilEqual(lab)
   await Promise.all(['node1', 'node2'].map(node => runMany(node, `m-${node}`, 'many', TASKS)))
   await untilEqual(lab)
@@ -92,21 +87,27 @@ lab.test('a daemon that starts again has what it had', async t => {
   await untilEqual(lab)
   await until('all requests are there again', async () => (await rowsOf(lab, 'node3', 'request'))
     .filter(row => !row.deleted && !row.hidden).length === 2 * TASKS + 1)
-  t.same(await hostsOf('node3', 'many'), before)
+  await untilSame(t, 'the same addresses', () => hostsOf('node3', 'many'), before)
 })
 
 let clash: Clash
 
 lab.test('both sides of a split give addresses, and none twice', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'split')
+  // The short rest is for the test of a full subnet, and saves it three more restarts.
+  for (const node of lab.nodes) {
+    await lab.sh(node, `printf 'addresses: {restSeconds: ${REST_SECONDS}}\\n' >>/etc/tapmesh/tapmesh.yaml`)
+    await watchful.daemon(node, 'restart')
+  }
+  await untilWhole(lab)
+  await lab.createNetwork('split', ['node1'])
   await untilEqual(lab)
   clash = await clashOf('split')
   await cut(lab, 'node3', true)
   await lab.bareTask(clash.early, 'elder', `split,ip=${clash.address}`)
   await until('both sides see it', async () => {
-    const seen = await Promise.all(['node1', 'node3'].map(node => nodesOf(lab, node)))
-    return seen.every(nodes => nodes.some(node => node.status === 'Down'))
-  }, 60_000)
+    const seen = await Promise.all(lab.nodes.map(node => nodesOf(lab, node)))
+    return seen.map(nodes => nodes.filter(node => node.status === 'Down').length).join() === '1,1,2'
+  }, 2 * DEADLINE_MS)
   const sides = ['node1', 'node3']
   await Promise.all(sides.map(node => runMany(node, `s-${node}`, 'split', SPLIT_TASKS)))
   const halves = await Promise.all(sides.map(node => hostsOf(node, 'split')))
@@ -119,11 +120,12 @@ lab.test('both sides of a split give addresses, and none twice', async t => {
   // Between the cut and its discovery the other side has given this one.
   await lab.runTask(clash.late, 'younger', `split,ip=${clash.address}`, 'sleep', '10000')
   await cut(lab, 'node3', false)
-  await untilWhole(lab, lab.nodes, 60_000)
+  await untilWhole(lab)
   await untilEqual(lab)
-  const after = await hostsOf('node2', 'split')
-  t.ok(distinct(after), JSON.stringify(after))
-  t.equal(after.length, 2 * SPLIT_TASKS + 2)
+  const after = await until('all tasks have addresses, and none twice', async () => {
+    const hosts = await hostsOf('node2', 'split')
+    return distinct(hosts) && hosts.length === 2 * SPLIT_TASKS + 2 && hosts
+  })
   t.same(after.filter(host => halves.flat().includes(host)), halves.flat().sort((a, b) => a - b),
     'nobody else has moved')
 })
@@ -143,42 +145,35 @@ lab.test('after a split the younger of two with one address moves, while its tas
   })
   t.notMatch(device, ` ${address}/`)
   t.match(await lab.out(`${late}/younger`, 'ip', '-o', 'link', 'show', 'eth0'), mac)
-  const { received, text } = await ping(lab, `${early}/elder`, next, '-c1', '-W5')
-  t.equal(received, 1, text)
+  await untilReached(lab, `${early}/elder`, next)
   t.match(await lab.log(late), /another holder had this address before; the task has a new one/)
 })
 
 lab.test('a full subnet says so, and has room when an address has rested', async t => {
-  for (const node of lab.nodes) {
-    await lab.sh(node,
-      `printf 'addresses: {restSeconds: ${REST_SECONDS}}\\n' >>/etc/tapmesh/tapmesh.yaml`)
-    await lab.daemon(node, 'restart')
-  }
-  await untilWhole(lab, lab.nodes, 60_000)
-  await lab.tapmesh('node1', 'network', 'create', '--subnet', '10.77.0.0/29', 'small')
+  await lab.createNetwork('small', ['node1'], { subnet: '10.77.0.0/29' })
   await untilEqual(lab)
   await runMany('node2', 'full', 'small', 5)
-  const late = ['tapmesh', 'run', '-d', '--name', 'late', '--network', 'small']
-  const answer = await lab.run('node3', ...late)
+  await untilEqual(lab)
+  const answer = await lab.run('node3', 'tapmesh', 'run', '-d', '--name', 'late', '--network', 'small')
   t.equal(answer.code, 1)
   t.match(answer.stderr, /no address of 10\.77\.0\.0\/29 is free: of 5, 5 are used and 0 rest/)
-  await lab.tapmesh('node2', 'rm', '-f', 'full-3')
-  await until('there is room again', async () => (await lab.run('node3', ...late)).code === 0,
-    SETTLED_MS + REST_SECONDS * 1000)
-  t.equal((await hostsOf('node3', 'small')).length, 5)
+  await lab.client('node2').removeTask('full-3', true)
+  await until('there is room again', () => lab.bareTask('node3', 'late', 'small').catch((error: Error) => {
+    if (!/no address of \S+ is free/.test(error.message)) throw error
+    return false
+  }))
+  await untilSame(t, 'the subnet is full again', async () => (await hostsOf('node3', 'small')).length, 5)
 })
 
 lab.test('no network lies where a route of another node is, and that node is named', async t => {
   await lab.sh('node2', 'ip route add blackhole 10.0.4.0/24')
-  await lab.daemon('node2', 'restart') // it looks at once, and else every ten seconds
-  await untilWhole(lab, lab.nodes, 60_000)
   await until('node1 has heard of the route', async () =>
     JSON.stringify(await rowsOf(lab, 'node1', 'subnets')).includes('10.0.4.0/24'))
   const answer = await lab.run('node1', 'tapmesh', 'network', 'create', '--subnet', '10.0.4.0/25',
     'there')
   t.equal(answer.code, 1)
   t.match(answer.stderr, /subnet 10\.0\.4\.0\/25 overlaps route 10\.0\.4\.0\/24.* on node2; choose/)
-  await lab.tapmesh('node1', 'network', 'create', 'third')
+  await lab.createNetwork('third', ['node1'])
   const { networks } = await lab.status('node1')
   t.equal(networks.find(one => one.name === 'third')!.subnet, '10.0.5.0/24')
 })

@@ -1,12 +1,11 @@
 // Where a node says that it is to be found: without a word in the configuration its tunnels begin at
 // the device of the default route, and --advertise-addr moves them, tasks and all. Who joins takes the
 // address by which it reaches the others, and is let in when they reach it there.
-// May run beside another test.
 import { clusterOf, nodesOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
+import { pingEach, untilReached } from '../harness/traffic.ts'
 
-const lab = useLab({ nodes: 2, peers: 'none', needs: { tools: ['ping', 'ip', 'nft'] } })
+const lab = useLab({ nodes: 2, daemons: false, needs: { tools: ['ping', 'ip', 'nft'] } })
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const NAT = '10.0.2.15'
 const FIRST = '192.168.56.11'
@@ -18,7 +17,7 @@ const underlayOf = async (node: string): Promise<string> =>
 lab.test('without a configured underlay it is that of the default route', async t => {
   for (const node of lab.nodes) {
     await lab.sh(node, `sed -i '/^underlay:/,/^  address:/d' ${CONFIG}`)
-    await lab.daemon(node, 'restart')
+    await lab.daemon(node, 'start')
     t.equal(await underlayOf(node), NAT, 'the same address on every node, as in VirtualBox')
   }
 })
@@ -43,7 +42,7 @@ lab.test('with several addresses init names them, and does not guess', async t =
 })
 
 lab.test('init and join move the tunnels, and the tasks that are there go with them', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'before')
+  await lab.createNetwork('before', ['node1'])
   await lab.bareTask('node1', 'a', 'before,ip=10.0.1.11')
   await lab.bareTask('node1', 'b', 'before,ip=10.0.1.12')
   await untilReached(lab, 'node1/a', '10.0.1.12')
@@ -51,7 +50,7 @@ lab.test('init and join move the tunnels, and the tasks that are there go with t
   t.equal(await underlayOf('node1'), FIRST)
   const { plane } = await lab.status('node1')
   t.equal(plane.ports, 2)
-  const { received, text } = await ping(lab, 'node1/a', '10.0.1.12', '-c3', '-i0.1', '-W2')
+  const { received, text } = await pingEach(lab, 'node1/a', '10.0.1.12', 3)
   t.equal(received, 3, text)
 })
 
@@ -92,7 +91,8 @@ lab.test('without a word a node joins at the address by which it reaches the oth
 })
 
 lab.test('frames go between the advertised addresses, also after a restart', async t => {
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'])
+  await untilEqual(lab)
   await lab.bareTask('node1', 'web', 'mynet')
   await lab.bareTask('node2', 'client', 'mynet')
   const { endpoints } = await lab.status('node1')

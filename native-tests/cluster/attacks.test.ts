@@ -1,25 +1,25 @@
 // What somebody on the underlay can do without a key, or with what was heard before: nothing.
-// May run beside another test; takes long.
-import { clusterOf, peersOf, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { clusterOf, joinThrough, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { sendFrames, sendToPort } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
+import { pingEach, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'tcpdump', 'perl'] } })
+const lab = useLab({
+  nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 3 },
+  needs: { tools: ['ping', 'tcpdump', 'perl', 'curl'] },
+})
 const NODE1 = '192.168.56.11'
 const MESH_PORT = 7946
 /** Frames of gossip that are kept, and said again. */
 const RECORDED_MAX = 40
 
-const stateOf = async (of: string) =>
-  (await peersOf(lab, 'node1')).find(peer => peer.name === of)?.state
 const sum = (counters: Record<string, number>, prefix: string) => Object.entries(counters)
   .filter(([name]) => name.startsWith(prefix)).reduce((total, [, count]) => total + count, 0)
 
 lab.test('a network with a task on two nodes', async () => {
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'], { subnet: '10.0.1.0/24' })
   await untilEqual(lab)
   await lab.bareTask('node1', 'a', 'mynet,ip=10.0.1.11')
   await lab.bareTask('node2', 'b', 'mynet,ip=10.0.1.12')
@@ -46,10 +46,11 @@ lab.test('forged gossip is counted and has no effect', async t => {
   await sendToPort(lab, 'client', NODE1, MESH_PORT, ...FORGED.map(([, octets]) => octets))
   await until('all are counted', async () =>
     sum((await clusterOf(lab, 'node1'))!.counters, 'refused.') - before >= FORGED.length)
-  t.equal(await stateOf('node2'), 'alive')
-  t.equal(await stateOf('node3'), 'alive')
-  t.match(await lab.log('node1'), /gossip refused/)
-  const lines = (await lab.log('node1')).split('\n').filter(line => line.includes('gossip refused'))
+  t.equal(await stateOf(lab, 'node1', 'node2'), 'alive')
+  t.equal(await stateOf(lab, 'node1', 'node3'), 'alive')
+  const log = await lab.log('node1')
+  t.match(log, /gossip refused/)
+  const lines = log.split('\n').filter(line => line.includes('gossip refused'))
   t.ok(lines.length <= 3, `${lines.length} lines: said once a minute for each source`)
 })
 
@@ -57,8 +58,8 @@ lab.test('a stream of rubbish on the port of the mesh ends, and nothing with it'
   await lab.sh('client', `
     head -c 200000 /dev/urandom | timeout 5 curl -s --max-time 4 -T - telnet://${NODE1}:${MESH_PORT} || true
     printf '\\x16\\x03\\x01\\x00\\x05hello' | timeout 5 curl -s --max-time 3 -T - telnet://${NODE1}:${MESH_PORT} || true`)
-  t.equal(await stateOf('node2'), 'alive')
-  t.equal((await ping(lab, 'node1/a', '10.0.1.12', '-c2', '-i0.2', '-W2')).received, 2)
+  t.equal(await stateOf(lab, 'node1', 'node2'), 'alive')
+  t.equal((await pingEach(lab, 'node1/a', '10.0.1.12', 2)).received, 2)
 })
 
 lab.test('gossip of a node that is said again does not bring it back, nor evict it', async t => {
@@ -70,10 +71,10 @@ lab.test('gossip of a node that is said again does not bring it back, nor evict 
   const dying = await tcpdump(lab, 'node1', 'eth1',
     `udp port ${MESH_PORT} and src host 192.168.56.13 and dst host ${NODE1}`)
   await lab.daemon('node2', 'kill')
-  await until('node2 is dead', async () => await stateOf('node2') === 'dead')
+  await until('node2 is dead', async () => await stateOf(lab, 'node1', 'node2') === 'dead')
   await dying.stop()
   await sendFrames(lab, 'client', 'eth1', ...recorded)
-  t.equal(await stateOf('node2'), 'dead', 'an old "alive" counts for nothing')
+  t.equal(await stateOf(lab, 'node1', 'node2'), 'dead', 'an old "alive" counts for nothing')
   t.ok((await rowsOf(lab, 'node1', 'endpoint')).some(row => row.hidden && !row.deleted))
   await lab.daemon('node2', 'start')
   await untilWhole(lab)
@@ -81,7 +82,7 @@ lab.test('gossip of a node that is said again does not bring it back, nor evict 
   t.ok(said.length > 0, 'what node3 said of the death of node2')
   await sendFrames(lab, 'client', 'eth1', ...said)
   await untilEqual(lab)
-  t.equal(await stateOf('node2'), 'alive', 'nor does an old "dead"')
+  t.equal(await stateOf(lab, 'node1', 'node2'), 'alive', 'nor does an old "dead"')
   await untilReached(lab, 'node1/a', '10.0.1.12')
 })
 
@@ -92,27 +93,24 @@ lab.test('a node that was removed is shut out, and its name is free', async t =>
   await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
   await until('node3 has left', async () => await clusterOf(lab, 'node3') === null)
   for (const node of ['node1', 'node2']) {
-    await until(`${node} has forgotten node3`, async () =>
-      !(await peersOf(lab, node)).some(peer => peer.name === 'node3' && peer.state === 'alive'))
+    await until(`${node} has forgotten node3`, async () => await stateOf(lab, node, 'node3') !== 'alive')
   }
   await untilEqual(lab, ['node1', 'node2'])
-  const token = await lab.tapmesh('node1', 'join-token', '-q', 'worker')
-  await lab.tapmesh('node3', 'join', '--token', token, NODE1)
+  await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)
   await untilEqual(lab)
 })
 
-/** Takes all places for gossip of its node, says nothing, and goes after half a minute. */
+/** Takes all places for gossip of its node, and sends nothing. */
 const SILENT = `use IO::Socket::INET; $| = 1;
   my @held = map { IO::Socket::INET->new("${NODE1}:${MESH_PORT}") or die "$@" } 1 .. 128;
-  print "held\n"; sleep 30`
+  print "held\n"; sleep 600`
 
 lab.test('silent connections of one address keep nobody from joining', async t => {
-  const token = await lab.tapmesh('node1', 'join-token', '-q', 'worker')
-  await lab.tapmesh('node3', 'leave')
+  await lab.client('node3').leaveCluster()
   const silent = lab.start('client', 'perl', '-e', SILENT)
   await until('all are held', () => silent.stdout.includes('held'))
-  await lab.tapmesh('node3', 'join', '--token', token, NODE1)
+  await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)
   await silent.stop()
   const said = (await lab.log('node1')).split('\n')
@@ -123,8 +121,8 @@ lab.test('silent connections of one address keep nobody from joining', async t =
 
 lab.test('refused requests over TLS are counted, and one line tells of them', async t => {
   const REQUESTS = 40
-  await lab.sh('client', `for i in $(seq ${REQUESTS}); do
-    curl -sk --no-alpn --max-time 5 https://${NODE1}:${MESH_PORT}/ >/dev/null || true; done`)
+  await lab.run('client', 'curl', '-sk', '--no-alpn', '--no-sessionid', '--max-time', '60',
+    `https://${NODE1}:${MESH_PORT}/?[1-${REQUESTS}]`)
   await until('all are counted', async () =>
     (await clusterOf(lab, 'node1'))!.counters['joins.bad-request'] === REQUESTS)
   const said = (await lab.log('node1')).split('\n')

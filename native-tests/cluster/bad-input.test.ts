@@ -1,15 +1,16 @@
 // What goes wrong with a cluster, and what is said of it: one line, and nothing half-made.
-// May run beside another test; takes long.
 import { certify } from '../../src/cluster/identity/ca.ts'
 import {
   formatPem, readAuthority, readNodeCertificate, tryPem, tryPrivateKey,
 } from '../../src/cluster/identity/certificates.ts'
-import { clusterOf, nodesOf, peersOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
+import { clusterOf, joinThrough, nodesOf, stateOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { buildMemberlistPeer, GossipProcess, goMember } from '../harness/gossip/process.ts'
-import { useLab } from '../harness/lab.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['curl', 'tcpdump', 'perl'] } })
+// A node with an expired certificate cannot fetch new keys. That node stays, so this file is the last in its lab.
+const lab = useClusterLab({ start: 'standalone', timers: NO_ROTATION, needs: { tools: ['tcpdump', 'perl'] } })
 const STATE = '/var/lib/tapmesh'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const SEED = '192.168.56.11'
@@ -31,43 +32,42 @@ lab.test('a port that is taken: nothing of the cluster is left', async t => {
 lab.test('an insecure cluster can be read by everybody, and says so', async t => {
   await lab.tapmesh('node1', 'init', '--insecure')
   t.match(await lab.tapmesh('node1', 'status'), /\nCluster .*, in the clear\n/)
-  const token = await tokenOf(lab, 'node1', 'manager')
   const watch = lab.start('node1', 'tcpdump', '--immediate-mode', '-Z', 'root', '-lnni', 'eth1',
     '-A', 'udp', 'port', '7946')
   await until('tcpdump listens', () => watch.stderr.includes('listening on'))
-  await lab.tapmesh('node2', 'join', '--token', token, SEED)
+  await joinThrough(lab, 'node1', 'node2', 'manager')
   await until('the name of a node is seen', () => /node[12]/.test(watch.stdout))
   await watch.stop()
   const refused = await lab.run('node1', 'tapmesh', 'cluster', 'rotate-keys')
   t.equal(refused.code, 1)
   t.match(refused.stderr, /no keys: it is insecure/)
-  await lab.tapmesh('node2', 'leave', '--force')
-  await lab.tapmesh('node1', 'leave', '--force')
+  await lab.client('node2').leaveCluster(true)
+  await lab.client('node1').leaveCluster(true)
   t.equal(await clusterOf(lab, 'node1'), null)
 })
 
 lab.test('a Go program is a member of a cluster in the clear, by its id as label', async t => {
   const program = await buildMemberlistPeer()
-  await lab.tapmesh('node1', 'init', '--insecure')
-  const token = await tokenOf(lab, 'node1', 'manager')
-  await lab.tapmesh('node2', 'join', '--token', token, SEED)
+  await lab.client('node1').initCluster({ insecure: true })
+  await joinThrough(lab, 'node1', 'node2', 'manager')
   const label = (await clusterOf(lab, 'node1'))!.id
   const go = new GossipProcess('go', lab.words('client',
     goMember(program, { name: 'go', host: '192.168.56.1', port: 7946, label })))
   await go.ready()
   await go.ask({ do: 'join', seeds: [`${SEED}:7946`] })
-  const stateFor = async (node: string) =>
-    (await peersOf(lab, node)).find(peer => peer.name === 'go')?.state
+  const stateFor = (node: string) => stateOf(lab, node, 'go')
   for (const node of ['node1', 'node2']) {
     await until(`${node} sees it`, async () => await stateFor(node) === 'alive')
   }
-  t.same((await go.members()).map(({ name }) => name).sort(), ['go', 'node1', 'node2'])
+  await untilSame(t, 'it sees all', async () => (await go.members()).map(({ name }) => name).sort(),
+    ['go', 'node1', 'node2'])
+  await untilEqual(lab, ['node1', 'node2'])
   t.equal((await nodesOf(lab, 'node1')).length, 2, 'it is no node: nothing runs there')
   await go.ask({ do: 'leave' })
   await until('it has left', async () => await stateFor('node2') === 'left')
   await go.kill()
-  await lab.tapmesh('node2', 'leave', '--force')
-  await lab.tapmesh('node1', 'leave', '--force')
+  await lab.client('node2').leaveCluster(true)
+  await lab.client('node1').leaveCluster(true)
 }, { tools: ['go'], files: [GO_SOURCES] })
 
 lab.test('an address that is not the underlay is refused, with the way to have it', async t => {
@@ -79,7 +79,9 @@ lab.test('an address that is not the underlay is refused, with the way to have i
 
 lab.test('a second node of one name waits, says so, and is refused in the end', async t => {
   const token = await tokenOf(lab, 'node1', 'worker')
-  await lab.tapmesh('node2', 'join', '--token', token, SEED)
+  await joinThrough(lab, 'node1', 'node2', 'worker')
+  await untilWhole(lab, ['node1', 'node2'])
+  await untilEqual(lab, ['node1', 'node2'])
   await lab.sh('node3', `sed -i 's/name: node3/name: node2/' ${CONFIG}; grep -q node2 ${CONFIG}`)
   await lab.daemon('node3', 'restart')
   const answer = await lab.run('node3', 'tapmesh', 'join', '--token', token, SEED)
@@ -89,7 +91,7 @@ lab.test('a second node of one name waits, says so, and is refused in the end', 
   t.equal(await clusterOf(lab, 'node3'), null)
   await lab.sh('node3', `sed -i 's/name: node2/name: node3/' ${CONFIG}`)
   await lab.daemon('node3', 'restart')
-  await lab.tapmesh('node3', 'join', '--token', token, SEED)
+  await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)
   await untilEqual(lab)
 })
@@ -98,7 +100,7 @@ lab.test('a damaged store is named, and nothing starts over it', async t => {
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', `cp -a ${STATE} /var/lib/kept; rm -f ${STATE}/cluster.db-*
     head -c 3000 /dev/urandom | dd of=${STATE}/cluster.db bs=1 seek=4096 conv=notrunc status=none`)
-  const started = await lab.run('node2', 'timeout', '20', 'tapmesh', 'daemon', '--config', CONFIG)
+  const started = await lab.run('node2', 'tapmesh', 'daemon', '--config', CONFIG)
   t.equal(started.code, 1)
   t.match(started.stderr, new RegExp(`${STATE}/cluster\\.db`), 'it names the file')
   t.equal(await lab.sh('node2', `rm -rf ${STATE}; mv /var/lib/kept ${STATE}; echo back`), 'back\n')
@@ -109,7 +111,7 @@ lab.test('a damaged store is named, and nothing starts over it', async t => {
 lab.test('a damaged identity is named, too', async t => {
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', `cp -a ${STATE} /var/lib/kept; echo rubbish >${STATE}/identity/node.crt`)
-  const started = await lab.run('node3', 'timeout', '20', 'tapmesh', 'daemon', '--config', CONFIG)
+  const started = await lab.run('node3', 'tapmesh', 'daemon', '--config', CONFIG)
   t.equal(started.code, 1)
   t.match(started.stderr, new RegExp(`${STATE}/identity/node\\.crt is damaged`))
   await lab.sh('node3', `rm -rf ${STATE}; mv /var/lib/kept ${STATE}`)
@@ -131,7 +133,7 @@ async function expiredCertificate(node: string): Promise<string> {
 }
 
 lab.test('who has an expired certificate lets nobody in, and is told to join again', async t => {
-  await lab.tapmesh('node3', 'leave')
+  await lab.client('node3').leaveCluster()
   const token = await tokenOf(lab, 'node1', 'worker')
   const expired = await expiredCertificate('node2')
   await lab.daemon('node2', 'stop')
@@ -144,7 +146,7 @@ lab.test('who has an expired certificate lets nobody in, and is told to join aga
   t.equal(await lab.sh('node3', `find ${STATE} -name identity -o -name 'cluster.db*'`), '')
   await until('node2 says why it gets no other', async () =>
     /certificate of node2 expired at .*join again with a token/.test(await lab.log('node2')))
-  await lab.tapmesh('node3', 'join', '--token', token, SEED)
+  await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)
 })
 

@@ -1,19 +1,17 @@
 // Nodes that left or were removed, and come back with what they had: they are told that they are
 // out, and go. One that comes back from a backup and never left is in again.
-// May run beside another test; takes long.
 import type { Test } from 'tap'
 import type { StatusView, TaskView } from '../../src/daemon/views.ts'
-import {
-  clusterOf, cut, nodesOf, peersOf, rowsOf, tokenOf, untilEqual, untilWhole,
-} from '../harness/cluster.ts'
+import { clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilRunning, untilSteered } from '../harness/services.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'ip'] } })
 const STATE = '/var/lib/tapmesh'
 const KEPT = '/var/lib/kept'
-const SEED = '192.168.56.11:7946'
+const CURL_NO_CONNECTION = 7
 const OTHERS = ['node1', 'node2']
 
 const idOf = async (node: string) => (await clusterOf(lab, node))!.nodeId
@@ -33,7 +31,7 @@ async function restore(): Promise<void> {
 }
 
 async function join(role: 'worker' | 'manager'): Promise<void> {
-  await lab.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', role), SEED)
+  await joinThrough(lab, 'node1', 'node3', role)
   await untilWhole(lab)
 }
 
@@ -47,12 +45,13 @@ async function isSentAway(test: Test): Promise<void> {
   test.match(status.lastCluster, { name: 'lab', end: 'removed' } as Partial<StatusView['lastCluster']>)
   test.match(await lab.tapmesh('node3', 'status'),
     /\nCluster +inactive\nRemoved +from cluster "lab" by \S+, .* ago; to join again: tapmesh join --token TOKEN 192/)
-  test.equal((await nodesOf(lab, 'node1')).length, OTHERS.length)
+  await untilSame(test, 'the others are left', async () => (await nodesOf(lab, 'node1')).length, OTHERS.length)
 }
 
 lab.test('a node that has not left comes back from its backup', async t => {
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--replicas', '3',
-    '--publish', '8080:80', '--', 'tapmesh', 'whoami')
+  await lab.client('node1').createService({
+    name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }], command: ['tapmesh', 'whoami'],
+  })
   const before = await idOf('node3')
   await backUp()
   await untilWhole(lab)
@@ -64,17 +63,17 @@ lab.test('a node that has not left comes back from its backup', async t => {
 })
 
 lab.test('one that was removed meanwhile leaves, and its tasks of services end', async t => {
-  await untilRunning(lab, 'node1', 'web', 3, 60_000)
+  await untilRunning(lab, 'node1', 'web', 3)
   await untilSteered(lab, 'node3', 8080)
   await lab.daemon('node3', 'stop')
-  await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
+  await lab.client('node1').removeNode('node3', true)
   await lab.daemon('node3', 'start')
   await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null)
   await until('no task of a service is left', async () =>
     (await lab.api<TaskView[]>('node3', 'tasks')).length === 0)
   t.match(await lab.log('node3'), /a manager has removed this node; it leaves the cluster/)
-  const asked = await lab.run('client', 'curl', '-s', '--max-time', '3', 'http://192.168.56.13:8080/')
-  t.not(asked.code, 0, 'nobody answers on published ports')
+  await untilSame(t, 'connections to published ports are refused', async () =>
+    (await lab.run('client', 'curl', '-s', '--max-time', '3', 'http://192.168.56.13:8080/')).code, CURL_NO_CONNECTION)
   await isSentAway(t)
   await join('worker')
   t.equal((await lab.status('node3')).lastCluster, null)
@@ -91,7 +90,7 @@ lab.test('one that has left does not come back with a copy of its identity', asy
   t.ok((await rowsOf(lab, 'node2', 'cluster')).some(row => row.key === `removed/${id}`))
   await isSentAway(t)
   for (const node of OTHERS) {
-    t.notOk((await peersOf(lab, node)).some(peer => peer.name === 'node3' && peer.state === 'alive'))
+    t.not(await stateOf(lab, node, 'node3'), 'alive')
   }
 })
 

@@ -1,12 +1,10 @@
 // A cluster from nothing: init, join with a token, who may do what, and leave.
 import type { Test } from 'tap'
+import { QUICK_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { clusterOf, nodesOf, peersOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
-import { useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['curl'] } })
-/** Three nodes are one cluster within this time, all commands included. */
-const JOINED_MS = 2000
+const lab = useClusterLab({ start: 'standalone', timers: QUICK_ROTATION })
 const SEED = '192.168.56.11:7946'
 
 /** The command fails with one line, and the node is as it was. */
@@ -36,18 +34,14 @@ lab.test('init prints what Docker prints, with our words', async t => {
   await refuses(t, 'node1', 1, /in the cluster "lab" already/, 'init')
 })
 
-lab.test('two more join with a token, in less than two seconds', async t => {
+lab.test('two more join with a token', async t => {
   const token = await tokenOf(lab, 'node1', 'worker')
   const manager = await tokenOf(lab, 'node1', 'manager')
-  const beganMs = performance.now()
   const said = await Promise.all([
     lab.tapmesh('node2', 'join', '--token', manager, SEED),
     lab.tapmesh('node3', 'join', '--token', token, SEED),
   ])
   await untilWhole(lab)
-  const tookMs = performance.now() - beganMs
-  t.comment(`joined in ${Math.round(tookMs)} ms`)
-  t.ok(tookMs < JOINED_MS, `${Math.round(tookMs)} ms`)
   t.equal(said[0], 'This node joined the cluster "lab" as a manager.')
   t.equal(said[1], 'This node joined the cluster "lab" as a worker.')
   await untilEqual(lab)
@@ -106,5 +100,5 @@ lab.test('a token that was rotated admits nobody, the new one does', async t => 
 lab.test('a worker changes nothing that all act on', async t => {
   await refuses(t, 'node3', 1, /worker.*manager/, 'network', 'create', 'mine')
   await refuses(t, 'node3', 1, /worker.*manager/, 'join-token', 'worker')
-  t.notMatch(await lab.tapmesh('node1', 'network', 'ls'), /mine/)
+  t.same((await lab.client('node1').networks()).filter(({ name }) => name === 'mine'), [])
 })

@@ -1,9 +1,8 @@
 // The commands of networks, as people know them from Docker Swarm. The rows are those of the
 // checklist of behaviours: A for the cluster and its members, B for networks and addresses.
-// May run beside another test.
-import { untilEqual } from '../harness/cluster.ts'
-import { useLab } from '../harness/lab.ts'
-import { ping } from '../harness/traffic.ts'
+import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
+import { untilEqual, untilWhole } from '../harness/cluster.ts'
+import { pingEach, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 type Inspection = {
@@ -16,7 +15,7 @@ type Inspection = {
   [field: string]: unknown
 }
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'tcpdump'] } })
+const lab = useClusterLab({ start: 'cluster', timers: NO_ROTATION, needs: { tools: ['ping', 'tcpdump'] } })
 
 async function inspect(node: string, ...words: string[]): Promise<Inspection> {
   const [shown] = JSON.parse(await lab.tapmesh(node, 'network', 'inspect', ...words)) as Inspection[]
@@ -72,7 +71,7 @@ lab.test('B8, B9: four pings to another node are eight packets of VXLAN', async 
   const watch = lab.start('node2', 'tcpdump', '--immediate-mode', '-Z', 'root', '-lnni', 'eth1',
     'udp', 'port', '4789')
   await until('tcpdump listens', () => watch.stderr.includes('listening on'))
-  const { received, text } = await ping(lab, 'node1/bare-node1', endpoint!.address, '-c4', '-i0.2')
+  const { received, text } = await pingEach(lab, 'node1/bare-node1', endpoint!.address, 4)
   t.equal(received, 4, text)
   t.match(text, / ttl=64 /)
   // The tasks' kernels also tell of their IPv6 groups, each when its device is new.
@@ -123,7 +122,7 @@ lab.test('network connect gives a task that runs an interface, disconnect takes 
   await untilEqual(lab)
   const { endpoints } = await lab.task('node2', 'bare-node2')
   t.match(endpoints[1], { network: 'second', interface: 'eth2' })
-  const { received, text } = await ping(lab, 'node1/bare-node1', endpoints[1]!.address, '-c2', '-W2')
+  const { received, text } = await pingEach(lab, 'node1/bare-node1', endpoints[1]!.address, 2)
   t.equal(received, 2, text)
   const twice = await lab.run('node1', 'tapmesh', 'network', 'connect', 'second', 'bare-node1')
   t.match(twice, { code: 1, stderr: /"bare-node1" is in network "second" already/ })
@@ -131,12 +130,14 @@ lab.test('network connect gives a task that runs an interface, disconnect takes 
   await lab.daemon('node1', 'restart')
   await until('the task has both again', async () =>
     (await lab.task('node1', 'bare-node1')).endpoints.length === 2)
+  await untilWhole(lab)
 
   await lab.tapmesh('node1', 'network', 'disconnect', 'mynet', 'bare-node1')
   t.same((await lab.task('node1', 'bare-node1')).endpoints.map(one => one.interface), ['eth2'])
   t.notMatch(await lab.sh('node1', 'ip -n tm-bare-node1 -o link'), / eth0: /)
   await untilEqual(lab)
-  t.equal((await ping(lab, 'node1/bare-node1', endpoints[1]!.address, '-c2', '-W2')).received, 2)
+  await untilReached(lab, 'node1/bare-node1', endpoints[1]!.address)
+  t.equal((await pingEach(lab, 'node1/bare-node1', endpoints[1]!.address, 2)).received, 2)
   const again = await lab.run('node1', 'tapmesh', 'network', 'disconnect', 'mynet', 'bare-node1')
   t.match(again, { code: 1, stderr: /"bare-node1" is not in network "mynet"/ })
 
@@ -176,8 +177,7 @@ lab.test('rm of a network in use names who uses it; prune takes the others', asy
   t.equal(kept, '')
   t.equal(await lab.tapmesh('node1', 'network', 'prune', '-f'), 'Deleted Networks:\nclosed')
   await until('it is gone everywhere', async () => {
-    const lists = await Promise.all(lab.nodes.map(node =>
-      lab.tapmesh(node, 'network', 'ls', '--format', '{{.Name}}', '-f', 'name=closed')))
-    return lists.every(list => list === '')
+    const lists = await Promise.all(lab.nodes.map(node => lab.client(node).networks()))
+    return lists.flat().every(({ name }) => name !== 'closed')
   })
 })

@@ -1,13 +1,12 @@
 // The commands of the cluster and its nodes, as people know them from Docker Swarm. The rows are
 // those of group A of the checklist of behaviours.
-// May run beside another test.
-import { tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
-import { useLab } from '../harness/lab.ts'
+import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
+import { stateOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { until } from '../harness/wait.ts'
 
 const IDENTITY_FILES = ['ca.crt', 'ca.key', 'cluster.json', 'keyring', 'node.crt', 'node.key']
 
-const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['openssl'] } })
+const lab = useClusterLab({ start: 'standalone', timers: NO_ROTATION, needs: { tools: ['openssl'] } })
 
 lab.test('A6: info says that the swarm is inactive before init', async t => {
   t.match(await lab.tapmesh('node1', 'info'), /\n Swarm: inactive\n/)
@@ -98,7 +97,7 @@ lab.test('node update: what managers said outlives the daemon', async t => {
 
 lab.test('node ps and ps: a node without services has no tasks of them', async t => {
   t.match(await lab.tapmesh('node1', 'node', 'ps'), /^ID +NAME +IMAGE +NODE [^\n]*$/)
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'])
   await lab.tapmesh('node1', 'run', '-d', '--name', 'blue', '--network', 'mynet', '-l', 'team=blue',
     '--', 'sleep', '600')
   const id = await lab.tapmesh('node1', 'ps', '-q', '--no-trunc', '--filter', 'label=team=blue')
@@ -112,6 +111,6 @@ lab.test('A7: the last manager leaves only with --force', async t => {
   t.match(refused.stderr, /--force/)
   await lab.tapmesh('node1', 'leave', '--force')
   t.equal(await lab.tapmesh('node1', 'info', '-f', '{{.Swarm.LocalNodeState}}'), 'inactive')
-  await until('the others see it go', async () =>
-    (await lab.tapmesh('node2', 'peers', '--format', '{{.Name}} {{.State}}')).includes('node1 left'))
+  await until('the others see it go', async () => await stateOf(lab, 'node2', 'node1') === 'left')
+  t.match(await lab.tapmesh('node2', 'peers', '--format', '{{.Name}} {{.State}}'), 'node1 left')
 })

@@ -1,32 +1,32 @@
 // What was promised with the release goes on working: its state and settings below a new daemon, its
 // daemons beside new ones in one cluster, its command line and its client library. It is upgraded
 // node by node, as people do it.
-// May run beside another test; takes long.
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import t from 'tap'
 import type { Test } from 'tap'
 import { makeWholeProgram } from '../../src/api/cli/program.ts'
 import type { NodeView } from '../../src/daemon/membership/views.ts'
 import type { TaskView } from '../../src/daemon/views.ts'
-import { nodesOf, rowsOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { nodesOf, peersOf, rowsOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, ROOT, useLab } from '../harness/lab.ts'
 import { lostFields, RELEASE, useRelease } from '../harness/release.ts'
-import { serviceOf, untilLed, untilRunning } from '../harness/services.ts'
+import { placeOf, serviceOf, untilLed, untilRunning } from '../harness/services.ts'
 import { curl, ping, untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const FILE_MAX_MS = 900_000
-const SETTLED_MS = 60_000
+/** No daemon, old or new, takes a node for dead while its daemon is replaced, however slow the machine is. */
+const failureDetectionMultiplier = 60
 const CLIENT = join(import.meta.dirname, 'release-client.ts')
 
 const addressOf = (node: string): string => `192.168.56.1${node.slice(-1)}`
 
-const lab = useLab({ nodes: 3, daemons: false, needs: { tools: ['ping', 'curl'], commit: RELEASE } })
-const tree = useRelease(lab.lacks === false)
+const lab = useLab({
+  nodes: 3, daemons: false, timers: { failureDetectionMultiplier },
+  needs: { tools: ['ping', 'curl', 'ss', 'git', 'tar'], commit: RELEASE },
+})
+const tree = useRelease(lab.lacks === false, failureDetectionMultiplier)
 /** The same hosts, with the daemon and the commands of the release. */
 const old = new Lab({ nodes: 3, tree })
-t.setTimeout(FILE_MAX_MS)
 
 /** Nodes with the daemon that each has now. */
 const running = new Map<string, Lab>()
@@ -47,7 +47,8 @@ async function replace(node: string, whose: Lab): Promise<void> {
 
 /** A network of the cluster has a web server on each node, which is found by its name. */
 async function serveOn(node: string): Promise<void> {
-  await running.get(node)!.runTask(node, `on-${node}`, 'mynet', 'tapmesh', 'whoami')
+  await running.get(node)!.tapmesh(node, 'run', '-d', '--name', `on-${node}`, '--network', 'mynet', '--',
+    'tapmesh', 'whoami')
   await untilListens(lab, `${node}/on-${node}`, 80)
 }
 
@@ -56,15 +57,19 @@ async function checkWhole(t: Test, replicas: number): Promise<void> {
   const nodes = [...running.keys()]
   await untilWhole(lab, nodes)
   await untilEqual(lab, nodes)
+  // The release leads to a task as soon as it runs, which is before it listens.
+  for (const task of await untilRunning(lab, 'node1', 'web', replicas)) {
+    await untilListens(lab, await placeOf(lab, task), 80)
+  }
   await untilLed(lab, 'web', replicas, nodes)
   const addresses = await Promise.all(nodes.map(async node =>
     (await lab.task(node, `on-${node}`)).endpoints[0]!.address))
   const many = `?[1-${2 * replicas}]`
   const asked = `
-    for address in ${addresses.join(' ')}; do ping -nc1 -W5 $address; done
-    curl -sS --max-time 10 ${nodes.map(node => `http://on-${node}/`).join(' ')}
+    for address in ${addresses.join(' ')}; do ping -nc1 -W60 $address; done
+    curl -sS --max-time 60 ${nodes.map(node => `http://on-${node}/`).join(' ')}
     echo ====
-    curl -sS --max-time 10 --http1.0 'http://web/${many}'`
+    curl -sS --max-time 60 --http1.0 'http://web/${many}'`
   await Promise.all(nodes.map(async node => {
     t.same((await nodesOf(lab, node)).map(({ name, status }) => `${name} ${status}`).sort(),
       nodes.map(name => `${name} Ready`).sort(), `${node}: all are ready`)
@@ -95,7 +100,7 @@ tasks:
 YAML`)
   for (const node of ['node1', 'node2']) await start(node, old)
   await old.tapmesh('node2', 'network', 'create', '--subnet', '10.77.0.0/24', '--vni', '77', 'own')
-  await old.bareTask('node2', 'alone', 'own')
+  await old.tapmesh('node2', 'run', '-d', '--name', 'alone', '--network', 'own')
   await old.tapmesh('node1', 'init', '--cluster', 'lab')
   await old.tapmesh('node2', 'join', '--token', await tokenOf(lab, 'node1', 'manager'), addressOf('node1'))
   await old.tapmesh('node1', 'network', 'create', '--label', 'team=blue', 'mynet')
@@ -105,7 +110,7 @@ YAML`)
     'while ! test -e /run/end; do sleep 0.1; done; exit 7')
   await old.tapmesh('node2', 'service', 'create', '-d', '--name', 'web', '--network', 'mynet',
     '--replicas', '2', '--publish', '8080:80', '--', 'tapmesh', 'whoami')
-  await untilRunning(lab, 'node1', 'web', 2, SETTLED_MS)
+  await untilRunning(lab, 'node1', 'web', 2)
   await checkWhole(t, 2)
 })
 
@@ -126,6 +131,8 @@ async function checkKept(t: Test, node: string, before: Awaited<ReturnType<typeo
   // It answers while it takes up its tasks. Which of them do not come, and why, the comparison says.
   await until(`${node} has all endpoints again`, async () =>
     (await lab.status(node)).endpoints.length >= before.endpoints.length).catch(error => t.fail(error.message))
+  await untilWhole(lab, [...running.keys()])
+  await untilEqual(lab, [...running.keys()])
   t.hasStrict(ordered(await keptOn(node)), ordered(before), `${node} has all that it had`)
 }
 
@@ -159,9 +166,16 @@ lab.test('programs and commands of the release work with a new daemon', async t 
   })
   for (const node of running.keys()) {
     await until(`nothing of that is left on ${node}`, async () => (await lab.api<TaskView[]>(node, 'tasks'))
-      .every(({ name }) => !name.startsWith('lived')), SETTLED_MS)
+      .every(({ name }) => !name.startsWith('lived')))
   }
+  await untilEqual(lab, [...running.keys()])
+  await until('nothing uses the network', async () =>
+    (await lab.client('node2').balanced()).every(({ service }) => service !== 'lived'))
   await old.tapmesh('node2', 'network', 'rm', 'lived')
+  // The commands below are compared in pairs, so what they show must have stopped changing.
+  await untilEqual(lab, [...running.keys()])
+  await until('node2 has measured its peer and compared tables', async () =>
+    (await peersOf(lab, 'node2')).every(({ rttMs, tables }) => rttMs !== null && tables === 'equal'))
   for (const words of READS) {
     const [before, now] = await Promise.all([old, lab].map(whose =>
       whose.run('node2', 'tapmesh', ...words)))
@@ -192,7 +206,7 @@ function valuesIn(text: string): unknown {
 }
 
 const ENDS: [code: number, ...words: string[]][] = [
-  [0, 'status', '--json'], [0, 'ping', '-c', '1', 'node1'],
+  [0, 'status', '--json'], [0, 'ping', '-c', '3', 'node1'],
   [1, 'network', 'inspect', 'no-such'], [2, 'network', 'create', '--mtu', 'wide', 'wrong'],
   [2, 'no-such-command'], [7, 'exec', 'on-node2', '--', 'sh', '-c', 'exit 7'],
   [5, 'run', '--rm', '--network', 'mynet', '--', 'sh', '-c', 'exit 5'],
@@ -217,6 +231,7 @@ lab.test('networks and addresses come from managers of both kinds', async t => {
     await whose.tapmesh(node, 'network', 'create', name)
     await untilEqual(lab)
     for (const [other, its] of running) await its.bareTask(other, `${name}-${other}`, name)
+    await untilEqual(lab)
     for (const other of lab.nodes) {
       const { address } = (await lab.task(other, `${name}-${other}`)).endpoints[0]!
       t.equal((await ping(lab, `${node}/${name}-${node}`, address)).received, 1, `${name}: ${other}`)
@@ -227,16 +242,16 @@ lab.test('networks and addresses come from managers of both kinds', async t => {
     const givers = (await rowsOf(lab, 'node1', 'lease')).map(({ node }) => node)
     if (givers.includes('node1') && givers.some(node => node !== 'node1')) return true
     const name = `more-${givers.length}`
-    await lab.tapmesh('node2', 'network', 'create', name)
+    await lab.createNetwork(name, ['node2'])
     await untilEqual(lab)
     for (const [node, whose] of running) await whose.bareTask(node, `${name}-${node}`, name)
     return false
-  }, SETTLED_MS)
+  })
 })
 
 lab.test('services are changed from old and new nodes', async t => {
   await old.tapmesh('node1', 'service', 'scale', '-d', 'web=4')
-  for (const node of lab.nodes) await untilRunning(lab, node, 'web', 4, SETTLED_MS)
+  for (const node of lab.nodes) await untilRunning(lab, node, 'web', 4)
   await lab.tapmesh('node2', 'service', 'update', '-d', '--env-add', 'WORD=one',
     '--update-parallelism', '2', '--update-monitor', '1s', 'web')
   await untilUpdated('completed')
@@ -244,10 +259,10 @@ lab.test('services are changed from old and new nodes', async t => {
   await old.tapmesh('node1', 'service', 'rollback', '-d', 'web')
   await untilUpdated('rollback_completed')
   await lab.tapmesh('node3', 'service', 'scale', '-d', 'web=3')
-  for (const node of lab.nodes) await untilRunning(lab, node, 'web', 3, SETTLED_MS)
+  for (const node of lab.nodes) await untilRunning(lab, node, 'web', 3)
   await lab.tapmesh('node2', 'service', 'create', '-d', '--name', 'each', '--mode', 'global', '--',
     'sleep', '100000')
-  for (const node of lab.nodes) await untilRunning(lab, node, 'each', 3, SETTLED_MS)
+  for (const node of lab.nodes) await untilRunning(lab, node, 'each', 3)
   await old.tapmesh('node1', 'service', 'rm', 'each')
   await checkWhole(t, 3)
 })
@@ -255,7 +270,7 @@ lab.test('services are changed from old and new nodes', async t => {
 async function untilUpdated(state: string): Promise<void> {
   for (const node of lab.nodes) {
     await until(`${node} sees: ${state}`, async () =>
-      (await serviceOf(lab, node, 'web')).update?.state === state, SETTLED_MS)
+      (await serviceOf(lab, node, 'web')).update?.state === state)
   }
 }
 
@@ -267,10 +282,14 @@ lab.test('the new command makes tasks and services with a daemon that was not re
 
 lab.test('an old node joins by a new manager', async t => {
   await old.tapmesh('node1', 'node', 'update', '--availability', 'drain', 'node3')
+  const node3 = lab.client('node3')
   await until('nothing of the service is left on node3', async () =>
-    (await lab.tapmesh('node1', 'node', 'ps', '-q', '--filter', 'desired-state=running', 'node3')) === '',
-  SETTLED_MS)
-  await lab.sh('node3', 'tapmesh rm -f $(tapmesh ps -aq) && tapmesh leave')
+    (await node3.tasks()).every(({ name, state }) => !name.startsWith('web.') || state !== 'running'))
+  for (const { name } of await node3.tasks()) {
+    if (name.endsWith('-node3')) await node3.removeTask(name, true)
+  }
+  await node3.leaveCluster()
+  await untilEqual(lab, ['node1', 'node2'])
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', 'rm -r /var/lib/tapmesh/*')
   running.delete('node3')
@@ -278,12 +297,12 @@ lab.test('an old node joins by a new manager', async t => {
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node2', 'worker'), addressOf('node2'))
   await untilEqual(lab)
   await serveOn('node3')
-  await untilRunning(lab, 'node1', 'web', 3, SETTLED_MS)
+  await untilRunning(lab, 'node1', 'web', 3)
   await checkWhole(t, 3)
 })
 
 lab.test('the others are upgraded one by one, and no task begins anew', async t => {
-  const tasks = async () => (await untilRunning(lab, 'node1', 'web', 3, SETTLED_MS))
+  const tasks = async () => (await untilRunning(lab, 'node1', 'web', 3))
     .map(({ id, stateAt }) => `${id} ${stateAt}`).sort()
   const before = await tasks()
   for (const node of ['node1', 'node3']) {

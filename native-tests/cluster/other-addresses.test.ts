@@ -1,12 +1,11 @@
 // The underlay of a node gets another address, while its daemon runs and while it does not, or the
 // first one long after the daemon has started: the node is found there, and frames go there.
-// May run beside another test.
-import { peersOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { joinThrough, peersOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'none', needs: { tools: ['ping', 'ip', 'openssl'] } })
+const lab = useLab({ nodes: 3, daemons: false, needs: { tools: ['ping', 'ip', 'openssl'] } })
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const STATE = '/var/lib/tapmesh'
 
@@ -26,7 +25,7 @@ async function untilAt(node: string, address: string): Promise<void> {
   }
   await untilWhole(lab)
   await untilEqual(lab)
-  const [{ address: task } = { address: '' }] = (await lab.status(node)).endpoints
+  const { address: task } = await until(`${node} has its endpoint`, async () => (await lab.status(node)).endpoints[0])
   for (const other of lab.nodes.filter(one => one !== node)) {
     await untilReached(lab, `${other}/on-${other}`, task)
   }
@@ -35,15 +34,12 @@ async function untilAt(node: string, address: string): Promise<void> {
 lab.test('a cluster whose nodes name a device, not an address', async t => {
   for (const node of lab.nodes) {
     await configure(node, 'device: eth1')
-    await lab.daemon(node, 'restart')
+    await lab.daemon(node, 'start')
   }
-  await lab.tapmesh('node1', 'init')
-  const token = await tokenOf(lab, 'node1', 'worker')
-  for (const node of ['node2', 'node3']) {
-    await lab.tapmesh(node, 'join', '--token', token, '192.168.56.11')
-  }
+  await lab.client('node1').initCluster({})
+  for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'worker')
   await untilWhole(lab)
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', ['node1'])
   await untilEqual(lab)
   for (const node of lab.nodes) await lab.bareTask(node, `on-${node}`, 'mynet')
   await untilAt('node2', '192.168.56.12')

@@ -1,28 +1,35 @@
 // Bad input: one line that names the thing and says what to do, exit code 1 (2 for usage), and
 // nothing of what was asked for is left in the kernel.
-// May run beside another test; takes long.
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 1, needs: { tools: ['curl', 'ss', 'setpriv'] } })
+const lab = useLab({ nodes: 1, needs: { tools: ['ss', 'setpriv', 'pgrep', 'unshare'] } })
 const NODE = 'node1'
 const CONFIG = '/etc/tapmesh/test.yaml'
 const LONG = 'a'.repeat(64)
 const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', '--']
 
-/** All that a failed command could have left in the kernel and on disk. */
+/**
+ * All that a failed command could have left in the kernel and on disk. Carrier states and link-local addresses are
+ * left out: the kernel sets them some time after a device is created.
+ */
 function state(): Promise<string> {
   return lab.sh(NODE, `
-    ip -o link; ip -o address | sed 's, tentative,,'; ip netns; ss -Hulpn | awk '{ print $4, $NF }'
+    ip -o link | sed -E 's/NO-CARRIER,|,LOWER_UP| state [A-Z]+//g'; ip -o address | grep -v ' inet6 fe80:'
+    ip netns; ss -Hulpn | awk '{ print $4, $NF }'
     find /sys/class/net /run/netns /run/tapmesh /var/lib/tapmesh -printf '%p %y\\n' | sort
     pgrep -fxc 'sleep 999' || true`)
 }
 
 /** The command fails as it should, in one line, and changes nothing. */
-async function refuses(t: Test, code: number, says: RegExp | string,
-  ...command: string[]): Promise<void> {
-  const before = await state()
+async function refuses(t: Test, code: number, says: RegExp | string, ...command: string[]): Promise<void> {
+  await refusesFrom(await state(), t, code, says, command)
+}
+
+/** @param before the state that the command must leave unchanged */
+async function refusesFrom(before: string, t: Test, code: number, says: RegExp | string,
+  command: readonly string[]): Promise<void> {
   const answer = await lab.run(NODE, ...command)
   const name = command.map(word => word.slice(0, 40)).join(' ')
   t.equal(answer.code, code, `${name}: exit code ${answer.code}`)
@@ -34,12 +41,13 @@ async function refuses(t: Test, code: number, says: RegExp | string,
 type Row = [words: string[], code: number, says: RegExp | string]
 function rowsTest(name: string, rows: Row[]): void {
   lab.test(name, async t => {
-    for (const [words, code, says] of rows) await refuses(t, code, says, 'tapmesh', ...words)
+    const before = await state()
+    for (const [words, code, says] of rows) await refusesFrom(before, t, code, says, ['tapmesh', ...words])
   })
 }
 
 lab.test('a network, and a task with an address of it', async t => {
-  await lab.tapmesh(NODE, 'network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   await lab.runTask(NODE, 'web', 'mynet,ip=10.0.1.8', 'sleep', '1000')
   t.match(await state(), /tm-web/)
 })
@@ -114,12 +122,12 @@ lab.test('a program that is not there', async t => {
 })
 
 lab.test('an address that was refused is not lost', async t => {
-  await lab.tapmesh(NODE, 'network', 'create', 'second')
+  await lab.createNetwork('second', [NODE])
   await refuses(t, 1, /10\.0\.1\.8 is taken/, 'tapmesh', ...run('--network', 'second,ip=10.0.3.77',
     '--network', 'mynet,ip=10.0.1.8', ...command))
   await lab.bareTask(NODE, 'again', 'second,ip=10.0.3.77')
   t.match(await lab.task(NODE, 'again'), { endpoints: [{ address: '10.0.3.77' }] })
-  await lab.tapmesh(NODE, 'rm', 'again')
+  await lab.client(NODE).removeTask('again')
 })
 
 lab.test('a namespace of somebody else is not taken', async t => {
@@ -139,7 +147,7 @@ lab.test('somebody who is not root', async t => {
 })
 
 lab.test('no daemon', async t => {
-  await lab.tapmesh(NODE, 'rm', '-f', 'web')
+  await lab.client(NODE).removeTask('web', true)
   await lab.daemon(NODE, 'stop')
   for (const words of [['status'], ['ps'], ['network', 'ls'], run('--network', 'mynet')]) {
     await refuses(t, 1, /tapmesh\.sock.*daemon/, 'tapmesh', ...words)

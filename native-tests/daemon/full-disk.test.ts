@@ -1,12 +1,14 @@
 // The disk of the state folder is full, or cannot be written: packets go on, nothing that was known
 // is lost, and who asks for a change is told what to do.
-// May run beside another test.
+import { existsSync } from 'node:fs'
 import type { StatusView } from '../../src/daemon/views.ts'
+import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { untilSame } from '../harness/until-same.ts'
+import { until, within } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'curl'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping'] } })
 const NODE = 'node1'
 const STATE = '/var/lib/tapmesh'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
@@ -34,11 +36,11 @@ lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
     mount -t tmpfs -o size=8m,mode=700 state ${STATE}; cp -a /run/kept/. ${STATE}
     printf 'tasks:\\n  logOctetsMax: ${LOG_OCTETS_MAX}\\n' >>${CONFIG}`)
   await lab.daemon(NODE, 'start')
-  await tapmesh('network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   await lab.runTask(NODE, 'web', 'mynet,ip=10.0.1.11', 'sleep', '1000')
-  await lab.runTask(NODE, 'short', 'mynet', 'sh', '-c', 'trap "exit 7" TERM; while :; do sleep 0.1; done')
-  await until('node2 has the network', async () =>
-    (await lab.run('node2', 'tapmesh', 'network', 'inspect', 'mynet')).code === 0)
+  await lab.runTask(NODE, 'short', 'mynet', 'sh', '-c', 'trap "exit 7" TERM; touch /run/trapped; sleep 1000 & wait')
+  await until('the trap is set', () => existsSync(lab.path(NODE, '/run/trapped')))
+  await untilEqual(lab)
   await lab.bareTask('node2', 'user', 'mynet')
   await untilReached(lab, 'node2/user', '10.0.1.11')
   t.same(await unsaved(), [])
@@ -53,7 +55,7 @@ lab.test('a full disk: changes are refused by name, packets and what happens any
     t.match(await refusal('service', 'create', '--network', 'mynet', '--', 'sleep', '1000'), said)
     await tapmesh('stop', 'short')
     t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
-    t.match(await unsaved(), ['cluster.db', 'state.json'])
+    await untilSame(t, 'what is not saved', unsaved, ['cluster.db', 'state.json'])
     t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.json.*tried again/m)
     await untilReached(lab, 'node2/user', '10.0.1.11')
   })
@@ -123,11 +125,11 @@ for (const [name, command] of [
   lab.test(`a log that goes to ${name}: the daemon goes on, and counts`, async t => {
     await lab.daemon('node2', 'stop')
     const daemon = lab.start('node2', 'sh', '-c', command)
-    await until('it answers', async () => (await lab.run('node2', 'tapmesh', 'status')).code === 0)
+    await until('it answers', () => lab.status('node2').catch(() => false))
     await untilReached(lab, 'node2/user', '10.0.1.11')
     t.ok(await lab.count('node2', 'log.lines_lost') > 0)
     await lab.sh('node2', 'kill "$(cat /run/tapmesh/tapmesh.pid)"')
-    await daemon.ended
+    await within('the daemon ends', daemon.ended)
     await lab.daemon('node2', 'start')
   })
 }

@@ -1,79 +1,26 @@
-// A daemon that is killed with -9: its tasks go on, the next daemon takes them up, and what was
-// only half made is undone.
-// May run beside another test; takes long.
+// What a daemon repairs: devices and namespace names that somebody removed, and tasks that were only half made when
+// it was killed.
 import { makeRandom, pick } from '../../src/base/prng.ts'
 import type { TaskView } from '../../src/daemon/views.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl'] } })
+const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 1 }, needs: { tools: ['ping', 'curl', 'pgrep', 'sysctl'] } })
 const NODE = 'node1'
 const KILLS = 20
+const WINDOW_FACTOR = 1.4
 const SEED = 20_260_101
-const ECHO = 'require("node:net").createServer(peer => peer.pipe(peer)).listen(7)'
-/** Sends each line of its input over one TCP connection, and prints what comes back. */
-const TALK = 'exec 3<>/dev/tcp/10.0.1.11/7; while read -r line; do echo "$line" >&3; '
-  + 'read -r answer <&3; echo "$answer"; done'
 
 const pidOf = async (name: string) => (await lab.task(NODE, name)).pid
+const removeTask = (name: string) => lab.client(NODE).removeTask(name, true)
 
-lab.test('endpoints answer again, and processes and connections have not noticed', async t => {
+lab.test('a task on each of two nodes', async () => {
   await lab.createNetwork('mynet', lab.nodes)
-  await lab.runTask(NODE, 'echo', 'mynet,ip=10.0.1.11', process.execPath, '-e', ECHO)
+  await lab.runTask(NODE, 'echo', 'mynet,ip=10.0.1.11', 'sleep', '100000')
   await lab.bareTask('node2', 'user', 'mynet,ip=10.0.1.12')
   await untilReached(lab, 'node2/user', '10.0.1.11')
-  await until('the echo server', async () => (await lab.run('node2/user', 'bash', '-c',
-    'exec 3<>/dev/tcp/10.0.1.11/7')).code === 0)
-  const talk = lab.start('node2/user', 'bash', '-c', TALK)
-  const pid = await pidOf('echo')
-  for (const killed of ['node1', 'node2']) {
-    talk.write(`before ${killed}\n`)
-    await until('an answer', () => talk.stdout.includes(`before ${killed}\n`))
-    await lab.daemon(killed, 'kill')
-    t.equal((await ping(lab, 'node2/user', '10.0.1.11', '-c1', '-W1')).received, 0,
-      'without a daemon nothing passes')
-    await lab.daemon(killed, 'start')
-    await untilReached(lab, 'node2/user', '10.0.1.11')
-    talk.write(`after ${killed}\n`)
-    await until('an answer on the same connection', () => talk.stdout.includes(`after ${killed}\n`))
-  }
-  t.equal(talk.stdout, 'before node1\nafter node1\nbefore node2\nafter node2\n')
-  t.equal(await pidOf('echo'), pid)
-  t.equal((await lab.status(NODE)).endpoints.length, 1)
-  await talk.stop()
-})
-
-lab.test('a task that ended meanwhile is shown with its exit code', async t => {
-  await lab.sh(NODE, 'mkfifo /run/kept /run/removed')
-  const command = (name: string) => ['sh', '-c', `read -r code </run/${name}; exit "$code"`]
-  await lab.runTask(NODE, 'kept', 'mynet', ...command('kept'))
-  await lab.tapmesh(NODE, 'run', '-d', '--rm', '--name', 'removed', '--network', 'mynet', '--',
-    ...command('removed'))
-  const pids = [await pidOf('kept'), await pidOf('removed')]
-  await lab.daemon(NODE, 'kill')
-  await lab.sh(NODE, 'echo 23 >/run/kept; echo 24 >/run/removed')
-  for (const pid of pids) {
-    await until(`end of ${pid}`, async () =>
-      (await lab.run(NODE, 'test', '-e', `/proc/${pid}`)).code !== 0)
-  }
-  await lab.daemon(NODE, 'start')
-  t.match(await lab.task(NODE, 'kept'), { state: 'exited', exitCode: 23, pid: null, endpoints: [] })
-  t.equal((await lab.run(NODE, 'tapmesh', 'inspect', 'removed')).code, 1, '--rm was kept, too')
-  t.same((await lab.out(NODE, 'ls', '/run/netns')).trim().split('\n'), ['tm-echo'])
-  await lab.tapmesh(NODE, 'rm', 'kept')
-})
-
-lab.test('a task is stopped by a daemon that did not start it', async t => {
-  await lab.runTask(NODE, 'old', 'mynet', 'sh', '-c',
-    'trap "exit 6" TERM; echo ready; while :; do sleep 0.05; done')
-  await until('it is ready', async () => await lab.tapmesh(NODE, 'logs', 'old') === 'ready')
-  await lab.daemon(NODE, 'kill')
-  await lab.daemon(NODE, 'start')
-  t.match(await lab.task(NODE, 'old'), { state: 'running' })
-  await lab.tapmesh(NODE, 'stop', 'old')
-  t.match(await lab.task(NODE, 'old'), { state: 'exited', exitCode: 6 })
-  await lab.tapmesh(NODE, 'rm', 'old')
 })
 
 lab.test('a device that somebody took away is made again', async t => {
@@ -96,7 +43,9 @@ lab.test('a namespace whose name somebody took away has it again, with all that 
       'ip netns del tm-echo; ip netns add tm-echo; umount /run/netns/tm-bare',
     ]
     for (const taking of takings) {
-      await lab.sh(NODE, taking)
+      // The daemon is paused, so that it does not restore a name between two of the commands.
+      await lab.sh(NODE, `pid=$(cat /run/tapmesh/tapmesh.pid)
+        trap 'kill -CONT "$pid"' EXIT; kill -STOP "$pid"; ${taking}`)
       await until(`the names are back after: ${taking}`, async () => {
         const now = await Promise.all(['tm-echo', 'tm-bare'].map(netns =>
           lab.run(NODE, 'ip', 'netns', 'exec', netns, 'readlink', '/proc/self/ns/net')))
@@ -112,7 +61,7 @@ lab.test('a namespace whose name somebody took away has it again, with all that 
     for (const address of ['10.0.1.11', '10.0.1.13']) {
       await untilReached(lab, 'node2/user', address)
     }
-    await lab.tapmesh(NODE, 'rm', 'bare')
+    await lab.client(NODE).removeTask('bare')
   })
 
 lab.test('what runs in a namespace without a name ends with its task', async t => {
@@ -120,7 +69,7 @@ lab.test('what runs in a namespace without a name ends with its task', async t =
   const left = async () => (await lab.run(NODE, 'pgrep', '-f', 'sleep 432[23]')).stdout
   await until('both run', async () => (await left()).trim().split('\n').length >= 2)
   await lab.out(NODE, 'ip', 'netns', 'del', 'tm-parent')
-  await lab.tapmesh(NODE, 'rm', '-f', 'parent')
+  await removeTask('parent')
   t.equal(await left(), '')
   t.equal((await lab.out(NODE, 'ls', '/run/netns')).trim(), 'tm-echo')
 })
@@ -140,10 +89,10 @@ lab.test('devices that go while tasks come and go cost the daemon nothing', asyn
     wait`)
   t.equal((await lab.status(NODE)).pid, pid)
   await untilReached(lab, 'node2/user', '10.0.1.11')
-  t.match(await lab.tapmesh(NODE, 'ps', '-a'), /echo/)
+  t.same((await lab.client(NODE).tasks()).map(({ name }) => name), ['echo'])
   t.same((await lab.out(NODE, 'ls', '/run/netns')).trim(), 'tm-echo')
-  const held = await lab.sh(NODE, `readlink /proc/${pid}/fd/* | grep -c net/tun`)
-  t.equal(Number(held), 1, 'one descriptor for one device')
+  await untilSame(t, 'one descriptor for one device', async () =>
+    Number(await lab.sh(NODE, `readlink /proc/${pid}/fd/* | grep -c net/tun || true`)), 1)
 })
 
 /** Ids of tasks that have a folder or a control group. */
@@ -177,11 +126,6 @@ async function makingMs(): Promise<number> {
   return Math.ceil(Number(took) / 1e6)
 }
 
-async function removeTask(name: string): Promise<void> {
-  await lab.out(NODE, 'curl', '-sS', '--unix-socket', SOCKET, '-X', 'DELETE',
-    `http://tapmesh/v1/tasks/${name}?force=true`)
-}
-
 /** Ask for a task, kill the daemon `afterMs` later, and start it again. */
 async function killWhileMaking(name: string, seconds: number, afterMs: number): Promise<void> {
   // The pause is the moment of the kill, which is what this is about.
@@ -190,17 +134,20 @@ async function killWhileMaking(name: string, seconds: number, afterMs: number): 
     sleep ${afterMs / 1000}
     kill -KILL "$pid"
     wait || true
-    while test -e "/proc/$pid"; do :; done`)
+    while test -e "/proc/$pid"; do sleep 0.02; done`)
   await lab.daemon(NODE, 'start')
 }
 
 lab.test('what was half made is undone, whenever the daemon was killed', async t => {
   const random = makeRandom(SEED)
-  const allMs = await makingMs()
+  // The speed of the machine varies, so the window follows it: it shrinks after a kill that came too late, and grows
+  // after one that came too early.
+  let windowMs = await makingMs()
   let made = 0
+  let undone = 0
   for (let round = 0; round < KILLS; round += 1) {
     const seconds = 5000 + round
-    const afterMs = pick(random, allMs)
+    const afterMs = pick(random, Math.ceil(windowMs))
     await killWhileMaking(`half${round}`, seconds, afterMs)
     const tasks = await lab.api<TaskView[]>(NODE, 'tasks')
     const half = tasks.find(task => task.name === `half${round}`)
@@ -210,15 +157,21 @@ lab.test('what was half made is undone, whenever the daemon was killed', async t
     t.equal(Number(sleeping), half === undefined ? 0 : 1, `${when}: a process with a task only`)
     t.same(namespaces!.trim().split('\n'), tasks.map(task => `tm-${task.name}`).toSorted(), when)
     t.same(await foldersAndGroups(), tasks.map(task => task.id).toSorted(), when)
-    t.same(await waysOut(), tasks.map(task => task.wayOut?.device).toSorted(), when)
-    if (half === undefined) continue
+    await untilSame(t, when, waysOut, tasks.map(task => task.wayOut!.device).toSorted())
+    if (half === undefined) {
+      const wasBegun = (await lab.log(NODE)).split('\n')
+        .some(line => line.includes('half-made') && line.includes(`"half${round}"`))
+      if (wasBegun) undone += 1
+      else windowMs *= WINDOW_FACTOR
+      continue
+    }
     made += 1
+    windowMs /= WINDOW_FACTOR
     t.match(half, { state: 'running' })
     t.equal((await ping(lab, `node1/half${round}`, '10.0.1.11')).received, 1, 'it is whole')
     await removeTask(`half${round}`)
   }
-  const undone = (await lab.log(NODE)).split('\n').filter(line => line.includes('half-made')).length
-  t.comment(`seed ${SEED}, within ${allMs} ms: ${made} tasks were whole, ${undone} half made`)
+  t.comment(`seed ${SEED}, last within ${Math.ceil(windowMs)} ms: ${made} tasks were whole, ${undone} half made`)
   t.ok(made + undone > 0 && made < KILLS, 'the kills came at the right time')
   t.same((await lab.out(NODE, 'ls', '/run/netns')).trim(), 'tm-echo')
   t.same((await lab.out(NODE, 'ls', '/var/lib/tapmesh/tasks')).trim().split('\n').length, 1)

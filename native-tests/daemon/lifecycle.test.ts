@@ -1,11 +1,11 @@
 // The daemon as a process: what it leaves in /run, its signals, its configuration, and how it
 // chooses subnets.
-// May run beside another test.
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, needs: { tools: ['ping', 'curl'] } })
+// This file changes the configuration and the devices of node1, so it is the last one in a shared lab.
+const lab = useLab({ nodes: 2, timers: { reconcileSeconds: 1 }, needs: { tools: ['ping', 'pgrep', 'ss', 'sysctl'] } })
 const NODE = 'node1'
 const RUN = '/run/tapmesh'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
@@ -40,7 +40,7 @@ lab.test('pid file, socket and log', async t => {
 })
 
 lab.test('status --json has what the API has', async t => {
-  await tapmesh('network', 'create', 'mynet')
+  await lab.createNetwork('mynet', [NODE])
   await lab.runTask(NODE, 'web', 'mynet', 'sleep', '1000')
   const status = JSON.parse(await tapmesh('status', '--json')) as Record<string, object>
   t.same(Object.keys(status), Object.keys(await lab.status(NODE)))
@@ -70,15 +70,15 @@ lab.test('a second daemon is refused, and the first goes on', async t => {
 lab.test('SIGHUP: the log level changes at once', async t => {
   const { pid } = await lab.status(NODE)
   await reload('', 'configuration reloaded')
+  const removed = (await logged('task removed')).length
   await lab.bareTask(NODE, 'loud', 'mynet')
-  t.equal((await logged('task removed')).length, 0)
-  await tapmesh('rm', 'loud')
-  t.equal((await logged('task removed')).length, 1)
+  await lab.client(NODE).removeTask('loud')
+  t.equal((await logged('task removed')).length, removed + 1)
   await lab.sh(NODE, `printf 'log:\\n  level: warn\\n' >>${CONFIG}; kill -HUP ${pid}`)
   await until('it is quiet', async () => {
     const before = (await logged('task started')).length
     await lab.bareTask(NODE, 'quiet', 'mynet')
-    await tapmesh('rm', 'quiet')
+    await lab.client(NODE).removeTask('quiet')
     return (await logged('task started')).length === before
   })
   t.equal((await lab.status(NODE)).pid, pid)
@@ -102,8 +102,9 @@ lab.test('SIGTERM stops it cleanly and leaves tasks running', async t => {
   const following = lab.start(NODE, 'tapmesh', 'logs', '-f', 'web')
   await until('two commands wait', async () =>
     Number(await lab.sh(NODE, `ss -xH state established src ${RUN}/tapmesh.sock | wc -l`)) >= 2)
+  const stops = (await logged('daemon stopped')).length
   await lab.daemon(NODE, 'stop')
-  t.equal((await logged('daemon stopped')).length, 1)
+  t.equal((await logged('daemon stopped')).length, stops + 1)
   for (const command of [waiting, following]) {
     t.equal(await command.ended, 1)
     t.match(command.stderr, /^tapmesh: [^\n]+\n$/, 'who waits is told in one line')
@@ -131,7 +132,7 @@ lab.test('a task that has switched IPv6 off is taken up again, and keeps it off'
 
 lab.test('subnets from 10.0.1.0/24 upwards, around what the host has', async t => {
   await lab.out(NODE, 'ip', 'route', 'add', '10.0.4.0/24', 'dev', 'eth1')
-  for (const name of ['second', 'third']) await tapmesh('network', 'create', name)
+  for (const name of ['second', 'third']) await lab.createNetwork(name, [NODE])
   const [second, third] = JSON.parse(await tapmesh('network', 'inspect', 'second', 'third')) as
     { IPAM: { Config: object[] }; Vni: number; Skipped: object[] }[]
   t.match(second, {
@@ -144,8 +145,8 @@ lab.test('subnets from 10.0.1.0/24 upwards, around what the host has', async t =
   t.match(third, { IPAM: { Config: [{ Subnet: '10.0.5.0/24' }] }, Vni: 4099 })
   t.match(third?.Skipped.at(-1),
     { Subnet: '10.0.4.0/24', Reason: /route 10\.0\.4\.0\/24 dev eth1/ })
-  await tapmesh('network', 'rm', 'second')
-  await tapmesh('network', 'create', 'again')
+  await lab.client(NODE).removeNetwork('second')
+  await lab.createNetwork('again', [NODE])
   t.match((await lab.status(NODE)).networks.at(-1), { name: 'again', vni: 4098 }, 'the next free')
 })
 
@@ -161,7 +162,7 @@ lab.test('without a configuration: the device of the default route', async t => 
 lab.test('the MTU of a network is that of the underlay less 50', async t => {
   await lab.sh(NODE, `cp ${CONFIG}.first ${CONFIG}; ip link set eth1 mtu 1400`)
   await lab.daemon(NODE, 'restart')
-  await tapmesh('network', 'create', 'narrow')
+  await lab.createNetwork('narrow', [NODE])
   t.match((await lab.status(NODE)).networks.at(-1), { name: 'narrow', mtu: 1350 })
 })
 
@@ -170,7 +171,7 @@ lab.test('it starts where another file system lies over the control groups', asy
   await lab.sh(NODE, `mkdir /run/sys && mount -t sysfs sysfs /run/sys
     mount --bind /run/sys/fs/cgroup /sys/fs/cgroup`)
   await lab.daemon(NODE, 'start')
-  t.equal((await lab.run(NODE, 'tapmesh', 'status')).code, 0)
+  t.equal((await lab.status(NODE)).node, NODE)
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, 'umount /sys/fs/cgroup /run/sys')
   await lab.daemon(NODE, 'start')

@@ -1,13 +1,13 @@
 // The worst case: every daemon and every task of every node is killed at once, and then a node
 // loses all that a reboot takes. Starting the daemons again is all that it needs.
-// May run beside another test.
 import { kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'curl'] } })
+const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'pgrep'] } })
 /** A process has a control group where there are any. */
 const GROUPED = lacking({ cgroup2: true }) === false ? 1 : 0
 const addressOf = (node: string) => `10.0.1.1${node.slice(-1)}`
@@ -18,7 +18,7 @@ async function killAll(node: string): Promise<void> {
     pids="$(cat /run/tapmesh/tapmesh.pid) $(for name in $(ls /run/netns); do
       ip netns pids "$name"; done)"
     kill -KILL $pids
-    for pid in $pids; do while test -e "/proc/$pid"; do :; done; done`)
+    for pid in $pids; do while test -e "/proc/$pid"; do sleep 0.02; done; done`)
 }
 
 /** What a daemon holds in the kernel of its node. */
@@ -52,14 +52,15 @@ lab.test('kill -9 of all, and a start heals', async t => {
   for (const node of lab.nodes) {
     t.match(await lab.task(node, 'work'), { state: 'exited', exitCode: 137, pid: null })
     t.match(await lab.task(node, 'bare'), { endpoints: [{ address: addressOf(node) }] })
-    t.same(await held(node), { namespaces: ['tm-bare'], taps: 1, groups: 0, left: '' })
+    await untilSame(t, 'what the daemon holds', () => held(node),
+      { namespaces: ['tm-bare'], taps: 1, groups: 0, left: '' })
     for (const other of lab.nodes) await untilReached(lab, `${node}/bare`, addressOf(other))
   }
 })
 
 lab.test('what was killed can be started again under its name', async t => {
   for (const node of lab.nodes) {
-    await lab.tapmesh(node, 'rm', 'work')
+    await lab.client(node).removeTask('work')
     await lab.runTask(node, 'work', 'mynet', 'sleep', '7777')
     t.match(await lab.task(node, 'work'), { state: 'running' })
   }
@@ -72,15 +73,17 @@ lab.test('after a reboot only what stands in /var/lib is left, and that is enoug
     rm -rf /run/tapmesh`)
   await lab.daemon('node2', 'start')
   t.match(await lab.task('node2', 'work'), { state: 'exited', exitCode: 137 })
-  t.same(await held('node2'), { namespaces: ['tm-bare'], taps: 1, groups: 0, left: '' })
+  await untilSame(t, 'what the daemon holds', () => held('node2'),
+    { namespaces: ['tm-bare'], taps: 1, groups: 0, left: '' })
   await untilReached(lab, 'node1/bare', addressOf('node2'))
   t.equal((await ping(lab, 'node2/bare', addressOf('node3'))).received, 1)
 })
 
 lab.test('nothing is left when all is removed', async t => {
   for (const node of lab.nodes) {
-    await lab.tapmesh(node, 'rm', '-f', 'work', 'bare')
-    await lab.tapmesh(node, 'network', 'rm', 'mynet')
-    t.same(await held(node), { namespaces: [], taps: 0, groups: 0, left: '' })
+    for (const task of ['work', 'bare']) await lab.client(node).removeTask(task, true)
+    await lab.client(node).removeNetwork('mynet')
+    await untilSame(t, 'what the daemon holds', () => held(node),
+      { namespaces: [], taps: 0, groups: 0, left: '' })
   }
 })
