@@ -3,11 +3,13 @@
 // each time: ids, times, ports, and who of several is first.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
 import { exec } from '../../src/base/exec.ts'
 import type { Lab } from './lab.ts'
+import { DEADLINE_MS, until } from './wait.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
-const COMMAND_MAX_MS = 180_000
+const COMMAND_MAX_MS = 900_000
 /** "$ " is the machine for scripts/lab, else the first node; "node2$ " is a host of the lab. */
 const PROMPT = /^(\w*)\$ (.*)$/
 
@@ -51,6 +53,7 @@ function isOpen(command: string): boolean {
 
 /** What is another one each time, and the word that stands for it; the order counts. */
 const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
+  [/(?<=" is up \()already(?=\))/g, 'in AGE'],
   [/TMTKN-1-\w+-\w+/g, 'TOKEN'],
   [/\b02:42(?::[0-9a-f]{2}){4}|\bfe80::42[0-9a-f:]+/g, 'ADDRESS'],
   [/(?<== )[\d./]+ ms/g, 'AGE'],
@@ -112,7 +115,21 @@ const LOOKS = new RegExp(String.raw`^(?:scripts/lab exec \w+ -- )?`
   + String.raw`|tapmesh (?:info|status|ps|peers|ping|lb|dns|(?:node|network|service) (?:ls|ps|inspect|logs)`
   + String.raw`|exec \S+ -- (?:curl|dig|drill|ip|nslookup|ping|sh)))\b`)
 const WATCHES = /(?:^|-- )(?:tcpdump|tapmesh (?:capture|trace --from)) /
-const LOOK_MAX_MS = 30_000
+const LOOK_AGAIN_MS = 500
+/** A command that needs a network, which another node may have created a moment ago. */
+const JOINS_NETWORK = /^(?:scripts\/lab exec (\w+) -- )?tapmesh run .*--network (\w+)/
+
+/** Where a page relies on a quick machine, and what is run instead. */
+const WITHOUT_TIME_LIMITS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+  // Closed connections are listed for a few seconds only.
+  [/^tapmesh lb flows$/,
+    'tapmesh exec $$util -- sh -c "for i in 1 2 3 4; do curl -so /dev/null http://web/; done"; $&'],
+  [/(?<=fault add --partition --for )30s$/, '10m'],
+  // A change, once the stream that reports it is open.
+  [/^\(sleep 2; ask (-X DELETE \S+)\) & ask -N --max-time 5 (\S+) \| grep (\S+)$/,
+    'grep -m 1 $3 <(ask -N -D /run/watch --max-time 120 $2 2>/dev/null) &\n'
+    + 'until [ -s /run/watch ] && ask -f $1; do sleep 0.2; done; wait $!'],
+]
 
 /** Runs the examples of one page, which build on each other. */
 export class ExampleRunner {
@@ -134,7 +151,9 @@ export class ExampleRunner {
     const words = this.#wordsOf(example)
     if (words === null) return []
     if (/\bping -c/.test(example.command)) this.#ping = words
-    const untilMs = performance.now() + LOOK_MAX_MS
+    await this.#untilNetworkIsKnown(example)
+    const onlyLooks = LOOKS.test(example.command) || WATCHES.test(example.command)
+    const untilMs = performance.now() + DEADLINE_MS
     for (;;) {
       const running = exec(words, COMMAND_MAX_MS)
       // Who looks at packets is shown some, for as long as he looks.
@@ -144,13 +163,21 @@ export class ExampleRunner {
         .replaceAll(`${this.#lab.name}2`, this.#second).replaceAll(this.#lab.name, 'lab'))
       this.#learnToken(example.output, lines)
       const isSeen = differences(example.output, lines).length === 0
-      if (isSeen || !LOOKS.test(example.command) || performance.now() > untilMs) return lines
+      if (isSeen || !onlyLooks || performance.now() > untilMs) return lines
+      await pause(LOOK_AGAIN_MS)
     }
+  }
+
+  async #untilNetworkIsKnown({ command, host }: Example): Promise<void> {
+    const [, node = host || this.#lab.nodes[0]!, network] = JOINS_NETWORK.exec(command) ?? []
+    if (network === undefined) return
+    await until(`${node} has the network ${network}`, async () =>
+      (await this.#lab.client(node).networks()).some(({ name }) => name === network))
   }
 
   /** null: it is only remembered. */
   #wordsOf({ command: typed, host }: Example): string[] | null {
-    let command = typed
+    let command = WITHOUT_TIME_LIMITS.reduce((text, [pattern, other]) => text.replace(pattern, other), typed)
     for (const [old, current] of this.#tokens) command = command.replaceAll(old, current)
     if (command.startsWith('scripts/lab ')) {
       const [, second] = /^[^-]*--name (\w+)/.exec(command) ?? []
@@ -177,7 +204,7 @@ export class ExampleRunner {
   async #pingUntil(ended: Promise<unknown>): Promise<void> {
     let isOver = false
     void ended.finally(() => { isOver = true })
-    while (!isOver) await exec(this.#ping)
+    while (!isOver) await exec(this.#ping, COMMAND_MAX_MS)
   }
 
   #learnToken(page: readonly string[], printed: readonly string[]): void {

@@ -1,24 +1,21 @@
 // Databases whose members are the tasks of one service: each keeps its files and its name, and an update
 // goes on when the member before is whole again, so that nothing that was acknowledged is lost.
-// May run beside another test; takes long.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { differences, ExampleRunner, examplesOf } from '../harness/examples.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
-import { liveTasksOf, untilLed } from '../harness/services.ts'
+import { liveTasksOf, placeOf, untilLed } from '../harness/services.ts'
 import { until, within } from '../harness/wait.ts'
 import { underWrites, type Writes } from './write-load.ts'
 
 const UPDATES = 3
-const SETTLED_MS = 240_000
+const SETTLED_MS = 480_000
 /** By scripts/setup. */
 const DATABASES = join(ROOT, 'node_modules', '.databases')
 const PAGE = 'docs/OPERATING.md'
 
-t.setTimeout(900_000)
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { files: [DATABASES] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['useradd', 'getent'], files: [DATABASES] } })
 
 /** `service`, which returns when the service is as it is to be. */
 async function settle(...words: string[]): Promise<void> {
@@ -27,11 +24,10 @@ async function settle(...words: string[]): Promise<void> {
   if (code !== 0) throw new Error(`service ${words[0]}: exit ${code}: ${running.stdout}${running.stderr}`)
 }
 
-/** What a command prints in each member. */
+/** What a command prints in the network namespace of each member. */
 async function inMembers(service: string, ...command: string[]): Promise<string[]> {
   const tasks = await liveTasksOf(lab, 'node1', service)
-  return Promise.all(tasks.map(({ container, node }) =>
-    lab.tapmesh(node!.name, 'exec', container!, '--', ...command)))
+  return Promise.all(tasks.map(async task => (await lab.out(await placeOf(lab, task), ...command)).trim()))
 }
 
 const told = ({ acknowledged, faults }: Writes): string =>
@@ -42,7 +38,7 @@ lab.test('the hosts have the databases, as if they were installed there', async 
     await lab.sh(host, `cd '${DATABASES}'; mount -t overlay -o lowerdir=usr:/usr overlay /usr
       useradd -r mysql; mkdir -p /var/lib/mysql /var/lib/etcd`)
   }
-  await lab.tapmesh('node1', 'network', 'create', 'mynet')
+  await lab.client('node1').createNetwork({ name: 'mynet' })
 })
 
 const SQL = ['mariadb', '--no-defaults', '-h', '127.0.0.1', '-u', 'root', '-N', '-e']
@@ -54,7 +50,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
   await settle('create', '--name', 'galera', '--network', 'mynet', '--replicas', '3', '-p', '3306:3306',
     '--hostname', 'galera-{{.Task.Slot}}', '--mount', 'source=galera-{{.Task.Slot}},target=/var/lib/mysql',
     '--update-order', 'stop-first', '--update-monitor', '500ms', '--stop-grace-period', '1m',
-    '--health-cmd', health, '--health-interval', '1s', '--health-timeout', '10s', '--health-retries', '10',
+    '--health-cmd', health, '--health-interval', '1s', '--health-timeout', '1m', '--health-retries', '10',
     '--health-start-period', '5m', '--', 'sh', join(import.meta.dirname, 'galera-member.sh'))
   await inMembers('galera', ...SQL, `CREATE DATABASE IF NOT EXISTS test;
     CREATE TABLE IF NOT EXISTS test.numbers (n INT PRIMARY KEY, members INT);
@@ -72,7 +68,8 @@ lab.test('Galera: updated under writes by a published port', async t => {
   t.same(writes.faults.filter(fault => /not yet prepared|refused/.test(fault)), [],
     'nobody was led to a member that was not ready')
   const all = Array.from({ length: 3 }, () => `${writes.acknowledged}\t${writes.acknowledged - 1}\t2`)
-  const stored = () => inMembers('galera', ...SQL, 'SELECT COUNT(*), MAX(n), MIN(members) FROM test.numbers')
+  const stored = () => inMembers('galera', ...SQL,
+    'SET wsrep_sync_wait = 1; SELECT COUNT(*), MAX(n), MIN(members) FROM test.numbers')
   t.same(await stored(), all, 'each has all that was acknowledged, and never were two away')
   // One after the other: who stops last knows that it has all, and begins first. Of three at once none does.
   for (const left of [2, 1, 0]) {
@@ -82,7 +79,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
   }
   await settle('scale', 'galera=3')
   t.same(await stored(), all, 'also when all were stopped')
-  await lab.tapmesh('node1', 'service', 'rm', 'galera')
+  await lab.client('node1').removeService('galera')
 })
 
 lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t => {
@@ -94,7 +91,8 @@ lab.test(`etcd, as ${PAGE} has it: updated under writes by its name`, async t =>
   })
   t.comment(told(writes))
   await until('each member has all that was acknowledged', async () => {
-    const keys = await inMembers('etcd', 'etcdctl', 'get', 'n/', '--prefix', '--keys-only', '--consistency=s')
+    const keys = await inMembers('etcd', 'etcdctl', 'get', 'n/', '--prefix', '--keys-only', '--consistency=s',
+      '--dial-timeout=60s', '--command-timeout=60s')
     return keys.length === 3 && keys.every(text => text.match(/^n\//gm)?.length === writes.acknowledged)
   })
 })

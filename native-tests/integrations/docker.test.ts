@@ -1,13 +1,16 @@
 // Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
 // what is left when the daemon or the engine is killed.
-// May run beside another test; takes long.
 import type { TaskView } from '../../src/daemon/views.ts'
 import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilLed, untilRunning } from '../harness/services.ts'
+import { untilLed, untilSteered } from '../harness/services.ts'
+import { untilReached as untilPinged } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
+import { createNetworks, untilServing } from './set-up.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['busybox', 'curl'], files: [DOCKERD] } })
+const lab = useLab({
+  nodes: 2, peers: 'cluster', needs: { tools: ['busybox', 'curl', 'ping', 'nft', 'tar'], files: [DOCKERD] },
+})
 const [one, two] = lab.nodes.map(node => new Docker(lab, node)) as [Docker, Docker]
 const PLUGIN = '/run/docker/plugins/tapmesh.sock'
 const CREATE = ['network', 'create', '-d', 'tapmesh']
@@ -20,11 +23,11 @@ const devices = async (node = 'node1') =>
 
 /** A page, asked for inside a container. */
 const page = (docker: Docker, container: string, url: string) =>
-  docker.out('exec', container, '/usr/bin/curl', '-sS', '--fail', '--max-time', '10', `http://${url}/`)
+  docker.out('exec', container, '/usr/bin/curl', '-sS', '--fail', '--max-time', '60', `http://${url}/`)
 
 async function untilReached(docker: Docker, container: string, target: string): Promise<void> {
   await until(`${container} reaches ${target}`, async () =>
-    (await docker.run('exec', container, 'ping', '-c', '1', '-W', '1', target)).code === 0)
+    (await docker.run('exec', container, 'ping', '-c', '1', '-W', '5', target)).code === 0)
 }
 
 /** Nothing of containers is left in this host, but Docker's own bridge. */
@@ -43,7 +46,7 @@ lab.test('docker.plugin: the socket comes with the daemon', async t => {
 
 /** One call of the engine's protocol. */
 async function ask(name: string, body: object): Promise<Record<string, unknown>> {
-  return JSON.parse(await lab.out('node1', 'curl', '-s', '--max-time', '20', '--unix-socket', PLUGIN,
+  return JSON.parse(await lab.out('node1', 'curl', '-s', '--max-time', '60', '--unix-socket', PLUGIN,
     `http://plugin/${name}`, '-d', JSON.stringify(body))) as Record<string, unknown>
 }
 
@@ -54,7 +57,7 @@ async function killAnd(then: () => Promise<unknown> = async () => {}): Promise<v
 }
 
 lab.test('a daemon that is killed between two steps of the engine goes on', async t => {
-  for (const network of ['mynet', 'second']) await lab.tapmesh('node1', 'network', 'create', network)
+  await createNetworks(lab)
   const pool = 'mynet/10.0.1.0/24'
   const both = { NetworkID: 'a1'.repeat(32), EndpointID: 'b2'.repeat(32) }
   const { Address } = await ask('IpamDriver.RequestAddress', { PoolID: pool, Address: '10.0.1.50' })
@@ -67,13 +70,14 @@ lab.test('a daemon that is killed between two steps of the engine goes on', asyn
 
   // As the engine does it, in a namespace that has no name.
   const living = lab.start('node1', 'unshare', '-n', 'sh', '-c', 'echo $$ >/run/box.pid; exec sleep 1000')
+  await until('the namespace exists', async () => (await lab.run('node1', 'test', '-s', '/run/box.pid')).code === 0)
   await killAnd(() => lab.sh('node1', `pid=$(cat /run/box.pid); ip link set tmdb2b2b2b2b2b2 netns "$pid"
     nsenter -t "$pid" -n sh -ec 'ip link set tmdb2b2b2b2b2b2 name eth0; ip address add ${Address} dev eth0; ip link set eth0 up'`))
   const task = await until('the endpoint is found', async () => (await tasks()).find(({ givenNetns }) => givenNetns !== null))
   t.match(task, { name: 'container-b2b2b2b2b2b2', endpoints: [{ interface: 'eth0', address: '10.0.1.50' }] })
   await lab.bareTask('node2', 'peer', 'mynet')
-  await until('it is reached', async () => (await lab.run('node2/peer', 'ping', '-c1', '-W1', '10.0.1.50')).code === 0)
-  await lab.tapmesh('node2', 'rm', 'peer')
+  await untilPinged(lab, 'node2/peer', '10.0.1.50')
+  await lab.client('node2').removeTask('peer')
 
   // The engine takes the device back, and nobody hears of the end.
   await killAnd(() => lab.sh('node1', `nsenter -t "$(cat /run/box.pid)" -n sh -ec 'ip link set eth0 down
@@ -108,14 +112,18 @@ lab.test('a network of Docker is one of tapmesh, or is refused with the reason',
 })
 
 lab.test('containers of two nodes, services and tasks find each other', async t => {
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'hello', '--network', 'mynet', '--replicas', '2',
-    '-p', '8080:80', '--', 'tapmesh', 'whoami')
+  await lab.client('node1').createService({ name: 'hello', networks: [{ network: 'mynet' }], replicas: 2,
+    ports: [{ published: 8080, target: 80 }], command: ['tapmesh', 'whoami'] })
   await one.begin('web', 'mynet', '-p', '8081:80')
   await two.begin('far', 'mynet', '--ip', '10.0.1.77')
-  await untilRunning(lab, 'node1', 'hello', 2)
+  await untilServing(lab, 'hello', 2)
   await untilLed(lab, 'hello', 2)
   await untilReached(one, 'web', 'far')
   await untilReached(two, 'far', 'web')
+  for (const [docker, container] of [[one, 'web'], [two, 'far']] as const) {
+    await until(`${container} serves its page`, () => page(docker, container, '127.0.0.1').catch(() => null))
+  }
+  for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   t.equal(await page(one, 'web', 'far'), 'node2', 'a container of the other node, by its name')
   t.equal(await page(two, 'far', 'web'), 'node1')
   t.match(await page(one, 'web', 'hello'), /^Hostname: /m, 'a service, by its name and virtual address')
@@ -125,9 +133,12 @@ lab.test('containers of two nodes, services and tasks find each other', async t 
     add chain ip engine out { type nat hook postrouting priority 100; }
     add rule ip engine out ip saddr 172.16.0.0/12 oifname != docker_gwbridge masquerade'`)
   t.match(await page(one, 'web', '192.168.56.12:8080'), /^Hostname: /m, 'and of another one')
-  t.equal(await lab.out('client', 'curl', '-s', '--max-time', '5', 'http://192.168.56.11:8081/'), 'node1\n', 'docker run -p')
+  t.equal(await lab.out('client', 'curl', '-s', '--max-time', '60', 'http://192.168.56.11:8081/'), 'node1\n',
+    'docker run -p')
   t.match(await tasks(), { length: 2 })
   const id = await one.out('inspect', '-f', '{{.Id}}', 'web')
+  await until('the task has the labels of its container', async () =>
+    'tapmesh.container' in (await lab.task('node1', 'web')).labels)
   t.match(await lab.task('node1', 'web'), { endpoints: [{ interface: 'eth0', network: 'mynet' }], wayOut: null,
     hostname: id.slice(0, 12), labels: { 'tapmesh.container': id } })
   t.match(await lab.tapmesh('node1', 'network', 'inspect', 'mynet'), /"web"/)
@@ -157,6 +168,7 @@ lab.test('containers go on when the daemon is killed, and when the engine is', a
   await lab.daemon('node1', 'kill')
   await lab.daemon('node1', 'start')
   await untilReached(two, 'far', address)
+  await untilReached(one, 'web', 'far')
   t.equal(await page(one, 'web', 'far'), 'node2', 'names are answered, too')
   await one.stop('KILL')
   await one.start('--live-restore')
@@ -176,14 +188,16 @@ lab.test('an engine that is killed ends its containers when it starts again, and
 })
 
 lab.test('all of it goes with the containers and networks', async t => {
-  await lab.tapmesh('node1', 'service', 'rm', 'hello')
+  await lab.client('node1').removeService('hello')
   await one.out('rm', '-f', 'web')
   await two.out('rm', '-f', 'far')
   for (const docker of [one, two]) await docker.out('network', 'rm', 'mynet', 'second')
   for (const node of lab.nodes) await untilClean(node)
   for (const network of ['mynet', 'second']) {
-    await until(`${network} is in use no more`, async () => (await lab.run('node1', 'tapmesh', 'network', 'rm', network)).code === 0)
+    await until(`${network} is in use no more`, () =>
+      lab.client('node1').removeNetwork(network).then(() => true, () => false))
   }
+  await until('the tasks of the service are gone', async () => (await tasks()).length === 0)
   t.equal(await lab.out('node1', 'ls', '/run/netns'), '')
   for (const docker of [one, two]) await docker.stop()
 })

@@ -7,6 +7,7 @@ import { until } from '../harness/wait.ts'
 const UNPACKED = join(ROOT, 'node_modules', '.databases')
 const SCRIPT = join(import.meta.dirname, 'docker-engine.sh')
 const HOME = '/run/engine'
+const START_TIMEOUT_MS = 180_000
 /** What a test needs that uses this. */
 export const DOCKERD = join(UNPACKED, 'usr', 'sbin', 'dockerd')
 export const ENGINE_SOCKET = `${HOME}/docker.sock`
@@ -37,7 +38,7 @@ export class Docker {
     await until(`Docker's engine answers in ${this.#node}`, async () => {
       if (hasEnded) throw new Error(await this.#lab.out(this.#node, 'tail', '-n', '20', `${HOME}/log`))
       return (await this.run('version')).code === 0
-    }, 60_000)
+    }, START_TIMEOUT_MS)
   }
 
   async stop(signal: 'TERM' | 'KILL' = 'TERM'): Promise<void> {

@@ -1,14 +1,15 @@
 // Containers of other engines in networks of tapmesh: a namespace that somebody else has made, the plugins called by
 // hand as engines call them, and podman with CNI.
-// May run beside another test.
+import { isDeepStrictEqual } from 'node:util'
+import type { Test } from 'tap'
 import type { TaskView } from '../../src/daemon/views.ts'
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { ROOT, SOCKET, useLab } from '../harness/lab.ts'
-import { untilRunning } from '../harness/services.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { settled, until } from '../harness/wait.ts'
+import { createNetworks, untilServing } from './set-up.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', registry: true, needs: { tools: ['podman', 'busybox', 'ping', 'curl', 'nft'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['podman', 'busybox', 'ping', 'curl', 'nft'] } })
 const NODE = 'node1'
 const BOX = 'b0c5'.repeat(16)
 
@@ -23,9 +24,16 @@ async function stateOf(node: string): Promise<KernelState> {
     mounts: state.mounts.toSorted() }
 }
 
+/** The daemon cleans up asynchronously, and runs short-lived programs of its own. */
+async function checkNothingIsLeft(t: Test): Promise<void> {
+  let state = before
+  await until('the node is as it was', async () => isDeepStrictEqual(state = await stateOf(NODE), before))
+    .finally(() => t.same(state, before))
+}
+
 /** POST /v1/tasks */
 async function run(body: object): Promise<{ status: string; view: TaskView & { error: { message: string } } }> {
-  const text = await lab.out(NODE, 'curl', '-s', '--max-time', '20', '--unix-socket', SOCKET, '-w', '\n%{http_code}',
+  const text = await lab.out(NODE, 'curl', '-s', '--max-time', '60', '--unix-socket', SOCKET, '-w', '\n%{http_code}',
     'http://tapmesh/v1/tasks', '-d', JSON.stringify(body))
   const at = text.lastIndexOf('\n')
   return { status: text.slice(at + 1), view: JSON.parse(text.slice(0, at)) }
@@ -43,6 +51,13 @@ const cni = (command: string, env: Record<string, string> = {}, conf: object = {
   plugin({ CNI_COMMAND: command, CNI_CONTAINERID: BOX, CNI_NETNS: '/run/netns/hand', CNI_IFNAME: 'eth0', ...env },
     { ...CONF, ...conf })
 
+const taskNames = async (): Promise<string[]> => (await lab.client(NODE).tasks()).map(({ name }) => name)
+
+/** Names travel between nodes by gossip. */
+const untilResolved = (where: string, name: string, answer: RegExp): Promise<boolean> =>
+  until(`${where} resolves ${name}`, async () =>
+    answer.test((await lab.run(where, 'busybox', 'nslookup', name, '127.0.0.11')).stdout))
+
 const devicesIn = async (netns: string): Promise<string[]> =>
   (JSON.parse(await lab.out(NODE, 'ip', '-n', netns, '-j', 'link')) as { ifname: string }[]).map(one => one.ifname)
 
@@ -53,18 +68,19 @@ async function isLeft(netns: string): Promise<boolean> {
 }
 
 lab.test('a network with a service and a task on the other node', async t => {
-  for (const network of ['mynet', 'second']) await lab.tapmesh(NODE, 'network', 'create', network)
-  await lab.tapmesh(NODE, 'service', 'create', '-d', '--name', 'hello', '--network', 'mynet', '--replicas', '2',
-    '--constraint', 'node.hostname==node2', '--', 'tapmesh', 'whoami')
-  await untilRunning(lab, NODE, 'hello', 2)
+  await createNetworks(lab)
+  await lab.client(NODE).createService({ name: 'hello', networks: [{ network: 'mynet' }], replicas: 2,
+    constraints: ['node.hostname==node2'], command: ['tapmesh', 'whoami'] })
+  await untilServing(lab, 'hello', 2)
   await lab.bareTask('node2', 'far', 'mynet')
   await lab.sh(NODE, 'for name in hand other; do ip netns add $name; done')
-  before = await stateOf(NODE)
+  before = await settled('the state of the node', () => stateOf(NODE))
   t.ok(before.namespaces.includes('hand'))
 })
 
 lab.test('a task gives its networks to a namespace that somebody else has made', async t => {
-  const living = lab.start(NODE, 'ip', 'netns', 'exec', 'hand', 'sleep', '1000')
+  const living = lab.start(NODE, 'ip', 'netns', 'exec', 'hand', 'sh', '-c', 'echo in; exec sleep 1000')
+  await until('a process is in the namespace', () => living.stdout !== '')
   const { status, view } = await run({ name: 'guest', netns: '/run/netns/hand',
     networks: [{ network: 'mynet', address: '10.0.1.77', interface: 'net0' }, { network: 'second' }] })
   t.equal(status, '201', JSON.stringify(view))
@@ -72,14 +88,14 @@ lab.test('a task gives its networks to a namespace that somebody else has made',
   t.same(await devicesIn('hand'), ['lo', 'net0', 'eth2', 'tm-out'])
   await untilReached(lab, `${NODE}/guest`, (await lab.task('node2', 'far')).endpoints[0]!.address)
   await untilReached(lab, 'node2/far', '10.0.1.77')
-  t.match(await lab.out(`${NODE}/guest`, 'busybox', 'nslookup', 'far', '127.0.0.11'), /Name:\s+far/)
+  await untilResolved(`${NODE}/guest`, 'far', /Name:\s+far/)
 
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
   await untilReached(lab, 'node2/far', '10.0.1.77')
   t.equal((await lab.task(NODE, 'guest')).id, view.id)
 
-  await lab.tapmesh(NODE, 'rm', 'guest')
+  await lab.client(NODE).removeTask('guest')
   t.ok(await isLeft('hand'))
   t.match(await lab.out(NODE, 'ip', 'netns', 'pids', 'hand'), /^\d+\n$/, 'who lives there lives on')
   await living.stop()
@@ -104,8 +120,8 @@ lab.test('what is no namespace for a task is refused, and nothing changes', asyn
   }
   t.same(await devicesIn('hand'), ['lo', 'eth0'])
   await lab.sh(NODE, 'ip -n hand link del eth0')
-  await lab.tapmesh(NODE, 'rm', 'far')
-  t.same(await stateOf(NODE), before)
+  await lab.client(NODE).removeTask('far')
+  await checkNothingIsLeft(t)
 })
 
 lab.test('a task ends with the namespace that it was given', async t => {
@@ -119,13 +135,13 @@ lab.test('a task ends with the namespace that it was given', async t => {
     return task.state === 'exited' && task
   })
   t.equal(error, 'the network namespace /run/netns/short is gone')
-  await lab.tapmesh(NODE, 'rm', 'kept')
+  await lab.client(NODE).removeTask('kept')
 
   await lab.sh(NODE, 'ip netns add short')
   await run({ name: 'brief', netns: '/run/netns/short', networks: [{ network: 'mynet' }], remove: true })
   await lab.sh(NODE, 'ip netns del short')
-  await until('the task is gone', async () => (await lab.run(NODE, 'tapmesh', 'inspect', 'brief')).code !== 0)
-  t.same(await stateOf(NODE), before)
+  await until('the task is gone', async () => (await taskNames()).every(name => name !== 'brief'))
+  await checkNothingIsLeft(t)
 })
 
 lab.test('CNI: each call may come twice, in any order, and for what is gone', async t => {
@@ -138,7 +154,7 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.same(await cni('ADD'), first)
   t.same(await cni('CHECK', {}, { prevResult: first.answer }), { code: 0, answer: null })
   await untilReached(lab, 'node2/far', '10.0.1.99')
-  t.match(await lab.out('node2/far', 'busybox', 'nslookup', 'box', '127.0.0.11'), '10.0.1.99')
+  await untilResolved('node2/far', 'box', /10\.0\.1\.99/)
 
   t.match(await cni('ADD', { CNI_IFNAME: 'eth1' }, { network: 'second', cniVersion: '0.4.0' }),
     { code: 0, answer: { cniVersion: '0.4.0', ips: [{ version: '4' }] } })
@@ -156,7 +172,7 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.same(await cni('GC', {}, { 'cni.dev/valid-attachments': [] }), { code: 0, answer: null })
   t.ok(await isLeft('other'))
   for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_NETNS: '' }), { code: 0, answer: null })
-  t.same(await stateOf(NODE), before)
+  await checkNothingIsLeft(t)
 })
 
 lab.test('netavark: create, setup and teardown', async t => {
@@ -176,25 +192,25 @@ lab.test('netavark: create, setup and teardown', async t => {
   for (const _ of ['once', 'again']) {
     t.same(await plugin({}, asked, 'teardown', '/run/netns/hand'), { code: 0, answer: null })
   }
-  t.same(await stateOf(NODE), before)
+  await checkNothingIsLeft(t)
 })
 
 /** podman with a store of its own, and the plugin where it looks for plugins. */
-const PODMAN = ['env', 'CONTAINERS_CONF=/run/engine/containers.conf', 'podman', '--log-level', 'error',
-  '--root', '/var/lib/tapmesh/engine', '--runroot', '/run/engine/podman', '--cgroup-manager', 'cgroupfs']
-const SETUP = `mkdir -p /run/engine/plugins /run/engine/net.d /run/engine/box/bin
-ln -s "$(command -v tapmesh-plugin)" /run/engine/plugins/tapmesh
-echo '{"cniVersion":"1.0.0","name":"mynet","plugins":[{"type":"tapmesh"}]}' >/run/engine/net.d/mynet.conflist
-cat >/run/engine/containers.conf <<TOML
+const PODMAN = ['env', 'CONTAINERS_CONF=/run/pods/containers.conf', 'podman', '--log-level', 'error',
+  '--root', '/var/lib/tapmesh/engine', '--runroot', '/run/pods/podman', '--cgroup-manager', 'cgroupfs']
+const SETUP = `mkdir -p /run/pods/plugins /run/pods/net.d /run/pods/box/bin
+ln -s "$(command -v tapmesh-plugin)" /run/pods/plugins/tapmesh
+echo '{"cniVersion":"1.0.0","name":"mynet","plugins":[{"type":"tapmesh"}]}' >/run/pods/net.d/mynet.conflist
+cat >/run/pods/containers.conf <<TOML
 [network]
 network_backend = "cni"
-cni_plugin_dirs = ["/run/engine/plugins"]
-network_config_dir = "/run/engine/net.d"
+cni_plugin_dirs = ["/run/pods/plugins"]
+network_config_dir = "/run/pods/net.d"
 TOML
-cp "$(command -v busybox)" /run/engine/box/bin
-for name in sleep ping; do ln -s busybox /run/engine/box/bin/$name; done
-ln -s usr/lib usr/lib64 /run/engine/box # with the machine's /usr in it, the container has curl
-tar -C /run/engine/box -cf /run/engine/box.tar .`
+cp "$(command -v busybox)" /run/pods/box/bin
+for name in sleep ping; do ln -s busybox /run/pods/box/bin/$name; done
+ln -s usr/lib usr/lib64 /run/pods/box # with the machine's /usr in it, the container has curl
+tar -C /run/pods/box -cf /run/pods/box.tar .`
 
 lab.test('podman: a container finds tasks and services, and they find it, also after a new daemon', async t => {
   const podman = (...words: string[]) => lab.out(NODE, ...PODMAN, ...words)
@@ -202,14 +218,16 @@ lab.test('podman: a container finds tasks and services, and they find it, also a
     '--cgroups=disabled', '--pull=never', '-v', '/usr:/usr:ro', ...words, 'localhost/box', '/bin/sleep', '1000')
   t.match(await lab.out(NODE, 'sh', '-c', 'command -v tapmesh-plugin'), ROOT)
   await lab.sh(NODE, SETUP)
-  await podman('import', '/run/engine/box.tar', 'localhost/box')
+  await podman('import', '/run/pods/box.tar', 'localhost/box')
   await start('box', '--ip', '10.0.1.97')
   await start('crate')
   const look = async (): Promise<void> => {
     await untilReached(lab, 'node2/far', '10.0.1.97')
-    await podman('exec', 'box', '/bin/ping', '-c1', '-W5', 'crate')
-    await podman('exec', 'crate', '/bin/ping', '-c1', '-W5', 'far')
-    t.match(await podman('exec', 'box', '/usr/bin/curl', '-sS', '--max-time', '10', 'http://hello/'), /^Hostname: /m)
+    for (const [from, to] of [['box', 'crate'], ['crate', 'far']] as const) {
+      await until(`${from} reaches ${to}`, async () =>
+        (await lab.run(NODE, ...PODMAN, 'exec', from, '/bin/ping', '-c1', '-W5', to)).code === 0)
+    }
+    t.match(await podman('exec', 'box', '/usr/bin/curl', '-sS', '--max-time', '60', 'http://hello/'), /^Hostname: /m)
   }
   await look()
   await lab.daemon(NODE, 'restart')
@@ -217,5 +235,6 @@ lab.test('podman: a container finds tasks and services, and they find it, also a
   await podman('rm', '--force', '--time', '0', 'box', 'crate')
   t.same((await stateOf(NODE)).namespaces, before.namespaces)
   t.same((await stateOf(NODE)).devices, before.devices)
-  t.notMatch(await lab.tapmesh(NODE, 'ps'), /box|crate/)
+  t.notMatch((await taskNames()).join(), /box|crate/)
+  await lab.sh(NODE, 'for name in hand other; do ip netns del $name; done')
 })

@@ -14,8 +14,10 @@ if ! getent ahostsv4 tasks.galera >/dev/null; then
     new=--wsrep-new-cluster
   fi
 fi
+# A member that is starved of CPU must not be evicted. One that stops tells the others.
+timeouts='evs.suspect_timeout=PT1M;evs.inactive_timeout=PT2M;gmcast.peer_timeout=PT30S'
 exec mariadbd --no-defaults --user=mysql --datadir="$data" --tmpdir="$data" --socket="$data/socket" \
   --bind-address=0.0.0.0 --skip-name-resolve --binlog-format=ROW --innodb-autoinc-lock-mode=2 \
   --innodb-log-file-size=16M --wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so \
-  --wsrep-provider-options=gcache.size=16M \
+  --wsrep-provider-options="gcache.size=16M;$timeouts" \
   --wsrep-cluster-address=gcomm://galera-1,galera-2,galera-3 $new

@@ -1,22 +1,17 @@
 // Our node among members that are not ours: two processes of HashiCorp's memberlist, as Debian has
 // it, each in a network namespace of its own. In the clear, sealed, packed and not.
-// May run beside another test; takes long.
 import { randomBytes } from 'node:crypto'
 import t from 'tap'
 import type { Test } from 'tap'
 import { GossipNet } from '../harness/gossip/net.ts'
 import {
-  buildMemberlistPeer, GossipProcess, goMember, ourMember, type GossipOptions,
+  buildMemberlistPeer, GO_NEEDS, GossipProcess, goMember, ourMember, type GossipOptions,
 } from '../harness/gossip/process.ts'
 import { lacking } from '../harness/needs.ts'
 import { until } from '../harness/wait.ts'
 
 const PORT = 7946
-const GO_SOURCES = '/usr/share/gocode/src/github.com/hashicorp/memberlist/memberlist.go'
-const skip = lacking({ tools: ['ip', 'go'], files: [GO_SOURCES] })
-/** memberlist's own processes need about 6 s at this size, and 12 s when it goes badly. */
-const DEATH_MS = 30_000
-const LEAVE_MS = 2500
+const skip = lacking(GO_NEEDS)
 /** More than a datagram holds, and more than the kernel takes at once. */
 const LARGE_OCTETS = 300_000
 const ROTATION_MESSAGES = 40
@@ -36,6 +31,9 @@ const settings: readonly Setting[] = [
 const net = new GossipNet(3)
 const running = new Set<GossipProcess>()
 const at = (host: number) => `${net.address(host)}:${PORT}`
+
+/** Failure detection is slower than by default, but not much: the tests wait for members to be declared dead. */
+const placeOf = (host: number) => ({ host: net.address(host), port: PORT, 'failure-detection-multiplier': 2 })
 
 function start(name: string, host: number, words: readonly string[]): GossipProcess {
   const member = new GossipProcess(name, net.words(host, words))
@@ -76,7 +74,7 @@ t.teardown(async () => {
 for (const { go, keys, name } of settings) {
   t.test(name, { skip }, async test => {
     const program = await buildMemberlistPeer()
-    const here = (host: number) => ({ host: net.address(host), port: PORT, keys })
+    const here = (host: number) => ({ ...placeOf(host), keys })
     const ours = start('ours', 0, ourMember({ name: 'ours', meta: 'first', ...here(0) }))
     const [go1, go2] = [1, 2].map(host => start(`go${host}`, host,
       goMember(program, { name: `go${host}`, meta: `meta of go${host}`, ...go, ...here(host) })))
@@ -169,9 +167,7 @@ function rotated({ events }: GossipProcess): number {
 async function part(
   test: Test, ours: GossipProcess, go1: GossipProcess, go2: GossipProcess,
 ): Promise<void> {
-  const doubted = [ours, go1, go2].flatMap(({ events }) =>
-    events.filter(({ event, state }) => event === 'member' && state !== 'alive'))
-  test.same(doubted, [], 'nobody was taken for dead')
+  test.same([ours, go1, go2].flatMap(member => member.departures()), [], 'nobody was taken for dead')
 
   await go2.ask({ do: 'leave' })
   await Promise.all([ours.sees('go2', 'left'), go1.sees('go2', 'gone')])
@@ -180,17 +176,17 @@ async function part(
 
   await kill(go1)
   const startedMs = performance.now()
-  await ours.sees('go1', 'dead', DEATH_MS)
+  await ours.sees('go1', 'dead')
   test.comment(`a killed memberlist is dead after ${Math.round(performance.now() - startedMs)} ms`)
   test.equal((await ours.members()).length, 1)
 }
 
 t.test('a memberlist sees our node fail, come back, and leave', { skip }, async test => {
   const program = await buildMemberlistPeer()
-  const here = (host: number) => ({ host: net.address(host), port: PORT, keys: KEY })
+  const here = (host: number) => ({ ...placeOf(host), keys: KEY })
   const startOurs = () => start('ours', 0, ourMember({ name: 'ours', ...here(0) }))
   const [go1, go2] = [1, 2].map(host =>
-    start(`go${host}`, host, goMember(program, { name: `go${host}`, ...here(host) })))
+    start(`go${host}`, host, goMember(program, { name: `go${host}`, log: true, ...here(host) })))
   if (go1 === undefined || go2 === undefined) return
   const first = startOurs()
   await Promise.all([first, go1, go2].map(member => member.ready()))
@@ -200,8 +196,12 @@ t.test('a memberlist sees our node fail, come back, and leave', { skip }, async 
 
   await kill(first)
   const startedMs = performance.now()
-  await Promise.all([go1, go2].map(go => go.sees('ours', 'gone', DEATH_MS)))
+  await Promise.all([go1, go2].map(go => go.sees('ours', 'gone')))
   test.comment(`our killed node is dead after ${Math.round(performance.now() - startedMs)} ms`)
+
+  // memberlist reports a member that left and one that failed alike; only its log tells them apart.
+  const failures = () => `${go1.stderr}${go2.stderr}`.match(/Marking ours as failed/g)?.length ?? 0
+  await until('memberlist logs the failure', () => failures() > 0)
 
   // It knows nothing any more, and memberlist has its death on record.
   const second = startOurs()
@@ -211,22 +211,24 @@ t.test('a memberlist sees our node fail, come back, and leave', { skip }, async 
   await agree([second, go1, go2])
   test.equal(sum(await second.refused()), 0, 'nothing was refused')
 
+  const failuresBefore = failures()
   await second.ask({ do: 'leave' })
-  // Nobody can be found dead as soon as that.
-  await Promise.all([go1, go2].map(go => go.sees('ours', 'gone', LEAVE_MS)))
+  await Promise.all([go1, go2].map(go => go.sees('ours', 'gone')))
+  await Promise.all([go1, go2].map(kill))
+  test.equal(failures(), failuresBefore, 'it left, and was not declared dead')
 })
 
 t.test('a memberlist with another key stays outside, and is told of once', { skip }, async test => {
   const program = await buildMemberlistPeer()
-  const here = (host: number) => ({ host: net.address(host), port: PORT })
-  const ours = start('ours', 0, ourMember({ name: 'ours', ...here(0), keys: KEY }))
+  const ours = start('ours', 0, ourMember({ name: 'ours', ...placeOf(0), keys: KEY }))
   const strangers = [NEXT_KEY, ''].map((keys, i) =>
-    start(`go${i}`, i + 1, goMember(program, { name: `go${i}`, ...here(i + 1), keys })))
+    start(`go${i}`, i + 1, goMember(program, { name: `go${i}`, ...placeOf(i + 1), keys })))
   await Promise.all([ours, ...strangers].map(member => member.ready()))
   for (const [i, reason] of ['no-key-fits', 'not-sealed'].entries()) {
     const stranger = strangers[i]!
     await test.rejects(stranger.ask({ do: 'join', seeds: [at(0)] }))
     await test.rejects(stranger.ask({ do: 'join', seeds: [at(0)] }))
+    await ours.event('refusal', ({ host }) => host === net.address(i + 1))
     const refusals = ours.events.filter(({ event, host }) =>
       event === 'refusal' && host === net.address(i + 1))
     test.match(refusals, [{ reason }])

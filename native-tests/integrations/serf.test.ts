@@ -1,6 +1,5 @@
 // Our node among two agents of Serf, as Debian has it: a program with its own ideas of what travels
 // in memberlist's user messages, metadata and states, and that is used elsewhere.
-// May run beside another test; takes long.
 import t from 'tap'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
@@ -9,13 +8,12 @@ import { GossipNet } from '../harness/gossip/net.ts'
 import { GossipProcess, ourMember } from '../harness/gossip/process.ts'
 import { lacking } from '../harness/needs.ts'
 import { Running } from '../harness/running.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 
 const PORT = 7946
 /** Of each agent's RPC, in its own namespace. */
 const RPC = '127.0.0.1:7373'
 const skip = lacking({ tools: ['ip', 'serf'] })
-const DEATH_MS = 30_000
 
 const KEY = '00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff'
 const NEXT_KEY = 'ffeeddccbbaa99887766554433221100ffeeddccbbaa99887766554433221100'
@@ -53,6 +51,7 @@ function startAgent(name: string, key: string): Running {
 function startOurs(keys: string): GossipProcess {
   const member = new GossipProcess('ours', net.words(0, ourMember({
     name: 'ours', host: net.address(0), port: PORT, keys, meta: 'web', delegate: DELEGATE,
+    'failure-detection-multiplier': 2,
   })))
   ours.add(member)
   return member
@@ -61,7 +60,7 @@ function startOurs(keys: string): GossipProcess {
 /** What an agent answers to a command of Serf. */
 async function serf(agent: string, command: string, ...words: string[]): Promise<string> {
   const { code, stderr, stdout } = await exec(
-    net.words(hostOf(agent), ['serf', command, `-rpc-addr=${RPC}`, ...words]))
+    net.words(hostOf(agent), ['serf', command, `-rpc-addr=${RPC}`, ...words]), DEADLINE_MS)
   if (code !== 0) throw new Error(`serf ${command}: ${stdout} ${stderr}`)
   return stdout
 }
@@ -74,7 +73,7 @@ async function membersOf(agent: string): Promise<SerfMember[]> {
 /** Waits until an agent says this of a member. */
 async function said(agent: string, name: string, status: string): Promise<void> {
   await until(`${agent} says that ${name} is ${status}`, async () =>
-    (await membersOf(agent)).find(member => member.name === name)?.status === status, DEATH_MS)
+    (await membersOf(agent)).find(member => member.name === name)?.status === status)
 }
 
 const hexOf = (type: number, fields: [string, string | number | boolean | Uint8Array][]) =>
@@ -128,7 +127,11 @@ async function together(test: Test, member: GossipProcess): Promise<void> {
       { name: 'serf2', addr: at(2) },
     ])
   }
-  test.match(await member.members(), [
+  const members = await until('our node has three live members', async () => {
+    const list = await member.members()
+    return list.filter(({ state }) => state === 'alive').length === 3 && list
+  })
+  test.match(members, [
     { name: 'ours', address: at(0), state: 'alive' },
     { name: 'serf1', address: at(1), state: 'alive' },
     { name: 'serf2', address: at(2), state: 'alive' },
@@ -159,11 +162,12 @@ async function talk(test: Test, member: GossipProcess): Promise<void> {
 
 /** Serf asks all members to change keys, and counts who did: its own two, since ours does not. */
 async function rotate(test: Test, member: GossipProcess): Promise<void> {
-  const change = async (word: string, key: string) => {
+  // Serf counts only the responses of a fixed period, which a busy agent can miss. The commands are idempotent.
+  const change = (word: string, key: string) => until(`both agents confirm "keys -${word}"`, async () => {
     const { stdout } = await exec(
-      net.words(1, ['serf', 'keys', `-rpc-addr=${RPC}`, `-${word}=${base64(key)}`]))
-    test.match(stdout, '2/3 nodes reported success', word)
-  }
+      net.words(1, ['serf', 'keys', `-rpc-addr=${RPC}`, `-${word}=${base64(key)}`]), DEADLINE_MS)
+    return stdout.includes('2/3 nodes reported success')
+  })
   await member.ask({ do: 'keys', all: [KEY, NEXT_KEY], primary: KEY })
   await change('install', NEXT_KEY)
   await change('use', NEXT_KEY)
@@ -172,14 +176,13 @@ async function rotate(test: Test, member: GossipProcess): Promise<void> {
   await member.ask({ do: 'keys', all: [NEXT_KEY], primary: NEXT_KEY })
   await serf('serf2', 'event', 'rotated')
   await member.event('user', ({ text }) => String(text).includes('rotated'))
-  const gone = member.events.filter(({ event, state }) => event === 'member' && state !== 'alive')
-  test.same(gone, [], 'nobody was taken for dead')
+  test.same(member.departures(), [], 'nobody was taken for dead')
 }
 
 async function fail(test: Test, member: GossipProcess, key: string): Promise<void> {
   const serf2 = agents.get('serf2')
   await serf2?.stop('SIGKILL')
-  await Promise.all([member.sees('serf2', 'dead', DEATH_MS), said('serf1', 'serf2', 'failed')])
+  await Promise.all([member.sees('serf2', 'dead'), said('serf1', 'serf2', 'failed')])
   await member.kill()
   await said('serf1', 'ours', 'failed')
 

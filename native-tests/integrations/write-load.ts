@@ -12,7 +12,7 @@ const CONNECTIONS_MAX = 8
 const TICK_MS = 100
 const TIMEOUT_MS = 10_000
 /** How long it may take until what has failed is acknowledged, too. */
-const LAST_MS = 60_000
+const LAST_MS = 180_000
 
 export type Writes = {
   /** All numbers below this one. */

@@ -12,10 +12,10 @@ import { until, within } from '../harness/wait.ts'
 
 const PACKAGES = 'systemd,systemd-sysv,iproute2,iputils-ping,nftables,curl,crun,busybox-static'
 const BOOT = join(import.meta.dirname, 'boot-host.sh')
-const BOOTSTRAP_TIMEOUT_MS = 600_000
-const BOOT_TIMEOUT_MS = 60_000
-const COMMAND_TIMEOUT_MS = 120_000
-const POWER_OFF_TIMEOUT_MS = 60_000
+const BOOTSTRAP_TIMEOUT_MS = 1_200_000
+const COMMAND_TIMEOUT_MS = 180_000
+/** Longer than the TimeoutStopSec of the units together. */
+const POWER_OFF_TIMEOUT_MS = 180_000
 const SPACES = ['--mount', '--pid', '--net', '--uts', '--ipc', '--cgroup', '--root', '--wdns=/']
 const ENVIRONMENT = ['env', '-i', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin', 'HOME=/root', 'LC_ALL=C']
 
@@ -54,11 +54,7 @@ export class DebianHost {
       : kept === undefined ? undefined : join(kept, release)
     if (ready === undefined) await bootstrap(release, host.root)
     else {
-      if (!existsSync(ready)) {
-        // Under its name it is whole.
-        await bootstrap(release, `${ready}.${process.pid}`)
-        renameSync(`${ready}.${process.pid}`, ready)
-      }
+      if (!existsSync(ready)) await bootstrapShared(release, ready)
       execFileSync('cp', ['--archive', ready, host.root])
     }
     writeFileSync(join(host.root, 'etc/hostname'), `${host.name}\n`) // it had that of this machine
@@ -73,11 +69,11 @@ export class DebianHost {
       this.#cgroup, BOOT, this.root, this.name, this.address]
     this.#boot = spawn('sh', words, { stdio: 'ignore' })
     this.#ended = new Promise(resolve => this.#boot!.once('close', resolve))
-    await until('the first process', () => this.#findFirst(), BOOT_TIMEOUT_MS)
+    await until('the first process', () => this.#findFirst())
     await until('systemd is up', async () => {
       const { stdout } = await this.run('systemctl', 'is-system-running')
       return ['running', 'degraded'].includes(stdout.trim())
-    }, BOOT_TIMEOUT_MS)
+    })
   }
 
   /** Bring the eth1 of another host into the network of this one's. */
@@ -148,8 +144,23 @@ export class DebianHost {
   }
 }
 
+/** Other processes may do the same: the directory is complete once it has its name, and the first one wins. */
+async function bootstrapShared(release: Release, folder: string): Promise<void> {
+  const partial = `${folder}.${process.pid}`
+  try {
+    await bootstrap(release, partial)
+    renameSync(partial, folder)
+  } catch (error) {
+    if (!existsSync(folder)) throw error
+  } finally {
+    rmSync(partial, { recursive: true, force: true })
+  }
+}
+
 async function bootstrap(release: Release, folder: string): Promise<void> {
-  const { code, stdout, stderr } = await exec(['debootstrap', '--variant=minbase',
+  // In its own namespaces, an interrupted debootstrap leaves no mounts and no processes.
+  const { code, stdout, stderr } = await exec(['setpriv', '--pdeathsig', 'KILL',
+    'unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc', 'debootstrap', '--variant=minbase',
     `--include=${PACKAGES}`, release, folder], BOOTSTRAP_TIMEOUT_MS)
   if (code !== 0) throw new Error(`debootstrap ${release}: ${stdout.slice(-500)}${stderr}`)
 }

@@ -1,6 +1,5 @@
 // What npm installs from a git address: a branch of built files, in a project and for everybody; and
 // the types and errors that a program of that project sees.
-// May run beside another test; takes long.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,7 +15,6 @@ const address = `git+file://${repository}#release`
 const inProject = join(project, 'node_modules', '.bin', 'tapmesh')
 const lab = useLab({ nodes: 2, daemons: false, needs: { tools: ['npm', 'git', 'ping', 'curl'] } })
 
-t.setTimeout(800_000)
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 lab.test('a branch of built files is made, and once only', async t => {

@@ -26,9 +26,8 @@ export async function mainJob(t: Test, first: InstalledHost, second: InstalledHo
   await one('run', '-d', '--name', 'asker', '--network', NETWORK, '--', 'sleep', '1000')
   await two('run', '-d', '--name', 'web', '--network', NETWORK, '--', second.command, 'whoami')
   const [ip = ''] = /\b10\.\d+\.\d+\.\d+/.exec(await two('inspect', 'web')) ?? []
-  await until('the page is there', () =>
-    one('exec', 'asker', '--', 'curl', '-s', '--max-time', '2', `http://${ip}/`).catch(() => false))
-  t.match(await one('exec', 'asker', '--', 'ping', '-c2', '-i0.2', '-W5', ip), ' 0% packet loss')
-  t.match(await one('exec', 'asker', '--', 'curl', '-s', '--max-time', '10', `http://${ip}/`),
-    `IP: ${ip}\n`)
+  const page = await until('the page is there', () =>
+    one('exec', 'asker', '--', 'curl', '-s', '--max-time', '10', `http://${ip}/`).catch(() => null))
+  t.match(await one('exec', 'asker', '--', 'ping', '-c1', '-W60', ip), ' 0% packet loss')
+  t.match(page, `IP: ${ip}\n`)
 }

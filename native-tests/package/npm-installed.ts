@@ -7,8 +7,7 @@ import { until } from '../harness/wait.ts'
 
 export const ROOT = join(import.meta.dirname, '..', '..')
 /** npm fetches 60 MB, of which nearly all is Node. */
-const TIMEOUT_MS = 400_000
-const START_TIMEOUT_MS = 60_000
+const TIMEOUT_MS = 600_000
 
 /** A command as it runs without what tap adds to every Node that a test starts. */
 export function plain(...command: string[]): Promise<ExecResult> {
@@ -24,6 +23,6 @@ export async function startInstalled(lab: Lab, node: string, command: string):
     throw new Error(`the daemon of ${node} ended (${code}): ${running.stdout}${running.stderr}`)
   })
   await Promise.race([early, until(`the daemon of ${node} answers`, () =>
-    host.out(command, 'status').catch(() => false), START_TIMEOUT_MS)])
+    lab.status(node).catch(() => false))])
   return host
 }

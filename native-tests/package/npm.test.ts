@@ -1,11 +1,13 @@
 // The package for npm: made, installed as a person would, and running the main job from where npm
 // has put it.
-// May run beside another test; takes long.
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync, cpSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { useLab } from '../harness/lab.ts'
+import { testSupportIn } from './contents.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
 import { until } from '../harness/wait.ts'
@@ -14,10 +16,9 @@ const folder = mkdtempSync(join(tmpdir(), 'tapmesh-npm-'))
 const command = join(folder, 'bin', 'tapmesh')
 const lab = useLab({
   nodes: 2, daemons: false,
-  needs: { tools: ['npm', 'ping', 'curl'], cap: true, rawSocket: true },
+  needs: { tools: ['npm', 'tar', 'ping', 'curl'], cap: true, rawSocket: true },
 })
 
-t.setTimeout(800_000)
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 lab.test('made: JavaScript and types, without tests', async t => {
@@ -30,15 +31,21 @@ lab.test('made: JavaScript and types, without tests', async t => {
     'node_modules/cap/build/Release/cap.node',
     'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)
   t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), [])
+  t.same(testSupportIn(files), [], 'no tests, kits or fakes')
 })
 
 lab.test('where npm fails, its own words are shown', async t => {
-  const full = join(folder, 'full')
-  writeFileSync(full, '')
+  // A copy of the script that does not build the files a second time.
+  const scripts = join(folder, 'copy', 'scripts')
+  for (const name of ['package', 'package.d']) {
+    cpSync(join(ROOT, 'scripts', name), join(scripts, name), { recursive: true })
+  }
+  appendFileSync(join(scripts, 'package.d', 'npm'), 'put_npm_tree() { :; }\n')
+  symlinkSync(join(ROOT, 'node_modules'), join(scripts, '..', 'node_modules'))
   const bin = join(folder, 'npm')
   writeFileSync(bin, '#!/bin/sh\necho "npm error ENOSPC" >&2\nexit 1\n', { mode: 0o755 })
   const made = await plain('env', `PATH=${folder}:${process.env['PATH']}`,
-    join(ROOT, 'scripts', 'package'), 'npm', '--out', folder)
+    join(scripts, 'package'), 'npm', '--out', folder)
   rmSync(bin)
   t.match(made, { code: 1, stderr: 'npm error ENOSPC\npackage: npm pack failed, see above\n' })
 })
@@ -46,7 +53,7 @@ lab.test('where npm fails, its own words are shown', async t => {
 lab.test('JavaScript made in the tree leaves the packages there alone', async t => {
   const tree = join(folder, 'dist')
   await plain('mkdir', '-p', join(tree, 'packages', 'kept'), join(tree, 'old'))
-  const node = ['node', '--disable-warning=ExperimentalWarning']
+  const node = [process.execPath, '--disable-warning=ExperimentalWarning']
   const made = await plain(...node, join(ROOT, 'scripts/package.d/javascript.ts'), tree)
   t.equal(made.code, 0, made.stderr)
   t.ok(existsSync(join(tree, 'packages', 'kept')))
@@ -68,7 +75,7 @@ lab.test('two nodes: tasks reach each other, paths are probed, packets are captu
     lab.nodes.map(node => startInstalled(lab, node, command)))
   await mainJob(t, first!, second!, '192.168.56.11')
   await until('the path is measured', async () =>
-    (await first!.out(command, 'ping', '-c1', 'node2')).includes('Path MTU: 1500 octets'))
+    (await lab.run('node1', command, 'ping', '-c1', 'node2')).stdout.includes('Path MTU: 1500 octets'))
   const captured = second!.out(command, 'capture', '-c', '3')
   let isOver = false
   captured.finally(() => { isOver = true }).catch(() => {})

@@ -1,25 +1,33 @@
 // The lab on real machines, as far as it can be looked at without them; and its checks, which run
 // on the namespace lab as they run there.
-// May run beside another test.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import { Lab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
+import { Running } from '../harness/running.ts'
+import { until } from '../harness/wait.ts'
+import { FakeHypervisor } from './fake-hypervisor.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const CHECKS = 10
-const TIMEOUT_MS = 180_000
+const TIMEOUT_MS = 900_000
 const folder = mkdtempSync(join(tmpdir(), 'tapmesh-vagrant-'))
-const lab = new Lab({ nodes: 3, peers: 'cluster' })
+// The smoke test waits for a node to be declared dead.
+const lab = new Lab({
+  nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 2 }, needs: { tools: ['ping', 'curl', 'tcpdump'] },
+})
 
-t.setTimeout(300_000)
+// The Vagrantfile creates dist/packages beside itself.
+const project = join(folder, 'project')
+for (const path of ['Vagrantfile', 'vagrant']) cpSync(join(ROOT, path), join(project, path), { recursive: true })
+
 t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 
 function vagrant(words: string[], ...settings: string[]): Promise<ExecResult> {
-  return exec(['env', '-u', 'NODE_OPTIONS', '-C', ROOT, `VAGRANT_HOME=${folder}`,
+  return exec(['env', '-u', 'NODE_OPTIONS', '-C', project, `VAGRANT_HOME=${folder}`,
     `VAGRANT_DOTFILE_PATH=${folder}/state`, 'VAGRANT_CHECKPOINT_DISABLE=1', ...settings,
     'vagrant', ...words], TIMEOUT_MS)
 }
@@ -75,6 +83,78 @@ t.test('vmlab names what is not installed, and "all" installs it', { skip }, asy
   t.not(code, 0, 'what apt-get could not do ends it')
 })
 
+const withFakes = { skip: lacking({ tools: ['unshare', 'nsenter', 'flock', 'ip'] }) }
+
+t.test('vmlab uses KVM only if a guest boots under it', withFakes, async t => {
+  const fake = new FakeHypervisor(t)
+  const probe = async (qemu: string, ...settings: string[]) => {
+    fake.program('qemu-system-x86_64', qemu)
+    return (await fake.vmlab(['probe'], ...settings)).stdout
+  }
+  t.equal(await probe('echo guest-42'), 'vmlab: using KVM: a guest booted under it\n')
+  t.equal(await probe('exec sleep 1000', 'VMLAB_PROBE_SECONDS=1'),
+    'vmlab: using emulation: a guest did not boot under KVM within 1 s\n')
+  t.equal(await probe('echo "Could not access KVM kernel module" >&2; exit 1'),
+    'vmlab: using emulation: a guest did not boot under KVM: Could not access KVM kernel module\n')
+  t.match(await probe('echo "$@"'), /^vmlab: using emulation/, 'the kernel command line is not taken for the result')
+  t.equal(await probe('echo guest-42', 'TAPMESH_EMULATE=1'), 'vmlab: using emulation: TAPMESH_EMULATE=1\n')
+  t.equal(await probe('exit 1', 'TAPMESH_EMULATE=0'), 'vmlab: using KVM: TAPMESH_EMULATE=0\n')
+  t.match(await fake.vmlab(['probe'], 'TAPMESH_EMULATE=yes'), { code: 1, stderr: 'must be 0 or 1, not "yes"' })
+})
+
+t.test('Vagrant gets the decision of the probe, also in later commands', withFakes, async t => {
+  const fake = new FakeHypervisor(t)
+  for (const [qemu, emulate] of [['echo guest-42', '0'], ['exit 1', '1']] as const) {
+    fake.program('qemu-system-x86_64', qemu)
+    t.match(await fake.vmlab(['up']), { code: 0, stdout: `vagrant up, TAPMESH_EMULATE=${emulate}\n` })
+    t.equal((await fake.vmlab(['run', 'vagrant', 'status'])).stdout, `vagrant status, TAPMESH_EMULATE=${emulate}\n`)
+    const daemons = fake.pids()
+    t.match(await fake.vmlab(['up']), { code: 0, stdout: /^vagrant up/ })
+    t.same(fake.pids().filter(pid => daemons.includes(pid)), daemons, 'machines that are up stay up')
+    t.equal((await fake.vmlab(['down'])).code, 0)
+    t.same(fake.pids(), [])
+  }
+})
+
+t.test('vmlab starts cleanly after an interrupted run', withFakes, async t => {
+  const fake = new FakeHypervisor(t)
+  const volume = join(fake.home, 'state', 'images', 'node1.img')
+  fake.program('vagrant', `[ "$1" = up ] || exit 0; touch ${volume}; exec sleep 1000`)
+  const interrupted = fake.start(['up'])
+  await until('vagrant has created a volume', () => existsSync(volume))
+  t.match(await fake.vmlab(['up']), { code: 1, stderr: /^vmlab: another vmlab is using / })
+  interrupted.kill('SIGKILL')
+  const leftovers = fake.pids()
+  t.not(leftovers.length, 0)
+  fake.program('vagrant', `test ! -e ${volume}`)
+  t.match(await fake.vmlab(['up']), { code: 0, stdout: /^vmlab: removing what an earlier run left\n/ })
+  t.same(fake.pids().filter(pid => leftovers.includes(pid)), [])
+})
+
+t.test('vmlab does not stop a process that has the pid of an earlier one', withFakes, async t => {
+  const fake = new FakeHypervisor(t)
+  const bystander = new Running(['sh', '-c', 'echo $$; exec sleep 1000'])
+  t.teardown(() => bystander.stop('SIGKILL'))
+  const pid = await until('its pid', () => bystander.stdout.trim() || null)
+  mkdirSync(join(fake.home, 'state'))
+  writeFileSync(join(fake.home, 'state', 'holder'), `${pid} another-boot/1\n`)
+  t.match(await fake.vmlab(['run', 'true']), { code: 1, stderr: 'libvirt is not running; run: vagrant/vmlab up' })
+  t.equal((await fake.vmlab(['down'])).code, 0)
+  t.notOk(existsSync(join(fake.home, 'state')))
+  t.match(readFileSync(`/proc/${pid}/stat`, 'utf8'), /\) [RSD] /)
+})
+
+t.test('vmlab does not use a half-built box', withFakes, async t => {
+  const fake = new FakeHypervisor(t)
+  const leftover = join(fake.home, 'box', 'root', 'leftover')
+  rmSync(join(fake.home, 'box', 'made'))
+  mkdirSync(leftover, { recursive: true })
+  t.match(await fake.vmlab(['up']), { code: 1, stderr: 'incomplete; run: vagrant/vmlab box' })
+  fake.program('debootstrap', 'exit 1')
+  t.match(await fake.vmlab(['box']), { code: 1, stderr: 'debootstrap failed' })
+  t.notOk(existsSync(leftover), 'debootstrap starts again in an empty directory')
+})
+
 t.test('provisioning a node that is in a cluster changes nothing', { skip }, async t => {
   writeFileSync(join(folder, 'tapmesh'), '#!/bin/sh\nexit 0\n', { mode: 0o755 })
   const path = `PATH=${folder}:${process.env['PATH']}`
@@ -84,8 +164,8 @@ t.test('provisioning a node that is in a cluster changes nothing', { skip }, asy
 })
 
 t.test('the smoke test passes on the namespace lab', { skip: lab.lacks }, async t => {
-  await lab.up()
   t.teardown(() => lab.down())
+  await lab.up()
   const smoke = await exec(['env', '-u', 'NODE_OPTIONS', join(ROOT, 'scripts', 'lab'), 'smoke',
     '--name', lab.name], TIMEOUT_MS)
   t.equal(smoke.code, 0, smoke.stdout + smoke.stderr)

@@ -1,6 +1,5 @@
 // What the pages of docs/ show is typed in a lab and prints what the pages say. With DOCS=write the
-// pages get what was printed, where that differs: `DOCS=write scripts/test --native 760`, then look at the difference.
-// May run beside another test; takes long.
+// pages get what was printed, where that differs: `DOCS=write scripts/test documents`, then look at the difference.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -12,27 +11,26 @@ const TOOLS = ['curl', 'jq', 'drill', 'dig', 'nslookup', 'ping', 'tcpdump', 'nft
 
 /** Pages that are typed from the first example to the last, and those with the same ones. */
 const PAGES = [
-  { page: 'docs/TOUR.md', same: ['docs/TOUR.zh-CN.md'], peers: 'none' },
-  { page: 'docs/API.md', same: [], peers: 'cluster' },
-  { page: 'docs/LAB.md', same: [], peers: 'cluster' },
+  { page: 'docs/TOUR.md', same: ['docs/TOUR.zh-CN.md'], peers: 'none', timers: {} },
+  { page: 'docs/API.md', same: [], peers: 'cluster', timers: {} },
+  // It waits for nodes to be declared dead.
+  { page: 'docs/LAB.md', same: [], peers: 'cluster', timers: { failureDetectionMultiplier: 2 } },
 ] as const
 
 const read = (page: string) => readFileSync(join(ROOT, page), 'utf8')
 
-t.setTimeout(900_000)
-
-for (const { page, same, peers } of PAGES) {
-  const lab = new Lab({ nodes: 3, peers, needs: { tools: TOOLS } })
+for (const { page, same, peers, timers } of PAGES) {
+  const examples = examplesOf(read(page))
+  const daemons = !examples[0]!.command.startsWith('scripts/lab up')
+  const lab = new Lab({ nodes: 3, peers, timers, daemons, needs: { tools: TOOLS } })
   t.test(page, { skip: lab.lacks }, async t => {
     t.teardown(() => lab.down())
-    const examples = examplesOf(read(page))
     for (const other of same) {
       t.same(examplesOf(read(other)).map(({ output, command }) => [command, output]),
         examples.map(({ output, command }) => [command, output]), `${other} shows the same`)
     }
-    lab.guard()
-    // Else the page itself begins with it.
-    if (!examples[0]!.command.startsWith('scripts/lab up')) await lab.up()
+    // A page that begins with "scripts/lab up" finds hosts that have the timers of tests, and starts their daemons.
+    await lab.up()
     const runner = new ExampleRunner(lab)
     const outputs = new Map<number, string[]>()
     for (const [n, example] of examples.entries()) {

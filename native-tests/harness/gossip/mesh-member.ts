@@ -7,6 +7,7 @@ import { makeRandom } from '../../../src/base/prng.ts'
 import { formatMeshAddress, type MeshAddress } from '../../../src/cluster/mesh/address.ts'
 import { MeshDriver } from '../../../src/cluster/mesh/driver.ts'
 import type { MeshKeys, MeshNews } from '../../../src/cluster/mesh/events.ts'
+import { failureDetectionTimings } from '../../../src/cluster/mesh/failure-detection.ts'
 import { Mesh } from '../../../src/cluster/mesh/mesh.ts'
 import { NodeTransport } from '../../../src/cluster/mesh/transport.node.ts'
 import { isGone, type MemberView } from '../../../src/cluster/swim/members.ts'
@@ -23,6 +24,7 @@ const { values } = parseArgs({
     meta: { type: 'string', default: '' },
     // What the program above understands at least, at most, and speaks: Serf demands 2,5,4.
     delegate: { type: 'string', default: '0,0,0' },
+    'failure-detection-multiplier': { type: 'string', default: '1' },
     'life-seconds': { type: 'string', default: '300' },
   },
 })
@@ -70,6 +72,7 @@ const mesh = new Mesh({
   keys: keysOf(values.keys.split(',')),
   versions: { protocolMin: 1, protocolMax: 5, protocol: 2, delegateMin, delegateMax, delegate },
   hasKeepAlive: () => false,
+  ...failureDetectionTimings(Number(values['failure-detection-multiplier'])),
 })
 const transport = new NodeTransport({ address })
 const driver = new MeshDriver({ mesh, transport, clock: systemClock, onNews: tellNews })

@@ -8,6 +8,7 @@ import type {
   GossipCommand, GossipEvent, MemberFacts, MemberState,
 } from './lines.ts'
 import { exec } from '../../../src/base/exec.ts'
+import type { Needs } from '../needs.ts'
 import { until, within } from '../wait.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..', '..')
@@ -15,9 +16,11 @@ const GO_SOURCE = join(import.meta.dirname, 'memberlist-peer', 'main.go')
 const CACHE = join(ROOT, 'node_modules', '.cache', 'tapmesh')
 /** Where Debian's packages of Go sources are. */
 const GO_PATH = '/usr/share/gocode'
-const BUILD_TIMEOUT_MS = 240_000
-/** Longest wait for the answer to a command: memberlist takes 5 s to leave. */
-const ANSWER_MS = 15_000
+const GO_MEMBERLIST = `${GO_PATH}/src/github.com/hashicorp/memberlist/memberlist.go`
+const BUILD_TIMEOUT_MS = 600_000
+
+/** What a test with Go members needs. */
+export const GO_NEEDS: Needs = { tools: ['ip', 'go', 'dpkg-query'], files: [GO_MEMBERLIST] }
 
 /** What a member is started with; not every one knows every option. */
 export type GossipOptions = Readonly<Record<string, string | number | boolean>>
@@ -86,6 +89,15 @@ export class GossipProcess {
     return this.#child.pid ?? -1
   }
 
+  get stderr(): string {
+    return this.#stderr
+  }
+
+  /** Events that declare a member dead or gone. A suspicion is not among them: a busy machine can cause one. */
+  departures(): GossipEvent[] {
+    return this.events.filter(({ event, state }) => event === 'member' && state !== 'alive' && state !== 'suspect')
+  }
+
   /** The first event of this kind that `accept` takes, from the event number `from` on. */
   event(kind: string, accept: (event: GossipEvent) => boolean = () => true, from = 0,
     timeoutMs?: number): Promise<GossipEvent> {
@@ -111,7 +123,7 @@ export class GossipProcess {
   async ask(command: GossipCommand): Promise<GossipEvent> {
     const from = this.events.length
     this.tell(command)
-    const done = await this.event('done', event => event['do'] === command.do, from, ANSWER_MS)
+    const done = await this.event('done', event => event['do'] === command.do, from)
     if (done['error'] !== '') throw new Error(`${this.name}: ${command.do}: ${done['error']}`)
     return done
   }

@@ -25,7 +25,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-const actionTimeout = 5 * time.Second
+// Detects a hang; it is no bound on speed.
+const actionTimeout = 50 * time.Second
 
 // One line of stdin.
 type command struct {
@@ -299,7 +300,10 @@ func run() error {
 	flag.BoolVar(&config.EnableCompression, "compress", true, "pack by LZW")
 	logged := flag.Bool("log", false, "log of the library on stderr")
 	life := flag.Duration("life", 5*time.Minute, "end after this time")
+	multiplier := flag.Int("failure-detection-multiplier", 1, "multiplies the probe interval and timeout")
 	flag.Parse()
+	config.ProbeInterval *= time.Duration(*multiplier)
+	config.ProbeTimeout *= time.Duration(*multiplier)
 
 	output.Encoder = json.NewEncoder(os.Stdout)
 	time.AfterFunc(*life, func() { os.Exit(3) })
