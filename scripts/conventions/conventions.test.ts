@@ -1,16 +1,17 @@
 // The house rules that a machine can check, held against the tree. Planted faults show what they
 // catch and what they leave alone.
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { garbageFaults, isHot } from './allocations.test-kit.ts'
 import {
-  importCircles, importFaults, roomOf, type Rule, type Source,
+  benchImportFaults, importCircles, importFaults, roomOf, type Rule, type Source,
 } from './imports.test-kit.ts'
 
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
 const BENCH = '../bench'
+const NATIVE_TESTS = '../native-tests'
 
 // ---- the tree ----
 
@@ -35,12 +36,19 @@ test('the tree: imports close no circle', t => {
   t.deepEqual(importCircles([...tree, ...sources(BENCH)]), [])
 })
 
+test('the tree: native tests import nothing from bench/', t => {
+  const tests = sources(NATIVE_TESTS)
+  t.true(tests.length > 0)
+  t.deepEqual(tests.flatMap(benchImportFaults), [])
+})
+
 test('every file that docs/ARCHITECTURE.md names is there', t => {
   const page = readFileSync(posix.join(SRC, '../docs/ARCHITECTURE.md'), 'utf8')
   const there = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).map(path => `/src/${path}`)
   const named = [...page.matchAll(/(?<![\w./-])[\w/.-]+\.(?:ts|sh)\b/g)].map(([path]) => path)
   t.true(named.length > 100)
   t.deepEqual(named.filter(path => !/[A-Z]/.test(path)
+    && !existsSync(posix.join(SRC, '..', path))
     && !there.some(one => one.endsWith(`/${path}`))), [])
 })
 
@@ -108,6 +116,10 @@ const imports: [name: string, path: string, text: string, why: RegExp | undefine
   ['http beside a type', 'api/a.ts', "import { request, type Server } from 'http'", /far more/],
   ['http for a type', 'api/a.ts', "import type { Server } from 'node:http'", undefined],
   ['http in a test', 'api/a.test.ts', "import { request } from 'node:http'", undefined],
+  ['a test kit in the product', 'path/a.ts', "import { a } from './b.test-kit.ts'", /not in the packages/],
+  ['a type of a test kit', 'path/a.ts', "import type { A } from './b.test-kit.ts'", /not in the packages/],
+  ['a test kit in a test kit', 'path/a.test-kit.ts', "import { a } from './b.test-kit.ts'", undefined],
+  ['fast-check without a seed', 'path/a.test.ts', "import fc from 'fast-check'", /sets a seed/],
   ['no ending', 'path/a.ts', "import { a } from './b'", /ends in \.ts/],
   ['wrong ending', 'path/a.test.ts', "import { a } from './b.js'", /ends in \.ts/],
   ['the page, its server', 'api/ui/page/a.tsx', "import { a } from '../server.ts'", /runs in a browser/],
@@ -126,6 +138,14 @@ for (const [name, path, text, why] of imports) {
     else t.regex(faults.join('\n'), why)
   })
 }
+
+test('import: bench/ in a native test', t => {
+  const faults = (target: string) =>
+    benchImportFaults({ path: `${NATIVE_TESTS}/cluster/a.test.ts`, text: `import { a } from '${target}'` })
+  t.regex(faults('../../bench/bounds/bound.ts').join(), /nothing from bench/)
+  t.deepEqual(faults('../harness/lab.ts'), [])
+  t.deepEqual(faults('./bench/a.ts'), [])
+})
 
 const circles: [name: string, texts: Record<string, string>, found: string[]][] = [
   ['a chain', { 'a/b.ts': "import { c } from './c.ts'", 'a/c.ts': "import { d } from '../d.ts'" }, []],

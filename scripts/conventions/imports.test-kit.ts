@@ -4,6 +4,7 @@ import { isMark, isWord, type Token, tokensOf } from './tokens.test-kit.ts'
 
 const ROOMS = ['base', 'wire', 'kernel', 'path', 'cluster', 'daemon', 'api']
 const NATIVE_PACKAGES = ['cap', 'koffi', 'netlink', 'raw-socket']
+const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
 const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts']
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts']
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
@@ -66,9 +67,20 @@ export function importFaults({ path, text }: Source): string[] {
       ? posix.normalize(posix.join(posix.dirname(path), found.target)) : found.target
     const why = (isRelative ? relativeFault(found.target, target)
       : packageFault(path, target) ?? httpFault(path, found))
-      ?? (isTest(path) ? undefined : roomFault(path, target, isRelative, found.typeOnly))
+      ?? (isTest(path) ? undefined : testCodeFault(target) ?? roomFault(path, target, isRelative, found.typeOnly))
     return why === undefined ? [] : [`${path}:${found.line}: imports ${found.target}: ${why}`]
   })
+}
+
+/** For the files of native-tests/. Benchmarks use the harness of the tests, so the reverse would be a cycle. */
+export function benchImportFaults({ path, text }: Source): string[] {
+  return importsOf(text)
+    .filter(({ target }) => target.startsWith('.') && posix.join(posix.dirname(path), target).startsWith('../bench/'))
+    .map(({ line, target }) => `${path}:${line}: imports ${target}: tests import nothing from bench/`)
+}
+
+function testCodeFault(target: string): string | undefined {
+  return isTest(target) ? 'tests and test kits are not in the packages' : undefined
 }
 
 function relativeFault(written: string, target: string): string | undefined {
@@ -78,6 +90,7 @@ function relativeFault(written: string, target: string): string | undefined {
 }
 
 function packageFault(path: string, name: string): string | undefined {
+  if (name === 'fast-check' && path !== SEEDED_FAST_CHECK) return `import ${SEEDED_FAST_CHECK}, which sets a seed`
   const isNative = NATIVE_PACKAGES.some(native => name === native || name.startsWith(`${native}/`))
   return isNative && roomOf(path) !== 'kernel' ? 'native packages belong to kernel' : undefined
 }

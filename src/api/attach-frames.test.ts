@@ -11,7 +11,7 @@ const rows: [name: string, octets: Buffer, hex: string][] = [
 for (const [name, octets, hex] of rows) test(`frame: ${name}`, t => t.is(octets.toString('hex'), hex))
 
 test('what is longer than a frame becomes several, and nothing is lost however it is cut', t => {
-  const seed = Math.floor(Math.random() * 2 ** 31)
+  const seed = Number(process.env['TAPMESH_SEED'] ?? 1)
   t.log(`seed ${seed}`)
   const random = makeRandom(seed)
   const octets = Buffer.from(Array.from({ length: 3 * FRAME_OCTETS_MAX + 7 }, () => pick(random, 256)))

@@ -1,7 +1,7 @@
 // Whatever is sent, learned, given, moved and taken back, in any order: what is given wins over
 // what was learned. fast-check prints the seed of a failing run.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../base/fast-check.test-kit.ts'
 import { parseIpv4, parseMac } from '../base/text.ts'
 import { writeVxlan } from '../wire/vxlan.ts'
 import { breathe, TOKEN_UNDERLAY } from './engine.ts'

@@ -1,7 +1,7 @@
 // Connections that begin ask for segments that fit the network, whoever begins them, wherever they
 // go; all else passes as it is. A failing run is repeated with the seed that fast-check prints.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../base/fast-check.test-kit.ts'
 import { linkLocalWords } from '../base/text.ts'
 import { hexOf, octetsOf } from '../wire/vectors.test-kit.ts'
 import {

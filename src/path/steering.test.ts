@@ -1,7 +1,7 @@
 // The kernel's choice of a queue is our own choice of a sending socket: the program against
 // flowHash(), over frames of all kinds.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../base/fast-check.test-kit.ts'
 import { runEbpf } from '../wire/ebpf.test-kit.ts'
 import { AT, INNER_FRAME, ringOf, vector, vectorNames } from '../wire/vectors.test-kit.ts'
 import { flowHash, makeFrame, parseFrame } from './frame.ts'

@@ -1,7 +1,7 @@
 // Translated addresses and ports: the checksums come out as if computed anew, and translating back
 // gives the packet as it was. fast-check prints the seed of a failing run.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../base/fast-check.test-kit.ts'
 import {
   complementSum, foldSum, pseudoSumIpv4, sumOctets,
 } from './checksum.ts'

@@ -1,7 +1,7 @@
 // The MSS option: found wherever it stands, and lowered with nothing else changed, so that the
 // checksum says of the segment what it said before. fast-check prints the seed of a failing run.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../base/fast-check.test-kit.ts'
 import { complementSum, foldSum, pseudoSumIpv4, sumOctets } from './checksum.ts'
 import { IPV4_HEADER_OCTETS, PROTOCOL_TCP, writeIpv4Header } from './ipv4.ts'
 import { lowerTcpMss, tcpMssAt } from './tcp-options.ts'

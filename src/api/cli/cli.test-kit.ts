@@ -1,17 +1,19 @@
-// Runs the command line for tests as its users have it: a child process, in front of a daemon that
-// is only memory.
+// Runs the command line for tests, in front of an in-memory daemon. `cli` runs it in this process; `start` spawns it,
+// for tests of signals, pipes and standard input.
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { spawn } from 'node:child_process'
+import { PassThrough } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
 import { serveFake } from '../server/memory/control.test-kit.ts'
+import { runCommandLine } from './command-line.ts'
 
 export const MAIN = fileURLToPath(new URL('main.ts', import.meta.url))
 /** As bin/tapmesh has it: what the TypeScript becomes is kept from start to start. */
 const COMPILED = fileURLToPath(new URL('../../../node_modules/.cache/compile', import.meta.url))
 /** For one process, and for what a test waits for. */
 export const DEADLINE_MS = 60_000
-/** All at once, the processes would only wait for each other; a few of them run for long. */
-const AT_ONCE = 6
 
 export type Ended = { code: number | null; stdout: string; stderr: string }
 
@@ -20,8 +22,8 @@ export function start(t: ExecutionContext, words: string[], env: NodeJS.ProcessE
   const child = spawn(process.execPath, [MAIN, ...words],
     { env: { NODE_COMPILE_CACHE: COMPILED, ...process.env, ...env } })
   const seen: Ended = { code: null, stdout: '', stderr: '' }
-  child.stdout.setEncoding('utf8').on('data', text => (seen.stdout += text))
-  child.stderr.setEncoding('utf8').on('data', text => (seen.stderr += text))
+  child.stdout.setEncoding('utf8').on('data', part => (seen.stdout += part))
+  child.stderr.setEncoding('utf8').on('data', part => (seen.stderr += part))
   const timer = setTimeout(() => child.kill('SIGKILL'), DEADLINE_MS)
   const ended = new Promise<Ended>(resolve => child.on('close', code => {
     clearTimeout(timer)
@@ -31,22 +33,25 @@ export function start(t: ExecutionContext, words: string[], env: NodeJS.ProcessE
   return { child, seen, ended }
 }
 
-const turns: (() => void)[] = []
-let running = 0
+type Surroundings = Record<'stdin' | 'stdout' | 'stderr', PassThrough> & { env: NodeJS.ProcessEnv }
 
-/** Runs `tapmesh` to its end, a few at a time. */
-export async function cli(
-  t: ExecutionContext, words: string[], env?: NodeJS.ProcessEnv,
-): Promise<Ended> {
-  if (running >= AT_ONCE) await new Promise<void>(resolve => turns.push(resolve))
-  else running++
-  try {
-    return await start(t, words, env).ended
-  } finally {
-    const next = turns.shift()
-    if (next === undefined) running--
-    else next()
-  }
+// Commands of concurrent tests each see their own streams and environment in `process`.
+const surroundings = new AsyncLocalStorage<Surroundings>()
+for (const name of ['stdin', 'stdout', 'stderr', 'env'] as const) {
+  const real = Object.getOwnPropertyDescriptor(process, name)!
+  Object.defineProperty(process, name,
+    { get: () => surroundings.getStore()?.[name] ?? real.value ?? real.get!.call(process) })
+}
+
+/** Runs `tapmesh` to its end in this process, with empty standard input. */
+export async function cli(words: string[], env: NodeJS.ProcessEnv = {}): Promise<Ended> {
+  const own = { stdin: new PassThrough().end(), stdout: new PassThrough(), stderr: new PassThrough(),
+    env: { ...process.env, ...env } }
+  const [stdout, stderr] = [text(own.stdout), text(own.stderr)]
+  const code = await surroundings.run(own, () => runCommandLine(words))
+  own.stdout.end()
+  own.stderr.end()
+  return { code, stdout: await stdout, stderr: await stderr }
 }
 
 /** A daemon with the network "mynet" and the running task "web", and the words that lead to it. */
@@ -56,6 +61,6 @@ export async function lab(t: ExecutionContext) {
   await fake.client.createNetwork({ name: 'mynet' })
   const body = { name: 'web', networks: [{ network: 'mynet' }], command: ['sleep', '600'] }
   await fake.client.runTask(body)
-  const run = (...words: string[]) => cli(t, ['--socket', fake.socketPath, ...words])
+  const run = (...words: string[]) => cli(['--socket', fake.socketPath, ...words])
   return { ...fake, run }
 }

@@ -36,7 +36,7 @@ test('network create, ls, inspect and rm', async t => {
 test('vtep add, ls and rm; fdb ls', async t => {
   const { run, asked, socketPath } = await lab(t)
   await run('vtep', 'add', '192.168.56.12')
-  await cli(t, ['vtep', 'add', '--socket', socketPath, '192.168.56.13:8472', '--network', 'mynet'])
+  await cli(['vtep', 'add', '--socket', socketPath, '192.168.56.13:8472', '--network', 'mynet'])
   t.is((await run('vtep', 'ls')).stdout, [
     'ADDRESS         PORT   NETWORK   CHECKSUM',
     '192.168.56.12   4789   *         ours',
@@ -201,7 +201,7 @@ test('whoami: a port in use is named', async t => {
   await new Promise<void>(resolve => taken.listen(0, resolve))
   t.teardown(() => taken.close())
   const { port } = taken.address() as AddressInfo
-  t.like(await cli(t, ['whoami', '--port', String(port)]), {
+  t.like(await cli(['whoami', '--port', String(port)]), {
     code: 1, stderr: `tapmesh: port ${port} is in use; choose another with --port\n`,
   })
 })

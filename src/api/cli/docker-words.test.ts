@@ -54,7 +54,7 @@ const misplaced: [words: string, line: RegExp][] = [
 ]
 for (const [words, line] of misplaced) {
   test(`what stands elsewhere: ${words}`, async t => {
-    const { code, stderr } = await cli(t, words.split(' '), { TAPMESH_SOCKET: '/none' })
+    const { code, stderr } = await cli(words.split(' '), { TAPMESH_SOCKET: '/none' })
     t.is(code, 2)
     t.regex(stderr, line)
   })

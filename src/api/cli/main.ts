@@ -1,29 +1,9 @@
-// The command line: runs the command that its words ask for.
-import type { Command } from 'commander'
-import { withoutDockerWords } from './docker-words.ts'
-import { reportFailure } from './failure.ts'
+// Entry of the `tapmesh` command.
+import { runCommandLine } from './command-line.ts'
 import { guardOutput } from './output.ts'
-import { makeProgram, type Row } from './program.ts'
 
-/** Shells ask it. It reads all of the program, which therefore does not name it. */
-const COMPLETE: Row = ['__complete', 'Say what may stand at the end of a command line',
-  () => import('./completion/complete.ts')]
-/** bin/tapmesh-plugin asks it. */
-const PLUGIN: Row = ['_plugin', 'Answer a container engine', () => import('./host/plugin.ts')]
-
-/** Runs one command line; the exit code is left in process.exitCode. */
-async function main(typed: string[]): Promise<void> {
-  guardOutput()
-  const words = withoutDockerWords(typed)
-  let asked: Command | null = null
-  const program = makeProgram({ more: [COMPLETE, PLUGIN], onAsked: command => (asked = command) })
-  try {
-    // "help X" is "X --help": the hook that loads a command does not run for commander's own help.
-    const helpFirst = words[0] === 'help' ? [...words.slice(1), '--help'] : words
-    await program.parseAsync(helpFirst, { from: 'user' })
-  } catch (error) {
-    process.exitCode = reportFailure(error, asked ?? program)
-  }
-}
-
-void main(process.argv.slice(2))
+guardOutput()
+void runCommandLine(process.argv.slice(2)).then(exitCode => {
+  // A command that succeeds may have set an exit code itself.
+  if (exitCode !== 0) process.exitCode = exitCode
+})

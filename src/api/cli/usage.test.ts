@@ -21,7 +21,7 @@ const usage: [what: string, words: string, line: RegExp][] = [
 ]
 for (const [what, words, line] of usage) {
   test(`exit 2 and one line: ${what}`, async t => {
-    const { code, stdout, stderr } = await cli(t, words.split(' '), { TAPMESH_SOCKET: '/none' })
+    const { code, stdout, stderr } = await cli(words.split(' '), { TAPMESH_SOCKET: '/none' })
     t.is(code, 2)
     t.is(stdout, '')
     t.is(stderr.split('\n').length, 2, stderr)
@@ -38,7 +38,7 @@ test('what the daemon calls wrong words is a usage error, too', async t => {
 })
 
 test('exit 1 and one line: no daemon', async t => {
-  const { code, stderr } = await cli(t, ['ps'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
+  const { code, stderr } = await cli(['ps'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.is(code, 1)
   t.is(stderr, 'tapmesh: no daemon answers on /tmp/no-such.sock; start it with: tapmesh daemon\n')
 })
@@ -51,10 +51,10 @@ test('exit 1: no such network', async t => {
 })
 
 test('help and version, from a start of its own', async t => {
-  t.regex((await cli(t, ['--help'])).stdout, /\n  network +Manage .*\n[^]*\n  whoami +Run a small/)
-  t.regex((await cli(t, ['--version'])).stdout, /^tapmesh \d+\.\d+\.\d+\n$/)
+  t.regex((await cli(['--help'])).stdout, /\n  network +Manage .*\n[^]*\n  whoami +Run a small/)
+  t.regex((await cli(['--version'])).stdout, /^tapmesh \d+\.\d+\.\d+\n$/)
   const [first, second] = await Promise.all([['help', 'network', 'ls'], ['network', 'ls', '-h']]
-    .map(words => cli(t, words)))
+    .map(words => cli(words)))
   t.regex(first!.stdout, /^Usage: tapmesh network ls/)
   t.deepEqual(first, { ...second!, code: 0 })
 })
@@ -119,7 +119,7 @@ async function helpsOfAll(): Promise<Map<string, string>> {
 }
 
 test('a group without a command shows its help and fails', async t => {
-  const { code, stdout, stderr } = await cli(t, ['network'])
+  const { code, stdout, stderr } = await cli(['network'])
   t.deepEqual([code, stdout], [2, ''])
   t.regex(stderr, /^Usage: tapmesh network/)
 })

@@ -4,7 +4,8 @@ import { createServer } from 'node:net'
 import test from 'ava'
 import { pino } from 'pino'
 import { systemClock } from '../../base/clock.ts'
-import { until } from './memory/control.test-kit.ts'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
+import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
 import { MetricsListener } from './metrics-listener.ts'
 
 function make() {
@@ -45,17 +46,19 @@ test('it answers one question, and that not more often than it costs', async t =
   await t.throwsAsync(ask(port, 'GET', '/metrics'), { code: 'ECONNREFUSED' })
 })
 
-test('an address that another program has is named', async t => {
-  const other = createServer().listen(0, '127.0.0.1')
+test.serial('an address that another program has is named', async t => {
+  const clock = stopTime(t)
+  const port = unusedPort()
+  const other = createServer().listen(port, OWN_HOST)
   await new Promise(resolve => other.on('listening', resolve))
   t.teardown(() => void other.close())
-  const { port } = other.address() as { port: number }
   const { listener, logged } = make()
   t.teardown(() => listener.close())
-  await listener.use({ text: `127.0.0.1:${port}`, host: '127.0.0.1', port })
-  t.deepEqual(listener.view(), { listen: `127.0.0.1:${port}`, fault: 'another program has this address' })
+  await listener.use({ text: `${OWN_HOST}:${port}`, host: OWN_HOST, port })
+  t.deepEqual(listener.view(), { listen: `${OWN_HOST}:${port}`, fault: 'another program has this address' })
   t.is(logged.length, 1)
   await new Promise(resolve => other.close(resolve))
-  await until(() => listener.port === port, 'the address to be tried again')
+  clock.advance(5000)
+  await untilReal(() => listener.port === port)
   t.is(listener.view()?.fault, null)
 })

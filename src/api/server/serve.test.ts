@@ -31,7 +31,7 @@ const start = async () => {
   return { control: makeFake('/none').control, reload, stop, failed, alive: async () => {} }
 }
 try {
-  await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 10_000)
+  await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 60_000)
 } catch (error) {
   say('thrown ' + error.message)
   process.exitCode = 1

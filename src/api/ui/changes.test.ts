@@ -1,6 +1,6 @@
 // What a page is told must lead it to what the server knows, whatever things are called.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { type Changes, changesBetween, withChanges } from './changes.ts'
 import { emptyView, type NodeItem, type View } from './model.ts'
 

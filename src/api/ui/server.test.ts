@@ -1,13 +1,16 @@
 // The page's server in front of a made-up cluster: what it hands out, to whom, and how little.
 import test, { type ExecutionContext } from 'ava'
 import { request } from 'node:http'
-import { makeClient } from '../client.ts'
+import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
+import { ANSWER_TIMEOUT_MS, makeClient } from '../client.ts'
 import { type Changes, type News, withChanges } from './changes.ts'
 import { type MadeUp, serveMadeUp, TRACED } from './cluster.test-kit.ts'
 import { emptyView, SELF, type View } from './model.ts'
 import { startUi } from './server.ts'
 
-const DEADLINE_MS = 20_000
+const DEADLINE_MS = 60_000
+// A request that a silent node leaves open must not time out and be repeated.
+lengthenTimeouts(ANSWER_TIMEOUT_MS)
 
 async function serve(t: ExecutionContext, more: Partial<MadeUp> & { token?: string } = {}) {
   const cluster = await serveMadeUp({ nodes: 3, tasksOfNode: 2, services: 2, ...more })

@@ -1,7 +1,7 @@
 // Answers from outside: which are believed, how long they hold, and how they are given again.
 import dnsPacket, { type Answer, type Packet } from 'dns-packet'
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { FLAG_TRUNCATED, type Query, readQuery } from './message.ts'
 import {
   isGood, readUpstream, replyFor, TTL_MAX_SECONDS, TTL_NEGATIVE_MAX_SECONDS,

@@ -5,6 +5,7 @@ import { connect as connectTcp } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
 import { NodeTransport } from '../mesh/transport.node.ts'
 import { makeKeyPair } from './certificates.ts'
 import { keyRequest } from './join-answers.ts'
@@ -161,7 +162,7 @@ test('who holds all connections cannot keep others out, also from behind the sam
 test('the listener of the mesh hands joiners over', async t => {
   const member = await startedFor(t, manager)
   const transport = new NodeTransport({
-    address: { host: '127.0.0.1', port: 0 }, onTls: socket => member.server.accept(socket),
+    address: { host: OWN_HOST, port: unusedPort() }, onTls: socket => member.server.accept(socket),
   })
   t.teardown(() => transport.close())
   await transport.open({

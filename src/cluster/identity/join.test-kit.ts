@@ -5,6 +5,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { connect, type TLSSocket } from 'node:tls'
 import type { ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import type { Target } from '../mesh/address.ts'
 import { formatBase36 } from './base36.ts'
 import { certify } from './ca.ts'
@@ -19,6 +20,9 @@ import type { Line } from './join-dial.ts'
 import { JOIN_ALPN, type JoinRequest } from './join-messages.ts'
 import { JoinServer } from './join-server.ts'
 import type { Member } from './member.ts'
+
+// The handshake and connection timeouts. Tests of timeouts pass shorter ones.
+lengthenTimeouts(5000)
 
 export const NOW_MS = Date.UTC(2026, 10, 21, 12)
 const FACTS = {
@@ -157,7 +161,7 @@ export async function connectTo(t: ExecutionContext, { target }: TestMember): Pr
 
 /** Waits for `condition` to hold; long enough for a machine that does much else, too. */
 export async function until(condition: () => boolean): Promise<boolean> {
-  const deadlineMs = performance.now() + 30_000
-  while (!condition() && performance.now() < deadlineMs) await new Promise(setImmediate)
+  const deadlineMs = performance.now() + 60_000
+  while (!condition() && performance.now() < deadlineMs) await new Promise(resolve => setTimeout(resolve, 1))
   return condition()
 }

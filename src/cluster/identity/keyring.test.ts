@@ -1,7 +1,7 @@
 // Key rings: which key seals and which open, and that no order of rotations and meetings cuts
 // members off that hear of each rotation in time.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import {
   adopt, compareNotices, decodeNotice, decodeRing, encodeNotice, encodeRing, FORMER_KEYS_MAX,
   forgetFormer, isReplacementDue, isRotator, KEY_OCTETS, keysForMesh, keysWhileSwitching, makeRing,
@@ -111,6 +111,16 @@ test('the order in which rings are met does not matter', t => {
       && again.former.length <= FORMER_KEYS_MAX
   }))
   t.pass()
+})
+
+test('a configured gap replaces the default wait between rotations', t => {
+  for (const gapMs of [2000, 3 * ROTATE_GAP_MS]) {
+    t.is(rotationWaitMs(first, 1000, gapMs), gapMs)
+    t.is(rotationWaitMs(first, 1000 + gapMs - 1, gapMs), 1)
+    t.is(rotationWaitMs(first, 1000 + gapMs, gapMs), 0)
+    t.is(rotationWaitMs(first, 500, gapMs), 0, 'a clock that was set back does not stop rotations')
+  }
+  t.is(rotationWaitMs(first, 1000, 0), 0)
 })
 
 test('when to rotate, and who does', t => {

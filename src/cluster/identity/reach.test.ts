@@ -1,21 +1,23 @@
 // A manager calls a newcomer back, on the loopback: what it finds there, and what the newcomer is told.
 import { createSocket, type Socket } from 'node:dgram'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
-import { createServer } from 'node:net'
+import type { Socket as Stream } from 'node:net'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
+import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
 import { joinToken } from './identity.ts'
 import { joinCluster } from './join-client.ts'
 import { JoinError } from './join-error.ts'
 import { makeCluster, NOW_MS, startedFor } from './join.test-kit.ts'
 import { ReachCaller, ReachListener, REACH_TIMEOUT_MS, type Reached } from './reach.ts'
 
-const HOST = '127.0.0.1'
 const WORD = '0123456789abcdef'.repeat(2)
 const manager = await makeCluster()
 
 async function datagrams(t: ExecutionContext): Promise<Socket> {
-  const socket = createSocket('udp4').bind({ address: HOST })
+  const socket = createSocket('udp4').bind({ address: OWN_HOST })
   await once(socket, 'listening')
   t.teardown(() => socket.close())
   return socket
@@ -24,43 +26,50 @@ async function datagrams(t: ExecutionContext): Promise<Socket> {
 /** With a socket of its own in place of that of the mesh. */
 async function callerFor(t: ExecutionContext): Promise<ReachCaller> {
   const socket = await datagrams(t)
-  const caller = new ReachCaller((to, octets) => socket.send(octets, to.port, to.host), () => HOST)
+  const caller = new ReachCaller((to, octets) => socket.send(octets, to.port, to.host), () => OWN_HOST)
   socket.on('message', octets => caller.hear(octets))
   return caller
 }
 
-/** Nothing listens there a moment later, by TCP or UDP. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen({ host: HOST, port: 0 })
-  await once(server, 'listening')
-  const { port } = server.address() as { port: number }
-  server.close()
-  return port
-}
-
-test('who listens there with the word is reached both ways, and at the port of its tunnels', async t => {
+test.serial('who listens there with the word is reached both ways, and at the port of its tunnels', async t => {
+  stopTime(t)
+  // Without its idle timeout, a connection that is left open makes close() hang.
+  const onConnection = (message: unknown) => (message as { socket: Stream }).socket.setTimeout(0)
+  subscribe('net.server.socket', onConnection)
+  t.teardown(() => unsubscribe('net.server.socket', onConnection))
   const caller = await callerFor(t)
   const tunnel = await datagrams(t)
-  const port = await freePort()
-  const listener = await ReachListener.open({ host: HOST, port }, WORD)
+  const port = unusedPort()
+  const listener = await ReachListener.open({ host: OWN_HOST, port }, WORD)
   const frame = once(tunnel, 'message')
-  const request = { address: HOST, port, tunnelPort: tunnel.address().port, word: WORD }
+  const request = { address: OWN_HOST, port, tunnelPort: tunnel.address().port, word: WORD }
   t.deepEqual(await caller.reach(request), { stream: 'reached', datagram: true })
   t.true(listener.isHeard)
   t.is((await frame)[0].length, 8, 'a VXLAN header that says nothing')
-  const beganMs = performance.now()
-  await listener.close()
-  t.true(performance.now() - beganMs < REACH_TIMEOUT_MS / 2, 'no connection is left to wait for')
+  await t.notThrowsAsync(listener.close(), 'no connection is left to wait for')
   await t.notThrowsAsync(async () =>
-    (await ReachListener.open({ host: HOST, port }, WORD)).close(), 'the port is free again')
+    (await ReachListener.open({ host: OWN_HOST, port }, WORD)).close(), 'the port is free again')
 })
 
-test('nobody there, and somebody else', async t => {
+test.serial('nobody there, and somebody else', async t => {
+  const clock = stopTime(t)
   const caller = await callerFor(t)
-  const request = { address: HOST, port: await freePort(), tunnelPort: 9, word: WORD }
-  t.deepEqual(await caller.reach(request), { stream: 'refused', datagram: false })
-  const other = await ReachListener.open({ host: HOST, port: request.port }, 'f'.repeat(32))
-  t.deepEqual(await caller.reach(request), { stream: 'taken', datagram: false })
+  const streams: Stream[] = []
+  const onStream = (message: unknown) => streams.push((message as { socket: Stream }).socket)
+  subscribe('net.client.socket', onStream)
+  t.teardown(() => unsubscribe('net.client.socket', onStream))
+  /** The wait for a datagram expires only after the stream has ended. */
+  const reach = async (): Promise<Reached> => {
+    const reached = caller.reach(request)
+    await untilReal(() => streams[0]?.closed === true)
+    streams.length = 0
+    clock.advance(REACH_TIMEOUT_MS)
+    return reached
+  }
+  const request = { address: OWN_HOST, port: unusedPort(), tunnelPort: unusedPort(), word: WORD }
+  t.deepEqual(await reach(), { stream: 'refused', datagram: false })
+  const other = await ReachListener.open({ host: OWN_HOST, port: request.port }, 'f'.repeat(32))
+  t.deepEqual(await reach(), { stream: 'taken', datagram: false })
   t.false(other.isHeard)
   await other.close()
 })
@@ -76,22 +85,22 @@ test('datagrams of the mesh are not taken for answers', async t => {
 const ways: [name: string, reached: Reached, isTunnelHeard: boolean, says: RegExp | null][] = [
   ['all ways are open', { stream: 'reached', datagram: true }, true, null],
   ['no way in', { stream: 'silent', datagram: false }, false,
-    /^node-1 cannot reach 127\.0\.0\.1:\d+, neither by UDP nor TCP; open the ports$/],
+    /^node-1 cannot reach 127[.\d]+:\d+, neither by UDP nor TCP; open the ports$/],
   ['UDP is shut', { stream: 'reached', datagram: false }, false,
-    /^node-1 cannot reach 127\.0\.0\.1:\d+\/udp, only by TCP; /],
+    /^node-1 cannot reach 127[.\d]+:\d+\/udp, only by TCP; /],
   ['TCP is shut', { stream: 'refused', datagram: true }, true,
-    /^node-1 cannot reach 127\.0\.0\.1:\d+\/tcp \(refused\), only by UDP; /],
+    /^node-1 cannot reach 127[.\d]+:\d+\/tcp \(refused\), only by UDP; /],
   ['the tunnels are shut', { stream: 'reached', datagram: true }, false,
-    /^node-1 cannot reach 127\.0\.0\.1:4789\/udp, where frames are to arrive; /],
+    /^node-1 cannot reach 127[.\d]+:4789\/udp, where frames are to arrive; /],
   ['the address is that of another machine', { stream: 'taken', datagram: false }, false,
-    /^at 127\.0\.0\.1:\d+ node-1 finds another machine than this one; /],
+    /^at 127[.\d]+:\d+ node-1 finds another machine than this one; /],
 ]
 for (const [name, reached, isTunnelHeard, says] of ways) {
   test(`who joins is let in, or told which way is shut: ${name}`, async t => {
     const member = await startedFor(t, manager, { reach: async () => reached })
     const joining = joinCluster({
       target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4',
-      address: HOST, port: await freePort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
+      address: OWN_HOST, port: unusedPort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
       reach: { tunnelPort: 4789, isTunnelHeard: () => isTunnelHeard, hint: 'open the ports',
         explain: error => error },
     })
@@ -105,8 +114,8 @@ for (const [name, reached, isTunnelHeard, says] of ways) {
 test('a manager of an older version, which calls nobody back, lets in as it did', async t => {
   const member = await startedFor(t, manager)
   const { through } = await joinCluster({
-    target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4', address: HOST,
-    port: await freePort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
+    target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4', address: OWN_HOST,
+    port: unusedPort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
     reach: { tunnelPort: 4789, isTunnelHeard: () => false, hint: '', explain: error => error },
   })
   t.is(through, 'node-1')

@@ -1,6 +1,6 @@
 // Join tokens: their form, what is wrong with those that are none, and which role a secret gives.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { base36Digits, formatBase36, tryBase36 } from './base36.ts'
 import {
   formatToken, makeJoinSecrets, parseToken, roleOfSecret, rotateSecret, SECRET_OCTETS,

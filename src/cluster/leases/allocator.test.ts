@@ -1,6 +1,6 @@
 // Leases, one step at a time: the order, what stays, what is freed, who moves, why there is none.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { formatIpv4, parseCidr, parseIpv4 } from '../../base/text.ts'
 import { REST_MS } from '../networks/ipam.ts'
 import type { NodeFact } from '../services/facts.ts'

@@ -1,6 +1,6 @@
 // Keep-alives: doubt within a second, seen from both ends, not by replays, and with few messages.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { KeepAlive, type KeepAliveEffect } from './keepalive.ts'
 import {
   decodeKeepAlive, DOUBTS_MAX, encodeBeat, encodeDoubts, KEEP_ALIVE, type Beat,

@@ -1,7 +1,7 @@
 // Datagrams of the mesh: sealed as Go seals them, and refused with the right reason.
 import { randomBytes } from 'node:crypto'
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { decodeMessage } from '../../wire/memberlist/decode.ts'
 import { encodeMessage } from '../../wire/memberlist/encode.ts'
 import type { MemberlistFault } from '../../wire/memberlist/faults.ts'

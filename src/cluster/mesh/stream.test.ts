@@ -2,9 +2,10 @@
 // the right reason as early as it is known.
 import { randomBytes } from 'node:crypto'
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { encodeStreamMessage } from '../../wire/memberlist/encode.ts'
 import type { MemberlistFault } from '../../wire/memberlist/faults.ts'
+import { FieldReader } from '../../wire/memberlist/fields.ts'
 import { encodeCompressed } from '../../wire/memberlist/frames.ts'
 import type { PushedNode, StreamMessage } from '../../wire/memberlist/messages.ts'
 import { decodeStreamMessage, STREAM_OCTETS_MAX } from '../../wire/memberlist/stream-decoder.ts'
@@ -140,16 +141,24 @@ test('a stream that never ends is refused at its limit', t => {
   t.deepEqual(reader.push(chunk), { fault: 'too-large' })
 })
 
-test('a large push/pull in small pieces is read once, not over and over', t => {
+test.serial('a large push/pull in small pieces is read once, not over and over', t => {
   const nodes = Array.from({ length: 20_000 }, (_, i) => ({ ...someNode, node: `node${i}` }))
   const message: StreamMessage = { type: 'push-pull', join: true, nodes, userState: text('end') }
   const stream = encodeStreamMessage(message)
   const reader = read()
-  const startedMs = performance.now()
+  // Every node has one state, so the readings of that field count how often a node is decoded.
+  const { uint } = FieldReader.prototype
+  let decoded = 0
+  FieldReader.prototype.uint = function (name, ...rest) {
+    if (name === 'State') decoded += 1
+    return uint.call(this, name, ...rest)
+  }
+  t.teardown(() => { FieldReader.prototype.uint = uint })
   let result
   for (let at = 0; at < stream.length; at += 512) {
     result = reader.push(stream.subarray(at, at + 512))
   }
   t.true(result !== undefined && 'message' in result)
-  t.true(performance.now() - startedMs < 5000)
+  // The node at the end of a piece is begun again with the next piece.
+  t.true(decoded >= nodes.length && decoded <= nodes.length + stream.length / 512 + 1, `${decoded} nodes decoded`)
 })

@@ -4,15 +4,16 @@ import { createSocket } from 'node:dgram'
 import { createConnection, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
+import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
 import type { MeshAddress } from './address.ts'
 import { layCables } from './cables.ts'
 import { sealStream, StreamReader } from './stream.ts'
 import { HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX, type ReadMessage } from './transport.ts'
 import { NodeTransport, type NodeTransportOptions } from './transport.node.ts'
 
-const HOST = '127.0.0.1'
 const TERMS = { label: '', keys: [] }
-const DEADLINE_MS = 10_000
+const DEADLINE_MS = 60_000
 
 type Heard = {
   datagrams: { from: MeshAddress; octets: Uint8Array }[]
@@ -22,7 +23,8 @@ type Heard = {
 
 async function open(t: ExecutionContext, options: Partial<NodeTransportOptions> = {}):
 Promise<{ transport: NodeTransport; heard: Heard }> {
-  const transport = new NodeTransport({ address: { host: HOST, port: 0 }, ...options })
+  const address = { host: OWN_HOST, port: unusedPort() }
+  const transport = new NodeTransport({ address, streamTimeoutMs: DEADLINE_MS, ...options })
   const heard: Heard = { datagrams: [], streams: [], exchanged: [] }
   await transport.open({
     datagram: (from, octets) => { heard.datagrams.push({ from, octets }) },
@@ -47,7 +49,7 @@ function stream(octets: number, side: 'caller' | 'answerer'): Uint8Array {
 }
 
 async function connect(t: ExecutionContext, { port }: MeshAddress): Promise<Socket> {
-  const socket = createConnection({ host: HOST, port })
+  const socket = createConnection({ host: OWN_HOST, port })
   socket.on('error', () => {})
   t.teardown(() => socket.destroy())
   await once(socket, 'connect')
@@ -187,7 +189,8 @@ test('one address makes us hold no more than one whole message', async t => {
     'the other one is heard')
 })
 
-test('a connection that begins with TLS is given away whole, or closed', async t => {
+test.serial('a connection that begins with TLS is given away whole, or closed', async t => {
+  const clock = stopTime(t)
   const heard: Buffer[] = []
   const { transport } = await open(t, {
     streamTimeoutMs: 500,
@@ -198,10 +201,10 @@ test('a connection that begins with TLS is given away whole, or closed', async t
   })
   const socket = await connect(t, transport.address)
   socket.write(Uint8Array.of(0x16, 3, 1))
-  t.true(await until(() => Buffer.concat(heard).length === 3))
-  await sleep(700)
+  await untilReal(() => Buffer.concat(heard).length === 3)
+  clock.advance(700)
   socket.write(Uint8Array.of(9))
-  t.true(await until(() => Buffer.concat(heard).length === 4), 'our time limit is not its')
+  await t.notThrowsAsync(untilReal(() => Buffer.concat(heard).length === 4), 'our time limit is not its')
   t.deepEqual([...Buffer.concat(heard)], [0x16, 3, 1, 9])
 
   const without = await open(t)
@@ -222,10 +225,10 @@ test('an address that is taken is an error, and nothing stays open', async t => 
 
 test('what cannot be sent is counted', async t => {
   const { transport } = await open(t)
-  transport.send({ host: '127.0.0.1', port: 9 }, new Uint8Array(70_000))
+  transport.send({ host: OWN_HOST, port: unusedPort() }, new Uint8Array(70_000))
   t.true(await until(() => transport.counters.datagramsFailed === 1))
   await transport.close()
-  transport.send({ host: '127.0.0.1', port: 9 }, new Uint8Array(1))
+  transport.send({ host: OWN_HOST, port: unusedPort() }, new Uint8Array(1))
   t.is(transport.counters.datagramsOut, 1)
 })
 

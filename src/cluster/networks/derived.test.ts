@@ -1,6 +1,6 @@
 // What two halves of a split must compute alike.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { cidrsOverlap, parseCidr } from '../../base/text.ts'
 import { deriveSubnet, deriveVni, settleNetworks } from './derived.ts'
 import { takenByNetwork, takenByRoute, VNI_INGRESS, VNI_MAX } from './subnets.ts'

@@ -1,6 +1,6 @@
 // Address pools: the serial order, what is never given, rests, and what a restart finds.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { TapmeshError } from '../../base/errors.ts'
 import { formatIpv4, macOfAddress, parseCidr, parseIpv4 } from '../../base/text.ts'
 import type { PoolState } from './ipam.ts'

@@ -1,6 +1,6 @@
 // Subnets and VNIs: what is passed over and what is refused, with the reason.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { cidrsOverlap, formatIpv4, parseCidr, parseIpv4 } from '../../base/text.ts'
 import type { Taken } from './subnets.ts'
 import {

@@ -11,6 +11,7 @@ import {
 } from './rows.ts'
 import { decode, type LocalTask, NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from './services.test-kit.ts'
+import type { Histories } from '../simulation/seeds.test-kit.ts'
 
 /** Nodes, and how many of them are cut off. */
 type Shape = readonly [nodes: number, part: number]
@@ -204,3 +205,5 @@ class CutHistory {
     return undefined
   }
 }
+
+export const CUT_HISTORIES: Histories = { run: runCutHistory, command: 'scripts/simulate --cuts' }

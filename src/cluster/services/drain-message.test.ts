@@ -1,6 +1,6 @@
 // Messages about tasks that are about to stop: both ways, at their limits, with anything inside.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { USER_OCTETS_MAX } from '../mesh/mesh.ts'
 import {
   decodeDrain, DRAIN_MESSAGE, DRAINED_TOLD_MAX, type DrainMessage, encodeDrain,

@@ -14,6 +14,7 @@ import {
 } from './service-host.test-kit.ts'
 import { specOf } from './services.test-kit.ts'
 import { isLive, leaseSlot } from './slots.ts'
+import type { Histories } from '../simulation/seeds.test-kit.ts'
 
 const NAMES = ['web', 'db', 'util', 'api']
 const SIZES = [3, 3, 3, 4, 5, 6, 8]
@@ -403,3 +404,5 @@ class ServiceHistory {
     }
   }
 }
+
+export const SERVICE_HISTORIES: Histories = { run: runServiceHistory, command: 'scripts/simulate --services' }

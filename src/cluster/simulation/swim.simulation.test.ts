@@ -1,45 +1,13 @@
 // Membership in virtual time: what has to hold when networks and hosts are as they are. Each test
-// has its seeds, and says which one failed.
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import test, { type ExecutionContext } from 'ava'
+// has its seeds, and says which one failed. swim.simulation.long.test.ts has large clusters and more seeds.
 import { addressOctets } from '../../wire/memberlist/address.ts'
 import { encodeMessage } from '../../wire/memberlist/encode.ts'
 import type { PacketMessage } from '../../wire/memberlist/messages.ts'
-import { runHistory } from './history.test-kit.ts'
-import { NO_KEEP_ALIVES, SimulatedCluster, type SimulatedNode } from './mesh.test-kit.ts'
+import { SimulatedCluster, type SimulatedNode } from './mesh.test-kit.ts'
+import { QUIET, SEEDS, simulate, testCut, testHistory, testKill, testLoss } from './swim-scenarios.test-kit.ts'
 
-const LOSSY = { loss: 0.02, duplication: 0.01, reordering: 0.02 }
-const QUIET = { keepAliveTimings: NO_KEEP_ALIVES }
-const SEEDS = [1, 2, 3]
-/** More of them by TAPMESH_SEEDS=1000-2000. */
-const [FIRST_SEED = 1, LAST_SEED = 40] = (process.env['TAPMESH_SEEDS'] ?? '1-40')
-  .split('-').map(Number)
-
-/** Runs for seconds without a pause, and says when it is done before the next one begins. */
-function simulate(title: string, run: (t: ExecutionContext) => void): void {
-  test.serial(title, async t => {
-    t.timeout(120_000)
-    run(t)
-    await nextTurn()
-  })
-}
-
-const sizes: [nodes: number, forMs: number][] = [[3, 300_000], [10, 200_000], [50, 60_000],
-  [100, 30_000]]
-for (const [nodes, forMs] of sizes) {
-  simulate(`${nodes} members with loss: nobody is said to have failed`, t => {
-    for (const seed of SEEDS) {
-      const cluster = new SimulatedCluster({ seed, conditions: LOSSY, mesh: QUIET })
-      cluster.grow(nodes)
-      cluster.run(forMs)
-      t.deepEqual(cluster.deaths(), [], `seed ${seed}`)
-      t.true(cluster.converges(100), `seed ${seed}`)
-      const octets = cluster.nodes.map(node => node.transport.counters.datagramOctetsOut)
-      const perSecond = Math.max(...octets) * 1000 / cluster.time.nowMs()
-      t.true(nodes > 10 || perSecond < 500, `seed ${seed}: ${perSecond} octets per second`)
-    }
-  })
-}
+testLoss(3, 300_000)
+testLoss(10, 200_000)
 
 simulate('a new member is known to all within the time of a few hops', t => {
   for (const [nodes, withinMs] of [[3, 20], [10, 100], [50, 400]] as const) {
@@ -52,43 +20,14 @@ simulate('a new member is known to all within the time of a few hops', t => {
   }
 })
 
-// The Go peer needs 5.4 to 6.4 s, 6.0 to 7.7 s and 8.3 to 11.7 s.
-for (const [nodes, withinMs] of [[3, 6400], [10, 7700], [50, 11_700]] as const) {
-  simulate(`who is killed among ${nodes} is known to be dead within ${withinMs} ms`, t => {
-    for (const seed of SEEDS) {
-      const cluster = new SimulatedCluster({ seed, conditions: { loss: 0.02 } })
-      cluster.grow(nodes)
-      cluster.run(5000)
-      const victim = cluster.nodes[1 + seed % (nodes - 1)]!
-      victim.crash()
-      const isKnown = () => cluster.running.every(node => node.state(victim.name) === 'dead')
-      t.true(cluster.time.runUntil(isKnown, withinMs), `seed ${seed}`)
-      t.is(new Set(cluster.deaths().map(text => text.split(' ')[2])).size, 1, `seed ${seed}`)
-    }
-  })
-}
+// The Go peer needs 5.4 to 6.4 s, and 6.0 to 7.7 s.
+testKill(3, 6400)
+testKill(10, 7700)
 
-const cuts: [nodes: number, part: number, forMs: number][] = [[3, 1, 5000], [3, 1, 60_000],
-  [3, 2, 600_000], [10, 5, 60_000], [25, 3, 60_000], [50, 25, 60_000], [5, 2, 2 * 3_600_000]]
-for (const [nodes, part, forMs] of cuts) {
-  simulate(`${nodes} members, ${part} cut off for ${forMs / 1000} s, are one again in 2 s`, t => {
-    for (const seed of forMs > 1e6 ? [1] : SEEDS) {
-      const cluster = new SimulatedCluster({ seed, conditions: { loss: 0.02 }, mesh: QUIET })
-      cluster.grow(nodes)
-      cluster.run(5000)
-      const addresses = cluster.nodes.map(({ address }) => address)
-      cluster.network.partition([addresses.slice(0, part), addresses.slice(part)])
-      cluster.run(forMs)
-      if (forMs > 30_000) {
-        t.true(cluster.converges(10, cluster.nodes.slice(part)), `seed ${seed}: one side`)
-      }
-      cluster.network.heal()
-      t.true(cluster.converges(2000), `seed ${seed}`)
-      cluster.run(60_000)
-      t.true(cluster.converges(10), `seed ${seed}: and stay so`)
-    }
-  })
-}
+testCut(3, 1, 5000)
+testCut(3, 1, 60_000)
+testCut(3, 2, 600_000)
+testCut(10, 5, 60_000)
 
 simulate('a process that stands still for 4 s among three kills nobody and is not killed', t => {
   for (let seed = 1; seed <= 10; seed += 1) {
@@ -103,23 +42,6 @@ simulate('a process that stands still for 4 s among three kills nobody and is no
       cluster.run(1000)
     }
     t.deepEqual(cluster.deaths(), [], `seed ${seed}`)
-  }
-})
-
-simulate('processes that stand still again and again do not make others look dead', t => {
-  for (const [slow, forMs] of [[1, 8000], [4, 8000], [8, 8000], [4, 16_000]] as const) {
-    const cluster = new SimulatedCluster({ seed: slow, mesh: QUIET })
-    cluster.grow(32)
-    const stopped = new Set(cluster.nodes.slice(-slow).map(({ name }) => name))
-    for (let round = 0; round < 6; round += 1) {
-      for (const node of cluster.nodes.slice(-slow)) node.pause()
-      cluster.run(forMs)
-      for (const node of cluster.nodes.slice(-slow)) node.resume()
-      cluster.run(1000)
-    }
-    const deaths = cluster.deaths().filter(text => !stopped.has(text.split(' ')[2]!))
-    t.deepEqual(deaths, [], `${slow} stopped for ${forMs} ms`)
-    t.true(cluster.converges(10_000))
   }
 })
 
@@ -296,8 +218,4 @@ simulate('what was recorded before a restart has no effect after it', t => {
   t.deepEqual(cluster.running.map(node => node.news.length), before)
 })
 
-for (let seed = FIRST_SEED; seed <= LAST_SEED; seed += 1) {
-  simulate(`whatever happens, all see the same in the end: seed ${seed}`, t => {
-    t.is(runHistory(seed), null)
-  })
-}
+for (let seed = 1; seed <= 6; seed += 1) testHistory(seed)

@@ -1,53 +1,16 @@
 // Mesh and tables together in virtual time: what has to hold for a node as a whole.
 import test from 'ava'
 import { ENDPOINTS, SPECS } from '../tables/simulation.test-kit.ts'
+import { testCut, value, writeOnBothSides } from './whole-scenarios.test-kit.ts'
 import { WholeCluster } from './whole.test-kit.ts'
 
 const HOUR_MS = 3_600_000
-const value = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-/** Both sides of a cut write, the same keys and others, and one deletes. */
-function writeOnBothSides(whole: WholeCluster): void {
-  for (const [name, { write }] of [...whole.nodes].map(([name, node]) =>
-    [name, { write: node.write.bind(node) }] as const)) {
-    write({ table: SPECS, key: 'shared', value: value(name) },
-      { table: SPECS, key: `of ${name}`, value: value(name) },
-      { table: ENDPOINTS, key: `${name}/1`, value: value('endpoint') })
-  }
-  whole.nodes.get('n1')!.write({ table: SPECS, key: 'deleted', value: null })
-}
-
-const cuts: [nodes: number, part: number, forMs: number][] = [
-  [3, 1, 5000], [3, 1, 60_000], [5, 2, 60_000], [10, 5, 60_000], [25, 3, 60_000],
-]
-for (const [nodes, part, forMs] of cuts) {
-  test.serial(`${nodes} nodes, ${part} cut off for ${forMs / 1000} s: equal in 2 s`, t => {
-    t.timeout(120_000)
-    for (const seed of [1, 2, 3]) {
-      const whole = new WholeCluster(seed, nodes, 0.02)
-      whole.nodes.get('n1')!.write({ table: SPECS, key: 'deleted', value: value('x') })
-      t.true(whole.isEqualWithin(2000), `seed ${seed}: before`)
-      whole.cutOff(part)
-      whole.cluster.run(forMs / 2)
-      writeOnBothSides(whole)
-      whole.cluster.run(forMs / 2)
-      whole.cluster.network.heal()
-      t.true(whole.isEqualWithin(2000), `seed ${seed}: after`)
-      for (const { tables } of whole.nodes.values()) {
-        t.is(tables.get(SPECS, 'deleted'), null)
-        t.is([...tables.rows(SPECS)].length, nodes + 1)
-      }
-      t.true(whole.cluster.converges(10_000), `seed ${seed}: members`)
-      whole.cluster.run(1000)
-      for (const { tables } of whole.nodes.values()) {
-        t.is([...tables.rows(ENDPOINTS)].length, nodes, 'all endpoints are shown')
-      }
-    }
-  })
-}
+testCut(3, 1, 5000)
+testCut(3, 1, 60_000)
+testCut(5, 2, 60_000)
 
 test.serial('a cut of 25 hours: what was deleted stays deleted', t => {
-  t.timeout(120_000)
   for (const seed of [1, 2, 3]) {
     const whole = new WholeCluster(seed, 5)
     whole.nodes.get('n1')!.write({ table: SPECS, key: 'deleted', value: value('x') })
@@ -72,7 +35,6 @@ for (const [name, hasDisk, downMs] of [
   ['killed, with its disk lost', false, 3000],
 ] as const) {
   test.serial(`a node that is ${name}: nothing of before after 1 s, the rest all there`, t => {
-    t.timeout(120_000)
     for (const seed of [1, 2, 3]) {
       const whole = new WholeCluster(seed, 5, 0.02)
       writeOnBothSides(whole)

@@ -1,6 +1,6 @@
 // Messages as octets: both ways, at their limits, and with anything at all inside.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { Bodies, DATAGRAM_BODY_OCTETS, encodeRow } from './bodies.ts'
 import {
@@ -160,10 +160,9 @@ test('numbers and texts of all sizes', t => {
   t.false(reader.isGood)
 })
 
-const SEED = Number(process.env['FUZZ_SEED'] ?? (Math.random() * 2 ** 32) >>> 0)
+const SEED = Number(process.env['FUZZ_SEED'] ?? 1)
 
 test(`messages with anything inside are read in bounds (FUZZ_SEED=${SEED})`, t => {
-  t.timeout(120_000)
   const random = makeRandom(SEED)
   const samples = fc.sample(row, { numRuns: 50, seed: SEED })
   const bodies = new Bodies(true)

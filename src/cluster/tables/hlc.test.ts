@@ -1,5 +1,5 @@
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { HybridClock, type HlcTime } from './hlc.ts'
 import { CLOCK_FRESH_MS, PeerClocks } from './peer-clocks.ts'
 import { COUNTER_MAX } from './rows.ts'

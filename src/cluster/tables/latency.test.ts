@@ -10,7 +10,6 @@ const aims: [nodes: number, samples: number, p50Ms: number, p99Ms: number][] = [
 ]
 for (const [nodes, samples, p50Ms, p99Ms] of aims) {
   test(`a change gets to ${nodes} nodes in time`, t => {
-    t.timeout(120_000)
     const latency = measureLatency(nodes, samples, 20, nodes)
     t.true(latency.p50Ms <= p50Ms, `half of the time ${latency.p50Ms} ms`)
     t.true(latency.p99Ms <= p99Ms, `99 of 100 times ${latency.p99Ms} ms`)

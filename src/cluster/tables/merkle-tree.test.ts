@@ -1,6 +1,6 @@
 // The tree of hashes: its sums are those of its rows, whatever was put in, replaced and taken out.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { BRANCHES, DEPTH_MAX, type Entry, MerkleTree, lastOf, makeEntry, partOf } from './merkle-tree.ts'
 import { NO_OCTETS, type Row } from './rows.ts'
 

@@ -1,6 +1,6 @@
 // The order of rows: whoever merges in whatever order ends up with the same.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { compareVersions, encodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
 import { compareRows, compareStamps, isNodeId, isTableName, ownerOfKey, type Row } from './rows.ts'
 

@@ -7,6 +7,7 @@ import { compareRows, type Row } from './rows.ts'
 import {
   ENDPOINTS, QUIET_NETWORK, type SimNode, SPECS, World, type NetworkSpec,
 } from './simulation.test-kit.ts'
+import type { Histories } from '../simulation/seeds.test-kit.ts'
 
 const HOUR_MS = 3_600_000
 /** From the moment that the membership is whole again, the tables are equal after so long. */
@@ -386,3 +387,5 @@ class Scenario {
     }
   }
 }
+
+export const TABLE_HISTORIES: Histories = { run: runScenario, command: 'scripts/simulate' }

@@ -347,7 +347,6 @@ test('of a boot that the membership does not know yet, rows are taken, and no mo
 })
 
 test('a hundred thousand rows get to a new node, and then there is silence', t => {
-  t.timeout(60_000)
   const world = new World(3, 3)
   const [first, second, third] = world.nodes as [typeof world.nodes[0], typeof world.nodes[0],
     typeof world.nodes[0]]

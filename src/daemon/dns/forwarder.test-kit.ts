@@ -1,8 +1,9 @@
 // Name servers on the loopback of this machine, for tests: they answer what a function says.
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
-import { createServer, type AddressInfo, type Server } from 'node:net'
+import { createServer, type Server } from 'node:net'
 import dnsPacket, { type Packet } from 'dns-packet'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
 import { framed, type NameServer } from './upstream.ts'
 
 export type Asked = Readonly<{ name: string; type: string; id: number; isTcp: boolean
@@ -28,19 +29,20 @@ export class FakeUpstream {
       const reply = await upstream.#reply(octets.subarray(2), true, 0, says)
       if (reply !== null) stream.write(framed(reply))
     }))
-    tcp.listen(0, '127.0.0.1')
+    const ownPort = unusedPort()
+    tcp.listen(ownPort, OWN_HOST)
     await once(tcp, 'listening')
     udp.on('message', async (octets, { address, port }) => {
       const reply = await upstream.#reply(octets, false, port, says)
       if (reply !== null) udp.send(reply, port, address)
     })
-    udp.bind((tcp.address() as AddressInfo).port, '127.0.0.1')
+    udp.bind(ownPort, OWN_HOST)
     await once(udp, 'listening')
     return upstream
   }
 
   get server(): NameServer {
-    return { address: '127.0.0.1', port: this.#udp.address().port }
+    return { address: OWN_HOST, port: this.#udp.address().port }
   }
 
   close(): void {

@@ -3,6 +3,7 @@
 import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
 import { type Query, RCODES, readQuery } from '../../cluster/dns/message.ts'
 import { makeDnsCounts } from './counts.ts'
 import { FORWARDS_MAX, Forwarder, type Way } from './forwarder.ts'
@@ -93,14 +94,19 @@ test('a server that answers later than the next one would is waited for, and ask
     t.is(upstreams[1]!.asked.length, 0)
   })
 
-test('a silent server costs its time once, and is the first again when it is heard', async t => {
+test.serial('a silent server costs its time once, and is the first again when it is heard', async t => {
+  const timers = stopTime(t)
   let isDead = true
   const { ask, counts, options, steps, upstreams } = await world(t,
     asked => isDead ? null : answersWith('192.0.2.1')(asked), answersWith('192.0.2.2'))
   options.silenceMs = 2 * SUSPECT_SILENCE_MS
-  t.deepEqual((await ask('one.example')).data, ['192.0.2.2'])
-  t.deepEqual((await ask('two.example')).data, ['192.0.2.2'])
-  const late = (ms: number) => `127.0.0.1: no answer within ${ms} ms`
+  for (const [name, silenceMs] of [['one.example', options.silenceMs], ['two.example', SUSPECT_SILENCE_MS]] as const) {
+    const answer = ask(name)
+    await untilReal(() => upstreams[0]!.asked.some(asked => asked.name === name))
+    timers.advance(silenceMs)
+    t.deepEqual((await answer).data, ['192.0.2.2'])
+  }
+  const late = (ms: number) => `${upstreams[0]!.server.address}: no answer within ${ms} ms`
   t.deepEqual(steps.filter(step => step.includes('within')),
     [late(2 * SUSPECT_SILENCE_MS), late(SUSPECT_SILENCE_MS)])
   t.is(counts.upstream_late, 2)
@@ -153,13 +159,20 @@ test('a lost question is sent again, before the next server is asked', async t =
   t.like(await ask('example.com'), { data: ['192.0.2.1'] })
 })
 
-test('what does not fit the question is not believed, and counted', async t => {
+test.serial('what does not fit the question is not believed, and counted', async t => {
+  const timers = stopTime(t)
   const { ask, counts, options } = await world(t, ({ name, id }) => dnsPacket.encode({ type: 'response',
     id: id ^ 1, questions: [{ name, type: 'A' }],
     answers: [{ name, type: 'A', data: '6.6.6.6' }] }),
   ({ octets }) => octets, answersWith('192.0.2.3'))
-  options.silenceMs = 1000
-  t.like(await ask('example.com'), { data: ['192.0.2.3'] })
+  // Shorter than the time after which a question is sent again, so each server answers once.
+  options.silenceMs = 100
+  const answer = ask('example.com')
+  for (const strange of [1, 2]) {
+    await untilReal(() => counts.upstream_strange === strange)
+    timers.advance(options.silenceMs)
+  }
+  t.like(await answer, { data: ['192.0.2.3'] })
   t.true(counts.upstream_strange >= 2)
 })
 

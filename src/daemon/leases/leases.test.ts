@@ -4,6 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import { FREE_DELAY_MS } from '../../cluster/leases/allocator.ts'
 import { TABLE_LEASE, TABLE_SERVICE } from '../../cluster/services/rows.ts'
 import { specOf } from '../../cluster/services/services.test-kit.ts'
@@ -17,6 +18,8 @@ import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../records/shapes
 import type { EndpointRecord, TaskRecord } from '../storage/state.ts'
 import { lacksOf, leaseBook } from './facts.ts'
 import { LEASE_WRITES_MAX, Leases } from './leases.ts'
+
+runFileInVirtualTime()
 
 const COUNTER_BITS = 16n
 const REST_SECONDS = 60

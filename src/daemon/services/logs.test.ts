@@ -1,10 +1,13 @@
 // Output of tasks of this node, in pieces, as it comes and to its end; of nodes that are down it is
 // missing.
 import test from 'ava'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import { LOG_OCTETS_MAX } from '../../cluster/identity/join-messages.ts'
 import type { ClusterLink } from '../records/link.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import type { ServiceLogLine, ServiceTaskView } from './views.ts'
+
+runFileInVirtualTime()
 
 const DEADLINE_MS = 10_000
 

@@ -1,7 +1,10 @@
 // When a task without a health check is in service: by what it listens on.
 import test from 'ava'
 import { systemClock } from '../../base/clock.ts'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import { type Awaited, awaitedOf, lackText, listeningPorts, patienceMs, untilReady } from './readiness.ts'
+
+runFileInVirtualTime()
 
 const NOTHING: Awaited = { published: [], before: null, startPeriodMs: null }
 const WEB = { ...NOTHING, published: ['80/tcp'] }

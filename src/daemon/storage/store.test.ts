@@ -202,7 +202,6 @@ function reopened(t: { teardown: (run: () => void) => void }, path: string, wal:
 }
 
 test('a log that ends anywhere gives the last state that was committed before', t => {
-  t.timeout(60_000)
   const { path, states, wal } = torn(t)
   const random = makeRandom(8)
   const cuts = [0, 1, 31, 32, 33, wal.length - 1, wal.length]
@@ -215,7 +214,6 @@ test('a log that ends anywhere gives the last state that was committed before', 
 })
 
 test('a log with a wrong octet anywhere gives a state that was committed before', t => {
-  t.timeout(60_000)
   const { path, states, wal } = torn(t)
   const random = makeRandom(9)
   for (let i = 0; i < 200; i += 1) {

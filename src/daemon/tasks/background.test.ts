@@ -4,6 +4,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { stopTime } from '../../base/virtual-time.test-kit.ts'
 import { backgroundReason, backgroundText } from './background.ts'
 
 const rows: [command: string[], left: string[], way: string | null][] = [
@@ -35,7 +36,7 @@ const AT = '2026-01-02T03:04:00.000Z'
 const task = { command: ['sh', '-c', 'start'], exitCode: 0, state: 'running', runtime: 'process',
   startedAt: AT, finishedAt: '2026-01-02T03:04:02.000Z' } as const
 
-test('who lives on in the control group is seen, and who ends with the command is not', async t => {
+test.serial('who lives on in the control group is seen, and who ends with the command is not', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-background-'))
   copyFileSync('/bin/sleep', join(folder, 'nginx'))
   const child = spawn(join(folder, 'nginx'), ['60'])
@@ -52,8 +53,11 @@ test('who lives on in the control group is seen, and who ends with the command i
     'it has worked': { finishedAt: '2026-01-02T03:05:00.000Z' } })) {
     t.is(await backgroundReason({ ...task, ...change }, folder), null, what)
   }
-  setTimeout(() => child.kill(), 50)
-  t.is(await backgroundReason(task, folder), null)
+  const clock = stopTime(t)
+  const reason = backgroundReason(task, folder)
+  await new Promise(resolve => child.once('exit', resolve).kill())
+  clock.advance(50)
+  t.is(await reason, null)
   t.is(await backgroundReason(task, null), null)
 })
 

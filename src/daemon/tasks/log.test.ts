@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { readLogPart, readTaskLog } from './log.ts'
 
-const DEADLINE_MS = 10_000
+const DEADLINE_MS = 60_000
 
 async function until(holds: () => boolean, what: string): Promise<void> {
   const endMs = performance.now() + DEADLINE_MS

@@ -9,7 +9,7 @@ import { isStopped } from '../../kernel/process/processes.ts'
 import { checkPort } from './port-check.ts'
 
 const SERVER = "const s = require('net').createServer().listen(0, () => console.log(s.address().port))"
-const DEADLINE_MS = 20_000
+const DEADLINE_MS = 60_000
 
 test('a port is served while somebody listens there who is not stopped', async t => {
   const child = spawn(process.execPath, ['-e', SERVER])

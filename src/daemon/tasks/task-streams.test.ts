@@ -36,7 +36,7 @@ function clientOf(room: Promise<void> = Promise.resolve()) {
 }
 
 async function until(holds: () => boolean): Promise<void> {
-  for (const endMs = performance.now() + 30_000; !holds();) {
+  for (const endMs = performance.now() + 60_000; !holds();) {
     if (performance.now() > endMs) throw new Error('waited in vain')
     await new Promise(resolve => setTimeout(resolve, 2))
   }

@@ -85,7 +85,7 @@ test('drift: old crossings say less', t => {
 })
 
 test('no crossing arrives before it was sent, between any two of many machines', t => {
-  const seed = Math.floor(Math.random() * 2 ** 31)
+  const seed = Number(process.env['TAPMESH_SEED'] ?? 1)
   const random32 = makeRandom(seed)
   const random = (): number => random32() / 2 ** 32
   const names = Array.from({ length: 12 }, (_, n) => `node${n}`)

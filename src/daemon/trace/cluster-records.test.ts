@@ -1,12 +1,15 @@
 // Nodes with clocks of their own that are asked for their packets, without a wire between them.
 import test from 'ava'
 import { ConflictError, NotFoundError } from '../../base/errors.ts'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import { JoinError } from '../../cluster/identity/join-error.ts'
 import type { ClusterLink } from '../records/link.ts'
 import type { observeNodeOften } from '../records/observers.ts'
 import { type ClusterRecords, type ClusterRecordsParts, type ClusterWatch, watchCluster } from './cluster-records.ts'
 import { OwnRecords, type RecordSource } from './own-records.ts'
 import { recordOf, tcpHead } from './records.test-kit.ts'
+
+runFileInVirtualTime()
 
 const WALL_MS = 1_797_557_000_000
 

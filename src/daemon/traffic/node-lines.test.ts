@@ -1,8 +1,11 @@
 // Who asks a node every second has one connection for some of the questions, and never waits for long.
 import test from 'ava'
 import { systemClock } from '../../base/clock.ts'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import type { ClusterLink } from '../records/link.ts'
 import { ANSWER_MS, NodeLines } from './node-lines.ts'
+
+runFileInVirtualTime()
 
 const LINK = {} as ClusterLink
 

@@ -4,8 +4,11 @@ import { systemClock } from '../../base/clock.ts'
 import { AbsentError } from '../../base/errors.ts'
 import { makeLog } from '../../base/log.ts'
 import { makeRandom } from '../../base/prng.ts'
+import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import type { EchoOptions } from '../../kernel/socket/echo.ts'
 import { PathProber, type PathProberParts } from './path-prober.ts'
+
+runFileInVirtualTime()
 
 const DEADLINE_MS = 5000
 const log = await makeLog({ level: 'silent', format: 'json' }, 'test')

@@ -1,6 +1,5 @@
 // The request layer against a kernel that answers badly.
 import { EventEmitter } from 'node:events'
-import { stat } from 'node:fs'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import netlink from 'netlink'
@@ -154,7 +153,9 @@ test('a list takes as long as it takes, while more of it comes', async t => {
 test('what came while this process was busy is no silence', async t => {
   const { rt } = open(({ seq }, socket) => {
     // Read in the turn in which the time is up, as from a socket on a machine that stood still.
-    stat('/', () => socket.receive([part(seq, 'one'), done(seq)]))
+    const { port1, port2 } = new MessageChannel()
+    port1.once('message', () => socket.receive([part(seq, 'one'), done(seq)]))
+    port2.postMessage('ready')
     const busyMs = performance.now() + 100
     while (performance.now() < busyMs);
   }, 50)

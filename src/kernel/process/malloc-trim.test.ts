@@ -13,6 +13,6 @@ test('of 120 MB that were freed, more than half go back to the kernel', async t 
   const before = process.memoryUsage.rss()
   const isReturned = () => before - process.memoryUsage.rss() > 60e6
   t.teardown(startMallocTrim(10))
-  for (const endMs = performance.now() + 5000; !isReturned() && performance.now() < endMs;) await delay(10)
+  for (const endMs = performance.now() + 60_000; !isReturned() && performance.now() < endMs;) await delay(10)
   t.true(isReturned())
 })

@@ -7,7 +7,7 @@ import test from 'ava'
 import { processStart } from './processes.ts'
 import { readProgram } from './read-program.ts'
 
-const LIMITS = { timeoutMs: 20_000, octetsMax: 1 << 20 }
+const LIMITS = { timeoutMs: 60_000, octetsMax: 1 << 20 }
 const shell = (script: string): string[] => ['/bin/sh', '-c', script]
 
 test('all that it prints, and none of its complaints', async t => {
@@ -20,7 +20,7 @@ test('who says too much, or takes too long, is stopped', async t => {
   const file = join(tmpdir(), `tapmesh-read-${process.pid}`)
   const stopped = async () => {
     const pid = Number(readFileSync(file, 'utf8'))
-    const deadlineMs = performance.now() + 20_000
+    const deadlineMs = performance.now() + 60_000
     while (processStart(pid) !== null && performance.now() < deadlineMs) await pause(5)
     return processStart(pid) === null
   }

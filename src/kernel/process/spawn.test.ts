@@ -9,7 +9,7 @@ import { runProgram, spawnProgram } from './spawn.ts'
 /** A child keeps nobody alive who waits for it, so its end is waited for with a deadline. */
 async function over(ended: Promise<void>): Promise<void> {
   const late = Promise.withResolvers<never>()
-  const timer = setTimeout(() => late.reject(new Error('the program does not end')), 30_000)
+  const timer = setTimeout(() => late.reject(new Error('the program does not end')), 60_000)
   await Promise.race([ended, late.promise]).finally(() => clearTimeout(timer))
 }
 

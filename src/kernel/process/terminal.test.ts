@@ -9,7 +9,7 @@ import { makeRaw, openTerminal, setWindow, windowOf, writeWhatFits } from './ter
 async function seen(master: number, wanted: RegExp): Promise<string> {
   const buffer = Buffer.alloc(4096)
   let text = ''
-  for (const endMs = performance.now() + 30_000; !wanted.test(text);) {
+  for (const endMs = performance.now() + 60_000; !wanted.test(text);) {
     if (performance.now() > endMs) throw new Error(`not seen: ${wanted}, but ${JSON.stringify(text)}`)
     try {
       text += buffer.toString('latin1', 0, readSync(master, buffer))

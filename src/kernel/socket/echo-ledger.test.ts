@@ -1,6 +1,6 @@
 // Answers to our requests, and all that only looks like them.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { complementSum, sumOctets } from '../../wire/checksum.ts'
 import {

@@ -1,7 +1,7 @@
 // The flow table against a plain map, its times, what goes when it is full, and two workers that
 // share it. fast-check prints the seed of a failing run.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { makeCounters, COUNT_FLOWS_AGED, COUNT_FLOWS_EVICTED } from '../counters.ts'
 import { ageFlows } from './ageing.ts'
 import {

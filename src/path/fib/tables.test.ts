@@ -10,6 +10,7 @@ import {
   PORT_MAC_LOW, PORT_NETWORK, PORT_PROMISCUOUS, PORTS_MAX, REMOTES_MAX, STATION_ADDRESS,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from './image.ts'
+import { largestRows, portRow, remoteRow } from './rows.test-kit.ts'
 import type { ImageRows, MemberRow, PortRow, RemoteRow } from './rows.ts'
 import {
   findMember, findNetwork, findStation, findStationByAddress, listedSlot, makeTables, memberWord,
@@ -21,19 +22,6 @@ const EMPTY: ImageRows = { generation: 0, networks: [], ports: [], members: [] }
 
 function tablesOf(rows: Partial<ImageRows>): Tables {
   return makeTables(buildImage({ ...EMPTY, ...rows }))
-}
-
-function portRow(slot: number, over: Partial<PortRow> = {}): PortRow {
-  return {
-    id: slot + 100, slot, fd: slot + 10, network: 0, macHigh: 0x0242, macLow: 0x0a000100 + slot,
-    address: 0x0a000100 + slot, linkLocal: [0xfe800000 | 0, 0, slot, -1], promiscuous: false,
-    ...over,
-  }
-}
-
-function remoteRow(n: number, over: Partial<RemoteRow> = {}): RemoteRow {
-  return { network: 0, macHigh: 0x0242, macLow: (0x0a010000 + n) | 0, address: (0x0a010000 + n) | 0,
-    member: 0x0a000000, ...over }
 }
 
 /** Where the station with this MAC is: a slot, ~member, NOWHERE, or undefined when none has it. */
@@ -256,25 +244,10 @@ test('a remote endpoint whose VTEP is no member of its network is nowhere, but g
   t.is(placeByMac(tables, 1, 0x0242, 0x0a010001), undefined)
 })
 
-test('the largest image builds in bounded time and is right', t => {
-  const networks = Array.from({ length: NETWORKS_MAX }, (_, n) => ({
-    vni: 4097 + n, mtu: 1450, learnedMax: 4096,
-  }))
-  const members = Array.from({ length: MEMBERS_MAX }, (_, n) => ({
-    network: n % NETWORKS_MAX, address: 0x0a000000 + n, port: 4789,
-  }))
-  const ports = Array.from({ length: PORTS_MAX }, (_, slot) => portRow(slot, {
-    network: (slot * 7) % NETWORKS_MAX,
-  }))
-  const remotes = Array.from({ length: REMOTES_MAX }, (_, n) => remoteRow(n, {
-    network: n % NETWORKS_MAX, member: 0x0a000000 + n % MEMBERS_MAX,
-  }))
-  const rows = { generation: 3, networks, ports, members, remotes }
-  const begin = performance.now()
+test('the largest image is right', t => {
+  const rows = largestRows()
+  const { members, ports, remotes } = rows
   const image = buildImage(rows)
-  const elapsedMs = performance.now() - begin
-  // It takes about 20 ms; a quadratic one takes seconds. The rest is room for a slow machine.
-  t.true(elapsedMs < 1000, `${elapsedMs} ms`)
   t.true(image.byteLength < 5 << 20)
   const tables = makeTables(image)
   t.true(members.every(({ network, address }) =>

@@ -1,6 +1,6 @@
 // Published ports: what comes to the host goes to a task, as whom, and how its answer gets back.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { parseIpv4 } from '../../base/text.ts'
 import type { PublishedRow, Scheduler } from '../fib/rows.ts'
 import {

@@ -1,7 +1,7 @@
 // Super-frames to a virtual address and bundles from it: what arrives, taken apart by the receiving
 // kernel, is what the two ends would have sent each other without one. fast-check prints the seed.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import type { Station } from '../frames.test-kit.ts'
 import type { LabEndpoint } from '../lab.test-kit.ts'
 import { ACK, firstDifference, type Passed, segmentsOf, TCP, unpacked } from '../offload/offload.test-kit.ts'

@@ -1,7 +1,7 @@
 // Whoever receives what was folded learns what he would have learned without, whatever tasks send.
 // A failing run is repeated with the seed that fast-check prints.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { viewOf } from '../frames.test-kit.ts'
 import { ACK, endsOf } from '../lb/services.test-kit.ts'
 import { FIN, pair, PSH, SEEN, send, sent, takeAll } from './ack-filter.test-kit.ts'

@@ -1,7 +1,7 @@
 // What arrives from the tunnel and is not put together, for no one header could say all of it. Each
 // flow stays in order. A failing run is repeated with TAPMESH_SEED.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom, pick } from '../../base/prng.ts'
 import { hexOf } from '../../wire/vectors.test-kit.ts'
 import { ether, viewOf, VLAN_10 } from '../frames.test-kit.ts'

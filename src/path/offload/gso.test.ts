@@ -2,7 +2,7 @@
 // segmenter makes, whatever TCP or UDP the super-frame is. A failing run is repeated with
 // TAPMESH_SEED.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { hexOf } from '../../wire/vectors.test-kit.ts'
 import { viewOf, VLAN_10 } from '../frames.test-kit.ts'
 import { HEAD_SLOTS_MAX } from '../plane.ts'

@@ -2,7 +2,7 @@
 // header as Linux does it, and makes of them what it would have got otherwise. A failing run is
 // repeated with TAPMESH_SEED.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { BROADCAST, viewOf } from '../frames.test-kit.ts'
 import { type Datagram, OffloadHost } from './offload-host.test-kit.ts'
 import {

@@ -2,7 +2,7 @@
 // to several places at once, each of which gets them rightly. A failing run is repeated with
 // TAPMESH_SEED.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { hexOf } from '../../wire/vectors.test-kit.ts'
 import { type Station, station, viewOf } from '../frames.test-kit.ts'
 import { HEAD_SLOTS_MAX } from '../plane.ts'

@@ -1,5 +1,5 @@
 // Super-frames for tests: of any kind that a kernel hands over, and how they are varied.
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom } from '../../base/prng.ts'
 import { linkLocalWords, parseMac } from '../../base/text.ts'
 import { type Station, viewOf, type Words4 } from '../frames.test-kit.ts'

@@ -1,6 +1,6 @@
 // Addresses as octets and as text. Node's own reader of addresses is asked about every text.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { isIP } from 'node:net'
 import { hexOf, octetsOf } from '../vectors.test-kit.ts'
 import { addressOctets, addressText } from './address.ts'

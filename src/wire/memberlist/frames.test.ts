@@ -1,7 +1,7 @@
 // What is around messages: packs, compounds, checksums and labels, as Go makes them; packets that
 // stop other members; and limits.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { hexOf, octetsOf } from '../vectors.test-kit.ts'
 import { crc32 } from './checksum.ts'
 import { decodeMessage } from './decode.ts'

@@ -1,6 +1,6 @@
 // Messages against what Go writes, octet for octet and both ways; and what is refused, and why.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { hexOf, octetsOf } from '../vectors.test-kit.ts'
 import { decodeMessage } from './decode.ts'
 import { encodeMessage, encodeStreamMessage } from './encode.ts'

@@ -30,7 +30,7 @@ test('join takes its token from a word or a file, from one of them', async t => 
   t.like(await run('join', '--token', 'T', '10.1.1.1:2377'), {
     code: 0, stderr: 'tapmesh: 2377 is the port of Docker Swarm; 10.1.1.1:7946 was asked\n',
   })
-  const neither = await cli(t, ['join', 'h'])
+  const neither = await cli(['join', 'h'])
   t.is(neither.code, 2)
   t.regex(neither.stderr, /say either --token or --token-file/)
 })

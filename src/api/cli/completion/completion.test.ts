@@ -2,12 +2,19 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
+import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { DEADLINE_MS, lab } from '../cli.test-kit.ts'
 import { makeWholeProgram } from '../program.ts'
 import { completionsOf } from './complete.ts'
 import { COMPLETION_SCRIPTS } from './completion.ts'
 
 const BIN = fileURLToPath(new URL('../../../../bin', import.meta.url))
+// Completion gives the daemon one second, here and in the processes that bash starts.
+lengthenTimeouts(1000)
+const PATIENT = new URL('../../../base/patient-timeouts.test-kit.ts', import.meta.url).href
+const NODE_OPTIONS = `--import=data:text/javascript,${
+  encodeURIComponent(`import { lengthenTimeouts } from '${PATIENT}'; lengthenTimeouts(1000)`)}`
+
 const program = await makeWholeProgram()
 const valuesAt = async (...words: string[]): Promise<string[]> =>
   (await completionsOf(program, words)).map(({ value }) => value)
@@ -65,7 +72,7 @@ async function bash(words: string[]): Promise<string> {
     _tapmesh && printf '%s\\n' "\${COMPREPLY[@]}"`
   // bash takes a socket for a login from elsewhere, and reads its files if no shell is above.
   const child = spawn('bash', ['--norc', '-uc', script, 'bash', ...words], {
-    env: { ...process.env, PATH: `${BIN}:${process.env['PATH']}` }, timeout: DEADLINE_MS,
+    env: { ...process.env, NODE_OPTIONS, PATH: `${BIN}:${process.env['PATH']}` }, timeout: DEADLINE_MS,
   })
   let text = ''
   for (const stream of [child.stdout, child.stderr]) {

@@ -22,7 +22,7 @@ test('what is wrong stands with its node and what mends it, exit code 1', async 
 })
 
 test('no daemon is what is wrong', async t => {
-  const { code, stderr, stdout } = await cli(t, ['doctor'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
+  const { code, stderr, stdout } = await cli(['doctor'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.deepEqual([code, stderr], [1, ''])
   t.regex(stdout, /^1 of 1 check found something\n\n\S+: its daemon does not run: nobody answers on \/tmp\/no-such.sock\n {2}\S/)
 })

@@ -22,7 +22,9 @@ configs: {conf: {file: site.conf}}
 `
 
 test('a stack is made, changed, listed and removed', async t => {
-  const { asked, folder, run } = await lab(t)
+  const { asked, client, folder, run } = await lab(t)
+  // All networks of this daemon have one id, and `stack rm` waits until the ids of its networks are gone.
+  await client.removeNetwork('mynet')
   const path = join(folder, 'stack.yml')
   writeFileSync(path, FILE)
   writeFileSync(join(folder, 'site.conf'), 'listen 80;')

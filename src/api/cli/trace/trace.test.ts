@@ -88,7 +88,7 @@ const refused: [words: string[], message: RegExp][] = [
 ]
 for (const [words, message] of refused) {
   test(`trace ${words.join(' ')} is refused`, async t => {
-    const { code, stderr } = await cli(t, ['trace', ...words])
+    const { code, stderr } = await cli(['trace', ...words])
     t.is(code, 2)
     t.regex(stderr, message)
   })

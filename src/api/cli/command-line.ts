@@ -1,0 +1,26 @@
+// The command line: runs the command that its words ask for.
+import type { Command } from 'commander'
+import { withoutDockerWords } from './docker-words.ts'
+import { reportFailure } from './failure.ts'
+import { makeProgram, type Row } from './program.ts'
+
+/** Shells ask it. It reads all of the program, which therefore does not name it. */
+const COMPLETE: Row = ['__complete', 'Say what may stand at the end of a command line',
+  () => import('./completion/complete.ts')]
+/** bin/tapmesh-plugin asks it. */
+const PLUGIN: Row = ['_plugin', 'Answer a container engine', () => import('./host/plugin.ts')]
+
+/** Runs one command line, and returns its exit code. */
+export async function runCommandLine(typed: string[]): Promise<number> {
+  const words = withoutDockerWords(typed)
+  let asked: Command | null = null
+  const program = makeProgram({ more: [COMPLETE, PLUGIN], onAsked: command => (asked = command) })
+  try {
+    // "help X" is "X --help": the hook that loads a command does not run for commander's own help.
+    const helpFirst = words[0] === 'help' ? [...words.slice(1), '--help'] : words
+    await program.parseAsync(helpFirst, { from: 'user' })
+    return 0
+  } catch (error) {
+    return reportFailure(error, asked ?? program)
+  }
+}

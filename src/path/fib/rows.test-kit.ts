@@ -1,0 +1,33 @@
+// Rows of table images for tests.
+import { MEMBERS_MAX, NETWORKS_MAX, PORTS_MAX, REMOTES_MAX } from './image.ts'
+import type { PortRow, RemoteRow } from './rows.ts'
+
+export function portRow(slot: number, over: Partial<PortRow> = {}): PortRow {
+  return {
+    id: slot + 100, slot, fd: slot + 10, network: 0, macHigh: 0x0242, macLow: 0x0a000100 + slot,
+    address: 0x0a000100 + slot, linkLocal: [0xfe800000 | 0, 0, slot, -1], promiscuous: false,
+    ...over,
+  }
+}
+
+export function remoteRow(n: number, over: Partial<RemoteRow> = {}): RemoteRow {
+  return { network: 0, macHigh: 0x0242, macLow: (0x0a010000 + n) | 0, address: (0x0a010000 + n) | 0,
+    member: 0x0a000000, ...over }
+}
+
+/** Every table at its limit. */
+export function largestRows() {
+  const networks = Array.from({ length: NETWORKS_MAX }, (_, n) => ({
+    vni: 4097 + n, mtu: 1450, learnedMax: 4096,
+  }))
+  const members = Array.from({ length: MEMBERS_MAX }, (_, n) => ({
+    network: n % NETWORKS_MAX, address: 0x0a000000 + n, port: 4789,
+  }))
+  const ports = Array.from({ length: PORTS_MAX }, (_, slot) => portRow(slot, {
+    network: (slot * 7) % NETWORKS_MAX,
+  }))
+  const remotes = Array.from({ length: REMOTES_MAX }, (_, n) => remoteRow(n, {
+    network: n % NETWORKS_MAX, member: 0x0a000000 + n % MEMBERS_MAX,
+  }))
+  return { generation: 3, networks, ports, members, remotes }
+}

@@ -1,0 +1,30 @@
+// Runs garbage.test-kit.ts in a process of its own, and declares the test that it allocated nothing.
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import test from 'ava'
+import type { GarbageReport, Traffic } from './garbage.test-kit.ts'
+
+const PROGRAM = fileURLToPath(new URL('garbage.test-kit.ts', import.meta.url))
+const FRAMES = 3_000_000
+/** What the engine itself may need meanwhile for its code: a third of an octet a frame. */
+const HEAP_OCTETS_MAX = 1 << 20
+/** V8 compiles on the main thread, so the machine's load does not decide when optimized code takes over. */
+const ENGINE = ['--expose-gc', '--no-concurrent-recompilation']
+
+export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
+  engine: readonly string[] = []): Promise<GarbageReport> {
+  const { stdout } = await promisify(execFile)(process.execPath,
+    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames)])
+  return JSON.parse(stdout) as GarbageReport
+}
+
+export function testNoGarbage(name: string, traffic: Traffic, batch: number): void {
+  test.serial(`no collection over 3 million frames: ${name}`, async t => {
+    const report = await measure(traffic, batch)
+    t.true(report.forwarded >= FRAMES)
+    t.is(report.drops, 0)
+    t.is(report.collections, 0)
+    t.true(report.heapOctets < HEAP_OCTETS_MAX, `${report.heapOctets} octets`)
+  })
+}

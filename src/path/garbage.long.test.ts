@@ -1,0 +1,46 @@
+// The kinds of traffic that garbage.test.ts leaves out: none of them makes garbage.
+import test from 'ava'
+import { measure, testNoGarbage } from './garbage-run.test-kit.ts'
+import type { Traffic } from './garbage.test-kit.ts'
+
+/** No function is drawn into its caller: what may need the heap on the way, is put there. */
+const APART = ['--no-turbo-inlining', '--no-maglev-inlining']
+const APART_FRAMES = 1_000_000
+
+const ROWS: [name: string, traffic: Traffic, batch: number][] = [
+  ['TAP to tunnel, one frame a breath', 'out', 1],
+  ['TAP to tunnel, every other frame goes with the next', 'out-folded', 64],
+  ['TAP to tunnel, super-frames cut into segments', 'out-super', 8],
+  ['TAP to tunnel, where faults hold frames back', 'out-late', 64],
+  ['tunnel to TAP, one frame a breath', 'in', 1],
+  ['tunnel to TAP, segments put together', 'in-train', 64],
+  ['TAP to tunnel, where all is given', 'out-given', 64],
+  ['tunnel to TAP, where all is given', 'in-given', 64],
+  ['tunnel to TAP, segments put together where all is given', 'in-train-given', 64],
+  ['to a virtual address', 'out-vip', 64],
+  ['to a virtual address, each frame a new flow in a full table', 'out-vip-begin', 64],
+  ['to a published port', 'out-host-vip', 64],
+  ['to a published port, each frame a new flow in a full table', 'out-host-vip-begin', 64],
+  ['from a task of a published port', 'in-host-vip', 64],
+  ['from a backend', 'in-vip', 64],
+  ['TAP to tunnel, with the flight recorder', 'out-recorded', 64],
+  ['tunnel to TAP, with the flight recorder', 'in-recorded', 64],
+  ['from a backend, segments put together', 'in-train-vip', 64],
+]
+for (const row of ROWS) testNoGarbage(...row)
+
+// Which functions the engine draws into others depends on when it compiles them, and so on what
+// else the machine does: forwarding must make no garbage either way. Only the clock, once in 64
+// frames, gives a number that needs the heap; in a million frames these fill it once at most.
+for (const traffic of ['out', 'in'] as const) {
+  test.serial(`no number on the heap for a frame, where calls stay calls: ${traffic}`, async t => {
+    const report = await measure(traffic, 64, APART_FRAMES, APART)
+    t.true(report.forwarded >= APART_FRAMES)
+    t.true(report.collections <= 1, `${report.collections} collections`)
+  })
+}
+
+test.serial('one object for each frame would be seen', async t => {
+  const report = await measure('wasteful', 64)
+  t.true(report.collections > 0)
+})
