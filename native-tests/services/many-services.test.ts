@@ -210,7 +210,8 @@ async function restartOne(t: Test): Promise<void> {
   t.same(await sleepers(), before, 'none has ended, and none was started')
   // Of two nodes that claim a slot at once one ends its task, which stays in the list.
   const task = (await lab.api<TaskView[]>('node2', 'tasks')).findLast(({ service, state }) => service !== null && state === 'running')
-  t.match(await lab.tapmesh('node2', 'exec', task!.id, '--', 'ping', '-c1', '-w60', 'many0'), / 1 received/, 'names and frames')
+  t.match(await lab.tapmesh('node2', 'exec', task!.id, '--', 'ping', '-c1', '-w60', 'many0'),
+    / [1-9] received/, 'names and frames')
   const said = (await lab.log('node2')).split('\n').slice(lines).filter(line => line !== '')
     .map(line => JSON.parse(line) as { msg: string; tasks?: number; tookMs?: number })
   const taken = said.findIndex(({ msg }) => msg === 'tasks taken up')

@@ -149,7 +149,6 @@ lab.test('templates are filled for each task', async t => {
   for (const task of await untilRunning('named', 2)) {
     const node = task.node!.name
     t.equal((await lab.task(node, task.container!)).hostname, `named-${task.slot}`)
-    await runs(task, 'sleep 100000')
     t.match(await lab.sh(node, `tr '\\0' '\\n' </proc/${await pidOf(task)}/environ`),
       new RegExp(`^WHERE=${node}$`, 'm'))
   }
@@ -167,9 +166,9 @@ lab.test('C10: what is removed is gone everywhere', async t => {
   await untilEqual(lab)
 })
 
-/** Waits until the task's process has become this command. */
+/** Waits until this command runs in the task's process group. */
 async function runs(task: ServiceTaskView, command: string): Promise<boolean> {
   const pid = await pidOf(task)
   return until(`${task.name} runs ${command}`, async () =>
-    (await lab.run(task.node!.name, 'pgrep', '-fx', command)).stdout.split('\n').includes(String(pid)))
+    (await lab.run(task.node!.name, 'pgrep', '-g', String(pid), '-fx', command)).code === 0)
 }

@@ -1,16 +1,20 @@
 // An image from an archive runs in a lab that has no registry.
-import { makeRootfs, podmanWords } from '../harness/images.ts'
+import { makeRootfs } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'
 
 const lab = useLab({ nodes: 1, needs: { tools: ['podman', 'crun', 'tar'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 
 lab.test('an image runs after image load, without a registry', async t => {
-  const podman = podmanWords.join(' ')
   await makeRootfs(lab, NODE, '/run/hello')
-  await lab.sh(NODE, `echo 'from the image' >/run/hello/greeting; tar -C /run/hello -cf /run/root.tar .
-    ${podman} import -q -c 'CMD ["cat","/greeting"]' /run/root.tar localhost/hello:1
-    ${podman} save -q -o /run/hello.tar localhost/hello:1`)
+  const config = { architecture: process.arch === 'x64' ? 'amd64' : process.arch, os: 'linux',
+    config: { Cmd: ['cat', '/greeting'] }, rootfs: { type: 'layers', diff_ids: ['sha256:%s'] } }
+  const manifest = [{ Config: 'config.json', RepoTags: ['localhost/hello:1'], Layers: ['layer.tar'] }]
+  // The format of `docker save`.
+  await lab.sh(NODE, `cd /run; echo 'from the image' >hello/greeting; tar -C hello -cf layer.tar .
+    printf '${JSON.stringify(config)}' "$(sha256sum <layer.tar | cut -d' ' -f1)" >config.json
+    echo '${JSON.stringify(manifest)}' >manifest.json
+    tar -cf hello.tar manifest.json config.json layer.tar`)
   await lab.createNetwork('mynet', [NODE])
   t.match(await lab.tapmesh(NODE, 'image', 'load', '-i', '/run/hello.tar'), 'localhost/hello:1')
   t.equal(await lab.tapmesh(NODE, 'run', '--rm', '--network', 'mynet', 'localhost/hello:1'), 'from the image')

@@ -100,7 +100,8 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   const { stdout: pid } = await lab.run(NODE, 'pgrep', '-o', '-x', 'crun')
   await lab.out(NODE, 'kill', '-KILL', pid.trim())
   await until('another one runs in its place', async () =>
-    (await tasksOf('app')).some(({ state }) => state === 'failed') && (await liveTasksOf(lab, NODE, 'app')).length === 10)
+    (await tasksOf('app')).some(({ state }) => state === 'failed')
+    && (await liveTasksOf(lab, NODE, 'app')).length === 10)
   await within('"silent" is created', silentCreated)
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')

@@ -9,7 +9,8 @@ import { serviceOutput, tapmeshInSync, taskOutput, untilRunning } from '../harne
 import { until } from '../harness/wait.ts'
 import { cpuShare } from './cpu-share.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun', 'prlimit', 'perl'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster',
+  needs: { tools: ['crun', 'prlimit', 'perl'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const BOX = ['--rootfs', '/var/lib/box']
 const BURN = ['--', 'sh', '-c', 'while :; do :; done']

@@ -49,11 +49,11 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
   })
 
   lab.test(`run -i: a pipe ${place} takes any amount, and passes on its end`, async t => {
-    await lab.sh(NODE, 'test -e /var/lib/terminals-much || head -c 40000000 /dev/urandom >/var/lib/terminals-much')
+    await lab.sh(NODE, 'test -e /var/lib/tty-much || head -c 40000000 /dev/urandom >/var/lib/tty-much')
     const run = `tapmesh run -i --rm ${[...IN, ...words].join(' ')}`
     t.equal(await lab.sh(NODE, `echo hi | ${run} -- cat`), 'hi\n')
-    t.equal(await lab.sh(NODE, `${run} -- cat </var/lib/terminals-much | { sleep 1; sha256sum; }`),
-      await lab.sh(NODE, 'sha256sum </var/lib/terminals-much'), 'also when who reads is slow')
+    t.equal(await lab.sh(NODE, `${run} -- cat </var/lib/tty-much | { sleep 1; sha256sum; }`),
+      await lab.sh(NODE, 'sha256sum </var/lib/tty-much'), 'also when who reads is slow')
     t.equal(await lab.sh(NODE, `${run} -- sh -c 'test ! -t 0; echo $?; echo no >&2' </dev/null 2>/dev/null`), '0\n')
     const { code, stderr, stdout } = await lab.run(NODE, ...run.split(' '), '--', 'sh', '-c', 'echo no >&2; exit 5')
     t.match({ code, stderr, stdout }, { code: 5, stderr: 'no\n', stdout: '' })
@@ -62,14 +62,14 @@ for (const [place, words] of [['of the host', []], ['in a root file system', BOX
 
 lab.test('programs for the whole screen work', async t => {
   const { exitCode } = await atTerminal([
-    ['see', '~'], ['type', 'ia line\u001b:w! /var/lib/terminals-written\r'], ['see', 'written'], ['type', ':q\r'], ['end'],
-  ], 'run', '-it', '--rm', ...IN, '--', 'vi', '/var/lib/terminals-written')
+    ['see', '~'], ['type', 'ia line\u001b:w! /var/lib/tty-written\r'], ['see', 'written'], ['type', ':q\r'], ['end'],
+  ], 'run', '-it', '--rm', ...IN, '--', 'vi', '/var/lib/tty-written')
   t.equal(exitCode, 0)
-  t.equal(await lab.sh(NODE, 'cat /var/lib/terminals-written'), 'a line\n')
-  await lab.sh(NODE, 'seq 1000 >/var/lib/terminals-numbers')
+  t.equal(await lab.sh(NODE, 'cat /var/lib/tty-written'), 'a line\n')
+  await lab.sh(NODE, 'seq 1000 >/var/lib/tty-numbers')
   const { output } = await atTerminal([
     ['see', '\r\n32'], ['type', 'G'], ['see', '1000'], ['type', 'q'], ['end'],
-  ], 'run', '-it', '--rm', ...IN, '--', 'less', '/var/lib/terminals-numbers')
+  ], 'run', '-it', '--rm', ...IN, '--', 'less', '/var/lib/tty-numbers')
   t.notMatch(output, /\n500\r/)
 })
 
@@ -92,13 +92,13 @@ lab.test('one leaves by keys and comes back, also after the daemon was killed; t
 
 lab.test('what is written while no daemon is there waits, and is in the log: also that of an ended task', async t => {
   const write = 'cat; seq 4000; echo end'
-  const gate = 'until test -e /var/lib/terminals-go; do sleep 0.1; done'
+  const gate = 'until test -e /var/lib/tty-go; do sleep 0.1; done'
   await lab.tapmesh(NODE, 'run', '-di', '--name', 'pipe', ...IN, '--', 'sh', '-c',
     `trap "" TERM; ${gate}; seq 8000; echo end`)
   await lab.tapmesh(NODE, 'run', '-dt', '--name', 'tty', ...IN, '--', 'sh', '-c', `${gate}; seq 500; echo end`)
   await lab.tapmesh(NODE, 'run', '-di', '--name', 'long', ...IN, '--', 'sh', '-c', `${gate}; seq 100000; ${write}`)
   await lab.daemon(NODE, 'kill')
-  await lab.out(NODE, 'touch', '/var/lib/terminals-go')
+  await lab.out(NODE, 'touch', '/var/lib/tty-go')
   await until('both have ended', async () =>
     !/seq (8000|500)/.test(await lab.sh(NODE, 'cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\\0" " "')))
   await lab.daemon(NODE, 'start')
@@ -165,16 +165,17 @@ lab.test('exec has the user, folder and environment of its task, and nothing of 
   await lab.sh(NODE, 'mkdir -p /var/lib/box/usr /var/lib/box/etc; grep nobody /etc/passwd >/var/lib/box/etc/passwd')
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...own, ...IN, ...BOX, '--', 'sleep', '1000')
   const show = 'echo $WORD:$PWD:$(id -u):$HOME:$OURS:$MORE'
-  await lab.sh(NODE, 'printf "MORE=from a file\\n# note\\n" >/var/lib/terminals-env')
+  await lab.sh(NODE, 'printf "MORE=from a file\\n# note\\n" >/var/lib/tty-env')
   for (const task of ['plain', 'boxed']) {
     const run = (...words: string[]) => lab.out(NODE, 'env', 'OURS=1', 'tapmesh', 'exec', ...words)
     t.equal(await run(task, 'sh', '-c', show), 'a b:/usr:65534:/nonexistent::\n', task)
-    t.equal(await run('-u', '0:0', '-w', '/', '-e', 'WORD=c', '--env-file', '/var/lib/terminals-env', task, 'sh', '-c', show),
+    t.equal(await run('-u', '0:0', '-w', '/', '-e', 'WORD=c', '--env-file', '/var/lib/tty-env', task, 'sh', '-c', show),
       `c:/:0:${task === 'plain' ? '/root' : '/'}::from a file\n`, task)
   }
   t.equal(await lab.sh(NODE, 'echo hi | tapmesh exec plain cat; echo ho | tapmesh exec -i boxed cat'), 'hi\nho\n')
-  await lab.sh(NODE, 'tapmesh exec -d -u root plain sh -c "sleep 0.2; touch /var/lib/terminals-in-background"')
-  await until('it has run', () => lab.run(NODE, 'test', '-e', '/var/lib/terminals-in-background').then(({ code }) => code === 0))
+  await lab.sh(NODE, 'tapmesh exec -d -u root plain sh -c "sleep 0.2; touch /var/lib/tty-in-background"')
+  await until('it has run', () =>
+    lab.run(NODE, 'test', '-e', '/var/lib/tty-in-background').then(({ code }) => code === 0))
 })
 
 lab.test('exec -it is a terminal of its own, that one leaves and that ends with who is killed', async t => {
@@ -187,9 +188,10 @@ lab.test('exec -it is a terminal of its own, that one leaves and that ends with 
     ], 'exec', '-it', task, 'sh')
     t.match({ exitCode, isRestored }, { exitCode: 7, isRestored: true }, task)
   }
-  t.match(await atTerminal([['see', '# '], ['type', 'sleep 0.5; seq 50000; touch /var/lib/terminals-left\r'], ['type', LEAVE], ['end']],
+  t.match(await atTerminal([['see', '# '], ['type', 'sleep 0.5; seq 50000; touch /var/lib/tty-left\r'],
+    ['type', LEAVE], ['end']],
     'exec', '-it', '-u', 'root', 'plain', 'sh'), { exitCode: 0, isRestored: true })
-  await until('it has gone on', () => lab.run(NODE, 'test', '-e', '/var/lib/terminals-left').then(({ code }) => code === 0))
+  await until('it has gone on', () => lab.run(NODE, 'test', '-e', '/var/lib/tty-left').then(({ code }) => code === 0))
   await atTerminal([['see', '[$] '], ['type', 'sleep 4321\r'], ['see', '4321'], ['signal', 'KILL'], ['end']],
     'exec', '-it', 'plain', 'sh')
   await until('nothing is left of it', async () =>
