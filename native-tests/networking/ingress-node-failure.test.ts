@@ -3,7 +3,7 @@ import { untilEqual } from '../harness/cluster.ts'
 import { untilServing } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { underLoad } from '../harness/request-load.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { TASKS } from './balancing.ts'
 import { addressOf, publish, WEB } from './ingress-lab.ts'
 import { killUntilDead } from './node-loss.ts'
@@ -40,15 +40,13 @@ lab.test('a node is killed: requests fail until that is known, and none after', 
   const urls = lab.nodes.filter(node => node !== victim).map(node => `http://${addressOf(node)}:8080/`)
   let [killed, known] = [0, 0]
   const load = await underLoad(lab, urls, async () => {
-    await until('requests arrive', async () =>
-      (await lab.client('node1').flows({ service: 'web', limit: 1 })).flows.length > 0)
     killed = Date.now()
     await killUntilDead(lab, victim)
     known = Date.now()
     await untilServing(lab, 'web', TASKS, 80)
     await until('the first datagrams after that are answered', () =>
       datagramsOf(asking.stdout, known).slice(0, LATER_DATAGRAMS).filter(Boolean).length === LATER_DATAGRAMS)
-  })
+  }, { perSecond: 50, timeoutMs: DEADLINE_MS })
   await asking.stop()
   t.comment(`${load.answers} answers, ${load.faults.length} faults: ${JSON.stringify(load.faults.slice(0, 3))}`)
   t.strictSame(load.faults.filter(({ beganAt, endedAt }) => beganAt > known || endedAt < killed), [])

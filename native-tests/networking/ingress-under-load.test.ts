@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
 import { undeploy } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
+import { ADAPTIVE } from '../harness/request-load.ts'
 import { untilLed, untilRunning } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
-import { until } from '../harness/wait.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { checkEven, fieldsOf, TASKS } from './balancing.ts'
 import { addressOf, publish, WEB } from './ingress-lab.ts'
 import { type Held, NAMING_SERVER } from './long-connections.ts'
@@ -13,15 +14,18 @@ import { updateUnderLoad } from './rolling-update.ts'
 
 const CONNECTIONS = 3000
 const LONG = 100
+/** `tapmesh whoami` closes its connections on SIGTERM, and so loses requests when it is short of CPU. */
+const GRACEFUL_SERVER = join(import.meta.dirname, 'graceful-server.py')
 const HOLDERS = join(import.meta.dirname, 'long-connections.ts')
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'perl', 'ip', 'ss'], rawSocket: true } })
+const lab = useLab({ nodes: 3, peers: 'cluster',
+  needs: { tools: ['curl', 'perl', 'python3', 'ip', 'ss'], rawSocket: true } })
 
 /** What a task calls itself. */
 const hostnameOf = ({ container }: ServiceTaskView): string => container!.slice(0, 12)
 
 lab.test('3,000 connections to one node are even to one over three tasks', async t => {
-  await publish(lab, WEB)
+  await publish(lab, { ...WEB, command: ['python3', GRACEFUL_SERVER], stopGraceMs: DEADLINE_MS })
   const text = await curl(lab, 'client', '--http1.0', '--max-time', '100', '-Z',
     '--parallel-max', '16', `http://${addressOf('node2')}:8080/?[1-${CONNECTIONS}]`)
   const names = fieldsOf(text, 'Hostname')
@@ -31,7 +35,7 @@ lab.test('3,000 connections to one node are even to one over three tasks', async
 
 lab.test('an update of all tasks loses no request of 200 a second', async t => {
   const before = await untilRunning(lab, 'node1', 'web', TASKS)
-  const load = await updateUnderLoad(lab)
+  const load = await updateUnderLoad(lab, ADAPTIVE)
   t.comment(`${load.answers} answers, ${load.perSecond.toFixed(0)} a second`)
   const after = await untilRunning(lab, 'node1', 'web', TASKS)
   t.notOk(after.some(({ id }) => before.some(one => one.id === id)), 'all tasks are new')

@@ -7,14 +7,14 @@ import { until } from '../harness/wait.ts'
 import { TASKS } from './balancing.ts'
 import { addressOf } from './ingress-lab.ts'
 
-export function updateUnderLoad(lab: Lab): Promise<Load> {
-  return underLoad(lab, lab.nodes.map(node => `http://${addressOf(node)}:8080/`), async () => {
-    await until('requests arrive', async () =>
-      (await lab.client('node1').flows({ service: 'web', limit: 1 })).flows.length > 0)
+export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3]): Promise<Load> {
+  return underLoad(lab, lab.nodes.map(node => `http://${addressOf(node)}:8080/`), async untilServers => {
+    await untilServers(TASKS)
     await lab.client('node1').updateService('web', { force: true })
     await until('the update is done', async () =>
       (await serviceOf(lab, 'node1', 'web')).update?.state === 'completed', 120_000)
     await untilServing(lab, 'web', TASKS, 80)
     await untilLed(lab, 'web', TASKS)
-  })
+    await untilServers(2 * TASKS)
+  }, options)
 }

@@ -102,7 +102,8 @@ lab.test('ping: nodes, tasks, services and addresses', async t => {
 
 lab.test('ping: Ctrl-C shows what has come until then', async t => {
   const { outFrames } = await linkSums(lab, 'node1', 'node2')
-  const more = `until [ "$(${ON_SOCKET} | sed -n 's/^tapmesh_link_transmit_frames_total{network="mynet".* //p')" -gt ${outFrames + 2} ]; do sleep 0.05; done`
+  const sent = `${ON_SOCKET} | sed -n 's/^tapmesh_link_transmit_frames_total{network="mynet".* //p'`
+  const more = `until [ "$(${sent})" -gt ${outFrames + 2} ]; do sleep 0.05; done`
   const { exitCode, output } = await atTerminal([['run', more], ['signal', 'INT'], ['end']], 'ping', '-c', '100', 'b')
   t.equal(exitCode, 0)
   t.match(output, /^overlay +0 %/m)

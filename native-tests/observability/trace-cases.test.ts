@@ -45,7 +45,8 @@ lab.test('many packets of the same way are counted together', async t => {
   await until('it waits', () => running.stderr.includes('waiting'))
   await ping(lab, 'node1/a', B, '-c5', '-i0.05', '-W2')
   t.equal(await running.ended, 0)
-  t.match(running.stdout, /^5 × ping a → b, network mynet: answered in \S+ .s to \S+ .s\n {5}0 µs {2}node1 {3}a sends to b\n/)
+  t.match(running.stdout,
+    /^5 × ping a → b, network mynet: answered in \S+ .s to \S+ .s\n {5}0 µs {2}node1 {3}a sends to b\n/)
   t.match(running.stdout, /\nClocks of node1 and node3 aligned to \S+ .s\.\n$/)
   t.notOk(running.stdout.includes('\u001b'), 'no colours where no terminal is')
 })
@@ -78,11 +79,14 @@ lab.test('what would happen is told without sending anything', async t => {
   const said = await lab.tapmesh('node1', 'trace', '--what-if', 'icmp a > b')
   t.equal(said, ['ping a → b, network mynet: would reach b', '  node1   a sends to b',
     '          through the tunnel to node3', '  node3   arrives from node1', '          into b'].join('\n'))
-  t.match(await lab.tapmesh('node2', 'trace', '--what-if', 'tcp a > db:5432'), /: dropped\n[^]*vip_no_backend[^]*Look at: tapmesh service ps db$/)
+  t.match(await lab.tapmesh('node2', 'trace', '--what-if', 'tcp a > db:5432'),
+    /: dropped\n[^]*vip_no_backend[^]*Look at: tapmesh service ps db$/)
   t.match(await lab.tapmesh('node1', 'trace', '--what-if', 'tcp 192.168.56.1 > node2:8080'),
     /^tcp client → node2:8080, network ingress: would reach web\.1\n/)
-  t.match(await lab.tapmesh('node1', 'trace', '--what-if', 'udp a > 198.51.100.8:53'), /: would leave by the way out of node1/)
-  t.match(await lab.tapmesh('node3', 'trace', '--what-if', 'icmp b > a'), /: would go on to node1, where this node cannot look\n/)
+  t.match(await lab.tapmesh('node1', 'trace', '--what-if', 'udp a > 198.51.100.8:53'),
+    /: would leave by the way out of node1/)
+  t.match(await lab.tapmesh('node3', 'trace', '--what-if', 'icmp b > a'),
+    /: would go on to node1, where this node cannot look\n/)
   t.equal(await lab.count('node1', 'flows.made'), before)
   t.same(frames.frames().filter(frame => frame.includes(Buffer.from([10, 0, 1]))), [])
 })
@@ -125,7 +129,8 @@ lab.test('a worker sees its own packets only, and says so', async t => {
 lab.test('unknown names are told with what there is; Ctrl-C ends a trace', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'trace', '--from', 'nobody')
   t.equal(code, 1)
-  t.match(stderr, /^tapmesh: no task, service or node nobody; tasks: a, b, c, .*; services: db, lc, rr, web; nodes: node1, node2, node3$/m)
+  t.match(stderr, new RegExp('^tapmesh: no task, service or node nobody; tasks: a, b, c, .*; '
+    + 'services: db, lc, rr, web; nodes: node1, node2, node3$', 'm'))
   const said = await lab.sh('node1', `
     tapmesh trace --from a --timeout 1h 2>/run/said & trace=$!
     for n in $(seq 900); do grep -q ^waiting /run/said && break; sleep 0.1; done
