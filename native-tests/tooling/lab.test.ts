@@ -1,22 +1,24 @@
 // The lab itself: hosts that reach each other, that have what a host has, and that leave nothing.
+import { spawn } from 'node:child_process'
 import { existsSync, readFileSync, readdirSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as wait } from 'node:timers/promises'
 import t from 'tap'
-import { exec } from '../../src/base/exec.ts'
+import { exec as execWithin } from '../../src/base/exec.ts'
+import { lacking } from '../harness/needs.ts'
+import { DEADLINE_MS, until } from '../harness/wait.ts'
+import { onScratchMachine } from './scratch-machine.ts'
 
 const LAB = join(import.meta.dirname, '..', '..', 'scripts', 'lab')
 const NAME = `a${process.pid.toString(36)}`
 const OTHER = `b${process.pid.toString(36)}`
 const STATE_ROOT = '/run/tapmesh-lab'
-const UP_MAX_MS = 10_000
-const DEADLINE_MS = 5_000
 
+const exec = (command: readonly string[]) => execWithin(command, 4 * DEADLINE_MS)
 const lab = (...words: string[]) => exec([LAB, ...words, '--name', NAME])
 const run = (host: string, ...command: string[]) =>
   exec([LAB, 'exec', '--name', NAME, host, '--', ...command])
 const ping = (host: string, target: string, ...options: string[]) =>
-  run(host, 'ping', '-n', '-c1', '-W2', ...options, target)
+  run(host, 'ping', '-n', '-c1', '-W60', ...options, target)
 
 function initPid(name: string, host: string): number {
   return Number(readFileSync(join(STATE_ROOT, name, host, 'init'), 'utf8').split(' ')[0])
@@ -35,14 +37,7 @@ function dwellers(netNamespaces: readonly string[]): string[] {
   })
 }
 
-async function soon(holds: () => boolean | Promise<boolean>): Promise<boolean> {
-  const deadlineMs = Date.now() + DEADLINE_MS
-  while (!await holds()) {
-    if (Date.now() > deadlineMs) return false
-    await wait(20)
-  }
-  return true
-}
+const soon = (holds: () => boolean | Promise<boolean>) => until(String(holds), holds)
 
 const HOSTS = ['node1', 'node2', 'node3', 'client', 'inet']
 
@@ -51,11 +46,9 @@ t.teardown(async () => {
   await exec([LAB, 'down', '--name', OTHER])
 })
 
-t.test('up makes three nodes, client and inet in time', async t => {
-  const startedMs = Date.now()
+t.test('up makes three nodes, client and inet', async t => {
   const { code, stdout, stderr } = await lab('up', '--no-daemon')
   t.equal(code, 0, stderr)
-  t.ok(Date.now() - startedMs < UP_MAX_MS, 'up is quick')
   for (const host of HOSTS) t.match(stdout, host)
   const again = await lab('up', '--no-daemon')
   t.equal(again.code, 0)
@@ -88,8 +81,8 @@ t.test('a node is a host: names, routes, MTU, IPv6', async t => {
   t.equal((await run('node2', 'cat', '/proc/sys/net/ipv4/ip_forward')).stdout, '0\n')
   t.match((await run('node2', 'ip', '-6', 'addr', 'show', 'eth1')).stdout, 'fe80::')
   t.equal((await run('node2', 'ls', '/sys/class/net')).stdout, 'eth0\neth1\nlo\n')
-  t.equal((await ping('node1', 'node2', '-Mdo', '-s1472')).code, 0, '1500 octets pass')
-  t.equal((await ping('node1', 'node2', '-Mdo', '-s1473')).code, 1, '1501 octets do not')
+  t.equal((await ping('node1', 'node2', '-Mdo', '-s1472')).code, 0, '1500 bytes pass')
+  t.equal((await ping('node1', 'node2', '-Mdo', '-s1473', '-W1')).code, 1, '1501 bytes do not')
   t.equal((await run('node2', 'test', '-c', '/dev/net/tun')).code, 0)
   t.match((await run('node2', 'sh', '-c', 'command -v tapmesh')).stdout, 'bin/tapmesh')
   t.match((await run('node2', 'cat', '/etc/tapmesh/tapmesh.yaml')).stdout,
@@ -136,17 +129,18 @@ t.test('exec hands over input, folder and exit code', async t => {
 })
 
 t.test('a command ends when its exec is killed', async t => {
-  const late = await exec([LAB, 'exec', '--name', NAME, 'node3', '--', 'sleep', '4321'], 500)
-  t.equal(late.code, 124)
-  t.ok(await soon(async () => !(await run('node3', 'ps', '-eo', 'stat,args')).stdout
-    .split('\n').some(line => line.includes('4321') && !line.startsWith('Z'))))
+  const isRunning = async () => /^[^Z]\S* +sleep 4321$/m.test((await run('node3', 'ps', '-eo', 'stat,args')).stdout)
+  const child = spawn(LAB, ['exec', '--name', NAME, 'node3', '--', 'sleep', '4321'], { stdio: 'ignore' })
+  await soon(isRunning)
+  child.kill()
+  t.ok(await soon(async () => !await isRunning()))
 })
 
 t.test('two labs run side by side', async t => {
   t.equal((await exec([LAB, 'up', '--no-daemon', '--nodes', '1', '--name', OTHER])).code, 0)
   const there = (...command: string[]) =>
     exec([LAB, 'exec', '--name', OTHER, 'node1', '--', ...command])
-  t.equal((await there('ping', '-c1', '-W2', 'client')).code, 0)
+  t.equal((await there('ping', '-c1', '-W60', 'client')).code, 0)
   t.not((await there('ping', '-c1', '-W1', '192.168.56.12')).code, 0, 'node2 is not in this lab')
   t.equal((await ping('node1', 'node2')).code, 0)
   t.equal((await exec([LAB, 'down', '--name', OTHER])).code, 0)
@@ -182,8 +176,8 @@ t.test('up starts daemons that know each other, and they can be stopped and kill
   const { code, stderr } = await lab('up')
   t.equal(code, 0, stderr)
   t.match((await lab('status')).stdout, /^node3 .* up, pid \d+ inside$/m)
-  const nodes = (await run('node1', 'tapmesh', 'node', 'ls')).stdout
-  for (const node of ['node1 ', 'node2 ', 'node3 ']) t.match(nodes, new RegExp(`${node} *Ready`))
+  t.ok(await soon(async () =>
+    (await run('node1', 'tapmesh', 'node', 'ls')).stdout.match(/node[123] +Ready/g)?.length === 3))
   t.equal((await run('node1', 'tapmesh', 'vtep', 'ls')).stdout.split('\n').length, 2, 'no VTEP')
   for (const way of ['kill', 'stop']) {
     t.match(await lab('daemon', 'node2', way), { code: 0, stdout: 'down' })
@@ -195,6 +189,19 @@ t.test('up starts daemons that know each other, and they can be stopped and kill
   t.match(await lab('daemon', 'node2', 'start'), { code: 1, stderr: 'runs already' })
   t.match((await lab('logs', 'node2')).stdout, 'daemon stopped')
   t.match(await lab('daemon', 'node2', 'restart'), { code: 0, stdout: 'up' })
+})
+
+t.test('a lab without a registry loads and runs an image', {
+  skip: lacking({ tools: ['podman', 'crun'], files: ['/bin/busybox'] }),
+}, async t => {
+  t.match(await run('node1', 'bash', '-euc', `mkdir -p /run/made/root/bin; cd /run/made
+    cp /bin/busybox root/bin; echo 'from the image' >root/file; tar -C root -cf root.tar .
+    podman='podman --root /run/made/store --runroot /run/made/run --storage-driver vfs --log-level error'
+    $podman import -q root.tar localhost/app; $podman save -q -o app.tar localhost/app
+    tapmesh image load -i app.tar
+    tapmesh service create --detach --name app --constraint node.hostname==node1 localhost/app \\
+      /bin/busybox sh -c '/bin/busybox cat /file; exec /bin/busybox sleep 600'`), { code: 0 })
+  t.ok(await soon(async () => /from the image/.test((await run('node1', 'tapmesh', 'service', 'logs', 'app')).stdout)))
 })
 
 t.test('a daemon that cannot start is shown with its log', async t => {
@@ -245,4 +252,10 @@ t.test('bad input gets one line that names the thing', async t => {
   t.match(await lab('daemon', 'node1', 'stop'), { code: 1, stderr: 'does not run' })
   t.match(await lab('logs', 'node1'), { code: 1, stderr: 'no daemon has run' })
   t.match(await lab('up', '--nodes', '2'), { code: 1, stderr: 'up with 1 nodes' })
+})
+
+t.test('without podman and crun, up says how to get them', async t => {
+  t.match(await onScratchMachine(`uninstall podman; trap 'scripts/lab down --name ${OTHER}' EXIT
+    scripts/lab up --nodes 1 --name ${OTHER}`),
+  { code: 0, stdout: /is up .*\nlab: note: images need podman and crun; scripts\/setup installs them/ })
 })

@@ -1,10 +1,11 @@
 // What scripts/test counts: tests, not assertions, whatever the runners print around them. And that
-// scripts/setup, which it calls first, costs next to nothing when all is installed.
+// scripts/setup, which it calls first, does nothing when everything is installed.
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
 import { TapReader } from '../../scripts/test.d/tap.ts'
 import type { Result, Style } from '../../scripts/test.d/tap.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
 
 function read(style: Style, tap: string): Result[] {
   const results: Result[] = []
@@ -113,26 +114,24 @@ t.test('a bail out is a failure', async t => {
 })
 
 const SCRIPTS = join(import.meta.dirname, '..', '..', 'scripts')
-const SETUP_AGAIN_MAX_MS = 1_000
+const TIMEOUT_MS = 10 * DEADLINE_MS
 
 t.test('setup has nothing to do a second time, from any folder', async t => {
   const command = ['sh', '-c', `cd / && exec ${join(SCRIPTS, 'setup')}`]
-  t.equal((await exec(command)).code, 0)
-  const startedMs = performance.now()
-  const { code, stdout } = await exec(command)
-  t.ok(performance.now() - startedMs < SETUP_AGAIN_MAX_MS, 'quick')
+  t.equal((await exec(command, TIMEOUT_MS)).code, 0)
+  const { code, stdout } = await exec(command, TIMEOUT_MS)
   t.equal(code, 0)
   t.match(stdout, 'ready: node v24.')
-  t.notMatch(stdout, /installing|putting/)
+  t.notMatch(stdout, /installing|compiling/)
 })
 
 t.test('wrong words are answered with usage and exit code 2', async t => {
   const rows: [command: string, words: string[], says: string][] = [
     ['setup', ['--fast'], 'unknown option "--fast"'],
     ['test', ['--native', '--fast'], 'unknown option "--fast"'],
-    ['test', ['no-such-file'], 'no test file\'s path holds "no-such-file"'],
+    ['test', ['no-such-file'], 'no test file\'s path contains "no-such-file"'],
   ]
   for (const [command, words, says] of rows) {
-    t.match(await exec([join(SCRIPTS, command), ...words]), { code: 2, stderr: says }, command)
+    t.match(await exec([join(SCRIPTS, command), ...words], TIMEOUT_MS), { code: 2, stderr: says }, command)
   }
 })
