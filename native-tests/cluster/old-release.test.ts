@@ -110,7 +110,6 @@ YAML`)
     'while ! test -e /run/end; do sleep 0.1; done; exit 7')
   await old.tapmesh('node2', 'service', 'create', '-d', '--name', 'web', '--network', 'mynet',
     '--replicas', '2', '--publish', '8080:80', '--', 'tapmesh', 'whoami')
-  await untilRunning(lab, 'node1', 'web', 2)
   await checkWhole(t, 2)
 })
 
@@ -169,7 +168,7 @@ lab.test('programs and commands of the release work with a new daemon', async t 
       .every(({ name }) => !name.startsWith('lived')))
   }
   await untilEqual(lab, [...running.keys()])
-  await until('nothing uses the network', async () =>
+  await until('the service has left the load balancer', async () =>
     (await lab.client('node2').balanced()).every(({ service }) => service !== 'lived'))
   await old.tapmesh('node2', 'network', 'rm', 'lived')
   // The commands below are compared in pairs, so what they show must have stopped changing.
@@ -262,6 +261,7 @@ lab.test('services are changed from old and new nodes', async t => {
   for (const node of lab.nodes) await untilRunning(lab, node, 'web', 3)
   await lab.tapmesh('node2', 'service', 'create', '-d', '--name', 'each', '--mode', 'global', '--',
     'sleep', '100000')
+  await untilEqual(lab)
   for (const node of lab.nodes) await untilRunning(lab, node, 'each', 3)
   await old.tapmesh('node1', 'service', 'rm', 'each')
   await checkWhole(t, 3)
