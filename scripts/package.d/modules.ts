@@ -23,7 +23,9 @@ const RUN = /\.(?:[cm]?js|json|node)$/
 const LICENCE = /^(?:licen[cs]e|notice|copying)[^/]*$/i
 /** Folders at the top of a package; deeper down such a name may mean anything. */
 const NOT_READ = new RegExp('^(?:tests?|__tests__|examples?|docs?|benchmarks?|coverage|deps|include|'
-  + 'share|vendor|musl_[^/]*|browser|\\.github)/')
+  + 'share|vendor|musl_[^/]*|browser|fixtures|\\.github)/')
+/** Tests that packages keep beside their code. */
+const TEST = /(?:^|\/)test(?:-[^/]*)?\.[cm]?js$|\.test\.[cm]?js$/
 
 const [from = '', to = '', machine = ''] = process.argv.slice(2)
 if (!['x64', 'arm64'].includes(machine)) throw new Error('usage: modules.ts FROM TO x64|arm64')
@@ -66,7 +68,7 @@ function copyPackage(place: string): void {
     const isNode = file === 'bin/node'
     const isRead = isNode || RUN.test(file) || LICENCE.test(file)
     const otherMachine = file.startsWith('prebuilds/') && !file.includes(`/linux-${machine}/`)
-    if (!isRead || (NOT_READ.test(file) && !isNode) || otherMachine) continue
+    if (!isRead || TEST.test(file) || (NOT_READ.test(file) && !isNode) || otherMachine) continue
     if (!statSync(join(source, file)).isFile() || (!isNode && isProgram(join(source, file)))) continue
     const target = join(to, name, file)
     mkdirSync(dirname(target), { recursive: true })
