@@ -80,5 +80,7 @@ export async function taskOutput(lab: Lab, node: string, name: string): Promise<
 
 /** The output of a service's tasks so far, one entry per line. */
 export async function serviceOutput(lab: Lab, node: string, name: string): Promise<string[]> {
-  return (await Array.fromAsync(lab.client(node).serviceLogs(name))).flatMap(one => 'line' in one ? [one.line] : [])
+  const lines: string[] = []
+  for await (const one of lab.client(node).serviceLogs(name)) if ('line' in one) lines.push(one.line)
+  return lines
 }
