@@ -88,7 +88,7 @@ lab.test('workers come before tasks, the rest of the daemon does not, and plane.
 
 lab.test('a daemon that may not raise its priority says so, and runs all the same', async t => {
   await lab.daemon('node2', 'stop')
-  const daemon = lab.start('node2', 'setpriv', 'ps', 'ss', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
+  const daemon = lab.start('node2', 'setpriv', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
   await until('it answers', () => lab.status('node2').catch(() => false))
   await until('it warns', () =>
     /another priority than plane\.nice: is CAP_SYS_NICE/.test(daemon.stdout + daemon.stderr))
