@@ -128,7 +128,7 @@ async function untilBegun(t: Test, name: string, times: number): Promise<void> {
   const text = await until(`${name} has begun ${times} times`, async () => {
     const { stdout } = await lab.run(task!.node!.name, 'tapmesh', 'exec', task!.container!, 'cat', '/var/lib/srv/here/log')
     const log = stdout.trim()
-    return log.split('\n').length >= times && log
+    return log !== '' && log.split('\n').length >= times && log
   })
   t.equal(text, Array.from({ length: times }, () => 'begun').join('\n'))
 }
