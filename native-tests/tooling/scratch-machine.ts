@@ -35,7 +35,7 @@ export async function onScratchMachine(script: string): Promise<ExecResult> {
   try {
     return await exec(['env', '-i', 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
       'unshare', '--mount', '--propagation', 'private', '--net', '--pid', '--kill-child', '--mount-proc',
-      'bash', '-euc', PRELUDE + script, 'bash', scratch, ROOT], 5 * DEADLINE_MS)
+      'bash', '--norc', '-euc', PRELUDE + script, 'bash', scratch, ROOT], 5 * DEADLINE_MS)
   } finally {
     rmdirSync(scratch)
   }
