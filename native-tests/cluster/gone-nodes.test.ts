@@ -2,13 +2,17 @@
 // out, and go. One that comes back from a backup and never left is in again.
 import type { Test } from 'tap'
 import type { StatusView, TaskView } from '../../src/daemon/views.ts'
-import { clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import {
+  clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilGone, untilWhole,
+} from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilRunning, untilSteered } from '../harness/services.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'ip'] } })
+const lab = useLab({
+  nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 2 }, needs: { tools: ['curl', 'ip'] },
+})
 const STATE = '/var/lib/tapmesh'
 const KEPT = '/var/lib/kept'
 const CURL_NO_CONNECTION = 7
@@ -31,6 +35,7 @@ async function restore(): Promise<void> {
 }
 
 async function join(role: 'worker' | 'manager'): Promise<void> {
+  await untilGone(lab, OTHERS, 'node3')
   await joinThrough(lab, 'node1', 'node3', role)
   await untilWhole(lab)
 }
@@ -52,6 +57,7 @@ lab.test('a node that has not left comes back from its backup', async t => {
   await lab.client('node1').createService({
     name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }], command: ['tapmesh', 'whoami'],
   })
+  await untilRunning(lab, 'node1', 'web', 3)
   const before = await idOf('node3')
   await backUp()
   await untilWhole(lab)

@@ -113,4 +113,6 @@ lab.test('A7: the last manager leaves only with --force', async t => {
   t.equal(await lab.tapmesh('node1', 'info', '-f', '{{.Swarm.LocalNodeState}}'), 'inactive')
   await until('the others see it go', async () => await stateOf(lab, 'node2', 'node1') === 'left')
   t.match(await lab.tapmesh('node2', 'peers', '--format', '{{.Name}} {{.State}}'), 'node1 left')
+  // Without a manager, the next file in this lab could not remove the network.
+  for (const node of ['node2', 'node3']) await lab.client(node).leaveCluster(true)
 })
