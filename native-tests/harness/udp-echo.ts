@@ -2,7 +2,8 @@
 import type { Lab } from './lab.ts'
 import { DEADLINE_MS, until } from './wait.ts'
 
-const PORT = 7007
+/** tcpdump decodes no protocol on this port. */
+const PORT = 5202
 /** A burst fits the default receive buffer of a socket. */
 const BURST_BYTES = 40_000
 const BURST_DATAGRAMS = 32
