@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { appendFile, writeFile } from 'node:fs/promises'
 import { createServer, type AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { mock } from 'node:test'
 import test from 'ava'
 import { until } from '../server/memory/control.test-kit.ts'
 import { cli, DEADLINE_MS, lab, MAIN, start } from './cli.test-kit.ts'
@@ -78,7 +79,10 @@ test('lb ls, rules and flows', async t => {
   t.is((await run('lb', 'flows', '--limit', '0')).code, 2)
 })
 
-test('status leaves out what is zero, and --json leaves out nothing', async t => {
+test.serial('status leaves out what is zero, and --json leaves out nothing', async t => {
+  // The uptime is the time between the daemon's answer and the output.
+  mock.timers.enable({ apis: ['Date'], now: Date.now() })
+  t.teardown(() => mock.timers.reset())
   const { run } = await lab(t)
   const { stdout } = await run('status')
   t.regex(stdout, /^Node       node1 \(tapmesh 0\.1\.0, pid \d+, up less than a second\)\n/)
