@@ -1,4 +1,7 @@
 // Speed bounds of DNS, VIPs and published ports, with production timers.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { compileMuslLookup, DnsLab, INET, SLEEP } from '../../native-tests/networking/dns-lab.ts'
 import { publish, WEB } from '../../native-tests/networking/ingress-lab.ts'
 import { firstAnswerTimes } from '../../native-tests/networking/name-arrival.ts'
@@ -43,7 +46,9 @@ lab.test('a service without tasks is denied at once', async t => {
 })
 
 lab.test('musl never repeats a query', async t => {
-  const program = await compileMuslLookup(t.testdir())
+  const directory = mkdtempSync(join(tmpdir(), 'musl-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  const program = await compileMuslLookup(directory)
   const [address] = await names.serve({ name: 'db' })
   await lab.createNetwork('inner', ['node1'], { internal: true })
   await lab.runTask('node1', 'shut', 'inner', ...SLEEP)

@@ -1,7 +1,7 @@
 // tapmesh doctor finds nothing on a healthy lab, and each fault that is planted there; what it says mends it.
 // And a report has no secrets in it.
 import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
-import { tokenOf, untilWhole } from '../harness/cluster.ts'
+import { stateOf, tokenOf, untilWhole } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
@@ -10,8 +10,8 @@ import { until } from '../harness/wait.ts'
 
 const NODE = 'node1'
 const STATE = '/var/lib/tapmesh/state.json'
-// A stopped daemon must become doubtful, which takes about a second times the multiplier.
-const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 8 },
+// One test waits until a stopped daemon is dead.
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 3 },
   needs: { tools: ['nft', 'ip', 'ss', 'sysctl', 'python3', 'tar'], rawSocket: true } })
 
 type Found = Readonly<{ code: number; findings: readonly Finding[]; diagnosis: Diagnosis }>
@@ -78,6 +78,10 @@ const FAULTS: readonly [what: string, node: string, script: string, text: RegExp
 ]
 
 lab.test('faults are found, each with its node and with what mends it', async t => {
+  // If node3 allocates addresses, no task gets one until another manager has taken over.
+  for (const node of [NODE, 'node2']) {
+    await until(`${node} sees node3 dead`, async () => await stateOf(lab, node, 'node3') === 'dead')
+  }
   lab.start('node3', 'python3', '-m', 'http.server', '8081')
   await untilListens(lab, 'node3', 8081)
   await serve('busy', 8081)

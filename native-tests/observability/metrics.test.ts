@@ -1,6 +1,7 @@
 // Figures of traffic, as people and Prometheus read them: they are what was sent.
 // It stops the daemon of node1, so it is the last file of its lab.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
@@ -48,7 +49,9 @@ t.test('alerts are well formed, and do what their tests say; so are the question
     { panels: { targets?: { expr: string }[] }[] }
   const asked = panels.flatMap(({ targets = [] }) => targets).map(({ expr }, n) =>
     ({ record: `panel:${n}`, expr: expr.replaceAll('$__rate_interval', '5m') }))
-  const path = join(t.testdir(), 'rules.yaml')
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-rules-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  const path = join(directory, 'rules.yaml')
   writeFileSync(path, JSON.stringify({ groups: [{ name: 'dashboard', rules: asked }] }))
   t.match(await rules('check', 'rules', path), { code: 0, stdout: `${asked.length} rules found` })
 })
@@ -65,7 +68,7 @@ async function atTerminal(steps: Step[], ...command: string[]) {
 const GIVEN_BACK = '\u001b[?1049l'
 
 lab.test('top: a table through a pipe; on a terminal keys, sizes, and all as it was in the end', async t => {
-  t.match(await lab.tapmesh('node1', 'top'), /^NODE +PEER +NETWORK +OUT .*\nnode1 +node2 +mynet /)
+  t.match(await lab.tapmesh('node1', 'top'), /^NODE +PEER +NETWORK +OUT .*\n(.* ingress .*\n)?node1 +node2 +mynet /)
   const quit = await atTerminal([['see', 'node2 +mynet'], ['type', 't'], ['see', 'a +node1'], ['resize', 8, 30],
     ['see', 'TASK +(NODE +)?OUT +IN'], ['type', 'q'], ['end']], 'top')
   t.match(quit, { exitCode: 0, isRestored: true })
