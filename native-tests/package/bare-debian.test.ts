@@ -40,7 +40,7 @@ t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no servi
   const before = { bytes: await usedBytes(), links: await bootLinks() }
 
   const stdout = await output(ENTER, root, 'bash', '-ec',
-    '/src/scripts/demo --name "$0"; echo "processes:"; exec ps -e -o stat=,comm=', `r${process.pid.toString(36)}`)
+    '/src/scripts/demo --name "$0"; echo "processes:"; exec ps -e -o stat= -o comm=', `r${process.pid.toString(36)}`)
   checkDemoOutput(t, stdout)
 
   const addedBytes = await usedBytes() - before.bytes
