@@ -97,6 +97,9 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   // Not even somebody who means the store of the daemon takes their files away.
   await lab.run(NODE, 'podman', '--root', '/var/lib/tapmesh/images/store', '--runroot', '/run/tapmesh/images',
     '--storage-driver', 'overlay', 'image', 'prune', '-af')
+  await until('the tasks of the old image have ended', async () => (await lab.client(NODE).tasks())
+    .every(({ image, state }) => state === 'exited' || image?.startsWith('web:1') !== true)
+    && (await tasksOf('app')).every(({ state }) => state !== 'draining'))
   const { stdout: pid } = await lab.run(NODE, 'pgrep', '-o', '-x', 'crun')
   await lab.out(NODE, 'kill', '-KILL', pid.trim())
   await until('another one runs in its place', async () =>
