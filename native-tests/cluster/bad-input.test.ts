@@ -13,6 +13,8 @@ import { until } from '../harness/wait.ts'
 const lab = useClusterLab({ start: 'standalone', timers: NO_ROTATION, needs: { tools: ['tcpdump', 'perl'] } })
 const STATE = '/var/lib/tapmesh'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
+/** The state directory is a mount point, so only its contents can be replaced. */
+const RESTORE = `rm -rf ${STATE}/*; cp -a /var/lib/kept/. ${STATE}`
 const SEED = '192.168.56.11'
 const GO_SOURCES = '/usr/share/gocode/src/github.com/hashicorp/memberlist/memberlist.go'
 
@@ -103,7 +105,7 @@ lab.test('a damaged store is named, and nothing starts over it', async t => {
   const started = await lab.run('node2', 'tapmesh', 'daemon', '--config', CONFIG)
   t.equal(started.code, 1)
   t.match(started.stderr, new RegExp(`${STATE}/cluster\\.db`), 'it names the file')
-  t.equal(await lab.sh('node2', `rm -rf ${STATE}; mv /var/lib/kept ${STATE}; echo back`), 'back\n')
+  await lab.sh('node2', RESTORE)
   await lab.daemon('node2', 'start')
   await untilWhole(lab)
 })
@@ -114,7 +116,7 @@ lab.test('a damaged identity is named, too', async t => {
   const started = await lab.run('node3', 'tapmesh', 'daemon', '--config', CONFIG)
   t.equal(started.code, 1)
   t.match(started.stderr, new RegExp(`${STATE}/identity/node\\.crt is damaged`))
-  await lab.sh('node3', `rm -rf ${STATE}; mv /var/lib/kept ${STATE}`)
+  await lab.sh('node3', RESTORE)
   await lab.daemon('node3', 'start')
   await untilWhole(lab)
   t.equal((await nodesOf(lab, 'node1')).length, 3)
