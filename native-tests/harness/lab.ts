@@ -57,7 +57,8 @@ export function useLab(options: LabOptions): Lab {
   if (lab.lacks !== false) return lab
   const before = previous
   previous = lab
-  t.before(() => before === undefined ? lab.up() : lab.takeOver(before))
+  // tap ignores the rejection of a `before` that follows a test.
+  t.before(() => (before === undefined ? lab.up() : lab.takeOver(before)).catch(error => lab.failSetUp(error)))
   if (before === undefined) t.teardown(() => previous!.down())
   return lab
 }
@@ -87,6 +88,7 @@ export class Lab {
   readonly #running: Running[] = []
   #guard: ChildProcess | undefined
   #hasFailed = false
+  #setUpError: unknown
 
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
@@ -104,6 +106,7 @@ export class Lab {
   /** A test that is skipped when the machine lacks what this lab, or `needs`, ask for. */
   test(name: string, body: (t: Test) => Promise<void>, needs: Needs = {}): void {
     t.test(name, { skip: this.lacks === false ? lacking(needs) : this.lacks }, async t => {
+      if (this.#setUpError !== undefined) throw this.#setUpError
       try {
         await body(t)
       } catch (error) {
@@ -112,6 +115,12 @@ export class Lab {
       }
       if (!t.passing()) await this.#noteFailure(t)
     })
+  }
+
+  /** Makes every test of this lab fail with `error`. */
+  failSetUp(error: unknown): void {
+    this.#hasFailed = true
+    this.#setUpError = error
   }
 
   /** Prints the end of each daemon's log, which is deleted with the lab. */

@@ -1,8 +1,10 @@
 // Empties a lab between two test files that share it.
-import { type Client, ConflictError, NotFoundError } from '../../src/api/client.ts'
+import { type Client, ConflictError, type NetworkView, NotFoundError } from '../../src/api/client.ts'
 import { until } from './wait.ts'
 
-/** Removes every fault, service, task, secret, config, volume and network, except for the ingress network. */
+const isRemovable = ({ driver, name }: NetworkView): boolean => driver !== 'bridge' && name !== 'ingress'
+
+/** Removes every fault, service, task, secret, config, volume and network that a test can create. */
 export async function removeObjects(clients: readonly Client[]): Promise<void> {
   await until('the objects of the previous test file are removed', async () => {
     let found = 0
@@ -29,6 +31,6 @@ async function removeOnce(client: Client): Promise<number> {
   }
   await removeAll(await client.tasks(), name => client.removeTask(name, true))
   await removeAll(await client.volumes(), client.removeVolume)
-  await removeAll((await client.networks()).filter(({ name }) => name !== 'ingress'), client.removeNetwork)
+  await removeAll((await client.networks()).filter(isRemovable), client.removeNetwork)
   return found
 }

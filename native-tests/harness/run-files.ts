@@ -1,12 +1,16 @@
 // Runs test files one after the other in this process, so that they share a lab: run-files.ts FILE…
 // The comment "# file: FILE" precedes the output of each.
 import { resolve } from 'node:path'
-import t from 'tap'
+
+// tap puts the arguments into the name of its test directory, where they would not fit.
+const files = process.argv.splice(2)
+process.argv[1] = resolve(files[0]!)
+const { default: t } = await import('tap')
 
 // Holds back the tests until every file is loaded; otherwise tap could end between two files.
 const loaded = Promise.withResolvers<void>()
 t.before(() => loaded.promise)
-for (const file of process.argv.slice(2)) {
+for (const file of files) {
   t.before(() => t.comment(`file: ${file}`))
   await import(resolve(file))
 }
