@@ -20,7 +20,7 @@ type UdpStreams = { end: { streams: { udp: { packets: number } }[] } }
 async function createTasks(): Promise<void> {
   for (const client of lab.nodes.map(node => lab.client(node))) {
     for (const { name } of await client.tasks()) await client.removeTask(name, true)
-    for (const { name } of await client.networks()) await client.removeNetwork(name)
+    if ((await client.networks()).some(({ name }) => name === 'mynet')) await client.removeNetwork('mynet')
   }
   await lab.createNetwork('mynet', lab.nodes)
   await lab.runTask('node1', 'a', `mynet,ip=${PATH.to}`, ...streamServer(8000))
