@@ -150,11 +150,9 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
 })
 
 lab.test('a node of the old release is named, does not know the network, and gets none of its tasks', async t => {
-  await lab.client('node3').leaveCluster()
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', `rm -r ${STATE}/*`)
-  await until('node3 is down, and removed', () =>
-    lab.client('node1').removeNode('node3').then(() => true, () => false))
+  await lab.client('node1').removeNode('node3', true)
   await old.daemon('node3', 'start')
   // While the keys that the removed one knew are being replaced.
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'worker'), NODE1)
