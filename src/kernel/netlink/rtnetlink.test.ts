@@ -3,6 +3,7 @@ import { EventEmitter } from 'node:events'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import netlink from 'netlink'
+import { stopTime } from '../../base/virtual-time.test-kit.ts'
 import type { DatagramSocket } from './rtnetlink.ts'
 import { DUMP_TRIES_MAX, REQUESTS_WAITING_MAX, Rtnetlink } from './rtnetlink.ts'
 
@@ -138,26 +139,26 @@ test('no answer is a time-out, and the late one is not taken for the next', asyn
   t.deepEqual(textsOf(await rt.dump(GETLINK, EMPTY)), ['in time'])
 })
 
-test('a list takes as long as it takes, while more of it comes', async t => {
-  const { rt } = open(({ seq }, socket) => {
-    let parts = 0
-    const timer = setInterval(() => {
-      parts += 1
-      if (parts === 20) clearInterval(timer)
+test.serial('a list takes as long as it takes, while more of it comes', async t => {
+  const clock = stopTime(t)
+  const { rt } = open(async ({ seq }, socket) => {
+    for (let parts = 1; parts <= 20; parts += 1) {
+      clock.advance(20)
+      await new Promise(setImmediate)
       socket.receive(parts === 20 ? [done(seq)] : [part(seq, 'more')])
-    }, 20)
+    }
   }, 200)
   t.is((await rt.dump(GETLINK, EMPTY)).length, 19)
 })
 
-test('what came while this process was busy is no silence', async t => {
+test.serial('what came while this process was busy is no silence', async t => {
+  const clock = stopTime(t)
   const { rt } = open(({ seq }, socket) => {
     // Read in the turn in which the time is up, as from a socket on a machine that stood still.
     const { port1, port2 } = new MessageChannel()
     port1.once('message', () => socket.receive([part(seq, 'one'), done(seq)]))
     port2.postMessage('ready')
-    const busyMs = performance.now() + 100
-    while (performance.now() < busyMs);
+    clock.advance(100)
   }, 50)
   t.deepEqual(textsOf(await rt.dump(GETLINK, EMPTY)), ['one'])
 })
