@@ -150,6 +150,8 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
 })
 
 lab.test('a node of the old release is named, does not know the network, and gets none of its tasks', async t => {
+  // Leaving frees the name at once; a silent node keeps it until it is declared dead.
+  await lab.client('node3').leaveCluster()
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', `rm -r ${STATE}/*`)
   await lab.client('node1').removeNode('node3', true)
