@@ -1,5 +1,5 @@
 // Runs test files one after the other in this process, so that they share a lab: run-files.ts FILE…
-// The comment "# file: FILE" precedes the output of each.
+// The comment "# file: START_MS FILE" precedes the output of each. It has the time because tap may delay it.
 import { resolve } from 'node:path'
 
 // tap puts the arguments into the name of its test directory, where they would not fit.
@@ -11,7 +11,7 @@ const { default: t } = await import('tap')
 const loaded = Promise.withResolvers<void>()
 t.before(() => loaded.promise)
 for (const file of files) {
-  t.before(() => t.comment(`file: ${file}`))
+  t.before(() => t.comment(`file: ${Date.now()} ${file}`))
   await import(resolve(file))
 }
 loaded.resolve()

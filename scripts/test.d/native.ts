@@ -4,19 +4,20 @@ import { type Result, TapReader } from './tap.ts'
 
 const RUN_FILES = `${ROOT}/native-tests/harness/run-files.ts`
 const JOB_SECONDS = 1500
-const FILE_START = /^# file: (.*)$/
+const FILE_START = /^# file: (\d+) (.*)$/
 
 export type FileReport = Readonly<{ name: string; seconds: number; results: readonly Result[] }>
 
 /** Reads the output of one file as a subtest with the file's name. */
 class FileOutput {
   readonly #name: string
-  readonly #startMs = performance.now()
+  readonly #startMs: number
   readonly #results: Result[] = []
   readonly #reader = new TapReader('nested', result => this.#results.push(result))
   #hasFailed = false
 
-  constructor(file: string) {
+  constructor(file: string, startMs: number) {
+    this.#startMs = startMs
     this.#name = file.replace(/^native-tests\//, '')
     this.#reader.line(`# Subtest: ${this.#name}`)
   }
@@ -27,7 +28,7 @@ class FileOutput {
   }
 
   /** @param problem how the process failed, if it did */
-  end(problem: string | null): FileReport {
+  end(problem: string | null, endMs: number): FileReport {
     const name = this.#name
     this.#reader.line(`${this.#hasFailed ? 'not ok' : 'ok'} 1 - ${name}`)
     this.#reader.end()
@@ -35,29 +36,29 @@ class FileOutput {
     const results = this.#results.map((result): Result => result.name === name && result.outcome === 'passed'
       ? { name, outcome: 'failed', text: 'ran no test' } : result)
     if (problem !== null) results.push({ name, outcome: 'failed', text: problem })
-    return { name, seconds: (performance.now() - this.#startMs) / 1000, results }
+    return { name, seconds: (endMs - this.#startMs) / 1000, results }
   }
 }
 
 export async function runNative(files: readonly string[], onFile: (report: FileReport) => void): Promise<void> {
   let current = files[0]!
-  let output = new FileOutput(current)
+  let output = new FileOutput(current, Date.now())
   let sawFailure = false
   const { problem, stderr } = await runProgram([process.execPath, RUN_FILES, ...files], {
     // tap's own timeout comes first, because it names the test.
     timeoutMs: (JOB_SECONDS + 60) * 1000,
     env: { TAP_TIMEOUT: String(JOB_SECONDS) },
     onLine: line => {
-      const [, next = current] = FILE_START.exec(line) ?? []
+      const [, startMs, next = current] = FILE_START.exec(line) ?? []
       sawFailure ||= line.startsWith('not ok')
       if (next === current) return output.line(line)
-      onFile(output.end(null))
+      onFile(output.end(null, Number(startMs)))
       current = next
-      output = new FileOutput(current)
+      output = new FileOutput(current, Number(startMs))
     },
   })
   const notRun = files.slice(files.indexOf(current) + 1)
   const isExplained = notRun.length === 0 && (problem === null || (sawFailure && stderr === ''))
   onFile(output.end(isExplained ? null
-    : [problem ?? 'ended early', ...notRun.map(file => `${file} did not run`), stderr].join('\n').trim()))
+    : [problem ?? 'ended early', ...notRun.map(file => `${file} did not run`), stderr].join('\n').trim(), Date.now()))
 }
