@@ -50,6 +50,19 @@ t.test('Ctrl-C ends the demo and removes its lab', { skip }, async t => {
   t.notOk(hasLab())
 })
 
+t.test('of two demos that start together, one runs and the other names it', { skip }, async t => {
+  const demos = [0, 1].map(() => spawn(DEMO, ['--name', lab.name], { detached: true, stdio: ['ignore', 'ignore', 'pipe'] }))
+  const ends = demos.map(async (child, index) => ({
+    index, stderr: (await child.stderr.toArray()).join(''), code: child.exitCode ?? (await once(child, 'exit'))[0],
+  }))
+  const first = await Promise.race(ends)
+  const other = demos[1 - first.index]!
+  t.match(first, { code: 1, stderr: `another demo is running as process ${other.pid};` })
+  process.kill(-other.pid!, 'SIGINT')
+  await Promise.all(ends)
+  t.notOk(hasLab())
+})
+
 t.test('the demo replaces the lab of a killed demo, shows everything, and leaves nothing', { skip }, async t => {
   const { exited, signal } = await startDemo()
   signal('SIGSTOP')

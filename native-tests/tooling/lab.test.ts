@@ -55,6 +55,14 @@ t.test('up makes three nodes, client and inet', async t => {
   t.match(again.stdout, 'already')
 })
 
+t.test('hosts inherit neither the umask nor the proxy of the caller', async t => {
+  const { stdout } = await exec(['sh', '-ec', `umask 077; export http_proxy=http://127.0.0.1:9
+    "$0" up --name "$1" --nodes 1 --no-daemon >/dev/null
+    "$0" exec --name "$1" node1 -- sh -c 'stat -c %a /etc /etc/resolv.conf; printenv http_proxy || echo none'
+    "$0" down --name "$1" >/dev/null`, LAB, OTHER])
+  t.equal(stdout, '755\n644\nnone\n')
+})
+
 t.test('status shows every host with its addresses', async t => {
   const { code, stdout } = await lab('status')
   t.equal(code, 0)

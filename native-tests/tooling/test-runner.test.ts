@@ -129,6 +129,8 @@ t.test('wrong words are answered with usage and exit code 2', async t => {
   const rows: [command: string, words: string[], says: string][] = [
     ['setup', ['--fast'], 'unknown option "--fast"'],
     ['test', ['--native', '--fast'], 'unknown option "--fast"'],
+    ['test', ['--full', '--full-only'], 'cannot be combined'],
+    ['test', ['--native', 'wire/vxlan'], '--native excludes every test file that matches "wire/vxlan"'],
     ['test', ['no-such-file'], 'no test file\'s path contains "no-such-file"'],
   ]
   for (const [command, words, says] of rows) {

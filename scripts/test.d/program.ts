@@ -5,6 +5,8 @@ import { createInterface } from 'node:readline'
 
 export const ROOT = join(import.meta.dirname, '..', '..')
 const COMPILE_CACHE = join(ROOT, 'node_modules', '.cache', 'compile')
+/** Tests match the English messages of programs such as ping. */
+const PLAIN_OUTPUT = { FORCE_COLOR: '0', LC_ALL: 'C.UTF-8', LANGUAGE: '' }
 const STDERR_LINES = 100
 const KILL_AFTER_MS = 10_000
 
@@ -24,7 +26,7 @@ export function runProgram([program = '', ...args]: readonly string[], options: 
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(program, args, {
     cwd: ROOT,
-    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, PATH, FORCE_COLOR: '0', ...env },
+    env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, PATH, ...PLAIN_OUTPUT, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   let stderr = ''

@@ -38,6 +38,10 @@ function choiceOf(args: readonly string[]): Choice {
 function installFor(jobs: readonly Job[]): void {
   const native = jobs.filter(({ stage }) => stage !== 'unit')
   if (native.length === 0) return
+  if (process.getuid?.() !== 0) {
+    console.error(`test: kernel tests need root; run "sudo scripts/test ${process.argv.slice(2).join(' ')}"`)
+    process.exit(1)
+  }
   const args = native.some(({ tier }) => tier === 'full') ? ['--full'] : []
   if (spawnSync(join(ROOT, 'scripts', 'setup'), args, { stdio: 'inherit' }).status !== 0) process.exit(1)
 }
@@ -92,6 +96,16 @@ async function timed(name: string, run: () => Promise<Result[]>): Promise<void> 
   console.log(`${name}: ${totals(found)} (${((performance.now() - startMs) / 1000).toFixed(1)} s)`)
 }
 
+/** After a run with sudo the file belongs to root, which must not fail a later run without it. */
+function saveLastRun(): void {
+  try {
+    mkdirSync(LAST_RUN, { recursive: true })
+    writeFileSync(join(LAST_RUN, 'last-test-run.json'), JSON.stringify({ times, results }, null, 1))
+  } catch (error) {
+    console.error(`test: note: the results were not saved (${(error as Error).message})`)
+  }
+}
+
 async function main(args: readonly string[]): Promise<void> {
   const choice = choiceOf(args)
   const files = globSync('**/*.test.ts', { cwd: ROOT, exclude: ['node_modules', 'dist'] }).sort()
@@ -99,7 +113,11 @@ async function main(args: readonly string[]): Promise<void> {
   const jobs = choice.stages.flatMap(stage => chooseJobs(files, NATIVE_JOBS,
     { ...choice, stages: [stage], ...stage === 'package' && args.includes('--package') ? { tiers: ['full'] } : {} }))
   const unmatched = choice.filters.find(filter => !jobs.some(job => job.files.some(file => file.includes(filter))))
-  if (unmatched !== undefined) usageError(`no test file's path contains "${unmatched}"`)
+  if (unmatched !== undefined) {
+    usageError(files.some(file => file.includes(unmatched))
+      ? `${args.filter(arg => arg.startsWith('-')).join(' ')} excludes every test file that matches "${unmatched}"`
+      : `no test file's path contains "${unmatched}"`)
+  }
   const checksSource = choice.stages.includes('types') && choice.tiers.includes('default')
   if (!checksSource && jobs.length === 0) usageError(`${args.join(' ')} selects no test`)
   if (choice.filters.length > 0) installFor(jobs)
@@ -110,8 +128,7 @@ async function main(args: readonly string[]): Promise<void> {
   if (unit.length > 0) await timed('unit', () => unitStage(unit))
   if (native.length > 0) await timed('native', () => nativeStage(native))
 
-  mkdirSync(LAST_RUN, { recursive: true })
-  writeFileSync(join(LAST_RUN, 'last-test-run.json'), JSON.stringify({ times, results }, null, 1))
+  saveLastRun()
   if (times.length > 1) console.log(`\nslowest files:\n${slowestFiles(times)}`)
   const failed = results.filter(({ outcome }) => outcome === 'failed')
   for (const result of failed) console.log(failureText(result))
