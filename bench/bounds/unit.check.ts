@@ -27,24 +27,24 @@ function slowestMs(count: number, run: (index: number) => unknown): number {
   return slowest
 }
 
-await tap.test('forwarding tables', async t => {
+tap.test('forwarding tables', async t => {
   const rows = largestRows()
   checkBound(t, 'building the largest table image', await durationMs(() => buildImage(rows)), { unit: 'ms', max: 1000 })
 })
 
-await tap.test('epoll', async t => {
+tap.test('epoll', async t => {
   const epoll = new Epoll(makeArena(), 30_000)
   checkBound(t, 'an idle wait with a spin of 30 ms', slowestMs(3, () => epoll.wait(1)), { unit: 'ms', max: 10_000 })
   epoll.close()
 })
 
-await tap.test('DNS parser', async t => {
+tap.test('DNS parser', async t => {
   const queries = fc.sample(damagedQueries(), 20_000)
   checkBound(t, 'the slowest of 20,000 damaged DNS queries', slowestMs(queries.length, n => readQuery(queries[n]!)),
     { unit: 'ms', max: 100 })
 })
 
-await tap.test('reachability check of a joining node', async t => {
+tap.test('reachability check of a joining node', async t => {
   const [port, word] = [unusedPort(), '0'.repeat(32)]
   const listener = await ReachListener.open({ host: OWN_HOST, port }, word)
   const caller: ReachCaller = new ReachCaller((_, bytes) => caller.hear(bytes), () => OWN_HOST)
@@ -53,7 +53,7 @@ await tap.test('reachability check of a joining node', async t => {
     { unit: 'ms', max: REACH_TIMEOUT_MS / 2 })
 })
 
-await tap.test('gossip stream reader', async t => {
+tap.test('gossip stream reader', async t => {
   const versions = {
     protocolMin: 1, protocolMax: 5, protocol: 2, delegateMin: 0, delegateMax: 0, delegate: 0,
   }
@@ -70,7 +70,7 @@ await tap.test('gossip stream reader', async t => {
   checkBound(t, 'a push/pull of 20,000 nodes in pieces of 512 bytes', tookMs, { unit: 'ms', max: 5000 })
 })
 
-await tap.test('gossip decoder', async t => {
+tap.test('gossip decoder', async t => {
   const before = process.cpuUsage()
   const slowest = slowestMs(1_000_000, round => fuzzRound(FIRST_SEED + round))
   const { system, user } = process.cpuUsage(before)
