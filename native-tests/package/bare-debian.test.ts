@@ -50,4 +50,7 @@ t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no servi
   t.same(running.map(line => line.split(/ +/)[1]), ['ps'], 'no service is running')
   t.same((await bootLinks()).split('\n').sort(), before.links.split('\n').sort(), 'no service is enabled')
   t.notOk(existsSync(join(root, 'usr/sbin/policy-rc.d')), 'the temporary policy is removed')
+
+  // The linter and the type checker are binaries in optional packages, which the distribution's old npm may omit.
+  t.match(await output(ENTER, root, 'bash', '-ec', '/src/scripts/test --types'), /^3 passed, 0 failed/m)
 })
