@@ -10,9 +10,14 @@ export const TASKS = 3
 export const fieldsOf = (text: string, name: string): string[] =>
   [...text.matchAll(new RegExp(`^${name}: (.+)$`, 'gm'))].map(([, value]) => value!)
 
-/** The host names that answered `count` requests, in order. HTTP/1.0 opens a connection for each. */
+/** The responses to `count` requests, in order. HTTP/1.0 opens a connection for each. */
+export function responses(lab: Lab, where: string, target: string, count: number): Promise<string> {
+  return curl(lab, where, '--http1.0', `http://${target}/?[1-${count}]`)
+}
+
+/** The host names that answered `count` requests, in order. */
 export async function hostnames(lab: Lab, where: string, target: string, count: number): Promise<string[]> {
-  return fieldsOf(await curl(lab, where, '--http1.0', `http://${target}/?[1-${count}]`), 'Hostname')
+  return fieldsOf(await responses(lab, where, target, count), 'Hostname')
 }
 
 export function checkEven(t: Test, names: readonly string[], what: string): void {

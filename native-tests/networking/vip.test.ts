@@ -5,7 +5,7 @@ import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, placeOf } from '../harness/services.ts'
 import { ONE_REPLY, ping, pingEach } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
-import { checkEven, hostnames, TASKS } from './balancing.ts'
+import { checkEven, fieldsOf, hostnames, responses, TASKS } from './balancing.ts'
 import { clientOn, deployVip, setUpClients } from './vip-lab.ts'
 
 const CONNECTIONS = 60
@@ -36,16 +36,22 @@ lab.test('a service has an address, which all nodes balance', async t => {
 
 lab.test('three calls reach three tasks, from every node, and many are even', async t => {
   const before = await dropsOfAll()
+  let sources: string[] = []
   for (const node of lab.nodes) {
-    const names = await hostnames(lab, clientOn(node), vip, 3)
+    const first = await responses(lab, clientOn(node), vip, 3)
+    const names = fieldsOf(first, 'Hostname')
     t.equal(new Set(names).size, TASKS, `${node}: ${names.join(', ')}`)
-    checkEven(t, await hostnames(lab, clientOn(node), vip, CONNECTIONS), node)
+    const more = await responses(lab, clientOn(node), vip, CONNECTIONS)
+    checkEven(t, fieldsOf(more, 'Hostname'), node)
+    if (node === 'node2') sources = fieldsOf(first + more, 'RemoteAddr')
   }
+  t.equal(sources.length, CONNECTIONS + 3)
   const { flows, capacity } = await until('all connections are closing', async () => {
     const found = await lab.client('node2').flows({ service: 'web' })
     return found.flows.every(({ state }) => state === 'closing') && found
   })
-  t.ok(flows.length >= CONNECTIONS + 3, `${flows.length} flows`)
+  // The kernel may pick a source port twice, and the second connection then replaces the flow of the first.
+  t.same(sources.filter(source => !flows.some(({ client }) => client === source)), [], 'every connection has a flow')
   t.equal(capacity, 262_144)
   t.ok(flows.every(({ vip: to }) => to === `${vip}:80`))
   t.match(await lab.tapmesh('node2', 'lb', 'flows', '--limit', '5'), /^tcp +web +10\.0\.1\.\d+:/m)
