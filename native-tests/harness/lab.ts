@@ -156,7 +156,7 @@ export class Lab {
     if (other.#hasFailed) return other.down().then(() => this.up())
     this.#guard = other.#guard
     await Promise.all(other.#running.map(one => one.stop('SIGKILL')))
-    await removeObjects(this.nodes.map(node => this.client(node)))
+    await removeObjects(this)
   }
 
   /** The setting is the file's first line, so tests can still append to the last section. */

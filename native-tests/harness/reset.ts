@@ -1,16 +1,23 @@
 // Empties a lab between two test files that share it.
 import { type Client, ConflictError, type NetworkView, NotFoundError } from '../../src/api/client.ts'
+import { untilEqual } from './cluster.ts'
+import type { Lab } from './lab.ts'
 import { until } from './wait.ts'
 
 const isRemovable = ({ driver, name }: NetworkView): boolean => driver !== 'bridge' && name !== 'ingress'
 
 /** Removes every fault, service, task, secret, config, volume and network that a test can create. */
-export async function removeObjects(clients: readonly Client[]): Promise<void> {
+export async function removeObjects(lab: Lab): Promise<void> {
   await until('the objects of the previous test file are removed', async () => {
     let found = 0
-    for (const client of clients) found += await removeOnce(client)
+    for (const node of lab.nodes) found += await removeOnce(lab.client(node))
     return found === 0
   })
+  // Until then a node may still see an address of a removed task as in use.
+  const clusters = await Promise.all(lab.nodes.map(node => lab.client(node).cluster()))
+  for (const [id, members] of Map.groupBy(lab.nodes, (_, n) => clusters[n]?.id)) {
+    if (id !== undefined) await untilEqual(lab, members)
+  }
 }
 
 /** @returns how many objects the node still had */

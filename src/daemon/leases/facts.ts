@@ -66,7 +66,7 @@ export function lacksOf(book: LeaseBook, networkId: string, wallMs: number, rest
 ): ReadonlyMap<string, string> {
   const allocator = allocatorOf(networkId, book.nodes)
   if (allocator !== null) {
-    return leaseStep(leaseFacts(book, networkId, allocator), new Map(), wallMs, restMs).lacks
+    return leaseStep(afterFreeing(leaseFacts(book, networkId, allocator), wallMs), new Map(), wallMs, restMs).lacks
   }
   const { records } = book
   const name = records.networks.get(networkId)?.name ?? networkId
@@ -74,6 +74,14 @@ export function lacksOf(book: LeaseBook, networkId: string, wallMs: number, rest
     !isHeld(records.leases.get(key)))
   return new Map(without.map(({ key }) =>
     [key, `no manager is here to give an address of network ${name}; see: tapmesh node ls`]))
+}
+
+/** The allocator is about to free the leases that nobody wants, so they are no reason to refuse an address. */
+function afterFreeing(facts: LeaseFacts, wallMs: number): LeaseFacts {
+  const wanted = new Set(facts.wants.map(({ key }) => key))
+  const stamp = BigInt(Math.floor(wallMs)) << COUNTER_BITS
+  return { ...facts, leases: facts.leases.map(lease =>
+    lease.freed || wanted.has(lease.key) ? lease : { ...lease, freed: true, stamp }) }
 }
 
 /** Why a lease of a network is not given, by its key; null: it is about to be. Looked up once. */

@@ -1,6 +1,6 @@
 // Addresses from the question to the answer: a node asks by a row, a manager gives by a row, and
 // both follow what becomes of the task. The tables are one map that both nodes see at once.
-import { setImmediate as turn } from 'node:timers/promises'
+import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
@@ -142,6 +142,18 @@ test('an address that is named is given, or it is said why not', async t => {
   await t.throwsAsync(world.nodes.get('m')!.run('10.0.1.77'),
     { code: 'TM_CONFLICT', message: /address 10\.0\.1\.77 is taken; choose another/ })
   t.is(await node.run(), '10.0.1.2')
+})
+
+test('the address of a removed task can be named again at once', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  await node.run('10.0.1.77')
+  node.tasks.pop()
+  await world.pass(0)
+  const again = node.run('10.0.1.77').catch(String)
+  await delay(REQUEST_WAIT_MS - 100)
+  await world.pass(FREE_DELAY_MS)
+  t.is(await again, '10.0.1.77')
 })
 
 test('a full network says so on every node, and has room again after the rest', async t => {
