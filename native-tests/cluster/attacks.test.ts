@@ -1,5 +1,5 @@
 // What somebody on the underlay can do without a key, or with what was heard before: nothing.
-import { clusterOf, joinThrough, rowsOf, stateOf, untilEqual, untilGone, untilWhole } from '../harness/cluster.ts'
+import { clusterOf, joinThrough, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { sendFrames, sendToPort } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -92,7 +92,6 @@ lab.test('a node that was removed is shut out, and its name is free', async t =>
   t.match(refused.stderr, /node3 is alive/)
   await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
   await until('node3 has left', async () => await clusterOf(lab, 'node3') === null)
-  await untilGone(lab, ['node1', 'node2'], 'node3')
   await untilEqual(lab, ['node1', 'node2'])
   await joinThrough(lab, 'node1', 'node3', 'worker')
   await untilWhole(lab)

@@ -3,7 +3,7 @@
 import type { Test } from 'tap'
 import type { StatusView, TaskView } from '../../src/daemon/views.ts'
 import {
-  clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilGone, untilWhole,
+  clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole,
 } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilRunning, untilSteered } from '../harness/services.ts'
@@ -35,7 +35,6 @@ async function restore(): Promise<void> {
 }
 
 async function join(role: 'worker' | 'manager'): Promise<void> {
-  await untilGone(lab, OTHERS, 'node3')
   await joinThrough(lab, 'node1', 'node3', role)
   await untilWhole(lab)
 }

@@ -1,7 +1,7 @@
 // The commands of the cluster and its nodes, as people know them from Docker Swarm. The rows are
 // those of group A of the checklist of behaviours.
 import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
-import { stateOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { clusterOf, joinThrough, stateOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { until } from '../harness/wait.ts'
 
 const IDENTITY_FILES = ['ca.crt', 'ca.key', 'cluster.json', 'keyring', 'node.crt', 'node.key']
@@ -103,6 +103,16 @@ lab.test('node ps and ps: a node without services has no tasks of them', async t
   const id = await lab.tapmesh('node1', 'ps', '-q', '--no-trunc', '--filter', 'label=team=blue')
   t.equal(id, (await lab.task('node1', 'blue')).id)
   t.equal(await lab.tapmesh('node1', 'ps', '-q', '--filter', 'label=team=red'), '')
+})
+
+lab.test('a removed node joins again under its name before failure detection ends', async t => {
+  const before = (await clusterOf(lab, 'node3'))!.nodeId
+  await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
+  await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null)
+  await joinThrough(lab, 'node1', 'node3', 'worker')
+  await untilWhole(lab)
+  await untilEqual(lab)
+  t.not((await clusterOf(lab, 'node3'))!.nodeId, before)
 })
 
 lab.test('A7: the last manager leaves only with --force', async t => {

@@ -64,13 +64,3 @@ export async function joinThrough(lab: Lab, manager: string, node: string, role:
 export async function stateOf(lab: Lab, node: string, peer: string): Promise<PeerView['state'] | undefined> {
   return (await peersOf(lab, node)).find(({ name }) => name === peer)?.state
 }
-
-/** Waits until none of `nodes` takes `peer` for alive or suspect. Until then its name is taken, also after removal. */
-export async function untilGone(lab: Lab, nodes: readonly string[], peer: string): Promise<void> {
-  for (const node of nodes) {
-    await until(`${peer} is gone for ${node}`, async () => {
-      const state = await stateOf(lab, node, peer)
-      return state !== 'alive' && state !== 'suspect'
-    })
-  }
-}

@@ -49,7 +49,7 @@ import { Saver } from '../storage/saver.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
 import { type Gone, Revocations } from './revocations.ts'
-import { isPresent } from './show.ts'
+import { isPresent, withoutReturn } from './show.ts'
 import type { NodeRole, TokenView } from './views.ts'
 
 /** How often what is due is looked for: a rotation, a renewal, keys that could not be fetched. */
@@ -477,7 +477,7 @@ function joinOptions({ clock, core, hasProgram, log, readContent, readLog, versi
     reach: request => cluster.reachCaller.reach(request),
     objection: async candidate => {
       if (!candidate.isRenewal) await untilSwitched()
-      return objectionTo(candidate, cluster, identity())
+      return objectionTo(candidate, cluster, identity(), isRemoved)
     },
     onEvent: event => {
       if (event.type === 'refused') {
@@ -491,10 +491,13 @@ function joinOptions({ clock, core, hasProgram, log, readContent, readLog, versi
   }
 }
 
-/** No two live nodes have one name, or one underlay address. */
+/**
+ * No two live nodes have one name, or one underlay address. A removed node holds neither, although the mesh lists it
+ * as alive until failure detection ends.
+ */
 function objectionTo(candidate: Candidate, { address: own, node }: ClusterAccess,
-  { certificate }: Identity): Objection | null {
-  const here = node.members().filter(({ state }) => state === 'alive' || state === 'suspect')
+  { certificate }: Identity, isRemoved: (nodeId: string) => boolean): Objection | null {
+  const here = node.members().map(member => withoutReturn(member, isRemoved)).filter(isPresent)
     .map(({ address, id, name }) => ({ id, name, address: address.split(':')[0] }))
   here.push({ id: certificate.nodeId, name: certificate.nodeName, address: own.host })
   for (const { address, id, name } of here) {
