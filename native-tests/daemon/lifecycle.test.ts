@@ -106,7 +106,7 @@ lab.test('SIGTERM stops it cleanly and leaves tasks running', async t => {
   await lab.daemon(NODE, 'stop')
   t.equal((await logged('daemon stopped')).length, stops + 1)
   for (const command of [waiting, following]) {
-    t.equal(await command.ended, 1)
+    t.equal(await command.exited(), 1)
     t.match(command.stderr, /^tapmesh: [^\n]+\n$/, 'who waits is told in one line')
   }
   t.equal(await lab.out(NODE, 'ls', RUN), '', 'no socket and no pid file')

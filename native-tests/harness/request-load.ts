@@ -51,7 +51,7 @@ export async function underLoad(lab: Lab, urls: readonly string[],
   } finally {
     calling.write('enough\n')
   }
-  await calling.ended
+  await calling.exited()
   return JSON.parse(calling.stdout) as Load
 }
 

@@ -1,6 +1,6 @@
 // A program that runs beside the test until it is stopped.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { within } from './wait.ts'
+import { DEADLINE_MS, within } from './wait.ts'
 
 const SIGNAL_BASE = 128
 
@@ -35,6 +35,11 @@ export class Running {
 
   write(text: string): void {
     this.#child.stdin!.write(text)
+  }
+
+  /** Waits until it exits by itself. @returns its exit code */
+  exited(): Promise<number> {
+    return within(`end of ${this.#child.spawnargs.join(' ')}`, this.ended, 4 * DEADLINE_MS)
   }
 
   /** Ask it to end; answers its exit code when it has. */

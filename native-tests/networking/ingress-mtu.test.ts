@@ -68,7 +68,7 @@ lab.test('long answers pass when the underlay becomes narrow, in both modes', as
     download(lab, 'client', `http://${addressOf('node1')}:${port}`, OCTETS)))
   t.same(fresh, ports.map(() => streamHash(OCTETS)), 'at once, by new connections')
   for (const client of clients) {
-    t.equal(await client.ended, 0)
+    t.equal(await client.exited(), 0)
     t.match(client.stdout, streamHash(OCTETS), 'by connections from before')
   }
   await untilMeasured()

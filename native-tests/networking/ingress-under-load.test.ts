@@ -59,7 +59,7 @@ lab.test('scaled from 3 to 6 to 2, no connection to a task that stays is broken'
       .every(({ state }) => state !== 'draining'))
   const staying = (await untilRunning(lab, 'node1', 'talk', 2)).map(hostnameOf)
   holder.write('enough\n')
-  await holder.ended
+  await holder.exited()
   const { open, over } = JSON.parse(holder.stdout.split('\n')[1]!) as Held
   t.comment(`open: ${JSON.stringify(open)}, over: ${JSON.stringify(over)}`)
   t.same(Object.keys(open).sort(), staying.sort())

@@ -59,7 +59,7 @@ lab.test('a file: each hop of each packet, in the order of its way, with its tru
   const running = await capture('node1', '--node', 'all', '--network', 'mynet', '-c', '24', '-w', FILE, 'icmp')
   t.match(running.stderr, 'capturing on node1, node2, node3, all hops, filter "icmp"')
   t.equal((await pings(3)).received, 3)
-  t.equal(await running.ended, 0, running.stderr)
+  t.equal(await running.exited(), 0, running.stderr)
   t.match(running.stderr, /24 packets captured, clocks aligned to \d+ µs/)
   t.same(await fieldsOf(FILE, FIELDS), [1, 2, 3].flatMap(way))
   t.match(await lab.out('node1', 'capinfos', FILE), /Strict time order: +True/)
@@ -70,14 +70,14 @@ lab.test('through a pipe into tshark, as it comes', async t => {
     `tapmesh capture --node all -c 8 -w - icmp | tshark -n -r - -T fields ${FIELDS.map(field => `-e ${field}`).join(' ')}`)
   await until('it captures', () => running.stderr.includes('capturing on'))
   t.equal((await pings(1)).received, 1)
-  t.equal(await running.ended, 0, running.stderr)
+  t.equal(await running.exited(), 0, running.stderr)
   t.same(running.stdout.trim().split('\n').map(line => line.split('\t')), way(1))
 })
 
 lab.test('lines, of some hops; drops say why', async t => {
   const running = await capture('node1', '--hop', 'to-tunnel,dropped', '--node', 'node2,self', '-c', '2', 'icmp or udp port 9')
   t.equal((await pings(1)).received, 1)
-  t.equal(await running.ended, 0)
+  t.equal(await running.exited(), 0)
   const time = String.raw`\d\d:\d\d:\d\d\.\d{6}`
   t.match(running.stdout, new RegExp(`^${time} node1 to-tunnel 192\\.168\\.56\\.12: .* 10\\.0\\.1\\.11 > ${B}: ICMP echo request, .*\n`
     + `${time} node2 to-tunnel 192\\.168\\.56\\.11: .*: ICMP echo reply, .*\n$`))
@@ -87,7 +87,7 @@ lab.test('lines, of some hops; drops say why', async t => {
   // From an address that is not the task's own.
   await lab.out('node2/b', 'ip', 'address', 'add', '10.0.1.99/24', 'dev', 'eth0')
   await lab.run('node2/b', 'ping', '-c1', '-W1', '-I', '10.0.1.99', '10.0.1.11')
-  t.same([await drops.ended, await written.ended], [0, 0])
+  t.same([await drops.exited(), await written.exited()], [0, 0])
   const [reason] = /(?<=node2 dropped )\w+(?=: )/.exec(drops.stdout) ?? []
   t.match(reason, /^spoofed_/)
   t.same(await fieldsOf(FILE, ['frame.interface_name', 'frame.comment']), [['node2 dropped', reason]])
@@ -104,7 +104,7 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
   for (const words of [['--hop'], ['-i', 'eth1', 'udp port 4789']]) {
     const running = await capture('node1', '-w', '/run/small/x', ...words)
     const load = lab.start(A, 'ping', '-q', '-i0.005', '-s900', B)
-    t.equal(await running.ended, 1)
+    t.equal(await running.exited(), 1)
     await load.stop()
     t.match(running.stderr, /disk full: cannot write \/run\/small\/x; make room in/)
     t.match(await lab.run('node1', 'capinfos', '-c', '/run/small/x'), { code: 0, stdout: /Number of packets/, stderr: '' })
@@ -117,7 +117,7 @@ lab.test('of the underlay: times are those of tcpdump', async t => {
   const running = await capture('node1', '-c', '8', '-w', '/run/times.pcap', `${TUNNELLED} and greater 290`)
   const lines = await capture('node1', '-c', '8', `${TUNNELLED} and greater 290`)
   t.equal((await pings(4)).received, 4)
-  t.same([await running.ended, await lines.ended], [0, 0])
+  t.same([await running.exited(), await lines.exited()], [0, 0])
   await beside.atLeast(8)
   const times = await beside.decode(['frame.time_epoch'])
   t.equal(times.length, 8)
@@ -130,7 +130,7 @@ lab.test('a worker has its own packets, and says so', async t => {
   t.match(running.stderr, 'note: this node is a worker: only its own packets are seen')
   t.match(running.stderr, 'capturing on node3, all hops')
   t.equal((await ping(lab, 'node3/c', B)).received, 1)
-  t.equal(await running.ended, 0)
+  t.equal(await running.exited(), 0)
   t.same(running.stdout.match(/node\d \S+/g), ['node3 from-task', 'node3 to-tunnel', 'node3 from-tunnel', 'node3 to-task'])
   t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'), { code: 1, stderr: /only managers look at packets/ })
 })

@@ -44,7 +44,7 @@ lab.test('many packets of the same way are counted together', async t => {
     '--timeout', '60s')
   await until('it waits', () => running.stderr.includes('waiting'))
   await ping(lab, 'node1/a', B, '-c5', '-i0.05', '-W2')
-  t.equal(await running.ended, 0)
+  t.equal(await running.exited(), 0)
   t.match(running.stdout,
     /^5 × ping a → b, network mynet: answered in \S+ .s to \S+ .s\n {5}0 µs {2}node1 {3}a sends to b\n/)
   t.match(running.stdout, /\nClocks of node1 and node3 aligned to \S+ .s\.\n$/)

@@ -44,7 +44,7 @@ export async function trace(lab: Lab, node: string, words: readonly string[],
   const running = lab.start(node, 'tapmesh', 'trace', '--json', ...timeout, ...words)
   await until(`${node} waits for packets`, () => /^waiting /m.test(running.stderr))
   await act()
-  const code = await running.ended
+  const code = await running.exited()
   const views = running.stdout.split('\n').filter(line => line !== '').map(line => JSON.parse(line) as TraceView)
   return { views, code, stderr: running.stderr }
 }

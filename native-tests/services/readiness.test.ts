@@ -25,7 +25,7 @@ const NAMES = Object.keys(SERVICES)
 async function converge(node: string, ...words: string[]): Promise<string> {
   await untilEqual(lab)
   const running = lab.start(node, 'tapmesh', 'service', ...words)
-  if (await running.ended === 0) return running.stdout
+  if (await running.exited() === 0) return running.stdout
   throw new Error(`${words.join(' ')}: ${running.stderr}${running.stdout}`)
 }
 

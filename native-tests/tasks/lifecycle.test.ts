@@ -123,7 +123,7 @@ lab.test('Ctrl-C is passed on to a task in the foreground', async t => {
     + '--network mynet -- sh -c \'trap "exit 5" INT; echo ready; while :; do sleep 0.05; done\'')
   await until('the task speaks', () => run.stdout.includes('ready'))
   await lab.out(NODE, 'kill', '-INT', run.stdout.split('\n')[0]!)
-  t.equal(await run.ended, 5)
+  t.equal(await run.exited(), 5)
 })
 
 lab.test('stop sends TERM, and KILL to what does not end in time', async t => {

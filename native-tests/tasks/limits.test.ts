@@ -137,7 +137,7 @@ lab.test('a daemon that is killed leaves the limits, and no group for ever', asy
     const starting = lab.start(NODE, ...'tapmesh run -d --network mynet --pids-limit 10 -- sleep 1000'.split(' '))
     await pause(delayMs)
     await lab.daemon(NODE, 'kill')
-    await starting.ended
+    await starting.exited()
     t.ok((await lab.sh(NODE, `cat ${cgroups.map(group => `${group}/cgroup.procs`).join(' ')}`)).includes(String(pid)))
     await lab.daemon(NODE, 'start')
   }

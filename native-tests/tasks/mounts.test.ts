@@ -193,7 +193,7 @@ lab.test('a daemon that is killed while it fills a volume leaves none that count
     '-v', 'much:/var/lib/opt/much', '--', 'sleep', '1000')
   t.equal(await within('the daemon copies', watcher.ended), 0)
   await lab.daemon(NODE, 'kill')
-  await starting.ended
+  await starting.exited()
   await lab.daemon(NODE, 'start')
   const names = (await tapmesh('volume', 'ls', '-q')).split('\n')
   if (names.includes('much')) t.equal(await lab.sh(NODE, 'ls /var/lib/tapmesh/volumes/much/_data | wc -l'), '4000\n')

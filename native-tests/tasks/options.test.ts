@@ -289,6 +289,6 @@ lab.test('what the daemon was given by its unit is not handed on to tasks', asyn
     `echo ${names.map(name => `$${name}`).join(' ')}`)
   t.equal(values, names.map(() => 'mine').join(' '), 'variables are as they were given')
   await lab.sh(NODE, 'kill "$(cat /run/tapmesh/tapmesh.pid)"')
-  await daemon.ended
+  await daemon.exited()
   await lab.daemon(NODE, 'start')
 })

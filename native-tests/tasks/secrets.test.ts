@@ -49,7 +49,7 @@ async function placesOn(node: string): Promise<string[]> {
   const writing = lab.start(node, 'sh', '-c', `umask 077
     while read -r line && [ "$line" != end ]; do echo "$line"; done >${PATTERNS}`)
   writing.write([...markers.flatMap(one => [one, Buffer.from(one).toString('base64')]), 'end\n'].join('\n'))
-  await writing.ended
+  await writing.exited()
   const found = await lab.sh(node, `
     find /var/lib /etc /run /tmp -type f -newer /run/began ! -path ${PATTERNS} -size -200M -print0 2>/dev/null |
       xargs -0r grep -lsF -f ${PATTERNS} || :
