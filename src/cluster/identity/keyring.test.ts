@@ -81,6 +81,18 @@ test('two members removed on two sides of a split: another replacement is due', 
   t.is(replaceKeys(both, [key(31), key(32), key(33)], 2, 6000).epoch, 3)
 })
 
+test('two managers that replace the keys at once can decrypt each other during the switch', t => {
+  const a = replaceKeys(first, [key(11), key(12), key(13)], 1, 5000)
+  const b = replaceKeys(first, [key(21), key(22), key(23)], 1, 5000)
+  for (const [own, theirs] of [[a, b], [b, a]]) {
+    const once = adopt(own, theirs)
+    for (const ring of [once, adopt(once, theirs), adopt(once, own)]) {
+      t.is(keysWhileSwitching(ring)[0][0], sealing(first), 'a member without the new keys can still decrypt')
+      for (const other of [first, a, b]) t.true(seeds(ring).includes(sealing(other)))
+    }
+  }
+})
+
 test('two managers that rotate at once end with the same ring, and understand each other', t => {
   const [a, b] = [next(first, 4), next(first, 5)]
   const [atA, atB] = [adopt(a, b), adopt(b, a)]

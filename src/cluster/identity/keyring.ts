@@ -107,7 +107,10 @@ export function adopt(own: KeyRing, theirs: KeyRing): KeyRing {
   const isNewer = compareNotices(noticeOf(theirs), noticeOf(own)) > 0
   const [winner, loser] = isNewer ? [theirs, own] : [own, theirs]
   const known = new Set(winner.current.map(keyText))
-  const candidates = [...loser.current].reverse().concat(winner.former, loser.former)
+  // Two managers may begin the same epoch at once. The key that encrypts during the switch then keeps its place.
+  const previous = own.epoch === theirs.epoch ? previousPrimary(own) : undefined
+  const candidates = previous === undefined ? [...loser.current].reverse().concat(winner.former, loser.former)
+    : [known.has(keyText(loser.current[1]!)) ? own.former[0]! : loser.current[1]!, previous, ...own.former]
   const former: GossipKey[] = []
   for (const key of candidates) {
     if (former.length === FORMER_KEYS_MAX) break
@@ -126,8 +129,8 @@ export function keysForMesh(ring: KeyRing): Uint8Array[] {
 
 /** The same right after a new epoch began: what sealed before it still seals. */
 export function keysWhileSwitching(ring: KeyRing): Uint8Array[] {
-  const before = ring.former.at(1)
-  if (before === undefined || before.lamport >= ring.epochLamport) return keysForMesh(ring)
+  const before = previousPrimary(ring)
+  if (before === undefined) return keysForMesh(ring)
   return [before.octets, ...keysForMesh(ring).filter(octets => octets !== before.octets)]
 }
 
@@ -231,6 +234,12 @@ function numbered(keys: readonly Uint8Array[], firstLamport: number): GossipKey[
   assert(keys.length === CURRENT_KEYS, 'a ring has CURRENT_KEYS keys')
   assert(keys.every(key => key.length === KEY_OCTETS), 'a gossip key has KEY_OCTETS octets')
   return keys.map((octets, i) => ({ octets: Uint8Array.from(octets), lamport: firstLamport + i }))
+}
+
+/** The key that encrypted before this epoch, while the ring still has it. */
+function previousPrimary(ring: KeyRing): GossipKey | undefined {
+  const key = ring.former.at(1)
+  return key !== undefined && key.lamport < ring.epochLamport ? key : undefined
 }
 
 function newest(ring: KeyRing): GossipKey {
