@@ -21,10 +21,27 @@ test('a variable a line, as it stands there', t => {
     ['A=b c', 'B="x"=y #z ', 'TAPMESH_TEST_WORD=ours', 'C='])
 })
 
-test('what is no variable is named', t => {
-  t.throws(() => read('A=1\n=2'), { code: 'TM_USAGE', message: /"=2" is no variable/ })
-  t.throws(() => read('A B=1'), { code: 'TM_USAGE' })
-  t.throws(() => environmentIn('/no/such'), { code: 'TM_NOT_FOUND', message: /\/no\/such/ })
+for (const [what, text, message] of [
+  ['no name', 'A=1\n=hidden', /env:2: the variable has no name/],
+  ['"export"', 'export A=hidden', /env:1: .*remove "export"$/],
+  ['spaces around "="', '\r\nB = hidden', /env:2: the variable name contains white space/],
+  ['the second line of a value', 'A="one\nhidden words"', /env:2: the variable name contains white space/],
+  ['a zero-width space', 'A\u200b=hidden', /env:1: .*U\+200B/],
+  ['Latin-1', Buffer.from('A=1\nCITY=K\u00f6ln\nB=2', 'latin1'), /env:2: the line is not valid UTF-8; save/],
+  ['Latin-1 after a valid U+FFFD', Buffer.from([...Buffer.from('A=\ufffd\n\nB='), 0xe4]), /env:3: .*not valid UTF-8/],
+  ['UTF-16 without a byte order mark', Buffer.from('A=1', 'utf16le'), /env:1: the line contains a NUL byte/],
+] as const) {
+  test(`${what} is refused with file and line, and without the value`, t => {
+    t.notRegex(t.throws(() => read(text), { code: 'TM_USAGE', message }).message, /hidden/)
+  })
+}
+
+test('a name that every object has is not a variable', t => t.deepEqual(read('constructor\ntoString'), []))
+
+test('a file that is missing, a directory or endless is refused', t => {
+  t.throws(() => environmentIn('/no/such'), { code: 'TM_NOT_FOUND', message: 'there is no file /no/such' })
+  t.throws(() => environmentIn('/'), { code: 'TM_NOT_FOUND', message: '/ is a directory, not a file' })
+  t.throws(() => environmentIn('/dev/zero'), { code: 'TM_USAGE', message: /larger than the limit of 1 MiB/ })
 })
 
 test('it is the same as other systems save it', t => {

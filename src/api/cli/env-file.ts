@@ -1,31 +1,43 @@
-// --env-file: a variable a line, as Docker reads them.
-import { readFileSync, statSync } from 'node:fs'
-import { plainText } from '../../base/encoding.ts'
-import { NotFoundError, UsageError } from '../../base/errors.ts'
-import { environmentOf } from './words.ts'
+// Environment files, as Docker reads them: for --env-file, and for env_file in stack files.
+import { codePointOf, plainText, UNUSUAL_SPACE } from '../../base/encoding.ts'
+import { UsageError } from '../../base/errors.ts'
+import { readInput } from './input-file.ts'
 
-const FILE_OCTETS_MAX = 1 << 20
+const ENV_FILE_BYTES_MAX = 1 << 20
+
+export type Variables = Readonly<Record<string, string | undefined>>
 
 /**
- * "KEY=VALUE" a line, as it stands there; "KEY" takes the value that this process has. Empty lines and
- * those that begin with "#" say nothing.
- * @throws UsageError a line has no key
+ * The "NAME=VALUE" entries of a file, in order.
+ * @throws NotFoundError if the file cannot be read; UsageError with file and line if it is malformed
  */
-export function environmentIn(path: string): string[] {
-  const lines = textOf(path).split('\n').map(line => line.trimStart())
-    .filter(line => line !== '' && !line.startsWith('#'))
-  for (const line of lines) {
-    if (/^[^\s=]+(?:=|$)/.test(line)) continue
-    throw new UsageError(`--env-file ${path}: "${line}" is no variable; write KEY=VALUE`, { path })
-  }
-  return environmentOf(lines)
+export function environmentIn(path: string, variables: Variables = process.env): string[] {
+  return parseEnvFile(readInput(path, ENV_FILE_BYTES_MAX), path, variables)
 }
 
-function textOf(path: string): string {
-  try {
-    if (statSync(path).size <= FILE_OCTETS_MAX) return plainText(readFileSync(path))
-  } catch (error) {
-    throw new NotFoundError(`cannot read --env-file ${path}: ${(error as Error).message}`, { path })
-  }
-  throw new UsageError(`--env-file ${path} is longer than ${FILE_OCTETS_MAX} octets`, { path })
+/**
+ * One NAME=VALUE per line. The value is literal, including quotes and trailing spaces. NAME alone takes its value
+ * from `variables`, and is left out if it is not set there. Empty lines and lines that start with "#" are skipped.
+ */
+export function parseEnvFile(bytes: Uint8Array, path: string, variables: Variables): string[] {
+  return plainText(bytes, path).split('\n').flatMap((written, n) => {
+    const line = written.trimStart()
+    if (line === '' || line.startsWith('#')) return []
+    const at = line.indexOf('=')
+    const name = at < 0 ? line.trimEnd() : line.slice(0, at)
+    const problem = problemOf(name)
+    if (problem !== null) throw new UsageError(`${path}:${n + 1}: ${problem}`, { path, line: n + 1 })
+    if (at >= 0) return [line]
+    const value = Object.hasOwn(variables, name) ? variables[name] : undefined
+    return value === undefined ? [] : [`${name}=${value}`]
+  })
+}
+
+/** Messages never quote the line: it may be part of a password. */
+function problemOf(name: string): string | null {
+  if (name === '') return 'the variable has no name; write NAME=VALUE'
+  if (/^export\s+\S/.test(name)) return 'an environment file is not a shell script; remove "export"'
+  const [unusual] = UNUSUAL_SPACE.exec(name) ?? []
+  if (unusual !== undefined) return `the variable name contains the character ${codePointOf(unusual)}; remove it`
+  return /\s/.test(name) ? 'the variable name contains white space; write NAME=VALUE, one per line' : null
 }

@@ -59,7 +59,7 @@ function textOf(path: string): string {
   try {
     const octets = readFileSync(path === '-' ? 0 : path)
     if (octets.length > FILE_OCTETS_MAX) throw new UsageError(`${path} has more than ${FILE_OCTETS_MAX >> 20} MiB, and is no stack file`)
-    return plainText(octets)
+    return plainText(octets, path)
   } catch (error) {
     const errno = errnoName(error)
     if (errno === null) throw error
