@@ -18,8 +18,17 @@ const MARKS = 'tapmesh.packet-marks'
 const SEALS = 'tapmesh.sealing'
 const SEALS_CONSTRAINT = `node.labels.${SEALS}==1`
 
+/** Of a node that prepares a new task before the old one stops, and that can rebalance services. */
+const STANDBY = 'tapmesh.standby'
+
 /** Labels that a node gives itself. */
-export const OWN_LABELS: Readonly<Record<string, string>> = { [LABEL]: VALUE, [MARKS]: '1', [SEALS]: '1' }
+export const OWN_LABELS: Readonly<Record<string, string>> = {
+  [LABEL]: VALUE, [MARKS]: '1', [SEALS]: '1', [STANDBY]: '1',
+}
+
+export function knowsStandby(labels: Readonly<Record<string, string>>): boolean {
+  return labels[STANDBY] === '1'
+}
 
 export function takesMarks(labels: Readonly<Record<string, string>>): boolean {
   return labels[MARKS] === '1'
