@@ -22,7 +22,8 @@ export function makeImageControl(images: Images): ImageControl {
   const list = async (): Promise<ImageView[]> => {
     if (!podman.hasStore) return []
     const rows = listed.parse(await podman.ask(['images', '--format', 'json', '--no-trunc']))
-    return rows.map(({ Created, Id, Names, RepoDigests, Size }) => ({
+    // podman prints an image once for each of its tags.
+    return [...new Map(rows.map(row => [row.Id, row])).values()].map(({ Created, Id, Names, RepoDigests, Size }) => ({
       id: Id.replace('sha256:', ''), names: (Names ?? []).filter(name => !name.includes('@')), digests: RepoDigests ?? [],
       createdAt: new Date(Created * 1000).toISOString(), octets: Size, tasks: images.usersOf(Id.replace('sha256:', '')),
     }))

@@ -1,7 +1,7 @@
 // What becomes of a task that names an image: who is right, the image or who runs it.
 import test from 'ava'
 import type { TaskSpec } from '../views.ts'
-import { type ImageFacts, inImage, platformFault, signalNumber } from './image-config.ts'
+import { type ImageFacts, inImage, platformFault, signalNumber, withRawConfig } from './image-config.ts'
 
 const facts = (Config: ImageFacts['Config'], more: Partial<ImageFacts> = {}): ImageFacts => ({ Id: 'ab', Config, ...more })
 const spec = (change: Partial<TaskSpec> = {}): TaskSpec => ({ image: 'app', networks: [], command: [], env: [],
@@ -15,6 +15,7 @@ const commands: [what: string, change: Partial<TaskSpec>, command: string[]][] =
   ['arguments take the place of its command', { command: ['help'] }, ['/entry', 'help']],
   ['an entrypoint comes without its command', { entrypoint: ['sh'] }, ['sh']],
   ['both', { entrypoint: ['sh'], command: ['-c', 'x'] }, ['sh', '-c', 'x']],
+  ['an empty word is no entrypoint', { entrypoint: [''], command: ['echo', 'ran'] }, ['echo', 'ran']],
   ['none but arguments', { entrypoint: [], command: ['ls'] }, ['ls']],
 ]
 for (const [what, change, command] of commands) {
@@ -55,4 +56,26 @@ test('programs of another processor run where the kernel has an interpreter for 
   t.is(platformFault(arm, 'arm64', () => false), null)
   t.is(platformFault(facts(null), 'x64', () => false), null)
   t.regex(platformFault(facts(null, { Os: 'windows', Architecture: 'amd64' }), 'x64', () => true)!, /windows\/amd64/)
+})
+
+test('given parts of a check replace those of the image, and the others are inherited', t => {
+  const image = facts({ Cmd: ['x'] }, { Healthcheck: { Test: ['CMD', 'own'], Interval: 2e9, Retries: 7 } })
+  const own = { command: ['own'], tcpPort: null, intervalMs: 2000, timeoutMs: 30_000, startPeriodMs: 0, retries: 7 }
+  const merged = (health: object) => inImage(spec({ health } as Partial<TaskSpec>), image, '/mnt').health
+  t.deepEqual(merged({ startPeriodMs: 120_000 }), { ...own, startPeriodMs: 120_000 })
+  t.deepEqual(merged({ command: [], tcpPort: null, retries: 3 }), { ...own, retries: 3 })
+  t.deepEqual(merged({ command: ['given'] }), { ...own, command: ['given'] })
+  t.deepEqual(merged({ tcpPort: 80 }), { ...own, command: [], tcpPort: 80 })
+})
+
+test('values of an image that are out of range become the default or the limit', t => {
+  const Healthcheck = { Test: ['CMD', 'x'], Interval: -1, Timeout: 9e18, StartPeriod: -5, Retries: -1 }
+  t.like(inImage(spec(), facts({ Cmd: ['x'] }, { Healthcheck }), '/mnt').health,
+    { intervalMs: 30_000, timeoutMs: 604_800_000, startPeriodMs: 0, retries: 3 })
+})
+
+test('the check of an OCI image is in its raw configuration', t => {
+  const Healthcheck = { Test: ['CMD', 'x'] }
+  t.deepEqual(withRawConfig(facts(null), { config: { Healthcheck } }).Healthcheck, Healthcheck)
+  t.is(withRawConfig(facts(null), undefined).Healthcheck, undefined)
 })

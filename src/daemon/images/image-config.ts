@@ -3,16 +3,17 @@
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import { HEALTH_DEFAULTS, type HealthCheck } from '../../cluster/services/rows.ts'
+import { HEALTH_DEFAULTS, type HealthCheck, isChecked } from '../../cluster/services/rows.ts'
 import type { TaskSpec } from '../views.ts'
 
 const words = z.array(z.string()).nullish()
 const ns = z.number().nullish()
+const healthcheck = z.object({ Test: words, Interval: ns, Timeout: ns, StartPeriod: ns, Retries: z.number().nullish() })
+const rawConfig = z.object({ config: z.object({ Healthcheck: healthcheck }) })
 
 /** Of `podman image inspect`; times are nanoseconds. */
 export const imageFacts = z.object({
   Id: z.string(),
-  Digest: z.string().nullish(),
   RepoDigests: words,
   RepoTags: words,
   Architecture: z.string().nullish(),
@@ -21,23 +22,32 @@ export const imageFacts = z.object({
     Entrypoint: words, Cmd: words, Env: words, User: z.string().nullish(), WorkingDir: z.string().nullish(),
     StopSignal: z.string().nullish(), Volumes: z.record(z.string(), z.unknown()).nullish(),
   }).nullish(),
-  Healthcheck: z.object({ Test: words, Interval: ns, Timeout: ns, StartPeriod: ns, Retries: z.number().nullish() })
-    .nullish(),
+  Healthcheck: healthcheck.nullish(),
 })
 export type ImageFacts = z.output<typeof imageFacts>
+
+/** podman reports the health check only of images in Docker's format, but OCI images have one too. */
+export function withRawConfig(facts: ImageFacts, config: unknown): ImageFacts {
+  return { ...facts, Healthcheck: facts.Healthcheck ?? rawConfig.safeParse(config).data?.config.Healthcheck }
+}
 
 const NS_PER_MS = 1_000_000
 /** Checks are not to keep a host busy. */
 const INTERVAL_MIN_MS = 100
+/** Seven days, as in requests. A timer cannot wait longer than 24 days. */
+const HEALTH_TIME_MS_MAX = 604_800_000
+const IMAGE_VOLUMES_MAX = 256
 
 /**
  * The task with all that the image says and nobody has said otherwise.
  * @param rootfs where the image is to be read
- * @throws UsageError neither of both names a command
+ * @throws UsageError neither names a command, or the image declares too many volumes
  */
 export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): TaskSpec {
   const { Cmd, Entrypoint, Env, User, Volumes, WorkingDir } = image.Config ?? {}
-  const entrypoint = spec.entrypoint ?? Entrypoint ?? []
+  const given = spec.entrypoint ?? Entrypoint ?? []
+  // As in Docker, [""] means no entrypoint.
+  const entrypoint = given.length === 1 && given[0] === '' ? [] : given
   // The image's command belongs to its own entrypoint.
   const args = spec.command.length > 0 || spec.entrypoint !== undefined ? spec.command : Cmd ?? []
   const command = [...entrypoint, ...args]
@@ -47,6 +57,10 @@ export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): Task
   const taken = new Set((spec.mounts ?? []).map(({ target }) => target))
   const volumes = Object.keys(Volumes ?? {}).map(target => target.replace(/(?<=.)\/+$/, ''))
     .filter(target => !taken.has(target)).map(target => ({ type: 'volume' as const, target }))
+  if (volumes.length > IMAGE_VOLUMES_MAX) {
+    throw new UsageError(`the image ${spec.imageName ?? spec.image} declares ${volumes.length} volumes; `
+      + `rebuild it with at most ${IMAGE_VOLUMES_MAX}`)
+  }
   const mounts = [...spec.mounts ?? [], ...volumes]
   return {
     ...spec, command, rootfs, runtime: 'crun',
@@ -54,7 +68,7 @@ export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): Task
     user: spec.user ?? (User || undefined),
     workdir: spec.workdir ?? (WorkingDir || undefined),
     mounts: mounts.length === 0 ? undefined : mounts,
-    health: spec.health ?? (spec.noHealthcheck === true ? undefined : healthOf(image)),
+    health: mergedHealth(spec.health, spec.noHealthcheck === true ? undefined : healthOf(image)),
     unpacked: { id: image.Id, stopSignal: signalNumber(image.Config?.StopSignal ?? '') },
   }
 }
@@ -73,17 +87,34 @@ export function signalNumber(text: string): number {
 const RTMIN = 34
 const RTMAX = 64
 
+/** Each given value replaces that of the image. A given command or port replaces the image's command. */
+function mergedHealth(given: Partial<HealthCheck> | undefined, inherited: HealthCheck | undefined,
+): HealthCheck | undefined {
+  if (given === undefined) return inherited !== undefined && isChecked(inherited) ? inherited : undefined
+  const own = { ...HEALTH_DEFAULTS, ...given }
+  const { command, tcpPort } = isChecked(own) ? own : inherited ?? own
+  return { ...HEALTH_DEFAULTS, ...inherited, ...given, command, tcpPort }
+}
+
+/** Values that are not positive mean the default. An image may set times without a command. */
 function healthOf({ Healthcheck }: ImageFacts): HealthCheck | undefined {
-  const [kind, ...rest] = Healthcheck?.Test ?? []
-  if (Healthcheck == null || kind === undefined || kind === 'NONE' || rest.length === 0) return undefined
-  const ms = (time: number | null | undefined, other: number) => time ? time / NS_PER_MS : other
+  if (Healthcheck == null) return undefined
+  const [kind = 'NONE', ...rest] = Healthcheck.Test ?? []
+  const ms = (time: number | null | undefined, other: number): number =>
+    time != null && time > 0 ? Math.min(time / NS_PER_MS, HEALTH_TIME_MS_MAX) : other
+  const retries = Healthcheck.Retries ?? 0
   return {
-    command: kind === 'CMD-SHELL' ? ['/bin/sh', '-c', ...rest] : rest, tcpPort: null,
+    command: kind === 'NONE' || rest.length === 0 ? [] : kind === 'CMD-SHELL' ? ['/bin/sh', '-c', ...rest] : rest,
+    tcpPort: null,
     intervalMs: Math.max(INTERVAL_MIN_MS, ms(Healthcheck.Interval, HEALTH_DEFAULTS.intervalMs)),
     timeoutMs: ms(Healthcheck.Timeout, HEALTH_DEFAULTS.timeoutMs),
     startPeriodMs: ms(Healthcheck.StartPeriod, 0),
-    retries: Healthcheck.Retries || HEALTH_DEFAULTS.retries,
+    retries: Number.isSafeInteger(retries) && retries > 0 ? retries : HEALTH_DEFAULTS.retries,
   }
+}
+
+export function hasHealthcheck(image: ImageFacts): boolean {
+  return isChecked(healthOf(image) ?? HEALTH_DEFAULTS)
 }
 
 /** By which names the kernel may have an interpreter for programs of other processors: binfmt_misc. */
@@ -92,7 +123,7 @@ const EMULATORS: Readonly<Record<string, string>> = {
 }
 /** Names of Go by those of Node. */
 const HOSTS: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
-/** Programs of these run as they are. */
+/** Programs of these need no emulator, but the daemon's unit must allow their system calls: docs/OPERATING.md. */
 const ALSO: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 
 /**

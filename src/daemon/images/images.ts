@@ -9,9 +9,10 @@ import { UsageError } from '../../base/errors.ts'
 import type { Core } from '../core.ts'
 import type { TaskSpec } from '../views.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
-import { type ImageFacts, imageFacts, inImage, platformFault } from './image-config.ts'
+import { type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
 import { Podman, PodmanError } from './podman.ts'
+import { pulledDigest, storedConfig } from './stored-documents.ts'
 import type { PullView } from './views.ts'
 
 /** More wait for their turn. */
@@ -87,12 +88,13 @@ export class Images {
     checkImageName(said)
     const name = withTag(said)
     try {
-      const pulled = await this.pull(name)
-      const { Digest, RepoDigests } = await this.inspect(pulled)
+      const pulling = this.pull(name)
+      const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
+      const pulled = await pulling
+      const { Id, RepoDigests } = await this.inspect(pulled)
       const repository = repositoryOf(pulled)
       const digests = (RepoDigests ?? []).filter(one => repositoryOf(one) === repository).map(digestOf)
-      // Of an image for several processors the list has a digest of its own, which all nodes understand.
-      const digest = digestOf(name) || (digests.findLast(one => one !== Digest) ?? digests[0])
+      const digest = digestOf(name) || await pulledDigest(this.podman.store, Id, digests, sinceMs)
       return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
@@ -140,7 +142,8 @@ export class Images {
   /** @throws PodmanError it is not here */
   async inspect(name: string): Promise<ImageFacts> {
     const [found] = await this.podman.ask(['image', 'inspect', '--', name]) as unknown[]
-    return imageFacts.parse(found)
+    const facts = imageFacts.parse(found)
+    return withRawConfig(facts, await storedConfig(this.podman.store, facts.Id))
   }
 
   /** A tag may belong to another image than before. */

@@ -59,9 +59,14 @@ export class Podman {
     return existsSync(this.authFile) ? ['--authfile', this.authFile] : []
   }
 
+  /** podman's --root. */
+  get store(): string {
+    return `${this.#folder}/store`
+  }
+
   /** Whether images were ever used here. */
   get hasStore(): boolean {
-    return existsSync(`${this.#folder}/store`)
+    return existsSync(this.store)
   }
 
   /**
@@ -78,8 +83,8 @@ export class Podman {
     try {
       const { exitCode, output } = await runProgram({
         // Without a daemon nobody would end a pull that hangs.
-        argv: [programPath('setpriv'), '--pdeathsig', 'KILL', '--', podman, '--root', `${this.#folder}/store`, '--runroot', this.#runroot, '--storage-driver', 'overlay',
-          '--log-level', 'error', ...words],
+        argv: [programPath('setpriv'), '--pdeathsig', 'KILL', '--', podman, '--root', this.store,
+          '--runroot', this.#runroot, '--storage-driver', 'overlay', '--log-level', 'error', ...words],
         cwd: '/', env: Object.fromEntries(Object.entries(process.env)
           .flatMap(([name, value]) => PASSED_ON.test(name) && value !== undefined ? [[name, value]] : [])),
         input: handed,

@@ -5,7 +5,7 @@ import { AbsentError, ConflictError, LimitError, UsageError } from '../../base/e
 import { makeTaskId } from '../../base/ids.ts'
 import { macOfAddress, parseIpv4 } from '../../base/text.ts'
 import { changeResources, type TaskResources } from '../../cluster/services/resources.ts'
-import { leaseKey } from '../../cluster/services/rows.ts'
+import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../cluster/services/rows.ts'
 import { leaseSlot } from '../../cluster/services/slots.ts'
 import { listNetns } from '../../kernel/namespace/netns.ts'
 import type { Core } from '../core.ts'
@@ -59,6 +59,7 @@ export function planTask(
   }
   const resources = changeResources(undefined, spec.resources ?? {}) ?? null
   checkHost(resources, spec.service != null)
+  const health = healthOf(spec)
   const givenNetns = spec.netns === undefined ? null : findGivenNetns(core, spec.netns)
   return {
     id, name, givenNetns,
@@ -68,7 +69,7 @@ export function planTask(
     user: spec.user ?? null, hostname: spec.hostname ?? null, stopGraceMs: spec.stopGraceMs,
     labels: spec.labels, service: spec.service ?? null, runtime: spec.runtime,
     rootfs: spec.rootfs ?? null, image: imageOf(spec), stopSignal: spec.unpacked?.stopSignal ?? constants.signals.SIGTERM,
-    health: spec.health ?? null, tty: spec.tty, stdin: spec.stdin, keepers: [],
+    health, tty: spec.tty, stdin: spec.stdin, keepers: [],
     resources, oomKilled: false, contents: contents.map(({ kind, name: file, target, uid, gid, mode }) =>
       ({ kind, name: file, target, uid, gid, mode })),
     places: spec.runtime === 'process' ? missingPlaces(contents.filter(({ target }) =>
@@ -87,6 +88,15 @@ function ofImage({ facts, message }: UsageError, { image = '', imageName = image
 
 function imageOf({ image = '', imageName = image, unpacked }: TaskSpec): TaskRecord['image'] {
   return unpacked === undefined ? null : { name: imageName, id: unpacked.id }
+}
+
+/** The image's check is merged in already. A service may have a start period without a check: readiness.ts. */
+function healthOf({ health, image, imageName = image, service }: TaskSpec): HealthCheck | null {
+  const complete = { ...HEALTH_DEFAULTS, ...health }
+  if (isChecked(complete)) return complete
+  if (health === undefined || service != null) return null
+  throw new UsageError(`--health-cmd or --health-tcp is missing: ${
+    image === undefined ? 'there is nothing to check' : `the image ${imageName} has no health check`}`)
 }
 
 /** What a task is made of must be there: its file system, user, program, and who runs it. */
