@@ -5,14 +5,15 @@ import type { TaskRun } from '../../client.ts'
 import { GRACE_MS_MAX } from '../../limits.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { refuseOption } from '../docker-words.ts'
+import { environmentIn } from '../env-file.ts'
 import { ExitError } from '../failure.ts'
 import { addImageOptions, type ImageOptions, imageWords } from '../image-words.ts'
 import { addMountOptions, type MountOptions, mountsOf } from '../mounts.ts'
 import { print } from '../output.ts'
 import { addRunResourceOptions, type RunResourceOptions, runResourcesOf } from '../resource-words.ts'
 import {
-  addExample, addHealthOptions, collect, CONTENT_WORDS, contentOf, duration, environmentOf, type HealthOptions, labelsOf, networkOf,
-  newHealthOf, wholeNumber,
+  addExample, addHealthOptions, collect, CONTENT_WORDS, contentOf, duration, environmentOf, healthOf,
+  type HealthOptions, labelsOf, networkOf, wholeNumber,
 } from '../words.ts'
 import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
 import { runInForeground, startTask } from './foreground.ts'
@@ -30,6 +31,7 @@ type Options = HealthOptions & ImageOptions & MountOptions & RunResourceOptions 
   name?: string
   network?: string[]
   env?: string[]
+  envFile?: string[]
   secret?: string[]
   config?: string[]
   workdir?: string
@@ -56,6 +58,7 @@ export function define(command: Command): void {
     .option('--network <network[,ip=address]>', 'network to join, in the order of eth0, eth2, …',
       collect)
     .option('-e, --env <key=value>', 'environment, any number of times', collect)
+    .option('--env-file <file>', 'read variables from a file, one per line; --env overrides them', collect)
     .option(`--secret ${CONTENT_WORDS}`, 'secret that it sees as a file, on managers (default: /run/secrets/NAME)',
       collect)
     .option(`--config ${CONTENT_WORDS}`, 'config that it sees as a file, on managers (default: /NAME)', collect)
@@ -108,7 +111,7 @@ function taskOf(asked: ReturnType<typeof imageWords>, options: Options): TaskRun
     ...asked,
     name: options.name,
     networks: (options.network ?? []).map(networkOf),
-    env: environmentOf(options.env ?? []),
+    env: [...(options.envFile ?? []).flatMap(path => environmentIn(path)), ...environmentOf(options.env ?? [])],
     secrets: options.secret?.map(one => contentOf('--secret', one)),
     configs: options.config?.map(one => contentOf('--config', one)),
     workdir: options.workdir === undefined ? undefined : resolve(options.workdir),
@@ -118,7 +121,7 @@ function taskOf(asked: ReturnType<typeof imageWords>, options: Options): TaskRun
     labels: labelsOf(options.label ?? []),
     runtime: (options.runtime ?? (options.rootfs === undefined ? 'process' : 'crun')) as Runtime,
     rootfs: options.rootfs === undefined ? undefined : resolve(options.rootfs),
-    health: newHealthOf(options),
+    health: healthOf(options) ?? undefined,
     resources: runResourcesOf(options),
     mounts: mountsOf(options),
     readOnly: options.readOnly,
