@@ -34,7 +34,8 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'services/many-services',
     'offloads/garbage-collection',
     'forwarding/encryption-operations',
-    'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-recovery',
+    'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
+      + 'networking/ingress-recovery',
     'observability/doctor',
     'services/drain services/cli',
     'tasks/mounts tasks/limits',

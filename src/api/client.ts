@@ -13,7 +13,7 @@ import type { EchoView } from '../daemon/ping/views.ts'
 import type { PacketsView } from '../daemon/packets/views.ts'
 import type { ConfigView, SecretView } from '../daemon/secrets/views.ts'
 import type {
-  ServiceChanged, ServiceLogLine, ServiceTaskView, ServiceView,
+  ServiceChanged, ServiceLogLine, ServiceProblem, ServiceTaskView, ServiceView,
 } from '../daemon/services/views.ts'
 import type {
   ExecPlaceView, LearnedView, NetworkServiceView, NetworkView, StatusView, TaskView, VtepView, WaitView,
@@ -31,7 +31,7 @@ import type {
   VolumeCreate, VolumePrune,
   VtepAdd,
 } from './schema/schema.ts'
-import type { ServiceCreate, ServiceReplace, ServiceUpdate } from './schema/service.ts'
+import type { ServiceCreate, ServiceReplace, ServicesCheck, ServiceUpdate } from './schema/service.ts'
 import type { TraceFollow, TraceWhatIf } from './schema/trace.ts'
 
 
@@ -67,7 +67,7 @@ export type {
   ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, TaskHealthCheck, TaskResourcesChange,
   TaskRun, TaskUlimit, VtepAdd,
 } from './schema/schema.ts'
-export type { ServiceCreate, ServiceReplace, ServiceUpdate } from './schema/service.ts'
+export type { ServiceCreate, ServiceReplace, ServicesCheck, ServiceUpdate } from './schema/service.ts'
 export type { Diagnosis, FaultAdd, FaultView, Finding, ImagesRemoved, ImageView, MountInput, PullView, VolumeView }
 export type { TraceFollow, TraceWhatIf } from './schema/trace.ts'
 
@@ -218,6 +218,8 @@ export function makeClient(options: ClientOptions = {}) {
       get<ServiceTaskView[]>(`/v1/services/${part(which)}/tasks`),
     createService: (given: ServiceCreate) => orProgram(given, body => ask<ServiceChanged>({ method: 'POST',
       path: '/v1/services', body, timeoutMs: timeoutMs + (mayPull(body) ? PULL_MS_MAX : 0) })),
+    /** A dry run: why these services could not be created or replaced. */
+    checkServices: (body: ServicesCheck) => post<{ problems: ServiceProblem[] }>('/v1/services/check', body),
     updateService: (which: string, body: ServiceUpdate) =>
       ask<ServiceChanged>({ method: 'POST', path: `/v1/services/${part(which)}/update`, body,
         timeoutMs: timeoutMs + (mayPull(body) ? PULL_MS_MAX : 0) }),
@@ -225,10 +227,10 @@ export function makeClient(options: ClientOptions = {}) {
     replaceService: (which: string, body: ServiceReplace) =>
       ask<ServiceChanged>({ method: 'POST', path: `/v1/services/${part(which)}/replace`, body,
         timeoutMs: timeoutMs + (mayPull(body) ? PULL_MS_MAX : 0) }),
-    rollBackService: (which: string) =>
-      post<ServiceChanged>(`/v1/services/${part(which)}/rollback`, {}),
-    removeService: (which: string) => ask<{ pending: string[] }>(
-      { method: 'DELETE', path: `/v1/services/${part(which)}` }),
+    rollBackService: (which: string, version?: number) =>
+      post<ServiceChanged>(`/v1/services/${part(which)}/rollback`, { version }),
+    removeService: (which: string, options: { version?: number } = {}) => ask<{ pending: string[] }>(
+      { method: 'DELETE', path: `/v1/services/${part(which)}${query({ version: options.version })}` }),
     /** Output of a service's tasks on all nodes, or of one task by its id. */
     serviceLogs: (which: string, { follow, tail, signal }: LogOptions = {}) =>
       linesOf<ServiceLogLine>(stream(

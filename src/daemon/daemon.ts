@@ -125,8 +125,9 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     clock: systemClock })
   ingress = new Ingress({ core, host, changes, log })
   const keeper = new SecretKeeper({ core, clock: systemClock, version })
+  const services = makeServices({ core, ingress, networks, tasks, version })
   const { cluster, agent } = makeCluster({ core, networks, tasks, changes, leases, host, ingress, keeper,
-    version })
+    services, version })
   // A member joins first: with hundreds of tasks it would be taken for dead before they are taken up.
   // Who is none may have tasks of a cluster to let go, which must have been taken up.
   const steps = [() => stoppingOn(cluster.start(), tunnel), () => takeUpAll({ core, tasks, changes, wayOut, engines })]
@@ -158,7 +159,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     traffic, records,
     core, host, ingress, history, cluster, obstacles, addresses: leases.client, networks, tasks, dns, wayOut, changes, version,
     startedAt: wallNow(), faults,
-    vteps: new Vteps(core), services: makeServices({ core, ingress, networks, tasks, version }),
+    vteps: new Vteps(core), services,
     contentsOf: (link, files) => keeper.filled(link, files),
     secrets: new Secrets({ core, clock: systemClock, keeper }),
     attachments: new Attachments(core, networks, tasks, wayOut),
@@ -229,11 +230,12 @@ type ClusterParts = Readonly<{
   host: Rtnetlink
   ingress: Ingress
   keeper: SecretKeeper
+  services: Services
   version: string
 }>
 
 /** The cluster, and who follows its rows. */
-function makeCluster({ changes, core, host, ingress, keeper, leases, networks, tasks, version }:
+function makeCluster({ changes, core, host, ingress, keeper, leases, networks, services, tasks, version }:
 ClusterParts): { cluster: Cluster; agent: ServiceAgent } {
   const { log } = core
   const subnets = new HostSubnets(core, host)
@@ -244,7 +246,7 @@ ClusterParts): { cluster: Cluster; agent: ServiceAgent } {
     core, networks, changes, shared: new SharedNetworks(core, networks), clock: systemClock, log,
     version, followers: [() => leases.follow(), link => agent.follow(link),
       link => subnets.follow(link), link => ports.follow(link),
-      () => ingress.follow(), link => keeper.follow(link)],
+      () => ingress.follow(), link => keeper.follow(link), link => services.follow(link)],
     onDrain: (link, from, octets) => agent.hear(link, from, octets),
     leavers: [() => agent.leave(), () => ingress.leave()],
     advertise: async wanted => {

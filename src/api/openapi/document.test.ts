@@ -172,6 +172,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/configs', []],
   ['GET /v1/configs/:config', ['site.conf']],
   ['DELETE /v1/configs/:config', ['site.conf']],
+  ['POST /v1/services/check', [], { services: [{ name: 'web', stopGraceMs: -1 }] }],
   ['GET /v1/lb/services', []],
   ['GET /v1/lb/rules', []],
   ['GET /v1/lb/flows', ['?service=web&limit=10']],

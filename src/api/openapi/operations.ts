@@ -14,7 +14,7 @@ import { echoShape } from '../../daemon/ping/views.ts'
 import { packetsShape } from '../../daemon/packets/views.ts'
 import { configShape, secretShape } from '../../daemon/secrets/views.ts'
 import {
-  changedShape, logLineShape, serviceShape, serviceTaskShape,
+  changedShape, logLineShape, problemShape, serviceShape, serviceTaskShape,
 } from '../../daemon/services/views.ts'
 import {
   execPlaceShape, learnedShape, networkServiceShape, networkShape, statusShape, taskShape, vtepShape, waitShape,
@@ -238,6 +238,9 @@ export const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operati
       description: 'Answers when the service is written down; its tasks start afterwards. Look at '
         + '`running` and at the tasks until they run.',
       status: 201, answer: json(changedShape) },
+    'POST /v1/services/check': { id: 'checkServices', summary: 'Check services without writing them',
+      description: 'Reports why each service could not be created or replaced. It pulls no image.',
+      answer: json(z.strictObject({ problems: z.array(problemShape) })) },
     'GET /v1/services/:service': { id: 'service', summary: 'Show a service',
       answer: json(serviceShape) },
     'DELETE /v1/services/:service': { id: 'removeService', summary: 'End a service',

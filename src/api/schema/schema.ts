@@ -299,6 +299,7 @@ export const clusterLeave = z.strictObject({
 
 /** POST /v1/nodes/:node/update */
 export const nodeUpdate = z.strictObject({
+  specVersion: z.int().min(0).optional().describe('Compare-and-set: 409 unless the node has this `specVersion`'),
   availability: z.enum(['active', 'pause', 'drain'],
     { error: 'an availability is "active", "pause" or "drain"' }).optional(),
   labelsAdd: labels.optional(),

@@ -1,6 +1,7 @@
 // Shapes of requests that concern services. As in schema.ts everything is checked and unknown keys
 // are refused; what a name stands for, and whether a port is free, the daemon finds out.
 import { z } from 'zod'
+import { tryIpv4 } from '../../base/text.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX, TAIL_LINES_MAX } from '../limits.ts'
 import { mounts } from './mount.ts'
 import {
@@ -35,7 +36,12 @@ const publish = z.strictObject({
   published: port.optional().describe('Absent: one from 30000 to 32767 is chosen'),
   target: port,
   source: z.enum(['node', 'preserve']).optional(),
+  hostIp: z.string().refine(address => tryIpv4(address) >= 0, 'a host address is an IPv4 address, such as 127.0.0.1')
+    .transform(address => address === '0.0.0.0' ? undefined : address).optional()
+    .describe('Publish it only on this address of the nodes; absent: on all'),
 })
+
+const version = z.int().min(1).optional().describe('Compare-and-set: 409 unless the service has this version')
 
 const restart = z.strictObject({
   condition: z.enum(['any', 'on-failure', 'none'],
@@ -103,9 +109,32 @@ export const serviceCreate = wholeService.refine(hasWork, 'a service needs a com
 export type ServiceCreate = z.input<typeof serviceCreate>
 
 /** POST /v1/services/:service/replace: what is absent is as in a new service. */
-export const serviceReplace = wholeService.omit({ name: true, orImage: true })
+export const serviceReplace = wholeService.omit({ name: true, orImage: true }).extend({ version })
   .refine(hasWork, 'a service needs a command or an image')
 export type ServiceReplace = z.input<typeof serviceReplace>
+
+/** POST /v1/services/check */
+export const servicesCheck = z.strictObject({
+  services: z.array(z.looseObject({ name: z.string() }))
+    .describe('As for POST /v1/services, in the order of writing; one that exists is replaced'),
+  remove: z.array(text).default([]).describe('Names of services that are removed first'),
+  networks: z.array(z.strictObject({ name: text, encrypted: z.boolean().optional() })).default([])
+    .describe('Created first, as are `secrets` and `configs`'),
+  secrets: z.array(text).default([]),
+  configs: z.array(text).default([]),
+})
+export type ServicesCheck = Omit<z.input<typeof servicesCheck>, 'services'> & {
+  services: (ServiceCreate & { name: string })[]
+}
+
+/** POST /v1/services/:service/rollback */
+export const serviceVersion = z.strictObject({ version })
+
+/** DELETE /v1/services/:service */
+export const serviceRemove = z.strictObject({
+  version: z.string().regex(/^[1-9]\d{0,14}$/, 'a version is a positive number').transform(Number).optional()
+    .describe(version.description!),
+})
 
 const bare = <S extends z.ZodRawShape>(schema: z.ZodObject<S>) =>
   z.strictObject(Object.fromEntries(Object.entries(schema.shape).map(([key, one]) => [key,
@@ -113,6 +142,7 @@ const bare = <S extends z.ZodRawShape>(schema: z.ZodObject<S>) =>
 
 /** POST /v1/services/:service/update: what is absent stays as it is. */
 export const serviceUpdate = z.strictObject({
+  version,
   replicas: replicas.optional(),
   command: command.optional(),
   workdir: folder.nullable().optional(),

@@ -27,9 +27,12 @@ import {
   registryLogin, registryLogout, roleName, taskExec, taskKill,
   taskLogs, taskRemove, taskRun, taskStop, trafficOf, volumeCreate, volumePrune, vtepAdd, vtepOfNetwork, vtepRemove,
 } from '../schema/schema.ts'
-import { serviceCreate, serviceLogs, serviceReplace, serviceUpdate } from '../schema/service.ts'
+import {
+  serviceCreate, serviceLogs, serviceRemove, serviceReplace, servicesCheck, serviceUpdate, serviceVersion,
+} from '../schema/service.ts'
 import { traceFollow, traceWhatIf } from '../schema/trace.ts'
 import { attach } from './attach.ts'
+import { checkServices } from './check-services.ts'
 import {
   answer, check, type Handler, disableTimeout, MethodError, METHODS, type On, plain, sendLines, withBody,
   withQuery,
@@ -293,20 +296,25 @@ function addServices(on: On, services: ServiceControl): void {
     disableTimeout(exchange) // an image may be pulled
     answer(exchange.response, 201, await services.create(input))
   }))
+  on('POST', '/v1/services/check', withBody(servicesCheck, async (body, { response }) => {
+    answer(response, 200, { problems: await checkServices(services, body) })
+  }))
   on('GET', '/v1/services/:service', plain(({ service }) => services.get(service ?? '')))
-  on('DELETE', '/v1/services/:service', plain(({ service }) => services.remove(service ?? '')))
+  on('DELETE', '/v1/services/:service', withQuery(serviceRemove, async ({ version }, { params, response }) => {
+    answer(response, 200, await services.remove(params.service ?? '', version))
+  }))
   on('GET', '/v1/services/:service/tasks', plain(({ service }) => services.tasks(service ?? '')))
-  on('POST', '/v1/services/:service/update', withBody(serviceUpdate, async (change, exchange) => {
+  on('POST', '/v1/services/:service/update', withBody(serviceUpdate, async ({ version, ...change }, exchange) => {
     disableTimeout(exchange)
     const which = exchange.params.service ?? ''
-    answer(exchange.response, 200, await services.update(which, change))
+    answer(exchange.response, 200, await services.update(which, change, version))
   }))
-  on('POST', '/v1/services/:service/replace', withBody(serviceReplace, async (input, exchange) => {
+  on('POST', '/v1/services/:service/replace', withBody(serviceReplace, async ({ version, ...input }, exchange) => {
     disableTimeout(exchange)
-    answer(exchange.response, 200, await services.replace(exchange.params.service ?? '', input))
+    answer(exchange.response, 200, await services.replace(exchange.params.service ?? '', input, version))
   }))
-  on('POST', '/v1/services/:service/rollback', withBody(nothing, async (_, exchange) => {
-    answer(exchange.response, 200, await services.rollback(exchange.params.service ?? ''))
+  on('POST', '/v1/services/:service/rollback', withBody(serviceVersion, async ({ version }, exchange) => {
+    answer(exchange.response, 200, await services.rollback(exchange.params.service ?? '', version))
   }))
   on('GET', '/v1/services/:service/logs', withQuery(serviceLogs, ({ follow, tail }, exchange) => {
     const { service = '' } = exchange.params

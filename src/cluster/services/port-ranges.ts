@@ -10,7 +10,7 @@ export const PUBLISHED_PORTS_MAX = 1024
 export const PORTS_WRITTEN_SINGLY_MAX = 32
 
 type Published = Readonly<{
-  published: number; target: number; protocol: string; mode: string; source: string
+  published: number; target: number; protocol: string; mode: string; source: string; hostIp?: string | undefined
 }>
 type PortRange<T> = Readonly<{ first: T; count: number }>
 
@@ -35,4 +35,5 @@ export function portsOfRange<T extends Readonly<{ published: number; target: num
 function continues(first: Published, port: Published, after: number): boolean {
   return port.published === first.published + after && port.target === first.target + after
     && port.protocol === first.protocol && port.mode === first.mode && port.source === first.source
+    && port.hostIp === first.hostIp
 }

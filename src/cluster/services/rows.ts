@@ -7,6 +7,7 @@ import { z } from 'zod'
 import { tryIpv4 } from '../../base/text.ts'
 import { contentFile } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
+import { VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { MOUNTS_MAX, taskMount } from './mounts.ts'
 import {
   portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX,
@@ -50,6 +51,8 @@ export const publishedPort = z.object({
   target: port,
   /** Whether the task sees the client's own address, or that of the node that was asked. */
   source: z.enum(['node', 'preserve']).default('node'),
+  /** The only address of the nodes at which it is published; absent: all. */
+  hostIp: ipv4.optional(),
 })
 
 const PORT_MAX = 65_535
@@ -173,20 +176,34 @@ export const serviceSpec = z.object({
 
 /** Key: the service's id; the spec from before the last update stands at "ID/previous". */
 export const serviceRow = z.object({
-  spec: serviceSpec.extend({ ports: storedPorts }),
+  spec: serviceSpec.extend({ ports: storedPorts, boundPorts: storedPorts.optional() })
+    .transform(({ boundPorts = [], ...spec }) => ({ ...spec, ports: [...spec.ports, ...boundPorts] })),
   /** Counts every change of the spec. */
   version: z.int().min(1),
   /** Counts changes of the task template: a task of another generation is to be replaced. */
   generation: z.int().min(1),
   createdAt: ms,
   updatedAt: ms,
+  /** markOf() of the versions before this one, the latest first. Older releases omit it. */
+  lineage: z.array(z.int()).optional(),
 })
 
-/** The spec as it stands in its row. */
+/**
+ * The spec as it stands in its row. Ports with an address are stored apart: a node of an older release ignores the
+ * address, and would publish them to everyone.
+ */
 export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>> {
-  if (spec.ports.length <= PORTS_WRITTEN_SINGLY_MAX) return spec
-  return { ...spec, ports: portRanges(spec.ports)
-    .map(({ first, count }) => count === 1 ? first : { ...first, count }) }
+  const { bound, open = [] } = Object.groupBy(spec.ports, port => port.hostIp === undefined ? 'open' : 'bound')
+  const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports
+    : portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
+  return { ...spec, ports: stored(open), ...bound === undefined ? {} : { boundPorts: stored(bound) } }
+}
+
+/** The value of a service's row. The lineage is left out if the row would be too long with it. */
+export function encodeService({ spec, version, generation, createdAt, updatedAt, lineage }: ServiceRow): Uint8Array {
+  const row = { spec: storedSpec(spec), version, generation, createdAt, updatedAt }
+  const value = new TextEncoder().encode(JSON.stringify({ ...row, lineage }))
+  return value.length <= VALUE_OCTETS_MAX ? value : new TextEncoder().encode(JSON.stringify(row))
 }
 
 /** Key: the service's id. How far an update has come; the tasks of `slots` may be replaced. */
@@ -204,6 +221,8 @@ export const rolloutRow = z.object({
 export const nodeSpecRow = z.object({
   availability: z.enum(['active', 'pause', 'drain']),
   labels,
+  /** Counts its changes. Older releases omit it. */
+  version: z.int().min(1).optional(),
 })
 
 /** Key: leaseKey(). The address stays with its holder until it is freed: see leases/. */
@@ -331,5 +350,21 @@ export function nextVersion(before: ServiceRow, spec: ServiceSpec, wallMs: numbe
     generation: before.generation + (isSame ? 0 : 1),
     createdAt: before.createdAt,
     updatedAt: wallMs,
+    lineage: [markOf(before), ...before.lineage ?? []].slice(0, LINEAGE_LENGTH),
   }
+}
+
+const LINEAGE_LENGTH = 8
+const MARKS = 1_000_000
+
+/** Distinguishes rows that have the same version. */
+function markOf({ updatedAt }: ServiceRow): number {
+  return Math.floor(updatedAt) % MARKS
+}
+
+/** Whether `row` is `earlier` or was derived from it; null: its lineage does not reach back that far. */
+export function descendsFrom(row: ServiceRow, earlier: ServiceRow): boolean | null {
+  if (row.version < earlier.version) return false
+  const mark = [markOf(row), ...row.lineage ?? []][row.version - earlier.version]
+  return mark === undefined ? null : mark === markOf(earlier)
 }

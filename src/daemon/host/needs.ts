@@ -1,7 +1,7 @@
 // What of tapmesh passes the firewalls of its host. Pure.
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
-import type { Steered } from '../ingress/steered-ports.ts'
+import { isLoopback, type Steered } from '../ingress/steered-ports.ts'
 import type { Need, NeedWords } from './filters.ts'
 import type { Packet } from './firewall.ts'
 
@@ -48,8 +48,8 @@ function wayOutNeeds(uplinks: readonly string[], address: string): Need[] {
 }
 
 function publishedNeeds(uplinks: readonly string[], published: readonly Steered[]): Need[] {
-  const looked = published.slice(0, PORTS_LOOKED_AT_MAX)
-  const answers = looked.slice(0, 1).map(({ protocol, published: sourcePort }): Packet =>
+  const looked = published.filter(port => !isLoopback(port)).slice(0, PORTS_LOOKED_AT_MAX)
+  const answers = published.slice(0, 1).map(({ protocol, published: sourcePort }): Packet =>
     ({ ...ANYTHING, input: INGRESS_DEVICE, protocol, sourcePort, state: 'established' }))
   const answered = { nft: `iifname ${INGRESS_DEVICE} accept`,
     iptables: `-i ${INGRESS_DEVICE} -j ACCEPT` }
@@ -58,7 +58,7 @@ function publishedNeeds(uplinks: readonly string[], published: readonly Steered[
     cases: ports.map(({ published: port }) => ({ port, packets: uplinks.map(input =>
       ({ ...ANYTHING, input, output: INGRESS_DEVICE, protocol, port })) })),
     wordsFor: dropped => publishedWords(protocol, dropped),
-  })), need('published ports', 'forward', uplinks.flatMap(output =>
+  })), need('published ports', 'forward', (looked.length === 0 ? [] : uplinks).flatMap(output =>
     answers.map(answer => ({ ...answer, output }))), { what: 'the answers to clients', ...answered }),
   need('published ports', 'input', answers, { what: 'the answers to this host', ...answered })]
 }

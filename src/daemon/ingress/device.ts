@@ -66,7 +66,10 @@ export async function steer(host: Rtnetlink, { mac }: HostEndpoint, { mtu }: Net
   await setLink(host, INGRESS_DEVICE, { mac, mtu, up: true })
   configureIngress()
   await routeAddresses(host)
-  await changeRules(host, await changesFor(host, ports))
+  const changes = await changesFor(host, ports)
+  await changeRules(host, changes)
+  // The kernel takes a rule for all addresses for a duplicate of the rule for one address that it replaces.
+  if (changes.remove.some(rule => rule.destination != null)) await changeRules(host, await changesFor(host, ports))
 }
 
 /** Rules that these ports need, and that are not there. */
@@ -75,8 +78,8 @@ export async function missingRules(host: Rtnetlink, ports: readonly Steered[]): 
 }
 
 async function changesFor(host: Rtnetlink, ports: readonly Steered[]): Promise<RuleChanges> {
-  const wanted = steeredRanges(ports).map(({ protocol, first, last }) => ({
-    table: INGRESS_TABLE, port: first, lastPort: last === first ? null : last,
+  const wanted = steeredRanges(ports).map(({ protocol, first, last, hostIp }) => ({
+    table: INGRESS_TABLE, destination: hostIp ?? null, port: first, lastPort: last === first ? null : last,
     protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP,
   }))
   return rulesForPorts(await rules(host), wanted, INGRESS_TABLE)

@@ -8,7 +8,7 @@ import type { ClusterRecords } from '../records/records.ts'
 import {
   encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_LETTERS_MAX, TABLE_PORTS,
 } from '../records/shapes.ts'
-import { portKey, type Steered } from './steered-ports.ts'
+import { isLoopback, portKey, type Steered } from './steered-ports.ts'
 
 /** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
 const PORT_OF_THE_MOMENT = 32_768
@@ -16,7 +16,8 @@ const PORT_OF_THE_MOMENT = 32_768
 /** @throws ConflictError when a program of another node that is here has the port */
 export function checkElsewhere(records: ClusterRecords, self: string, wanted: Steered): void {
   for (const [id, { hidden, ports }] of records.ports) {
-    if (hidden || id === self) continue
+    const isThere = wanted.hostIp === undefined || isLoopback(wanted) || records.nodes.get(id)?.address === wanted.hostIp
+    if (hidden || id === self || !isThere) continue
     const found = ports.find(({ port, protocol }) =>
       port === wanted.published && protocol === wanted.protocol)
     if (found === undefined) continue
@@ -25,6 +26,14 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
     throw new ConflictError(`port ${key} is in use on ${node} by ${found.program}; stop that `
       + 'program, or publish another port', { port: key, node })
   }
+}
+
+/** Warnings about host addresses that may be mistyped. */
+export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
+  const known = new Set([...records.nodes.values()].map(({ address }) => address))
+  const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
+  return [...named].filter(address => !known.has(address)).map(address =>
+    `no node advertises ${address}: ports published on it answer only while an interface of a node has that address`)
 }
 
 export class HostPorts {

@@ -172,8 +172,8 @@ export class Ingress {
   #tell(ports: Plan['ports']): void {
     const { log } = this.#parts
     const refused = Object.fromEntries(this.ports.refused)
-    const names = steeredRanges(ports).map(({ first, last, protocol }) =>
-      `${first === last ? first : `${first}-${last}`}/${protocol}`)
+    const names = steeredRanges(ports).map(({ first, hostIp, last, protocol }) =>
+      `${hostIp === undefined ? '' : `${hostIp}:`}${first === last ? first : `${first}-${last}`}/${protocol}`)
     if (!this.#once.isNew('ports', JSON.stringify([names, refused]))) return
     log.info({ ports: names.join(' ') }, 'published ports')
     if (this.ports.refused.size > 0) {

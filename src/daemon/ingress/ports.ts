@@ -2,14 +2,15 @@
 // is named. A socket holds each of them. For those of a wide range it is only looked who has one,
 // again and again; but where the kernel chooses ports for outgoing connections a socket has to stay.
 import { ConflictError, KernelError } from '../../base/errors.ts'
-import { EADDRINUSE } from '../../kernel/constants.ts'
+import { parseIpv4 } from '../../base/text.ts'
+import { EADDRINUSE, EADDRNOTAVAIL } from '../../kernel/constants.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
 import { openReserved } from '../../kernel/socket/listening.ts'
 import { heldPorts, localPortRange, programsOf } from '../../kernel/socket/port-holders.ts'
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
 export class IngressPorts {
-  /** Descriptors, by "8080/tcp". */
+  /** Descriptors, by socketKey(). */
   readonly #held = new Map<string, number>()
   /** Who has a port that is to be ours. */
   readonly #refused = new Map<string, string>()
@@ -22,18 +23,20 @@ export class IngressPorts {
   /** Take these, and no others. Answers those that are ours. */
   take<T extends Steered>(wanted: readonly T[]): T[] {
     const unheld = unheldPorts(wanted)
-    const keys = new Set(wanted.map(portKey))
+    const keys = new Set(wanted.filter(port => !unheld.has(portKey(port))).map(socketKey))
     for (const [key, fd] of this.#held) {
-      if (keys.has(key) && !unheld.has(key)) continue
+      if (keys.has(key)) continue
       closeDescriptor(fd)
       this.#held.delete(key)
     }
     const holders = holdersOf(unheld)
     this.#refused.clear()
     return wanted.filter(port => {
-      const holder = this.#holderOf(port, unheld, holders)
-      if (holder !== null) this.#refused.set(portKey(port), holder)
-      return holder === null
+      const key = portKey(port)
+      const result = unheld.has(key) ? holders.get(key) : this.#held.get(socketKey(port)) ?? reserve(port)
+      if (typeof result === 'string') this.#refused.set(key, result)
+      if (typeof result === 'number') this.#held.set(socketKey(port), result)
+      return typeof result !== 'string' && result !== null
     })
   }
 
@@ -41,33 +44,33 @@ export class IngressPorts {
   check(ports: readonly Steered[], node: string): void {
     const unheld = unheldPorts(ports)
     const holders = holdersOf(unheld)
+    const own = new Set([...this.#held.keys()].map(key => key.split(' ')[0]))
     for (const port of ports) {
       const key = portKey(port)
-      const holder = this.#holderOf(port, unheld, holders)
-      if (holder === null) continue
-      throw new ConflictError(`port ${key} is in use on ${node} by ${holder}; stop that program, or `
+      const result = unheld.has(key) || own.has(key) ? holders.get(key) : reserve(port)
+      if (typeof result === 'number') closeDescriptor(result)
+      if (typeof result !== 'string') continue
+      throw new ConflictError(`port ${key} is in use on ${node} by ${result}; stop that program, or `
         + 'publish another port', { port: key, node })
     }
   }
+}
 
-  /** null: it is ours. */
-  #holderOf(port: Steered, unheld: ReadonlySet<string>,
-    holders: ReadonlyMap<string, string>): string | null {
-    const key = portKey(port)
-    if (unheld.has(key)) return holders.get(key) ?? null
-    if (this.#held.has(key) || this.#tryTake(port)) return null
-    return holdersOf(new Set([key])).get(key) ?? 'another program'
-  }
+/** "8080/tcp *", "8080/tcp 127.0.0.1" */
+function socketKey(port: Steered): string {
+  return `${portKey(port)} ${port.hostIp ?? '*'}`
+}
 
-  /** Kept when it succeeds; the next take() lets go of it, if it is not wanted by then. */
-  #tryTake(port: Steered): boolean {
-    try {
-      this.#held.set(portKey(port), openReserved(port.protocol, port.published))
-      return true
-    } catch (error) {
-      if (error instanceof KernelError && error.errno === EADDRINUSE) return false
-      throw error
-    }
+/** @returns the descriptor that now holds the port; or the program that has it; null if the host lacks its address */
+function reserve(port: Steered): number | string | null {
+  const { hostIp, protocol, published } = port
+  try {
+    return openReserved(protocol, published, hostIp === undefined ? undefined : parseIpv4(hostIp))
+  } catch (error) {
+    const errno = error instanceof KernelError ? error.errno : 0
+    if (errno === EADDRNOTAVAIL && hostIp !== undefined) return null
+    if (errno !== EADDRINUSE) throw error
+    return holdersOf(new Set([portKey(port)])).get(portKey(port)) ?? 'another program'
   }
 }
 

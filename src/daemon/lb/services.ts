@@ -145,7 +145,9 @@ export function placeAmong(nodes: ReadonlyMap<string, { hidden: boolean }>, node
 /** Those of mode "host" only where a task is: elsewhere the port may lead to another service. */
 function publishedRows({ ports, row: { address, backends, mark } }: Balanced): PublishedRow[] {
   if (address === null && backends.length === 0) return []
-  return ports.map(({ mode, protocol, published, source, target }) => ({
+  // A port that is published on several addresses has one row.
+  const distinct = new Map(ports.map(port => [`${port.published}/${port.protocol}`, port]))
+  return [...distinct.values()].map(({ mode, protocol, published, source, target }) => ({
     protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP, port: published, mark, target,
     isPreserving: mode === 'host' || source === 'preserve',
   }))

@@ -34,8 +34,8 @@ export function flowsTo({ balancing, datapath }: Core, task: string): number {
 function rulesOf(core: Core, { row, networkId, service, ports }: Balanced): LbRuleView[] {
   const rest = { network: networkName(core, networkId), mark: row.mark, service: service.name }
   return [
-    ...steeredRanges(ports).map(({ protocol, first, last }): LbRuleView => ({ kind: 'published',
-      address: '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
+    ...steeredRanges(ports).map(({ protocol, first, last, hostIp }): LbRuleView => ({ kind: 'published',
+      address: hostIp ?? '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
       ...rest })),
     ...row.address === null ? [] : [{ kind: 'vip' as const, address: formatIpv4(row.address),
       protocols: 'tcp,udp', ports: 'all', ...rest }],

@@ -24,7 +24,7 @@ import type { ClusterHost } from './host.ts'
 import { clusterView, tableRows, tableSums } from './inspect.ts'
 import type { ClusterLife } from './life.ts'
 import type { Gone } from './revocations.ts'
-import { nodeViews, peerViews } from './show.ts'
+import { nodeViews, peerViews, specVersionOf } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
 import type {
   ClusterChangeView, ClusterControl, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
@@ -427,10 +427,15 @@ export function updateNode(life: ClusterLife, node: NodeView, change: NodeChange
     { node: node.name })
   }
   const before = life.records.nodeSpecs.get(node.id)
+  const version = specVersionOf(before)
+  if (change.specVersion !== undefined && change.specVersion !== version) {
+    throw new ConflictError(`node ${node.name} is at spec version ${version}, not ${change.specVersion}; read it again `
+      + 'and repeat the change', { node: node.name, version })
+  }
   const labels = { ...before?.labels, ...labelsAdd }
   for (const key of labelsRemove) delete labels[key]
   const spec: NodeSpecRow = {
-    availability: availability ?? before?.availability ?? 'active', labels,
+    availability: availability ?? before?.availability ?? 'active', labels, version: version + 1,
   }
   life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }])
 }

@@ -2,6 +2,7 @@
 // mesh sees at this moment.
 import { rendezvousFirst } from '../../base/rendezvous.ts'
 import { withoutOwnLabels } from '../../cluster/services/abilities.ts'
+import type { NodeSpecRow } from '../../cluster/services/rows.ts'
 import type { ClusterRecords, Known } from '../records/records.ts'
 import type { NodeRow } from '../records/shapes.ts'
 import type { NodeView, PeerView } from './views.ts'
@@ -79,6 +80,11 @@ export function isPresent({ state }: Pick<SeenMember, 'state'>): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
+/** 0 until a manager changes the node. */
+export function specVersionOf(spec: NodeSpecRow | undefined): number {
+  return spec === undefined ? 0 : spec.version ?? 1
+}
+
 function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string | null): NodeView {
   const self = id === whole.nodeId
   const spec = whole.records.nodeSpecs.get(id)
@@ -92,6 +98,6 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     version: row.version, address: row.address, mesh: `${row.address}:${row.meshPort}`,
     joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 
     labels: { ...withoutOwnLabels(row.labels), ...spec?.labels },
-    resources: row.resources ?? null,
+    resources: row.resources ?? null, specVersion: specVersionOf(spec),
   }
 }

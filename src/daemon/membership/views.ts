@@ -64,11 +64,14 @@ export const nodeShape = z.strictObject({
   labels,
   resources: z.strictObject({ memoryOctets: count, nanoCpus: count.describe('1000000000: one processor') })
     .nullable().describe('What it has for tasks; null: its release does not tell'),
+  specVersion: count.describe('Counts changes of its availability and labels'),
 }).meta({ id: 'Node' })
 export interface NodeView extends z.output<typeof nodeShape> {}
 
 /** What is absent stays. */
 export type NodeChange = {
+  /** The change is refused unless the node has this one. */
+  specVersion?: number | undefined
   availability?: 'active' | 'pause' | 'drain' | undefined
   labelsAdd?: Record<string, string> | undefined
   labelsRemove?: string[] | undefined

@@ -12,7 +12,7 @@ import type { Change } from '../../cluster/tables/events.ts'
 import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
-  TABLE_NODE, TABLE_PORTS, TABLE_SUBNETS,
+  LOST_PREFIX, type LostRow, lostRow, TABLE_CLUSTER, TABLE_NODE, TABLE_PORTS, TABLE_SUBNETS,
 } from './shapes.ts'
 
 /** A row as it is taken up: null when it was deleted. */
@@ -59,6 +59,8 @@ export class ClusterRecords {
   readonly services = new Map<string, Known<ServiceRow>>()
   /** By service id. */
   readonly rollouts = new Map<string, Known<RolloutRow>>()
+  /** By lostKey(). */
+  readonly lostChanges = new Map<string, Known<LostRow>>()
   /** By node id. */
   readonly nodeSpecs = new Map<string, Known<NodeSpecRow>>()
   /** By leaseKey(). */
@@ -96,6 +98,7 @@ export class ClusterRecords {
       case TABLE_LEASE: return this.#put(this.leases, row.key, row, leaseRow)
       case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
       case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
+      case TABLE_CLUSTER: return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
       default: {
         const kind = CONTENT_KINDS.find(one => one === row.table)
         return kind !== undefined && this.#put(this.contents[kind], row.key, row, contentRow)

@@ -24,6 +24,9 @@ export const KEY_RING = 'keyring'
 export const KEY_SECRETS = 'secrets'
 /** How many removed nodes have no row any more. */
 export const KEY_FORGOTTEN = 'forgotten'
+/** The last change of a service that a concurrent one replaced. */
+export const LOST_PREFIX = 'lost/'
+export const lostKey = (serviceId: string): string => LOST_PREFIX + serviceId
 export const removedKey = (nodeId: string): string => `removed/${nodeId}`
 
 /** Of owned tables each node writes its own rows, which are hidden while it is not there. */
@@ -119,6 +122,19 @@ export const portsRow = z.object({
     protocol: z.enum(['tcp', 'udp']), port, program: z.string().max(PROGRAM_LETTERS_MAX),
   })).max(PORTS_TOLD_MAX),
 })
+
+export const LOST_FIELDS_MAX = 16
+export const lostRow = z.object({
+  /** Of the service; a later service with the same name has another. */
+  createdAt: z.number(),
+  version: z.int(),
+  /** When the change was made, in milliseconds since 1970. */
+  at: z.number().min(0).max(8.64e15),
+  node: name,
+  winner: name,
+  fields: z.array(z.string()).max(LOST_FIELDS_MAX),
+})
+export type LostRow = z.output<typeof lostRow>
 
 /** Which join secrets are in force; managers give them to each other. */
 export const secretsRow = z.object({ digest: z.string().regex(/^[0-9a-f]{64}$/) })

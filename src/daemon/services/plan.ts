@@ -220,7 +220,7 @@ function changedPorts({ name, ports }: ServiceSpec, change: Pick<ServiceChange, 
     target === port.target && protocol === port.protocol) !== true)
   const added = (change.portsAdd ?? []).filter(port => !kept.some(one =>
     one.published === port.published && one.protocol === port.protocol
-      && one.target === port.target && one.mode === port.mode))
+      && one.target === port.target && one.mode === port.mode && one.hostIp === port.hostIp))
   return [...kept, ...added]
 }
 
@@ -379,7 +379,7 @@ function planPorts(
   // Services share a port of mode "host": placement keeps them on different nodes.
   const everywhere = new Map(others.filter(({ mode }) => mode === 'ingress')
     .map(port => [keyOf(port), port.owner]))
-  const own = new Set<string>()
+  const own = new Map<string, PortInput[]>()
   for (const port of wanted) {
     if (port.published === undefined) continue
     const key = keyOf(port as PublishedPort)
@@ -387,21 +387,32 @@ function planPorts(
       throw new ConflictError(`port ${key} is one by which the nodes of the cluster speak; `
         + 'choose another one', { port: key })
     }
-    const owner = (port.mode === 'host' ? everywhere : owners).get(key)
-    if (own.has(key)) throw new ConflictError(`port ${key} is published twice`, { port: key })
+    const same = own.get(key) ?? []
+    const owner = same.length > 0 ? undefined : (port.mode === 'host' ? everywhere : owners).get(key)
+    if (!same.every(other => differsInAddressOnly(other, port))) {
+      throw new ConflictError(`port ${key} is published twice; it can have several host addresses, but only one `
+        + 'target, mode and source', { port: key })
+    }
     if (owner !== undefined) {
       throw new ConflictError(`port ${key} is published by service "${owner}" already; `
         + 'choose another one', { port: key, service: owner })
     }
-    own.add(key)
+    own.set(key, [...same, port])
     owners.set(key, name)
   }
-  return wanted.map(port => {
+  // The order in which the row stores them.
+  return wanted.toSorted((a, b) => Number(a.hostIp !== undefined) - Number(b.hostIp !== undefined)).map(port => {
     const published = port.published ?? choose(name, port, owners)
     owners.set(keyOf({ ...port, published }), name)
-    const { protocol, mode, target, source = 'node' } = port
-    return { protocol, mode, published, target, source }
+    const { hostIp, protocol, mode, target, source = 'node' } = port
+    return { protocol, mode, published, target, source, ...hostIp === undefined ? {} : { hostIp } }
   })
+}
+
+/** The packet path finds a published port by its number alone; the kernel's rules select the addresses. */
+function differsInAddressOnly(a: PortInput, b: PortInput): boolean {
+  return a.hostIp !== undefined && b.hostIp !== undefined && a.hostIp !== b.hostIp
+    && a.target === b.target && a.mode === b.mode && (a.source ?? 'node') === (b.source ?? 'node')
 }
 
 /** The search begins where the name says, so that managers who choose at once seldom meet. */

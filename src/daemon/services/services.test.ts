@@ -1,92 +1,20 @@
 // Services asked for on one node, before tables that are only memory: what is written, what is
 // refused before anything is, and what is shown.
 import test from 'ava'
-import { pino } from 'pino'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { OWN_LABELS } from '../../cluster/services/abilities.ts'
 import {
-  HEALTH_DEFAULTS, leaseKey, type NodeSpecRow, previousKey, serviceIdOf, type ServiceTaskRow, TABLE_LEASE,
-  TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+  HEALTH_DEFAULTS, leaseKey, type NodeSpecRow, previousKey, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT,
+  TABLE_SERVICE,
 } from '../../cluster/services/rows.ts'
 import { specOf } from '../../cluster/services/services.test-kit.ts'
 import { templateOf } from '../../cluster/services/templates.ts'
-import type { Write } from '../../cluster/tables/events.ts'
-import type { Config } from '../config.ts'
-import type { ClusterLink } from '../records/link.ts'
-import { ClusterRecords } from '../records/records.ts'
-import { encodeRow, networkIdOf, TABLE_NETWORK, TABLE_NODE, TABLE_PORTS } from '../records/shapes.ts'
+import { TABLE_NODE } from '../records/shapes.ts'
+import { bench, INGRESS, input, NOW, port, putNode, WEB } from './services.test-kit.ts'
 import { Services } from './services.ts'
 import type { ServiceInput } from './views.ts'
 
-const NOW = Date.parse('2026-01-02T03:04:05Z')
-const WEB = serviceIdOf('web')
-const INGRESS = networkIdOf('ingress')
 const SLOT_1 = leaseKey('net1', { kind: 'slot', service: WEB, slot: '1' })
-
-/** node1 to node3, networks mynet and other, and what is written on node1. */
-function bench(isManager = true) {
-  const records = new ClusterRecords()
-  const writes: Write[][] = []
-  const put = (table: string, key: string, value: object | null, hidden = false) =>
-    records.apply({ table, key, hidden, stamp: 1n, writer: 'n1',
-      value: value === null ? null : encodeRow({ ...value }) })
-  const link = {
-    nodeId: 'n1', records,
-    write: (all: readonly Write[]) => {
-      writes.push([...all])
-      for (const { table, key, value } of all) {
-        records.apply({ table, key, value, hidden: false, stamp: 2n, writer: 'n1' })
-      }
-    },
-    checkDisk: () => {},
-    checkManager: (what: string) => {
-      if (!isManager) throw new ConflictError(`only managers ${what}`)
-    },
-  } as unknown as ClusterLink
-  for (const n of [1, 2, 3]) putNode(put, n, true)
-  put(TABLE_PORTS, 'n2/self', { ports: [
-    { protocol: 'tcp', port: 25, program: 'smtpd (pid 9)' }] })
-  for (const [id, name, net] of [['net1', 'mynet', 1], ['net2', 'other', 2]] as const) {
-    put(TABLE_NETWORK, id, { name, subnet: `10.0.${net}.0/24`, gateway: `10.0.${net}.1`,
-      vni: 4096 + net, mtu: null, labels: {}, createdAt: '2026-01-01' })
-  }
-  const config = { mesh: { port: 7946 }, underlay: { port: 4789 }, node: { name: 'node1' },
-  } as Config
-  const core = { link, config, log: pino({ level: 'silent' }) }
-  const parts = { version: '0.1.0', clock: { nowMs: () => 0, wallMs: () => NOW },
-    readLog: async () => null,
-    makeIngress: async () => {
-      put(TABLE_NETWORK, INGRESS, { name: 'ingress', subnet: '10.0.0.0/24', gateway: '10.0.0.1',
-        vni: 4096, mtu: null, labels: {}, createdAt: '2026-01-01' })
-    },
-    hostPorts: { check: (ports: readonly { published: number }[]) => {
-      if (!ports.some(({ published }) => published === 22)) return
-      throw new ConflictError('port 22/tcp is in use on node1 by sshd (pid 1)')
-    } },
-    flowsTo: () => 3 }
-  const services = new Services({ core, ...parts })
-  const task = (slot: string, node: string, id: string, row: Partial<ServiceTaskRow> = {},
-    hidden = false) => put(TABLE_TASK, `${node}/${id}`, {
-    service: WEB, slot, generation: 1, desired: 'running', state: 'running', error: '',
-    exitCode: null, container: null, createdAt: NOW, stateAt: NOW, ...row }, hidden)
-  return { core, parts, services, records, writes, put, task }
-}
-
-function putNode(put: (table: string, key: string, value: object, hidden?: boolean) => unknown,
-  n: number, isHere: boolean): void {
-  put(TABLE_NODE, `n${n}/self`, { name: `node${n}`, role: 'manager', version: '0.1.0',
-    address: `192.168.56.1${n}`, port: 4789, meshPort: 7946, joinedAt: '', remoteChecksum: false,
-    labels: {} }, !isHere)
-}
-
-function input(change: Partial<ServiceInput> = {}): ServiceInput {
-  const { task: { networks: _, force: __, ...task }, ports: ___, ...spec } = specOf('web', null)
-  return { ...spec, ...task, mode: 'replicated', networks: [], ports: [],
-    secrets: [], configs: [], ...change }
-}
-
-const port = (published: number | undefined, target: number, more = {}) =>
-  ({ protocol: 'tcp' as const, mode: 'ingress' as const, published, target, ...more })
 
 test('a service that is created is a row, and shown as one', async t => {
   const { services, writes, put } = bench()

@@ -6,18 +6,22 @@ import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import { findNamed } from '../../base/ids.ts'
 import { isImageName, isSurelyImage, withTag } from '../../cluster/services/image-names.ts'
 import {
-  firstVersion, nextVersion, previousKey, type PublishedPort, serviceIdOf, type ServiceRow, type ServiceSpec,
-  storedSpec, TABLE_ROLLOUT, TABLE_SERVICE, taskName,
+  encodeService, firstVersion, nextVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec,
+  TABLE_ROLLOUT, TABLE_SERVICE, taskName,
 } from '../../cluster/services/rows.ts'
 import type { Write } from '../../cluster/tables/events.ts'
 import type { Core } from '../core.ts'
 import type { PinnedImage } from '../images/images.ts'
-import { checkElsewhere } from '../ingress/host-ports.ts'
+import { checkElsewhere, unservedAddresses } from '../ingress/host-ports.ts'
 import type { IngressPorts } from '../ingress/ports.ts'
+import { portKey } from '../ingress/steered-ports.ts'
 import { contentFacts, nodeFacts } from '../records/facts.ts'
 import { type ClusterLink, notInCluster } from '../records/link.ts'
-import { encodeRow } from '../records/shapes.ts'
+import { encodeRow, lostKey, TABLE_CLUSTER } from '../records/shapes.ts'
+import { checkUndoesNothing, checkVersion } from './conflicts.ts'
+import { dryRun } from './dry-run.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
+import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
 import { changeService, checkLength, inPlaceOf, planService, restoreService, type PlanFacts, type ServiceImage } from './plan.ts'
 import { lackOfRoom } from './room.ts'
@@ -27,7 +31,7 @@ import {
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
 import type {
   ServiceChange, ServiceChanged, ServiceControl, ServiceInput, ServiceLogLine, ServiceLogsSpec,
-  ServiceTaskView, ServiceView,
+  ServiceProblem, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
 
 type Parts = Readonly<{
@@ -50,11 +54,18 @@ export class Services implements ServiceControl {
   readonly #parts: Parts
   readonly #core: Parts['core']
   readonly #clock: Clock
+  readonly #lost: LostChanges
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#core = parts.core
     this.#clock = parts.clock
+    this.#lost = new LostChanges(parts.core.log)
+  }
+
+  /** Rows have changed. */
+  follow(link: ClusterLink): void {
+    if (link.isManager) this.#lost.follow(link)
   }
 
   list(): ServiceView[] {
@@ -73,72 +84,90 @@ export class Services implements ServiceControl {
   }
 
   async create(input: ServiceInput): Promise<ServiceChanged> {
-    const link = this.#managing('create services')
-    link.checkDisk()
-    const name = input.name
-      ?? makeServiceName(new Set(this.#facts(link).services.map(one => one.spec.name)))
+    const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
+    const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name)))
+    this.#managing('create services').checkDisk()
     const said = await this.#imageIn(name, input)
     // All else is looked at before an image is pulled, which may take long.
-    const planned = planService(name, { ...input, ...said, image: provisional(said.image) }, this.#facts(link))
+    const planned = planService(name, { ...input, ...said, image: provisional(said.image) }, facts())
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
-    await this.#preparePorts(planned.ports)
+    this.#checkPorts(planned)
     const { image, note } = await this.#pinned(said.image, input.image === undefined)
-    const spec = planService(name, { ...input, ...said, image }, this.#facts(link))
+    if (planned.ports.length > 0) await this.#parts.makeIngress()
+    // No await from here on: the plan must still hold when it is written.
+    const spec = planService(name, { ...input, ...said, image }, facts())
+    const link = this.#needed()
     const id = serviceIdOf(name)
     // A service of this name that went during a split may have left these behind.
-    link.write([serviceWrite(id, name, firstVersion(spec, this.#clock.wallMs())),
+    this.#write(link, [serviceWrite(id, name, firstVersion(spec, this.#clock.wallMs())),
       { table: TABLE_SERVICE, key: previousKey(id), value: null },
       { table: TABLE_ROLLOUT, key: id, value: null }])
     this.#core.log.info({ service: name, id }, 'service created')
     const pending = spec.mode === 'replicated' ? [] : awayNodes(link.records, spec)
       .map(node => `${node} is down: its task of ${name} starts when it is back`)
-    return { service: this.get(id), pending: [...note, ...pending, ...lackOfRoom(spec, nodeFacts(link.records))],
+    return { service: this.get(id), pending: [...note, ...pending, ...warningsOf(link, spec)],
       ...missing === null ? {} : { missing } }
   }
 
-  async replace(which: string, input: ServiceInput): Promise<ServiceChanged> {
+  check(check: ServicesCheck): Promise<ServiceProblem[]> {
     const link = this.#managing('change services')
-    const service = this.#find(which)
-    const planned = (image: ServiceImage | undefined): ServiceSpec => {
-      const facts = this.#facts(link)
-      return inPlaceOf(service.spec, planService(service.name, { ...input, image },
-        { ...facts, services: facts.services.filter(({ id }) => id !== service.id) }))
-    }
-    return this.#change(link, service, { image: input.image, isCommandNew: true, planned })
+    link.checkDisk()
+    return dryRun(check, this.#facts(link), this.#clock.wallMs(), async (spec, before) => {
+      this.#checkPorts(spec, before)
+      if (spec.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
+    })
   }
 
-  async update(which: string, change: ServiceChange): Promise<ServiceChanged> {
-    const link = this.#managing('change services')
-    const service = this.#find(which)
-    return this.#change(link, service, { image: change.image, isCommandNew: change.command !== undefined,
-      planned: image => changeService(service.spec, { ...change, image }, this.#facts(link)) })
+  replace(which: string, input: ServiceInput, version?: number): Promise<ServiceChanged> {
+    return this.#change(which, { version, image: input.image, isCommandNew: true,
+      planned: ({ id, name, spec }, image, facts) => inPlaceOf(spec, planService(name, { ...input, image },
+        { ...facts, services: facts.services.filter(other => other.id !== id) })) })
   }
 
-  /** @param planned what the service is to be, with this image: all else is looked at before one is pulled */
-  async #change(link: ClusterLink, service: NamedService, { image: name, isCommandNew, planned }: Readonly<{
+  update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged> {
+    return this.#change(which, { version, image: change.image, isCommandNew: change.command !== undefined,
+      planned: ({ spec }, image, facts) => changeService(spec, { ...change, image }, facts) })
+  }
+
+  /** Plans twice: to refuse before an image is pulled, and afterwards against the service as it is then. */
+  async #change(which: string, { image: name, isCommandNew, planned, version }: Readonly<{
+    version: number | undefined
     image: string | undefined
     isCommandNew: boolean
-    planned: (image: ServiceImage | undefined) => ServiceSpec
+    planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
-    const first = planned(provisional(name))
+    const facts = (): PlanFacts => this.#facts(this.#managing('change services'))
+    this.#managing('change services')
+    const base = this.#find(which)
+    checkVersion(base, version)
+    const first = planned(base, provisional(name), facts())
     if (isCommandNew && first.image === undefined) await this.#missingProgram(first)
-    await this.#preparePorts(first.ports.filter(port => !service.spec.ports.some(before =>
-      before.published === port.published && before.protocol === port.protocol)))
-    const { image, note } = await this.#pinned(name)
-    const spec = planned(image)
+    this.#checkPorts(first, base.spec)
+    const { image, note } = await this.#pinned(name, false, base.spec)
+    if (addedPorts(first, base.spec).length > 0) await this.#parts.makeIngress()
+    // No await from here on.
+    const link = this.#needed()
+    const service = namedServices(link.records).find(({ id }) => id === base.id)
+    if (service?.createdAt !== base.createdAt) {
+      throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update waited`,
+        { service: base.name })
+    }
+    checkVersion(service, version)
+    const spec = planned(service, image, facts())
+    checkUndoesNothing(base.spec, service.spec, spec)
     if (!isDeepStrictEqual(spec, service.spec)) {
       const next = nextVersion(service, spec, this.#clock.wallMs())
       link.checkDisk()
-      link.write(versionWrites(service, next))
+      this.#write(link, versionWrites(service, next))
       this.#tell(service, next, 'service updated')
     }
-    const pending = [...note, ...pendingOf(link, service), ...lackOfRoom(spec, nodeFacts(link.records))]
-    return { service: this.get(service.id), pending }
+    return { service: this.get(service.id), pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec)] }
   }
 
-  async rollback(which: string): Promise<ServiceChanged> {
+  async rollback(which: string, version?: number): Promise<ServiceChanged> {
     const link = this.#managing('roll services back')
     const service = this.#find(which)
+    checkVersion(service, version)
     const previous = link.records.services.get(previousKey(service.id))
     if (previous === undefined) {
       throw new ConflictError(`service "${service.name}" does not have a previous spec: it was not `
@@ -147,19 +176,21 @@ export class Services implements ServiceControl {
     const wallMs = this.#clock.wallMs()
     const next = nextVersion(service, restoreService(previous.spec, this.#facts(link)), wallMs)
     link.checkDisk()
-    link.write([...versionWrites(service, next), rollbackWrite(service, next, wallMs)])
+    this.#write(link, [...versionWrites(service, next), rollbackWrite(service, next, wallMs)])
     this.#tell(service, next, 'service rolled back')
     return { service: this.get(service.id), pending: pendingOf(link, service) }
   }
 
-  async remove(which: string): Promise<{ pending: string[] }> {
+  async remove(which: string, version?: number): Promise<{ pending: string[] }> {
     const link = this.#managing('remove services')
     const service = this.#find(which)
+    checkVersion(service, version)
     const pending = pendingOf(link, service)
     const { id, name } = service
     link.write([{ table: TABLE_SERVICE, key: id, value: null },
       { table: TABLE_SERVICE, key: previousKey(id), value: null },
-      { table: TABLE_ROLLOUT, key: id, value: null }])
+      { table: TABLE_ROLLOUT, key: id, value: null },
+      ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
     this.#core.log.info({ service: name, id }, 'service removed')
     return { pending }
   }
@@ -218,26 +249,38 @@ export class Services implements ServiceControl {
     return isProgram ? { command, image: undefined } : { command: args, image: first }
   }
 
-  /** As all nodes are to have it; where no registry knows it, what Docker says of that. */
-  async #pinned(name: string | undefined, isGuess = false,
+  /**
+   * As all nodes are to have it; where no registry knows it, what Docker says of that.
+   * @param before keeps its digest if it has the same image name and the registry does not answer
+   */
+  async #pinned(name: string | undefined, isGuess: boolean, before?: ServiceSpec,
   ): Promise<{ image: ServiceImage | undefined; note: string[] }> {
     if (name === undefined) return { image: undefined, note: [] }
     const image = await this.#parts.pinImage(name)
     const { fault } = image
+    const recorded = before?.task.command[0] === image.name ? before.image?.reference : undefined
+    if (fault !== null && recorded?.includes('@') === true) {
+      return { image: { name: image.name, reference: recorded }, note: [`image ${image.name} could not be accessed on `
+        + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
+    }
     return { image, note: fault === null ? [] : [`${isGuess ? `no node has a program "${name}", and ` : ''}image ${image.name} could not be accessed on a registry to record its digest`
       + `${fault === '' ? '' : ` (${fault})`}. Each node will access it independently, possibly leading to different `
       + 'nodes running different versions of the image'] }
   }
 
-  /** @throws ConflictError when a program of this node has one of them */
-  async #preparePorts(added: readonly PublishedPort[]): Promise<void> {
+  /** @throws ConflictError when a program of a node has one of the ports that `before` did not publish */
+  #checkPorts(spec: ServiceSpec, before?: ServiceSpec): void {
+    const added = addedPorts(spec, before).filter(({ mode }) => mode === 'ingress')
     if (added.length === 0) return
-    const { config } = this.#core
     const { nodeId, records } = this.#needed()
-    const everywhere = added.filter(({ mode }) => mode === 'ingress')
-    this.#parts.hostPorts.check(everywhere, config.node.name)
-    for (const port of everywhere) checkElsewhere(records, nodeId, port)
-    await this.#parts.makeIngress()
+    this.#parts.hostPorts.check(added, this.#core.config.node.name)
+    for (const port of added) checkElsewhere(records, nodeId, port)
+  }
+
+  #write(link: ClusterLink, writes: readonly Write[]): void {
+    this.#lost.follow(link)
+    link.write(writes)
+    this.#lost.follow(link)
   }
 
   #facts({ records }: ClusterLink): PlanFacts {
@@ -273,13 +316,22 @@ function provisional(name: string | undefined): ServiceImage | undefined {
   return name === undefined ? undefined : { name: withTag(name), reference: name }
 }
 
+function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
+  const known = new Set(before?.ports.map(portKey))
+  return ports.filter(port => !known.has(portKey(port)))
+}
+
+function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
+  return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports)]
+}
+
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
   return awayTasks(records, id).map(({ node, slots }) => `${node} is down: what it has of ${name} `
     + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) follows when it is back`)
 }
 
 function versionWrites({ id, name, ...before }: NamedService, next: ServiceRow): Write[] {
-  return [serviceWrite(id, name, next), serviceWrite(previousKey(id), name, before)]
+  return [serviceWrite(id, name, next), serviceWrite(previousKey(id), name, { ...before, lineage: undefined })]
 }
 
 /** A rollback that was asked for is told as one; how far it has come is written by its driver. */
@@ -292,7 +344,7 @@ function rollbackWrite({ id }: NamedService, { generation }: ServiceRow, wallMs:
 
 /** @throws LimitError when the row would be too long */
 function serviceWrite(key: string, name: string, row: ServiceRow): Write {
-  const value = encodeRow({ ...row, spec: storedSpec(row.spec) })
+  const value = encodeService(row)
   checkLength(name, value)
   return { table: TABLE_SERVICE, key, value }
 }

@@ -12,6 +12,7 @@ import {
 import { isLive, leaseSlot } from '../../cluster/services/slots.ts'
 import { nodeFacts, serviceFacts, taskFacts } from '../records/facts.ts'
 import type { ClusterRecords } from '../records/records.ts'
+import { lostKey } from '../records/shapes.ts'
 import type { ServiceTaskView, ServiceUpdateView, ServiceView } from './views.ts'
 
 /** A service with the id that its row stands under. */
@@ -20,8 +21,8 @@ export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
 /** All services by name, without their previous specs. */
 export function namedServices(records: ClusterRecords): NamedService[] {
   return [...records.services].filter(([key]) => !key.includes('/'))
-    .map(([id, { spec, version, generation, createdAt, updatedAt }]) =>
-      ({ id, name: spec.name, spec, version, generation, createdAt, updatedAt }))
+    .map(([id, { spec, version, generation, createdAt, updatedAt, lineage }]) =>
+      ({ id, name: spec.name, spec, version, generation, createdAt, updatedAt, lineage }))
     .sort((a, b) => compare(a.name, b.name))
 }
 
@@ -50,7 +51,15 @@ function serviceView(records: ClusterRecords, service: NamedService, plans: read
     wanted: plans.filter(plan => plan.isWanted).length,
     completed: completed.size,
     update: rollout === undefined ? null : updateView(rollout),
+    ...lostChangeOf(records, service),
   }
+}
+
+function lostChangeOf(records: ClusterRecords, { createdAt, id }: NamedService): Pick<ServiceView, 'lostChange'> {
+  const lost = records.lostChanges.get(lostKey(id))
+  if (lost?.createdAt !== createdAt) return {}
+  const { at, fields, node, version, winner } = lost
+  return { lostChange: { at: moment(at), fields, node, version, winner } }
 }
 
 /** Without what nobody has said. */

@@ -41,6 +41,12 @@ export const serviceShape = z.strictObject({
   wanted: count,
   completed: count.describe('Tasks that have done their work'),
   update: updateShape.nullable(),
+  lostChange: z.strictObject({
+    version: count, at: time,
+    node: z.string().describe('The manager that accepted the change'),
+    winner: z.string().describe('The manager whose change replaced it'),
+    fields: z.array(z.string()).describe('The fields in which the two results differed'),
+  }).optional().describe('The last change that a concurrent change on another manager replaced'),
 }).meta({ id: 'Service' })
 /** `running`: tasks that run, of those that are `wanted`. */
 export interface ServiceView extends z.output<typeof serviceShape> {}
@@ -158,6 +164,18 @@ export const changedShape = z.strictObject({
 }).meta({ id: 'ServiceChanged' })
 export interface ServiceChanged extends z.output<typeof changedShape> {}
 
+/** Services to create or replace, after the other objects were created and those in `remove` were removed. */
+export type ServicesCheck = {
+  services: (ServiceInput & { name: string })[]
+  remove: string[]
+  networks: { name: string; encrypted?: boolean | undefined }[]
+  secrets: string[]
+  configs: string[]
+}
+
+export const problemShape = z.strictObject({ service: z.string(), message: z.string() })
+export interface ServiceProblem extends z.output<typeof problemShape> {}
+
 export type ServiceLogsSpec = {
   follow: boolean
   /** Only the last lines of each task; undefined: all */
@@ -180,13 +198,16 @@ export interface ServiceControl {
   tasks(which: string): ServiceTaskView[]
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
   create(input: ServiceInput): Promise<ServiceChanged>
-  update(which: string, change: ServiceChange): Promise<ServiceChanged>
+  /** Why these services could not be written. It changes nothing. */
+  check(check: ServicesCheck): Promise<ServiceProblem[]>
+  /** @param version here and below: a ConflictError refuses the write unless the service has this version */
+  update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged>
   /** All of it is as `input` says from now on, but for name and mode, which it keeps. */
-  replace(which: string, input: ServiceInput): Promise<ServiceChanged>
+  replace(which: string, input: ServiceInput, version?: number): Promise<ServiceChanged>
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
-  rollback(which: string): Promise<ServiceChanged>
+  rollback(which: string, version?: number): Promise<ServiceChanged>
   /** @returns what must wait for nodes that are down */
-  remove(which: string): Promise<{ pending: string[] }>
+  remove(which: string, version?: number): Promise<{ pending: string[] }>
   /** Of the tasks of a service, or of one task by its id, until the signal fires or all is said. */
   logs(which: string, spec: ServiceLogsSpec, signal: AbortSignal): AsyncIterable<ServiceLogLine>
 }

@@ -22,6 +22,8 @@ export type Rule = Readonly<{
   sourcePort: number | null
   /** The only source address that it is for; null: any. */
   source: string | null
+  /** The only destination address that it is for; null: any. */
+  destination: string | null
   /** Routes of the table with a prefix as short as this do not count; null: all count. */
   suppressedPrefix: number | null
   /** Who made it, of linux/rtnetlink.h: RULE_OF_KERNEL, 3 for ip-rule(8), … */
@@ -32,12 +34,13 @@ export type Rule = Readonly<{
 
 export type RuleSpec = Pick<Rule, 'priority' | 'table'>
   & Partial<Pick<Rule,
-    'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'suppressedPrefix'>>
+    'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'destination' | 'suppressedPrefix'>>
 
 /** RTPROT_KERNEL. What systemd-networkd did not make itself it removes, but not such rules. */
 const RULE_OF_KERNEL = 2
 
 // linux/fib_rules.h
+const FRA_DST = 1
 const FRA_SRC = 2
 const FRA_PRIORITY = 6
 const FRA_SUPPRESS_IFGROUP = 13
@@ -56,10 +59,11 @@ const IPV4_BITS = 32
 /** Of FRA_SUPPRESS_…: nothing is. */
 const NOT_SUPPRESSED = 0xffffffff
 /** What asks nothing of a packet, or what a Rule has a field for. */
-const KNOWN = [FRA_SRC, FRA_PRIORITY, FRA_SUPPRESS_IFGROUP, FRA_SUPPRESS_PREFIXLEN, FRA_TABLE,
+const KNOWN = [FRA_DST, FRA_SRC, FRA_PRIORITY, FRA_SUPPRESS_IFGROUP, FRA_SUPPRESS_PREFIXLEN, FRA_TABLE,
   FRA_PROTOCOL, FRA_IP_PROTO, FRA_SPORT_RANGE, FRA_DPORT_RANGE, FRA_SPORT_MASK, FRA_DPORT_MASK]
 // struct fib_rule_hdr { u8 family, dst_len, src_len, tos, table, res1, res2, action; u32 flags; }
 const HEADER_OCTETS = 12
+const DESTINATION_BITS_AT = 1
 const SOURCE_BITS_AT = 2
 const TABLE_AT = 4
 const ACTION_AT = 7
@@ -98,6 +102,7 @@ export function isSameRule(rule: Rule, spec: RuleSpec): boolean {
     && rule.protocol === (spec.protocol ?? null) && rule.port === (spec.port ?? null)
     && (rule.lastPort ?? null) === (spec.lastPort ?? null)
     && rule.sourcePort === (spec.sourcePort ?? null) && rule.source === (spec.source ?? null)
+    && (rule.destination ?? null) === (spec.destination ?? null)
     && rule.suppressedPrefix === (spec.suppressedPrefix ?? null)
 }
 
@@ -110,10 +115,11 @@ function headerOf(sourceBits: number, action: number): Buffer {
 }
 
 function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
-  const { port, priority, protocol, source, sourcePort, suppressedPrefix, table } = spec
+  const { destination, port, priority, protocol, source, sourcePort, suppressedPrefix, table } = spec
   const attributes: Attribute[] = [[FRA_PRIORITY, u32(priority)], [FRA_TABLE, u32(table)]]
   if (isNew) attributes.push([FRA_PROTOCOL, Uint8Array.of(RULE_OF_KERNEL)])
   if (source != null) attributes.push([FRA_SRC, octetsOfIpv4(parseIpv4(source))])
+  if (destination != null) attributes.push([FRA_DST, octetsOfIpv4(parseIpv4(destination))])
   if (protocol != null) attributes.push([FRA_IP_PROTO, Uint8Array.of(protocol)])
   if (suppressedPrefix != null) attributes.push([FRA_SUPPRESS_PREFIXLEN, u32(suppressedPrefix)])
   // struct fib_rule_port_range { u16 start, end; }, both in it.
@@ -122,7 +128,9 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
     if (first == null || last == null) continue
     attributes.push([type, new Uint8Array(Uint16Array.of(first, last).buffer)])
   }
-  return formatBody(headerOf(source == null ? 0 : IPV4_BITS, FR_ACT_TO_TBL), attributes)
+  const header = headerOf(source == null ? 0 : IPV4_BITS, FR_ACT_TO_TBL)
+  header.writeUInt8(destination == null ? 0 : IPV4_BITS, DESTINATION_BITS_AT)
+  return formatBody(header, attributes)
 }
 
 function parseRule(message: Buffer): Rule | null {
@@ -132,6 +140,7 @@ function parseRule(message: Buffer): Rule | null {
   const port = portsOf(attributes.get(FRA_DPORT_RANGE))
   const suppressed = attributes.get(FRA_SUPPRESS_PREFIXLEN)?.readUInt32LE(0) ?? NOT_SUPPRESSED
   const source = attributes.get(FRA_SRC)
+  const destination = attributes.get(FRA_DST)
   return Object.freeze({
     priority: u32Of(attributes, FRA_PRIORITY),
     table: u32Of(attributes, FRA_TABLE) || message.readUInt8(TABLE_AT),
@@ -140,6 +149,7 @@ function parseRule(message: Buffer): Rule | null {
     lastPort: port?.last ?? null,
     sourcePort: sourcePort?.first ?? null,
     source: source === undefined ? null : ipOfOctets(source),
+    destination: destination === undefined ? null : ipOfOctets(destination),
     suppressedPrefix: suppressed === NOT_SUPPRESSED ? null : suppressed,
     origin: attributes.get(FRA_PROTOCOL)?.readUInt8(0) ?? 0,
     isPlain: sourcePort?.last == null && isPlain(message, attributes),
@@ -155,7 +165,7 @@ function portsOf(range: Buffer | undefined): { first: number; last: number | nul
 
 function isPlain(message: Buffer, attributes: Attributes): boolean {
   const sourceBits = message.readUInt8(SOURCE_BITS_AT)
-  return message.readUInt8(1) === 0 && message.readUInt8(3) === 0
+  return [0, IPV4_BITS].includes(message.readUInt8(DESTINATION_BITS_AT)) && message.readUInt8(3) === 0
     && [FRA_SPORT_MASK, FRA_DPORT_MASK].every(type =>
       (attributes.get(type)?.readUInt16LE(0) ?? WHOLE_PORT) === WHOLE_PORT)
     && (attributes.get(FRA_SUPPRESS_IFGROUP)?.readUInt32LE(0) ?? NOT_SUPPRESSED) === NOT_SUPPRESSED

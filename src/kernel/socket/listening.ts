@@ -14,10 +14,12 @@ import { anyAddress6, socketAddress } from './address.ts'
 /**
  * A socket that takes a port of all addresses, of IPv6 too where there is any, so that nobody else
  * has it. It neither listens nor reads.
+ * @param address only of this IPv4 address, in host order
  * @returns a descriptor; the caller closes it
- * @throws KernelError EADDRINUSE
+ * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`
  */
-export function openReserved(kind: 'udp' | 'tcp', port: number): number {
+export function openReserved(kind: 'udp' | 'tcp', port: number, address?: number): number {
+  if (address !== undefined) return checkResult('bind', reserve(AF_INET, kind, port, address), { kind, port })
   const results = [reserve(AF_INET6, kind, port)]
   // Where IPv6 is not there, or switched off.
   if ([-EAFNOSUPPORT, -EADDRNOTAVAIL].includes(results[0]!)) {
@@ -27,7 +29,7 @@ export function openReserved(kind: 'udp' | 'tcp', port: number): number {
 }
 
 /** Answers a descriptor, or minus errno. */
-function reserve(family: number, kind: 'udp' | 'tcp', port: number): number {
+function reserve(family: number, kind: 'udp' | 'tcp', port: number, address = 0): number {
   const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
   const fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
   if (fd < 0) return fd
@@ -36,7 +38,7 @@ function reserve(family: number, kind: 'udp' | 'tcp', port: number): number {
     // What is not for us piles up here: as little as the kernel allows.
     setsockopt(fd, SOL_SOCKET, SO_RCVBUF, number(1)),
     family === AF_INET6 ? setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, number(0)) : 0,
-    bind(fd, family === AF_INET6 ? anyAddress6(port) : socketAddress(0, port)),
+    bind(fd, family === AF_INET6 ? anyAddress6(port) : socketAddress(address, port)),
   ]
   const fault = results.find(result => result < 0)
   if (fault === undefined) return fd

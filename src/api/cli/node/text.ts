@@ -6,7 +6,7 @@ import type { NodeView } from '../../client.ts'
 export function nodeInspection(node: NodeView): Record<string, unknown> {
   const { id, name, self, role, labels, joinedAt, version, address, mesh, managerStatus, resources } = node
   return {
-    ID: id, CreatedAt: joinedAt, Self: self,
+    ID: id, Version: { Index: node.specVersion }, CreatedAt: joinedAt, Self: self,
     Spec: { Labels: labels, Role: role, Availability: node.availability.toLowerCase() },
     Description: { Hostname: name, ...resources == null ? {}
       : { Resources: { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryOctets } },

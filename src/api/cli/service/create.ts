@@ -21,7 +21,7 @@ export function define(command: Command): void {
     .option('--network <network>', 'network to join, in the order of eth0, eth2, …; or '
       + 'name=NETWORK,alias=NAME', collect)
     .option('--mode <mode>', 'replicated, or global: a task on each node (default: replicated)')
-    .option('-p, --publish <[mode,]published:target[/udp]>', 'port that leads to the tasks, on '
+    .option('-p, --publish <[mode,][ip:]published:target[/udp]>', 'port that leads to the tasks, on '
       + 'every node (ingress, the default) or where a task runs (host)', collect)
     .option('-e, --env <key=value>', 'environment, any number of times', collect)
     .option(`--secret ${CONTENT_WORDS}`, 'secret that the tasks see as a file (default: /run/secrets/NAME)', collect)

@@ -11,7 +11,7 @@ const NS_PER_MS = 1_000_000
 
 /** Docker's names and nesting. Image is the program; Args is what follows it. */
 export function serviceInspection(service: ServiceView): Record<string, unknown> {
-  const { id, version, createdAt, updatedAt, spec, previous, vips, update } = service
+  const { id, version, createdAt, updatedAt, spec, previous, vips, update, lostChange: lost } = service
   return {
     ID: id,
     Version: { Index: version },
@@ -27,6 +27,9 @@ export function serviceInspection(service: ServiceView): Record<string, unknown>
     ...update === null ? {} : { UpdateStatus: {
       State: update.state, StartedAt: update.startedAt, CompletedAt: update.finishedAt,
       Message: update.message,
+    } },
+    ...lost === undefined ? {} : { LostChange: {
+      Version: lost.version, UpdatedAt: lost.at, Node: lost.node, ReplacedBy: lost.winner, Fields: lost.fields,
     } },
     ServiceStatus: { RunningTasks: service.running, DesiredTasks: service.wanted,
       CompletedTasks: service.completed },
@@ -102,9 +105,9 @@ function endpointInspection({ endpointMode, ports, scheduler, weights }: Service
     Weights: weights }
 }
 
-function portInspection({ protocol, target, published, mode, source }: PublishedPort) {
+function portInspection({ protocol, target, published, mode, source, hostIp }: PublishedPort) {
   return { Protocol: protocol, TargetPort: target, PublishedPort: published, PublishMode: mode,
-    Source: source }
+    Source: source, ...hostIp === undefined ? {} : { HostIp: hostIp } }
 }
 
 function mountInspection({ type, source, target, readOnly, propagation, noCopy, labels, sizeOctets, mode }: MountInput) {
@@ -137,6 +140,7 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
     `Service Mode:\t${spec.mode === 'global' ? 'Global' : 'Replicated'}`,
     ...spec.mode === 'global' ? [] : [` Replicas:\t${spec.replicas ?? 1}`],
     ...updateLines(service, nowMs),
+    ...lostLines(service, nowMs),
     'Placement:',
     ...task.constraints.length === 0 ? [] : [` Constraints:\t[${task.constraints.join(' ')}]`],
     'UpdateConfig:',
@@ -191,6 +195,13 @@ function updateLines({ update }: ServiceView, nowMs: number): string[] {
   ]
 }
 
+function lostLines({ lostChange }: ServiceView, nowMs: number): string[] {
+  if (lostChange === undefined) return []
+  const { at, fields, node, version, winner } = lostChange
+  return ['LostChange:', ` Version:\t${version}, made on ${printableLine(node)} ${agoText(at, nowMs)}`,
+    ` Replaced by:\ta concurrent change on ${printableLine(winner)}`, ` Differences:\t${printableLine(fields.join(', '))}`]
+}
+
 function policyLines(policy: UpdatePolicy, kind: string): string[] {
   return [
     ` Parallelism:\t${policy.parallelism}`,
@@ -225,9 +236,9 @@ function mountLines({ readOnly = false, source = '', target, type }: MountInput,
     `  ReadOnly:\t${readOnly}`, `  Type:\t\t${type}`]
 }
 
-function portLines({ published, protocol, target, mode }: PublishedPort): string[] {
+function portLines({ published, protocol, target, mode, hostIp }: PublishedPort): string[] {
   return [` PublishedPort = ${published}`, `  Protocol = ${protocol}`, `  TargetPort = ${target}`,
-    `  PublishMode = ${mode}`]
+    `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`]]
 }
 
 /** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */

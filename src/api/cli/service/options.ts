@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { tryIpv4 } from '../../../base/text.ts'
 import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX } from '../../limits.ts'
 import { addImageOptions, type ImageOptions, type imageWords } from '../image-words.ts'
@@ -231,15 +232,15 @@ type Attachment = NonNullable<ServiceCreate['networks']>[number]
 const PORT_MAX = 65_535
 /** Ports of one range. */
 const RANGE_MAX = 1024
-const SHORT = /^(?:(\w+),)?(?:([\d-]*):)?([\d-]*)(?:\/(\w+))?$/
+const SHORT = /^(?:(\w+),)?(?:(\[.*\]|[^:]*):(?=[^:]*:))?(?:([\d-]*):)?([\d-]*)(?:\/(\w+))?$/
 
 /**
- * "8080:80", "host,8080:80/udp", "80", "8000-8002:80-82", or Docker's long form
+ * "8080:80", "127.0.0.1:8080:80", "host,8080:80/udp", "80", "8000-8002:80-82", or Docker's long form
  * "published=8080,target=80,protocol=udp,mode=host".
  */
 export function portsOf(words: string): Publish[] {
   if (words.includes('=')) return [longPort(words)]
-  const [, mode = 'ingress', published = '', target = '', protocol = 'tcp'] = SHORT.exec(words)
+  const [, mode = 'ingress', address, published = '', target = '', protocol = 'tcp'] = SHORT.exec(words)
     ?? []
   if (target === '') {
     throw new UsageError(`--publish "${words}" has no target port; write PUBLISHED:TARGET, as in `
@@ -251,7 +252,7 @@ export function portsOf(words: string): Publish[] {
     throw new UsageError(`--publish "${words}": the two ranges have different lengths`)
   }
   return targets.map((port, n) => ({ mode: modeOf(words, mode), published: publisheds[n],
-    target: port, protocol: protocolOf(words, protocol) }))
+    target: port, protocol: protocolOf(words, protocol), ...hostIpOf(words, address) }))
 }
 
 /** "80" or "80/udp", as --publish-rm has it; also "8080:80", whose target counts. */
@@ -283,8 +284,8 @@ export function weightsOf(words: string[]): Record<string, number> {
 }
 
 function longPort(words: string): Publish {
-  const keys = ['published', 'target', 'protocol', 'mode', 'source']
-  const { target, published, protocol = 'tcp', mode = 'ingress', source }
+  const keys = ['published', 'target', 'protocol', 'mode', 'source', 'host_ip']
+  const { target, published, protocol = 'tcp', mode = 'ingress', source, host_ip: address }
     = Object.fromEntries(pairsOf('--publish', words, keys)) as Record<string, string | undefined>
   if (target === undefined) {
     throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
@@ -294,7 +295,14 @@ function longPort(words: string): Publish {
   }
   return { target: portOf(words, target), mode: modeOf(words, mode), source,
     published: published === undefined ? undefined : portOf(words, published),
-    protocol: protocolOf(words, protocol) }
+    protocol: protocolOf(words, protocol), ...hostIpOf(words, address) }
+}
+
+function hostIpOf(words: string, address: string | undefined): Pick<Publish, 'hostIp'> {
+  if (address === undefined) return {}
+  if (tryIpv4(address) >= 0) return { hostIp: address }
+  throw new UsageError(`--publish "${words}": "${address}" is not an IPv4 address; write IP:PUBLISHED:TARGET, as in `
+    + '127.0.0.1:8080:80')
 }
 
 function pairsOf(option: string, words: string, keys: string[]): [string, string][] {

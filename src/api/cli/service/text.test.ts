@@ -170,3 +170,13 @@ test('too many tasks have no bars, and what waits says why', async t => {
   t.like(progress(big, [waiting]), { overall: `0 out of ${BARS_MAX + 1} tasks`, bars: [],
     waiting: 'web.1: no suitable node' })
 })
+
+test('--publish takes an IPv4 host address', t => {
+  const bound = { mode: 'ingress', published: 9001, target: 80, protocol: 'tcp', hostIp: '127.0.0.1' }
+  t.deepEqual(portsOf('127.0.0.1:9001:80'), [bound])
+  t.like(portsOf('host_ip=127.0.0.1,published=9001,target=80'), [bound])
+  t.deepEqual(portsOf('host,127.0.0.1::80/udp'), [{ ...bound, mode: 'host', published: undefined, protocol: 'udp' }])
+  for (const words of ['[::1]:9001:80', 'localhost:9001:80']) {
+    t.throws(() => portsOf(words), { message: /is not an IPv4 address/ })
+  }
+})

@@ -24,8 +24,8 @@ export function imageText(command: readonly string[]): string {
 export function portsText(ports: readonly PublishedPort[], host = '*:'): string {
   const sorted = ports.toSorted((a, b) => a.protocol < b.protocol ? -1
     : a.protocol > b.protocol ? 1 : a.published - b.published)
-  return portRanges(sorted).map(({ first: { published, target, protocol }, count }) =>
-    `${host}${span(published, count)}->${span(target, count)}/${protocol}`).join(', ')
+  return portRanges(sorted).map(({ first: { hostIp, published, target, protocol }, count }) =>
+    `${hostIp === undefined ? host : `${hostIp}:`}${span(published, count)}->${span(target, count)}/${protocol}`).join(', ')
 }
 
 export function stateWord(state: string): string {

@@ -25,7 +25,7 @@ export function define(command: Command): void {
     .option('--secret-rm <name>', 'take one away', collect)
     .option(`--config-add ${CONTENT_WORDS}`, 'give the tasks a config', collect)
     .option('--config-rm <name>', 'take one away', collect)
-    .option('--publish-add <[mode,]published:target[/udp]>', 'publish a port', collect)
+    .option('--publish-add <[mode,][ip:]published:target[/udp]>', 'publish a port', collect)
     .option('--publish-rm <target[/udp]>', 'publish a target port no longer', collect)
     .option('--network-add <network>', 'join a network', collect)
     .option('--network-rm <network>', 'leave a network', collect)

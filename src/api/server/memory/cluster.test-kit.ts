@@ -108,7 +108,7 @@ function nodeView(id: string, n: number): NodeView {
     id, name: `node${n}`, self: n === 1, role: n === 1 ? 'manager' : 'worker', status: 'Ready',
     availability: 'Active', managerStatus: n === 1 ? 'Leader' : '', version: '0.1.0',
     address: `192.168.56.1${n}`, mesh: `192.168.56.1${n}:7946`, epoch: 1, labels: {},
-    resources: { memoryOctets: 2 ** 33, nanoCpus: 2e9 },
+    resources: { memoryOctets: 2 ** 33, nanoCpus: 2e9 }, specVersion: 0,
     joinedAt: '2026-01-01T00:00:00.000Z',
   }
 }

@@ -43,6 +43,7 @@ export function makeFakeServices(asked: string[]): FakeServices {
       services.push(serviceView(name, input))
       return { ...changed(find(name)), ...missing.text === undefined ? {} : { missing: missing.text } }
     },
+    check: async () => [],
     update: async (which, change) => {
       asked.push(`update service ${which} ${JSON.stringify(change)}`)
       const service = find(which)

@@ -15,7 +15,7 @@ export const rules: Check = {
 }
 
 /** The command makes the rule as the daemon does: who comes second changes nothing. */
-export function ruleWords({ lastPort, port, priority, protocol, table }: RuleSpec): { text: string; mend: string } {
+export function ruleWords({ destination, lastPort, port, priority, protocol, table }: RuleSpec): { text: string; mend: string } {
   const why = 'another program takes it away (ip monitor rule), and tapmesh sets it again every 10 s'
   if (table !== INGRESS_TABLE) {
     return { text: `the rule for addresses of the host is gone: ${why}`,
@@ -23,5 +23,5 @@ export function ruleWords({ lastPort, port, priority, protocol, table }: RuleSpe
   }
   const ports = typeof lastPort === 'number' ? `${port}-${lastPort}` : String(port)
   return { text: `the rule for the published port ${ports} is gone: ${why}`,
-    mend: `ip rule add priority ${priority} ipproto ${protocol === PROTOCOL_TCP ? 'tcp' : 'udp'} dport ${ports} lookup ${table} protocol kernel` }
+    mend: `ip rule add priority ${priority}${destination == null ? '' : ` to ${destination}`} ipproto ${protocol === PROTOCOL_TCP ? 'tcp' : 'udp'} dport ${ports} lookup ${table} protocol kernel` }
 }

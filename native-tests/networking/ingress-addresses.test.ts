@@ -1,0 +1,68 @@
+// Ports that are published on one address: who reaches them, and who does not.
+import { untilEqual } from '../harness/cluster.ts'
+import { untilServing, WHOAMI } from '../harness/deploy.ts'
+import { useLab } from '../harness/lab.ts'
+import { untilLed } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
+import { addressOf } from './ingress-lab.ts'
+
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { reconcileSeconds: 3 }, needs: { tools: ['curl', 'ip'] } })
+const REFUSED = 7
+
+const curl = async (from: string, target: string) =>
+  (await lab.run(from, 'curl', '-s', '--max-time', '60', `http://${target}/`)).code
+const untilCode = (from: string, target: string, code: number) =>
+  until(`curl from ${from} to ${target} exits with ${code}`, async () => await curl(from, target) === code)
+
+lab.test('a port on 127.0.0.1 answers on each node and to no other host', async t => {
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'db', '-p', '127.0.0.1:9001:80',
+    '-p', `${addressOf('node2')}:9002:80`, '-p', 'published=9003,target=80,host_ip=192.168.56.99', '--', ...WHOAMI)
+  await untilServing(lab, 'db', 1, 80)
+  await untilLed(lab, 'db', 1)
+  for (const node of lab.nodes) {
+    await untilCode(node, '127.0.0.1:9001', 0)
+    t.equal(await curl('client', `${addressOf(node)}:9001`), REFUSED)
+    t.equal(await curl(node, `${addressOf(node)}:9001`), REFUSED)
+  }
+  t.match(await lab.tapmesh('node1', 'service', 'ls'), '127.0.0.1:9001->80/tcp, 192.168.56.12:9002->80/tcp')
+})
+
+lab.test('a port on the address of one node answers only there', async t => {
+  await untilCode('client', `${addressOf('node2')}:9002`, 0)
+  t.equal(await curl('client', `${addressOf('node1')}:9002`), REFUSED)
+  t.equal(await curl('node2', '127.0.0.1:9002'), REFUSED)
+})
+
+lab.test('a port follows its address to the node that gets it', async t => {
+  await lab.sh('node3', 'ip address add 192.168.56.99/24 dev eth1')
+  await untilCode('client', '192.168.56.99:9003', 0)
+  t.equal(await curl('client', `${addressOf('node3')}:9003`), REFUSED)
+  await lab.sh('node3', 'ip address del 192.168.56.99/24 dev eth1')
+})
+
+lab.test('an update opens a port to all addresses, and restricts it again', async t => {
+  const republish = async (hostIp?: string) => {
+    await untilEqual(lab)
+    await lab.client('node1').updateService('db',
+      { portsRemove: [{ target: 80 }], portsAdd: [{ published: 9001, target: 80, hostIp }] })
+  }
+  await republish()
+  await untilCode('client', `${addressOf('node1')}:9001`, 0)
+  await republish('127.0.0.1')
+  await until('only the restricted rule is left', async () =>
+    (await lab.out('node1', 'ip', 'rule')).match(/from .* lookup 4096/g)?.join()
+      === 'from all to 127.0.0.1 ipproto tcp dport 9001 lookup 4096')
+  t.equal(await curl('client', `${addressOf('node1')}:9001`), REFUSED)
+  await untilCode('node1', '127.0.0.1:9001', 0)
+})
+
+lab.test('the API refuses stale versions of a service and of a node', async t => {
+  const client = lab.client('node1')
+  const { version } = await client.service('db')
+  await t.rejects(client.updateService('db', { replicas: 2, version: version - 1 }), { code: 'TM_CONFLICT', facts: { version } })
+  await t.rejects(client.removeService('db', { version: version + 1 }), { code: 'TM_CONFLICT' })
+  await client.removeService('db', { version })
+  const { specVersion } = await client.node('node2')
+  t.equal((await client.updateNode('node2', { availability: 'active', specVersion })).specVersion, specVersion + 1)
+  await t.rejects(client.updateNode('node2', { availability: 'drain', specVersion }), { code: 'TM_CONFLICT' })
+})

@@ -1,0 +1,21 @@
+// POST /v1/services/check. Each service is parsed separately, so that every problem names its service.
+import type { z } from 'zod'
+import { UsageError } from '../../base/errors.ts'
+import type { ServiceControl, ServiceProblem, ServicesCheck } from '../../daemon/services/views.ts'
+import { serviceCreate, type servicesCheck } from '../schema/service.ts'
+import { check } from './http.ts'
+
+export async function checkServices(control: ServiceControl, body: z.output<typeof servicesCheck>,
+): Promise<ServiceProblem[]> {
+  const problems: ServiceProblem[] = []
+  const services: ServicesCheck['services'] = []
+  for (const service of body.services) {
+    try {
+      services.push({ ...check(serviceCreate, service), name: service.name })
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error
+      problems.push({ service: service.name, message: error.message })
+    }
+  }
+  return [...problems, ...await control.check({ ...body, services })]
+}
