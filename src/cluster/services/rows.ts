@@ -182,6 +182,8 @@ export const serviceRow = z.object({
   version: z.int().min(1),
   /** Counts changes of the task template: a task of another generation is to be replaced. */
   generation: z.int().min(1),
+  /** A forced update made this generation: its tasks are spread over the nodes again. */
+  spreads: z.literal(true).optional(),
   createdAt: ms,
   updatedAt: ms,
   /** markOf() of the versions before this one, the latest first. Older releases omit it. */
@@ -215,6 +217,12 @@ export const rolloutRow = z.object({
   startedAt: ms,
   finishedAt: ms.nullable(),
   message: text,
+  /** Why a generation that has run before is rolled out again. A straggler is an old task on a node that was away. */
+  cause: z.enum(['rebalance', 'straggler']).optional(),
+  /** Tasks in `slots` that a rebalance replaces although they are up to date. */
+  moving: z.array(id).optional(),
+  /** The policy let it complete, but tasks failed and none lasted for the monitor period. */
+  hasFailed: z.literal(true).optional(),
 })
 
 /** Key: the node's id. What managers say about a node. */
@@ -274,6 +282,10 @@ export const taskRow = z.object({
   side: z.int().min(0).max(1).default(0),
   /** On so many ports it listens; absent: that is not known, or was never asked. */
   listens: z.int().min(0).optional(),
+  /** The task that held the slot when this one was created to take over from it. */
+  replaces: id.optional(),
+  /** It starts only after that task has ended. "ready": its image is pulled and its checks have passed. */
+  standby: z.enum(['preparing', 'ready']).optional(),
 })
 
 export type TaskImage = z.output<typeof taskImage>
