@@ -299,7 +299,8 @@ export type TaskSpec = {
   noHealthcheck?: boolean | undefined
   /** By inImage(): the image is mounted at `rootfs`. */
   unpacked?: Readonly<{ id: string; stopSignal: number }>
-  health?: HealthCheck | undefined
+  /** What is absent comes from the image's check, or else is the default. */
+  health?: Partial<HealthCheck> | undefined
   resources?: ResourcesChange | undefined
   /** Secrets and configs that it sees as files. */
   contents?: readonly FilledFile[] | undefined

@@ -2,7 +2,6 @@
 // daemon/views.ts. Every body and query is checked against these schemas before anything acts on
 // it, and unknown keys are refused.
 import { constants } from 'node:os'
-import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { parseCidr, parseHostPort, parseIpv4 } from '../../base/text.ts'
@@ -10,7 +9,6 @@ import { packetQuestion } from '../../cluster/packets/question.ts'
 import { type Ulimit, ulimit } from '../../cluster/services/resources.ts'
 import { CONTENTS_PER_TASK_MAX } from '../../cluster/secrets/limits.ts'
 import { contentFile } from '../../cluster/secrets/rows.ts'
-import { HEALTH_DEFAULTS, type HealthCheck } from '../../cluster/services/rows.ts'
 import {
   DNS_TYPES, DURATION_MS_MAX, FLOWS_LISTED, FLOWS_LISTED_MAX, GRACE_MS_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX,
 } from '../limits.ts'
@@ -109,24 +107,20 @@ export const vtepRemove = vtepAdd.omit({ remoteChecksum: true })
 const HEALTH_INTERVAL_MIN_MS = 100
 const HEALTH_RETRIES_MAX = 1000
 
-export const healthParts = z.strictObject({
-  command: words.default([])
+/** What is absent comes from the image's check, or else is the default. */
+export const health = z.strictObject({
+  command: words.optional()
     .describe('The program and its arguments, run beside the task; exit code 0: it is well'),
-  tcpPort: whole(1, 65_535).nullable().default(null)
+  tcpPort: whole(1, 65_535).nullable().optional()
     .describe('Without a command: it is well while it listens on this TCP port'),
-  intervalMs: whole(HEALTH_INTERVAL_MIN_MS, DURATION_MS_MAX).default(30_000),
-  timeoutMs: whole(1, DURATION_MS_MAX).default(30_000),
-  retries: whole(1, HEALTH_RETRIES_MAX).default(3)
-    .describe('Failures one after the other that make it unhealthy'),
-  startPeriodMs: whole(0, DURATION_MS_MAX).default(0)
-    .describe('Failures before that time do not count, until it was healthy once'),
-})
-const ONE_WAY = 'a health check has a command or a TCP port'
-const isOneWay = ({ command, tcpPort }: HealthCheck): boolean => (command.length > 0) !== (tcpPort !== null)
-export const health = healthParts.refine(isOneWay, ONE_WAY)
-/** Also a start period alone: for so long it is waited until tasks without a check listen. */
-export const serviceHealth = healthParts.refine(parts => isOneWay(parts)
-  || isDeepStrictEqual(parts, { ...HEALTH_DEFAULTS, startPeriodMs: parts.startPeriodMs }), ONE_WAY)
+  intervalMs: whole(HEALTH_INTERVAL_MIN_MS, DURATION_MS_MAX).optional().describe("Absent: the image's, or 30000"),
+  timeoutMs: whole(1, DURATION_MS_MAX).optional().describe("Absent: the image's, or 30000"),
+  retries: whole(1, HEALTH_RETRIES_MAX).optional()
+    .describe("Consecutive failures that make it unhealthy; absent: the image's, or 3"),
+  startPeriodMs: whole(0, DURATION_MS_MAX).optional()
+    .describe("Failures before that time do not count, until it was healthy once; absent: the image's, or 0"),
+}).refine(({ command = [], tcpPort = null }) => command.length === 0 || tcpPort === null,
+  'a health check has a command or a TCP port')
 export type TaskHealthCheck = z.input<typeof health>
 
 const ULIMITS_MAX = 16

@@ -36,7 +36,6 @@ const refused: [what: string, body: object][] = [
   ['a delay of years', { command: ['x'], restart: { delayMs: 1e12 } }],
   ['a rollback of a rollback', { command: ['x'], rollback: { failureAction: 'rollback' } }],
   ['two ways to check', { command: ['x'], health: { command: ['y'], tcpPort: 80 } }],
-  ['an interval of no check', { command: ['x'], health: { intervalMs: 1000, startPeriodMs: 1000 } }],
   ['a weight of a name', { command: ['x'], weights: { web: 1 } }],
 ]
 for (const [what, body] of refused) {

@@ -5,7 +5,7 @@ import { tryIpv4 } from '../../base/text.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX, TAIL_LINES_MAX } from '../limits.ts'
 import { mounts } from './mount.ts'
 import {
-  contentFiles, environment, flag, healthParts, imageName, imageParts, labels, name, resources, resourcesChange, serviceHealth, text,
+  contentFiles, environment, flag, health, imageName, imageParts, labels, name, resources, resourcesChange, text,
   whole, words,
 } from './schema.ts'
 
@@ -92,7 +92,7 @@ const wholeService = z.strictObject({
   update: policy.prefault({}),
   rollback: backPolicy.prefault({}),
   scheduler: scheduler.default('rr'),
-  health: serviceHealth.nullable().default(null).describe('null: a task is well while its process lives'),
+  health: health.nullable().default(null).describe("null: the image's check, or none"),
   resources: resources.default({}).describe('Limits of each task, and what is reserved for it'),
   secrets: contentFiles.default([]),
   configs: contentFiles.default([]),
@@ -168,7 +168,7 @@ export const serviceUpdate = z.strictObject({
   portsAdd: z.array(publish).optional(),
   portsRemove: z.array(z.strictObject({ target: port, protocol: protocol.default('tcp') }))
     .optional().describe('By target port'),
-  health: bare(healthParts).nullable().optional().describe('null: no check any more'),
+  health: health.nullable().optional().describe('null: no check any more'),
   resources: resourcesChange.optional(),
   secretsAdd: contentFiles.optional(),
   secretsRemove: z.array(text).optional().describe('By name or id'),

@@ -117,6 +117,12 @@ export const healthCheck = z.object({
   startPeriodMs: ms,
 })
 
+/** The check of a service: given-health.ts. */
+const serviceHealth = healthCheck.extend({
+  /** The times and counts that the user gave; the others come from the image's check. */
+  given: z.array(z.string().max(32)).max(16).optional(),
+})
+
 /** Whether a task is looked at; else there is a start period alone, for one that listens late. */
 export function isChecked({ command, tcpPort }: z.output<typeof healthCheck>): boolean {
   return command.length > 0 || tcpPort !== null
@@ -158,7 +164,7 @@ export const serviceSpec = z.object({
    * Absent: a task is well while its process lives. It stands outside of `task`, by which nodes of
    * a release without it recognize tasks.
    */
-  health: healthCheck.optional(),
+  health: serviceHealth.optional(),
   /** Absent: a task has what the host has. It stands outside of `task` as `health` does. */
   resources: taskResources.optional(),
   /** Files that its tasks see, and no disk. */
@@ -290,6 +296,7 @@ export const taskRow = z.object({
 
 export type TaskImage = z.output<typeof taskImage>
 export type HealthCheck = z.output<typeof healthCheck>
+export type ServiceHealth = z.output<typeof serviceHealth>
 export type PublishedPort = z.output<typeof publishedPort>
 export type UpdatePolicy = z.output<typeof updatePolicy>
 export type TaskTemplate = z.output<typeof taskTemplate>

@@ -7,12 +7,13 @@ import { findNamed } from '../../base/ids.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { TASK_PARTS, withAbilities } from '../../cluster/services/abilities.ts'
 import { parseConstraint } from '../../cluster/services/constraints.ts'
+import { givenHealth, keptHealth, storedHealth } from '../../cluster/services/given-health.ts'
 import { cleanPath, type TaskMount } from '../../cluster/services/mounts.ts'
 import { PUBLISHED_PORTS_MAX } from '../../cluster/services/port-ranges.ts'
 import { changeResources } from '../../cluster/services/resources.ts'
 import {
-  HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, serviceIdOf, serviceSpec, type ServiceSpec,
-  storedSpec, type TaskImage, type TaskTemplate, type UpdatePolicy,
+  HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
+  serviceIdOf, serviceSpec, type ServiceSpec, storedSpec, type TaskImage, type TaskTemplate, type UpdatePolicy,
 } from '../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../cluster/tables/rows.ts'
 import { encodeRow, networkIdOf } from '../records/shapes.ts'
@@ -51,7 +52,7 @@ export function planService(name: string, input: WithImage<ServiceInput>, facts:
     name,
     replicas: input.mode === 'global' ? input.replicas : input.replicas ?? 1,
     ports,
-    health: health ?? undefined,
+    health: health == null ? undefined : plannedHealth(name, health, image !== undefined),
     resources: changeResources(undefined, resources ?? {}),
     secrets: plannedFiles('secret', secrets, facts.contents),
     configs: plannedFiles('config', configs, facts.contents),
@@ -107,7 +108,9 @@ export function changeService(
  * A service that takes the place of `before`, as planService() has it.
  * @throws ConflictError its tasks would be of another kind
  */
-export function inPlaceOf(before: ServiceSpec, next: ServiceSpec): ServiceSpec {
+export function inPlaceOf(before: ServiceSpec, planned: ServiceSpec): ServiceSpec {
+  const health = keptHealth(before.health, planned.health)
+  const next = health === undefined ? planned : { ...planned, health }
   if (next.mode !== before.mode) {
     throw new ConflictError(`service "${before.name}" is ${before.mode} and stays so; remove it first to have it ${next.mode}`,
       { name: before.name })
@@ -144,19 +147,31 @@ function terminalOf(tty: boolean | undefined): Pick<ServiceSpec, 'tty'> {
   return tty === true ? { tty } : {}
 }
 
-/** @throws UsageError when something is said of a check that there is not */
-function changedHealth({ health: before, name }: ServiceSpec, { health }: Pick<ServiceChange, 'health'>,
-): HealthCheck | undefined {
+/** @throws UsageError when times are given, and neither the user nor an image has a check */
+function checkedHealth(name: string, health: ServiceHealth, isStartAlone: boolean): ServiceHealth {
+  // A start period alone is the time that tasks have to listen on their ports.
+  if (health.given !== undefined || isChecked(health) || isStartAlone) return health
+  throw new UsageError(`service "${name}" has no health check that could use these options: `
+    + '--health-cmd or --health-tcp is missing', { name })
+}
+
+function plannedHealth(name: string, parts: Partial<HealthCheck>, hasImage: boolean): ServiceHealth {
+  const health = storedHealth(parts, hasImage)
+  return checkedHealth(name, health, isDeepStrictEqual({ ...health, startPeriodMs: 0 }, HEALTH_DEFAULTS))
+}
+
+function changedHealth({ health: before, image, name }: ServiceSpec, change: WithImage<ServiceChange>,
+): ServiceHealth | undefined {
+  const { health } = change
   if (health === undefined) return before
   if (health === null) return undefined
   const { command, tcpPort } = health
-  const next = { ...HEALTH_DEFAULTS, ...before, ...health,
+  const parts = { ...before === undefined ? {} : givenHealth(before), ...health,
     ...command !== undefined && command.length > 0 ? { tcpPort: null } : {},
     ...tcpPort !== undefined && tcpPort !== null ? { command: [] } : {} }
-  const isStartAlone = Object.entries(health).every(([key, value]) => key === 'startPeriodMs' || value === undefined)
-  if (isChecked(next) || isStartAlone) return next
-  throw new UsageError(`service "${name}" has no health check that could be changed; say --health-cmd `
-    + 'or --health-tcp, too', { name })
+  const isStartAlone = Object.keys(health).every(key => key === 'startPeriodMs')
+  const next = storedHealth(parts, (change.image ?? image) !== undefined)
+  return keptHealth(before, checkedHealth(name, next, isStartAlone))
 }
 
 /** One that is added takes the place of another with its target. */

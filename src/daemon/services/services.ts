@@ -243,7 +243,7 @@ export class Services implements ServiceControl {
     if (input.image !== undefined || !orImage || input.rootfs !== null || !isImageName(first)) {
       return { command, image: input.image }
     }
-    const planned = planService(name, { ...input, image: undefined }, this.#facts(this.#needed()))
+    const planned = planService(name, { ...input, image: undefined, health: null }, this.#facts(this.#needed()))
     const isProgram = await isProgramThere(planned, this.#asking())
       ?? hasProgram({ program: first, path: null, workdir: input.workdir, rootfs: null })
     return isProgram ? { command, image: undefined } : { command: args, image: first }

@@ -108,7 +108,7 @@ export type ServiceInput = PlainTemplate
   name?: string | undefined
   networks: AttachmentInput[]
   ports: PortInput[]
-  health: HealthCheck | null
+  health: Partial<HealthCheck> | null
   resources?: ResourcesChange
   /** By name or id. */
   secrets: ContentFile[]

@@ -1,8 +1,9 @@
 // One service as `docker service inspect` shows it: its JSON, and the lines of --pretty.
+import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
 import { octetsText, printableLine } from '../../../base/text.ts'
 import type {
-  ContentFile, HealthCheck, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
+  ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
 } from '../../client.ts'
 import { agoText } from '../text.ts'
 import { imageText } from './text.ts'
@@ -88,11 +89,13 @@ function resourcesInspection(resources: ServiceSpec['resources'] = {}) {
 }
 
 /** A port stands in the place of the command: Docker has no such check. */
-function healthInspection({ command, tcpPort, intervalMs, timeoutMs, retries, startPeriodMs }: HealthCheck) {
-  if (tcpPort === null && command.length === 0) return { StartPeriod: startPeriodMs * NS_PER_MS }
-  return { Test: tcpPort === null ? ['CMD', ...command] : ['TCP', String(tcpPort)],
-    Interval: intervalMs * NS_PER_MS, Timeout: timeoutMs * NS_PER_MS, Retries: retries,
-    StartPeriod: startPeriodMs * NS_PER_MS }
+function healthInspection(health: NonNullable<ServiceSpec['health']>) {
+  const { command, tcpPort, intervalMs, timeoutMs, retries, startPeriodMs } = givenHealth(health)
+  const ns = (ms: number | undefined): number | undefined => ms === undefined ? undefined : ms * NS_PER_MS
+  const test = tcpPort == null ? command && ['CMD', ...command] : ['TCP', String(tcpPort)]
+  return Object.fromEntries(Object.entries({
+    Test: test, Interval: ns(intervalMs), Timeout: ns(timeoutMs), Retries: retries, StartPeriod: ns(startPeriodMs),
+  }).filter(([, value]) => value !== undefined))
 }
 
 function fileInspection(kind: 'Secret' | 'Config', file: ContentFile) {

@@ -10,7 +10,7 @@ import { refuseOption } from '../docker-words.ts'
 import { mountOf, type MountOptions, mountsOf } from '../mounts.ts'
 import { addServiceResourceOptions, resourcesOf, type ServiceResourceOptions } from '../resource-words.ts'
 import {
-  addHealthOptions, collect, commandOf, contentOf, duration, environmentOf, healthOf, type HealthOptions, labelsOf, newHealthOf,
+  addHealthOptions, collect, commandOf, contentOf, duration, environmentOf, healthOf, type HealthOptions, labelsOf,
   wholeNumber,
 } from '../words.ts'
 
@@ -149,7 +149,7 @@ export function createOf(asked: ReturnType<typeof imageWords>, options: CreateOp
   const { name, mode, network = [], publish = [], env = [], constraint, label = [], secret, config } = options
   return {
     ...sharedOf(options), ...asked, name, mode,
-    health: newHealthOf(options, true),
+    health: healthOf(options) ?? undefined,
     mounts: mountsOf(options),
     readOnly: options.readOnly,
     env: environmentOf(env),

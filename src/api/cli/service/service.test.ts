@@ -58,8 +58,7 @@ test('health checks are asked for in the words of Docker', async t => {
   const last = () => JSON.parse(asked.at(-1)!.replace(/^\w+ service (web )?/, '')).health
   const create = ['service', 'create', '-d', '--name', 'web']
   await run(...create, '--health-cmd', 'curl -f localhost', '--health-retries', '5', 'x')
-  t.deepEqual(last(), { command: ['/bin/sh', '-c', 'curl -f localhost'], tcpPort: null, intervalMs: 30_000,
-    timeoutMs: 30_000, retries: 5, startPeriodMs: 0 })
+  t.deepEqual(last(), { command: ['/bin/sh', '-c', 'curl -f localhost'], retries: 5 })
   t.like(JSON.parse((await run('service', 'inspect', 'web')).stdout)[0].Spec.TaskTemplate.ContainerSpec.Healthcheck,
     { Test: ['CMD', '/bin/sh', '-c', 'curl -f localhost'], Interval: 30_000_000_000, Retries: 5 })
   await run('service', 'update', '-d', '--health-interval', '5s', 'web')
@@ -67,11 +66,13 @@ test('health checks are asked for in the words of Docker', async t => {
   await run('service', 'update', '-d', '--no-healthcheck', 'web')
   t.is(last(), null)
   await run('service', 'create', '-d', '--name', 'late', '--health-start-period', '1m', 'x')
-  t.like(last(), { command: [], tcpPort: null, startPeriodMs: 60_000 })
+  t.deepEqual(last(), { startPeriodMs: 60_000 })
   t.deepEqual(JSON.parse((await run('service', 'inspect', 'late')).stdout)[0].Spec.TaskTemplate.ContainerSpec.Healthcheck,
     { StartPeriod: 60_000_000_000 })
+  await run('service', 'create', '-d', '--name', 'app', '--health-retries', '5', 'app:1')
+  t.deepEqual(JSON.parse((await run('service', 'inspect', 'app')).stdout)[0].Spec.TaskTemplate.ContainerSpec.Healthcheck,
+    { Retries: 5 })
   for (const [words, line] of [
-    [['--health-retries', '5'], /--health-cmd or --health-tcp is missing/],
     [['--health-cmd', 'x', '--health-tcp', '80'], /two ways: choose one/],
     [['--no-healthcheck', '--health-cmd', 'x'], /goes with no other/],
     [['--health-interval', '1ms', '--health-cmd', 'x'], /100/],

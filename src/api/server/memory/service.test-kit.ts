@@ -1,5 +1,6 @@
 // Services of a daemon for tests of the API, in memory only. Tasks are what a test says they are.
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { storedHealth } from '../../../cluster/services/given-health.ts'
 import type {
   ServiceChange, ServiceChanged, ServiceControl, ServiceInput, ServiceLogLine,
   ServiceTaskView, ServiceView,
@@ -114,7 +115,8 @@ function serviceView(name: string, input: ServiceInput): ServiceView {
     createdAt: AT, updatedAt: AT, previous: null, update: null,
     spec: {
       name, labels, mode, replicas: mode === 'global' ? null : replicas ?? 1, endpointMode, ports,
-      update, rollback, scheduler, weights, ...input.health ? { health: input.health } : {},
+      update, rollback, scheduler, weights,
+      ...input.health ? { health: storedHealth(input.health, input.image !== undefined) } : {},
       ...secrets.length > 0 ? { secrets } : {}, ...configs.length > 0 ? { configs } : {},
       ...input.image ? { image: { reference: `docker.io/library/${input.image}@sha256:${'7'.repeat(64)}` } } : {},
       ...input.mounts ? { mounts: input.mounts } : {}, ...input.readOnly ? { readOnly: true } : {},

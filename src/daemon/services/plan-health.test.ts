@@ -1,0 +1,31 @@
+// Health options without a command: they change the check of an image, and are refused without one.
+import test from 'ava'
+import { HEALTH_DEFAULTS } from '../../cluster/services/rows.ts'
+import { specOf } from '../../cluster/services/services.test-kit.ts'
+import { changeService, inPlaceOf, type PlanFacts, planService } from './plan.ts'
+
+type Input = Parameters<typeof planService>[1]
+
+const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+const IMAGE = { name: 'app:1', reference: 'registry.example/app:1' }
+
+function plan(parts: Partial<Input>) {
+  const { task, ...rest } = specOf('web', 1)
+  return planService('web', { ...rest, ...task, networks: [], secrets: [], configs: [], ...parts } as Input, FACTS)
+}
+
+test('times alone are stored as given, in a service with an image', t => {
+  const spec = plan({ image: IMAGE, health: { retries: 5 } })
+  t.deepEqual(changeService(spec, { health: { intervalMs: 30_000 } }, FACTS).health,
+    { ...HEALTH_DEFAULTS, retries: 5, given: ['intervalMs', 'retries'] })
+})
+
+test('times alone are refused without an image', t => {
+  t.throws(() => plan({ health: { retries: 5 } }), { code: 'TM_USAGE', message: /--health-cmd or --health-tcp is missing/ })
+})
+
+test('deploying the check that an older release stored replaces no task', t => {
+  const next = plan({ image: IMAGE, health: { command: ['x'], retries: 5 } })
+  const before = { ...next, health: { ...HEALTH_DEFAULTS, command: ['x'], retries: 5 } }
+  t.deepEqual(inPlaceOf(before, next), before)
+})
