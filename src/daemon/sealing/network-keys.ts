@@ -23,6 +23,7 @@ import { rightsFacts } from '../records/facts.ts'
 import type { ClusterLink, SealingLink } from '../records/link.ts'
 import { ownerOf } from '../records/shapes.ts'
 import { Saver } from '../storage/saver.ts'
+import { NO_CIPHER, probeCipher } from './cipher.ts'
 import { sealingView } from './show.ts'
 import { SealedTunnels } from './tunnels.ts'
 import type { SealingView } from './views.ts'
@@ -42,6 +43,8 @@ type Link = Pick<ClusterLink, 'identity' | 'isRemoved' | 'managers' | 'nodeId' |
 type Lack = { atMs: number; gapMs: number; fault: string | null }
 
 export class NetworkKeys implements SealingLink {
+  /** Without it this node holds no key, so the packet workers drop the frames of encrypted networks. */
+  readonly hasCipher: boolean
   readonly #parts: Parts
   readonly #link: Link
   readonly #path: string
@@ -61,12 +64,13 @@ export class NetworkKeys implements SealingLink {
   #datapath: Core['datapath'] | null = null
 
   /** @throws ConfigError that names a damaged file of keys */
-  constructor(parts: Parts, link: Link) {
+  constructor(parts: Parts, link: Link, hasCipher = probeCipher()) {
     const { clock, core: { config, log, unsaved } } = parts
+    this.hasCipher = hasCipher
     this.#parts = parts
     this.#link = link
     this.#path = keyStorePath(config.paths.state)
-    this.#saved = loadNetworkKeys(this.#path)
+    this.#saved = hasCipher ? loadNetworkKeys(this.#path) : []
     this.#holder = new KeyHolder(this.#saved, () => randomBytes(SALT_OCTETS).toString('hex'))
     this.#saver = new Saver({ path: this.#path, clock, log, unsaved,
       write: () => saveNetworkKeys(config.paths.state, this.#holder.keys) })
@@ -105,13 +109,7 @@ export class NetworkKeys implements SealingLink {
   }
 
   async awaitKey(network: string): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
-    const waiter = { network, resolve }
-    this.#waiting.add(waiter)
-    this.#looks.callIn(0)
-    const hasCome = await settlesWithin(promise, KEY_WAIT_MS)
-    this.#waiting.delete(waiter)
-    if (hasCome) return
+    if (this.hasCipher && await this.#keyArrives(network)) return
     const { identity, records } = this.#link
     const name = records.networks.get(network)?.name ?? network
     throw new ConflictError(`${identity.certificate.nodeName} has no key of the sealed network "${name}": `
@@ -141,8 +139,16 @@ export class NetworkKeys implements SealingLink {
     this.#saver.close()
   }
 
+  #keyArrives(network: string): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const waiter = { network, resolve }
+    this.#waiting.add(waiter)
+    this.#looks.callIn(0)
+    return settlesWithin(promise, KEY_WAIT_MS).finally(() => this.#waiting.delete(waiter))
+  }
+
   #faultOf(network: string): string | null {
-    return this.#lacks.get(network)?.fault ?? null
+    return this.hasCipher ? this.#lacks.get(network)?.fault ?? null : NO_CIPHER
   }
 
   #facts(ids: Iterable<string> = this.#link.records.networks.keys()): SealedFact[] {
@@ -174,7 +180,7 @@ export class NetworkKeys implements SealingLink {
     const { authorityKey, ring } = this.#link.identity
     const notice = noticeOf(ring)
     const networks = this.#facts()
-    const lacking = networks.filter(network => holder.lacks(network, notice))
+    const lacking = networks.filter(network => this.hasCipher && holder.lacks(network, notice))
     for (const id of this.#lacks.keys()) if (!lacking.some(network => network.id === id)) this.#lacks.delete(id)
     for (const network of lacking) {
       if (authorityKey === null) void this.#fetch(network)

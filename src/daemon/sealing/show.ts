@@ -1,8 +1,8 @@
 // State of a sealed network, and who cannot take part in it, for people.
 import { commonKey, type SealedFact } from '../../cluster/sealing/key-holder.ts'
 import type { NetworkKey } from '../../cluster/sealing/keys.ts'
-import { canSeal } from '../../cluster/services/abilities.ts'
 import type { ClusterRecords } from '../records/records.ts'
+import { sealingObstacle } from './cipher.ts'
 import type { PeerSealingView, SealingView } from './views.ts'
 
 type Own = Readonly<{ name: string; keys: readonly NetworkKey[]; file: string; fault: string | null }>
@@ -23,8 +23,7 @@ export function sealingView(network: SealedFact | undefined, own: Own, { nodes }
     { node: own.name, reason: lackOf(own.keys, own.fault) },
     ...peers.map(({ fault, key, keys, name }) => ({ node: name, reason: lackOf(keys, fault)
       ?? (isServed && newest !== undefined && key === undefined ? `it has no key in common with ${own.name}` : null) })),
-    ...[...nodes.values()].filter(({ labels }) => !canSeal(labels))
-      .map(({ name }) => ({ node: name, reason: 'its release knows no sealed networks; upgrade it' })),
+    ...[...nodes.values()].map(({ labels, name }) => ({ node: name, reason: sealingObstacle(labels) })),
   ]
   return {
     state: !isServed ? 'idle' : newest === undefined ? 'no-key' : 'sealed',
