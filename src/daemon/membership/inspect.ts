@@ -65,10 +65,8 @@ function rowView(life: ClusterLife, row: Row, isShown: boolean): TableRowView {
   }
 }
 
-/** What never happened is left out. */
 function named(prefix: string, counters: object): Record<string, number> {
-  return Object.fromEntries(Object.entries(counters).filter(([, count]) => count !== 0)
-    .map(([name, count]) => [`${prefix}.${name}`, count as number]))
+  return Object.fromEntries(Object.entries(counters).map(([name, count]) => [`${prefix}.${name}`, count as number]))
 }
 
 /** JSON as it is, other octets as hex digits. */

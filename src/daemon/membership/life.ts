@@ -8,7 +8,7 @@ import { ReachCaller } from '../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../cluster/mesh/contact.ts'
 import { TABLE_SEALING } from '../../cluster/sealing/rows.ts'
-import { OWN_LABELS, takesMarks } from '../../cluster/services/abilities.ts'
+import { takesMarks } from '../../cluster/services/abilities.ts'
 import { makeDrainCounters } from '../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../cluster/services/rows.ts'
 import type { Change, Write } from '../../cluster/tables/events.ts'
@@ -21,6 +21,7 @@ import {
   encodeRow, type EndpointRow, nodeKey, type NodeRow, ownerOf, SHARED_TABLES, TABLE_NETWORK,
   TABLE_NODE,
 } from '../records/shapes.ts'
+import { ownLabels } from '../sealing/cipher.ts'
 import { NetworkKeys } from '../sealing/network-keys.ts'
 import { openStore, type Store } from '../storage/store.ts'
 import { StoreKeeper } from '../storage/store-keeper.ts'
@@ -195,8 +196,11 @@ export class ClusterLife implements ClusterLink {
     this.node.callAll()
   }
 
-  /** @throws ConflictError on a worker */
+  /** @throws ConflictError on a worker, and once this node has announced that it leaves: its writes are dropped */
   checkManager(what: string): void {
+    if (this.node.tables.hasLeft) {
+      throw new ConflictError(`this node is leaving its cluster, and only managers ${what}; run it on another manager`)
+    }
     if (this.isManager) return
     const managers = [...this.records.nodes.values()]
       .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
@@ -273,7 +277,7 @@ export class ClusterLife implements ClusterLink {
       name: nodeName, role, version, address: this.address.host,
       port: core.config.underlay.port, meshPort: core.config.mesh.port,
       joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
-      remoteChecksum: this.#finishesChecksums(), labels: { ...before?.labels, ...OWN_LABELS },
+      remoteChecksum: this.#finishesChecksums(), labels: ownLabels(before?.labels, this.sealing.hasCipher),
       resources: { memoryOctets: totalmem(), nanoCpus: cpus().length * 1e9 },
     }
   }

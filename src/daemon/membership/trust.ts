@@ -42,7 +42,7 @@ import type { Change, Write } from '../../cluster/tables/events.ts'
 import { ownerOfKey, type Row } from '../../cluster/tables/rows.ts'
 import type { Tables } from '../../cluster/tables/tables.ts'
 import {
-  decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER, TABLE_NETWORK,
+  decodeRow, encodeRow, KEY_RING, KEY_SECRETS, nodeRow, secretsRow, TABLE_CLUSTER, TABLE_NETWORK,
   TABLE_NODE,
 } from '../records/shapes.ts'
 import { Saver } from '../storage/saver.ts'
@@ -618,7 +618,17 @@ function rowFault(trust: Trust, row: Row): string | null {
   if (SIGNED.includes(row.table)) return verifyRow(trust, row)
   // Where a node is, and which of its boots counts, must be proven by itself; the many endpoints
   // go by the mesh's sealing.
-  return checkOwner(trust, row, PROVEN.includes(row.table))
+  const fault = checkOwner(trust, row, PROVEN.includes(row.table))
+  return fault ?? (row.table === TABLE_NODE ? claimFault(trust, row) : null)
+}
+
+/** Placement and the election of managers go by a node row's role and name, so the certificate must confirm both. */
+function claimFault(trust: Trust, row: Row): 'wrong-role' | 'wrong-name' | null {
+  const claimed = row.value === null ? null : decodeRow(nodeRow, row.value)
+  if (claimed === null) return null // the records ignore it, too
+  const signer = signerOf(trust, row)
+  if (claimed.role !== signer?.role) return 'wrong-role'
+  return claimed.name === signer.nodeName ? null : 'wrong-name'
 }
 
 /** What goes beside a row of this node, so that the others take it. */
