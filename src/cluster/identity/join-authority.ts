@@ -179,13 +179,15 @@ export class JoinAuthority {
     const member = this.#memberOf(caller)
     if ('type' in member) return member
     if (request.type === 'renew') return await this.#renew(request, member, caller, authorityKey)
-    if (request.type === 'content') return await this.#content(request, member)
+    if (request.type === 'content') return await this.#content(request, member, caller)
     if (request.type === 'network-key') return this.#networkKey(request.network, member)
     return { type: 'keys', ...this.#sharedWith(member) }
   }
 
-  async #content({ kind, name }: ContentRequest, member: NodeCertificate): Promise<Answer> {
+  async #content({ kind, name }: ContentRequest, member: NodeCertificate, caller: Caller): Promise<Answer> {
     const found = await this.#options.readContent?.(kind, name, member) ?? 'no-content'
+    const current = this.#memberOf(caller) // it may have been removed meanwhile
+    if ('type' in current) return current
     if (found === 'no-content') return refuse(found, `this manager does not have the ${kind} ${name}`)
     if (found === 'not-entitled') {
       return refuse(found, `${member.nodeName} has no task of a service that uses the ${kind} ${name}`)
@@ -303,10 +305,22 @@ export class JoinAuthority {
     const nowMs = this.#options.clock.wallMs()
     const certificate = await certify(
       authority, authorityKey, { nodeId, nodeName, role, address }, publicKey, nowMs)
+    const revoked = this.#revoked(request, caller)
+    if (revoked !== null) {
+      if (!isRenewal) this.#names.free(nodeName)
+      return revoked
+    }
     this.#options.onEvent?.({ type: isRenewal ? 'renewed' : 'joined', candidate, certificate })
     return {
       type: 'renewed', certificate: base64(certificate.octets), ...this.#sharedWith(member),
     }
+  }
+
+  /** The response contains the current keys, so a token rotated or a member removed during the wait must count. */
+  #revoked(request: JoinRequest | RenewRequest, caller: Caller): AnswerOf<'refused'> | null {
+    const found = request.type === 'renew' ? this.#memberOf(caller)
+      : this.#roleOf(request.secret, caller, this.#options.identity().secrets!)
+    return typeof found !== 'string' && 'type' in found ? found : null
   }
 
   /** Null also holds the name for `holder`: of two that ask at once one gets it. */

@@ -409,3 +409,14 @@ for (const role of ['worker', 'manager'] as const) {
       role === 'manager' ? null : 'not-a-manager')
   })
 }
+
+test('a token that is rotated while the join waits admits nobody, and reserves no name', async t => {
+  const rotated = { ...manager, secrets: rotateSecret(manager.secrets!, 'manager') }
+  const member: TestMember = await startedFor(t, manager, { objection: async () => {
+    member.identity = rotated
+    return null
+  } })
+  await refused(t, joinCluster(options(member, { token: joinToken(manager, 'manager')! })), 'wrong-token', /rotated/)
+  t.deepEqual(member.events.map(({ type }) => type), ['refused'])
+  t.is((await joinCluster(options(member, { token: joinToken(rotated, 'manager')! }))).through, 'node-1')
+})

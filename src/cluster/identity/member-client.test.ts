@@ -4,6 +4,7 @@ import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { MEMBER_LIFE_MS } from './ca.ts'
 import { isPairOf, makeKeyPair } from './certificates.ts'
+import { fetchContent } from './content-client.ts'
 import { makeGossipKey, makeGossipKeys, type Identity } from './identity.ts'
 import { JoinError } from './join-error.ts'
 import {
@@ -188,4 +189,22 @@ test('asking can be cancelled', async t => {
   const asking = renewCertificate(call(worker, [member], { signal: abort.signal }), own)
   setImmediate(() => abort.abort())
   await refused(t, asking, 'cancelled', /was cancelled$/)
+})
+
+test('a member that is removed while it renews gets neither a certificate nor the new keys', async t => {
+  let isRemoved = false
+  const member = await startedFor(t, manager, { isRemoved: () => isRemoved, objection: async () => {
+    isRemoved = true
+    return null
+  } })
+  await refused(t, renewCertificate(call(worker, [member]), own), 'removed-member', /was removed/)
+})
+
+test('a member that is removed while it waits for a secret does not get it', async t => {
+  let isRemoved = false
+  const member = await startedFor(t, manager, { isRemoved: () => isRemoved, readContent: async () => {
+    isRemoved = true
+    return Buffer.from('horse')
+  } })
+  await refused(t, fetchContent(call(worker, [member]), 'secret', 'key', () => true), 'removed-member', /was removed/)
 })
