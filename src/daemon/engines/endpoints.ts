@@ -73,7 +73,10 @@ export class EngineEndpoints {
   async hold(network: string, address: string | undefined, isReserved: boolean): Promise<string> {
     const { addresses, changes, networks } = this.#parts
     checkAttachable(networks, network)
-    return addresses.with([{ network, address }], ([given]) => changes.run(() => this.#hold(given!, isReserved)))
+    return addresses.with([{ network, address }], ([given]) => changes.run(() => {
+      checkAttachable(networks, network) // it may have been replaced meanwhile
+      return this.#hold(given!, isReserved)
+    }))
   }
 
   /** The engine has an endpoint by this id at an address from hold(). @returns its MAC */

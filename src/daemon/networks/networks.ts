@@ -57,6 +57,8 @@ export class Networks {
   }
 
   async create(spec: NetworkSpec): Promise<NetworkView> {
+    // The only await comes first: the cluster's networks change outside the queue of changes.
+    const ofHost = await hostSubnets(this.#host)
     const { state } = this.#core
     checkNetworkName(spec.name)
     const isIngress = spec.name === INGRESS_NETWORK
@@ -68,10 +70,11 @@ export class Networks {
     if (state.networks.some(network => network.name === spec.name)) {
       throw new ConflictError(`there is a network "${spec.name}" already`, { name: spec.name })
     }
+    checkNotReserved(spec.name)
     if (state.networks.length >= NETWORKS_MAX) {
       throw new LimitError(`this node has ${NETWORKS_MAX} networks, which is the most it can serve`)
     }
-    const network = await this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, isIngress)
+    const network = this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
     const { link: cluster } = this.#core
     if (cluster !== null) {
       cluster.checkManager('create networks')
@@ -98,10 +101,12 @@ export class Networks {
 
   /** The network of published ports, which the first one of a cluster brings with it. */
   async makeIngress(): Promise<void> {
+    if (!lacksIngress(this.#core.link)) return
+    const ofHost = await hostSubnets(this.#host)
     const { link: cluster, log } = this.#core
-    if (cluster === null || cluster.records.networks.has(networkIdOf(INGRESS_NETWORK))) return
+    if (!lacksIngress(cluster)) return // created meanwhile, possibly encrypted
     const spec = { name: INGRESS_NETWORK, labels: {}, attachable: false, internal: false }
-    const network = await this.#plan(spec, true)
+    const network = this.#plan(spec, ofHost)
     cluster.write([{ table: TABLE_NETWORK, key: network.id,
       value: encodeRow(sharedRow(network, spec)) }])
     log.info({ network: network.name, subnet: network.subnet }, 'network of published ports made')
@@ -199,9 +204,10 @@ export class Networks {
     }
   }
 
-  async #plan(spec: NetworkSpec, isIngress = false): Promise<NetworkRecord> {
+  #plan(spec: NetworkSpec, ofHost: readonly Taken[]): NetworkRecord {
     const { state, underlay } = this.#core
-    const taken = await this.#taken()
+    const isIngress = spec.name === INGRESS_NETWORK
+    const taken = this.#taken(ofHost)
     const vnis = state.networks.map(network => network.vni)
     const { link: cluster } = this.#core
     // Halves of a split that create the same network are to agree: then both follow its name.
@@ -240,12 +246,30 @@ export class Networks {
   }
 
   /** Subnets that cannot be used here or on another node, each with the reason. */
-  async #taken(): Promise<Taken[]> {
+  #taken(ofHost: readonly Taken[]): Taken[] {
     const { link: cluster, state } = this.#core
     const own = state.networks.map(one => takenByNetwork(one.subnet, one.name))
     const elsewhere = cluster === null ? [] : subnetsElsewhere(cluster.records, cluster.nodeId)
-    return [...own, ...await hostSubnets(this.#host), ...elsewhere]
+    return [...own, ...ofHost, ...elsewhere]
   }
+}
+
+/** Docker's predefined networks. An overlay with such a name would not do what a Docker user expects of it. */
+const RESERVED_NAMES: ReadonlyMap<string, string> = new Map([
+  ['host', 'tapmesh has no host network (publish ports with mode=host instead)'],
+  ['bridge', 'tapmesh has no default bridge (a task without --network has egress anyway)'],
+  ['none', 'tapmesh has no "none" network (an --internal network has no egress)'],
+])
+
+/** @throws ConflictError */
+function checkNotReserved(name: string): void {
+  const reason = RESERVED_NAMES.get(name)
+  if (reason === undefined) return
+  throw new ConflictError(`the network name "${name}" is reserved: ${reason}; choose another name`, { name })
+}
+
+function lacksIngress(cluster: ClusterLink | null): cluster is ClusterLink {
+  return cluster !== null && !cluster.records.networks.has(networkIdOf(INGRESS_NETWORK))
 }
 
 function gatewayOf(subnet: string, wanted: string | undefined): string {
@@ -287,7 +311,7 @@ function checkSealable(cluster: ClusterLink | null): void {
   const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !canSeal(labels))
   if (old.length === 0) return
   throw new ConflictError('managers give keys and addresses of an encrypted network, and the release of '
-    + `${old.map(({ name }) => name).join(', ')} cannot; upgrade all managers first`)
+    + `${old.map(({ name }) => name).join(', ')} cannot; upgrade all managers first, and run none in FIPS mode`)
 }
 
 // ---- who uses a network, on this node and on all others ----

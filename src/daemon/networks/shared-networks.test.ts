@@ -27,5 +27,6 @@ test('tasks that began sealed never speak in clear', t => {
 test('none is made while a manager could not serve it', async t => {
   const nodes = new Map([['id', { name: 'elder', role: 'manager', labels: {} }]])
   const core = { state: emptyState(), link: { identity: { cluster: { insecure: false } }, records: { nodes } } }
-  await t.throwsAsync(new Networks(core).create({ name: 'private', encrypted: true }), { message: /elder cannot; upgrade all managers/ })
+  await t.throwsAsync(new Networks(core, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
+    { message: /elder cannot; upgrade all managers/ })
 })
