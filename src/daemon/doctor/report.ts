@@ -67,7 +67,10 @@ async function allFiles(parts: ReportParts, signal: AbortSignal): Promise<Report
   return found
 }
 
-function findingsText({ checks, notes }: Diagnosis): string {
-  const findings = checks.flatMap(one => one.findings).map(({ mend, node, text }) => `${node}: ${text}\n  ${mend.replaceAll('\n', '\n  ')}\n`)
-  return String(redact([`${findings.length} findings of ${checks.length} checks\n`, ...findings, ...notes].join('\n')))
+/** Each text is redacted by itself: the output of a health check is hidden up to the end of its text. */
+export function findingsText(diagnosis: Diagnosis): string {
+  const { checks, notes } = redact(diagnosis) as Diagnosis
+  const findings = checks.flatMap(one => one.findings)
+    .map(({ mend, node, text }) => `${node}: ${text}\n  ${mend.replaceAll('\n', '\n  ')}\n`)
+  return [`${findings.length} findings of ${checks.length} checks\n`, ...findings, ...notes].join('\n')
 }
