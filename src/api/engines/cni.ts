@@ -5,7 +5,7 @@ import type { Client } from '../client.ts'
 import {
   connectContainer, type ContainerPort, containerOf, disconnectContainer, findPort, tasksOfContainers,
 } from './containers.ts'
-import { type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
+import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
 
 const VERSIONS = ['0.4.0', '1.0.0', '1.1.0']
 /** Name of the configuration by which a container came. */
@@ -56,14 +56,21 @@ async function obey(client: Client, command: string, env: Environment, conf: Fie
   }
 }
 
+/** The result extends that of the earlier plugins in the chain. */
 async function add(client: Client, port: ContainerPort, conf: Fields): Promise<object> {
   const { endpoint, task: { wayOut } } = await connectContainer(client, port)
   const isOld = textIn(conf, 'cniVersion') === '0.4.0'
+  const previous = fieldsIn(conf, 'prevResult')
+  const interfaces = listIn(previous, 'interfaces')
+  const dns = fieldsIn(previous, 'dns')
   return {
-    interfaces: [{ name: endpoint.interface, mac: endpoint.mac, sandbox: port.netns }],
-    ips: [{ ...isOld ? { version: '4' } : {}, interface: 0, address: `${endpoint.address}/${endpoint.prefix}` }],
-    routes: wayOut === null ? [] : [{ dst: '0.0.0.0/0', gw: wayOut.gateway }],
-    dns: { nameservers: ['127.0.0.11'], options: ['ndots:0'] },
+    interfaces: [...interfaces, { name: endpoint.interface, mac: endpoint.mac, sandbox: port.netns }],
+    ips: [...listIn(previous, 'ips'), { ...isOld ? { version: '4' } : {}, interface: interfaces.length,
+      address: `${endpoint.address}/${endpoint.prefix}` }],
+    routes: [...listIn(previous, 'routes'), ...wayOut === null ? [] : [{ dst: '0.0.0.0/0', gw: wayOut.gateway }]],
+    // Resolvers ask the first server, and only ours knows the cluster's names.
+    dns: { ...dns, nameservers: [...new Set(['127.0.0.11', ...listIn(dns, 'nameservers')])],
+      options: [...new Set(['ndots:0', ...listIn(dns, 'options')])] },
   }
 }
 
@@ -78,7 +85,8 @@ async function check(client: Client, env: Environment, conf: Fields): Promise<nu
 
 /** Take away what came by this configuration and is not in the engine's list. */
 async function collect(client: Client, conf: Fields): Promise<null> {
-  const valid = conf['cni.dev/valid-attachments']
+  const given = conf['cni.dev/valid-attachments']
+  const valid = given === null ? [] : given // Go encodes a nil slice as null
   if (!Array.isArray(valid)) throw new UsageError('GC needs the list "cni.dev/valid-attachments"')
   const kept = new Set(valid.map((one: Fields | null) => `${one?.['containerID']} ${one?.['ifname']}`))
   const { name } = await client.network(networkOf(conf))
@@ -97,11 +105,13 @@ function portOf(env: Environment, conf: Fields): ContainerPort {
     const at = arg.indexOf('=')
     return [arg.slice(0, at), arg.slice(at + 1)] as const
   }))
-  if (args.has('MAC')) throw new UsageError('the MAC follows from the address in networks of tapmesh; leave it out')
-  const ips = listIn(fieldsIn(conf, 'runtimeConfig'), 'ips')
+  const runtime = fieldsIn(conf, 'runtimeConfig')
+  const ips = listIn(runtime, 'ips')
+  const address = oneAddress(ips.length > 0 ? ips : args.get('IP')?.split(',') ?? [])
+  checkMac(textIn(runtime, 'mac') ?? args.get('MAC'), address)
   return {
     container: needed(env, 'CNI_CONTAINERID'), netns: needed(env, 'CNI_NETNS'), interface: needed(env, 'CNI_IFNAME'),
-    network: networkOf(conf), address: oneAddress(ips.length > 0 ? ips : args.get('IP')?.split(',') ?? []),
+    network: networkOf(conf), address,
     // Pods are called alike in different namespaces of Kubernetes.
     name: args.has('K8S_POD_NAMESPACE') ? undefined : args.get('K8S_POD_NAME'),
     labels: { [NETWORK_LABEL]: textIn(conf, 'name') ?? '' },

@@ -1,5 +1,5 @@
-// What engines are answered where no container is touched: versions, and what is wrong with a call.
-import test from 'ava'
+// The plugins' responses to engines, in front of an in-memory daemon.
+import test, { type ExecutionContext } from 'ava'
 import { makeClient } from '../client.ts'
 import { serveFake } from '../server/memory/control.test-kit.ts'
 import { answerCni } from './cni.ts'
@@ -52,4 +52,55 @@ test('netavark is told what is wrong in its own form', async t => {
   t.deepEqual(await ask(['create']), { exitCode: 1, answer: { error: 'the network has no name' } })
   t.deepEqual(await ask(['setup', '/run/netns/x']),
     { exitCode: 1, answer: { error: '"container_id" and "interface_name" are needed' } })
+})
+
+const MAC = '02:42:0a:00:01:02'
+
+/** The in-memory daemon gives each task 10.0.1.2 on eth0. Any existing path serves as its namespace. */
+async function daemon(t: ExecutionContext) {
+  const fake = await serveFake()
+  t.teardown(fake.close)
+  await fake.client.createNetwork({ name: 'mynet' })
+  const cni = (command: string, conf: object, args = '') => answerCni(fake.client,
+    { ...ENV, CNI_NETNS: fake.folder, CNI_COMMAND: command, CNI_ARGS: args },
+    async () => JSON.stringify({ ...CONF, ...conf }))
+  const setup = (options: object) => answerNetavark(fake.client, ['setup', fake.folder], async () => JSON.stringify(
+    { container_id: 'a1', network: { name: 'mynet' }, network_options: { interface_name: 'eth0', ...options } }), '1')
+  return { ...fake, cni, setup }
+}
+
+test('netavark accepts the MAC that follows from the address, as podman network reload passes it', async t => {
+  const { setup } = await daemon(t)
+  for (const options of [{ static_mac: MAC }, { static_mac: MAC, static_ips: ['10.0.1.3'] }]) {
+    t.like(await setup(options), { exitCode: 1,
+      answer: { error: 'the MAC follows from the address in networks of tapmesh; leave it out' } })
+  }
+  t.like(await setup({ static_mac: MAC.toUpperCase(), static_ips: ['10.0.1.2'] }),
+    { exitCode: 0, answer: { interfaces: { eth0: { mac_address: MAC } } } })
+})
+
+test('cni accepts the MAC that follows from the address, and no other', async t => {
+  const { cni } = await daemon(t)
+  t.like(await cni('ADD', { runtimeConfig: { mac: MAC } }, 'IP=10.0.1.3'), { exitCode: 1, answer: { code: 7 } })
+  t.like(await cni('ADD', {}, `IP=10.0.1.2;MAC=${MAC}`), { exitCode: 0, answer: { interfaces: [{ mac: MAC }] } })
+})
+
+test('cni ADD passes on the result of earlier plugins', async t => {
+  const { cni, folder } = await daemon(t)
+  const prevResult = { cniVersion: '1.0.0', interfaces: [{ name: 'br0' }, { name: 'net0', sandbox: folder }],
+    ips: [{ interface: 1, address: '10.9.0.2/24' }], routes: [{ dst: '10.8.0.0/16' }],
+    dns: { nameservers: ['10.9.0.1'], search: ['example.org'], options: ['ndots:0'] } }
+  t.deepEqual((await cni('ADD', { prevResult })).answer, {
+    cniVersion: '1.0.0', interfaces: [...prevResult.interfaces, { name: 'eth0', mac: MAC, sandbox: folder }],
+    ips: [...prevResult.ips, { interface: 2, address: '10.0.1.2/24' }], routes: prevResult.routes,
+    dns: { nameservers: ['127.0.0.11', '10.9.0.1'], search: ['example.org'], options: ['ndots:0'] },
+  })
+})
+
+test('cni GC takes null for an empty list', async t => {
+  const { cni, tasks } = await daemon(t)
+  await cni('ADD', {})
+  t.is(tasks.length, 1)
+  t.deepEqual(await cni('GC', { 'cni.dev/valid-attachments': null }), { exitCode: 0, answer: null })
+  t.is(tasks.length, 0)
 })

@@ -1,5 +1,6 @@
 // What engines tell their plugins: JSON of which only some fields matter, and those are looked at.
 import { UsageError } from '../../base/errors.ts'
+import { macOfAddress, tryIpv4 } from '../../base/text.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -41,4 +42,15 @@ export function textIn(fields: Fields, key: string): string | undefined {
 export function oneAddress(wanted: readonly unknown[]): string | undefined {
   if (wanted.length > 1) throw new UsageError('a container has one address in each network of tapmesh')
   return wanted.length === 0 ? undefined : String(wanted[0]).split('/')[0]
+}
+
+/**
+ * `podman network reload` passes the container's former MAC and address, and those agree.
+ * @throws UsageError for any other MAC
+ */
+export function checkMac(mac: string | undefined, address: string | undefined): void {
+  if (mac === undefined) return
+  const number = tryIpv4(address ?? '')
+  if (number >= 0 && mac.toLowerCase() === macOfAddress(number)) return
+  throw new UsageError('the MAC follows from the address in networks of tapmesh; leave it out')
 }

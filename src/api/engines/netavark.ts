@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.ts'
 import type { Client } from '../client.ts'
 import { connectContainer, disconnectContainer } from './containers.ts'
-import { type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
+import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
 
 const API_VERSION = '1.0.0'
 
@@ -39,12 +39,11 @@ async function create(client: Client, network: Fields): Promise<object> {
 
 async function setup(client: Client, netns: string, asked: Fields): Promise<object> {
   const { container, device, options } = containerIn(asked)
-  if (textIn(options, 'static_mac') !== undefined) {
-    throw new UsageError('the MAC follows from the address in networks of tapmesh; leave it out')
-  }
+  const address = oneAddress(listIn(options, 'static_ips'))
+  checkMac(textIn(options, 'static_mac'), address)
   const { endpoint } = await connectContainer(client, {
     container, netns, interface: device, network: networkOf(fieldsIn(asked, 'network')),
-    address: oneAddress(listIn(options, 'static_ips')), name: textIn(asked, 'container_name'),
+    address, name: textIn(asked, 'container_name'),
   })
   return {
     dns_search_domains: [], dns_server_ips: ['127.0.0.11'],
