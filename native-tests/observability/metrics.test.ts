@@ -22,6 +22,9 @@ lab.test('Prometheus takes the metrics, and the links are those of the API', asy
   const { outFrames } = await linkSums(lab, 'node1', 'node2')
   t.match(text, `\ntapmesh_link_transmit_frames_total{network="mynet",peer="node2"} ${outFrames}\n`)
   t.match(text, '\ntapmesh_node_ready{node="node2"} 1\n')
+  t.match(text, '\ntapmesh_joins_not_entitled_total 0\n', 'a counter is exported before its first event')
+  const series = text.split('\n').filter(line => /^\w/.test(line)).map(line => line.replace(/ \S+$/, ''))
+  t.same(series.filter((one, n) => series.indexOf(one) !== n), [], 'each series is there once')
 })
 
 lab.test('a port for Prometheus, at an address that comes later: one route, for reading', async t => {

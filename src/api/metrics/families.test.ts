@@ -37,3 +37,14 @@ test('of too many links the busiest are shown, and the rest is counted', async t
   t.deepEqual(shown[0], [{ network: 'mynet', peer: `node${NAMED_MAX + 4}` }, NAMED_MAX + 4])
   t.deepEqual(samplesOf('tapmesh_metrics_left_out')[0], [{ of: 'links' }, 5])
 })
+
+test('a node that was reinstalled under its name has one series', async t => {
+  const link = { network: 'mynet', peer: 'node2', inFrames: 1, inOctets: 10, outFrames: 2, outOctets: 20 }
+  const families = familiesOf({ ...await observedInMemory(), links: [link, link], nodes: [
+    { name: 'node2', status: 'Down' }, { name: 'node2', status: 'Ready' }, { name: 'node2', status: 'Down' },
+    { name: 'node3', status: 'Down' }] })
+  const samplesOf = (name: string) => families.find(family => family.name === name)!.samples
+  t.deepEqual(samplesOf('tapmesh_node_ready'), [[{ node: 'node2' }, 1], [{ node: 'node3' }, 0]])
+  t.deepEqual(samplesOf('tapmesh_link_transmit_bytes_total'), [[{ network: 'mynet', peer: 'node2' }, 40]])
+  t.deepEqual(samplesOf('tapmesh_metrics_left_out').map(([, count]) => count), [0, 0, 0])
+})

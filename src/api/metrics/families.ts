@@ -25,8 +25,11 @@ export type Observed = Readonly<{
 
 export function familiesOf(observed: Observed): Family[] {
   const { status } = observed
-  const links = observed.links.toSorted((a, b) => octetsOf(b) - octetsOf(a)).slice(0, NAMED_MAX)
-  const nodes = observed.nodes.slice(0, NAMED_MAX)
+  // A reinstalled node is listed twice under its name until the old entry is removed, but series must be unique.
+  const allLinks = [...Map.groupBy(observed.links, ({ network, peer }) => `${network} ${peer}`).values()].map(sumOf)
+  const allNodes = [...Map.groupBy(observed.nodes, ({ name }) => name)]
+  const links = allLinks.toSorted((a, b) => octetsOf(b) - octetsOf(a)).slice(0, NAMED_MAX)
+  const nodes = allNodes.slice(0, NAMED_MAX)
   const services = observed.services.slice(0, NAMED_MAX)
   return [
     ...aboutNode(observed),
@@ -38,7 +41,7 @@ export function familiesOf(observed: Observed): Family[] {
     gauge('tapmesh_members', 'Other members of the mesh as this node sees them.',
       status.cluster === null ? [] : byState(MEMBER_STATES, observed.peers)),
     gauge('tapmesh_node_ready', 'Nodes of the cluster that are there (1) or down (0), as a manager sees them.',
-      nodes.map(({ name, status: state }) => [{ node: name }, state === 'Ready' ? 1 : 0])),
+      nodes.map(([node, entries]) => [{ node }, entries.some(entry => entry.status === 'Ready') ? 1 : 0])),
     gauge('tapmesh_service_wanted_tasks', 'Tasks that a service is to have on all nodes, as a manager sees it.',
       services.map(({ name, wanted }) => [{ service: name }, wanted])),
     gauge('tapmesh_service_running_tasks', 'Tasks of a service that run on all nodes, as a manager sees it.',
@@ -48,7 +51,7 @@ export function familiesOf(observed: Observed): Family[] {
     gauge('tapmesh_tunnel_open', 'Whether frames get through between this node and another, 1 or 0, by direction; '
       + 'left out while it is not known.', observed.peers.flatMap(tunnelSamples)),
     gauge('tapmesh_metrics_left_out', `What has no metrics, because there are more than ${NAMED_MAX}.`, [
-      [{ of: 'links' }, observed.links.length - links.length], [{ of: 'nodes' }, observed.nodes.length - nodes.length],
+      [{ of: 'links' }, allLinks.length - links.length], [{ of: 'nodes' }, allNodes.length - nodes.length],
       [{ of: 'services' }, observed.services.length - services.length],
     ]),
   ]
@@ -95,6 +98,13 @@ function tunnelSamples({ name, tunnel }: PeerView): Sample[] {
   if (tunnel === undefined) return []
   return (['out', 'in'] as const).filter(direction => tunnel[direction] !== 'unknown')
     .map(direction => [{ peer: name, direction }, tunnel[direction] === 'open' ? 1 : 0])
+}
+
+function sumOf(links: readonly LinkView[]): LinkView {
+  return links.reduce((sum, link) => ({
+    ...sum, inFrames: sum.inFrames + link.inFrames, inOctets: sum.inOctets + link.inOctets,
+    outFrames: sum.outFrames + link.outFrames, outOctets: sum.outOctets + link.outOctets,
+  }))
 }
 
 function octetsOf({ inOctets, outOctets }: LinkView): number {
