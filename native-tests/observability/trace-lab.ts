@@ -83,4 +83,8 @@ export async function checkWays(t: Test, lab: Lab): Promise<void> {
   const published = await trace(lab, 'node1', ['--to', 'web', '--dport', '8080'],
     () => curl(lab, 'client', 'http://192.168.56.11:8080/'))
   t.same(published.views.map(view => nameless(way(view))), [PUBLISHED])
+  const translated = await trace(lab, 'node1', ['--dport', '80'],
+    () => curl(lab, 'client', 'http://192.168.56.11:8080/'))
+  t.same(translated.views.map(view => [view.verdict, view.toAddress]), [['answered', '192.168.56.11:8080']],
+    'the target port matches, too')
 }

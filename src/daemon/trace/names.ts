@@ -29,7 +29,7 @@ export type NamedService = Readonly<{
   scheduler: Scheduler
   /** Its virtual addresses by VNI. */
   vips: ReadonlyMap<number, string>
-  ports: readonly Pick<PublishedPort, 'protocol' | 'published'>[]
+  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target'>[]
 }>
 
 export type Names = Readonly<{

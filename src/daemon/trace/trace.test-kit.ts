@@ -29,7 +29,7 @@ export const NAMES: Names = {
   ],
   services: [
     service('web', [[MYNET, '10.0.1.100'], [INGRESS, '10.0.0.5']],
-      { ports: [{ protocol: 'tcp', published: 8080 }] }),
+      { ports: [{ protocol: 'tcp', published: 8080, target: 80 }] }),
     service('db', [[MYNET, '10.0.1.101']]),
   ],
   nodes: new Map(Object.entries(VTEPS)),

@@ -1,19 +1,27 @@
 // Words of people as filters of the packet path, and what is said of words that nothing has.
 import test from 'ava'
 import { arpRequest } from '../../path/frames.test-kit.ts'
+import { NameBook } from './names.ts'
 import { packetOf } from './packet.ts'
-import { at, BOOK, INGRESS, MYNET, ping, syn } from './trace.test-kit.ts'
+import { at, BOOK, INGRESS, MYNET, NAMES, ping, syn } from './trace.test-kit.ts'
 import { wantedOf, type WantedFilter } from './wanted.ts'
 
 type Words = Parameters<typeof wantedOf>[0]
 const wanted = (words: Partial<Words>) => wantedOf({ isDropped: false, ...words }, BOOK)
+
+/** Connections to the published port of "web", whose target port is 80. */
+const TRANSLATED = { vni: INGRESS, protocol: 6, port: 8080 }
 
 const rows: [words: Partial<Words>, filters: WantedFilter[]][] = [
   [{}, [{}]],
   [{ from: 'a', to: 'b', protocol: 'icmp' }, [{ protocol: 1, from: '10.0.1.2', to: '10.0.1.6' }]],
   [{ network: 'mynet', port: 80 }, [{ vni: MYNET, port: 80 }]],
   [{ from: 'a', port: 80, isDropped: true }, [{}]],
-  [{ port: 80, isDropped: true }, [{ port: 80 }]],
+  [{ port: 80, isDropped: true }, [{ port: 80 }, TRANSLATED]],
+  [{ port: 80 }, [{ port: 80 }, TRANSLATED]],
+  [{ port: 80, protocol: 'udp' }, [{ port: 80, protocol: 17 }]],
+  [{ to: 'node2', port: 80 }, [{ to: '192.168.56.12', port: 80 }, { ...TRANSLATED, to: '192.168.56.12' }]],
+  [{ to: 'b', port: 80 }, [{ to: '10.0.1.6', port: 80 }]],
   [{ to: '8.8.8.8' }, [{ to: '8.8.8.8' }]],
   [{ to: 'node2', port: 8080 }, [{ to: '192.168.56.12', port: 8080 }]],
   [{ from: 'a', to: 'db' }, [{ from: '10.0.1.2', to: '10.0.1.101' }]],
@@ -31,6 +39,27 @@ test('a service is meant by its published port as well', t => {
   const other = syn('192.168.56.1', '192.168.56.12', [4, 9090])
   t.true(fits(packetOf(published, published.length), INGRESS))
   t.false(fits(packetOf(other, other.length), INGRESS))
+})
+
+test('a port also matches connections that are translated to it', t => {
+  const frame = syn('192.168.56.1', '192.168.56.12', [4, 8080])
+  const packet = packetOf(frame, frame.length)
+  for (const to of [undefined, 'web', 'node2']) {
+    t.true(wanted({ to, port: 80 }).fits(packet, INGRESS), to)
+    t.true(wanted({ to, port: 8080 }).fits(packet, INGRESS), to)
+    t.false(wanted({ to, port: 81 }).fits(packet, INGRESS), to)
+  }
+  t.deepEqual(wanted({ to: 'web', port: 80 }).filters.at(-1), TRANSLATED)
+  t.false(wanted({ to: 'db', port: 80 }).fits(packet, INGRESS))
+  t.false(wanted({ port: 80 }).fits(packet, MYNET), 'no port is translated in other networks')
+  t.false(wanted({ port: 80 }).fits({ ...packet, protocol: 'udp' }, INGRESS))
+})
+
+test('with more translated ports than filters, no filter excludes one of them', t => {
+  const ports = Array.from({ length: 9 }, (_, n) => ({ protocol: 'tcp', published: 8000 + n, target: 80 }) as const)
+  const book = new NameBook({ ...NAMES, services: [{ ...NAMES.services[0]!, ports }] })
+  const { filters, isExact } = wantedOf({ isDropped: false, port: 80 }, book)
+  t.deepEqual({ filters, isExact }, { filters: [{}], isExact: false })
 })
 
 test('packets of others are left out', t => {

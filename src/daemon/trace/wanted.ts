@@ -36,11 +36,15 @@ export type Wanted = Readonly<{
   text: string
 }>
 
+type HostPort = Readonly<{ protocol: 'tcp' | 'udp'; port: number }>
+
 /** Ends of a packet that one word means. */
 type Side = Readonly<{
   addresses: readonly string[]
   /** Ports of the host that lead to the service. */
-  published: readonly Readonly<{ protocol: string; port: number }>[]
+  published: readonly HostPort[]
+  /** The address at which published ports may be reached, if the word is an address or a node. */
+  host: string | undefined
 }>
 
 /** @throws NotFoundError that says what there is */
@@ -53,25 +57,33 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
   const vni = network === undefined ? undefined : vniOf(network, names)
   const source = from === undefined ? undefined : sideOf(from, names, vni)
   const target = to === undefined ? undefined : sideOf(to, names, vni)
+  // Filters see a packet as its sender wrote it, so a target port is found by the published ports that lead to it.
+  const translated = (vni ?? VNI_INGRESS) !== VNI_INGRESS ? [] : names.services.flatMap(({ ports }) => ports)
+    .filter(one => one.target === port && one.published !== port && (protocol ?? one.protocol) === one.protocol)
+    .map((one): HostPort => ({ protocol: one.protocol, port: one.published }))
   const rest = { ...vni === undefined ? {} : { vni }, ...port === undefined ? {} : { port },
     ...protocol === undefined ? {} : { protocol: PROTOCOLS[protocol] } }
+  const fitsPort = (packet: Packet, packetVni: number): boolean =>
+    (port ?? packet.toPort) === packet.toPort || isFor(translated, packet, packetVni)
   // Who has an unknown address is asked by ARP, and that question is what is dropped.
   const isByName = isDropped && (source ?? target) !== undefined
   const where = [...from === undefined ? [] : [`from ${from}`], ...to === undefined ? [] : [`to ${to}`]]
   return {
     ...isByName ? { isExact: false, filters: [vni === undefined ? {} : { vni }] }
-      : filtersOf(rest, source, target),
+      : filtersOf(rest, source, target, translated),
     fits: (packet, packetVni) => (vni === undefined || vni === packetVni)
       && ((isByName && packet.protocol === 'arp')
-        || ((protocol ?? packet.protocol) === packet.protocol && (port ?? packet.toPort) === packet.toPort))
+        || ((protocol ?? packet.protocol) === packet.protocol && fitsPort(packet, packetVni)))
       && (source === undefined || source.addresses.includes(packet.from))
-      && (target === undefined || target.addresses.includes(packet.to)
-        || (packetVni === VNI_INGRESS && target.published.some(one =>
-          one.protocol === packet.protocol && one.port === packet.toPort))),
+      && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)),
     text: [isDropped ? `drops${protocol === undefined ? '' : ` of ${protocol}`}` : BEGINNINGS[protocol ?? 'all'],
       ...where, ...port === undefined ? [] : [`for port ${port}`],
       network === undefined ? 'in all networks' : `in network ${network}`].join(' '),
   }
+}
+
+function isFor(ports: readonly HostPort[], { protocol, toPort }: Packet, vni: number): boolean {
+  return vni === VNI_INGRESS && ports.some(one => one.protocol === protocol && one.port === toPort)
 }
 
 /** @throws NotFoundError */
@@ -82,7 +94,7 @@ export function vniOf(network: string, { networks }: Names): number {
 }
 
 function sideOf(word: string, names: Names, vni: number | undefined): Side {
-  if (tryIpv4(word) >= 0) return { addresses: [word], published: [] }
+  if (tryIpv4(word) >= 0) return { addresses: [word], published: [], host: word }
   const isThere = (of: number): boolean => vni === undefined || vni === of
   const tasks = names.tasks.filter(task => task.name === word || task.fullName === word
     || (word.length >= 12 && task.id.startsWith(word)))
@@ -101,7 +113,7 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
       { name: word })
   }
   return {
-    addresses: all,
+    addresses: all, host: node,
     published: services.flatMap(({ ports }) => ports.map(({ protocol, published }) =>
       ({ protocol, port: published }))),
   }
@@ -130,16 +142,24 @@ function listed(what: string, names: Iterable<string>): string {
 }
 
 function filtersOf(rest: WantedFilter, source: Side | undefined, target: Side | undefined,
-): Pick<Wanted, 'filters' | 'isExact'> {
+  translated: readonly HostPort[]): Pick<Wanted, 'filters' | 'isExact'> {
   const froms = source === undefined ? [{}] : source.addresses.map(from => ({ from }))
-  const tos: WantedFilter[] = target === undefined ? [{}]
+  const direct: WantedFilter[] = target === undefined ? [{}]
     : [...target.addresses.map(to => ({ to })),
       ...target.published.map(({ port }) => ({ port, vni: VNI_INGRESS }))]
         .filter(one => rest.port === undefined || !('port' in one) || one.port === rest.port)
         .filter(one => rest.vni === undefined || !('vni' in one) || one.vni === rest.vni)
+  const indirect = translated
+    .filter(one => target === undefined || target.host !== undefined
+      || target.published.some(({ port, protocol }) => port === one.port && protocol === one.protocol))
+    .map(({ port, protocol }): WantedFilter =>
+      ({ vni: VNI_INGRESS, protocol: PROTOCOLS[protocol], port, ...target?.host !== undefined && { to: target.host } }))
+  const { port, ...portless } = rest
+  const common = indirect.length === 0 ? rest : portless
+  const tos = [...direct.map(one => port === undefined ? one : { ...one, port }), ...indirect]
   const isExact = froms.length * tos.length <= FILTERS_MAX
   const chosen = isExact ? froms.flatMap(from => tos.map(to => ({ ...from, ...to })))
     : froms.length <= FILTERS_MAX && source !== undefined ? froms
     : tos.length <= FILTERS_MAX && target !== undefined ? tos : [{}]
-  return { isExact, filters: chosen.map(one => ({ ...rest, ...one })) }
+  return { isExact, filters: chosen.map(one => ({ ...common, ...one })) }
 }

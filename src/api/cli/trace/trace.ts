@@ -36,7 +36,8 @@ export function define(command: Command): void {
     .option('--from <who>', 'sent by this task, service, node or address')
     .option('--to <who>', 'sent to this task, service, node or address')
     .addOption(new Option('--proto <protocol>', 'only of this protocol').choices(['icmp', 'tcp', 'udp']))
-    .option('--dport <port>', 'only for this port', wholeNumber('--dport', 1, PORT_MAX))
+    .option('--dport <port>', 'only for this port, before or after translation',
+      wholeNumber('--dport', 1, PORT_MAX))
     .option('--dropped', 'wait for packets that are dropped, and say why')
     .option('--count <n>', 'follow so many; those that went the same way are shown together (default: 1)',
       wholeNumber('--count', 1, TRACED_MAX))
