@@ -25,9 +25,30 @@ export function define(command: Command): void {
   addExample(command, 'tapmesh inspect web', "tapmesh inspect -f '{{.pid}}' web")
 }
 
-/** The field has Docker's name, which people ask for. */
-function taskInspection({ oomKilled, ...task }: TaskView): Record<string, unknown> {
-  return { ...task, OOMKilled: oomKilled }
+/**
+ * Templates can use Docker's field names. Except for OOMKilled they are not enumerable, and so not in the JSON: Go's
+ * and PowerShell's parsers would confuse "State" with "state".
+ */
+function taskInspection(view: TaskView): Record<string, unknown> {
+  const { oomKilled, ...task } = view
+  const inspection = { ...task, OOMKilled: oomKilled }
+  for (const [name, value] of Object.entries(dockerFields(view))) Object.defineProperty(inspection, name, { value })
+  return inspection
+}
+
+function dockerFields(task: TaskView): Record<string, unknown> {
+  const { health, state } = task
+  return {
+    Id: task.id, ID: task.id, Name: task.name, Created: task.createdAt,
+    State: {
+      Status: state, Running: state === 'running' || state === 'stopping', Pid: task.pid ?? 0,
+      ExitCode: task.exitCode ?? 0, Error: task.error ?? '', OOMKilled: task.oomKilled,
+      Health: health && { Status: health.status, FailingStreak: health.failures },
+    },
+    Config: { Hostname: task.hostname, Image: task.image ?? '', Labels: task.labels },
+    NetworkSettings: { Networks: Object.fromEntries(task.endpoints.map(({ address, mac, network, prefix }) =>
+      [network, { IPAddress: address, IPPrefixLen: prefix, MacAddress: mac }])) },
+  }
 }
 
 async function anything(client: Client, name: string): Promise<unknown> {
