@@ -1,4 +1,7 @@
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
 import { hostname } from 'node:os'
+import { text as readText } from 'node:stream/consumers'
 import test from 'ava'
 import { headerLines, hostPortText, startWhoami } from './whoami-server.ts'
 
@@ -41,4 +44,36 @@ test('/health answers 200 and nothing', async t => {
   const response = await fetch(`http://127.0.0.1:${port}/health`)
   t.is(response.status, 200)
   t.is(await response.text(), '')
+})
+
+const NEVER_MS = 3_600_000
+
+async function connected(port: number): Promise<Socket> {
+  const socket = connect(port, '127.0.0.1')
+  await once(socket, 'connect')
+  return socket
+}
+
+test('connections that are open at shutdown get their response', async t => {
+  const { port, close } = await startWhoami(0, NEVER_MS)
+  const request = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'
+  const idle = await connected(port)
+  idle.write(request)
+  await once(idle, 'data')
+  // Most of them are still in the listener's backlog.
+  const sockets = await Promise.all(Array.from({ length: 20 }, () => connected(port)))
+  const responses = Promise.all(sockets.map(socket => readText(socket).catch(String)))
+  sockets.forEach((socket, sentBytes) => socket.write(request.slice(0, sentBytes)))
+  const closed = close()
+  await once(idle, 'close') // together with the listener
+  sockets.forEach((socket, sentBytes) => socket.write(request.slice(sentBytes)))
+  for (const response of await responses) t.regex(response, /^HTTP\/1.1 200 [^]*^connection: close[^]*^Hostname: /m)
+  await closed
+})
+
+test('a client that never sends a request does not prevent the shutdown', async t => {
+  const { port, close } = await startWhoami(0, 1)
+  const response = readText(await connected(port))
+  await close()
+  t.is(await response, '')
 })

@@ -3,12 +3,18 @@
 import type { IncomingMessage, Server } from 'node:http'
 import { hostname, networkInterfaces } from 'node:os'
 import type { AddressInfo } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { AbsentError, ConflictError } from '../../../base/errors.ts'
+import { settlesWithin } from '../../../base/promises.ts'
 import { createServer } from '../../node-http.ts'
 
 const CONNECTIONS_MAX = 1024
 const HEADERS_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 30_000
+/** How long open connections may take at shutdown: less than a task's default grace period. */
+const DRAIN_MS_MAX = 5000
+/** Of Node's listeners. */
+const BACKLOG = 511
 const LOOPBACKS = ['127.0.0.1', '::1']
 
 type Whoami = { port: number; close(): Promise<void> }
@@ -17,9 +23,11 @@ type Whoami = { port: number; close(): Promise<void> }
  * Answer on every address, IPv6 and IPv4, at `port` (0: any that is free).
  * @throws ConflictError the port is in use; AbsentError it needs root
  */
-export async function startWhoami(port: number): Promise<Whoami> {
+export async function startWhoami(port: number, drainMs = DRAIN_MS_MAX): Promise<Whoami> {
+  let isClosing = false
   const server = createServer((request, response) => {
     request.resume()
+    if (isClosing) response.setHeader('connection', 'close')
     response.setHeader('content-type', 'text/plain; charset=utf-8')
     const path = (request.url ?? '/').split('?')[0]
     response.end(path === '/health' ? '' : whoamiText(request))
@@ -29,11 +37,21 @@ export async function startWhoami(port: number): Promise<Whoami> {
   server.requestTimeout = REQUEST_TIMEOUT_MS
   await listen(server, port)
   const close = async () => {
+    isClosing = true
+    await acceptBacklog(server)
     const closed = new Promise<void>(resolve => server.close(() => resolve()))
-    server.closeAllConnections()
+    if (!await settlesWithin(closed, drainMs)) server.closeAllConnections()
     await closed
   }
   return { port: (server.address() as AddressInfo).port, close }
+}
+
+/** Closing a listener resets the connections in its backlog, and Node accepts only one in each turn of its loop. */
+async function acceptBacklog(server: Server): Promise<void> {
+  let accepted = 0
+  server.on('connection', () => { accepted += 1 })
+  await nextTurn() // the current turn may have polled already
+  for (let turn = 0; turn <= Math.min(accepted, BACKLOG); turn++) await nextTurn()
 }
 
 async function listen(server: Server, port: number): Promise<void> {
