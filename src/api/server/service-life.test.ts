@@ -78,11 +78,20 @@ test('who takes long for a sign of life has a patient watchdog, until it is quic
     ['WATCHDOG_USEC=240000', 'WATCHDOG_USEC=120000', 'WATCHDOG_USEC=60000'])
 })
 
-test('without a service manager nothing is said and nothing is asked', t => {
-  const life = new ServiceLife({ env: {} })
-  life.starting()
-  life.ready({ alive: () => Promise.reject(new Error('asked')) })
+test('without a service manager nothing is polled and nothing is logged', async t => {
+  const calls: string[] = []
+  const life = new ServiceLife({ env: { WATCHDOG_USEC: '6000' }, startLookMs: 1, processorMs: () => calls.push('CPU') })
+  t.teardown(() => life.close())
+  life.warn = (_, message) => calls.push(message)
+  // A supervised daemon with slower timers shows that the timers of `life` would have fired.
+  const supervised = started(t, { nowMs: () => 0 }, 60_000)
+  supervised.life.ready({ alive: async () => {} })
+  const watchdogPings = (): number => supervised.hear().filter(text => text === 'WATCHDOG=1').length
+  for (const step of [() => life.starting(), () => life.ready({ alive: async () => void calls.push('alive') })]) {
+    step()
+    const before = watchdogPings()
+    await until(() => watchdogPings() > before + 1, 'two watchdog pings of the supervised daemon')
+  }
   life.stopping()
-  life.close()
-  t.pass()
+  t.deepEqual(calls, [])
 })
