@@ -12,6 +12,7 @@ import { writeTaskFiles } from '../tasks/files.ts'
 import { WAY_OUT_APART } from '../tasks/plan.ts'
 import type { Tasks } from '../tasks/tasks.ts'
 import type { Attachment, TaskView } from '../views.ts'
+import { routeMulticast } from './multicast.ts'
 import type { Networks } from './networks.ts'
 
 const NETWORKS_PER_TASK_MAX = 8
@@ -79,6 +80,7 @@ export class Attachments {
         { task: task.name, network: network.name })
     }
     await this.#letGo(task, endpoint)
+    await routeMulticast(this.#core, task)
     this.#core.log.info({ task: task.name, network: network.name }, 'task left a network')
     return this.#tasks.view(task.id)
   }

@@ -4,6 +4,7 @@ import type { Core } from '../core.ts'
 import type { EndpointRecord, TaskRecord } from '../storage/state.ts'
 import { configureEndpoint, dropAddress, netnsOf } from '../tasks/endpoints.ts'
 import { writeTaskFiles } from '../tasks/files.ts'
+import { routeMulticast } from './multicast.ts'
 import type { Networks } from './networks.ts'
 
 /** Give an endpoint another address; its task goes on running. */
@@ -18,6 +19,7 @@ export async function renumber(core: Core, networks: Networks, task: TaskRecord,
     await dropAddress(netnsOf(task), endpoint.interface,
       `${before}/${parseCidr(network.subnet).prefix}`)
     await configureEndpoint(netnsOf(task), endpoint, network)
+    await routeMulticast(core, task) // the kernel removed the routes with the old address
     writeTaskFiles(core, task)
   }
   core.publish()
