@@ -208,10 +208,11 @@ export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>>
 }
 
 /** The value of a service's row. The lineage is left out if the row would be too long with it. */
-export function encodeService({ spec, version, generation, createdAt, updatedAt, lineage }: ServiceRow): Uint8Array {
-  const row = { spec: storedSpec(spec), version, generation, createdAt, updatedAt }
-  const value = new TextEncoder().encode(JSON.stringify({ ...row, lineage }))
-  return value.length <= VALUE_OCTETS_MAX ? value : new TextEncoder().encode(JSON.stringify(row))
+export function encodeService(row: ServiceRow): Uint8Array {
+  const { spec, version, generation, spreads, createdAt, updatedAt, lineage } = row
+  const stored = { spec: storedSpec(spec), version, generation, spreads, createdAt, updatedAt }
+  const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
+  return value.length <= VALUE_OCTETS_MAX ? value : new TextEncoder().encode(JSON.stringify(stored))
 }
 
 /** Key: the service's id. How far an update has come; the tasks of `slots` may be replaced. */

@@ -1,6 +1,7 @@
 // Ports that programs of the machines of the cluster have. Each node tells the others its own, so
 // that none of them is published: where a program has it the node could not serve it.
 import { ConflictError } from '../../base/errors.ts'
+import { knowsStandby } from '../../cluster/services/abilities.ts'
 import { heldPorts, programsOf } from '../../kernel/socket/port-holders.ts'
 import type { Core } from '../core.ts'
 import type { ClusterLink } from '../records/link.ts'
@@ -28,12 +29,17 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
   }
 }
 
-/** Warnings about host addresses that may be mistyped. */
+/** Warnings about host addresses that may be mistyped, and about nodes that do not support them. */
 export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
   const known = new Set([...records.nodes.values()].map(({ address }) => address))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
-  return [...named].filter(address => !known.has(address)).map(address =>
-    `no node advertises ${address}: ports published on it answer only while an interface of a node has that address`)
+  const old = [...records.nodes.values()].filter(({ labels }) => !knowsStandby(labels)).map(({ name }) => name)
+  return [
+    ...[...named].filter(address => !known.has(address)).map(address =>
+      `no node advertises ${address}: ports published on it answer only while an interface of a node has that address`),
+    ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
+      : [`ports with a host address do not answer on nodes of an older release (${old.join(', ')}); upgrade them`],
+  ]
 }
 
 export class HostPorts {

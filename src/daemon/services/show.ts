@@ -21,8 +21,8 @@ export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
 /** All services by name, without their previous specs. */
 export function namedServices(records: ClusterRecords): NamedService[] {
   return [...records.services].filter(([key]) => !key.includes('/'))
-    .map(([id, { spec, version, generation, createdAt, updatedAt, lineage }]) =>
-      ({ id, name: spec.name, spec, version, generation, createdAt, updatedAt, lineage }))
+    .map(([id, { spec, version, generation, spreads, createdAt, updatedAt, lineage }]) =>
+      ({ id, name: spec.name, spec, version, generation, spreads, createdAt, updatedAt, lineage }))
     .sort((a, b) => compare(a.name, b.name))
 }
 

@@ -24,6 +24,7 @@ export function define(command: Command): void {
     .option('-p, --publish <[mode,][ip:]published:target[/udp]>', 'port that leads to the tasks, on '
       + 'every node (ingress, the default) or where a task runs (host)', collect)
     .option('-e, --env <key=value>', 'environment, any number of times', collect)
+    .option('--env-file <file>', 'read variables from a file, one per line; --env overrides them', collect)
     .option(`--secret ${CONTENT_WORDS}`, 'secret that the tasks see as a file (default: /run/secrets/NAME)', collect)
     .option(`--config ${CONTENT_WORDS}`, 'config that they see as a file (default: /NAME)', collect)
     .option('--constraint <constraint>', 'only nodes such as node.hostname==node1 or '

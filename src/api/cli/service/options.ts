@@ -7,6 +7,7 @@ import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX } from '../../limits.ts'
 import { addImageOptions, type ImageOptions, type imageWords } from '../image-words.ts'
 import { refuseOption } from '../docker-words.ts'
+import { environmentIn } from '../env-file.ts'
 import { mountOf, type MountOptions, mountsOf } from '../mounts.ts'
 import { addServiceResourceOptions, resourcesOf, type ServiceResourceOptions } from '../resource-words.ts'
 import {
@@ -57,6 +58,7 @@ export type CreateOptions = SharedOptions & MountOptions & {
   secret?: string[]
   config?: string[]
   env?: string[]
+  envFile?: string[]
   constraint?: string[]
   label?: string[]
 }
@@ -152,7 +154,7 @@ export function createOf(asked: ReturnType<typeof imageWords>, options: CreateOp
     health: healthOf(options) ?? undefined,
     mounts: mountsOf(options),
     readOnly: options.readOnly,
-    env: environmentOf(env),
+    env: [...(options.envFile ?? []).flatMap(path => environmentIn(path)), ...environmentOf(env)],
     networks: network.map(attachmentOf),
     ports: publish.flatMap(portsOf),
     secrets: secret?.map(words => contentOf('--secret', words)),

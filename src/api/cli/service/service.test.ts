@@ -1,4 +1,7 @@
 // The service commands in front of a daemon that is only memory.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import test from 'ava'
 import { until } from '../../server/memory/control.test-kit.ts'
 import { fakeTask } from '../../server/memory/service.test-kit.ts'
@@ -308,4 +311,13 @@ test('Ctrl-C ends the wait and leaves the service', async t => {
   t.true(stdout.endsWith("Operation continuing in background.\nUse 'tapmesh service ps web' to "
     + 'check progress.\n'))
   t.is(services.services.length, 1)
+})
+
+test('create reads --env-file, and --env comes after it', async t => {
+  const { run, asked } = await lab(t)
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-env-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'env'), 'A=file\nB=file\n')
+  await run('service', 'create', '-d', '-e', 'A=flag', '--env-file', join(directory, 'env'), 'x')
+  t.deepEqual(JSON.parse(asked.at(-1)!.slice('create service '.length)).env, ['A=file', 'B=file', 'A=flag'])
 })
