@@ -52,13 +52,8 @@ export function planTask(
     throw new ConflictError(`there is a network namespace "${netns}" already that is not ours; `
       + `remove it with: ip netns del ${netns}`, { netns })
   }
-  try {
-    checkParts(spec)
-  } catch (error) {
-    throw error instanceof UsageError ? ofImage(error, spec) : error
-  }
+  checkTask(spec)
   const resources = changeResources(undefined, spec.resources ?? {}) ?? null
-  checkHost(resources, spec.service != null)
   const health = healthOf(spec)
   const givenNetns = spec.netns === undefined ? null : findGivenNetns(core, spec.netns)
   return {
@@ -78,6 +73,20 @@ export function planTask(
     createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null,
     ...planEndpoints(core, networks, wayOut, id, spec),
   }
+}
+
+/**
+ * Checks that this node can run the task, without changing anything.
+ * @param spec as Tasks.withFiles() passes it on
+ * @throws UsageError or AbsentError
+ */
+export function checkTask(spec: TaskSpec): void {
+  try {
+    checkParts(spec)
+  } catch (error) {
+    throw error instanceof UsageError ? ofImage(error, spec) : error
+  }
+  checkHost(changeResources(undefined, spec.resources ?? {}) ?? null, spec.service != null)
 }
 
 /** People know the image, and not where it is mounted. */
