@@ -160,6 +160,19 @@ for (const [text, message] of [
   })
 }
 
+test('a quoted number is a number where one is expected, and text elsewhere', t => {
+  const text = 'node: {name: "007"}\nunderlay: {port: "4790", sourcePorts: "8"}\ntimers: {reconcileSeconds: "0.5"}'
+  t.like(parseConfig(text, 'x'),
+    { node: { name: '007' }, underlay: { port: 4790, sourcePorts: 8 }, timers: { reconcileSeconds: 0.5 } })
+  for (const port of ['""', '"47 89"', '"99999"']) {
+    t.throws(() => parseConfig(`underlay: {port: ${port}}`, 'x'), { message: /^x: underlay\.port: / })
+  }
+})
+
+test('a wrong node name is refused with what is allowed', t => {
+  t.throws(() => parseConfig('node: {name: "my node"}', 'x'), { message: /node\.name: .* 1 to 63 letters, digits/ })
+})
+
 test('a file that was named must be there', t => {
   const error = t.throws(() => loadConfig('/nonexistent/tapmesh.yaml'), { code: 'TM_CONFIG' })
   t.true(error.message.includes('/nonexistent/tapmesh.yaml'))

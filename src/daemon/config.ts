@@ -4,7 +4,7 @@ import { isIPv6 } from 'node:net'
 import { availableParallelism, hostname } from 'node:os'
 import { parse as parseYaml, YAMLError } from 'yaml'
 import { z } from 'zod'
-import { encodingOf } from '../base/encoding.ts'
+import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../base/encoding.ts'
 import { ConfigError } from '../base/errors.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../base/log.ts'
 import { tryIpv4 } from '../base/text.ts'
@@ -60,7 +60,8 @@ const listenAddress = z.string().transform((text, context) => {
 
 const file = z.strictObject({
   node: z.strictObject({
-    name: z.string().regex(/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/, 'not a node name').optional(),
+    name: z.string().regex(/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/,
+      'a node name is 1 to 63 letters, digits, "_", "." and "-", and starts with a letter or digit').optional(),
   }).default({}),
   underlay: z.strictObject({
     /** Of these one is enough; with neither it is the device of the default route. */
@@ -192,7 +193,7 @@ export function loadConfig(configPath?: string): Config {
 
 /** @param where the file's name, for faults */
 export function parseConfig(text: string, where: string): Config {
-  const result = file.safeParse(readYaml(text, where) ?? {})
+  const result = file.safeParse(withNumbers(readYaml(text, where) ?? {}))
   if (!result.success) {
     const faults = result.error.issues.map(issue => faultText(issue))
     throw new ConfigError(`${where}: ${faults.join('; ')}`, { path: where, faults: faults.length })
@@ -244,15 +245,11 @@ function decodeText(octets: Uint8Array, where: string): string {
   }
 }
 
-/** Blanks that look like a plain one and are none to YAML: they come with text that was pasted. */
-const STRANGE_BLANK = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000\ufeff]/
-
 function checkBlanks(lines: readonly string[], where: string): void {
   for (const [n, line] of lines.entries()) {
-    const [blank] = STRANGE_BLANK.exec(line.replaceAll(/"[^"]*"|'[^']*'|(?<!\S)#.*/g, '')) ?? []
+    const [blank] = UNUSUAL_SPACE.exec(line.replaceAll(/"[^"]*"|'[^']*'|(?<!\S)#.*/g, '')) ?? []
     if (blank === undefined) continue
-    const code = blank.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')
-    throw new ConfigError(`${where}: line ${n + 1} has a blank of another kind (U+${code}) where a `
+    throw new ConfigError(`${where}: line ${n + 1} has a blank of another kind (${codePointOf(blank)}) where a `
       + 'plain one belongs; type it anew', { path: where, line: n + 1 })
   }
 }
@@ -262,6 +259,20 @@ function withoutEmpty(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
   return Object.fromEntries(Object.entries(value).filter(([, inner]) => inner !== null)
     .map(([key, inner]) => [key, withoutEmpty(inner)]))
+}
+
+/** Templating tools quote every value, so "4789" is accepted wherever the schema asks for a number. */
+function withNumbers(written: unknown): unknown {
+  for (const issue of file.safeParse(written).error?.issues ?? []) {
+    const isForNumber = issue.code === 'invalid_type' ? issue.expected === 'number'
+      : issue.code === 'invalid_value' && typeof issue.values[0] === 'number'
+    if (!isForNumber) continue
+    type Section = Record<PropertyKey, unknown>
+    const section = issue.path.slice(0, -1).reduce((outer, key) => outer[key] as Section, written as Section)
+    const key = issue.path.at(-1)!
+    if (typeof section[key] === 'string' && /^-?\d+(?:\.\d+)?$/.test(section[key])) section[key] = Number(section[key])
+  }
+  return written
 }
 
 function readYaml(text: string, where: string): unknown {
