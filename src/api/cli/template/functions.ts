@@ -39,7 +39,7 @@ export const FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
   title: value => goText(value).replaceAll(/(?<!\S)\S/gu, letter => letter.toUpperCase()),
   pad: (value, before, after) =>
     goText(value) === '' ? '' : blanks(before) + goText(value) + blanks(after),
-  truncate: (value, length) => goText(value).slice(0, Math.max(0, Number(length))),
+  truncate: (value, length) => goText(value).slice(0, Math.max(0, numberOf(length))),
   print: (...values) => printed(values),
   println: (...values) => `${values.map(goText).join(' ')}\n`,
   printf: (format, ...values) => formatted(goText(format), values),
@@ -76,7 +76,7 @@ function member(value: unknown, key: unknown): unknown {
   if (!Array.isArray(value)) {
     return Object.hasOwn(value, goText(key)) ? value[goText(key) as keyof typeof value] : ''
   }
-  const at = Number(key)
+  const at = numberOf(key)
   if (at in value) return value[at]
   throw new UsageError(`index ${goText(key)} is out of a list of ${value.length}`)
 }
@@ -88,8 +88,12 @@ function order(name: string, a: unknown, b: unknown): number {
     goText(b)}`)
 }
 
+function numberOf(value: unknown): number {
+  return typeof value === 'number' ? value : Number(goText(value))
+}
+
 function blanks(count: unknown): string {
-  return ' '.repeat(Math.min(WIDTH_MAX, Math.max(0, Number(count) || 0)))
+  return ' '.repeat(Math.min(WIDTH_MAX, Math.max(0, numberOf(count) || 0)))
 }
 
 /** Go's Sprint: a space between two values when neither is a text. */

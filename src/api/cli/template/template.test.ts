@@ -86,3 +86,12 @@ for (const [name, source, line] of wrong) {
     t.regex(error?.message ?? '', line)
   })
 }
+
+test('a template that doubles its text until it cannot be held is refused', t => {
+  const template = compileTemplate(`{{$a := "x"}}${'{{$a = print $a $a}}'.repeat(40)}`)
+  t.throws(() => template({}), { code: 'TM_USAGE', message: /too much text/ })
+})
+
+test('a missing label where a number is expected counts as no number', t => {
+  t.is(compileTemplate('{{truncate "abc" .Labels.none}}{{pad "a" .Labels.none 1}}')({ Labels: {} }), 'a ')
+})

@@ -2,6 +2,7 @@
 // people write them on a command line. A field that is not there is an error that names those that
 // are, so that a mistyped one does not become an empty line.
 import { UsageError } from '../../../base/errors.ts'
+import { printableLine } from '../../../base/text.ts'
 import {
   FUNCTIONS, goText, isEmpty, NO_VALUE, type TemplateFunction,
 } from './functions.ts'
@@ -31,8 +32,9 @@ function within<T>(source: string, act: () => T): T {
   try {
     return act()
   } catch (error) {
+    if (error instanceof RangeError) throw new UsageError('--format: the template produces too much text')
     if (!(error instanceof UsageError)) throw error
-    throw new UsageError(`--format "${source}": ${error.message}`, { format: source })
+    throw new UsageError(printableLine(`--format "${source}": ${error.message}`), { format: source })
   }
 }
 
