@@ -13,6 +13,15 @@ const SHAPE = /^\s*node\.(hostname|id|role|labels\.[\w./-]+)\s*(==|!=)\s*(\S(?:.
 const HINT = 'write node.hostname==NAME, node.id==ID, node.role==manager or '
   + 'node.labels.KEY==VALUE, with == or !='
 
+/**
+ * The spelling that nodes of every release understand. Docker ignores the case of the attribute and the role, and has
+ * engine labels; here a node has one set of labels.
+ */
+export function storedConstraint(text: string): string {
+  return text.replace(/^\s*(?:node\.role\b.*|node\.\w+|engine\.labels(?=\.))/is,
+    start => start.toLowerCase().replace('engine.', 'node.'))
+}
+
 /** @throws UsageError that says how one is written */
 export function parseConstraint(text: string): Constraint {
   const found = read(text)

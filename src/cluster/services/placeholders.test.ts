@@ -1,0 +1,20 @@
+import test from 'ava'
+import { checkPlaceholders, fillTemplate } from './placeholders.ts'
+
+const task = { env: [], hostname: null }
+
+test('known placeholders are filled in, and other braces are text', t => {
+  const values = { '.Task.Slot': '3' }
+  t.is(fillTemplate('a{{.Task.Slot}}-{{ .Task.Slot }}}} {{', values), 'a3-3}} {{')
+  t.is(fillTemplate('{{a,\nb}}', values), '{{a,\nb}}')
+  t.notThrows(() => checkPlaceholders({ task: { env: ['A={{.Node.Hostname}}'], hostname: '{{.Service.Name}}' } }))
+})
+
+for (const [spec, message] of [
+  [{ task: { ...task, env: ['A={{if eq .Task.Slot "1"}}x{{end}}'] } }, /^environment variable A: {{if eq .* is not known/],
+  [{ task: { ...task, hostname: '{{index .Service.Labels "k"}}' } }, /^host name: .*use one of {{\.Service\.ID}}/],
+  [{ task, mounts: [{ type: 'volume', source: 'a{{.Slot}}', target: '/d' }] }, /^mount at \/d: {{\.Slot}}/],
+  [{ task, mounts: [{ type: 'volume', target: '/e', labels: { a: '{{constructor}}' } }] }, /^mount at \/e: /],
+] as const) {
+  test(`refused: ${message.source}`, t => void t.throws(() => checkPlaceholders(spec), { code: 'TM_USAGE', message }))
+}
