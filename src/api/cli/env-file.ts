@@ -7,12 +7,21 @@ const ENV_FILE_BYTES_MAX = 1 << 20
 
 export type Variables = Readonly<Record<string, string | undefined>>
 
+export function variableOf(variables: Variables, name: string): string | undefined {
+  return Object.hasOwn(variables, name) ? variables[name] : undefined
+}
+
 /**
  * The "NAME=VALUE" entries of a file, in order.
  * @throws NotFoundError if the file cannot be read; UsageError with file and line if it is malformed
  */
-export function environmentIn(path: string, variables: Variables = process.env): string[] {
+export function readEnvFile(path: string, variables: Variables): string[] {
   return parseEnvFile(readInput(path, ENV_FILE_BYTES_MAX), path, variables)
+}
+
+/** For --env-file: names without a value take that of this process. */
+export function environmentIn(path: string): string[] {
+  return readEnvFile(path, process.env)
 }
 
 /**
@@ -28,7 +37,7 @@ export function parseEnvFile(bytes: Uint8Array, path: string, variables: Variabl
     const problem = problemOf(name)
     if (problem !== null) throw new UsageError(`${path}:${n + 1}: ${problem}`, { path, line: n + 1 })
     if (at >= 0) return [line]
-    const value = Object.hasOwn(variables, name) ? variables[name] : undefined
+    const value = variableOf(variables, name)
     return value === undefined ? [] : [`${name}=${value}`]
   })
 }

@@ -10,6 +10,7 @@ const CHUNK_BYTES = 65_536
  * @throws NotFoundError if the file cannot be read; UsageError if it is too large
  */
 export function readInput(path: string, bytesMax: number, descriptor?: number): Buffer {
+  if (path.includes('\0')) throw new UsageError('a file name cannot contain a NUL character')
   const chunks: Buffer[] = []
   let fd = descriptor
   try {

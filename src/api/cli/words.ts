@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { ContentFile, TaskHealthCheck } from '../client.ts'
 import { DURATION_MS_MAX } from '../limits.ts'
+import { variableOf } from './env-file.ts'
 
 /** The section "Example:" at the end of a command's help. */
 export function addExample(command: Command, ...lines: string[]): void {
@@ -69,13 +70,15 @@ export function addHealthOptions(command: Command): void {
     .option('--health-cmd <command>', 'for a shell beside the task: exit code 0 says that it is well')
     .option('--health-tcp <port>', 'instead: it is well while it listens there',
       wholeNumber('--health-tcp', 1, PORT_MAX))
-    .option('--health-interval <time>', 'between two checks (default: 30s)', time('--health-interval'))
-    .option('--health-timeout <time>', 'a check may take (default: 30s)', time('--health-timeout'))
-    .option('--health-retries <n>', 'failures that make it unhealthy (default: 3)',
+    .option('--health-interval <time>', 'between two checks (default: the image\'s, or 30s)',
+      time('--health-interval'))
+    .option('--health-timeout <time>', 'a check may take (default: the image\'s, or 30s)',
+      time('--health-timeout'))
+    .option('--health-retries <n>', 'failures that make it unhealthy (default: the image\'s, or 3)',
       wholeNumber('--health-retries', 1, RETRIES_MAX))
-    .option('--health-start-period <time>', 'before that time failures do not count (default: 0s)',
+    .option('--health-start-period <time>', 'before that time failures do not count (default: the image\'s, or 0s)',
       time('--health-start-period'))
-    .option('--no-healthcheck', 'a task is well while its process lives (default)')
+    .option('--no-healthcheck', 'disable the check, including the image\'s')
 }
 
 /** null: no check is wanted; undefined: nothing was said. */
@@ -94,19 +97,6 @@ export function healthOf(options: HealthOptions) {
     throw new UsageError('--health-cmd and --health-tcp are two ways: choose one')
   }
   return said.length === 0 ? undefined : Object.fromEntries(said) as TaskHealthCheck
-}
-
-/**
- * What a task that is started now is checked by.
- * @param isOfService its start period also says how long it may take until it listens
- */
-export function newHealthOf(options: HealthOptions, isOfService = false): TaskHealthCheck | undefined {
-  const health = healthOf(options) ?? undefined
-  const isStartAlone = isOfService && Object.keys(health ?? {}).join() === 'startPeriodMs'
-  if (health === undefined || isStartAlone || options.healthCmd !== undefined || options.healthTcp !== undefined) {
-    return health
-  }
-  throw new UsageError('--health-cmd or --health-tcp is missing: what is to be checked?')
 }
 
 /** What secrets and configs are said as, for any command that starts tasks. */
@@ -169,15 +159,34 @@ export function networkOf(words: string): { network: string; address?: string } 
 export function environmentOf(words: string[]): string[] {
   return words.flatMap(word => {
     if (word.includes('=')) return [word]
-    const value = process.env[word]
+    const value = variableOf(process.env, word)
     return value === undefined ? [] : [`${word}=${value}`]
   })
 }
 
-/** Words as a shell takes them apart: quotation marks and backslashes, nothing else. */
+/**
+ * Splits a command as a shell does: quotation marks and backslashes, nothing else.
+ * @throws UsageError if a quote is not closed, or the text ends with a backslash
+ */
 export function commandOf(text: string): string[] {
-  const words = text.match(/(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+/gs) ?? []
-  return words.map(word => word.replaceAll(/\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs,
-    (_, plain?: string, double?: string, single?: string) =>
-      plain ?? double?.replaceAll(/\\(.)/gs, '$1') ?? single ?? ''))
+  const words: string[] = []
+  let word: string | null = null
+  let quote: string | null = null
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at]!
+    if (character === quote) quote = null
+    else if (character === '\\' && quote !== '\'') {
+      if (++at === text.length) throw new UsageError('the command ends with a backslash; write \\\\ for a literal one')
+      word = (word ?? '') + text[at]!
+    } else if (quote === null && (character === '"' || character === '\'')) {
+      quote = character
+      word ??= ''
+    } else if (quote !== null || !/\s/.test(character)) word = (word ?? '') + character
+    else if (word !== null) {
+      words.push(word)
+      word = null
+    }
+  }
+  if (quote !== null) throw new UsageError(`the command has a ${quote} that is not closed; close it, or write \\${quote}`)
+  return word === null ? words : [...words, word]
 }

@@ -3,9 +3,10 @@ import type { Stack } from './shape.ts'
 
 type Value = Readonly<Record<string, unknown>>
 
-/** What makes two entries of a list one, and puts all in their order; other lists are joined. */
+/** Entries of a later file replace those with the same key, which also orders the list. Other lists are joined. */
 const KEY_OF: Readonly<Record<string, (entry: Value) => string>> = {
-  ports: ({ published, target }) => String(published ?? `${String(target)} chosen`).padStart(5),
+  ports: ({ protocol = 'tcp', published, target }) =>
+    `${String(published ?? `${String(target)} chosen`).padStart(5)}/${String(protocol)}`,
   volumes: ({ target }) => String(target),
   secrets: ({ source }) => String(source),
   configs: ({ source }) => String(source),
@@ -29,10 +30,12 @@ function mergeValues(before: Value, next: Value): Value {
 function mergeOne(key: string, before: unknown, value: unknown): unknown {
   if (Array.isArray(before) && Array.isArray(value)) {
     if (WHOLE.includes(key)) return value
-    const keyOf = KEY_OF[key]
-    if (keyOf === undefined) return [...before, ...value]
-    return [...new Map([...before, ...value].map(entry => [keyOf(entry as Value), entry as unknown]))]
-      .toSorted(([a], [b]) => a < b ? -1 : 1).map(([, entry]) => entry)
+    const keyOf = Object.hasOwn(KEY_OF, key) ? KEY_OF[key] : undefined
+    // An extension may use these key names for lists of anything.
+    if (keyOf === undefined || ![...before, ...value].every(isMapping)) return [...before, ...value]
+    const replaced = new Set(value.map(keyOf))
+    return [...before.filter(entry => !replaced.has(keyOf(entry))), ...value]
+      .toSorted((a, b) => Number(keyOf(a) > keyOf(b)) - Number(keyOf(a) < keyOf(b)))
   }
   return isMapping(before) && isMapping(value) ? mergeValues(before, value) : value
 }

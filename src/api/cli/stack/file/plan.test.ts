@@ -11,11 +11,12 @@ function networkWith(t, options: string) {
   t.teardown(() => rmSync(folder, { recursive: true }))
   const path = join(folder, 'stack.yml')
   writeFileSync(path, `services: {web: {image: nginx, networks: [back]}}\nnetworks: {back: {driver_opts: {${options}}}}\n`)
-  return planStack('shop', readStack([path], {}).stack).networks[0]
+  return planStack('shop', readStack([path], {})).networks[0].body
 }
 
 const rows = [['encrypted: ""', true], ['encrypted: "true"', true], ['encrypted: ', true],
-  ['encrypted: 1', true], ['encrypted: "false"', undefined], ['', undefined]]
+  ['encrypted: 1', true], ['encrypted: "yes"', true], ['encrypted: no', undefined],
+  ['encrypted: "false"', undefined], ['', undefined]]
 for (const [options, encrypted] of rows) {
   test(`driver_opts {${options}}`, t => t.is(networkWith(t, options).encrypted, encrypted))
 }

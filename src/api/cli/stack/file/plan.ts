@@ -1,75 +1,113 @@
 // What a stack file asks of the daemon: networks, secrets, configs and services, all with the name of the
 // stack in front and as its label.
-import { readFileSync } from 'node:fs'
-import { UsageError } from '../../../../base/errors.ts'
-import { errnoName, storageText } from '../../../../base/storage-error.ts'
-import type { ContentCreate, NetworkCreate, ServiceCreate, TaskHealthCheck, TaskUlimit } from '../../../client.ts'
-import { nanoCpusOf } from '../../resource-words.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
+import type { ContentCreate, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
+import { contentCreate, networkCreate } from '../../../schema/schema.ts'
+import { serviceCreate } from '../../../schema/service.ts'
+import { readInput } from '../../input-file.ts'
+import { tmpfsOf } from '../../mounts.ts'
 import { encryptedOf } from '../../network/options.ts'
-import { IGNORED, type Stack, type StackService } from './shape.ts'
-import { durationMsOf, type StackMount } from './words.ts'
+import { nanoCpusOf } from '../../resource-words.ts'
+import { ignoredKeys } from './ignored.ts'
+import { at, type Locate, mistake, type Path } from './mistake.ts'
+import type { ReadStack } from './read.ts'
+import { checkRequest } from './requests.ts'
+import type { Stack, StackService } from './shape.ts'
+import { durationMsOf, flag, type StackMount } from './words.ts'
 
 /** Docker's: tools look for it. */
 export const STACK_LABEL = 'com.docker.stack.namespace'
 const DEFAULT_NETWORK = 'default'
 
 export type NamedService = ServiceCreate & { name: string }
+/** `place`: file, line and key of its definition. */
+export type Planned<T> = Readonly<{ body: T; place: string }>
+export type PlannedContent = Planned<ContentCreate> & Readonly<{
+  kind: ContentKind
+  /** The file gives its name, so other stacks may refer to it. */
+  isNamed: boolean
+}>
 export type StackPlan = Readonly<{
-  networks: NetworkCreate[]
-  secrets: ContentCreate[]
-  configs: ContentCreate[]
-  services: NamedService[]
-  /** Names of what has to be there already. */
-  external: Readonly<{ networks: string[]; secrets: string[]; configs: string[] }>
+  networks: Planned<NetworkCreate>[]
+  contents: PlannedContent[]
+  /** `replicas` is null where the file has none. */
+  services: Planned<NamedService>[]
+  /** What has to exist already. */
+  external: Readonly<{ kind: 'network' | ContentKind; name: string; place: string }>[]
   warnings: string[]
 }>
 
-/** @throws UsageError that names what is wrong, and where */
-export function planStack(name: string, stack: Stack): StackPlan {
-  const { services = {} } = stack
-  if (Object.keys(services).length === 0) throw new UsageError('the stack has no services')
-  const names = new Names(name, stack)
-  const planned = Object.entries(services).map(([key, service]) => planService(key, service, names))
-  const networks = [...new Set(Object.values(services).flatMap(networksOf))]
-  const own = networks.filter(key => stack.networks?.[key]?.external !== true)
-  const contents = (kind: 'secrets' | 'configs'): ContentCreate[] => Object.entries(stack[kind] ?? {})
-    .filter(([, one]) => one.external !== true).map(([key, { driver, file, labels = {}, template_driver: templates }]) => {
-      const strange = driver === undefined ? templates === undefined ? null : 'template_driver' : 'driver'
-      if (strange !== null) throw wrong(`${kind}.${key}`, `${strange}: there is none; the content comes from "file"`)
-      if (file === undefined) throw wrong(`${kind}.${key}`, 'name its "file", or say "external: true"')
-      return { name: names.of(kind, key), labels: { ...labels, [STACK_LABEL]: name }, data: contentIn(file).toString('base64') }
-    })
-  const outside = (kind: 'networks' | 'secrets' | 'configs', keys: readonly string[]): string[] =>
-    keys.filter(key => stack[kind]?.[key]?.external === true).map(key => names.of(kind, key))
+/** @throws UsageError with file and line */
+export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'locate' | 'stack'>): StackPlan {
+  const services = Object.entries(stack.services ?? {})
+  const names = new Names(name, stack, locate)
+  if (services.length === 0) throw names.wrong([], 'the stack has no services')
+  const planned = services.map(([key, service]) => {
+    const body = planService(key, service, names)
+    checkRequest(serviceCreate, body, ['services', key], locate)
+    return { body, place: locate(['services', key]) }
+  })
+  const used = { networks: new Set(services.flatMap(([, service]) => networksOf(service))),
+    volumes: new Set(services.flatMap(([, { volumes = [] }]) =>
+      volumes.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : []))) }
+  const keysOf = (kind: 'network' | ContentKind, isExternal: boolean): string[] =>
+    (kind === 'network' ? [...used.networks] : Object.keys(stack[`${kind}s`] ?? {}))
+      .filter(key => (stack[`${kind}s`]?.[key]?.external === true) === isExternal)
+  const networks = keysOf('network', false).map(key => planNetwork(key, stack, names))
+  const contents = (['secret', 'config'] as const)
+    .flatMap(kind => keysOf(kind, false).map(key => planContent(kind, key, stack, names)))
+  checkDistinct(planned, () => true)
+  checkDistinct(networks, () => true)
+  for (const kind of ['secret', 'config']) checkDistinct(contents, one => one.kind === kind)
   return {
-    networks: own.map(key => planNetwork(key, stack, names)), secrets: contents('secrets'), configs: contents('configs'),
-    services: planned,
-    external: { networks: outside('networks', networks), secrets: outside('secrets', Object.keys(stack.secrets ?? {})),
-      configs: outside('configs', Object.keys(stack.configs ?? {})) },
-    warnings: warningsOf(stack),
+    networks, contents, services: planned,
+    external: (['network', 'secret', 'config'] as const).flatMap(kind => keysOf(kind, true)
+      .map(key => ({ kind, name: names.of(`${kind}s`, key), place: locate([`${kind}s`, key]) }))),
+    warnings: [...ignoredKeys(stack, used), ...services.filter(([key]) => key.includes('.')).map(([key]) =>
+      `service ${key} is named ${names.ofService(key)}, because a service name is one DNS label`)],
+  }
+}
+
+/** @throws UsageError if two definitions have one name and differ */
+function checkDistinct<T extends Planned<{ name: string }>>(all: T[], isOfKind: (one: T) => boolean): void {
+  for (const [name, [first, ...others]] of Map.groupBy(all.filter(isOfKind), ({ body }) => body.name)) {
+    const other = others.find(({ body }) => !isDeepStrictEqual(body, first!.body))
+    if (other !== undefined) throw mistake(other.place, `the name "${name}" is also that of ${first!.place}`)
   }
 }
 
 type Kind = 'networks' | 'volumes' | 'secrets' | 'configs'
 
-/** How things of a stack are called outside of its file. */
+/** How things of a stack are called outside of its file, and where they are in it. */
 class Names {
   readonly stack: string
+  readonly locate: Locate
   readonly #file: Stack
 
-  constructor(stack: string, file: Stack) {
+  constructor(stack: string, file: Stack, locate: Locate) {
     this.stack = stack
+    this.locate = locate
     this.#file = file
+  }
+
+  wrong(path: Path, why: string): Error {
+    return mistake(this.locate(path), why)
   }
 
   of(kind: Kind, key: string): string {
     return this.#file[kind]?.[key]?.name ?? `${this.stack}_${key}`
   }
 
-  /** @throws UsageError when the file does not say what it is */
-  known(kind: Kind, key: string, where: string): string {
-    if (this.#file[kind]?.[key] !== undefined || (kind === 'networks' && key === DEFAULT_NETWORK)) return this.of(kind, key)
-    throw wrong(where, `there is no "${key}" among the ${kind} of the file`)
+  ofService(key: string): string {
+    return `${this.stack}_${key.replaceAll('.', '-')}`
+  }
+
+  /** @throws UsageError when the file does not define it */
+  known(kind: Kind, key: string, where: Path): string {
+    const isDefault = kind === 'networks' && key === DEFAULT_NETWORK
+    if (isDefault || Object.hasOwn(this.#file[kind] ?? {}, key)) return this.of(kind, key)
+    throw this.wrong([...where, kind], `there is no "${key}" among the ${kind} of the file`)
   }
 
   labelsOfVolume(key: string): Record<string, string> {
@@ -79,12 +117,9 @@ class Names {
   checkVolume(key: string): void {
     const { driver = 'local', driver_opts: options = {}, external } = this.#file.volumes?.[key] ?? {}
     if (external === true || (driver === 'local' && Object.keys(options).length === 0)) return
-    throw wrong(`volumes.${key}`, 'volumes are folders of their nodes, without drivers; mount a share on the nodes, and bind it')
+    throw this.wrong(['volumes', key],
+      'volumes are folders of their nodes, without drivers; mount a share on the nodes, and bind it')
   }
-}
-
-function wrong(where: string, why: string): UsageError {
-  return new UsageError(`${where}: ${why}`, { where })
 }
 
 function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): string[] {
@@ -92,52 +127,78 @@ function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): s
   return keys.length === 0 ? [DEFAULT_NETWORK] : keys
 }
 
-function planNetwork(key: string, stack: Stack, names: Names): NetworkCreate {
-  const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} } = stack.networks?.[key] ?? {}
-  if (driver !== 'overlay') throw wrong(`networks.${key}.driver`, `"${driver}" is not there; the only driver is "overlay"`)
+function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCreate> {
+  const where = ['networks', key]
+  const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
+    = stack.networks?.[key] ?? {}
+  if (driver !== 'overlay') throw names.wrong([...where, 'driver'], `"${driver}" is not there; the only driver is "overlay"`)
   const [first, second] = ipam?.config ?? []
-  if (second !== undefined) throw wrong(`networks.${key}.ipam.config`, 'a network has one subnet')
-  const encrypted = 'encrypted' in options && encryptedOf(options['encrypted'] ?? '')
-  if (encrypted === null) throw wrong(`networks.${key}.driver_opts.encrypted`, 'allowed are "", "true" and "false"')
-  return { name: names.of('networks', key), driver, attachable, internal, subnet: first?.subnet, gateway: first?.gateway,
-    labels: { ...labels, [STACK_LABEL]: names.stack }, ...encrypted && { encrypted } }
+  if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'a network has one subnet')
+  const word = options['encrypted'] ?? ''
+  const encrypted = 'encrypted' in options && (encryptedOf(word) ?? flag.safeParse(word).data)
+  if (encrypted === undefined) {
+    throw names.wrong([...where, 'driver_opts', 'encrypted'], 'allowed are "", "true" and "false"')
+  }
+  const body: NetworkCreate = { name: names.of('networks', key), driver, attachable, internal, subnet: first?.subnet,
+    gateway: first?.gateway, labels: { ...labels, [STACK_LABEL]: names.stack }, ...encrypted && { encrypted } }
+  checkRequest(networkCreate, body, where, names.locate)
+  return { body, place: names.locate(where) }
+}
+
+function planContent(kind: ContentKind, key: string, stack: Stack, names: Names): PlannedContent {
+  const where = [`${kind}s`, key]
+  const content = stack[`${kind}s`]![key]!
+  const { file, labels = {}, name } = content
+  const driver = (['driver', 'template_driver'] as const).find(one => content[one] !== undefined)
+  if (driver !== undefined) throw names.wrong([...where, driver], 'there are no drivers; the content comes from "file"')
+  if (file === undefined) throw names.wrong(where, 'specify its "file", or "external: true"')
+  const data = at(names.locate([...where, 'file']), () => readInput(file, CONTENT_OCTETS_MAX[kind]))
+  if (data.length === 0) throw names.wrong([...where, 'file'], `${file} is empty`)
+  const body = { name: names.of(`${kind}s`, key), labels: { ...labels, [STACK_LABEL]: names.stack },
+    data: data.toString('base64') }
+  checkRequest(contentCreate, body, where, names.locate)
+  return { body, kind, isNamed: name !== undefined, place: names.locate(where) }
 }
 
 function planService(key: string, service: StackService, names: Names): NamedService {
-  const where = `services.${key}`
+  const where = ['services', key]
   const { deploy = {}, entrypoint, image } = service
   if (image === undefined && service.command === undefined) {
-    throw wrong(where, 'it has no image; without one "command" is a program of the nodes')
+    throw names.wrong(where, 'it has no image; without one "command" is a program of the nodes')
   }
   const { mode = 'replicated', placement, restart_policy: restart } = deploy
   if (mode !== 'replicated' && mode !== 'global') {
-    throw wrong(`${where}.deploy.mode`, `"${mode}" is not there; say restart_policy: {condition: none} for tasks that run once`)
+    throw names.wrong([...where, 'deploy', 'mode'],
+      `"${mode}" is not supported; use restart_policy: {condition: none} for tasks that run once`)
   }
   const { limits, reservations } = deploy.resources ?? {}
-  const cpus = (text: string | undefined): number | undefined => text === undefined ? undefined : nanoCpusOf(where)(text)
+  const cpus = (text: string | undefined): number | undefined => text === undefined ? undefined
+    : at(names.locate([...where, 'deploy', 'resources']), () => nanoCpusOf('cpus')(text))
   const octets = (text: string | undefined): number | undefined => text === undefined ? undefined : Number(text)
   return {
-    name: `${names.stack}_${key}`, image, entrypoint, command: service.command ?? [],
+    name: names.ofService(key), image, entrypoint, command: service.command ?? [],
     labels: { ...deploy.labels, [STACK_LABEL]: names.stack, ...image === undefined ? {} : { 'com.docker.stack.image': image } },
-    mode, replicas: mode === 'global' ? null : deploy.replicas ?? 1, endpointMode: deploy.endpoint_mode,
+    mode, replicas: mode === 'global' ? null : deploy.replicas ?? null, endpointMode: deploy.endpoint_mode,
     env: Object.entries(service.environment ?? {}).flatMap(([name, value]) => value === null ? [] : [`${name}=${value}`]),
-    workdir: service.working_dir, user: service.user, hostname: service.hostname,
+    // An unset variable leaves an empty text, which means the default.
+    workdir: service.working_dir || undefined, user: service.user || undefined, hostname: service.hostname || undefined,
     stopGraceMs: msOf(service.stop_grace_period), readOnly: service.read_only, tty: service.tty,
-    networks: networksOf(service).map(network => ({ network: names.known('networks', network, `${where}.networks`),
+    networks: networksOf(service).map(network => ({ network: names.known('networks', network, where),
       aliases: [...new Set([key, ...service.networks?.[network]?.aliases ?? []])] })),
-    ports: (service.ports ?? []).map(({ mode: how = 'ingress', protocol = 'tcp', published, target }) =>
-      ({ mode: how as 'ingress', protocol: protocol as 'tcp', published, target })),
+    ports: (service.ports ?? []).map(({ host_ip: hostIp, mode: how, protocol, published, source, target }) =>
+      ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
+        ...hostIp === undefined ? {} : { hostIp }, ...source === undefined ? {} : { source } })),
     constraints: placement?.constraints,
     restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
     update: policyOf(deploy.update_config), rollback: policyOf(deploy.rollback_config) as ServiceCreate['rollback'],
-    ...healthOf(service, where),
+    ...healthOf(service, where, names),
     resources: { limitMemoryOctets: octets(limits?.memory), limitNanoCpus: cpus(limits?.cpus), limitPids: limits?.pids,
       reserveMemoryOctets: octets(reservations?.memory), reserveNanoCpus: cpus(reservations?.cpus),
       ulimits: Object.entries(service.ulimits ?? {}).map(([name, limit]) => ({ name: name as TaskUlimit['name'],
         ...typeof limit === 'number' ? { soft: limit, hard: limit } : limit })) },
     secrets: filesOf('secrets', service, where, names), configs: filesOf('configs', service, where, names),
     mounts: [...(service.volumes ?? []).map(mount => mountOf(mount, where, names)),
-      ...(service.tmpfs ?? []).map(target => ({ type: 'tmpfs' as const, target }))],
+      ...(service.tmpfs ?? []).map(words => at(names.locate([...where, 'tmpfs']), () => tmpfsOf(words)))],
   }
 }
 
@@ -148,67 +209,40 @@ function policyOf(policy: NonNullable<StackService['deploy']>['update_config']):
     monitorMs: msOf(policy.monitor), maxFailureRatio: policy.max_failure_ratio, order: policy.order }
 }
 
-function healthOf({ healthcheck }: StackService, where: string): Pick<ServiceCreate, 'health' | 'noHealthcheck'> {
-  if (healthcheck === undefined) return {}
-  const { disable, test } = healthcheck
-  if (disable !== true && test === undefined) return {}
-  const [how = '', ...words] = test ?? []
-  if (disable === true || how === 'NONE') return { noHealthcheck: true }
-  const times = { intervalMs: msOf(healthcheck.interval), timeoutMs: msOf(healthcheck.timeout), retries: healthcheck.retries,
-    startPeriodMs: msOf(healthcheck.start_period) }
-  if (how === 'CMD') return { health: { command: words, ...times } as TaskHealthCheck }
-  if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } as TaskHealthCheck }
-  throw wrong(`${where}.healthcheck.test`, 'it is a text, or a list that begins with CMD, CMD-SHELL or NONE')
+function healthOf({ healthcheck = {}, image }: StackService, where: Path, names: Names,
+): Pick<ServiceCreate, 'health' | 'noHealthcheck'> {
+  const [how, ...words] = healthcheck.test ?? []
+  if (healthcheck.disable === true || how === 'NONE') return { noHealthcheck: true }
+  // As in Docker, zero means that the value is not set.
+  const times = { intervalMs: msOf(healthcheck.interval) || undefined, timeoutMs: msOf(healthcheck.timeout) || undefined,
+    retries: healthcheck.retries || undefined, startPeriodMs: msOf(healthcheck.start_period) || undefined }
+  if (how === undefined) return image !== undefined && Object.values(times).some(Boolean) ? { health: times } : {}
+  if (how === 'CMD' && words.length > 0) return { health: { command: words, ...times } }
+  if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } }
+  throw names.wrong([...where, 'healthcheck', 'test'],
+    'it is a text, [NONE], or a list of CMD or CMD-SHELL followed by the command')
 }
 
-function filesOf(kind: 'secrets' | 'configs', service: StackService, where: string, names: Names): ServiceCreate['secrets'] {
+function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path, names: Names): ServiceCreate['secrets'] {
   return (service[kind] ?? []).map(file => {
     const { gid, mode, source, target, uid } = { gid: undefined, mode: undefined, target: undefined, uid: undefined, ...file }
-    return { name: names.known(kind, source, `${where}.${kind}`), target: target ?? source, mode,
+    return { name: names.known(kind, source, where), target: target ?? source, mode,
       uid: uid === undefined ? undefined : Number(uid), gid: gid === undefined ? undefined : Number(gid) }
   })
 }
 
-function mountOf(mount: StackMount, where: string, names: Names): NonNullable<ServiceCreate['mounts']>[number] {
+function mountOf(mount: StackMount, where: Path, names: Names): NonNullable<ServiceCreate['mounts']>[number] {
   const { bind, read_only: readOnly, source, target, tmpfs, type, volume } = mount
   if (type === 'tmpfs') return { type, target, readOnly, sizeOctets: tmpfs?.size }
   if (type === 'bind') {
-    return { type, source, target, readOnly, propagation: bind?.propagation as 'rslave' | undefined }
+    return { type, source, target, readOnly, propagation: bind?.propagation as 'rslave' | undefined,
+      createSource: bind?.create_host_path || undefined }
+  }
+  if (volume?.subpath) {
+    throw names.wrong([...where, 'volumes'], '"subpath" is not supported; use a separate volume or a bind mount')
   }
   if (source === undefined) return { type, target, readOnly, noCopy: volume?.nocopy }
-  const name = names.known('volumes', source, `${where}.volumes`)
+  const name = names.known('volumes', source, where)
   names.checkVolume(source)
   return { type, source: name, target, readOnly, noCopy: volume?.nocopy, labels: names.labelsOfVolume(source) }
-}
-
-function contentIn(path: string): Buffer {
-  try {
-    return readFileSync(path)
-  } catch (error) {
-    const errno = errnoName(error)
-    if (errno === null) throw error
-    throw new UsageError(errno === 'ENOENT' ? `there is no file ${path}` : storageText('cannot read', path, errno), { file: path })
-  }
-}
-
-/** One for each key that has no effect here, as Docker names them. */
-function warningsOf({ networks = {}, services = {} }: Stack): string[] {
-  const found = Map.groupBy(Object.entries(services).flatMap(([name, service]) => [
-    ...Object.entries(IGNORED).filter(([key]) => service[key as keyof typeof IGNORED] !== undefined)
-      .map(([key, why]) => ({ key, why, name })),
-    ...service.healthcheck === undefined || service.healthcheck.test !== undefined || service.healthcheck.disable === true ? []
-      : [{ key: 'healthcheck', why: 'without "test" the check of the image counts, with its times', name }],
-    ...service.labels === undefined ? [] : [{ key: 'labels', why: 'tasks have none of their own; say them in deploy.labels', name }],
-    ...service.deploy?.placement?.preferences === undefined ? []
-      : [{ key: 'deploy.placement.preferences', why: 'tasks are spread over all nodes', name }],
-    ...service.deploy?.placement?.max_replicas_per_node === undefined ? []
-      : [{ key: 'deploy.placement.max_replicas_per_node', why: 'tasks are spread over all nodes', name }],
-    ...service.deploy?.restart_policy?.window === undefined ? []
-      : [{ key: 'deploy.restart_policy.window', why: 'all attempts count', name }],
-  ]), ({ key }) => key)
-  return [
-    ...[...found].map(([key, all]) => `ignored: ${key} of ${all.map(({ name }) => name).join(', ')}: ${all[0]!.why}`),
-    ...Object.entries(networks).flatMap(([key, { driver_opts: options = {} }]) => Object.keys(options)
-      .filter(option => option !== 'encrypted').map(option => `ignored: networks.${key}.driver_opts.${option}: the only one is "encrypted"`)),
-  ]
 }

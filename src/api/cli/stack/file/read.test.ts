@@ -46,7 +46,7 @@ configs: {site: {file: ./site.conf}}
     services: { web: {
       logging: { driver: 'json-file' }, image: 'nginx:1', command: ['nginx', '-g', 'daemon off;'],
       ports: [{ mode: 'ingress', target: 80, published: 8080, protocol: 'tcp' },
-        { mode: 'ingress', target: 53, published: 53, protocol: 'udp' },
+        { mode: 'ingress', host_ip: '127.0.0.1', target: 53, published: 53, protocol: 'udp' },
         { mode: 'ingress', target: 90, published: 9000, protocol: 'tcp' },
         { mode: 'ingress', target: 91, published: 9001, protocol: 'tcp' },
         { target: 443, published: 8443, mode: 'host' }],

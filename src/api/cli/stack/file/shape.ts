@@ -1,7 +1,8 @@
 // What a stack file may say, in the words of the Compose file format 3, and its normal form.
 import { z } from 'zod'
+import { ports } from './ports.ts'
 import {
-  command, duration, flag, int, labels, list, mapping, memory, mount, number, object, pathIn, ports, text, textOrList,
+  command, duration, flag, int, labels, list, mapping, memory, mount, number, object, pathIn, text, textOrList,
 } from './words.ts'
 
 const policy = object({

@@ -1,52 +1,73 @@
 // Variables in the texts of a stack file: ${NAME}, ${NAME:-else}, ${NAME:?why}, and $$ for a dollar.
 import { UsageError } from '../../../../base/errors.ts'
-
-export type Variables = Readonly<Record<string, string | undefined>>
+import { variableOf, type Variables } from '../../env-file.ts'
 
 const NAME = /^[a-zA-Z_]\w*/
 /** ":" in front: an empty variable counts as one that is not set. */
 const RULE = /^(:?)([-?+])/
+const VARIABLE_DEPTH_MAX = 32
+const FILLED_LENGTH_MAX = 4 << 20
+
+type Scope = Readonly<{ variables: Variables; warn: (message: string) => void; depth: number }>
 
 /**
- * The text with the values of its variables; one that is not set is empty, as Docker has it.
- * @param missed is told the names of those
- * @throws UsageError that does not say where the text stands
+ * The text with the values of its variables; one that is not set is empty, as in Docker.
+ * @throws UsageError without file and line. It does not quote the text, which may be a password.
  */
-export function interpolate(text: string, variables: Variables, missed: (name: string) => void): string {
+export function interpolate(text: string, variables: Variables, warn: (message: string) => void): string {
+  return expand(text, { variables, warn, depth: 0 }, false)
+}
+
+/** @param isDefault Docker keeps a default as written, such as a bcrypt hash. Only ${…} is replaced in it here. */
+function expand(text: string, scope: Scope, isDefault: boolean): string {
+  if (scope.depth > VARIABLE_DEPTH_MAX) throw new UsageError(`variables are nested more than ${VARIABLE_DEPTH_MAX} deep`)
   let result = ''
   for (let at = 0; at < text.length;) {
     const dollar = text.indexOf('$', at)
     if (dollar < 0) return result + text.slice(at)
     result += text.slice(at, dollar)
     if (text[dollar + 1] === '$') {
-      result += '$'
+      result += isDefault ? '$$' : '$'
       at = dollar + 2
       continue
     }
     const isBraced = text[dollar + 1] === '{'
     const begin = dollar + (isBraced ? 2 : 1)
     const name = NAME.exec(text.slice(begin))?.[0]
+    if (isDefault && !isBraced) {
+      if (name !== undefined && variableOf(scope.variables, name) !== undefined) {
+        scope.warn(`$${name} in a default value is kept as written; write \${${name}} for the variable`)
+      }
+      result += '$'
+      at = begin
+      continue
+    }
     const end = isBraced ? closingBrace(text, begin) : begin + (name?.length ?? 0)
     if (name === undefined || end < 0) {
-      throw new UsageError(`"${text}" has a $ that begins no variable; write $$ for a dollar`)
+      throw new UsageError('the value has a $ that does not start a variable; write $$ for a dollar')
     }
-    result += valueOf(name, isBraced ? text.slice(begin + name.length, end) : '', variables, missed)
+    result += valueOf(name, isBraced ? text.slice(begin + name.length, end) : '', scope)
+    if (result.length > FILLED_LENGTH_MAX) {
+      throw new UsageError(`with its variables the value is longer than ${FILLED_LENGTH_MAX >> 20} MiB`)
+    }
     at = isBraced ? end + 1 : end
   }
   return result
 }
 
 /** @param rule what follows the name: ":-else" and the like, perhaps with variables of its own */
-function valueOf(name: string, rule: string, variables: Variables, missed: (name: string) => void): string {
-  const value = variables[name]
+function valueOf(name: string, rule: string, scope: Scope): string {
+  const value = variableOf(scope.variables, name)
   if (rule === '') {
-    if (value === undefined) missed(name)
+    if (value === undefined) scope.warn(`the variable ${name} is not set, and counts as empty`)
     return value ?? ''
   }
   const [marks = '', colon, kind] = RULE.exec(rule) ?? []
-  if (marks === '') throw new UsageError(`"\${${name}${rule}}" is no variable; write \${${name}}, \${${name}:-ELSE} or \${${name}:?WHY}`)
+  if (marks === '') {
+    throw new UsageError(`"\${${name}${rule[0]}…" is no variable; write \${${name}}, \${${name}:-ELSE} or \${${name}:?WHY}`)
+  }
   const isSet = value !== undefined && (colon === '' || value !== '')
-  const rest = (): string => interpolate(rule.slice(marks.length), variables, missed)
+  const rest = (): string => expand(rule.slice(marks.length), { ...scope, depth: scope.depth + 1 }, kind !== '+')
   if (kind === '+') return isSet ? rest() : ''
   if (isSet) return value
   if (kind === '-') return rest()

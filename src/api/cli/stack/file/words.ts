@@ -3,17 +3,34 @@
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { z } from 'zod'
+import { UsageError } from '../../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../../limits.ts'
 import { memoryOf } from '../../resource-words.ts'
-import { portsOf } from '../../service/options.ts'
 import { commandOf, duration as durationOf } from '../../words.ts'
 
 /** Among the keys of the format, such a one is for other programs. Names that people give may begin so, too. */
 export const isExtension = (key: string): boolean => key.startsWith('x-')
 
-function withoutExtensions(value: unknown): unknown {
+/** Drops extensions, and sections and lists without a value, such as "deploy:" with all its lines commented out. */
+function relevantKeys(value: unknown, shape: z.ZodRawShape): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-  return Object.fromEntries(Object.entries(value).filter(([key]) => !isExtension(key)))
+  const isSection = (key: string): boolean =>
+    Object.hasOwn(shape, key) && [{}, []].some(empty => z.safeParse(shape[key]!, empty).success)
+  return Object.fromEntries(Object.entries(value)
+    .filter(([key, inner]) => !isExtension(key) && (inner !== null || !isSection(key))))
+}
+
+/** A transform that reports the UsageError of `parse` as an issue of the value. */
+export function parsedBy<I, O>(parse: (value: I) => O): (value: I, context: z.core.$RefinementCtx) => O {
+  return (value, context) => {
+    try {
+      return parse(value)
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error
+      context.addIssue({ code: 'custom', message: error.message })
+      return z.NEVER
+    }
+  }
 }
 
 /**
@@ -21,7 +38,8 @@ function withoutExtensions(value: unknown): unknown {
  * @param shown those that are named to who writes another one
  */
 export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(shape)) {
-  return z.preprocess(withoutExtensions, z.strictObject(shape, { error: issue => issue.code === 'unrecognized_keys'
+  return z.preprocess(value => relevantKeys(value, shape), z.strictObject(shape, { error: issue =>
+    issue.code === 'unrecognized_keys'
     ? `there is no key ${issue.keys.map(key => `"${key}"`).join(', ')}; there are: ${shown.join(', ')}`
     : 'it is a mapping of keys and values' }))
 }
@@ -37,10 +55,10 @@ export const textOrList = z.union([text.transform(word => [word]), list], 'it is
 
 /** {A: 1} or ["A=1", "B"]: a value that is not there is null. */
 export function mapping(separator: '=' | ':' = '=') {
-  const value = z.union([text, z.null()], 'it is a text, a number or nothing')
+  const value = z.union([text, z.null()], 'it is a text, a number or nothing; put true and false in quotes')
   return z.union([z.record(z.string(), value), list.transform(entries => Object.fromEntries(entries.map(entry => {
     const at = entry.indexOf(separator)
-    return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1).trim()]
+    return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1)]
   })))], `it is a mapping, or a list of NAME${separator}VALUE`)
 }
 
@@ -49,20 +67,23 @@ export const labels = mapping().transform(entries =>
   Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, value ?? ''])))
 
 /** As a shell takes it apart. */
-export const command = z.union([text.transform(commandOf), list], 'it is a text or a list')
+export const command = z.union([text, list], 'it is a text or a list')
+  .transform(parsedBy(words => typeof words === 'string' ? commandOf(words) : words))
 
 /** "1m30s" -> 90_000 @throws UsageError */
-export const durationMsOf = durationOf('time', DURATION_MS_MAX)
+export function durationMsOf(word: string): number {
+  let ms: number
+  try {
+    ms = durationOf('time', Infinity)(word)
+  } catch {
+    throw new UsageError(`"${word}" is not a time such as 500ms, 10s or 1m30s`)
+  }
+  if (ms <= DURATION_MS_MAX) return ms
+  throw new UsageError(`"${word}" is longer than the limit of ${DURATION_MS_MAX / 86_400_000} days`)
+}
 
 /** "120s" -> "2m0s", as Go writes it */
-export const duration = z.string('it is a time such as 1m30s').transform((word, context) => {
-  try {
-    return goDuration(durationMsOf(word))
-  } catch {
-    context.addIssue({ code: 'custom', message: `"${word}" is not a time such as 500ms, 10s or 1m30s` })
-    return z.NEVER
-  }
-})
+export const duration = z.string('it is a time such as 1m30s').transform(parsedBy(word => goDuration(durationMsOf(word))))
 
 function goDuration(ms: number): string {
   if (ms < 1000) return ms === 0 ? '0s' : `${ms}ms`
@@ -81,33 +102,30 @@ export const memory = text.transform((word, context) => {
   }
 })
 
-/** Ports of one entry: a range is several. */
-export const ports = z.union([text, object({ target: int, published: int.optional(), protocol: z.string().optional(),
-  mode: z.string().optional(), host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional() })])
-  .transform((entry, context) => {
-    if (typeof entry !== 'string') return [entry]
-    try {
-      return portsOf(entry.replace(/^(?:\d+\.\d+\.\d+\.\d+|\[[^\]]*\]):/, '')).map(({ mode, protocol, published, target }) =>
-        ({ mode, target, ...published === undefined ? {} : { published }, protocol }))
-    } catch (error) {
-      context.addIssue({ code: 'custom', message: (error as Error).message.replace('--publish ', '') })
-      return z.NEVER
-    }
-  })
-
 const longMount = object({
   type: z.enum(['bind', 'volume', 'tmpfs'], 'it is bind, volume or tmpfs'), source: text.optional(), target: text,
   read_only: flag.optional(), consistency: text.optional(),
   bind: object({ propagation: text.optional(), create_host_path: flag.optional() }).optional(),
-  volume: object({ nocopy: flag.optional() }).optional(),
+  volume: object({ nocopy: flag.optional(), subpath: text.optional() }).optional(),
   tmpfs: object({ size: z.union([z.int(), memory.transform(Number)]).optional() }).optional(),
 })
 export type StackMount = z.output<typeof longMount>
 
+const PROPAGATION = /^r?(?:private|slave|shared)$/
+
+/** The options of a mount in the short form that have no effect, such as "z" and "cached". */
+export function ignoredMountModes(entry: unknown): string[] {
+  const [, , modes = ''] = typeof entry === 'string' ? entry.split(':') : []
+  return modes.split(',').filter(mode => !['', 'ro', 'rw', 'nocopy'].includes(mode) && !PROPAGATION.test(mode))
+}
+
 /** @param folder from which relative paths go */
 export function mount(folder: string) {
-  return z.union([text, longMount]).transform((entry, context): StackMount => {
+  const written = z.union([text, longMount], 'it is SOURCE:TARGET, or a mapping with "type" and "target"')
+  return written.transform((entry, context): StackMount => {
     if (typeof entry !== 'string') {
+      // An unset variable must not turn into a bind of the stack's directory.
+      if (entry.type === 'bind' && entry.source === '') context.addIssue({ code: 'custom', message: 'the source is empty' })
       return entry.type === 'bind' && entry.source !== undefined ? { ...entry, source: pathIn(folder, entry.source) } : entry
     }
     const parts = entry.split(':')
@@ -117,7 +135,7 @@ export function mount(folder: string) {
       return z.NEVER
     }
     const said = modes.split(',')
-    const propagation = said.find(mode => /^r?(?:private|slave|shared)$/.test(mode))
+    const propagation = said.find(mode => PROPAGATION.test(mode))
     const more = { ...said.includes('ro') ? { read_only: true } : {},
       ...propagation === undefined ? {} : { bind: { propagation } },
       ...said.includes('nocopy') ? { volume: { nocopy: true } } : {} }

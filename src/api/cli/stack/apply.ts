@@ -1,0 +1,117 @@
+// Writes the changes of a stack that prepare.ts has checked.
+import { setTimeout as delay } from 'node:timers/promises'
+import { ConflictError, TapmeshError } from '../../../base/errors.ts'
+import type { Client, ServiceView } from '../../client.ts'
+import { complain } from '../failure.ts'
+import { showingPulls } from '../image/progress.ts'
+import { print } from '../output.ts'
+import { failedTasks } from '../service/wait.ts'
+import { createContent, obsoleteOf, removeContent } from './contents.ts'
+import type { NamedService } from './file/plan.ts'
+import { type Changes, withReplicas } from './prepare.ts'
+
+/** Of an update that other changes of the same service overtake. */
+const ATTEMPTS_MAX = 5
+const TAKE_BACK_MS = 30_000
+const LOOK_MS = 200
+
+/** `known`: its tasks that had failed before. */
+export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
+
+/**
+ * Networks, secrets and configs come first, because the daemon may still refuse them. After a failure everything that
+ * was created is removed, unless existing services were changed already and may depend on it.
+ */
+export async function apply(client: Client, { before, contents, networks, remove, services }: Changes,
+): Promise<Deployed[]> {
+  const undo: (() => Promise<unknown>)[] = []
+  const changed: string[] = []
+  const deployed: Deployed[] = []
+  try {
+    for (const { body, place } of networks) {
+      print(`Creating network ${body.name}`)
+      const { id } = await located(place, client.createNetwork(body))
+      undo.unshift(() => client.removeNetwork(id))
+    }
+    for (const { body, planned: { kind, place } } of contents.filter(({ existing }) => existing === null)) {
+      print(`Creating ${kind} ${body.name}`)
+      const { id } = await located(place, createContent(client, kind, body))
+      undo.unshift(() => removeContent(client, kind, id))
+    }
+    for (const name of remove) {
+      print(`Removing service ${name}`)
+      for (const line of (await client.removeService(name)).pending) complain(line)
+      changed.push(name)
+    }
+    for (const { body, place } of services) {
+      const old = before.get(body.name)
+      const result = await located(place, old === undefined ? create(client, body) : update(client, body, old))
+      deployed.push(result)
+      if (old === undefined) undo.unshift(() => client.removeService(result.service.id))
+      else if (result.service.version !== old.version) changed.push(body.name)
+    }
+  } catch (error) {
+    if (changed.length === 0) for (const step of undo) await untilDone(step)
+    else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
+    throw error
+  }
+  for (const version of contents) {
+    const { kind } = version.planned
+    for (const { id, name } of obsoleteOf(version, [...before.values()])) {
+      print(`Removing ${kind} ${name}`)
+      await removeContent(client, kind, id).catch((error: Error) => complain(`not removed: ${error.message}`))
+    }
+  }
+  return deployed
+}
+
+/** Keeps the class of the error, which decides the exit code. */
+async function located<T>(place: string, request: Promise<T>): Promise<T> {
+  try {
+    return await request
+  } catch (error) {
+    if (error instanceof TapmeshError) error.message = `${place}: ${error.message}`
+    throw error
+  }
+}
+
+async function create(client: Client, body: NamedService): Promise<Deployed> {
+  print(`Creating service ${body.name}`)
+  const { pending, service } = await showingPulls(client, client.createService(withReplicas(body, undefined)))
+  for (const line of pending) complain(line)
+  return { service, known: new Set() }
+}
+
+/** The number of replicas may come from the service itself, so the write must not undo a concurrent `scale`. */
+async function update(client: Client, body: NamedService, old: ServiceView): Promise<Deployed> {
+  print(`Updating service ${body.name} (id: ${old.id})`)
+  const known = await failedTasks(client, old.id)
+  for (let current = old, attempt = 1; ; attempt++) {
+    const { name: _, ...spec } = withReplicas(body, current)
+    try {
+      const { pending, service } =
+        await showingPulls(client, client.replaceService(old.id, { ...spec, version: current.version }))
+      for (const line of pending) complain(line)
+      return { service, known }
+    } catch (error) {
+      if (!(error instanceof ConflictError) || attempt === ATTEMPTS_MAX) throw error
+      const now = await client.service(old.id)
+      if (now.version === current.version) throw error
+      current = now
+    }
+  }
+}
+
+/** A network is in use until the last task in it has ended. */
+async function untilDone(step: () => Promise<unknown>): Promise<void> {
+  const untilMs = performance.now() + TAKE_BACK_MS
+  for (;;) {
+    try {
+      await step()
+      return
+    } catch (error) {
+      if (!(error instanceof TapmeshError) || performance.now() > untilMs) return complain(`not taken back: ${(error as Error).message}`)
+      await delay(LOOK_MS)
+    }
+  }
+}

@@ -1,0 +1,105 @@
+// Deploying a stack again, in front of an in-memory daemon.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { ConflictError } from '../../../base/errors.ts'
+import { lab } from '../cli.test-kit.ts'
+
+async function bench(t: ExecutionContext) {
+  const fake = await lab(t)
+  const write = (name: string, text: string): void => writeFileSync(join(fake.folder, name), text)
+  const deploy = (text: string, ...words: string[]) => {
+    write('stack.yml', text)
+    return fake.run('stack', 'deploy', ...words, '-c', join(fake.folder, 'stack.yml'), 's')
+  }
+  const specOf = (name: string) => fake.services.services.find(one => one.name === name)!.spec
+  return { ...fake, deploy, specOf, write }
+}
+
+test('a service that the daemon would refuse is named with its line, and nothing changes', async t => {
+  const { asked, deploy, services } = await bench(t)
+  await deploy('services: {a: {image: x}, gone: {image: x}}')
+  asked.length = 0
+  services.control.check = async check => {
+    t.like(check, { services: [{ name: 's_a' }, { name: 's_b' }], remove: ['s_gone'], networks: [{ name: 's_new' }] })
+    return [{ service: 's_b', message: 'it cannot be' }]
+  }
+  const { code, stderr, stdout } = await deploy(
+    'services:\n  a: {image: y}\n  b: {image: x, networks: [new]}\nnetworks: {new: }', '--prune')
+  t.deepEqual([code, stdout, asked], [1, '', []])
+  t.regex(stderr, /^tapmesh: \S+stack\.yml:3: services\.b: it cannot be; nothing was changed\n$/)
+})
+
+test('replicas stay when the file has none, also if they change during the deploy', async t => {
+  const { deploy, run, services, specOf } = await bench(t)
+  await deploy('services: {a: {image: x}}')
+  t.is(specOf('s_a').replicas, 1)
+  await run('service', 'scale', '-d', 's_a=3')
+  await deploy('services: {a: {image: y}}')
+  t.is(specOf('s_a').replicas, 3)
+
+  const { replace, update, get } = services.control
+  services.control.check = () => update('s_a', { replicas: 5 }).then(() => [])
+  services.control.replace = (which, input, version) =>
+    version === get(which).version ? replace(which, input) : Promise.reject(new ConflictError('stale'))
+  t.like(await deploy('services: {a: {image: z}}'), { code: 0 })
+  t.like(specOf('s_a'), { replicas: 5, task: { command: ['z'] } })
+  await deploy('services: {a: {image: z, deploy: {replicas: 2}}}')
+  t.is(specOf('s_a').replicas, 2)
+})
+
+for (const kind of ['secret', 'config'] as const) {
+  test(`a changed ${kind} file becomes a new version at the same target`, async t => {
+    const { client, deploy, specOf, write } = await bench(t)
+    const deployWith = async (content: string) => {
+      write('key', content)
+      t.like(await deploy(`services: {a: {image: x, ${kind}s: [key]}}\n${kind}s: {key: {file: key}}`), { code: 0, stderr: '' })
+      const [{ name, target }] = specOf('s_a')[`${kind}s`]!
+      return [name, target, (await client[`${kind}s`]()).map(one => one.name).join()]
+    }
+    t.deepEqual(await deployWith('one'), ['s_key', 'key', 's_key'])
+    t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key,s_key.v2'])
+    t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key,s_key.v2'])
+    t.deepEqual(await deployWith('three'), ['s_key.v3', 'key', 's_key.v2,s_key.v3'])
+    t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key.v2,s_key.v3'])
+  })
+}
+
+test('a config of that name that is not of the stack gets no new version', async t => {
+  const { client, deploy, write } = await bench(t)
+  await client.createConfig({ name: 'shared', data: btoa('one') })
+  write('key', 'two')
+  const { code, stderr } = await deploy('services: {a: {image: x}}\nconfigs: {key: {file: key, name: shared}}')
+  t.is(code, 1)
+  t.regex(stderr, /:2: configs\.key: a config "shared" with other content exists and is not of the stack/)
+})
+
+test('a port is given up before another service takes it, and an exchange is refused', async t => {
+  const { deploy } = await bench(t)
+  const stack = (a: number, b: number) => `services: {a: {image: x, ports: ["${a}:1"]}, b: {image: x, ports: ["${b}:1"]}}`
+  await deploy(stack(80, 81))
+  t.regex((await deploy(stack(81, 82))).stdout, /^Updating service s_b .*\nUpdating service s_a /)
+  const { code, stderr, stdout } = await deploy(stack(82, 81))
+  t.deepEqual([code, stdout], [1, ''])
+  t.regex(stderr, /services\.b: it exchanges published ports with service "s_a"; deploy once without port 81\/tcp/)
+})
+
+test('a late failure removes a new stack, and reports what it changed of an existing one', async t => {
+  const { client, deploy, services } = await bench(t)
+  const { create } = services.control
+  services.control.create = input => input.name === 's_bad' ? Promise.reject(new ConflictError('taken')) : create(input)
+  t.regex((await deploy('services:\n  a: {image: x}\n  bad: {image: x}')).stderr, /^tapmesh: \S+:3: services\.bad: taken\n$/)
+  t.deepEqual(await client.services(), [])
+  await deploy('services: {a: {image: x}}')
+  t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr, /partly deployed \(changed or removed: s_a\)/)
+})
+
+test('settings of an existing network and flags without effect are reported', async t => {
+  const { deploy } = await bench(t)
+  await deploy('services: {a: {image: x}}')
+  const { code, stderr } = await deploy('services: {a: {image: x}}\nnetworks: {default: {internal: true}}',
+    '--with-registry-auth', '-q')
+  t.is(code, 0)
+  t.deepEqual(stderr.match(/ignored: [\w-]+/g), ['ignored: --with-registry-auth', 'ignored: --quiet', 'ignored: internal'])
+  t.like(await deploy('services: {a: {image: x}}', '--detach=flase'), { code: 2, stdout: '' })
+})

@@ -1,0 +1,31 @@
+// How a mistake in a stack file is reported: one line that starts with file and line.
+import { TapmeshError, UsageError } from '../../../../base/errors.ts'
+import { printableLine } from '../../../../base/text.ts'
+
+/** Keys and list indexes that lead to a value, such as ["services", "web", "ports"]. */
+export type Path = readonly PropertyKey[]
+
+/** "stack.yml:7: services.web.ports" */
+export type Locate = (path: Path) => string
+
+/** Messages may quote the file, whose keys and values can be of any length. */
+const MESSAGE_LENGTH_MAX = 1000
+
+export function mistakeLine(place: string, why: string): string {
+  const line = printableLine(`${place}: ${why}`)
+  const half = MESSAGE_LENGTH_MAX / 2
+  return line.length > MESSAGE_LENGTH_MAX ? `${line.slice(0, half)}…${line.slice(-half)}` : line
+}
+
+export function mistake(place: string, why: string): UsageError {
+  return new UsageError(mistakeLine(place, why))
+}
+
+/** Runs `read`, and reports its refusal as a mistake at `place`. */
+export function at<T>(place: string, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    throw error instanceof TapmeshError ? mistake(place, error.message) : error
+  }
+}

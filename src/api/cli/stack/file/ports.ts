@@ -1,0 +1,40 @@
+// An entry of "ports" in a stack file -> the long form, one per port.
+import { isIPv4 } from 'node:net'
+import { z } from 'zod'
+import { UsageError } from '../../../../base/errors.ts'
+import { portsOf } from '../../service/options.ts'
+import { int, object, parsedBy, text } from './words.ts'
+
+const longPort = object({
+  target: int, published: int.optional(), protocol: z.string().toLowerCase().optional(), mode: z.string().optional(),
+  host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional(),
+})
+type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
+
+export const ports = z.union([text, longPort], 'it is PUBLISHED:TARGET, or a mapping with "target"')
+  .transform(parsedBy(entry => (typeof entry === 'string' ? shortPorts(entry) : [entry]).map(normalPort)))
+
+/** "[IP:][PUBLISHED:]TARGET[/PROTOCOL]". Either port may be a range. */
+function shortPorts(entry: string): Port[] {
+  const [, address, rest = entry] = /^(\d+\.\d+\.\d+\.\d+|\[[^\]]*\]):(.*)$/s.exec(entry) ?? []
+  const words = rest.replace(address === undefined ? /^0:/ : /^0?:/, '').replace(/\/\w+$/, name => name.toLowerCase())
+  const [, range, single] = /^(\d+-\d+):(\d+(?:\/\w+)?)$/.exec(words) ?? []
+  try {
+    // As in Docker, every port of a published range leads to a single target.
+    const all = range === undefined ? portsOf(words)
+      : portsOf(range).map(({ target }) => ({ ...portsOf(single!)[0]!, published: target }))
+    return all.map(({ hostIp = address, mode, protocol, published, source, target }) =>
+      ({ mode, host_ip: hostIp, target, published, protocol, ...source === undefined ? {} : { source } }))
+  } catch (error) {
+    throw error instanceof UsageError ? new UsageError(error.message.replace(/^--publish "[^"]*"/, () => `"${entry}"`)) : error
+  }
+}
+
+/** Port 0 means that one is chosen, and a wildcard address means all addresses: both are the default. */
+function normalPort({ host_ip: address = '0.0.0.0', published = 0, ...port }: Port): Port {
+  const isWildcard = ['0.0.0.0', '::', '[::]'].includes(address)
+  if (!isWildcard && !isIPv4(address)) {
+    throw new UsageError(`the host address "${address}" is not an IPv4 address; specify one, such as 127.0.0.1`)
+  }
+  return { ...port, ...isWildcard ? {} : { host_ip: address }, ...published === 0 ? {} : { published } }
+}

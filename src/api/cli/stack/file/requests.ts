@@ -1,0 +1,26 @@
+// Checks a request against the API's schema before it is sent, and names the key of the stack file that is wrong.
+import type { z } from 'zod'
+import { type Locate, mistake, type Path } from './mistake.ts'
+
+/** Fields of requests -> keys of the stack file, where they differ. */
+const KEYS: Readonly<Record<string, string>> = {
+  env: 'environment', workdir: 'working_dir', stopGraceMs: 'stop_grace_period', mounts: 'volumes',
+  health: 'healthcheck', replicas: 'deploy.replicas', constraints: 'deploy.placement.constraints',
+  restart: 'deploy.restart_policy', update: 'deploy.update_config', rollback: 'deploy.rollback_config',
+  resources: 'deploy.resources', 'resources.ulimits': 'ulimits', subnet: 'ipam.config', gateway: 'ipam.config',
+  'health.intervalMs': 'healthcheck.interval', 'health.timeoutMs': 'healthcheck.timeout',
+  'health.retries': 'healthcheck.retries', 'restart.maxAttempts': 'deploy.restart_policy.max_attempts',
+}
+
+/** @throws UsageError with file and line */
+export function checkRequest(schema: z.ZodType, body: unknown, where: Path, locate: Locate): void {
+  const issue = schema.safeParse(body).error?.issues[0]
+  if (issue === undefined) return
+  const [field, ...inner] = issue.path.map(String)
+  if (field === undefined) throw mistake(locate(where), issue.message)
+  const exact = KEYS[`${field}.${inner[0]}`]
+  const key = exact ?? (field === 'labels' && where[0] === 'services' ? 'deploy.labels' : KEYS[field] ?? field)
+  const detail = inner.slice(exact === undefined ? 0 : 1).filter(part => !/^\d+$/.test(part)).map(part => `${part}: `)
+  const unit = issue.path.some(part => String(part).endsWith('Ms')) ? ' (milliseconds)' : ''
+  throw mistake(locate([...where, ...key.split('.')]), `${detail.join('')}${issue.message}${unit}`)
+}

@@ -1,0 +1,142 @@
+// Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
+import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
+import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
+import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
+
+/** Docker's predefined networks. */
+const PREDEFINED: Readonly<Record<string, string>> = {
+  host: 'publish its ports with "mode: host" instead',
+  bridge: 'remove it: tasks reach the outside through their egress interface',
+  none: 'use a network with "internal: true" instead',
+}
+const PROBLEMS_SHOWN_MAX = 8
+
+export type Changes = Readonly<{
+  /** Those that have to be created. */
+  networks: readonly Planned<NetworkCreate>[]
+  contents: readonly ContentVersion[]
+  remove: readonly string[]
+  /** In the order in which they are to be written. */
+  services: readonly Planned<NamedService>[]
+  /** All services of the cluster, by name. */
+  before: ReadonlyMap<string, ServiceView>
+  warnings: readonly string[]
+}>
+
+/** @throws TapmeshError with file and line */
+export async function prepare(client: Client, stack: string, plan: StackPlan, prune: boolean): Promise<Changes> {
+  const [all, networks, secret, config] =
+    await Promise.all([client.services(), client.networks(), client.secrets(), client.configs()])
+  const before = new Map(all.map(service => [service.name, service]))
+  checkNames(stack, plan, before)
+  checkExternal(plan, { network: networks, secret, config })
+  const warnings = plan.networks.flatMap(one => differencesOf(one, networks.find(({ name }) => name === one.body.name)))
+  for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
+    warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
+  }
+  const contents: ContentVersion[] = []
+  for (const planned of distinct(plan.contents, ({ body, kind }) => `${kind} ${body.name}`)) {
+    contents.push(await versionOf(client, stack, planned, { secret, config }))
+  }
+  for (const { planned: { kind, place } } of contents.filter(hasOtherLabels)) {
+    warnings.push(`${place}: ignored: labels; those of an existing ${kind} do not change`)
+  }
+  const wanted = new Set(plan.services.map(({ body }) => body.name))
+  const changes: Changes = {
+    networks: distinct(plan.networks, ({ body }) => body.name)
+      .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
+    contents, before, warnings,
+    remove: all.filter(({ name, spec }) => prune && spec.labels[STACK_LABEL] === stack && !wanted.has(name))
+      .map(({ name }) => name),
+    services: inPortOrder(plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place })), before),
+  }
+  await checkServices(client, changes)
+  return changes
+}
+
+/** A service keeps its number of replicas unless the file specifies one. */
+export function withReplicas(body: NamedService, before: ServiceView | undefined): NamedService {
+  return body.mode === 'global' ? body : { ...body, replicas: body.replicas ?? before?.spec.replicas ?? 1 }
+}
+
+function distinct<T>(all: readonly T[], keyOf: (one: T) => string): T[] {
+  return [...new Map(all.map(one => [keyOf(one), one])).values()]
+}
+
+function checkNames(stack: string, plan: StackPlan, before: Changes['before']): void {
+  for (const { body: { name }, place } of plan.services) {
+    const other = before.get(name)
+    if (other === undefined || other.spec.labels[STACK_LABEL] === stack) continue
+    throw new ConflictError(`${place}: there is a service "${name}" already that is not of the stack "${stack}"; `
+      + `choose another name for the stack, or remove it with: tapmesh service rm ${name}`)
+  }
+}
+
+const isPredefined = ({ kind, name }: StackPlan['external'][number]): boolean =>
+  kind === 'network' && Object.hasOwn(PREDEFINED, name)
+
+function checkExternal({ external }: StackPlan, existing: Contents & { network: readonly NetworkView[] }): void {
+  const missing = external.filter(({ kind, name }) => !existing[kind].some(one => one.name === name))
+  if (missing.length === 0) return
+  throw new NotFoundError(missing.map(one => `${one.place}: ${isPredefined(one)
+    ? `tapmesh has no ${one.name} network; ${PREDEFINED[one.name]!}`
+    : `the external ${one.kind} "${one.name}" does not exist; create it first`}`).join('\n'))
+}
+
+/** A network cannot be changed. @throws ConflictError if it would not be encrypted although the file asks for it */
+function differencesOf({ body, place }: Planned<NetworkCreate>, existing: NetworkView | undefined): string[] {
+  if (existing === undefined) return []
+  if (body.encrypted === true && existing.encrypted !== true) {
+    throw new ConflictError(`${place}: network "${body.name}" is there already and is not encrypted, which cannot be `
+      + 'changed; give the encrypted one another name, or remove the stack first')
+  }
+  const isOwn = existing.labels[STACK_LABEL] === body.labels?.[STACK_LABEL]
+  const keys = [
+    ...(['subnet', 'gateway'] as const).filter(key => body[key] !== undefined && body[key] !== existing[key]),
+    ...(['internal', 'attachable', 'encrypted'] as const)
+      .filter(key => (body[key] === true) !== (existing[key] === true) && (isOwn || body[key] === true)),
+    ...Object.entries(body.labels ?? {}).some(([key, value]) => key !== STACK_LABEL && existing.labels[key] !== value)
+      ? ['labels'] : [],
+  ]
+  return keys.length === 0 ? [] : [`${place}: ignored: ${keys.join(', ')}; the existing network "${body.name}" `
+    + 'cannot be changed: give the new one another name, or remove the stack first']
+}
+
+/** A service that gives up a published port comes before the one that takes it over. */
+function inPortOrder(services: Changes['services'], before: Changes['before']): Planned<NamedService>[] {
+  const portsOf = ({ ports = [] }: Pick<NamedService, 'ports'>): string[] =>
+    ports.map(({ protocol, published }) => `${published}/${protocol}`)
+  const released = new Map(services.flatMap(service => portsOf(before.get(service.body.name)?.spec ?? {})
+    .filter(port => !portsOf(service.body).includes(port)).map(port => [port, service] as const)))
+  const ordered = new Set<Planned<NamedService>>()
+  const visit = (service: Planned<NamedService>, waiting: readonly Planned<NamedService>[]): void => {
+    for (const port of portsOf(service.body)) {
+      const holder = released.get(port)
+      if (holder === undefined || ordered.has(holder)) continue
+      if (waiting.includes(holder)) {
+        throw new ConflictError(`${service.place}: it exchanges published ports with service "${holder.body.name}"; `
+          + `deploy once without port ${port}, then with it`)
+      }
+      visit(holder, [...waiting, service])
+    }
+    ordered.add(service)
+  }
+  for (const service of services) visit(service, [])
+  return [...ordered]
+}
+
+async function checkServices(client: Client, { before, contents, networks, remove, services }: Changes): Promise<void> {
+  const created = (kind: string): string[] =>
+    contents.filter(({ existing, planned }) => existing === null && planned.kind === kind).map(({ body }) => body.name)
+  const { problems } = await client.checkServices({
+    services: services.map(({ body }) => withReplicas(body, before.get(body.name))), remove: [...remove],
+    networks: networks.map(({ body: { encrypted = false, name } }) => ({ name, encrypted })),
+    secrets: created('secret'), configs: created('config'),
+  })
+  if (problems.length === 0) return
+  const lines = problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ message, service }) =>
+    `${services.find(({ body }) => body.name === service)?.place ?? service}: ${message}`)
+  const more = problems.length - lines.length
+  throw new ConflictError([...lines, ...more > 0 ? [`and ${more} more`] : [], 'nothing was changed'].join('\n'))
+}
