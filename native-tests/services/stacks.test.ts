@@ -3,6 +3,7 @@ import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { tapmeshInSync, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'getent'] } })
 const SHOP = `
@@ -61,6 +62,37 @@ lab.test('deployed again it changes what is different, and nothing else', async 
   t.match(await deploy('--detach=false'), { code: 0 })
   t.same(await versions(), { ...before, shop_web: before['shop_web']! + 1 })
   await untilRunning(lab, 'node1', 'shop_web', 3)
+})
+
+lab.test('a refused redeploy changes and prunes nothing, and names each service with its line', async t => {
+  const state = async () => [await objectNames(), (await lab.client('node1').services()).map(({ version }) => version)]
+  const before = await state()
+  await write(`services:
+  web: {command: sleep 1000}
+  os: {command: sleep 1000, deploy: {placement: {constraints: [node.platform.os==linux]}}}
+  long: {command: sleep 1000, environment: {A: ${'x'.repeat(5000)}}}
+  template: {command: sleep 1000, environment: {A: '{{if eq .Task.Slot "1"}}x{{end}}'}}`)
+  const { code, stderr, stdout } = await deploy('--prune')
+  t.same([code, stdout], [1, ''])
+  t.match(stderr, /stack\.yml:3: services\.os: the constraint .*stack\.yml:4: services\.long: /)
+  t.match(stderr, /stack\.yml:5: services\.template: environment variable A: \{\{if .* is not known/)
+  t.same(await state(), before)
+})
+
+lab.test('changed config and secret files are rolled out, and replicas stay if the file has none', async t => {
+  await write(SHOP.replace('replicas: 2, ', '').replace('db:', 'db.main:').replace('deploy: {update_config',
+    'stop_grace_period: 2h\n    deploy: {placement: {constraints: [node.role==Manager, engine.labels.a!=b]}, update_config'))
+  t.match(await deploy('--prune', '--detach=false'), { code: 0 })
+  await lab.sh('node1', 'cd /etc/shop; echo quicker >mode.conf; echo other >password.txt')
+  const { code, stderr, stdout } = await deploy('--detach=false')
+  t.equal(code, 0, stderr)
+  t.match(stdout, /Creating secret shop_password\.v2\nCreating config shop_mode\.v2\n/)
+  const [task] = await untilRunning(lab, 'node1', 'shop_db-main', 1)
+  const inTask = (...words: string[]) => lab.tapmesh(task!.node!.name, 'exec', task!.container!, ...words)
+  t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker\nother/)
+  await until('the name with a dot resolves', async () =>
+    (await inTask('sh', '-c', 'getent hosts db.main; true')).startsWith('10.'))
+  t.equal((await lab.client('node1').service('shop_web')).spec.replicas, 3)
 })
 
 lab.test('what cannot be deployed whole leaves nothing', async t => {

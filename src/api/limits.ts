@@ -1,8 +1,8 @@
 // What requests may ask for at most. The server checks it, and the command line says it before it
 // asks; it is apart from the schemas, because a command would wait for zod to be loaded.
 
-/** The longest time from SIGTERM to SIGKILL. */
-export const GRACE_MS_MAX = 3_600_000
+/** The longest time from SIGTERM to SIGKILL: a day. */
+export const GRACE_MS_MAX = 86_400_000
 /** The longest delay between tasks, or watch over them: a week. */
 export const DURATION_MS_MAX = 604_800_000
 /** How long files may be copied into the new volumes of a task. */

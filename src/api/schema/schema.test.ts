@@ -43,7 +43,7 @@ const refusals: Refusal[] = [
     /^rootfs: .*begins with/],
   ['crun without a command', taskRun, { ...task, runtime: 'crun', rootfs: '/srv/box' },
     /a command to run/],
-  ['a grace of more than an hour', taskRun, { ...task, stopGraceMs: 3_600_001 }, /^stopGraceMs: /],
+  ['a grace of more than a day', taskRun, { ...task, stopGraceMs: 86_400_001 }, /^stopGraceMs: /],
   ['a negative grace', taskStop, { graceMs: -1 }, /^graceMs: /],
   ['an unknown signal', taskKill, { signal: 'BANG' }, /^signal: "BANG" is not a signal/],
   ['a tail that is no number', taskLogs, { tail: '-1' }, /^tail: /],

@@ -6,9 +6,10 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../base
 import { findNamed } from '../../base/ids.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { TASK_PARTS, withAbilities } from '../../cluster/services/abilities.ts'
-import { parseConstraint } from '../../cluster/services/constraints.ts'
+import { parseConstraint, storedConstraint } from '../../cluster/services/constraints.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../cluster/services/given-health.ts'
 import { cleanPath, type TaskMount } from '../../cluster/services/mounts.ts'
+import { checkPlaceholders } from '../../cluster/services/placeholders.ts'
 import { PUBLISHED_PORTS_MAX } from '../../cluster/services/port-ranges.ts'
 import { changeResources } from '../../cluster/services/resources.ts'
 import {
@@ -62,7 +63,7 @@ export function planService(name: string, input: WithImage<ServiceInput>, facts:
     image: image === undefined ? undefined : imageOf(image, { entrypoint, noHealthcheck }),
     task: {
       command: image === undefined ? command : [image.name, ...command], env: uniqueEnv(env), workdir, user, hostname, runtime, rootfs, stopGraceMs, restart,
-      constraints: [...new Set(constraints)], force: 0,
+      constraints: [...new Set(constraints.map(storedConstraint))], force: 0,
       networks: networks.map(one => attachmentOf(one, facts)),
     },
   }, facts)
@@ -210,7 +211,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
   const removed = new Set(change.envRemove)
   const env = task.env.filter(entry => !removed.has(nameOf(entry)))
   const constraints = task.constraints
-    .filter(one => change.constraintsRemove?.includes(one) !== true)
+    .filter(one => change.constraintsRemove?.map(storedConstraint).includes(one) !== true)
   return {
     ...task,
     command: changedCommand(before, change),
@@ -219,7 +220,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     networks: [...task.networks.filter(({ id }) => !gone.has(id)),
       ...(change.networksAdd ?? []).map(one => attachmentOf(one, facts))],
     restart: { ...task.restart, ...change.restart },
-    constraints: [...new Set([...constraints, ...change.constraintsAdd ?? []])],
+    constraints: [...new Set([...constraints, ...change.constraintsAdd?.map(storedConstraint) ?? []])],
     force: task.force + (change.force === true ? 1 : 0),
   }
 }
@@ -257,6 +258,7 @@ function checked(draft: Draft, facts: PlanFacts): ServiceSpec {
     throw new UsageError('a task has the files of an image, or those of --rootfs: choose one')
   }
   checkFiles(draft)
+  checkPlaceholders(draft)
   const networks = withIngress(task, draft.ports)
   checkNetworks(name, networks)
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {

@@ -35,6 +35,7 @@ for (const [keys, field, value] of [
   ['deploy:\nports:\nhealthcheck:', 'mode', 'replicated'],
   ['user: "${U:-}"', 'user', undefined], ['hostname: "${U:-}"', 'hostname', undefined],
   ['working_dir: ""', 'workdir', undefined],
+  ['stop_grace_period: 2h', 'stopGraceMs', 7_200_000],
   ['healthcheck: {test: [CMD, x], interval: 0s, timeout: 0s, retries: 0}', 'health', { command: ['x'] }],
   ['healthcheck: {start_period: 1m}', 'health', { startPeriodMs: 60_000 }],
   ['healthcheck: {interval: 5s, retries: 2}', 'health', { intervalMs: 5000, retries: 2 }],
