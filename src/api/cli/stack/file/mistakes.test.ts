@@ -108,6 +108,7 @@ for (const [what, text, line, why] of [
   ['nested variables', service(`user: ${'${A:-'.repeat(20_000)}${'}'.repeat(20_000)}`), 4, /nested more than 32 deep/],
   ['nested lists', service(`logging: ${'['.repeat(20_000)}`), 4, /nested more than 200 levels/],
   ['nesting through aliases', `x-0: &a0 b\n${chain}`, 4, /nested more than 200 levels/],
+  ['a Markdown fence', `\`\`\`yaml\n${service('user: a')}\`\`\``, 1, /Markdown code fence/],
   ['a key twice', service('user: a\nuser: b'), 5, /the key "user" is also at 0\.yml:4/],
   ['a template without quotes', service('hostname: {{.Node.ID}}'), 4, /quote a value that starts with "{{"/],
   ['a second document', `${service('user: a')}---\nservices: {}`, 6, /a second YAML document starts here/],

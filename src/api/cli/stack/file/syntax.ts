@@ -63,6 +63,8 @@ export function parseSyntax(text: string, path: string, remarks: Remarks): Synta
   for (const { errors, warnings } of documents) {
     const error = errors.find(({ message }) => !message.startsWith('Comments must be separated'))
     if (error !== undefined) {
+      const fence = text.search(/^```/m)
+      if (fence >= 0) throw mistake(placeOf(fence), 'this is a Markdown code fence, not YAML; remove it')
       const line = lineOf(error.pos[0])
       const open = spans.find(({ end, start }) => lineOf(start) < line && line <= lineOf(end))
       const hint = open === undefined ? '' : `; check that the ${open.mark} on line ${lineOf(open.start)} is closed`
