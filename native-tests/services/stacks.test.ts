@@ -81,7 +81,8 @@ lab.test('a refused redeploy changes and prunes nothing, and names each service 
 
 lab.test('changed config and secret files are rolled out, and replicas stay if the file has none', async t => {
   await write(SHOP.replace('replicas: 2, ', '').replace('db:', 'db.main:').replace('deploy: {update_config',
-    'stop_grace_period: 2h\n    deploy: {placement: {constraints: [node.role==Manager, engine.labels.a!=b]}, update_config'))
+    'stop_grace_period: 2h\n'
+    + '    deploy: {placement: {constraints: [node.role==Manager, engine.labels.a!=b]}, update_config'))
   t.match(await deploy('--prune', '--detach=false'), { code: 0 })
   await lab.sh('node1', 'cd /etc/shop; echo quicker >mode.conf; echo other >password.txt')
   const { code, stderr, stdout } = await deploy('--detach=false')

@@ -187,6 +187,8 @@ export function commandOf(text: string): string[] {
       word = null
     }
   }
-  if (quote !== null) throw new UsageError(`the command has a ${quote} that is not closed; close it, or write \\${quote}`)
+  if (quote !== null) {
+    throw new UsageError(`the command has a ${quote} that is not closed; close it, or write \\${quote}`)
+  }
   return word === null ? words : [...words, word]
 }

@@ -1,7 +1,8 @@
 import test from 'ava'
 import { meetsAll, storedConstraint } from './constraints.ts'
 
-const node = { id: 'n', name: 'one', role: 'manager', isAlive: true, availability: 'active', labels: { Zone: 'A' } } as const
+const node = { id: 'n', name: 'one', role: 'manager', isAlive: true, availability: 'active',
+  labels: { Zone: 'A' } } as const
 
 for (const [written, stored] of [
   ['node.role==Manager', 'node.role==manager'], ['Node.Role != WORKER', 'node.role != worker'],

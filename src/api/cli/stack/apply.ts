@@ -110,7 +110,9 @@ async function untilDone(step: () => Promise<unknown>): Promise<void> {
       await step()
       return
     } catch (error) {
-      if (!(error instanceof TapmeshError) || performance.now() > untilMs) return complain(`not taken back: ${(error as Error).message}`)
+      if (!(error instanceof TapmeshError) || performance.now() > untilMs) {
+        return complain(`not taken back: ${(error as Error).message}`)
+      }
       await delay(LOOK_MS)
     }
   }

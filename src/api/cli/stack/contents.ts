@@ -69,7 +69,8 @@ async function hasContent(client: Client, kind: ContentKind, body: ContentCreate
 /** The service with the current version of each of its secrets and configs. */
 export function withVersions(service: NamedService, versions: readonly ContentVersion[]): NamedService {
   const filesOf = (kind: ContentKind): NamedService['secrets'] => service[`${kind}s`]?.map(file => ({ ...file,
-    name: versions.find(({ planned }) => planned.kind === kind && planned.body.name === file.name)?.body.name ?? file.name }))
+    name: versions.find(({ planned }) => planned.kind === kind && planned.body.name === file.name)?.body.name
+      ?? file.name }))
   return { ...service, secrets: filesOf('secret'), configs: filesOf('config') }
 }
 
@@ -80,7 +81,8 @@ export function withVersions(service: NamedService, versions: readonly ContentVe
 export function obsoleteOf({ existing, older, planned: { body, isNamed, kind } }: ContentVersion,
   services: readonly ServiceView[]): SecretView[] {
   if (existing !== null || older.length === 0) return []
-  const used = new Set(services.flatMap(({ previous, spec }) => [...spec[`${kind}s`] ?? [], ...previous?.[`${kind}s`] ?? []])
+  const used = new Set(services
+    .flatMap(({ previous, spec }) => [...spec[`${kind}s`] ?? [], ...previous?.[`${kind}s`] ?? []])
     .map(({ name }) => name))
   return older.filter(({ name }) => !used.has(name) && !(isNamed && name === body.name))
 }

@@ -53,7 +53,8 @@ for (const kind of ['secret', 'config'] as const) {
     const { client, deploy, specOf, write } = await bench(t)
     const deployWith = async (content: string) => {
       write('key', content)
-      t.like(await deploy(`services: {a: {image: x, ${kind}s: [key]}}\n${kind}s: {key: {file: key}}`), { code: 0, stderr: '' })
+      t.like(await deploy(`services: {a: {image: x, ${kind}s: [key]}}\n${kind}s: {key: {file: key}}`),
+        { code: 0, stderr: '' })
       const [{ name, target }] = specOf('s_a')[`${kind}s`]!
       return [name, target, (await client[`${kind}s`]()).map(one => one.name).join()]
     }
@@ -76,7 +77,8 @@ test('a config of that name that is not of the stack gets no new version', async
 
 test('a port is given up before another service takes it, and an exchange is refused', async t => {
   const { deploy } = await bench(t)
-  const stack = (a: number, b: number) => `services: {a: {image: x, ports: ["${a}:1"]}, b: {image: x, ports: ["${b}:1"]}}`
+  const stack = (a: number, b: number) =>
+    `services: {a: {image: x, ports: ["${a}:1"]}, b: {image: x, ports: ["${b}:1"]}}`
   await deploy(stack(80, 81))
   t.regex((await deploy(stack(81, 82))).stdout, /^Updating service s_b .*\nUpdating service s_a /)
   const { code, stderr, stdout } = await deploy(stack(82, 81))
@@ -88,10 +90,12 @@ test('a late failure removes a new stack, and reports what it changed of an exis
   const { client, deploy, services } = await bench(t)
   const { create } = services.control
   services.control.create = input => input.name === 's_bad' ? Promise.reject(new ConflictError('taken')) : create(input)
-  t.regex((await deploy('services:\n  a: {image: x}\n  bad: {image: x}')).stderr, /^tapmesh: \S+:3: services\.bad: taken\n$/)
+  t.regex((await deploy('services:\n  a: {image: x}\n  bad: {image: x}')).stderr,
+    /^tapmesh: \S+:3: services\.bad: taken\n$/)
   t.deepEqual(await client.services(), [])
   await deploy('services: {a: {image: x}}')
-  t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr, /partly deployed \(changed or removed: s_a\)/)
+  t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr,
+    /partly deployed \(changed or removed: s_a\)/)
 })
 
 test('settings of an existing network and flags without effect are reported', async t => {
@@ -100,6 +104,16 @@ test('settings of an existing network and flags without effect are reported', as
   const { code, stderr } = await deploy('services: {a: {image: x}}\nnetworks: {default: {internal: true}}',
     '--with-registry-auth', '-q')
   t.is(code, 0)
-  t.deepEqual(stderr.match(/ignored: [\w-]+/g), ['ignored: --with-registry-auth', 'ignored: --quiet', 'ignored: internal'])
+  t.deepEqual(stderr.match(/ignored: [\w-]+/g),
+    ['ignored: --with-registry-auth', 'ignored: --quiet', 'ignored: internal'])
   t.like(await deploy('services: {a: {image: x}}', '--detach=flase'), { code: 2, stdout: '' })
+})
+
+test('a network named "host" from an earlier release is still used, with a warning', async t => {
+  const { client, deploy } = await bench(t)
+  await client.createNetwork({ name: 'host' })
+  const { code, stderr } = await deploy(
+    'services: {a: {image: x, networks: [host]}}\nnetworks: {host: {external: true}}')
+  t.is(code, 0)
+  t.regex(stderr, /networks\.host: "host" is an ordinary overlay network here/)
 })

@@ -11,7 +11,13 @@ import { readStack } from './file/read.ts'
 import { prepare } from './prepare.ts'
 import { checkStackName } from './text.ts'
 
-type Options = { composeFile?: string[]; detach?: boolean; prune?: boolean; quiet?: boolean; withRegistryAuth?: boolean }
+type Options = {
+  composeFile?: string[]
+  detach?: boolean
+  prune?: boolean
+  quiet?: boolean
+  withRegistryAuth?: boolean
+}
 
 export function define(command: Command): void {
   command
@@ -23,7 +29,8 @@ export function define(command: Command): void {
     .option('--prune', 'remove services of the stack that the files do not name')
     .option('-q, --quiet', 'wait, but show no progress')
     .option('--with-registry-auth', 'nodes pull as they have said by `tapmesh login`')
-    .action(async (name: string, { composeFile = [], detach = true, prune = false, quiet, withRegistryAuth }: Options) => {
+    .action(async (name: string, options: Options) => {
+      const { composeFile = [], detach = true, prune = false, quiet, withRegistryAuth } = options
       checkStackName(name)
       if (composeFile.length === 0) throw new UsageError('name a stack file: --compose-file FILE')
       const read = readStack(composeFile, process.env)

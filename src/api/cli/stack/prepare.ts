@@ -49,7 +49,8 @@ export async function prepare(client: Client, stack: string, plan: StackPlan, pr
     contents, before, warnings,
     remove: all.filter(({ name, spec }) => prune && spec.labels[STACK_LABEL] === stack && !wanted.has(name))
       .map(({ name }) => name),
-    services: inPortOrder(plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place })), before),
+    services: inPortOrder(plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place })),
+      before),
   }
   await checkServices(client, changes)
   return changes

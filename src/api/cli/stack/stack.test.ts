@@ -59,8 +59,10 @@ test('what cannot be is refused before anything is made', async t => {
   const { asked, folder, run } = await lab(t)
   const path = join(folder, 'stack.yml')
   for (const [text, why] of [
-    ['services: {web: {image: a, networks: [b]}}', /stack\.yml:1: services\.web\.networks: there is no "b" among the networks/],
-    ['services: {web: {image: a}}\nnetworks: {default: {external: true, name: outer}}', /:2: networks\.default: the external network "outer" does not exist; create it first/],
+    ['services: {web: {image: a, networks: [b]}}',
+      /stack\.yml:1: services\.web\.networks: there is no "b" among the networks/],
+    ['services: {web: {image: a}}\nnetworks: {default: {external: true, name: outer}}',
+      /:2: networks\.default: the external network "outer" does not exist; create it first/],
     ['services: {web: {image: a, networks: [host]}}\nnetworks: {host: {external: true}}',
       /:2: networks\.host: tapmesh has no host network; publish its ports with "mode: host" instead\n$/],
     ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver: nfs}}', /volumes\.d: volumes are folders/],

@@ -37,16 +37,26 @@ networks: {front: {driver_opts: {encrypted: ""}, ipam: {config: [{subnet: 10.1.0
 volumes: {data: }
 secrets: {key: {external: true}}
 `
-const YAML_PIECES = ['', '~', '[]', '{}', '""', '-1', '1e999', '99999999999999999999', 'true', '*base', '*nope', '&base ',
-  '<<', '<<: ', '? ', '- ', ': ', '[', ']', '{', '}', ',', '"', '\'', '\\', '#', '|', '>-', '!!binary ', '!x ', '\n', '\n  ',
-  '\n---\n', '\n...\n', '%YAML 1.1\n', '\t', '\u00a0', '\0', '\x1f', '\x18', '\x02', '$', '${', '${A:?}', '$constructor',
-  'constructor', '__proto__', 'toString', 'env_file', 'configs', 'file', '"a\\nb"', '"\\0"', '{{', '[[1]]', '[~]', '{a: ~}']
+const YAML_PIECES = [
+  '', '~', '[]', '{}', '""', '-1', '1e999', '99999999999999999999', 'true', '*base', '*nope', '&base ', '<<', '<<: ',
+  '? ', '- ', ': ', '[', ']', '{', '}', ',', '"', '\'', '\\', '#', '|', '>-', '!!binary ', '!x ', '\n', '\n  ',
+  '\n---\n', '\n...\n', '%YAML 1.1\n', '\t', '\u00a0', '\0', '\x1f', '\x18', '\x02', '$', '${', '${A:?}',
+  '$constructor', 'constructor', '__proto__', 'toString', 'env_file', 'configs', 'file', '"a\\nb"', '"\\0"', '{{',
+  '[[1]]', '[~]', '{a: ~}',
+]
 const ENV = '# note\nA=b c\n\nTAG\nB="x"=y\n'
-const ENV_PIECES = ['', '=', ' ', '\n', '\r', '\0', '#', 'export ', '\ufeff', '\u00a0', '\u2028', 'constructor', '\u00f6']
-const TEMPLATES = ['{{range $i, $p := .Ports}}{{if eq $i 0}}{{pad $p.Name 1 2}}{{else}}{{index $.Ports 0}}{{end}}{{end}}',
-  '{{truncate .Name 3 | printf "%-5s" | upper}} {{(index .Ports 1).Name}} {{json .Labels}} {{join (split .Name "e") .Name}}']
-const TEMPLATE_PIECES = ['', '{{', '}}', '-', '(', ')', '|', '"', '`', '\n', '.', '$', ' .Labels.none ', '.Labels.none', 'nil',
-  '.Ports', '.Labels', '-1', 'len', 'index', 'lt', 'with', 'end', 'else', ':=', '/*', 'constructor', '.__proto__', '1e9']
+const ENV_PIECES = [
+  '', '=', ' ', '\n', '\r', '\0', '#', 'export ', '\ufeff', '\u00a0', '\u2028', 'constructor', '\u00f6',
+]
+const TEMPLATES = [
+  '{{range $i, $p := .Ports}}{{if eq $i 0}}{{pad $p.Name 1 2}}{{else}}{{index $.Ports 0}}{{end}}{{end}}',
+  '{{truncate .Name 3 | printf "%-5s" | upper}} {{(index .Ports 1).Name}} {{json .Labels}}'
+    + ' {{join (split .Name "e") .Name}}',
+]
+const TEMPLATE_PIECES = [
+  '', '{{', '}}', '-', '(', ')', '|', '"', '`', '\n', '.', '$', ' .Labels.none ', '.Labels.none', 'nil', '.Ports',
+  '.Labels', '-1', 'len', 'index', 'lt', 'with', 'end', 'else', ':=', '/*', 'constructor', '.__proto__', '1e9',
+]
 
 /** Copies of `sample` in which a few words or marks are replaced, or pieces are inserted. */
 function* mutants(sample: string, pieces: readonly string[]): Generator<string> {

@@ -23,16 +23,19 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
   ['healthcheck.start_interval', ({ healthcheck }) => has(healthcheck?.start_interval),
     '"interval" also applies during the start period'],
   ...(['interval', 'timeout', 'retries', 'start_period'] as const).map((key): Rule<StackService> =>
-    [`healthcheck.${key}`, service => isUnchecked(service) && has(service.healthcheck?.[key]), 'the check is disabled']),
+    [`healthcheck.${key}`, service => isUnchecked(service) && has(service.healthcheck?.[key]),
+      'the check is disabled']),
   ['healthcheck.test', ({ healthcheck: { disable, test = ['NONE'] } = {} }) => disable === true && test[0] !== 'NONE',
     'the check is disabled'],
   ['deploy.replicas', ({ deploy }) => deploy?.mode === 'global' && has(deploy.replicas),
     'a global service has one task on each node'],
-  ['deploy.placement.preferences', ({ deploy }) => has(deploy?.placement?.preferences), 'tasks are spread over all nodes'],
+  ['deploy.placement.preferences', ({ deploy }) => has(deploy?.placement?.preferences),
+    'tasks are spread over all nodes'],
   ['deploy.placement.max_replicas_per_node', ({ deploy }) => has(deploy?.placement?.max_replicas_per_node),
     'tasks are spread over all nodes'],
   ['deploy.restart_policy.window', ({ deploy }) => has(deploy?.restart_policy?.window), 'all attempts count'],
-  ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> => [`deploy.resources.reservations.${key}`,
+  ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
+    [`deploy.resources.reservations.${key}`,
     ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),
   ['networks.ipv4_address', inAttachment('ipv4_address'), 'tasks get the next free address; use the service name'],
   ['networks.ipv6_address', inAttachment('ipv6_address'), 'networks are IPv4 only'],
@@ -58,21 +61,23 @@ const CONTENT_RULES: readonly Rule<Definition<'secrets'>>[] = [
 ]
 
 /** @param used the keys of the networks and volumes that services use */
-export function ignoredKeys(stack: Stack, used: Readonly<Record<'networks' | 'volumes', ReadonlySet<string>>>): string[] {
+export function ignoredKeys(stack: Stack,
+  used: Readonly<Record<'networks' | 'volumes', ReadonlySet<string>>>): string[] {
   const services = Object.entries(stack.services ?? {})
   const lines = SERVICE_RULES.flatMap(([key, isSet, why]) => {
     const names = services.filter(([, service]) => isSet(service)).map(([name]) => name)
     return names.length === 0 ? [] : [`${key} of ${names.join(', ')}: ${why}`]
   })
   if (has(stack.name)) lines.push('name: the name of the stack is the one on the command line')
-  const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {}, inUse: ReadonlySet<string> | null,
-    rulesOf: (one: T) => readonly Rule<T>[]): void => {
+  const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {},
+    inUse: ReadonlySet<string> | null, rulesOf: (one: T) => readonly Rule<T>[]): void => {
     for (const [name, one] of Object.entries(all)) {
       if (inUse?.has(name) === false) {
         lines.push(`${kind}.${name}: no service uses it`)
         continue
       }
-      const rules = one.external !== true ? rulesOf(one) : Object.keys(one).filter(key => !['external', 'name'].includes(key))
+      const rules = one.external !== true ? rulesOf(one)
+        : Object.keys(one).filter(key => !['external', 'name'].includes(key))
         .map((key): Rule<T> => [key, () => true, 'an external object is used as it is'])
       for (const [key, isSet, why] of rules) if (isSet(one)) lines.push(`${kind}.${name}.${key}: ${why}`)
     }

@@ -12,7 +12,8 @@ for (const [name, text] of Object.entries({ export: 'A=1\nexport B=1', spaces: '
   latin: Buffer.from('CITY=K\u00f6ln', 'latin1') })) writeFileSync(join(folder, name), text)
 
 function plan(...texts: (string | Buffer)[]) {
-  const read = parseStack(texts.map((text, n) => ({ path: `${n}.yml`, bytes: Buffer.from(text) })), folder, { SET: 'yes' })
+  const read = parseStack(texts.map((text, n) => ({ path: `${n}.yml`, bytes: Buffer.from(text) })), folder,
+    { SET: 'yes' })
   const planned = planStack('s', read)
   return { ...planned, stack: read.stack, service: JSON.parse(JSON.stringify(planned.services[0]!.body)),
     warnings: [...read.warnings, ...planned.warnings] }
@@ -22,7 +23,8 @@ const service = (keys: string): string => `services:\n  a:\n    image: box:1\n  
 const port = (rest: object): object => ({ mode: 'ingress', protocol: 'tcp', target: 80, ...rest })
 
 for (const [keys, field, value] of [
-  ['tmpfs: ["/scratch:size=1m,mode=700"]', 'mounts', [{ type: 'tmpfs', target: '/scratch', sizeOctets: 1 << 20, mode: 0o700 }]],
+  ['tmpfs: ["/scratch:size=1m,mode=700"]', 'mounts',
+    [{ type: 'tmpfs', target: '/scratch', sizeOctets: 1 << 20, mode: 0o700 }]],
   ['environment: {ID: 1234567890123456789, N: -12345678901234567890123}', 'env',
     ['ID=1234567890123456789', 'N=-12345678901234567890123']],
   ['command: [echo, 1234567890123456789]', 'command', ['echo', '1234567890123456789']],
@@ -44,7 +46,8 @@ for (const [keys, field, value] of [
   ['ports: ["8000-8002:80"]', 'ports', [8000, 8001, 8002].map(published => port({ published }))],
   ['ports: ["127.0.0.1:9001:80"]', 'ports', [port({ published: 9001, hostIp: '127.0.0.1' })]],
   ['ports: ["127.0.0.1::80"]', 'ports', [port({ hostIp: '127.0.0.1' })]],
-  ['ports: [{target: 80, published: 1, host_ip: 192.168.56.11}]', 'ports', [port({ published: 1, hostIp: '192.168.56.11' })]],
+  ['ports: [{target: 80, published: 1, host_ip: 192.168.56.11}]', 'ports',
+    [port({ published: 1, hostIp: '192.168.56.11' })]],
   ['ports: ["0.0.0.0:1:80", "[::]:2:80"]', 'ports', [port({ published: 1 }), port({ published: 2 })]],
   ['volumes: [{type: bind, source: /a, target: /b, bind: {create_host_path: true}}]', 'mounts',
     [{ type: 'bind', source: '/a', target: '/b', createSource: true }]],
@@ -73,24 +76,28 @@ test('a service with a dot in its name is found by that name', t => {
 
 test('one anchor serves 2,000 services', t => {
   const services = Array.from({ length: 2000 }, (_, n) => `  s${n}: *a\n`).join('')
-  const { stack } = parseStack([{ path: 's', bytes: Buffer.from(`x-a: &a {image: x}\nservices:\n${services}`) }], folder, {})
+  const { stack } = parseStack([{ path: 's', bytes: Buffer.from(`x-a: &a {image: x}\nservices:\n${services}`) }],
+    folder, {})
   t.deepEqual(stack.services?.['s1999'], { image: 'x' })
 })
 
 test('a later file replaces a port of the same number and protocol, and keeps the others', t => {
-  const { service: body } = plan(service('ports: ["53:80/tcp", "53:80/udp", "90:80"]'), service('ports: ["127.0.0.1:90:80"]'))
+  const { service: body } = plan(service('ports: ["53:80/tcp", "53:80/udp", "90:80"]'),
+    service('ports: ["127.0.0.1:90:80"]'))
   t.deepEqual(body.ports,
     [port({ published: 53 }), port({ published: 53, protocol: 'udp' }), port({ published: 90, hostIp: '127.0.0.1' })])
 })
 
 test('a mistake is located in the file that made it', t => {
   t.throws(() => plan(service('networks: [b]'), service('user: x')), { message: /^0\.yml:4: services\.a\.networks: / })
-  t.throws(() => plan(service('user: x'), service('\nnetworks: [b]')), { message: /^1\.yml:5: services\.a\.networks: / })
+  t.throws(() => plan(service('user: x'), service('\nnetworks: [b]')),
+    { message: /^1\.yml:5: services\.a\.networks: / })
 })
 
 const bomb = (entry: (alias: string) => string): string => `x-0: &a0 {a: b}\n${Array.from({ length: 9 }, (_, n) =>
   `x-${n + 1}: &a${n + 1} ${entry(Array(9).fill(`*a${n}`).join(', '))}`).join('\n')}`
-const chain = Array.from({ length: 3 }, (_, n) => `x-${n + 1}: &a${n + 1} ${'['.repeat(90)}*a${n}${']'.repeat(90)}`).join('\n')
+const chain = Array.from({ length: 3 },
+  (_, n) => `x-${n + 1}: &a${n + 1} ${'['.repeat(90)}*a${n}${']'.repeat(90)}`).join('\n')
 
 for (const [what, text, line, why] of [
   ['an open quote in a command', service('command: echo it\'s'), 4, /command: the command has a ' that is not closed/],
@@ -124,13 +131,15 @@ for (const [what, text, line, why] of [
   ['an IPv6 host address', service('ports: ["[::1]:1:80"]'), 4, /"\[::1\]" is not an IPv4 address/],
   ['an empty host address', service('ports: [{target: 1, host_ip: "${IP:-}"}]'), 4, /"" is not an IPv4 address/],
   ['an empty bind source', service('volumes: [{type: bind, source: "", target: /a}]'), 4, /the source is empty/],
-  ['a subpath', service('volumes: [{type: volume, target: /a, volume: {subpath: x}}]'), 4, /"subpath" is not supported/],
+  ['a subpath', service('volumes: [{type: volume, target: /a, volume: {subpath: x}}]'), 4,
+    /"subpath" is not supported/],
   ['an image without a value', 'services:\n  a:\n    command: x\n    image:\n', 4, /image: it is a text/],
   ['an unknown key without a value', service('deplyo:'), 4, /there is no key "deplyo"/],
   ['a network that every object has', service('networks: [constructor]'), 4, /there is no "constructor" among/],
   ['an empty secret', `${service('user: a')}secrets: {k: {file: empty}}`, 5, /empty is empty/],
   ['an endless config', `${service('user: a')}configs: {k: {file: /dev/zero}}`, 5, /larger than the limit/],
-  ['two services of one name', 'services:\n  a.b: {image: x}\n  a-b: {image: x}', 3, /"s_a-b" is also that of 0\.yml:2/],
+  ['two services of one name', 'services:\n  a.b: {image: x}\n  a-b: {image: x}', 3,
+    /"s_a-b" is also that of 0\.yml:2/],
 ] as const) {
   test(`refused in one line: ${what}`, t => {
     const { message } = t.throws(() => plan(text), { code: 'TM_USAGE', message: why })

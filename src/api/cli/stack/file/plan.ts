@@ -131,7 +131,9 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
   const where = ['networks', key]
   const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
     = stack.networks?.[key] ?? {}
-  if (driver !== 'overlay') throw names.wrong([...where, 'driver'], `"${driver}" is not there; the only driver is "overlay"`)
+  if (driver !== 'overlay') {
+    throw names.wrong([...where, 'driver'], `"${driver}" is not there; the only driver is "overlay"`)
+  }
   const [first, second] = ipam?.config ?? []
   if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'a network has one subnet')
   const word = options['encrypted'] ?? ''
@@ -214,8 +216,10 @@ function healthOf({ healthcheck = {}, image }: StackService, where: Path, names:
   const [how, ...words] = healthcheck.test ?? []
   if (healthcheck.disable === true || how === 'NONE') return { noHealthcheck: true }
   // As in Docker, zero means that the value is not set.
-  const times = { intervalMs: msOf(healthcheck.interval) || undefined, timeoutMs: msOf(healthcheck.timeout) || undefined,
-    retries: healthcheck.retries || undefined, startPeriodMs: msOf(healthcheck.start_period) || undefined }
+  const times = {
+    intervalMs: msOf(healthcheck.interval) || undefined, timeoutMs: msOf(healthcheck.timeout) || undefined,
+    retries: healthcheck.retries || undefined, startPeriodMs: msOf(healthcheck.start_period) || undefined,
+  }
   if (how === undefined) return image !== undefined && Object.values(times).some(Boolean) ? { health: times } : {}
   if (how === 'CMD' && words.length > 0) return { health: { command: words, ...times } }
   if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } }
@@ -223,7 +227,8 @@ function healthOf({ healthcheck = {}, image }: StackService, where: Path, names:
     'it is a text, [NONE], or a list of CMD or CMD-SHELL followed by the command')
 }
 
-function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path, names: Names): ServiceCreate['secrets'] {
+function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path,
+  names: Names): ServiceCreate['secrets'] {
   return (service[kind] ?? []).map(file => {
     const { gid, mode, source, target, uid } = { gid: undefined, mode: undefined, target: undefined, uid: undefined, ...file }
     return { name: names.known(kind, source, where), target: target ?? source, mode,

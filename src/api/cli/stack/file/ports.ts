@@ -26,7 +26,8 @@ function shortPorts(entry: string): Port[] {
     return all.map(({ hostIp = address, mode, protocol, published, source, target }) =>
       ({ mode, host_ip: hostIp, target, published, protocol, ...source === undefined ? {} : { source } }))
   } catch (error) {
-    throw error instanceof UsageError ? new UsageError(error.message.replace(/^--publish "[^"]*"/, () => `"${entry}"`)) : error
+    throw error instanceof UsageError ? new UsageError(error.message.replace(/^--publish "[^"]*"/, () => `"${entry}"`))
+      : error
   }
 }
 

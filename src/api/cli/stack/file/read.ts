@@ -72,9 +72,11 @@ function parseFile({ bytes, path }: Source, folder: string, variables: Variables
         .map(mode => mistakeLine(locate(['services', name, 'volumes', n]), `ignored: the mount option "${mode}"`))))
     }
     const stack = withEnvironment(withExtensions(result.data, written), folder, variables, locate)
-    return { stack, values, warnings: [...remarks.unusualSpace === undefined ? [] : [remarks.unusualSpace], ...warnings] }
+    return { stack, values,
+      warnings: [...remarks.unusualSpace === undefined ? [] : [remarks.unusualSpace], ...warnings] }
   } catch (error) {
-    throw error instanceof UsageError && remarks.unusualSpace !== undefined ? new UsageError(remarks.unusualSpace) : error
+    throw error instanceof UsageError && remarks.unusualSpace !== undefined ? new UsageError(remarks.unusualSpace)
+      : error
   }
 }
 
@@ -87,7 +89,8 @@ function withExtensions(stack: Stack, written: Stack): Stack {
 }
 
 function faultOf(error: z.ZodError, locate: Locate): UsageError {
-  const faults = error.issues.slice(0, FAULTS_MAX).map(deepest).map(({ message, path }) => mistakeLine(locate(path), message))
+  const faults = error.issues.slice(0, FAULTS_MAX).map(deepest)
+    .map(({ message, path }) => mistakeLine(locate(path), message))
   return new UsageError([...new Set(faults)].join('\n'))
 }
 
@@ -112,7 +115,8 @@ function withEnvironment(stack: Stack, folder: string, variables: Variables, loc
     const inFiles = files.flatMap(file =>
       at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, file), variables)))
       .map(entry => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)])
-    const own = Object.entries(environment ?? {}).map(([key, value]) => [key, value ?? variableOf(variables, key) ?? null])
+    const own = Object.entries(environment ?? {}).map(([key, value]) =>
+      [key, value ?? variableOf(variables, key) ?? null])
     return [name, { ...service, environment: Object.fromEntries([...inFiles, ...own]) }]
   }))
   return { ...stack, services }

@@ -20,7 +20,9 @@ export function interpolate(text: string, variables: Variables, warn: (message: 
 
 /** @param isDefault Docker keeps a default as written, such as a bcrypt hash. Only ${…} is replaced in it here. */
 function expand(text: string, scope: Scope, isDefault: boolean): string {
-  if (scope.depth > VARIABLE_DEPTH_MAX) throw new UsageError(`variables are nested more than ${VARIABLE_DEPTH_MAX} deep`)
+  if (scope.depth > VARIABLE_DEPTH_MAX) {
+    throw new UsageError(`variables are nested more than ${VARIABLE_DEPTH_MAX} deep`)
+  }
   let result = ''
   for (let at = 0; at < text.length;) {
     const dollar = text.indexOf('$', at)
@@ -64,7 +66,8 @@ function valueOf(name: string, rule: string, scope: Scope): string {
   }
   const [marks = '', colon, kind] = RULE.exec(rule) ?? []
   if (marks === '') {
-    throw new UsageError(`"\${${name}${rule[0]}…" is no variable; write \${${name}}, \${${name}:-ELSE} or \${${name}:?WHY}`)
+    throw new UsageError(`"\${${name}${rule[0]}…" is no variable; `
+      + `write \${${name}}, \${${name}:-ELSE} or \${${name}:?WHY}`)
   }
   const isSet = value !== undefined && (colon === '' || value !== '')
   const rest = (): string => expand(rule.slice(marks.length), { ...scope, depth: scope.depth + 1 }, kind !== '+')

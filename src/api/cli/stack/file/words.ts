@@ -83,7 +83,8 @@ export function durationMsOf(word: string): number {
 }
 
 /** "120s" -> "2m0s", as Go writes it */
-export const duration = z.string('it is a time such as 1m30s').transform(parsedBy(word => goDuration(durationMsOf(word))))
+export const duration = z.string('it is a time such as 1m30s')
+  .transform(parsedBy(word => goDuration(durationMsOf(word))))
 
 function goDuration(ms: number): string {
   if (ms < 1000) return ms === 0 ? '0s' : `${ms}ms`
@@ -125,7 +126,9 @@ export function mount(folder: string) {
   return written.transform((entry, context): StackMount => {
     if (typeof entry !== 'string') {
       // An unset variable must not turn into a bind of the stack's directory.
-      if (entry.type === 'bind' && entry.source === '') context.addIssue({ code: 'custom', message: 'the source is empty' })
+      if (entry.type === 'bind' && entry.source === '') {
+        context.addIssue({ code: 'custom', message: 'the source is empty' })
+      }
       return entry.type === 'bind' && entry.source !== undefined ? { ...entry, source: pathIn(folder, entry.source) } : entry
     }
     const parts = entry.split(':')
