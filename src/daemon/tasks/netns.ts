@@ -7,7 +7,7 @@
 // A task can also live in a namespace that somebody else has made, such as a container engine. Our name
 // keeps that one, too. Its inode tells it from all others while we do: what is the host's, or anything else,
 // is never touched for such a task.
-import { closeSync, fstatSync, openSync } from 'node:fs'
+import { closeSync, constants, fstatSync, openSync } from 'node:fs'
 import { AbsentError, ConflictError, KernelError, UsageError } from '../../base/errors.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
 import { openNetnsOfTap } from '../../kernel/device/tap-device.ts'
@@ -117,7 +117,8 @@ async function ensureGiven(core: Core, task: TaskRecord, given: GivenNetns): Pro
   checkNotHost(given.path, given.inode)
   if (hasGiven(core, task, given)) return
   if (task.complete) throw goneError(given)
-  const fd = openSync(given.path, 'r')
+  // The path may be a FIFO by now.
+  const fd = openSync(given.path, constants.O_RDONLY | constants.O_NONBLOCK)
   try {
     if (fstatSync(fd).ino !== given.inode) throw goneError(given)
     // What is there is not ours. From its name on, a TAP that is called so is.
