@@ -2,7 +2,7 @@
 import test from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import type { HealthCheck } from '../../cluster/services/rows.ts'
-import { CHECKS_AT_ONCE, HealthMonitor, type Verdict } from './health.ts'
+import { CHECKS_AT_ONCE, HealthMonitor, SLOW_CHECK_MS, type Verdict } from './health.ts'
 
 const CHECK: HealthCheck = { command: ['true'], tcpPort: null, intervalMs: 10_000, timeoutMs: 1000,
   retries: 3, startPeriodMs: 0 }
@@ -16,7 +16,7 @@ function bench() {
     return {
       set(inMs, ring) {
         cancel()
-        cancel = clock.at(clock.nowMs() + inMs, ring)
+        cancel = clock.at(clock.nowMs() + Math.min(inMs, 60_000), ring) // as the system's alarm does
       },
       clear: () => cancel(),
     }
@@ -112,4 +112,28 @@ test('of a thousand tasks a few are looked at at one time, and all get their tur
   t.is(most, CHECKS_AT_ONCE)
   t.true(Array.from({ length: 1000 }, (_, n) => monitor.of(`task ${n}`)?.status)
     .every(status => status === 'healthy'))
+})
+
+test('an interval of more than a minute is kept', async t => {
+  const { clock, monitor, pass } = bench()
+  const times: number[] = []
+  monitor.watch('a', { ...CHECK, intervalMs: 150_000 }, async () => {
+    times.push(clock.nowMs())
+    return WELL
+  })
+  await pass(151_000)
+  t.deepEqual(times.map(ms => ms - times[0]!), [0, 150_000])
+})
+
+test('checks that hang delay others only briefly, and not at all once they are known', async t => {
+  const { clock, monitor, pass } = bench()
+  const hang = () => new Promise<Verdict>(resolve => clock.at(clock.nowMs() + 30_000, () => resolve(ILL)))
+  for (let n = 0; n < CHECKS_AT_ONCE + 2; n += 1) monitor.watch(`hangs ${n}`, { ...CHECK, intervalMs: 100 }, hang)
+  monitor.watch('first', CHECK, async () => WELL)
+  await pass(250 + SLOW_CHECK_MS)
+  t.is(monitor.of('first')?.status, 'healthy')
+  await pass(30_150 - 250 - SLOW_CHECK_MS)
+  monitor.watch('second', CHECK, async () => WELL)
+  await pass(300)
+  t.is(monitor.of('second')?.status, 'healthy')
 })

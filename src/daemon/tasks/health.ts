@@ -2,6 +2,7 @@
 // again and again. Who gives out connections, updates services or shows tasks asks here.
 import { type Alarm, makeSystemAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
+import { Turns } from '../../base/turns.ts'
 import type { HealthCheck } from '../../cluster/services/rows.ts'
 
 export type HealthStatus = 'starting' | 'healthy' | 'unhealthy'
@@ -22,6 +23,8 @@ const STARTING_GAP_MS = 250
 const STARTING_GAP_MAX_MS = 2000
 /** Checks that run at one time; others wait, so that a thousand tasks do not stop the host. */
 export const CHECKS_AT_ONCE = 16
+/** A check that takes longer is taken to be waiting for something, and no longer counts as running. */
+export const SLOW_CHECK_MS = 1000
 
 type Watched = {
   readonly spec: HealthCheck
@@ -31,6 +34,8 @@ type Watched = {
   /** Until it has been healthy, a failure before this time does not count. */
   countsAtMs: number
   gapMs: number
+  /** Its last check took longer than SLOW_CHECK_MS. */
+  isSlow: boolean
   /** Those who wait for one of the states. */
   awaited: { statuses: readonly HealthStatus[]; tell: (status: HealthStatus | null) => void }[]
 }
@@ -39,8 +44,9 @@ export class HealthMonitor {
   readonly #clock: Clock
   readonly #makeAlarm: () => Alarm
   readonly #watched = new Map<string, Watched>()
-  readonly #queue: (() => void)[] = []
-  #running = 0
+  readonly #turns = new Turns(CHECKS_AT_ONCE)
+  /** Slow checks queue apart, so that any number of them delays no other. */
+  readonly #slowTurns = new Turns(CHECKS_AT_ONCE)
 
   constructor(clock: Clock, makeAlarm = makeSystemAlarm) {
     this.#clock = clock
@@ -51,7 +57,7 @@ export class HealthMonitor {
   watch(id: string, spec: HealthCheck, check: () => Promise<Verdict>): void {
     this.end(id)
     const one: Watched = {
-      spec, check, alarm: this.#makeAlarm(), awaited: [], gapMs: STARTING_GAP_MS,
+      spec, check, alarm: this.#makeAlarm(), awaited: [], gapMs: STARTING_GAP_MS, isSlow: false,
       health: { status: 'starting', failures: 0, output: '' },
       countsAtMs: this.#clock.nowMs() + Math.max(spec.startPeriodMs, spec.intervalMs),
     }
@@ -86,23 +92,34 @@ export class HealthMonitor {
 
   #next(id: string, one: Watched): void {
     const isStarting = one.health.status === 'starting'
-    one.alarm.set(isStarting ? Math.min(one.gapMs, one.spec.intervalMs) : one.spec.intervalMs,
-      () => void this.#look(id, one))
+    const gapMs = isStarting ? Math.min(one.gapMs, one.spec.intervalMs) : one.spec.intervalMs
+    this.#lookAt(this.#clock.nowMs() + gapMs, id, one)
     if (isStarting) one.gapMs = Math.min(STARTING_GAP_MAX_MS, one.gapMs * 2)
   }
 
+  /** An alarm rings early when it is set for more than a minute. */
+  #lookAt(dueMs: number, id: string, one: Watched): void {
+    one.alarm.set(dueMs - this.#clock.nowMs(), () => {
+      if (this.#clock.nowMs() < dueMs) this.#lookAt(dueMs, id, one)
+      else void (one.isSlow ? this.#slowTurns : this.#turns).run(() => this.#takeTurn(id, one))
+    })
+  }
+
+  /** Settles when the check has ended, or has turned out to be slow. */
+  async #takeTurn(id: string, one: Watched): Promise<void> {
+    if (this.#watched.get(id) !== one) return
+    const slow = this.#makeAlarm()
+    one.isSlow = false
+    await Promise.race([this.#look(id, one), new Promise<void>(resolve => slow.set(SLOW_CHECK_MS, () => {
+      one.isSlow = true
+      resolve()
+    }))])
+    slow.clear()
+  }
+
   async #look(id: string, one: Watched): Promise<void> {
-    if (this.#running >= CHECKS_AT_ONCE) await new Promise<void>(go => this.#queue.push(go))
-    else this.#running += 1
-    let verdict: Verdict | null = null
-    try {
-      if (this.#watched.get(id) === one) verdict = await one.check()
-    } finally {
-      const go = this.#queue.shift()
-      if (go === undefined) this.#running -= 1
-      else go()
-    }
-    if (verdict === null || this.#watched.get(id) !== one) return
+    const verdict = await one.check()
+    if (this.#watched.get(id) !== one) return
     this.#judge(one, verdict)
     this.#next(id, one)
   }
