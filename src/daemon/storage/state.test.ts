@@ -3,8 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { damagedStates } from './damaged-states.ts'
 import { releaseFolder } from './release.test-kit.ts'
-import { emptyState, loadState, saveState } from './state.ts'
+import { checkTaskRecord, emptyState, loadState, saveState } from './state.ts'
 
 /** A task as version 0.1.0 wrote it. */
 const OLD_TASK = {
@@ -67,4 +68,44 @@ test('a damaged file is named, and left as it is', t => inFolder(at => {
   writeFileSync(join(at, 'state.json'), '{"format":1,"tasks":[{}]}')
   t.throws(() => loadState(at), { code: 'TM_CONFIG', message: /is damaged .*networks: / })
   t.is(readFileSync(join(at, 'state.json'), 'utf8'), '{"format":1,"tasks":[{}]}')
+}))
+
+const writeTasks = (at: string, ...tasks: unknown[]): void =>
+  writeFileSync(join(at, 'state.json'), JSON.stringify({ ...emptyState(), tasks }))
+
+test('a health check that an older release took from an image is loaded', t => inFolder(at => {
+  const health = { command: ['x'.repeat(5000)], tcpPort: null, intervalMs: 100, timeoutMs: -1, retries: -1, startPeriodMs: -1 }
+  writeTasks(at, { ...OLD_TASK, health })
+  t.deepEqual(loadState(at).tasks[0]?.health, health)
+  t.deepEqual(damagedStates(at), [])
+}))
+
+test('an invalid record is skipped, logged and kept, and the others are loaded', t => inFolder(at => {
+  const text = JSON.stringify({ ...emptyState(), networks: [null], wayOut: 5,
+    tasks: [{ ...OLD_TASK, name: 'bad', pid: 'seven' }, OLD_TASK] })
+  writeFileSync(join(at, 'state.json'), text)
+  const logged: { record: string; reason: string; keptIn: string }[] = []
+  loadState(at)
+  const state = loadState(at, { error: (facts: unknown) => void logged.push(facts as never) })
+  t.deepEqual([state.tasks.map(({ name }) => name), state.networks, state.wayOut], [['web'], [], null])
+  t.deepEqual(logged.map(({ record }) => record), ['networks', 'tasks "bad"', 'wayOut'])
+  t.regex(logged[1]!.reason, /^pid: /)
+  saveState(at, state)
+  t.deepEqual(damagedStates(at), [logged[1]!.keptIn])
+  t.is(readFileSync(logged[1]!.keptIn, 'utf8'), text)
+}))
+
+test('a state that could not be loaded is not saved', t => inFolder(at => {
+  writeTasks(at, OLD_TASK)
+  const state = loadState(at)
+  saveState(at, state)
+  const task = state.tasks[0]!
+  task.stopGraceMs = Number.NaN
+  t.throws(() => saveState(at, state), { message: /tasks "web" is invalid \(stopGraceMs: / })
+  t.throws(() => checkTaskRecord(task), { code: 'TM_USAGE', message: /task "web" cannot be saved: stopGraceMs: / })
+  task.stopGraceMs = 1
+  t.throws(() => saveState(at, { ...state, nextPortId: 0.5 }), { message: /nextPortId: / })
+  task.env = ['x'.repeat(64 << 20)]
+  t.throws(() => saveState(at, state), { code: 'TM_LIMIT' })
+  t.like(loadState(at).tasks[0], { stopGraceMs: 10_000, env: ['A=b'] })
 }))

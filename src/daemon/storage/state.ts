@@ -4,13 +4,15 @@ import { readFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-files.ts'
-import { ConfigError } from '../../base/errors.ts'
+import { ConfigError, LimitError, UsageError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import { errnoName, storageText, unwritable } from '../../base/storage-error.ts'
 import { taskResources } from '../../cluster/services/resources.ts'
 import { placedFile } from '../../cluster/secrets/rows.ts'
 import { taskMount } from '../../cluster/services/mounts.ts'
 import { healthCheck } from '../../cluster/services/rows.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
+import { keepDamagedState } from './damaged-states.ts'
 
 const FILE = 'state.json'
 const FORMAT = 1
@@ -106,6 +108,11 @@ const handedOver = z.object({
   isReserved: z.boolean(),
 })
 
+/** Wider than the check of a service: an image may have a longer command, and older releases saved any number. */
+const taskHealth = healthCheck.extend({
+  command: z.array(z.string()), timeoutMs: z.number(), retries: z.number(), startPeriodMs: z.number(),
+})
+
 const task = z.object({
   id: z.string(),
   name: z.string(),
@@ -142,7 +149,7 @@ const task = z.object({
   /** By which it is asked to end; its number. */
   stopSignal: z.int().default(constants.signals.SIGTERM),
   /** null: it is well while its process lives. */
-  health: healthCheck.nullable().default(null),
+  health: taskHealth.nullable().default(null),
   /** null: it may use what the host has. */
   resources: taskResources.nullable().default(null),
   /** The kernel has ended it, or one of its processes, for it had used up its memory. */
@@ -206,6 +213,11 @@ const file = z.object({
   lastCluster: lastCluster.nullable().default(null),
 })
 
+/** The lists of records. Each record is checked by itself. */
+const LISTS = { networks: network, vteps: vtep, tasks: task } as const
+const anyList = z.array(z.unknown())
+const outline = file.extend({ networks: anyList, vteps: anyList, tasks: anyList })
+
 export type NetworkRecord = z.output<typeof network>
 export type VtepRecord = z.output<typeof vtep>
 export type EndpointRecord = z.output<typeof endpoint>
@@ -226,10 +238,11 @@ export function emptyState(): State {
 export const statePath = (directory: string): string => `${directory}/${FILE}`
 
 /**
- * The state in `directory`, empty when there is none yet.
- * @throws ConfigError when the file cannot be understood: it is left as it is, for a person to see
+ * The state in `directory`, empty when there is none yet. A record that cannot be read is left out and logged, and
+ * the file that has it is kept: damaged-states.ts.
+ * @throws ConfigError when the file as a whole cannot be understood: it is left as it is, for a person to see
  */
-export function loadState(directory: string): State {
+export function loadState(directory: string, log?: Pick<Log, 'error'>): State {
   const path = statePath(directory)
   let text: string
   try {
@@ -244,23 +257,89 @@ export function loadState(directory: string): State {
     throw new ConfigError(`${path} is too large; ${hint}`, { path })
   }
   try {
-    return file.parse(JSON.parse(text))
+    const { skipped, state } = readRecords(JSON.parse(text))
+    const keptIn = skipped.length === 0 ? null : keepDamagedState(directory, path, text)
+    for (const one of skipped) log?.error({ ...one, keptIn }, 'a record of the state file is invalid and was skipped')
+    return state
   } catch (error) {
-    const what = error instanceof z.ZodError
-      ? error.issues.slice(0, 3).map(i => `${i.path.join('.')}: ${i.message}`).join('; ')
-      : String(error)
+    const what = error instanceof z.ZodError ? issuesOf(error) : String(error)
     throw new ConfigError(`${path} is damaged (${what}); ${hint}`, { path }, error)
   }
 }
 
+type Skipped = Readonly<{ record: string; reason: string }>
+
+function readRecords(json: unknown): { state: State; skipped: Skipped[] } {
+  const skipped: Skipped[] = []
+  const valid = <T>(key: string, shape: z.ZodType<T>, record: unknown): T[] => {
+    const result = shape.safeParse(record)
+    if (result.success) return [result.data]
+    skipped.push({ record: labelOf(key, record), reason: issuesOf(result.error) })
+    return []
+  }
+  const single = z.unknown().optional()
+  const found = outline.extend({ wayOut: single, lastCluster: single }).parse(json)
+  return { skipped, state: {
+    ...found,
+    networks: found.networks.flatMap(record => valid('networks', network, record)),
+    vteps: found.vteps.flatMap(record => valid('vteps', vtep, record)),
+    tasks: found.tasks.flatMap(record => valid('tasks', task, record)),
+    wayOut: valid('wayOut', file.shape.wayOut, found.wayOut)[0] ?? null,
+    lastCluster: valid('lastCluster', file.shape.lastCluster, found.lastCluster)[0] ?? null,
+  } }
+}
+
+/** 'tasks "web"' */
+function labelOf(key: string, record: unknown): string {
+  const name = z.object({ name: z.string() }).safeParse(record).data?.name
+  return name === undefined ? key : `${key} "${name}"`
+}
+
+function issuesOf({ issues }: z.ZodError): string {
+  return issues.slice(0, 3).map(({ message, path }) => `${path.join('.')}: ${message}`).join('; ')
+}
+
+/** @throws UsageError the record of a new task could not be loaded again */
+export function checkTaskRecord(record: TaskRecord): void {
+  const { error } = task.safeParse(record)
+  if (error === undefined) return
+  throw new UsageError(`task "${record.name}" cannot be saved: ${issuesOf(error)}; correct that value in its `
+    + 'options or its image', { task: record.name })
+}
+
+/** The text with which a record was last found valid. Most saves change one record of many. */
+const validTexts = new WeakMap<object, string>()
+
+/** @throws ConfigError or LimitError when loadState() would not read all of it */
+function textOf(state: State): string {
+  const check = (key: string, shape: z.ZodType, record: object): void => {
+    const text = JSON.stringify(record)
+    if (validTexts.get(record) === text) return
+    const { error } = shape.safeParse(JSON.parse(text))
+    if (error !== undefined) {
+      throw new ConfigError(`the state is not saved, because ${labelOf(key, record)} is invalid `
+        + `(${issuesOf(error)}); remove it`)
+    }
+    validTexts.set(record, text)
+  }
+  for (const [key, shape] of Object.entries(LISTS)) {
+    for (const record of state[key as keyof typeof LISTS]) check(key, shape, record)
+  }
+  check('a setting', outline, { ...state, networks: [], vteps: [], tasks: [] })
+  const text = JSON.stringify(state)
+  if (text.length <= STATE_OCTETS_MAX) return text
+  throw new LimitError(`the state of this node would exceed ${STATE_OCTETS_MAX} bytes; remove tasks with: tapmesh rm`)
+}
+
 /**
  * Replace the state file: whole and on disk when this returns, or the old one is still there.
- * @throws StorageError the disk refuses
+ * @throws StorageError the disk refuses; ConfigError or LimitError it could not be loaded again
  */
 export function saveState(directory: string, state: State): void {
+  const text = textOf(state)
   try {
     makeDirectory(directory, 0o700)
-    replaceFile(directory, { name: FILE, text: JSON.stringify(state), mode: 0o600 })
+    replaceFile(directory, { name: FILE, text, mode: 0o600 })
   } catch (error) {
     throw unwritable(statePath(directory), error)
   }
