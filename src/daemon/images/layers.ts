@@ -1,6 +1,9 @@
 // What a task writes upon its image: a folder for each, the upper one of an overlay that its shim mounts in
 // the mount namespace of the task (files.ts). So nothing is mounted on the host, and it goes with the task.
-import { chmodSync, chownSync, readdirSync, renameSync, statSync } from 'node:fs'
+import {
+  chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, statSync, symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { errnoName } from '../../base/storage-error.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
@@ -20,13 +23,30 @@ export function layerOf(state: string, task: string): string {
 /** Where the task's whole file system is mounted, as it sees it. */
 export const rootIn = (layer: string): string => `${layer}/root`
 
-/** @returns the line of fstab(5) that mounts it upon `image` */
+/** @returns the line of fstab(5) that mounts it upon `image`. Device files of the image cannot be opened. */
 export function prepareLayer(layer: string, image: string): string {
-  for (const part of ['upper', 'work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
-  const { gid, mode, uid } = statSync(image)
-  chownSync(`${layer}/upper`, uid, gid)
-  chmodSync(`${layer}/upper`, mode & 0o7777)
-  return `overlay ${rootIn(layer)} overlay lowerdir=${image},upperdir=${layer}/upper,workdir=${layer}/work 0 0\n`
+  const upper = `${layer}/upper`
+  for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
+  makeLike(upper, statSync(image))
+  addDockerFiles(upper, image)
+  return `overlay ${rootIn(layer)} overlay nodev,lowerdir=${image},upperdir=${upper},workdir=${layer}/work 0 0\n`
+}
+
+/** Programs recognize a container by /.dockerenv, and older ones read their mounts from /etc/mtab. */
+function addDockerFiles(upper: string, image: string): void {
+  const find = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false })
+  writeFileSync(`${upper}/.dockerenv`, '')
+  const etc = find(`${image}/etc`)
+  // A directory in the upper layer would hide an /etc that is a link.
+  if (etc?.isDirectory() === false || (find(`${image}/etc/mtab`) ?? find(`${upper}/etc/mtab`)) !== undefined) return
+  makeLike(`${upper}/etc`, etc ?? { uid: 0, gid: 0, mode: 0o755 })
+  symlinkSync('/proc/mounts', `${upper}/etc/mtab`)
+}
+
+function makeLike(directory: string, { gid, mode, uid }: Pick<Stats, 'gid' | 'mode' | 'uid'>): void {
+  makeDirectory(directory, 0o755)
+  chownSync(directory, uid, gid)
+  chmodSync(directory, mode & 0o7777)
 }
 
 /** Its name is gone when this returns; its files go then, as many as there may be. */
@@ -51,7 +71,8 @@ export async function sweepLayers(state: string, tasks: ReadonlySet<string>): Pr
   }
   for (const name of names) {
     if (name.startsWith(GONE)) await clear(`${layersFolder(state)}/${name}`)
-    else if (!tasks.has(name)) await removeLayer(state, name)
+    // A task whose record was lost still has its directory, and may still run.
+    else if (!tasks.has(name) && !existsSync(`${state}/tasks/${name}`)) await removeLayer(state, name)
   }
 }
 

@@ -10,6 +10,7 @@ import {
   settingsOf, writeSettings,
 } from '../../kernel/process/cgroup-limits.ts'
 import type { TaskRecord } from '../storage/state.ts'
+import type { TaskGroup } from './cgroup-view.ts'
 
 /** What holds for all tasks of this host together is said of this slice. */
 const TASKS_SLICE = 'tapmesh.slice'
@@ -43,6 +44,13 @@ export class TaskCgroups {
     }))]
   }
 
+  /** All groups of a task. */
+  groupsOf(task: Task): TaskGroup[] {
+    const own = this.pathOf(task)
+    return [...own === null ? [] : [own], ...this.limitingOf(task)]
+      .map(path => ({ path, hierarchy: path.slice(0, -`/${TASKS_PATH}/${task.id}`.length) }))
+  }
+
   /**
    * Make the groups of a task that has limits, and write those down, before anybody is in them.
    * @throws AbsentError this host cannot keep one of them
@@ -74,8 +82,7 @@ export class TaskCgroups {
 
   /** They are empty. */
   remove(task: Task): void {
-    const own = this.pathOf(task)
-    for (const path of [...own === null ? [] : [own], ...this.limitingOf(task)]) removeCgroup(path)
+    for (const { path } of this.groupsOf(task)) removeCgroup(path)
   }
 
   /** Tasks of a daemon that had no unit for them are brought into it. */

@@ -1,14 +1,16 @@
 // The files that a task has of its own in /etc: who answers names, its host name, and who it is
 // itself. They stand in the task's folder and are mounted upon those of the host, in the task's
 // mount namespace only. So they are written in place: a new file would not be seen.
-import { chmodSync, existsSync, readFileSync } from 'node:fs'
-import { overwriteFile } from '../../base/atomic-files.ts'
+import { existsSync, readFileSync } from 'node:fs'
 import { makeDirectory } from '../../kernel/directory.ts'
 import type { Core } from '../core.ts'
 import { HOST_RESOLV_CONF, renderResolvConf } from '../dns/resolv-conf.ts'
 import { chosenOf } from '../egress/outside.ts'
 import { layerOf, prepareLayer } from '../images/layers.ts'
 import type { NetworkRecord, TaskRecord } from '../storage/state.ts'
+import { prepareCgroupView } from './cgroup-view.ts'
+import { TaskCgroups } from './cgroups.ts'
+import { writeGenerated } from './generated-files.ts'
 import { inOrder, mountAbove, type OwnMount, ownMount, ownMounts } from './own-mounts.ts'
 import { type Covering, HOST_ROOT, inRoot, withoutLinks } from './rootfs.ts'
 import { hostnameOf } from './view.ts'
@@ -31,24 +33,35 @@ export const TASK_FILES = {
   'hostname': '/etc/hostname',
 } as const
 
-/** Write what differs: addresses may have changed, and the host's files. */
+/** Write the files whose generated text has changed: addresses may change, and so may the host's files. */
 export function writeTaskFiles(core: Core, task: TaskRecord): void {
   const directory = taskDirectory(core, task)
   makeDirectory(directory, 0o700)
   const hostname = hostnameOf(task)
-  const addresses = namedAddresses(task, core.state.networks)
-  setFile(`${directory}/resolv.conf`, renderResolvConf(textOf(HOST_RESOLV_CONF)))
-  setFile(`${directory}/hosts`, renderHosts(hostname, addresses))
-  setFile(`${directory}/hostname`, `${hostname}\n`)
-  if (task.runtime === 'crun') {
-    const layer = task.image === null ? ''
-      : prepareLayer(layerOf(core.config.paths.state, task.id), task.rootfs!)
-    return setFile(`${directory}/fstab`, CRUN_FSTAB + layer)
-  }
+  writeGenerated(directory, {
+    'resolv.conf': renderResolvConf(textOf(HOST_RESOLV_CONF)),
+    'hosts': renderHosts(hostname, namedAddresses(task, core.state.networks)),
+    'hostname': `${hostname}\n`,
+    ...task.runtime === 'crun' ? containerFiles(core, task, directory) : plainFiles(core, task, directory),
+  })
+}
+
+function plainFiles(core: Core, task: TaskRecord, directory: string): Record<string, string> {
   makeDirectory(`${directory}/${NO_NAME_CACHE}`, 0o755)
-  setFile(`${directory}/nsswitch.conf`, renderNsswitch(textOf(HOST_NSSWITCH)))
   const mounts = ownMounts(core, task, directory)
-  setFile(`${directory}/fstab`, renderFstab(directory, target => canCover(HOST_ROOT, target, mounts)))
+  return {
+    'nsswitch.conf': renderNsswitch(textOf(HOST_NSSWITCH)),
+    'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts)),
+  }
+}
+
+/** Only before the container starts: after that its layer is mounted, and belongs to it. */
+function containerFiles(core: Core, task: TaskRecord, directory: string): Record<string, string> {
+  if (task.state !== 'created') return {}
+  const groups = prepareCgroupView(directory, new TaskCgroups(core.log).groupsOf(task))
+    .map(({ source, target }) => `${escaped(source)} ${escaped(target)} none bind,ro,nosuid,nodev,noexec 0 0\n`)
+  const layer = task.image === null ? '' : prepareLayer(layerOf(core.config.paths.state, task.id), task.rootfs!)
+  return { fstab: groups.join('') + CRUN_FSTAB + layer }
 }
 
 /**
@@ -144,10 +157,4 @@ function textOf(path: string): string {
   } catch {
     return ''
   }
-}
-
-function setFile(path: string, text: string): void {
-  if (textOf(path) === text) return
-  overwriteFile(path, text, 0o644)
-  chmodSync(path, 0o644) // also readers who are not root, whatever our umask is
 }

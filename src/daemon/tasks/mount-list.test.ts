@@ -7,7 +7,7 @@ import { withRootfs } from './rootfs.test-kit.ts'
 const dataOf = (name: string) => `/tmp/${name}`
 
 test('outer ones first, and what is read-only is sealed when all is there', t => withRootfs({
-  "it's here/file": 'text', 'target/file': '', 'link': { link: 'target' },
+  "it's here/file": 'text', 'target/file': '', 'target/own/file': '', 'link': { link: 'target' },
 }, root => {
   const mounts = inOrder('/', [
     { type: 'bind', source: `${root}/it's here`, target: `${root}/target/own/below`, readOnly: true } as const,
@@ -25,5 +25,16 @@ test('outer ones first, and what is read-only is sealed when all is there', t =>
     `seal ${root}/target/own/below`,
     `seal / /proc /dev ${root}/target/own ${root}/target/file`,
     '',
+  ])
+}))
+
+test('a directory that lacks a mount point is mirrored once, before anything is mounted', t => withRootfs({
+  'a/file': '',
+}, root => {
+  const mounts = inOrder('/', [`${root}/a/b/c`, `${root}/a/d`, `${root}/e`]
+    .map(target => ownMount({ type: 'tmpfs', target }, dataOf)))
+  t.deepEqual(renderMountList(mounts, false).split('\n').filter(line => /^(?:mirror|make_)/.test(line)), [
+    `mirror ${root}`, `mirror ${root}/a`,
+    `make_folder ${root}/e`, `make_folder ${root}/a/d`, `make_folder ${root}/a/b/c`,
   ])
 }))

@@ -2,7 +2,7 @@
 // its shim has made before the command begins.
 import { realpathSync } from 'node:fs'
 import { isBelow } from './rootfs.ts'
-import { isFile, mountAbove, type OwnMount } from './own-mounts.ts'
+import { isFile, mirroredFor, mountAbove, type OwnMount } from './own-mounts.ts'
 
 /** Devices, and what tells of the kernel: they stay as they are where all else can only be read. */
 const LEFT_OPEN = ['/proc', '/dev']
@@ -13,8 +13,10 @@ const LEFT_OPEN = ['/proc', '/dev']
  */
 export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean): string {
   const open = mounts.filter(mount => !mount.isReadonly).map(({ target }) => target)
+  const mirrored = new Set(mounts.flatMap(({ target }) => mirroredFor(target, mounts) ?? []))
   const calls = [
     ['open_host'],
+    ...[...mirrored].sort((a, b) => a.length - b.length).map(directory => ['mirror', directory]),
     ...mounts.flatMap(mount => [...makeCalls(mount, mounts), mountCall(mount)]),
     ['close_host'],
     ['mount_sysfs'],
@@ -27,12 +29,12 @@ export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean
 
 function mountCall({ options, propagation, source, target }: OwnMount): string[] {
   return source === null ? ['mount_memory', target, options.join(',')]
-    : ['mount_bind', realpathSync(source), target, propagation]
+    : ['mount_bind', realpathSync(source), target, propagation, ...options.length === 0 ? [] : [options.join(',')]]
 }
 
-/** On the host nothing is made: there it was looked for before. */
+/** Mount points are created only in the task's own mounts and mirrors, never on the host. */
 function makeCalls({ source, target }: OwnMount, mounts: readonly OwnMount[]): string[][] {
-  if (mountAbove(target, mounts)?.takesFolders !== true) return []
+  if (mountAbove(target, mounts)?.takesFolders !== true && mirroredFor(target, mounts) === null) return []
   return [[isFile(source) ? 'make_file' : 'make_folder', target]]
 }
 

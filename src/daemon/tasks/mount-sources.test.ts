@@ -37,7 +37,9 @@ test('what is not there, or of another kind, is named with its node', async t =>
   await refused([{ type: 'bind', source: `${at}/none`, target }], /source path does not exist on node1: .*\/none$/)
   await refused([{ type: 'bind', source: `${at}/file`, target }], /file is a file, and .*target is none/)
   await refused([{ type: 'tmpfs', target: `${at}/file` }], /a tmpfs is a folder, and .*file is none/)
-  await refused([{ type: 'tmpfs', target: `${at}/none` }], /no folder .*\/none on node1 to mount upon/)
+  await refused([{ type: 'tmpfs', target: `${at}/file/none` }], /no folder .*\/none on node1 to mount upon/)
+  await refused([{ type: 'tmpfs', target: '/dev/none' }], /no folder \/dev\/none on node1 to mount upon/)
+  await t.notThrowsAsync(start([{ type: 'tmpfs', target: `${at}/none` }]))
   await refused([{ type: 'volume', source: 'a/b', target }], /no name of a volume/)
   await refused([{ type: 'bind', source: `${at}/folder`, target }, { type: 'tmpfs', target: `${target}/none` }],
     /no folder .*target\/none/)

@@ -1,6 +1,6 @@
 // Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
 // take in what the task's file system has there; that may take long, so it is done beforehand.
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, opendirSync, statSync } from 'node:fs'
 import { UsageError } from '../../base/errors.ts'
 import { makeTaskId } from '../../base/ids.ts'
 import { StorageError } from '../../base/storage-error.ts'
@@ -8,11 +8,13 @@ import type { TaskMount } from '../../cluster/services/mounts.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import type { TaskSpec } from '../views.ts'
 import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
-import { inOrder, isFile, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
-import { HOST_ROOT, inRoot, isBelow, withoutLinks } from './rootfs.ts'
+import { inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
+import { HOST_ROOT, inRoot, isBelow, isDirectory, withoutLinks } from './rootfs.ts'
 
 /** Of a plain command; the second is a place to work in while its mounts are made (task-mounts.sh). */
 const KERNEL_FOLDERS = ['/proc', '/sys']
+/** Each entry of a mirrored directory is one mount: task-mounts.sh. */
+const MIRRORED_ENTRIES_MAX = 1024
 /** As Docker makes a source that is missing. */
 const SOURCE_MODE = 0o755
 
@@ -76,11 +78,25 @@ function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string,
   const found = at === null ? undefined : statSync(at, { throwIfNoEntry: false })
   if (found === undefined) {
     if (root !== HOST_ROOT || mountAbove(target, mounts)?.takesFolders === true) return
+    const mirrored = mirroredFor(target, mounts)
+    if (mirrored !== null && canMirror(mirrored)) return
     throw new UsageError(`invalid mount: there is no ${kind} ${target} on ${node} to mount upon; make it, choose `
       + 'another target, or mount a volume or tmpfs above it', { target })
   }
   if (found.isDirectory() === (kind === 'folder')) return
   throw new UsageError(`invalid mount: ${source ?? 'a tmpfs'} is a ${kind}, and ${target} is none`, { target })
+}
+
+/** Not /dev: terminals cannot be opened through a bind mount of /dev/ptmx. */
+function canMirror(directory: string): boolean {
+  if (directory === '/dev' || !isDirectory(directory)) return false
+  const entries = opendirSync(directory)
+  try {
+    for (let count = 0; count <= MIRRORED_ENTRIES_MAX; count += 1) if (entries.readSync() === null) return true
+    return false
+  } finally {
+    entries.closeSync()
+  }
 }
 
 /**

@@ -19,7 +19,7 @@ const configOf = (change: Partial<OciTask>) => ociConfig({ ...task, ...change })
 test('the network namespace is ours, the others are new', t => {
   t.deepEqual(configOf({}).linux.namespaces, [
     { type: 'network', path: '/run/netns/tm-web' }, { type: 'pid' }, { type: 'ipc' },
-    { type: 'uts' }, { type: 'mount' },
+    { type: 'uts' }, { type: 'mount' }, { type: 'cgroup' },
   ])
 })
 

@@ -5,9 +5,10 @@ import type { Ulimit } from '../../cluster/services/resources.ts'
 import { hasMountsBelow } from '../../kernel/namespace/mountpoints.ts'
 import type { WindowSize } from '../../kernel/process/terminal.ts'
 import { hostFilter } from '../images/seccomp.ts'
+import { CGROUP_MOUNT, cgroupViewIn } from './cgroup-view.ts'
 import { canCover, TASK_FILES } from './files.ts'
 import { depthOf, type OwnMount } from './own-mounts.ts'
-import { HOST_ROOT } from './rootfs.ts'
+import { HOST_ROOT, isBelow } from './rootfs.ts'
 import type { TaskUser } from './user.ts'
 
 /** Of the specification whose shapes stand here. */
@@ -113,7 +114,7 @@ export function ociConfig(task: OciTask): Record<string, unknown> {
     linux: {
       namespaces: [
         { type: 'network', path: task.netns },
-        ...['pid', 'ipc', 'uts', 'mount'].map(type => ({ type })),
+        ...['pid', 'ipc', 'uts', 'mount', 'cgroup'].map(type => ({ type })),
       ],
       maskedPaths: MASKED_PATHS,
       readonlyPaths: READONLY_PATHS,
@@ -131,7 +132,11 @@ function rlimitOf({ name, soft, hard }: Ulimit) {
 function mountsOf(task: OciTask): Mount[] {
   const own = task.mounts.map(ownMount)
   const all = KERNEL_MOUNTS.filter(({ destination }) => !own.some(one => one.destination === destination))
-  return [...all, ...[...fileMounts(task), ...own]
+  const cgroups = own.some(({ destination }) => isBelow(CGROUP_MOUNT, destination)) ? [] : [{
+    destination: CGROUP_MOUNT, type: 'bind', source: cgroupViewIn(task.directory),
+    options: ['rbind', 'rprivate', 'ro', ...NO_PROGRAMS],
+  }]
+  return [...all, ...cgroups, ...[...fileMounts(task), ...own]
     .sort((a, b) => depthOf(a.destination) - depthOf(b.destination))]
 }
 
@@ -147,7 +152,7 @@ function ownMount({ isReadonly, options, propagation, source, target }: OwnMount
   if (source === null) return { destination: target, type: 'tmpfs', source: 'tmpfs', options }
   // "ro" alone leaves what is mounted below as it is. Older runtimes do not know "rro", and then refuse.
   const access = !isReadonly ? [] : hasMountsBelow(source) ? ['rro'] : ['ro']
-  return { destination: target, type: 'bind', source, options: ['rbind', propagation, ...access] }
+  return { destination: target, type: 'bind', source, options: ['rbind', propagation, ...options, ...access] }
 }
 
 function mount(destination: string, type: string, options: readonly string[]): Mount {

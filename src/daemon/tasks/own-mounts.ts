@@ -1,7 +1,8 @@
 // What is mounted in the mount namespace of a task besides its files in /etc (files.ts). Whoever has
 // something for a task to see adds it in ownMounts(); plain commands get it by mount-list.ts, those
 // with a root file system by oci-config.ts.
-import { statSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type { TaskMount } from '../../cluster/services/mounts.ts'
 import type { Core } from '../core.ts'
 import type { TaskRecord } from '../storage/state.ts'
@@ -17,7 +18,7 @@ export type OwnMount = Covering & Readonly<{
   isReadonly: boolean
   /** Folders to mount upon may be made in it: it is nobody else's. */
   takesFolders: boolean
-  /** Of memory, as mount(8) has them: "size=1024". */
+  /** As mount(8) has them: "size=1024", "nodev". */
   options: readonly string[]
   propagation: NonNullable<TaskMount['propagation']>
 }>
@@ -32,8 +33,10 @@ export function ownMounts({ config }: Pick<Core, 'config'>, { contents, mounts, 
   directory: string): OwnMount[] {
   return inOrder(rootfs ?? HOST_ROOT, [
     ...mounts.map(mount => ownMount(mount, name => volumeData(config.paths.state, name))),
-    ...secretMounts(directory, contents).map(({ source, target }) =>
-      ownMount({ type: 'bind', source, target, readOnly: true }, name => name)),
+    ...secretMounts(directory, contents).map(({ isExecutable, source, target }) => ({
+      ...ownMount({ type: 'bind', source, target, readOnly: true }, name => name),
+      options: isExecutable ? ['exec'] : [],
+    })),
   ])
 }
 
@@ -50,6 +53,17 @@ export function mountAbove<T extends Covering>(path: string, mounts: readonly T[
   return mounts.findLast(({ target }) => target !== path && isBelow(path, target))
 }
 
+/**
+ * For a target of a plain command that the host lacks, the deepest directory above it that the host has. The task
+ * gets a private copy of that directory, in which the mount point is created. null: no copy is needed.
+ */
+export function mirroredFor(target: string, mounts: readonly Covering[]): string | null {
+  if (mountAbove(target, mounts) !== undefined || existsSync(target)) return null
+  let directory = dirname(target)
+  while (!existsSync(directory)) directory = dirname(directory)
+  return directory
+}
+
 /** A file is mounted upon a file, all else upon a folder. */
 export function isFile(source: string | null): boolean {
   return source !== null && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false
@@ -62,7 +76,8 @@ export function ownMount(mount: TaskMount, dataOf: (volume: string) => string): 
     source: type === 'tmpfs' ? null : type === 'volume' ? dataOf(source) : source,
     target, isReadonly, propagation,
     takesFolders: type !== 'bind',
-    options: type === 'tmpfs' ? memoryOptions(mount) : [],
+    // A new volume gets the files of an image, which may include devices.
+    options: type === 'tmpfs' ? memoryOptions(mount) : type === 'volume' ? ['nodev'] : [],
   }
 }
 

@@ -11,7 +11,7 @@ import { listNetns } from '../../kernel/namespace/netns.ts'
 import type { Core } from '../core.ts'
 import type { WayOut } from '../egress/way-out.ts'
 import type { Networks } from '../networks/networks.ts'
-import type { EndpointRecord, PlugRecord, TaskRecord } from '../storage/state.ts'
+import { checkTaskRecord, type EndpointRecord, type PlugRecord, type TaskRecord } from '../storage/state.ts'
 import type { TaskSpec } from '../views.ts'
 import { netnsOf } from './endpoints.ts'
 import { crunWords, searchPathOf } from './processes.ts'
@@ -56,7 +56,7 @@ export function planTask(
   const resources = changeResources(undefined, spec.resources ?? {}) ?? null
   const health = healthOf(spec)
   const givenNetns = spec.netns === undefined ? null : findGivenNetns(core, spec.netns)
-  return {
+  const task: TaskRecord = {
     id, name, givenNetns,
     ...spec.isHandedOver === true ? { handedOver: { device: null, sandbox: null, isReserved: false } } : {},
     state: 'created', complete: false, error: null, pid: null, pidStart: null,
@@ -71,8 +71,10 @@ export function planTask(
       !mounts.some(mount => isBelow(target, mount.target)))) : [],
     mounts, readOnly: spec.readOnly === true, promiscuous: spec.promiscuous, remove: spec.remove,
     createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null,
-    ...planEndpoints(core, networks, wayOut, id, spec),
+    endpoints: [], wayOut: null,
   }
+  checkTaskRecord(task)
+  return { ...task, ...planEndpoints(core, networks, wayOut, id, spec) }
 }
 
 /**
@@ -109,7 +111,8 @@ function healthOf({ health, image, imageName = image, service }: TaskSpec): Heal
 }
 
 /** What a task is made of must be there: its file system, user, program, and who runs it. */
-function checkParts({ command, env, prepared, rootfs, runtime, unpacked, user, workdir = '/' }: TaskSpec): void {
+function checkParts(spec: TaskSpec): void {
+  const { command, contents, env, prepared, rootfs, runtime, unpacked, user, workdir = '/' } = spec
   if (rootfs !== undefined && !isDirectory(rootfs)) {
     throw new UsageError(`the root file system ${rootfs} is no directory; `
       + 'unpack an image into one', { rootfs })
@@ -121,7 +124,8 @@ function checkParts({ command, env, prepared, rootfs, runtime, unpacked, user, w
   const path = searchPathOf({ env, rootfs: rootfs ?? null })
   if (program === undefined) return
   // Images name folders that their layers do not have; runtimes make them.
-  resolveProgram(program, { root, workdir, path, mounts: prepared?.mounts ?? [], makesWorkdir: unpacked !== undefined })
+  resolveProgram(program, { root, workdir, path, mounts: prepared?.mounts ?? [], files: contents ?? [],
+    makesWorkdir: unpacked !== undefined })
 }
 
 /** What no process of this host can have. */

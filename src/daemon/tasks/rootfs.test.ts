@@ -73,3 +73,14 @@ test('through what a task has mounted', t => withRootfs({
   const at = { root: `${root}/box`, workdir: '/srv/data/tmp', path: '/data/bin', mounts }
   t.is(resolveProgram('app', at), '/data/bin/app')
 }))
+
+test('an executable secret or config is a program', t => withRootfs(TREE, root => {
+  const files = [{ target: '/bin/entry', mode: 0o555 }, { target: '/srv/app', mode: 0o444 }]
+  t.is(resolveProgram('/usr/bin/entry', { ...place(root), files }), '/usr/bin/entry')
+  t.is(resolveProgram('entry', { ...place(root), files }), '/bin/entry')
+  t.throws(() => resolveProgram('./app', { ...place(root), files }), { message: /not executable; add mode=0555/ })
+}))
+
+test('links that make a path very long are not followed to the end', t => {
+  withRootfs({ long: { link: `${'a/../'.repeat(800)}file` } }, root => t.is(inRoot(root, '/long'), null))
+})

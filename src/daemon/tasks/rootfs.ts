@@ -1,15 +1,19 @@
 // Paths as a task sees them: below the root of its file system, which is that of the host or an
 // unpacked one. Links of an unpacked one are followed inside it, never to the host's files.
-import { accessSync, constants, existsSync, lstatSync, readFileSync, readlinkSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, lstatSync, readlinkSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
 import { isSurelyImage } from '../../cluster/services/image-names.ts'
+import { readUntrusted } from './untrusted-files.ts'
 
 export const HOST_ROOT = '/'
 export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** As many links as the kernel follows: MAXSYMLINKS of linux/namei.h. */
 const LINKS_MAX = 40
 const FILE_OCTETS_MAX = 4 << 20
+/** An image chooses its links and its PATH, and they are resolved on the main thread. */
+const PATH_COMPONENTS_MAX = 256
+const SEARCHED_DIRECTORIES_MAX = 256
 
 /** `source`, a path of the host, lies upon `target`; null: something that the host does not see. */
 export type Covering = Readonly<{ source: string | null; target: string }>
@@ -37,11 +41,12 @@ export function isBelow(path: string, folder: string): boolean {
   return path === folder || path.startsWith(`${folder}/`)
 }
 
-/** `path` as a task with this root finds it without a link; "" is the root. null: it goes in circles. */
+/** `path` as a task with this root finds it without a link; "" is the root. null: it loops, or is too long. */
 export function withoutLinks(root: string, path: string, mounts: readonly Covering[] = []): string | null {
   let missing = path.split('/')
   let at: string[] = []
-  for (let links = 0; missing.length > 0;) {
+  for (let links = 0, components = 0; missing.length > 0; components += 1) {
+    if (components === PATH_COMPONENTS_MAX) return null
     const [name = '', ...rest] = missing
     missing = rest
     if (name === '' || name === '.') continue
@@ -66,7 +71,7 @@ const pathOf = (names: readonly string[]): string => names.map(name => `/${name}
 
 function linkAt(path: string | null): string | null {
   try {
-    return path === null ? null : lstatSync(path).isSymbolicLink() ? readlinkSync(path) : null
+    return path === null ? null : lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : null
   } catch {
     return null
   }
@@ -80,15 +85,10 @@ export function isDirectory(path: string | null): boolean {
   }
 }
 
-/** The lines of a file of the task's, none when it cannot be read. */
+/** The lines of a file of the task; none unless it is a readable regular file. */
 export function linesOf(root: string, path: string): string[] {
   const file = inRoot(root, path)
-  try {
-    if (file === null || statSync(file).size > FILE_OCTETS_MAX) return []
-    return readFileSync(file, 'utf8').split('\n')
-  } catch {
-    return []
-  }
+  return (file === null ? null : readUntrusted(file, FILE_OCTETS_MAX))?.match(/.+/g) ?? []
 }
 
 type Place = Readonly<{
@@ -98,6 +98,8 @@ type Place = Readonly<{
   /** Where programs are looked for, as in the variable PATH. */
   path: string
   mounts?: readonly Covering[]
+  /** Secrets and configs. They exist only inside the task. */
+  files?: readonly Readonly<{ target: string; mode: number }>[]
   /** A working directory that is missing is made when the task begins. */
   makesWorkdir?: boolean
 }>
@@ -107,18 +109,26 @@ type Place = Readonly<{
  * @throws UsageError when PATH has no such program, the file cannot be executed, or there is no
  *                    such working directory
  */
-export function resolveProgram(program: string, { root, workdir, path, mounts = [], makesWorkdir = false }: Place): string {
+export function resolveProgram(program: string,
+  { root, workdir, path, mounts = [], files = [], makesWorkdir = false }: Place): string {
   const inside = root === HOST_ROOT ? '' : ` in ${root}`
   const isMemory = mounts.some(({ source, target }) => source === null && target === workdir)
-  const isMade = isMemory || (makesWorkdir && !existsSync(inRoot(root, workdir, mounts) ?? HOST_ROOT))
+  const isMade = isMemory || files.some(({ target }) => isBelow(target, workdir))
+    || (makesWorkdir && !existsSync(inRoot(root, workdir, mounts) ?? HOST_ROOT))
   if (!isMade && !isDirectory(inRoot(root, workdir, mounts))) {
     throw new UsageError(`cannot run "${program}" in ${workdir}: `
       + `there is no such directory${inside}`, { workdir })
   }
-  const folders = program.includes('/') ? [''] : path.split(':')
+  const folders = program.includes('/') ? [''] : path.split(':', SEARCHED_DIRECTORIES_MAX)
+  const modes = new Map(files.map(({ mode, target }) => [withoutLinks(root, target, mounts) ?? target, mode]))
   for (const folder of folders) {
     const place = posix.resolve(workdir, folder, program)
-    if (isExecutable(inRoot(root, place, mounts))) return place
+    const mode = modes.size === 0 ? undefined : modes.get(withoutLinks(root, place, mounts) ?? place)
+    if (mode === undefined ? isExecutable(inRoot(root, place, mounts)) : isExecutableMode(mode)) return place
+    if (mode !== undefined && program.includes('/')) {
+      throw new UsageError(`cannot run "${program}": the secret or config is not executable; add mode=0555`,
+        { program })
+    }
   }
   const where = program.includes('/') ? 'there is no such executable file'
     : 'PATH has no such program'
@@ -127,6 +137,8 @@ export function resolveProgram(program: string, { root, workdir, path, mounts = 
 }
 
 export const IMAGE_HINT = 'an image is named without "--" before it, or by --image'
+
+export const isExecutableMode = (mode: number): boolean => (mode & 0o111) !== 0
 
 function isExecutable(path: string | null): boolean {
   try {

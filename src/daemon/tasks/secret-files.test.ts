@@ -18,9 +18,8 @@ const configAt = (target: string): PlacedFile => filesOf({ configs: [{ name: 'si
 test('all secrets in their folder are one mount, and each other file another', t => {
   const files = filesOf({ secrets: [{ name: 'a' }, { name: 'b', target: 'x/b' }, { name: 'c', target: '/etc/c' }],
     configs: [{ name: 'd' }] })
-  t.deepEqual(secretMounts('/t', files), [
-    { source: '/t/secrets/run', target: '/run/secrets' }, { source: '/t/secrets/2', target: '/etc/c' },
-    { source: '/t/secrets/3', target: '/d' },
+  t.deepEqual(secretMounts('/t', files).map(({ source, target }) => [source, target]), [
+    ['/t/secrets/run', '/run/secrets'], ['/t/secrets/2', '/etc/c'], ['/t/secrets/3', '/d'],
   ])
 })
 

@@ -10,6 +10,7 @@ import { type TarEntry, tarOf } from '../../base/tar.ts'
 import { type FilledFile, type PlacedFile, SECRETS_FOLDER } from '../../cluster/secrets/rows.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import type { TaskRecord } from '../storage/state.ts'
+import { isExecutableMode } from './rootfs.ts'
 
 /** In the folder of a task, what the tmpfs is mounted upon. */
 const FOLDER = 'secrets'
@@ -17,13 +18,15 @@ const FOLDER = 'secrets'
 const RUN = 'run'
 const FOLDER_MODE = 0o755
 
-type Mount = Readonly<{ source: string; target: string }>
+/** The tmpfs is mounted noexec; `isExecutable` lifts that for a mount that holds a program. */
+type Mount = Readonly<{ source: string; target: string; isExecutable: boolean }>
 
 /** What lies where; all that is in SECRETS_FOLDER comes as one. @param directory folder of the task */
 export function secretMounts(directory: string, files: readonly PlacedFile[]): Mount[] {
+  const hasProgram = files.some(file => isInFolder(file) && isExecutableMode(file.mode))
   const mounts = files.map((file, n) => isInFolder(file)
-    ? { source: `${directory}/${FOLDER}/${RUN}`, target: SECRETS_FOLDER }
-    : { source: `${directory}/${FOLDER}/${n}`, target: file.target })
+    ? { source: `${directory}/${FOLDER}/${RUN}`, target: SECRETS_FOLDER, isExecutable: hasProgram }
+    : { source: `${directory}/${FOLDER}/${n}`, target: file.target, isExecutable: isExecutableMode(file.mode) })
   return mounts.filter(({ target }, n) => mounts.findIndex(one => one.target === target) === n)
 }
 

@@ -6,6 +6,8 @@ set -e
 
 # Where the files of the host are meanwhile: a mount may hide the source of the next one.
 host=/sys
+# Where a mirror is put together.
+stage=$1/mirror
 
 open_host() { mount -n --rbind -- / "$host"; }
 close_host() { umount -n -l -- "$host"; }
@@ -17,10 +19,43 @@ mount_sysfs() { mount -n -t sysfs task /sys; }
 make_folder() { mkdir -p -- "$1"; }
 make_file() { [ -e "$1" ] || { mkdir -p -- "${1%/*}"; : >"$1"; }; }
 
-# mount_bind SOURCE TARGET PROPAGATION
+# mirror DIRECTORY: replace it by a tmpfs on which each of its entries is mounted. The task sees the same files,
+# and mount points can be created there without changing the host.
+mirror() {
+  from=$host${1%/}
+  mkdir -p -- "$stage"
+  mount -n -t tmpfs -o "nosuid,nodev,$(stat -c mode=%a,uid=%u,gid=%g -- "$from")" tmpfs "$stage"
+  for entry in "$from"/* "$from"/.[!.]* "$from"/..?*; do
+    [ "$entry" != "$host$host" ] || continue
+    # An entry may be removed meanwhile, and a pattern without a match stays as it is.
+    mirror_entry "$entry" "$stage/${entry##*/}" || [ ! -e "$entry" ] || exit 1
+  done
+  if [ "$1" != / ]; then
+    mount -n --move -- "$stage" "$1"
+    return
+  fi
+  mkdir -- "$stage$host"
+  mount -n --move -- "$host" "$stage$host"
+  # This also changes the root of the shim, and of whoever enters its mount namespace later.
+  cd -- "$stage"
+  PATH=$PATH:/usr/sbin:/sbin pivot_root . .
+  umount -n -l .
+  cd /
+}
+
+mirror_entry() {
+  if [ -L "$1" ]; then
+    cp -P -- "$1" "$2"
+  elif [ -e "$1" ]; then
+    if [ -d "$1" ]; then mkdir -- "$2"; else : >"$2"; fi && mount -n --rbind -- "$1" "$2"
+  fi
+}
+
+# mount_bind SOURCE TARGET PROPAGATION [OPTIONS]
 mount_bind() {
   mount -n --rbind -- "$host$1" "$2"
   mount -n "--make-$3" -- "$2"
+  [ -z "$4" ] || mount -n -o "remount,bind,$4" -- "$2"
 }
 
 # mount_memory TARGET OPTIONS
