@@ -23,7 +23,7 @@ export function layerOf(state: string, task: string): string {
 /** Where the task's whole file system is mounted, as it sees it. */
 export const rootIn = (layer: string): string => `${layer}/root`
 
-/** @returns the line of fstab(5) that mounts it upon `image`. Device files of the image cannot be opened. */
+/** @returns the line of fstab(5) that mounts it upon `image`. */
 export function prepareLayer(layer: string, image: string): string {
   const upper = `${layer}/upper`
   for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)

@@ -4,7 +4,8 @@ import { ociConfig, type OciTask } from './oci-config.ts'
 import type { OwnMount } from './own-mounts.ts'
 
 const task: OciTask = {
-  rootfs: '/srv/box', command: ['httpd', '-f'], env: ['A=b'], workdir: null, hostname: 'web',
+  rootfs: '/srv/box', root: '/srv/box', isFiltered: false,
+  command: ['httpd', '-f'], env: ['A=b'], workdir: null, hostname: 'web',
   user: { uid: 0, gid: 0, groups: [], home: '/root' }, netns: '/run/netns/tm-web',
   directory: '/var/lib/tapmesh/tasks/ab', ulimits: [], mounts: [], isReadonly: false, tty: false, window: undefined,
 }

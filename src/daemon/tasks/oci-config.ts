@@ -8,7 +8,7 @@ import { hostFilter } from '../images/seccomp.ts'
 import { CGROUP_MOUNT, cgroupViewIn } from './cgroup-view.ts'
 import { canCover, TASK_FILES } from './files.ts'
 import { depthOf, type OwnMount } from './own-mounts.ts'
-import { HOST_ROOT, isBelow } from './rootfs.ts'
+import { DEFAULT_PATH, HOST_ROOT, isBelow, resolveProgram } from './rootfs.ts'
 import type { TaskUser } from './user.ts'
 
 /** Of the specification whose shapes stand here. */
@@ -108,7 +108,7 @@ export function ociConfig(task: OciTask): Record<string, unknown> {
       noNewPrivileges: false,
       rlimits: task.ulimits.map(rlimitOf),
     },
-    root: { path: task.root, readonly: task.isReadonly },
+    ...rootOf(task),
     hostname: task.hostname,
     mounts: mountsOf(task),
     linux: {
@@ -121,6 +121,18 @@ export function ociConfig(task: OciTask): Record<string, unknown> {
       ...filter === null ? {} : { seccomp: filter },
     },
   }
+}
+
+/**
+ * The device files of an image must not work, because no control group refuses devices. crun clears "nodev" whenever
+ * it remounts the root, so a hook sets the flags after crun has made all mounts.
+ */
+function rootOf({ isReadonly, root, rootfs }: OciTask): Record<string, unknown> {
+  const isImage = root !== rootfs
+  if (!isImage) return { root: { path: root, readonly: isReadonly } }
+  const path = resolveProgram('mount', { root: HOST_ROOT, workdir: '/', path: process.env['PATH'] ?? DEFAULT_PATH })
+  const args = ['mount', '-n', '-o', `remount,bind,nodev,${isReadonly ? 'ro' : 'rw'}`, '--', root]
+  return { root: { path: root, readonly: false }, hooks: { createContainer: [{ path, args }] } }
 }
 
 function rlimitOf({ name, soft, hard }: Ulimit) {
