@@ -107,8 +107,8 @@ lab.test('links of a root file system lead nowhere else', async t => {
 })
 
 lab.test('on the host nothing is made to mount upon', async t => {
-  t.match(await run('--tmpfs', '/var/lib/srv/none', '--', 'true'),
-    { code: 2, stderr: /there is no folder \/var\/lib\/srv\/none on node1 to mount upon/ })
+  t.equal(await said(['--tmpfs', '/var/lib/srv/none'], 'ls /var/lib/srv/away; ls -d /var/lib/srv/none'),
+    'file\n/var/lib/srv/none')
   t.not((await lab.run(NODE, 'ls', '/var/lib/srv/none')).code, 0)
 })
 

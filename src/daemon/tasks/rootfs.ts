@@ -112,8 +112,9 @@ type Place = Readonly<{
 export function resolveProgram(program: string,
   { root, workdir, path, mounts = [], files = [], makesWorkdir = false }: Place): string {
   const inside = root === HOST_ROOT ? '' : ` in ${root}`
-  const isMemory = mounts.some(({ source, target }) => source === null && target === workdir)
-  const isMade = isMemory || files.some(({ target }) => isBelow(target, workdir))
+  // A tmpfs, or a volume that is not created yet.
+  const isMounted = mounts.some(({ source, target }) => target === workdir && (source === null || !existsSync(source)))
+  const isMade = isMounted || files.some(({ target }) => isBelow(target, workdir))
     || (makesWorkdir && !existsSync(inRoot(root, workdir, mounts) ?? HOST_ROOT))
   if (!isMade && !isDirectory(inRoot(root, workdir, mounts))) {
     throw new UsageError(`cannot run "${program}" in ${workdir}: `
