@@ -29,7 +29,7 @@ export type NamedService = Readonly<{
   scheduler: Scheduler
   /** Its virtual addresses by VNI. */
   vips: ReadonlyMap<number, string>
-  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target'>[]
+  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target' | 'hostIp'>[]
 }>
 
 export type Names = Readonly<{
@@ -122,10 +122,10 @@ export class NameBook {
     return this.#services.get(`${vni} ${address}`)
   }
 
-  /** The service that this port of every node leads to. */
-  published(protocol: string, port: number): NamedService | undefined {
+  /** The service that this port leads to at this address of a node. */
+  published(protocol: string, address: string, port: number): NamedService | undefined {
     return this.names.services.find(({ ports }) =>
-      ports.some(one => one.protocol === protocol && one.published === port))
+      ports.some(one => one.protocol === protocol && one.published === port && (one.hostIp ?? address) === address))
   }
 
   /** Name of the node whose tunnels begin there. */

@@ -74,7 +74,7 @@ function tellingOf({ packet, seen }: Step, parts: StoryParts): Telling {
   const virtual = book.service(seen.vni, packet.to)
   const isToHost = virtual === undefined && book.task(seen.vni, packet.to) === undefined
     && !packet.isGroup && packet.toPort > 0 && seen.hop !== 'from-tunnel'
-  const published = isToHost ? book.published(packet.protocol, packet.toPort) : undefined
+  const published = isToHost ? book.published(packet.protocol, packet.to, packet.toPort) : undefined
   return { parts, first: packet, vni: seen.vni, service: virtual ?? published,
     isPublished: published !== undefined }
 }

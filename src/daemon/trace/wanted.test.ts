@@ -86,3 +86,15 @@ test('what nothing has is named, with what there is', t => {
     { message: 'a has no address in this network; its networks: mynet' })
   t.throws(() => wanted({ protocol: 'icmp', port: 80 }), { message: /ICMP has no ports/ })
 })
+
+test('a port with a host address is published at that address only', t => {
+  const ports = [{ protocol: 'tcp', published: 8080, target: 80, hostIp: '192.168.56.11' }] as const
+  const book = new NameBook({ ...NAMES, services: [{ ...NAMES.services[0]!, ports }] })
+  for (const [address, isPublished] of [['192.168.56.11', true], ['192.168.56.12', false]] as const) {
+    const frame = syn('192.168.56.1', address, [4, 8080])
+    const fits = (words: Partial<Words>): boolean =>
+      wantedOf({ isDropped: false, ...words }, book).fits(packetOf(frame, frame.length), INGRESS)
+    t.deepEqual([fits({ to: 'web' }), fits({ port: 80 }), book.published('tcp', address, 8080) !== undefined],
+      [isPublished, isPublished, isPublished], address)
+  }
+})

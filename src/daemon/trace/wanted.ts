@@ -36,7 +36,7 @@ export type Wanted = Readonly<{
   text: string
 }>
 
-type HostPort = Readonly<{ protocol: 'tcp' | 'udp'; port: number }>
+type HostPort = Readonly<{ protocol: 'tcp' | 'udp'; port: number; hostIp: string | undefined }>
 
 /** Ends of a packet that one word means. */
 type Side = Readonly<{
@@ -60,7 +60,7 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
   // Filters see a packet as its sender wrote it, so a target port is found by the published ports that lead to it.
   const translated = (vni ?? VNI_INGRESS) !== VNI_INGRESS ? [] : names.services.flatMap(({ ports }) => ports)
     .filter(one => one.target === port && one.published !== port && (protocol ?? one.protocol) === one.protocol)
-    .map((one): HostPort => ({ protocol: one.protocol, port: one.published }))
+    .map((one): HostPort => ({ protocol: one.protocol, port: one.published, hostIp: one.hostIp }))
   const rest = { ...vni === undefined ? {} : { vni }, ...port === undefined ? {} : { port },
     ...protocol === undefined ? {} : { protocol: PROTOCOLS[protocol] } }
   const fitsPort = (packet: Packet, packetVni: number): boolean =>
@@ -82,8 +82,9 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
   }
 }
 
-function isFor(ports: readonly HostPort[], { protocol, toPort }: Packet, vni: number): boolean {
-  return vni === VNI_INGRESS && ports.some(one => one.protocol === protocol && one.port === toPort)
+function isFor(ports: readonly HostPort[], { protocol, to, toPort }: Packet, vni: number): boolean {
+  return vni === VNI_INGRESS
+    && ports.some(one => one.protocol === protocol && one.port === toPort && (one.hostIp ?? to) === to)
 }
 
 /** @throws NotFoundError */
@@ -114,8 +115,8 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
   }
   return {
     addresses: all, host: node,
-    published: services.flatMap(({ ports }) => ports.map(({ protocol, published }) =>
-      ({ protocol, port: published }))),
+    published: services.flatMap(({ ports }) => ports.map(({ hostIp, protocol, published }) =>
+      ({ hostIp, protocol, port: published }))),
   }
 }
 

@@ -28,7 +28,6 @@ const DATAGRAM_LETTERS_MAX = 4096
 /** Of the copies' hashes: nobody outside meets them. */
 const SEED = 1
 const NO_MAC: Mac = [0, 0]
-const PROTOCOL_NUMBERS = { tcp: 6, udp: 17 } as const
 
 const number32 = z.int().min(0).max(0xffffffff)
 const port = z.int().min(0).max(65_535)
@@ -111,8 +110,9 @@ async function answerOf({ clock, core, version }: WhatIfParts, name: string, ask
 function endOutside({ balancing }: Core, { isFromHost, isOutside, node, packet, vni }: Thought,
   book: NameBook): TraceView | null {
   const { protocol, toPort } = packet
-  const isPublished = protocol !== 'icmp' && (book.published(protocol, toPort) !== undefined
-    || balancing.published.some(one => one.protocol === PROTOCOL_NUMBERS[protocol] && one.port === toPort))
+  const to = formatIpv4(packet.to)
+  const isPublished = book.published(protocol, to, toPort) !== undefined || balancing.all.some(({ ports }) =>
+    ports.some(one => one.protocol === protocol && one.published === toPort && (one.hostIp ?? to) === to))
   if (!isOutside && (!isFromHost || isPublished)) return null
   const frame = makeFrame(packet, NO_MAC, NO_MAC)
   const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
