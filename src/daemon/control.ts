@@ -102,10 +102,14 @@ export function makeControl(parts: ControlParts): Control {
     tasks: () => tasks.list(),
     task: which => tasks.view(which),
     runTask: async (spec, files = {}) => {
-      for (const { network } of spec.networks) attachments.checkAttachable(network)
+      const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
+      checkNetworks()
       const contents = await contentsFor(parts, files)
       return tasks.withFiles(withImageName(spec), ready => addresses.with(spec.networks, given =>
-        changes.run(() => tasks.run({ ...ready, contents, networks: given }))))
+        changes.run(() => {
+          checkNetworks() // one may have been replaced during the pull
+          return tasks.run({ ...ready, contents, networks: given })
+        })))
     },
     execPlace: (which, user) => tasks.execPlace(which, user),
     attachTask: (which, client) => tasks.attachClient(which, client),

@@ -130,6 +130,7 @@ export class Ingress {
     if (plan !== null) await this.#set(plan)
     else if (text !== this.#done) await this.#clear()
     this.#done = text
+    this.follow() // a change back to the former plan meanwhile has looked like no change
   }
 
   async #set({ network, address, ports }: Plan): Promise<void> {

@@ -18,6 +18,7 @@ import type { ClusterLink } from '../records/link.ts'
 import { ClusterRecords } from '../records/records.ts'
 import { encodeRow } from '../records/shapes.ts'
 import { SecretKeeper } from './keeper.ts'
+import { Vault } from './vault.ts'
 
 const CONTENT = Buffer.from('correct horse')
 const first = await makeCluster()
@@ -37,7 +38,7 @@ function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords
     keeper.close()
     rmSync(state, { recursive: true, force: true })
   })
-  return { keeper, link }
+  return { keeper, link, state }
 }
 
 /** A manager that has the secret "key", of which there is a row, and answers others. */
@@ -89,4 +90,24 @@ test('what cannot be had is named', async t => {
   managers.length = 0
   await t.throwsAsync(node.keeper.content(node.link, 'secret', 'key'),
     { message: /^secret key is on no manager that answers: .*no manager is known/ })
+})
+
+test('a secret that is removed while its copy is being fetched is not written to disk', async t => {
+  const { keeper, managers, records } = await bench(t)
+  const other = nodeOf(t, second, records, managers)
+  const last = contentId('config', 'last')
+  records.apply({ table: 'config', key: last, hidden: false, stamp: 1n, writer: 'a',
+    value: encodeRow({ name: 'last', digest: '0'.repeat(64), octets: 1, labels: {}, createdAt: 0 }) })
+  let isCopied = false
+  const member = await startedFor(t, first, { readContent: async (kind, name, asker) => {
+    const content = await keeper.give(kind, name, asker)
+    records.apply({ table: 'secret', key: contentId('secret', 'key'), value: null, hidden: false, stamp: 2n,
+      writer: 'a' })
+    isCopied = name === 'last' // copies are made one after the other
+    return content
+  } })
+  managers[0]!.address = member.target
+  other.keeper.follow(other.link)
+  t.true(await until(() => isCopied))
+  t.deepEqual([...new Vault(other.state).entries], [])
 })

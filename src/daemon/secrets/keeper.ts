@@ -217,6 +217,8 @@ export class SecretKeeper {
       try {
         const content = await this.#fetch(link, wanted)
         if (core.link !== link) break
+        const row = link.records.contents[kind].get(contentId(kind, name))
+        if (row?.digest !== wanted.digest) continue // removed meanwhile
         this.#vaultOf(link).save(entry, content)
         this.#once.forget(entry)
       } catch (error) {

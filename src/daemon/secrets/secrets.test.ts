@@ -14,12 +14,12 @@ import { Secrets } from './secrets.ts'
 
 const WEB = serviceIdOf('web')
 
-function bench(isManager = true) {
+function bench(isManager = true, managers = [{ id: 'n1' }]) {
   const records = new ClusterRecords()
   const write = (writes: readonly Write[]) => {
     for (const one of writes) records.apply({ ...one, hidden: false, stamp: 1n, writer: 'n1' })
   }
-  const link = { records, write, checkDisk: () => {}, managers: () => [{ id: 'n1' }],
+  const link = { records, write, checkDisk: () => {}, managers: () => managers,
     checkManager: (what: string) => {
       if (!isManager) throw new ConflictError(`only managers ${what}`)
     } } as unknown as ClusterLink
@@ -110,4 +110,11 @@ test('on a worker nothing is changed, nor any content shown', async t => {
   await t.throwsAsync(secrets.create('secret', input()), { message: /only managers create secrets/ })
   await t.throwsAsync(secrets.remove('config', 'key'), { message: /only managers remove configs/ })
   await t.throwsAsync(secrets.config('key'), { message: /only managers show/ })
+})
+
+test('create succeeds although the secret is removed while it waits for a copy', async t => {
+  const { secrets } = bench(true, [{ id: 'n1' }, { id: 'n2' }])
+  const [created] = await Promise.all([secrets.create('secret', input()), secrets.remove('secret', 'key')])
+  t.like(created, { name: 'key', octets: 5 })
+  t.deepEqual(secrets.list('secret'), [])
 })

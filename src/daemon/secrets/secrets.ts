@@ -75,10 +75,11 @@ export class Secrets implements SecretControl {
     const id = contentId(kind, name)
     link.write([{ table: kind, key: id, value: encodeRow({ ...row, digest }) }])
     core.log.info({ kind, name, id }, 'secret or config created')
+    const view = this.get(kind, id) // it may be removed during the wait
     if (copied !== null && !await copied) {
       core.log.warn({ kind, name }, 'no other manager has a copy yet: it is on this one alone')
     }
-    return this.get(kind, id)
+    return view
   }
 
   async remove(kind: ContentKind, which: string): Promise<void> {
