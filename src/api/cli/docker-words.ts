@@ -58,6 +58,9 @@ export function refuseCreateOptions(command: Command): void {
     refuseOption(command, '--tmpfs <folder>', '--tmpfs is for a new service; say --mount-add '
       + 'type=tmpfs,target=FOLDER, or --mount-rm FOLDER to take one away')
   }
+  if (known.has('--env-add')) {
+    refuseOption(command, '--env-file <file>', '--env-file is for a new service; use --env-add for each variable')
+  }
   for (const what of KEPT) {
     if (known.has(`--${what}`)) continue
     refuseOption(command, `--${what} <${what}>`, `a service keeps its ${what}; make another one with: `
