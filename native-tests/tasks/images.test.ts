@@ -136,7 +136,7 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
   t.match(await lab.run(NODE, 'sh', '-c', 'echo wrong | tapmesh login -u joe --password-stdin registry:5001'),
     { code: 1, stderr: /invalid username\/password/ })
   for (const node of lab.nodes) {
-    t.match(await lab.sh(node, 'echo secret | tapmesh login -u joe --password-stdin registry:5001'), 'Login Succeeded')
+    t.match(await lab.sh(node, 'echo secret | tapmesh login --local -u joe --password-stdin registry:5001'), 'Login Succeeded')
   }
   await untilRunning(lab, NODE, 'closed', 1)
   await lab.client(NODE).removeService('closed')

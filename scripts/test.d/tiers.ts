@@ -38,7 +38,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
       + 'networking/ingress-recovery',
     'observability/doctor',
     'services/drain services/cli',
-    'tasks/mounts tasks/limits',
+    'tasks/mounts tasks/limits tasks/containers',
     'daemon/leftovers daemon/lifecycle',
     'cluster/old-release',
     'package/vagrant',

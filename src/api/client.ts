@@ -3,7 +3,7 @@
 import type { DnsNameView, DnsWhySpec, DnsWhyView } from '../daemon/dns/views.ts'
 import type { Diagnosis, Finding } from '../daemon/doctor/views.ts'
 import type { FaultView } from '../daemon/faults/views.ts'
-import type { ImagesRemoved, ImageView, PullView } from '../daemon/images/views.ts'
+import type { ImagesRemoved, ImageView, PullView, SharedLoginView } from '../daemon/images/views.ts'
 import type { BalancedView, FlowsView, LbRuleView } from '../daemon/lb/views.ts'
 import type {
   ClusterChangeView, ClusterView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView,
@@ -262,6 +262,7 @@ export function makeClient(options: ClientOptions = {}) {
     removeImage: (name: string, force = false) => slowly<ImagesRemoved>('/v1/images/remove', { name, force }),
     pruneImages: (all = false) => slowly<ImagesRemoved>('/v1/images/prune', { all }),
     logIn: (body: RegistryLogin) => slowly<void>('/v1/registries/login', body),
+    shareLogin: (image: string) => slowly<SharedLoginView>('/v1/registries/share', { image }),
     logOut: (registry: string) => slowly<void>('/v1/registries/logout', { registry }),
 
     faults: () => get<FaultView[]>('/v1/faults'),

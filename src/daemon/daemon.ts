@@ -38,6 +38,7 @@ import { Pace } from './pace.ts'
 import { Reconciler, recoverTasks } from './reconcile.ts'
 import { SecretKeeper } from './secrets/keeper.ts'
 import { Secrets } from './secrets/secrets.ts'
+import { SharedLogins } from './secrets/shared-logins.ts'
 import { ServiceAgent } from './services/agent.ts'
 import { makeLogReader } from './services/logs.ts'
 import { hasProgram } from './services/programs.ts'
@@ -88,7 +89,7 @@ export async function startDaemon(config: Config, log: Log): Promise<Daemon> {
 
 async function startWith(config: Config, log: Log, host: Rtnetlink,
   addressWatch: AddressWatch): Promise<Daemon> {
-  const state = loadState(config.paths.state)
+  const state = loadState(config.paths.state, log)
   const { underlay, fault } = await firstUnderlay(host, config.underlay, state, log)
   // ---- above this line nothing on the machine has been changed ----
   makeDirectories(config)
@@ -125,6 +126,8 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     clock: systemClock })
   ingress = new Ingress({ core, host, changes, log })
   const keeper = new SecretKeeper({ core, clock: systemClock, version })
+  const secrets = new Secrets({ core, clock: systemClock, keeper })
+  tasks.images.logins.cluster = new SharedLogins({ core, keeper, secrets })
   const services = makeServices({ core, ingress, networks, tasks, version })
   const { cluster, agent } = makeCluster({ core, networks, tasks, changes, leases, host, ingress, keeper,
     services, version })
@@ -161,7 +164,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     startedAt: wallNow(), faults,
     vteps: new Vteps(core), services,
     contentsOf: (link, files) => keeper.filled(link, files),
-    secrets: new Secrets({ core, clock: systemClock, keeper }),
+    secrets,
     attachments: new Attachments(core, networks, tasks, wayOut),
   })
   return {
@@ -214,7 +217,8 @@ function makeServices({ core, ingress, networks, tasks, version }:
 Pick<ClusterParts, 'core' | 'ingress' | 'networks' | 'tasks' | 'version'>): Services {
   return new Services({ core, clock: systemClock, version, readLog: makeLogReader(tasks),
     makeIngress: () => networks.makeIngress(), hostPorts: ingress.ports,
-    pinImage: name => tasks.images.pin(name), flowsTo: task => flowsTo(core, task) })
+    pinImage: name => tasks.images.pin(name), lacksHealthcheck: name => tasks.images.lacksHealthcheck(name),
+    flowsTo: task => flowsTo(core, task) })
 }
 
 function wallNow(): string {

@@ -46,7 +46,6 @@ const misplaced: [words: string, line: RegExp][] = [
   ['service update -e A=1 web', /say --env-add/],
   ['service update web --publish 81:80', /say --publish-add/],
   ['service update --name other web', /a service keeps its name; .*service create --name/],
-  ['service create --with-registry-auth nginx', /say on each node: tapmesh login REGISTRY/],
   ['build -t app .', /^tapmesh: no command 'build': images are made elsewhere, .*; see 'tapmesh --help'$/m],
   ['container start web', /no command 'start': a task that has ended does not begin again/],
   ['node promote node2', /no command 'promote': a node has its role by the token/],

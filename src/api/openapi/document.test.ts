@@ -154,6 +154,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/images/remove', [], { name: 'nginx', force: true }],
   ['POST /v1/images/prune', [], { all: true }],
   ['POST /v1/registries/login', [], { registry: 'a.example', username: 'joe', password: 'x' }],
+  ['POST /v1/registries/share', [], { image: 'a.example/app:1' }],
   ['POST /v1/registries/logout', [], { registry: 'a.example' }],
   ['POST /v1/services', [], SERVICE],
   ['GET /v1/services', []],

@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { nameShape, whyShape } from '../../daemon/dns/views.ts'
 import { diagnosisShape } from '../../daemon/doctor/views.ts'
 import { faultShape } from '../../daemon/faults/views.ts'
-import { imageShape, pullShape, removedShape } from '../../daemon/images/views.ts'
+import { imageShape, pullShape, removedShape, sharedLoginShape } from '../../daemon/images/views.ts'
 import { balancedShape, flowsShape, ruleShape } from '../../daemon/lb/views.ts'
 import {
   changeShape, clusterShape, joinedShape, nodeShape, peerShape, pingShape, rowShape, tableShape,
@@ -179,8 +179,11 @@ export const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operati
     'POST /v1/images/remove': { id: 'removeImage', summary: 'Remove an image, or one of its names',
       description: '409 names the tasks that have it.', answer: json(removedShape) },
     'POST /v1/images/prune': { id: 'pruneImages', summary: 'Remove images that no task has', answer: json(removedShape) },
-    'POST /v1/registries/login': { id: 'logIn', summary: 'Let this node pull as somebody whom a registry knows',
+    'POST /v1/registries/login': { id: 'logIn', summary: 'Log in to a registry',
+      description: 'A manager shares the login with the nodes that run services from that registry.',
       status: 204, answer: nothingAnswered },
+    'POST /v1/registries/share': { id: 'shareLogin', summary: "Share this manager's login for an image",
+      answer: json(sharedLoginShape) },
     'POST /v1/registries/logout': { id: 'logOut', summary: 'Forget what a registry was told',
       status: 204, answer: nothingAnswered },
   },

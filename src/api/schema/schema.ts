@@ -418,8 +418,14 @@ export const imageRemove = z.strictObject({
 export const imagePrune = z.strictObject({ all: z.boolean().default(false).describe('Also those with a name') })
 
 /** POST /v1/registries/login */
-export const registryLogin = z.strictObject({ registry: text.min(1), username: text.min(1), password: text.min(1) })
+export const registryLogin = z.strictObject({
+  registry: text.min(1), username: text.min(1), password: text.min(1),
+  local: z.boolean().optional().describe('A manager does not share it with the cluster'),
+})
 export type RegistryLogin = z.input<typeof registryLogin>
+
+/** POST /v1/registries/share */
+export const registryShare = z.strictObject({ image: imageName })
 
 /** POST /v1/registries/logout */
 export const registryLogout = registryLogin.pick({ registry: true })

@@ -24,7 +24,7 @@ import { faultAdd } from '../schema/fault.ts'
 import {
   clusterInit, clusterJoin, clusterLeave, contentCreate, dnsNames, dnsWhy, echoTo, imageLoad, imagePrune, imagePull, imageRemove,
   lbFlows, networkConnect, networkCreate, networkDisconnect, networkPrune, nodePing, nodeRemove, nodeUpdate, nothing, packetsWatch, peersAsked,
-  registryLogin, registryLogout, roleName, taskExec, taskKill,
+  registryLogin, registryLogout, registryShare, roleName, taskExec, taskKill,
   taskLogs, taskRemove, taskRun, taskStop, trafficOf, volumeCreate, volumePrune, vtepAdd, vtepOfNetwork, vtepRemove,
 } from '../schema/schema.ts'
 import {
@@ -400,6 +400,10 @@ function addImages(on: On, images: ImageControl): void {
     disableTimeout(exchange)
     await images.login(login)
     answer(exchange.response, 204)
+  }))
+  on('POST', '/v1/registries/share', withBody(registryShare, async ({ image }, exchange) => {
+    disableTimeout(exchange)
+    answer(exchange.response, 200, await images.shareLogin(image))
   }))
   on('POST', '/v1/registries/logout', withBody(registryLogout, async ({ registry }, { response }) => {
     await images.logout(registry)

@@ -1,6 +1,7 @@
 // What people ask of the images of this node.
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { hasRegistry } from '../../cluster/secrets/registry-logins.ts'
 import { withTag } from '../../cluster/services/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import { checkImageName, guardOf, type Images } from './images.ts'
@@ -88,17 +89,13 @@ export function makeImageControl(images: Images): ImageControl {
       }
       return gone
     },
-    login: async ({ password, registry, username }) => {
-      try {
-        await podman.run(['login', '--authfile', podman.authFile, '--username', username, '--password-stdin', '--', registry],
-          { input: password, isPull: true })
-      } catch (error) {
-        if (!(error instanceof PodmanError)) throw error
-        throw new ConflictError(error.message.replace(/^Error: /, ''), { registry })
-      }
-    },
-    logout: async registry => {
-      await podman.run(['logout', ...podman.authWords(), '--', registry])
+    login: login => images.logins.logIn(login),
+    logout: registry => images.logins.logOut(registry),
+    shareLogin: async image => {
+      checkImageName(image)
+      // Only a pull tells which registry a short name belongs to.
+      const reference = hasRegistry(image) ? image : (await images.pin(image)).reference
+      return { registry: await images.logins.shareFor(reference) }
     },
   }
 }

@@ -7,7 +7,7 @@ const rows: [what: string, name: string, output: string, says: string][] = [
     + 'reading manifest 1 in registry:5000/app: manifest unknown: manifest unknown', 'No such image: app:1'],
   ['a password is missing', 'registry:5000/app:1', 'Error: initializing source docker://registry:5000/app:1: reading manifest 1 in '
     + 'registry:5000/app: unauthorized: authentication required',
-  'No such image: registry:5000/app:1 (access denied; say who you are on each node with: tapmesh login registry:5000)'],
+  'No such image: registry:5000/app:1 (access denied; log in here or on a manager with: tapmesh login registry:5000)'],
   ['a full disk', 'app:1', 'Copying blob sha256:12\nError: writing blob: adding layer with blob "sha256:12": Error processing tar '
     + 'file(exit status 1): write /ballast: no space left on device', 'No such image: app:1 (no space left on device)'],
   ['device files in it', 'app:1', 'Error: writing blob: adding layer with blob "sha256:12": Error processing tar '

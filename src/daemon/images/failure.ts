@@ -18,7 +18,8 @@ export function pullFailure(name: string, output: string): string {
   const text = (lines.at(-1) ?? output.trim().split('\n').at(-1) ?? '').replace(/^(?:Error:|\*)\s*/, '')
   const [registry = ''] = name.split('/')
   if (/unauthorized|authentication required|denied/i.test(text)) {
-    return `access denied; say who you are on each node with: tapmesh login ${/[.:]/.test(registry) ? registry : 'REGISTRY'}`
+    const shown = /[.:]/.test(registry) ? registry : 'REGISTRY'
+    return `access denied; log in here or on a manager with: tapmesh login ${shown}`
   }
   if (/processing tar file.*operation not permitted/i.test(text)) {
     return 'it holds device files, which the unit of the daemon may not make; docs/OPERATING.md, "What the unit allows", says how it may'

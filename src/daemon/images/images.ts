@@ -9,8 +9,9 @@ import { UsageError } from '../../base/errors.ts'
 import type { Core } from '../core.ts'
 import type { TaskSpec } from '../views.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
-import { type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
+import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
+import { Logins } from './logins.ts'
 import { Podman, PodmanError } from './podman.ts'
 import { pulledDigest, storedConfig } from './stored-documents.ts'
 import type { PullView } from './views.ts'
@@ -35,6 +36,7 @@ type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
 export class Images {
   readonly #core: Core
   readonly podman: Podman
+  readonly logins: Logins
   readonly #turns = new Turns(PULLS_AT_ONCE)
   readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
   /** By the reference, as long as the mount stands. */
@@ -46,6 +48,7 @@ export class Images {
     this.#core = core
     const { run, state } = core.config.paths
     this.podman = new Podman(state, run)
+    this.logins = new Logins(this.podman)
     sweepLayers(state, new Set(core.state.tasks.map(({ id }) => id)))
       .catch(error => core.log.warn({ err: error }, 'files of tasks that are gone are left'))
   }
@@ -122,7 +125,7 @@ export class Images {
       }
       for (let tries = 1; ; tries += 1) {
         try {
-          await this.podman.run(['pull', ...this.podman.authWords(), '--', name], { isPull: true, onLine })
+          await this.logins.pull(name, onLine)
           break
         } catch (error) {
           // What has begun was there, and may be again soon. Layers that are whole are not pulled anew.
@@ -144,6 +147,11 @@ export class Images {
     const [found] = await this.podman.ask(['image', 'inspect', '--', name]) as unknown[]
     const facts = imageFacts.parse(found)
     return withRawConfig(facts, await storedConfig(this.podman.store, facts.Id))
+  }
+
+  /** Whether the image is on this node and has no health check. */
+  lacksHealthcheck(name: string): Promise<boolean> {
+    return this.inspect(name).then(facts => !hasHealthcheck(facts), () => false)
   }
 
   /** A tag may belong to another image than before. */

@@ -35,7 +35,7 @@ export async function pulledDigest(store: string, id: string, digests: readonly 
   return (candidates.find(({ content }) => manifestList.safeParse(content).success) ?? candidates[0])?.digest
 }
 
-/** The file name is that of makeBigDataBaseName() in containers/storage; the digest proves that it is the right file. */
+/** The file name is that of makeBigDataBaseName() in containers/storage; the digest verifies the content. */
 async function read(store: string, id: string, prefix: string, digest: string): Promise<Stored | null> {
   const path = `${store}/overlay-images/${id}/=${Buffer.from(prefix + digest).toString('base64')}`
   try {

@@ -27,7 +27,13 @@ export const removedShape = z.strictObject({
 }).meta({ id: 'ImagesRemoved' })
 export interface ImagesRemoved extends z.output<typeof removedShape> {}
 
-export type Login = { registry: string; username: string; password: string }
+export const sharedLoginShape = z.strictObject({
+  registry: z.string().nullable().describe('Whose login is shared; null: this manager has none for the image'),
+}).meta({ id: 'SharedLogin' })
+export interface SharedLoginView extends z.output<typeof sharedLoginShape> {}
+
+/** `local`: a manager does not share it with the cluster. */
+export type Login = { registry: string; username: string; password: string; local?: boolean | undefined }
 
 /** Everything that can be asked about the images of this node. They go by name, id, or id prefix. */
 export interface ImageControl {
@@ -43,4 +49,6 @@ export interface ImageControl {
   prune(all: boolean): Promise<ImagesRemoved>
   login(login: Login): Promise<void>
   logout(registry: string): Promise<void>
+  /** Share this manager's login for an image with the nodes that run it. */
+  shareLogin(image: string): Promise<SharedLoginView>
 }

@@ -10,6 +10,7 @@ import type { Identity } from '../../cluster/identity/identity.ts'
 import { createIdentity } from '../../cluster/identity/files.ts'
 import { makeCluster, makeMember, NOW_MS, startedFor, until } from '../../cluster/identity/join.test-kit.ts'
 import type { Target } from '../../cluster/mesh/address.ts'
+import { loginSecretName, SCOPE_LABEL } from '../../cluster/secrets/registry-logins.ts'
 import { contentId, filesOf } from '../../cluster/secrets/rows.ts'
 import { firstVersion, serviceIdOf, TABLE_SERVICE, TABLE_TASK } from '../../cluster/services/rows.ts'
 import { specOf } from '../../cluster/services/services.test-kit.ts'
@@ -110,4 +111,27 @@ test('a secret that is removed while its copy is being fetched is not written to
   other.keeper.follow(other.link)
   t.true(await until(() => isCopied))
   t.deepEqual([...new Vault(other.state).entries], [])
+})
+
+test('a worker gets a registry login only while it has a task with an image of that registry', async t => {
+  const { keeper, link, put } = await bench(t)
+  const name = loginSecretName('a.example')
+  const digest = keeper.put(link, 'secret', name, CONTENT)
+  put('secret', contentId('secret', name),
+    { name, digest, octets: CONTENT.length, labels: { [SCOPE_LABEL]: 'a.example' }, createdAt: 0 })
+  const { nodeId } = worker.certificate
+  let nowMs = 0
+  // Its clock leaps, so that it does not wait for rows before it refuses.
+  const impatient = new SecretKeeper({ core: { link, config: { paths: { state: '/none' } } } as unknown as Core,
+    clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 }, version: '0.1.0' })
+  const service = serviceIdOf('web')
+  const runs = (reference: string) =>
+    put(TABLE_SERVICE, service, firstVersion({ ...specOf('web', 1), image: { reference } }, 0))
+  put(TABLE_TASK, `${nodeId}/${'t'.repeat(25)}`, { service, slot: '1', generation: 1, desired: 'running',
+    state: 'preparing', error: '', exitCode: null, container: null, createdAt: 0, stateAt: 0 })
+  runs('b.example/app:1')
+  t.is(await impatient.give('secret', name, worker.certificate as never), 'not-entitled')
+  runs('a.example/app:1')
+  t.deepEqual(await keeper.give('secret', name, worker.certificate as never), CONTENT)
+  t.is(await impatient.give('secret', 'key', worker.certificate as never), 'not-entitled')
 })

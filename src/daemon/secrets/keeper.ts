@@ -9,6 +9,7 @@ import { Turns } from '../../base/turns.ts'
 import type { ReadContent } from '../../cluster/identity/join-authority.ts'
 import type { Member } from '../../cluster/identity/member.ts'
 import { CONTENT_KINDS, type ContentKind } from '../../cluster/secrets/limits.ts'
+import { loginScopeOf, mayHaveLogin } from '../../cluster/secrets/registry-logins.ts'
 import { mayHave } from '../../cluster/secrets/rights.ts'
 import { contentId, type FilledFile, type PlacedFile } from '../../cluster/secrets/rows.ts'
 import { digestOf } from '../../cluster/secrets/seal.ts'
@@ -138,7 +139,10 @@ export class SecretKeeper {
     const { clock } = this.#parts
     const untilMs = clock.nowMs() + ROW_WAIT_MS
     for (;;) {
-      if (mayHave(member, kind, name, rightsFacts(link.records, member.nodeId))) return true
+      const facts = rightsFacts(link.records, member.nodeId)
+      const row = kind === 'secret' ? link.records.contents.secret.get(contentId(kind, name)) : undefined
+      const scope = row === undefined ? null : loginScopeOf(row)
+      if (mayHave(member, kind, name, facts) || (scope !== null && mayHaveLogin(member, scope, facts))) return true
       if (clock.nowMs() >= untilMs) return false
       await new Promise(resolve => setTimeout(resolve, ROW_LOOK_MS))
     }

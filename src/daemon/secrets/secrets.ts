@@ -51,18 +51,19 @@ export class Secrets implements SecretControl {
     return { ...view, data: Buffer.from(content).toString('base64') }
   }
 
-  async create(kind: ContentKind, { content, keep = false, labels, name }: SecretInput): Promise<SecretView> {
+  async create(kind: ContentKind, input: SecretInput): Promise<SecretView> {
+    const { content, keep = false, labels, name, replace = false } = input
     const link = this.#managing(`create ${kind}s`)
     const { clock, core, keeper } = this.#parts
     checkInput(kind, name, content)
     const known = namedOf(link, kind)
     const before = known.find(one => one.name === name)
     if (keep && before?.digest === keeper.digestOf(link, kind, name, content)) return this.get(kind, before.id)
-    if (before !== undefined) {
+    if (before !== undefined && !replace) {
       throw new ConflictError(`there is a ${kind} "${name}" already; its content stays as it is: create one `
         + 'of another name, and let services use that', { name })
     }
-    if (known.length >= CONTENTS_MAX) {
+    if (before === undefined && known.length >= CONTENTS_MAX) {
       throw new LimitError(`there are ${CONTENTS_MAX} ${kind}s, which is the most; remove some with: tapmesh `
         + `${kind} rm`)
     }

@@ -26,6 +26,8 @@ export type SecretInput = {
   content: Uint8Array
   /** One that holds the same already will do. */
   keep?: boolean
+  /** Replace one that has another content. Only for registry logins, which no task has as a file. */
+  replace?: boolean
 }
 
 /** Everything that can be asked about both. They go by name, id, or id prefix. */

@@ -1,13 +1,15 @@
 // Whether a node has the program that a service is to run. Where none has, the word may be an image.
+import { posix } from 'node:path'
 import type { Clock } from '../../base/clock.ts'
 import type { ProgramQuestion } from '../../cluster/identity/join-messages.ts'
+import { filesOf } from '../../cluster/secrets/rows.ts'
 import { meetsAll } from '../../cluster/services/constraints.ts'
 import { isImageName } from '../../cluster/services/image-names.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { nodeFacts } from '../records/facts.ts'
 import type { ClusterLink } from '../records/link.ts'
 import { searchPathOf } from '../tasks/processes.ts'
-import { HOST_ROOT, IMAGE_HINT, resolveProgram } from '../tasks/rootfs.ts'
+import { HOST_ROOT, IMAGE_HINT, isBelow, resolveProgram } from '../tasks/rootfs.ts'
 
 /** A node that takes longer is not waited for. */
 const ANSWER_TIMEOUT_MS = 2000
@@ -42,7 +44,11 @@ export async function isProgramThere({ task }: Pick<ServiceSpec, 'task'>, asking
 }
 
 /** What to say when no node has the program of a service; null: one has it, or that is not known. */
-export async function missingProgram(spec: Pick<ServiceSpec, 'task'>, asking: Asking): Promise<string | null> {
+export async function missingProgram(spec: Pick<ServiceSpec, 'task' | 'mounts' | 'secrets' | 'configs'>,
+  asking: Asking): Promise<string | null> {
+  // Only a task has the files of its mounts, secrets and configs.
+  const path = posix.resolve(spec.task.workdir ?? '/', spec.task.command[0] ?? '')
+  if ([...spec.mounts ?? [], ...filesOf(spec)].some(({ target }) => isBelow(path, target))) return null
   if (await isProgramThere(spec, asking) !== false) return null
   const { command: [program = ''], rootfs } = spec.task
   if (rootfs !== null) return `no node has a program "${program}" in ${rootfs}`

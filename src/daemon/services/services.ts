@@ -29,6 +29,7 @@ import {
   awayNodes, awayTasks, type NamedService, namedServices, serviceTaskViews, serviceViews,
 } from './show.ts'
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
+import { unusedHealth } from './unused-health.ts'
 import type {
   ServiceChange, ServiceChanged, ServiceControl, ServiceInput, ServiceLogLine, ServiceLogsSpec,
   ServiceProblem, ServicesCheck, ServiceTaskView, ServiceView,
@@ -46,6 +47,8 @@ type Parts = Readonly<{
   hostPorts: Pick<IngressPorts, 'check'>
   /** Pulls the newest one of this name. */
   pinImage: (name: string) => Promise<PinnedImage>
+  /** Whether this node has the image, and it has no health check. */
+  lacksHealthcheck: (reference: string) => Promise<boolean>
   /** Open connections through this node to a task of this name. */
   flowsTo: (task: string) => number
 }>
@@ -93,6 +96,7 @@ export class Services implements ServiceControl {
     const missing = said.image === undefined ? await this.#missingProgram(planned) : null
     this.#checkPorts(planned)
     const { image, note } = await this.#pinned(said.image, input.image === undefined)
+    note.push(...await this.#unusedHealth(planned, image))
     if (planned.ports.length > 0) await this.#parts.makeIngress()
     // No await from here on: the plan must still hold when it is written.
     const spec = planService(name, { ...input, ...said, image }, facts())
@@ -144,6 +148,7 @@ export class Services implements ServiceControl {
     if (isCommandNew && first.image === undefined) await this.#missingProgram(first)
     this.#checkPorts(first, base.spec)
     const { image, note } = await this.#pinned(name, false, base.spec)
+    note.push(...await this.#unusedHealth(first, image))
     if (addedPorts(first, base.spec).length > 0) await this.#parts.makeIngress()
     // No await from here on.
     const link = this.#needed()
@@ -266,6 +271,10 @@ export class Services implements ServiceControl {
     return { image, note: fault === null ? [] : [`${isGuess ? `no node has a program "${name}", and ` : ''}image ${image.name} could not be accessed on a registry to record its digest`
       + `${fault === '' ? '' : ` (${fault})`}. Each node will access it independently, possibly leading to different `
       + 'nodes running different versions of the image'] }
+  }
+
+  #unusedHealth(spec: ServiceSpec, pinned: ServiceImage | undefined): Promise<string[]> {
+    return unusedHealth(spec, () => this.#parts.lacksHealthcheck((pinned ?? spec.image!).reference))
   }
 
   /** @throws ConflictError when a program of a node has one of the ports that `before` did not publish */

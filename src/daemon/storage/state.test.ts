@@ -74,7 +74,8 @@ const writeTasks = (at: string, ...tasks: unknown[]): void =>
   writeFileSync(join(at, 'state.json'), JSON.stringify({ ...emptyState(), tasks }))
 
 test('a health check that an older release took from an image is loaded', t => inFolder(at => {
-  const health = { command: ['x'.repeat(5000)], tcpPort: null, intervalMs: 100, timeoutMs: -1, retries: -1, startPeriodMs: -1 }
+  const health = { command: ['x'.repeat(5000)], tcpPort: null, intervalMs: 100, timeoutMs: -1,
+    retries: -1, startPeriodMs: -1 }
   writeTasks(at, { ...OLD_TASK, health })
   t.deepEqual(loadState(at).tasks[0]?.health, health)
   t.deepEqual(damagedStates(at), [])

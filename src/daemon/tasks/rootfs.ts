@@ -71,7 +71,7 @@ const pathOf = (names: readonly string[]): string => names.map(name => `/${name}
 
 function linkAt(path: string | null): string | null {
   try {
-    return path === null ? null : lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : null
+    return path !== null && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : null
   } catch {
     return null
   }

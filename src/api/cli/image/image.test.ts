@@ -45,6 +45,17 @@ for (const [line, expected] of words) {
   })
 }
 
+test('--with-registry-auth shares the login first, and warns if there is none', async t => {
+  const { run, asked } = await lab(t)
+  const create = (name: string, image: string) =>
+    run('service', 'create', '-d', '--name', name, '--with-registry-auth', image)
+  t.like(await create('web', 'a.example/app:1'), { code: 0, stderr: '' })
+  t.is(asked.at(-2), 'share login a.example/app:1')
+  t.regex((await create('other', 'b.example/app:1')).stderr, /no login for b\.example\/app:1/)
+  await run('service', 'update', '-d', '--with-registry-auth', '--image', 'a.example/app:2', 'web')
+  t.is(asked.at(-2), 'share login a.example/app:2')
+})
+
 test('a daemon from before an upgrade takes the word for a program', async t => {
   const bodies: Record<string, unknown>[] = []
   const socketPath = join(await mkdtemp(join(tmpdir(), 'tapmesh-old-')), 'socket')

@@ -1,4 +1,4 @@
-// tapmesh login, logout: what registries are told by this node. The password goes by the daemon's socket,
+// tapmesh login, logout: the credentials with which images are pulled. The password goes by the daemon's socket,
 // so no command line ever holds it.
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
@@ -12,16 +12,18 @@ import { addExample } from '../words.ts'
 /** What both mean without a name, as in Docker. */
 const REGISTRY = 'docker.io'
 
-type Options = { username?: string; passwordStdin?: boolean }
+type Options = { username?: string; passwordStdin?: boolean; local?: boolean }
 
 export function define(command: Command): void {
   const isLogin = command.name() === 'login'
   command.argument('[registry]', `such as registry.example:5000 (default: ${REGISTRY})`)
   if (isLogin) {
     command
-      .description('Let this node pull images as somebody whom a registry knows. Say it on each node.')
+      .description('Log in to a registry. A manager shares the login, encrypted, with the nodes that run services '
+        + 'from that registry.')
       .option('-u, --username <name>', 'who')
       .option('--password-stdin', 'read the password from the standard input')
+      .option('--local', 'keep the login on this node')
   }
   command.action(async (registry: string | undefined, options: Options) => {
     const client = clientOf(command)
@@ -37,7 +39,7 @@ export function define(command: Command): void {
     const password = options.passwordStdin === true ? (await textOf(process.stdin)).replace(/\r?\n$/, '')
       : await ask('Password: ', true)
     if (username === '' || password === '') throw new UsageError('a username and a password are needed')
-    await client.logIn({ registry: name, username, password })
+    await client.logIn({ registry: name, username, password, local: options.local })
     print('Login Succeeded')
   })
   addSocketOption(command)

@@ -4,6 +4,7 @@ import { NotFoundError } from '../../../base/errors.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
+import { shareRegistryAuth } from '../image/registry-auth.ts'
 import { imageWords } from '../image-words.ts'
 import { addMountOptions } from '../mounts.ts'
 import { print } from '../output.ts'
@@ -37,8 +38,11 @@ export function define(command: Command): void {
     .passThroughOptions()
     .action(async (words: string[], options: CreateOptions) => {
       const client = clientOf(command)
-      const { missing, pending, service } = await showingPulls(client,
-        client.createService(createOf(imageWords(command, words, options), options)))
+      const body = createOf(imageWords(command, words, options), options)
+      if (options.withRegistryAuth === true) {
+        await shareRegistryAuth(client, [body.image ?? (body.orImage === true ? words[0] : undefined)])
+      }
+      const { missing, pending, service } = await showingPulls(client, client.createService(body))
       if (missing !== undefined && options.detach !== true) {
         await client.removeService(service.id) // nobody waits for what cannot begin
         throw new NotFoundError(missing)

@@ -5,8 +5,8 @@ import { UsageError } from '../../../base/errors.ts'
 import { tryIpv4 } from '../../../base/text.ts'
 import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX } from '../../limits.ts'
+import { REGISTRY_AUTH_HELP } from '../image/registry-auth.ts'
 import { addImageOptions, type ImageOptions, type imageWords } from '../image-words.ts'
-import { refuseOption } from '../docker-words.ts'
 import { environmentIn } from '../env-file.ts'
 import { mountOf, type MountOptions, mountsOf } from '../mounts.ts'
 import { addServiceResourceOptions, resourcesOf, type ServiceResourceOptions } from '../resource-words.ts'
@@ -20,6 +20,7 @@ type Policy = NonNullable<ServiceCreate['update']>
 /** As commander names them: `--stop-grace-period` is stopGracePeriod. */
 type SharedOptions = HealthOptions & ImageOptions & ServiceResourceOptions & {
   replicas?: number
+  withRegistryAuth?: boolean
   workdir?: string
   user?: string
   tty?: boolean
@@ -110,7 +111,7 @@ export function addSharedOptions(command: Command): void {
     .option('--runtime <runtime>', 'process, or crun: inside --rootfs (default: process)')
     .option('--rootfs <folder>', 'root file system of the tasks, the same folder on each node')
   addImageOptions(command)
-  refuseOption(command, '--with-registry-auth', 'no password goes through the cluster: say on each node: tapmesh login REGISTRY')
+  command.option('--with-registry-auth', REGISTRY_AUTH_HELP)
   addServiceResourceOptions(command)
   addHealthOptions(command)
   addPolicyOptions(command, 'update')

@@ -5,6 +5,7 @@ import { clientOf, addSocketOption } from '../connect.ts'
 import { refuseCreateOptions } from '../docker-words.ts'
 import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
+import { shareRegistryAuth } from '../image/registry-auth.ts'
 import { print } from '../output.ts'
 import { addExample, collect, CONTENT_WORDS } from '../words.ts'
 import { addSharedOptions, type UpdateOptions, updateOf } from './options.ts'
@@ -49,6 +50,9 @@ export function define(command: Command): void {
       command.getOptionValueSource(key) === 'cli' && !WAITING.includes(key))
     if (options.rollback === true && others.length > 0) {
       throw new UsageError('--rollback changes everything back; say nothing else with it')
+    }
+    if (options.withRegistryAuth === true) {
+      await shareRegistryAuth(client, [options.image ?? (await client.service(name)).spec.image?.reference])
     }
     const known = await failedTasks(client, name)
     const { service, pending } = await (options.rollback === true ? client.rollBackService(name)

@@ -105,7 +105,7 @@ test('settings of an existing network and flags without effect are reported', as
     '--with-registry-auth', '-q')
   t.is(code, 0)
   t.deepEqual(stderr.match(/ignored: [\w-]+/g),
-    ['ignored: --with-registry-auth', 'ignored: --quiet', 'ignored: internal'])
+    ['ignored: --quiet', 'ignored: internal', 'ignored: --with-registry-auth'])
   t.like(await deploy('services: {a: {image: x}}', '--detach=flase'), { code: 2, stdout: '' })
 })
 

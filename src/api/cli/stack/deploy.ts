@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { complain } from '../failure.ts'
+import { REGISTRY_AUTH_HELP, shareRegistryAuth } from '../image/registry-auth.ts'
 import { waitConverged } from '../service/wait.ts'
 import { addExample, collect } from '../words.ts'
 import { apply } from './apply.ts'
@@ -28,7 +29,7 @@ export function define(command: Command): void {
     .option('-d, --detach [yes]', 'do not wait until the services have converged (default: true)', isDetached)
     .option('--prune', 'remove services of the stack that the files do not name')
     .option('-q, --quiet', 'wait, but show no progress')
-    .option('--with-registry-auth', 'nodes pull as they have said by `tapmesh login`')
+    .option('--with-registry-auth', REGISTRY_AUTH_HELP)
     .action(async (name: string, options: Options) => {
       const { composeFile = [], detach = true, prune = false, quiet, withRegistryAuth } = options
       checkStackName(name)
@@ -37,11 +38,11 @@ export function define(command: Command): void {
       for (const line of read.warnings) complain(line)
       const plan = planStack(name, read)
       for (const line of plan.warnings) complain(line)
-      if (withRegistryAuth === true) complain('ignored: --with-registry-auth: nodes use the logins of `tapmesh login`')
       if (quiet === true && detach) complain('ignored: --quiet: progress is shown only with --detach=false')
       const client = clientOf(command)
       const changes = await prepare(client, name, plan, prune)
       for (const line of changes.warnings) complain(line)
+      if (withRegistryAuth === true) await shareRegistryAuth(client, plan.services.map(({ body }) => body.image))
       const deployed = await apply(client, changes)
       if (detach) return
       for (const { known, service } of deployed) await waitConverged(client, service, { quiet: quiet === true }, known)

@@ -40,6 +40,10 @@ export function makeFakeImages(asked: string[]): ImageControl {
     login: async ({ password, registry, username }) => {
       asked.push(`login ${registry} ${username} ${password.length}`)
     },
+    shareLogin: async image => {
+      asked.push(`share login ${image}`)
+      return { registry: image.startsWith('a.example/') ? 'a.example' : null }
+    },
     logout: async registry => {
       asked.push(`logout ${registry}`)
     },

@@ -1,4 +1,5 @@
 // What the daemon itself complains of, as `tapmesh status` has it.
+import { damagedStates } from '../../storage/damaged-states.ts'
 import type { StatusView } from '../../views.ts'
 import { type Check, findingsOf } from '../check.ts'
 
@@ -7,7 +8,12 @@ const NAME = 'status'
 export const status: Check = {
   name: NAME,
   about: 'the daemon has its address, its disk and its way out, and no fault was made on purpose',
-  run: async parts => findingsOf(NAME, parts, complaints(parts.status)),
+  run: async parts => findingsOf(NAME, parts, [
+    ...complaints(parts.status),
+    ...damagedStates(parts.core.config.paths.state).map(path => ({
+      text: `the daemon skipped invalid records of its state file, which its log names; the file is kept as ${path}`,
+      mend: `rm ${path}   # after creating again what is missing` })),
+  ]),
 }
 
 export function complaints({ faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved, wayOut }: StatusView,
