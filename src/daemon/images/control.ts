@@ -41,10 +41,11 @@ export function makeImageControl(images: Images): ImageControl {
   }
   const remove = async (image: ImageView, names: readonly string[]): Promise<ImagesRemoved> => {
     const isWhole = names.length >= image.names.length
-    if (isWhole) await removeGuard(images, image.id)
-    // Its guard has gone, and no task has it: only its further names could stand in the way.
-    await podman.run(['rmi', ...isWhole ? ['--force', '--', image.id] : ['--', ...names]])
-    images.forget()
+    await images.removing(async () => {
+      if (isWhole) await removeGuard(images, image.id)
+      // Its guard has gone, and no task has it: only its further names could stand in the way.
+      await podman.run(['rmi', ...isWhole ? ['--force', '--', image.id] : ['--', ...names]])
+    })
     return { untagged: [...names], deleted: isWhole ? [image.id] : [], octets: isWhole ? image.octets : 0 }
   }
   return {

@@ -43,6 +43,8 @@ export class Images {
   readonly #unpacked = new Map<string, Promise<Unpacked>>()
   /** Images of tasks that are about to begin. */
   readonly #awaited: string[] = []
+  /** Settles when all removals that have begun are over. Each removal replaces it. */
+  #removals: Promise<unknown> = Promise.resolve()
 
   constructor(core: Core) {
     this.#core = core
@@ -74,7 +76,10 @@ export class Images {
    */
   async withImage<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
     if (spec.image === undefined) return change(spec)
+    const removals = this.#removals
+    await removals
     const { facts, folder } = await this.#unpack(spec.image, spec.imageName ?? withTag(spec.image))
+    if (removals !== this.#removals) return this.withImage(spec, change) // that removal did not see it as used
     this.#awaited.push(facts.Id)
     try {
       return await change(inImage(spec, facts, folder))
@@ -161,9 +166,11 @@ export class Images {
     }
   }
 
-  /** What was found out of images may not be so any more. */
-  forget(): void {
-    this.#unpacked.clear()
+  /** Runs a removal that isUsed() has just allowed. No task takes an image until it is over. */
+  removing(work: () => Promise<unknown>): Promise<unknown> {
+    const done = work().finally(() => this.#unpacked.clear())
+    this.#removals = Promise.allSettled([this.#removals, done]).then(() => {})
+    return done
   }
 
   async #unpack(reference: string, name: string): Promise<Unpacked> {

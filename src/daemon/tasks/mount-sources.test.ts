@@ -83,3 +83,15 @@ test('one without a name is made for the task, and goes with it', async t => {
   volumes.removeOwn(task)
   t.deepEqual(volumes.list(), [])
 })
+
+test('a volume cannot be removed between the preparation of a task and its start', async t => {
+  const { at, start, tasks, volumes } = hostOf(t)
+  const mounts: TaskMount[] = [{ type: 'volume', source: 'data', target: '/data' }]
+  await start(mounts, `${at}/box`)
+  tasks.length = 0
+  await withMounts(volumes, 'node1', { mounts, rootfs: `${at}/box` } as TaskSpec, async () => {
+    t.throws(() => volumes.remove('data'), { message: /^volume "data" is in use by a task that is starting/ })
+    t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
+  })
+  t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), ['data'])
+})

@@ -29,6 +29,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   const mounts = spec.mounts.map(named)
   const root = spec.rootfs ?? HOST_ROOT
   const prepared = new Map<string, string>()
+  const release = volumes.reserve(mounts)
   try {
     for (const mount of mounts) {
       if (mount.type === 'bind') checkSource(mount, node)
@@ -43,6 +44,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
     for (const mount of placed) checkTarget(mount, placed, root, node)
     return await change({ ...spec, mounts, prepared: { volumes: prepared, mounts: placed } })
   } finally {
+    release()
     for (const folder of prepared.values()) volumes.drop(folder)
   }
 }

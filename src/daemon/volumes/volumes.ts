@@ -15,6 +15,8 @@ const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
 export class Volumes {
   readonly #core: Core
   readonly store: VolumeStore
+  /** The volumes of each task that is being prepared. */
+  readonly #reserved = new Set<readonly string[]>()
 
   constructor(core: Core) {
     this.#core = core
@@ -55,6 +57,17 @@ export class Volumes {
     }
   }
 
+  /** Keeps a starting task's volumes from being removed: it would get empty ones. @returns the release */
+  reserve(mounts: TaskRecord['mounts']): () => void {
+    const names = volumesOf({ mounts })
+    this.#reserved.add(names)
+    return () => void this.#reserved.delete(names)
+  }
+
+  #isReserved(name: string): boolean {
+    return this.#reserved.values().some(names => names.includes(name))
+  }
+
   /** Names of the tasks that have it, ended ones too. */
   usersOf(name: string): string[] {
     return this.#core.state.tasks.filter(task => volumesOf(task).includes(name)).map(task => task.name)
@@ -84,6 +97,9 @@ export class Volumes {
       throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; a task has it until it is `
         + 'removed, also when it has ended', { name })
     }
+    if (this.#isReserved(name)) {
+      throw new ConflictError(`volume "${name}" is in use by a task that is starting; remove that task first`, { name })
+    }
     this.#clear(this.store.remove(name))
   }
 
@@ -97,6 +113,7 @@ export class Volumes {
 
   prune({ all, labels, labelsNot }: VolumePruneSpec): string[] {
     const gone = this.list().filter(volume => volume.tasks.length === 0 && (all || volume.isOwn)
+      && !this.#isReserved(volume.name)
       && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
     for (const { name } of gone) this.remove(name)
     return gone.map(({ name }) => name)
@@ -135,7 +152,7 @@ export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: 
   }
 }
 
-function volumesOf({ mounts }: TaskRecord): string[] {
+function volumesOf({ mounts }: Pick<TaskRecord, 'mounts'>): string[] {
   return mounts.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : [])
 }
 
