@@ -65,7 +65,7 @@ export class Volumes {
   }
 
   #isReserved(name: string): boolean {
-    return this.#reserved.values().some(names => names.includes(name))
+    return [...this.#reserved].some(names => names.includes(name))
   }
 
   /** Names of the tasks that have it, ended ones too. */
