@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import type { StatusView } from '../../src/daemon/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
+import { taskOutput } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until, within } from '../harness/wait.ts'
@@ -85,7 +86,7 @@ lab.test('a task whose output has filled the disk is removed, and its room with 
   await lab.runTask(NODE, 'loud', 'mynet', 'sh', '-c',
     `head -c ${LOG_OCTETS_MAX - 1000} /dev/zero; exec sleep 1000`)
   await until('it has said it', async () =>
-    Number(await lab.sh(NODE, `cat ${STATE}/tasks/*/output.log | wc -c`)) > LOG_OCTETS_MAX - 2000)
+    (await taskOutput(lab, NODE, 'loud')).length === LOG_OCTETS_MAX - 1000)
   await fill()
   await tapmesh('rm', '-f', 'loud')
   await tapmesh('network', 'rm', 'other')
@@ -93,18 +94,19 @@ lab.test('a task whose output has filled the disk is removed, and its room with 
   await lab.sh(NODE, `rm ${STATE}/fill`)
 })
 
-lab.test('a log that grows faster than the disk is cut, though there is no room for a copy',
-  async t => {
-    await lab.runTask(NODE, 'flood', 'mynet', 'sh', '-c',
-      'while :; do head -c 800000 /dev/zero | tr "\\0" x; echo; sleep 0.1; done')
-    const cuts = async () => (await lab.log(NODE)).split('\n')
-      .filter(line => line.includes('"task log cut"')).length
-    await until('it was cut again and again', async () => await cuts() >= 3)
-    t.equal(await lab.sh(NODE, `cat ${STATE}/tasks/*/output.log.1 | tr -d 'x\\n' | wc -c`), '0\n')
-    await tapmesh('rm', '-f', 'flood')
-    await until('all is saved', async () => (await unsaved()).length === 0)
-    t.match((await lab.task(NODE, 'web')).state, 'running')
-  })
+lab.test('a task that writes to a full disk neither waits nor ends, and its log reports the loss', async t => {
+  await lab.runTask(NODE, 'flood', 'mynet', 'sh', '-c', `wait_for() { until test -e $1; do sleep 0.05; done; }
+    wait_for /run/full; seq 200000; touch /run/flooded; wait_for /run/room; echo again; exec sleep 1000`)
+  await fill()
+  await lab.out(NODE, 'touch', '/run/full')
+  await until('it has written everything', () => existsSync(lab.path(NODE, '/run/flooded')))
+  await lab.sh(NODE, `rm ${STATE}/fill; touch /run/room`)
+  await until('the log goes on', async () => (await taskOutput(lab, NODE, 'flood')).endsWith('again'))
+  t.match(await taskOutput(lab, NODE, 'flood'), /^tapmesh: \d+ bytes of output were lost: No space left on device$/m)
+  await tapmesh('rm', '-f', 'flood')
+  await until('all is saved', async () => (await unsaved()).length === 0)
+  t.match((await lab.task(NODE, 'web')).state, 'running')
+})
 
 lab.test('a state folder that cannot be written is called that, and not damaged', async t => {
   await lab.daemon(NODE, 'stop')

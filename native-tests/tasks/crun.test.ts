@@ -58,12 +58,12 @@ lab.test('users and capabilities are those of containers', async t => {
   t.match(await output('-u', 'web', '--', 'grep', 'CapEff', '/proc/self/status'), /\t0{16}$/)
   t.match(await run('--rm', '--', 'mknod', '/tmp/disk', 'b', '8', '0'), { code: 1 })
   t.match(await run('--rm', '--', 'chmod', '600', '/dev/null'),
-    { code: 1, stdout: /Read-only file system/ }, 'it is the one of the host')
+    { code: 1, stderr: /Read-only file system/ }, 'it is the one of the host')
 })
 
 lab.test('output, exit codes and signals are those of the command', async t => {
   t.match(await run('--rm', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41'),
-    { code: 41, stdout: 'out\nerr\n' })
+    { code: 41, stdout: /^out\n$/, stderr: /^err\n$/ })
   await run('-d', '--name', 'tidy', '--', 'sh', '-c',
     `trap "echo bye; exit 5" TERM; echo ready; ${LOOP}`)
   await until('it is ready', async () => await taskOutput(lab, NODE, 'tidy') === 'ready')
@@ -78,6 +78,36 @@ lab.test('output, exit codes and signals are those of the command', async t => {
   t.match(await lab.task(NODE, 'deaf'), { state: 'exited', exitCode: 137 })
   t.equal((await lab.run(NODE, 'pgrep', '-fx', 'sleep 4330')).code, 1)
   for (const name of ['tidy', 'deaf']) await lab.client(NODE).removeTask(name)
+})
+
+lab.test('every signal reaches the first process, also one that crun or the shim would not pass on', async t => {
+  const client = lab.client(NODE)
+  const command = ['sh', '-c', `trap "echo winch" WINCH; trap "exit 5" 30; echo ready; ${LOOP}`]
+  for (const options of [{ runtime: 'crun', rootfs: ROOT }, {}] as const) {
+    await lab.bareTask(NODE, 'signalled', 'mynet', { command, ...options })
+    await until('it is ready', async () => await taskOutput(lab, NODE, 'signalled') === 'ready')
+    // Newer versions of crun keep SIGWINCH to themselves. A stopped one does so in every version.
+    const crun = 'rootfs' in options ? `$(pgrep -P ${(await lab.task(NODE, 'signalled')).pid})` : null
+    if (crun !== null) await lab.sh(NODE, `kill -STOP ${crun}`)
+    await client.killTask('signalled', 'SIGWINCH')
+    await until('the handler has run', async () => await taskOutput(lab, NODE, 'signalled') === 'ready\nwinch')
+    if (crun !== null) await lab.sh(NODE, `kill -CONT ${crun}`)
+    await client.killTask('signalled', 'SIGPWR')
+    t.match(await client.waitTask('signalled'), { exitCode: 5 })
+    await client.removeTask('signalled')
+  }
+})
+
+lab.test('a health check has the directory, user, groups and limits of its task', async t => {
+  await run('-d', '--name', 'checked', '-u', 'web', '-w', '/srv', '--ulimit', 'cpu=-1', '--health-interval', '200ms',
+    '--health-cmd', 'pwd; id; ulimit -t', '--', 'sleep', '1000')
+  const health = await until('it is healthy', async () => {
+    const now = (await lab.task(NODE, 'checked')).health
+    return now?.status === 'healthy' && now
+  })
+  t.equal(health.output, '/srv\nuid=1000(web) gid=1000(web) groups=4(adm),1000(web)\nunlimited\n')
+  t.equal(await tapmesh('exec', 'checked', 'sh', '-c', 'ulimit -t'), 'unlimited')
+  await lab.client(NODE).removeTask('checked', true)
 })
 
 lab.test('exec enters it', async t => {

@@ -28,7 +28,7 @@ lab.test('a check runs in the place of its task, with its user, folder and envir
   await makeRootfs(lab, NODE, '/var/lib/box')
   await lab.out(NODE, 'mkdir', '/var/lib/box/usr')
   await run('boxed', '-e', 'WORD=a b', '-w', '/usr', '--rootfs', '/var/lib/box', '--health-cmd',
-    'test "$WORD" = "a b" && ps | grep "sleep 1001" && ls /', '--', 'sleep', '1001')
+    'test "$WORD" = "a b" && test "$PWD" = /usr && ps | grep "sleep 1001" && ls /', '--', 'sleep', '1001')
   t.notMatch((await untilHealth('boxed', 'healthy')).output, /home/, 'the files are those of the task')
   await remove('plain', 'boxed')
 })

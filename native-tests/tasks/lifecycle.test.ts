@@ -90,7 +90,7 @@ lab.test('ps, inspect and network inspect show it', async t => {
 })
 
 lab.test('what it writes is kept, with environment and folder as asked', async t => {
-  const script = 'echo "$WORD in $PWD on $(hostname)"; echo again >&2; exit 3'
+  const script = 'echo "$WORD in $PWD on $(hostname)"; echo again; exit 3'
   const id = await tapmesh('run', '-d', '--name', 'talk', '--network', 'mynet', '-e', 'WORD=hello',
     '-w', '/tmp', '--', 'sh', '-c', script)
   t.equal(await tapmesh('wait', 'talk'), '3')

@@ -24,6 +24,7 @@ import type { VolumeView } from '../daemon/volumes/views.ts'
 import { UsageError } from '../base/errors.ts'
 import { type Ask, askJson, linesOf, part, query, streamOf, textOf, upgradeOf } from './http-client.ts'
 import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, VOLUME_COPY_MS_MAX } from './limits.ts'
+import { loggedOutput } from './log-frames.ts'
 import type { FaultAdd } from './schema/fault.ts'
 import type { MountInput } from './schema/mount.ts'
 import type {
@@ -39,6 +40,7 @@ export {
   AbsentError, ApiError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
 } from '../base/errors.ts'
 export type { TaskConnection, TaskOutput } from './attach-client.ts'
+export type { LoggedOutput } from './log-frames.ts'
 export type { Facts } from '../base/errors.ts'
 
 export type {
@@ -76,7 +78,9 @@ export const ANSWER_TIMEOUT_MS = 30_000
 /** A join waits for another machine, and perhaps for a node of the same name to be gone. */
 const JOIN_TIMEOUT_MS = 90_000
 
-export type LogOptions = { follow?: boolean; tail?: number; signal?: AbortSignal }
+/** `since` and `until` are times in the form of RFC 3339. */
+export type LogOptions = { follow?: boolean; tail?: number; since?: string; until?: string; signal?: AbortSignal }
+export type TaskLogOptions = LogOptions & { timestamps?: boolean; hold?: boolean }
 export type ClientOptions = { socketPath?: string; timeoutMs?: number }
 export type Client = ReturnType<typeof makeClient>
 
@@ -108,6 +112,11 @@ export function makeClient(options: ClientOptions = {}) {
   const remove = (path: string) => ask<void>({ method: 'DELETE', path })
   const stream = (path: string, signal?: AbortSignal) =>
     streamOf(socketPath, { method: 'GET', path, timeoutMs, signal })
+  const readLog = (which: string, { signal, ...options }: TaskLogOptions, frames?: true) => {
+    const { follow, hold, since, tail, timestamps, until } = options
+    const asked = query({ follow, tail, since, until, timestamps, frames, hold })
+    return stream(`/v1/tasks/${part(which)}/logs${asked}`, signal)
+  }
   return {
     socketPath,
     status: () => get<StatusView>('/v1/status'),
@@ -174,8 +183,10 @@ export function makeClient(options: ClientOptions = {}) {
       method: 'GET', path: `/v1/tasks/${part(which)}/wait`, timeoutMs: 0, signal,
     }),
     /** The output of a task; with `follow` until its process has ended. */
-    taskLog: (which: string, { follow, tail, signal }: LogOptions = {}) =>
-      stream(`/v1/tasks/${part(which)}/logs${query({ follow, tail })}`, signal),
+    taskLog: (which: string, options: TaskLogOptions = {}) => readLog(which, options),
+    /** The same with stdout and stderr kept apart. Notes on missing output are lines of stderr. */
+    taskOutput: (which: string, options: TaskLogOptions = {}) =>
+      loggedOutput(frames => readLog(which, { ...options, hold: frames && options.hold }, frames)),
 
     /** null: this node is in no cluster. */
     cluster: () => get<ClusterView | null>('/v1/cluster'),
@@ -232,9 +243,9 @@ export function makeClient(options: ClientOptions = {}) {
     removeService: (which: string, options: { version?: number } = {}) => ask<{ pending: string[] }>(
       { method: 'DELETE', path: `/v1/services/${part(which)}${query({ version: options.version })}` }),
     /** Output of a service's tasks on all nodes, or of one task by its id. */
-    serviceLogs: (which: string, { follow, tail, signal }: LogOptions = {}) =>
+    serviceLogs: (which: string, { follow, tail, since, until, signal }: LogOptions = {}) =>
       linesOf<ServiceLogLine>(stream(
-        `/v1/services/${part(which)}/logs${query({ follow, tail })}`, signal)),
+        `/v1/services/${part(which)}/logs${query({ follow, tail, since, until })}`, signal)),
 
     secrets: () => get<SecretView[]>('/v1/secrets'),
     secret: (which: string) => get<SecretView>(`/v1/secrets/${part(which)}`),

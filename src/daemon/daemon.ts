@@ -174,7 +174,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     alive: () => tunnel.datapath.alive(),
     statusText: () => core.underlayFault === null ? ''
       : `waits for the address of the underlay: ${core.underlayFault}`,
-    reload: fresh => reload(core, fresh),
+    reload: fresh => reload(core, tasks, fresh),
     stop: async () => {
       stopMallocTrim()
       faults.close()
@@ -295,13 +295,14 @@ async function stoppingOn(starting: Promise<void>, tunnel: Tunnel): Promise<void
   }
 }
 
-function reload(core: Core, fresh: Config): void {
+function reload(core: Core, tasks: Tasks, fresh: Config): void {
   const waiting = needsRestart(core.config, fresh)
   if (waiting.length > 0) {
     core.log.warn({ settings: waiting.join(' ') }, 'settings wait for a restart')
   }
   core.log.level = fresh.log.level
   core.config = { ...core.config, log: fresh.log, tasks: fresh.tasks }
+  tasks.applyLogLimit()
   core.log.info('configuration reloaded')
 }
 

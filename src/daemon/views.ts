@@ -378,7 +378,7 @@ export interface Control {
   removeTask(which: string, force: boolean, volumes: boolean): Promise<void>
   /** Answers when the process has ended; rejects with the signal's reason when it aborts first. */
   waitTask(which: string, signal: AbortSignal): Promise<WaitView>
-  /** The file that holds the task's output, oldest first; it only grows or is cut to zero. */
+  /** The path that names the files of the task's log: see tasks/log-files.ts. */
   taskLogPath(which: string): string
   readonly cluster: ClusterControl
   readonly services: ServiceControl

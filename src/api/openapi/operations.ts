@@ -261,7 +261,7 @@ export const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operati
       summary: 'Go back to what stood before the last change', answer: json(changedShape) },
     'GET /v1/services/:service/logs': { id: 'serviceLogs',
       summary: 'Read the output of a service, or of one of its tasks, from all nodes',
-      description: 'Managers only. With `follow` until you hang up.',
+      description: 'Managers only. In time order; with `follow` until you hang up.',
       answer: lines(logLineShape) },
   },
   secrets: {

@@ -4,6 +4,7 @@
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import { logTime } from '../../base/log-time.ts'
 import { parseCidr, parseHostPort, parseIpv4 } from '../../base/text.ts'
 import { packetQuestion } from '../../cluster/packets/question.ts'
 import { type Ulimit, ulimit } from '../../cluster/services/resources.ts'
@@ -248,11 +249,22 @@ export const volumePrune = z.strictObject({
 })
 export type VolumePrune = z.input<typeof volumePrune>
 
+const logMoment = z.iso.datetime({ offset: true, error: 'a time is written as 2026-01-02T03:04:05Z' })
+  .transform(time => logTime(time)).optional()
+export const logRange = {
+  since: logMoment.describe('Only output from this time on; applied after `tail`'),
+  until: logMoment.describe('Only output up to this time; `follow` ends then'),
+}
+
 /** GET /v1/tasks/:task/logs */
 export const taskLogs = z.strictObject({
   follow: flag.default(false).describe('Go on until its process has ended'),
   tail: z.string().regex(/^\d{1,7}$/, 'tail is a number of lines').transform(Number)
     .pipe(z.int().max(TAIL_LINES_MAX)).optional().describe('Only the last lines; absent: all'),
+  ...logRange,
+  timestamps: flag.optional().describe('Put its time and a space before each line'),
+  hold: flag.optional().describe('Make the task wait rather than rotate out what you have not read'),
+  frames: flag.optional().describe('Keep stdout and stderr apart, in the frames of `attach`'),
 })
 
 /** As the daemon finds out. */

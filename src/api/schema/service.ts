@@ -5,8 +5,8 @@ import { tryIpv4 } from '../../base/text.ts'
 import { DURATION_MS_MAX, GRACE_MS_MAX, TAIL_LINES_MAX } from '../limits.ts'
 import { mounts } from './mount.ts'
 import {
-  contentFiles, environment, flag, health, imageName, imageParts, labels, name, resources, resourcesChange, text,
-  whole, words,
+  contentFiles, environment, flag, health, imageName, imageParts, labels, logRange, name, resources, resourcesChange,
+  text, whole, words,
 } from './schema.ts'
 
 const ATTEMPTS_MAX = 1_000_000
@@ -191,4 +191,5 @@ export const serviceLogs = z.strictObject({
   tail: z.string().regex(/^\d{1,7}$/, 'tail is a number of lines').transform(Number)
     .pipe(z.int().max(TAIL_LINES_MAX)).optional()
     .describe('Only the last lines of each task; absent: all'),
+  ...logRange,
 })

@@ -1,7 +1,5 @@
 // The routes of the API: what is asked, checked by schema.ts, and which ability of the daemon
 // answers it. One line a route; nothing is decided here.
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import findMyWay from 'find-my-way'
 import { NotFoundError } from '../../base/errors.ts'
@@ -37,6 +35,7 @@ import {
   answer, check, type Handler, disableTimeout, MethodError, METHODS, type On, plain, sendLines, withBody,
   withQuery,
 } from './http.ts'
+import { sendTaskLog } from './task-log.ts'
 
 /** Longest network, task or VTEP in a path: ids have 64 digits. */
 const PARAM_LENGTH_MAX = 128
@@ -208,23 +207,8 @@ function addTaskStreams(on: On, control: Control): void {
     const view = await control.waitTask(exchange.params.task ?? '', exchange.signal)
     answer(exchange.response, 200, view)
   }))
-  on('GET', '/v1/tasks/:task/logs', withQuery(taskLogs, async ({ follow, tail }, exchange) => {
-    const task = exchange.params.task ?? ''
-    const path = control.taskLogPath(task)
-    disableTimeout(exchange)
-    // The wait ends with the exchange: for whoever only reads what is there it is not begun.
-    const over = new AbortController()
-    const signal = AbortSignal.any([exchange.signal, over.signal])
-    const ended = follow ? control.waitTask(task, signal) : Promise.resolve()
-    const log = readTaskLog({ path, follow, tailLines: tail, ended, signal: exchange.signal })
-    exchange.response.writeHead(200, { 'content-type': 'application/octet-stream' })
-    exchange.response.flushHeaders()
-    try {
-      await pipeline(Readable.from(log), exchange.response)
-    } finally {
-      over.abort()
-    }
-  }))
+  on('GET', '/v1/tasks/:task/logs', withQuery(taskLogs, (options, exchange) =>
+    sendTaskLog(control, readTaskLog, options, exchange)))
 }
 
 function addCluster(on: On, cluster: ClusterControl): void {
@@ -316,9 +300,9 @@ function addServices(on: On, services: ServiceControl): void {
   on('POST', '/v1/services/:service/rollback', withBody(serviceVersion, async ({ version }, exchange) => {
     answer(exchange.response, 200, await services.rollback(exchange.params.service ?? '', version))
   }))
-  on('GET', '/v1/services/:service/logs', withQuery(serviceLogs, ({ follow, tail }, exchange) => {
+  on('GET', '/v1/services/:service/logs', withQuery(serviceLogs, (spec, exchange) => {
     const { service = '' } = exchange.params
-    return sendLines(exchange, services.logs(service, { follow, tail }, exchange.signal))
+    return sendLines(exchange, services.logs(service, spec, exchange.signal))
   }))
 }
 

@@ -64,7 +64,7 @@ export type Caller = Readonly<{
   exporter: Uint8Array
 }>
 
-export type LogPart = Readonly<{ octets: Uint8Array; next: number; isOver: boolean }>
+export type LogPart = Readonly<Omit<AnswerOf<'log'>, 'octets' | 'type'> & { octets: Uint8Array }>
 
 export type ReadContent = (kind: ContentKind, name: string, member: Member) =>
   Promise<Uint8Array | 'no-content' | 'not-entitled'>
@@ -92,7 +92,7 @@ export type JoinAuthorityOptions = Readonly<{
   objection: (candidate: Candidate) => Objection | null | Promise<Objection | null>
   isRemoved: (nodeId: string) => boolean
   /** A piece of the output of a task here, for another manager; null: there is no such task. */
-  readLog?: (container: string, from: number | null, tail: number | null) => Promise<LogPart | null>
+  readLog?: (container: string, from: number | null, tail: number | null, asStored: boolean) => Promise<LogPart | null>
   /** The content of a secret or config, for a member; or why it gets none. */
   readContent?: ReadContent
   /** The same of the key of a sealed network. */
@@ -128,6 +128,7 @@ export class JoinAuthority {
       timeMs: Math.floor(clock.wallMs()),
       clusterName: identity().cluster.name,
       managers: managers().slice(0, ADDRESSES_MAX),
+      hasStoredLogs: true,
     }
   }
 
@@ -203,12 +204,12 @@ export class JoinAuthority {
   }
 
   /** Any member answers that, but only to managers: what tasks say may be secret. */
-  async #log({ container, from, tail }: LogRequest, caller: Caller): Promise<Answer> {
+  async #log({ asStored = false, container, from, tail }: LogRequest, caller: Caller): Promise<Answer> {
     const refusal = this.#notManaging(caller, 'read the output of tasks of other nodes')
     if (refusal !== null) return refusal
-    const part = await this.#options.readLog?.(container, from, tail) ?? null
+    const part = await this.#options.readLog?.(container, from, tail, asStored) ?? null
     if (part === null) return refuse('no-log', 'there is no such task here any more')
-    return { type: 'log', octets: base64(part.octets), next: part.next, isOver: part.isOver }
+    return { type: 'log', ...part, octets: base64(part.octets) }
   }
 
   #program({ path, program, rootfs, workdir }: ProgramRequest, caller: Caller): Answer {

@@ -54,6 +54,8 @@ const hello = z.object({
   clusterName: z.string().regex(NODE_NAME),
   /** Whom a worker sends joiners to. */
   managers: addresses,
+  /** It accepts `asStored` in a request for a log. Earlier releases refuse that field. */
+  hasStoredLogs: z.boolean().optional(),
 })
 
 /** Certifies `publicKey`, SPKI; `proof` is its signature over proofOctets. */
@@ -73,6 +75,8 @@ const log = z.strictObject({
   container: z.string().regex(/^[0-9a-f]{64}$/),
   from: z.int().min(0).nullable(),
   tail: z.int().min(0).nullable(),
+  /** The log's own records, with times and streams, instead of only what the task wrote. */
+  asStored: z.boolean().optional(),
 })
 /** The content of a secret or config, from a manager. */
 const content = z.strictObject({
@@ -128,6 +132,8 @@ const logAnswer = z.strictObject({
   next: z.int().min(0),
   /** Its task has ended, and no more will come. */
   isOver: z.boolean(),
+  /** Only in the answer to `asStored`: see StoredPart in daemon/tasks/log-files.ts. */
+  stored: z.object({ end: z.int().min(0), skipped: z.int().min(0), isPlain: z.boolean() }).optional(),
 })
 const contentAnswer = z.strictObject({
   type: z.literal('content'), octets: base64(CONTENT_OCTETS_MAX.config),

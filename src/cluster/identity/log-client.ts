@@ -32,12 +32,12 @@ export type AskLog = (container: string, from: number | null, tail: number | nul
  */
 export function askLogs<T>(call: MemberCall, talk: (ask: AskLog) => Promise<T>): Promise<T> {
   return callMember(call, line => talk(async (container, from, tail) => {
-    const answer = await line.ask(
-      { type: 'log', protocol: JOIN_PROTOCOL, version: call.version, container, from, tail })
+    const answer = await line.ask({ type: 'log', protocol: JOIN_PROTOCOL, version: call.version, container, from, tail,
+      ...line.hello.hasStoredLogs === true ? { asStored: true } : {} })
     if (answer.type === 'refused') throw refusalError(answer)
     if (answer.type !== 'log') throw line.unclear()
-    const { octets, next, isOver } = answer
-    return { octets: Buffer.from(octets, 'base64'), next, isOver }
+    const { octets, next, isOver, stored } = answer
+    return { octets: Buffer.from(octets, 'base64'), next, isOver, stored }
   }))
 }
 

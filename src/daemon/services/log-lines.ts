@@ -1,88 +1,61 @@
-// Lines of output of several tasks on their way to one reader: taken apart, and never more of them
-// in waiting than are allowed.
+// Joins the records of one task's log into lines.
+import { isUtf8 } from 'node:buffer'
+import { endsLine, type LogRecord } from '../tasks/log-records.ts'
+import type { OutputName } from '../views.ts'
 
-/** A longer line comes in several. */
-export const LINE_LETTERS_MAX = 16_384
-/** Lines that wait for a slow reader; then whoever writes waits, too. */
-export const LINES_WAITING_MAX = 1024
+/** A longer line comes in several pieces. As JSON, one piece fits the client's limit for a line. */
+export const LINE_BYTES_MAX = 131_072
 
-/** Octets in pieces of any length become lines. */
-export class LineSplitter {
-  readonly #decoder = new TextDecoder()
-  #rest = ''
+export type LogLine = Readonly<{
+  /** Of its first byte. */
+  time: string | null
+  stream: OutputName
+  /** Without the newline. */
+  bytes: Buffer
+  /** The line continues in the next piece. */
+  isPartial: boolean
+}>
 
-  /** The lines that end in these octets. */
-  take(octets: Uint8Array): string[] {
-    const lines = (this.#rest + this.#decoder.decode(octets, { stream: true })).split('\n')
-    this.#rest = lines.pop()!
-    if (this.#rest.length > LINE_LETTERS_MAX) {
-      lines.push(this.#rest)
-      this.#rest = ''
+type Begun = { time: string | null; parts: Buffer[]; length: number }
+
+export class LineJoiner {
+  readonly #begun = new Map<OutputName, Begun>()
+
+  /** The lines that end in these records, which are no longer than LINE_BYTES_MAX. */
+  take(records: readonly LogRecord[]): LogLine[] {
+    const lines: LogLine[] = []
+    for (const record of records) {
+      const { stream, time } = record
+      const bytes = endsLine(record) ? record.bytes.subarray(0, -1) : record.bytes
+      if ((this.#begun.get(stream)?.length ?? 0) + bytes.length > LINE_BYTES_MAX) lines.push(this.#finish(stream, true))
+      const begun = this.#begun.get(stream) ?? { time, parts: [], length: 0 }
+      this.#begun.set(stream, begun)
+      // A copy, so that a line that grows slowly does not keep whole parts of the log in memory.
+      begun.parts.push(endsLine(record) ? bytes : Buffer.from(bytes))
+      begun.length += bytes.length
+      if (endsLine(record)) lines.push(this.#finish(stream, false))
     }
-    return lines.flatMap(pieces)
+    return lines
   }
 
-  /** What is left without an end of line. */
-  end(): string[] {
-    const rest = this.#rest + this.#decoder.decode()
-    this.#rest = ''
-    return rest === '' ? [] : pieces(rest)
+  /** What is left without a newline. */
+  end(): LogLine[] {
+    return [...this.#begun.keys()].map(stream => this.#finish(stream, false))
+  }
+
+  #finish(stream: OutputName, isPartial: boolean): LogLine {
+    const { parts, time } = this.#begun.get(stream)!
+    this.#begun.delete(stream)
+    return { time, stream, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts), isPartial }
   }
 }
 
-function pieces(line: string): string[] {
-  if (line.length <= LINE_LETTERS_MAX) return [line]
-  return Array.from({ length: Math.ceil(line.length / LINE_LETTERS_MAX) }, (_, n) =>
-    line.slice(n * LINE_LETTERS_MAX, (n + 1) * LINE_LETTERS_MAX))
-}
-
-/** Many write, one reads. */
-export class LogChannel<T> {
-  #waiting: T[] = []
-  #isOver = false
-  #failure: unknown = null
-  #wakeReader = Promise.withResolvers<void>()
-  #wakeWriters = Promise.withResolvers<void>()
-
-  /** Waits while too many are waiting; what comes after the end is dropped. */
-  async put(one: T): Promise<void> {
-    while (this.#waiting.length >= LINES_WAITING_MAX && !this.#isOver) {
-      await this.#wakeWriters.promise
-    }
-    if (this.#isOver) return
-    this.#waiting.push(one)
-    this.#wakeReader.resolve()
-  }
-
-  /** No more will come. */
-  end(): void {
-    this.#isOver = true
-    this.#wakeReader.resolve()
-    this.#wakeWriters.resolve()
-  }
-
-  /** The reader gets this error after what waits. */
-  fail(error: unknown): void {
-    this.#failure ??= error
-    this.end()
-  }
-
-  async* read(): AsyncGenerator<T> {
-    try {
-      for (;;) {
-        const ready = this.#waiting
-        this.#waiting = []
-        this.#wakeWriters.resolve()
-        this.#wakeWriters = Promise.withResolvers()
-        yield* ready
-        if (this.#waiting.length > 0) continue
-        if (this.#isOver) break
-        await this.#wakeReader.promise
-        this.#wakeReader = Promise.withResolvers()
-      }
-      if (this.#failure !== null) throw this.#failure
-    } finally {
-      this.end()
-    }
+/** The fields of a ServiceLogLine that depend on the line. */
+export function lineFields({ bytes, isPartial, stream, time }: LogLine) {
+  return {
+    line: bytes.toString(),
+    ...time === null ? {} : { time, stream },
+    ...isUtf8(bytes) ? {} : { base64: bytes.toString('base64') },
+    ...isPartial ? { isPartial } : {},
   }
 }

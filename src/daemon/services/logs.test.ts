@@ -1,11 +1,13 @@
 // Output of tasks of this node, in pieces, as it comes and to its end; of nodes that are down it is
 // missing.
 import test from 'ava'
+import { ApiError } from '../../base/errors.ts'
 import { runFileInVirtualTime } from '../../base/virtual-time.test-kit.ts'
 import { LOG_OCTETS_MAX } from '../../cluster/identity/join-messages.ts'
 import type { ClusterLink } from '../records/link.ts'
+import { recordOf, timeAt } from '../tasks/log.test-kit.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
-import type { ServiceLogLine, ServiceTaskView } from './views.ts'
+import type { ServiceLogLine, ServiceLogsSpec, ServiceTaskView } from './views.ts'
 
 runFileInVirtualTime()
 
@@ -20,8 +22,8 @@ function task(slot: string, change: Partial<ServiceTaskView> = {}): ServiceTaskV
   }
 }
 
-/** Output by container, as it is now, and which of them have ended. */
-function bench(follow: boolean, tail?: number) {
+/** Logs by container, and which have ended. One that does not start with a time is served as earlier releases do. */
+function bench(follow: boolean, tail?: number, range: Partial<ServiceLogsSpec> = {}) {
   const output = new Map<string, string>()
   const ended = new Set<string>()
   const asked: unknown[] = []
@@ -30,11 +32,14 @@ function bench(follow: boolean, tail?: number) {
     asked.push([container[0], from, tailLines])
     const text = output.get(container[0]!)
     if (text === undefined) return null
-    const octets = Buffer.from(text).subarray(from ?? 0, (from ?? 0) + LOG_OCTETS_MAX)
-    return { octets, next: (from ?? 0) + octets.length, isOver: ended.has(container[0]!) }
+    if (text === 'fails') throw new ApiError('no answer')
+    const stored = text.startsWith('1970') ? { end: text.length, skipped: 0, isPlain: false } : undefined
+    const part = Buffer.from(text).subarray(from ?? 0, (from ?? 0) + LOG_OCTETS_MAX)
+    const octets = stored === undefined ? part : part.subarray(0, part.lastIndexOf('\n') + 1)
+    return { octets, next: (from ?? 0) + octets.length, isOver: ended.has(container[0]!), stored }
   }
   const reader = { link: { nodeId: 'n1' } as ClusterLink, readLog, version: '0.1.0',
-    clock: { nowMs: () => performance.now(), wallMs: () => 0 }, spec: { follow, tail },
+    clock: { nowMs: () => performance.now(), wallMs: () => 0 }, spec: { follow, tail, ...range },
     signal: abort.signal }
   return { output, ended, asked, abort, reader }
 }
@@ -47,7 +52,7 @@ async function all(lines: AsyncIterable<ServiceLogLine>): Promise<string[]> {
   return seen
 }
 
-test('all that is there, task by task, and the rest of a line at the end', async t => {
+test('logs without times come task by task, and the rest of a line at the end', async t => {
   const { output, reader } = bench(false)
   output.set('1', 'one\ntwo').set('2', 'three\n')
   const tasks = [task('1'), task('2'), task('3', { container: null }), task('4')]
@@ -112,4 +117,46 @@ test('nobody reads any more: nothing is asked for any more', async t => {
     await new Promise(resolve => setTimeout(resolve, 400)) // longer than one look
   }
   t.is(before, asked.length)
+})
+
+test('lines of all tasks come in time order, also beyond the first part of each log', async t => {
+  const { output, reader } = bench(false)
+  const numbers = Array.from({ length: 6000 }, (_, n) => n)
+  const slotOf = (n: number): string => n % 7 < 2 ? '1' : '2'
+  for (const n of numbers) output.set(slotOf(n), (output.get(slotOf(n)) ?? '') + recordOf(n, `${n}\n`))
+  t.deepEqual(await all(serviceLogs(reader, () => [task('1'), task('2')])),
+    numbers.map(n => `web.${slotOf(n)}@node1 ${n}`))
+})
+
+test('a time range selects lines, and a log without times is reported and comes first', async t => {
+  const { output, reader } = bench(false, undefined, { since: timeAt(2), until: timeAt(3) })
+  output.set('1', [1, 2, 3, 4].map(n => recordOf(n, `${n}\n`)).join('')).set('2', 'old\n')
+  t.deepEqual(await all(serviceLogs(reader, () => [task('1'), task('2')])), [
+    'the log of web.2 has no timestamps, so all of it is shown without them',
+    'web.2@node1 old', 'web.1@node1 2', 'web.1@node1 3',
+  ])
+})
+
+test('a followed line waits one poll for older lines of other tasks, also if its clock is ahead', async t => {
+  const { output, reader } = bench(true)
+  output.set('1', recordOf(20, 'later\n')).set('2', '')
+  const { readLog } = reader
+  reader.readLog = (...question) => readLog(...question).finally(() => {
+    if (question[0].startsWith('2')) output.set('2', recordOf(10, 'earlier\n'))
+  })
+  const reading = serviceLogs(reader, () => [task('1'), task('2')])
+  t.like([await reading.next(), await reading.next()], [{ value: { line: 'earlier' } }, { value: { line: 'later' } }])
+  await reading.return(null)
+})
+
+test('a node that does not answer is reported once, and followed again when it does', async t => {
+  const { asked, output, reader } = bench(true)
+  output.set('1', 'fails').set('2', 'fails')
+  const reading = serviceLogs(reader, () => {
+    if (asked.length > 5) output.set('1', 'back\n')
+    return [task('1'), task('2')]
+  })
+  t.like([await reading.next(), await reading.next()],
+    [{ value: { note: 'the output of tasks on node1 is missing: no answer' } }, { value: { line: 'back' } }])
+  await reading.return(null)
 })

@@ -1,34 +1,25 @@
-// The output of the tasks of a service, wherever they are: of those of this node from their files,
-// of others piece by piece from the daemons of their nodes.
+// The output of the tasks of a service in time order, wherever they are: from the files of this node, and part by
+// part from the daemons of the others.
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
-import { TapmeshError } from '../../base/errors.ts'
+import { logTime } from '../../base/log-time.ts'
+import { settlesWithin } from '../../base/promises.ts'
 import type { JoinAuthorityOptions } from '../../cluster/identity/join-authority.ts'
-import { JoinError } from '../../cluster/identity/join-error.ts'
 import { LOG_OCTETS_MAX } from '../../cluster/identity/join-messages.ts'
-import type { AskLog } from '../../cluster/identity/log-client.ts'
 import type { ClusterLink } from '../records/link.ts'
-import { readLogPart } from '../tasks/log.ts'
+import { readOutputPart, readStoredPart } from '../tasks/log-files.ts'
 import type { Tasks } from '../tasks/tasks.ts'
-import { LineSplitter, LogChannel } from './log-lines.ts'
+import { lineFields } from './log-lines.ts'
+import { NodeLogs } from './log-node.ts'
+import { LogSource, type ReadPart } from './log-source.ts'
 import type { ServiceLogLine, ServiceLogsSpec, ServiceTaskView } from './views.ts'
 
-/** How often followed output is looked at. */
-const LOOK_MS = 300
-/** One connection is used for so long; the other side ends it after CONNECTION_TIMEOUT_MS. */
-const SESSION_MS = 5000
+/** How often followed output is polled. */
+const POLL_MS = 300
+/** While following, a slow node holds the output of the others back for so long. */
+const LOG_ORDER_WAIT_MS = 2000
 /** A node that did not answer is called again after this. */
 const CALL_AGAIN_MS = 2000
-
-/** Where the output of one task has been read to. */
-type Reading = {
-  readonly task: ServiceTaskView
-  readonly container: string
-  readonly lines: LineSplitter
-  /** null: nothing was read yet */
-  next: number | null
-  isOver: boolean
-}
 
 export type LogReader = Readonly<{
   link: ClusterLink
@@ -36,148 +27,168 @@ export type LogReader = Readonly<{
   readLog: NonNullable<JoinAuthorityOptions['readLog']>
   clock: Clock
   version: string
-  channel: LogChannel<ServiceLogLine>
   spec: ServiceLogsSpec
   signal: AbortSignal
 }>
 
-/** Pieces of the output of tasks of services that this node has. */
-export function makeLogReader(tasks: Tasks): NonNullable<JoinAuthorityOptions['readLog']> {
-  return async (container, from, tail) => {
+/** Parts of the logs of this node's tasks of services. */
+export function makeLogReader(tasks: Pick<Tasks, 'isLogComplete' | 'list' | 'logPathOf'>): LogReader['readLog'] {
+  return async (container, from, tail, asStored) => {
     const task = tasks.list().find(({ id }) => id === container)
     if (task === undefined || task.service === null) return null
-    const hasEnded = task.state === 'exited' || task.state === 'failed'
-    // Asked before reading: what was written until the end is then surely in the last piece.
-    const part = await readLogPart(tasks.logPathOf(container), from, tail, LOG_OCTETS_MAX)
-    return { ...part, isOver: hasEnded && part.octets.length < LOG_OCTETS_MAX }
+    // Asked before reading: what was written until the end is then surely in the last part.
+    const isComplete = tasks.isLogComplete(container)
+    const path = tasks.logPathOf(container)
+    if (!asStored) {
+      const { bytes, next } = await readOutputPart(path, from, tail, LOG_OCTETS_MAX)
+      return { octets: bytes, next, isOver: isComplete && bytes.length < LOG_OCTETS_MAX }
+    }
+    const { bytes, next, ...stored } = await readStoredPart(path, from, tail, LOG_OCTETS_MAX)
+    return { octets: bytes, next, isOver: isComplete && next >= stored.end, stored }
   }
 }
 
 /**
- * The output of `tasks()`: all that is there, or with `follow` also what comes and of tasks that
- * begin later, until there is no service any more.
+ * The output of `tasks()`: all that is there, or with `follow` also what comes, and that of tasks that start later,
+ * until the service is gone or `until` has passed. Lines without a time come first.
  * @param tasks null when the service is gone
  */
-export async function* serviceLogs(asked: Omit<LogReader, 'channel'>,
-  tasks: () => readonly ServiceTaskView[] | null): AsyncGenerator<ServiceLogLine> {
-  const channel = new LogChannel<ServiceLogLine>()
+export async function* serviceLogs(reader: LogReader, tasks: () => readonly ServiceTaskView[] | null,
+): AsyncGenerator<ServiceLogLine> {
+  const { clock, spec } = reader
   const over = new AbortController() // when nobody reads any more
-  const signal = AbortSignal.any([asked.signal, over.signal])
-  readAllNodes({ ...asked, channel, signal }, tasks)
-    .then(() => channel.end(), error => channel.fail(error))
+  const signal = AbortSignal.any([reader.signal, over.signal])
+  const merge = new LogMerge({ ...reader, signal })
   try {
-    yield* channel.read()
+    for (;;) {
+      const all = tasks()
+      const now = logTime(clock.wallMs())
+      const isLast = !spec.follow || all === null || spec.until !== undefined && now > spec.until
+      const nextPollMs = clock.nowMs() + POLL_MS
+      merge.add(all ?? [])
+      yield* merge.round(isLast ? null : now)
+      if (isLast) return
+      await delay(Math.max(0, nextPollMs - clock.nowMs()), undefined, { signal })
+    }
   } finally {
     over.abort()
+    merge.close()
   }
 }
 
-async function readAllNodes(reader: LogReader,
-  tasks: () => readonly ServiceTaskView[] | null): Promise<void> {
-  const { channel, link, spec, signal } = reader
-  const readings = new Map<string, Reading>()
-  const nodes = new Map<string, Promise<void>>()
-  const told = new Set<string>()
-  for (let all = tasks(); all !== null; all = tasks()) {
-    for (const task of all) await note(task, readings, told, channel)
-    for (const [node, own] of Map.groupBy(readings.values(), ({ task }) => task.node!.id)) {
-      if (nodes.has(node) || own.every(({ isOver }) => isOver)) continue
-      const current = (): Reading[] => [...readings.values()]
-        .filter(({ task, isOver }) => task.node!.id === node && !isOver)
-      const reading = node === link.nodeId ? readHere(reader, current)
-        : readThere(reader, node, own[0]!.task.node!.name, current)
-      const done = reading.finally(() => nodes.delete(node))
-      nodes.set(node, done)
-      if (!spec.follow) await done
-      else done.catch(error => channel.fail(error))
-    }
-    if (!spec.follow) return
-    await delay(LOOK_MS, undefined, { signal })
-  }
-}
+/** Holds at most one part of each task's log, and reads the next when that is used up. */
+class LogMerge {
+  readonly #reader: LogReader
+  #sources: LogSource[] = []
+  /** Ids of the tasks that have been added, and of those that were reported as missing. */
+  readonly #added = new Set<string>()
+  readonly #missed = new Set<string>()
+  readonly #nodes = new Map<string, NodeLogs>()
+  readonly #notes = new Set<string>()
+  readonly #filling = new Map<LogSource, Promise<void>>()
+  /** Sources whose first line has waited for one round. */
+  #waited = new Set<LogSource>()
+  #error: unknown = null
 
-async function note(task: ServiceTaskView, readings: Map<string, Reading>, told: Set<string>,
-  channel: LogChannel<ServiceLogLine>): Promise<void> {
-  const { container, id, isAway, name, node } = task
-  if (container === null || readings.has(id)) return
-  if (!isAway) {
-    readings.set(id, { task, container, lines: new LineSplitter(), next: null, isOver: false })
-  } else if (!told.has(id)) {
-    told.add(id)
-    await channel.put({ note: `${node!.name} is down: the output of ${name} is missing` })
+  constructor(reader: LogReader) {
+    this.#reader = reader
   }
-}
 
-async function readHere(reader: LogReader, current: () => Reading[]): Promise<void> {
-  const { readLog, spec, signal } = reader
-  const askHere: AskLog = async (container, from, tail) => await readLog(container, from, tail)
-    ?? { octets: new Uint8Array(), next: from ?? 0, isOver: true }
-  for (let all = current(); all.length > 0; all = current()) {
-    await readAll(reader, all, askHere)
-    if (!spec.follow) return
-    await delay(LOOK_MS, undefined, { signal })
-  }
-}
-
-/** Calls the node again and again, as long as it has something to say. */
-async function readThere(reader: LogReader, nodeId: string, name: string, current: () => Reading[],
-): Promise<void> {
-  const { channel, clock, link, signal, spec, version } = reader
-  const { askLogs } = await import('../../cluster/identity/log-client.ts')
-  const node = link.records.nodes.get(nodeId)
-  if (node === undefined) return
-  const { identity } = link
-  const target = { host: node.address, port: node.meshPort }
-  const session = async (ask: AskLog): Promise<void> => {
-    const endMs = clock.nowMs() + SESSION_MS
-    for (let all = current(); all.length > 0 && clock.nowMs() < endMs; all = current()) {
-      const isWhole = await readAll(reader, all, ask, () => clock.nowMs() < endMs)
-      if (!spec.follow && isWhole) return void all.forEach(one => (one.isOver = true))
-      if (isWhole) await delay(LOOK_MS, undefined, { signal })
+  add(tasks: readonly ServiceTaskView[]): void {
+    for (const task of tasks) {
+      const { container, id, isAway, name, node } = task
+      if (container === null || this.#added.has(id)) continue
+      if (!isAway) {
+        this.#added.add(id)
+        const read = this.#readerOf(node!.id, container)
+        this.#sources.push(new LogSource(task, read, this.#reader.spec, note => this.#notes.add(note)))
+      } else if (!this.#missed.has(id)) {
+        this.#missed.add(id)
+        this.#notes.add(`${node!.name} is down: the output of ${name} is missing`)
+      }
     }
   }
-  while (current().length > 0) {
-    try {
-      await askLogs({ identity, target, nodeId, version, clock, signal },
-        ask => session(forgiving(ask)))
-    } catch (error) {
-      signal.throwIfAborted()
-      if (!(error instanceof TapmeshError)) throw error
-      await channel.put({ note: `the output of tasks on ${name} is missing: ${error.message}` })
-      if (!spec.follow) return
-      await delay(CALL_AGAIN_MS, undefined, { signal })
+
+  /**
+   * Polls every log, and yields lines in time order.
+   * @param now when the round began. Another task may still write a line that comes before a later one, so these wait
+   *   for the next round, but no longer: the clocks of nodes differ. null: this is the last round, and nothing waits.
+   */
+  async* round(now: string | null): AsyncGenerator<ServiceLogLine> {
+    const { clock } = this.#reader
+    const isLast = now === null
+    if (isLast) await Promise.all(this.#filling.values())
+    this.#sources = this.#sources.filter(({ head, isOver }) => head !== undefined || !isOver)
+    const polled = new Set(this.#sources.filter(({ head }) => head === undefined))
+    await this.#fill([...polled], isLast)
+    const endMs = clock.nowMs() + POLL_MS
+    for (;;) {
+      this.#reader.signal.throwIfAborted()
+      if (this.#error !== null) throw this.#error
+      for (const note of this.#notes) {
+        yield { note }
+        this.#notes.delete(note)
+      }
+      const source = oldestOf(this.#sources)
+      if (source === undefined) break
+      if (!isLast && (source.head!.time ?? '') > now && !source.hasMore && !this.#waited.has(source)) break
+      const { id, name, node } = source.task
+      yield { task: id, name, node: node!.name, ...lineFields(source.take()) }
+      if (source.head !== undefined) continue
+      this.#waited.delete(source)
+      // A task that writes without pause must not keep the others from being polled.
+      if (!isLast && source.hasMore && clock.nowMs() >= endMs) break
+      if (source.hasMore || isLast || !polled.has(source)) await this.#fill([source], isLast)
+      polled.add(source)
     }
+    this.#waited = new Set(this.#sources.filter(({ head }) => head !== undefined))
+  }
+
+  close(): void {
+    for (const node of this.#nodes.values()) node.close()
+  }
+
+  async #fill(sources: readonly LogSource[], isLast: boolean): Promise<void> {
+    const { signal } = this.#reader
+    const awaited: Promise<void>[] = []
+    for (const source of sources.filter(one => !one.isOver && !this.#filling.has(one))) {
+      const isRetry = source.hasFailed && !isLast
+      const filled = (isRetry ? delay(CALL_AGAIN_MS, undefined, { signal }) : Promise.resolve())
+        .then(() => source.fill(isLast))
+        .catch(error => void (this.#error ??= error))
+        .finally(() => this.#filling.delete(source))
+      this.#filling.set(source, filled)
+      if (!isRetry) awaited.push(filled)
+    }
+    await (isLast ? Promise.all(awaited) : settlesWithin(Promise.all(awaited), LOG_ORDER_WAIT_MS))
+  }
+
+  #readerOf(nodeId: string, container: string): ReadPart {
+    const { clock, link, readLog, signal, version } = this.#reader
+    if (nodeId === link.nodeId) {
+      return (from, tail) => {
+        signal.throwIfAborted()
+        return readLog(container, from, tail, true)
+      }
+    }
+    const logs = this.#nodes.get(nodeId) ?? new NodeLogs(async talk => {
+      const { askLogs } = await import('../../cluster/identity/log-client.ts')
+      const node = link.records.nodes.get(nodeId)
+      if (node === undefined) return talk(async () => ({ octets: new Uint8Array(), next: 0, isOver: true }))
+      const target = { host: node.address, port: node.meshPort }
+      return askLogs({ identity: link.identity, target, nodeId, version, clock, signal }, talk)
+    })
+    this.#nodes.set(nodeId, logs)
+    return (from, tail) => logs.read(container, from, tail)
   }
 }
 
-/** A task that its node has forgotten says no more. */
-function forgiving(ask: AskLog): AskLog {
-  return async (container, from, tail) => {
-    try {
-      return await ask(container, from, tail)
-    } catch (error) {
-      if (!(error instanceof JoinError) || error.reason !== 'no-log') throw error
-      return { octets: new Uint8Array(), next: from ?? 0, isOver: true }
-    }
+/** The source whose next line is the oldest; of equal ones the first. */
+function oldestOf(sources: readonly LogSource[]): LogSource | undefined {
+  let oldest: LogSource | undefined
+  for (const source of sources) {
+    const { head } = source
+    if (head !== undefined && (oldest === undefined || (head.time ?? '') < (oldest.head!.time ?? ''))) oldest = source
   }
-}
-
-/** @returns whether all that is there now was read, before `mayGoOn` said no */
-async function readAll({ channel, spec, signal }: LogReader, all: readonly Reading[], ask: AskLog,
-  mayGoOn = () => true): Promise<boolean> {
-  for (const reading of all) {
-    for (let isMore = true; isMore;) {
-      signal.throwIfAborted()
-      if (!mayGoOn()) return false
-      const { octets, next, isOver } = await ask(reading.container, reading.next, spec.tail ?? null)
-      isMore = octets.length === LOG_OCTETS_MAX
-      reading.next = next
-      reading.isOver = isOver
-      const lines = reading.lines.take(octets)
-      if (isOver || (!spec.follow && !isMore)) lines.push(...reading.lines.end())
-      const { id, name, node } = reading.task
-      for (const line of lines) await channel.put({ task: id, name, node: node!.name, line })
-    }
-  }
-  return true
+  return oldest
 }

@@ -179,11 +179,18 @@ export interface ServiceProblem extends z.output<typeof problemShape> {}
 export type ServiceLogsSpec = {
   follow: boolean
   /** Only the last lines of each task; undefined: all */
-  tail: number | undefined
+  tail?: number | undefined
+  /** Both are included, and have the form of a line's `time`. */
+  since?: string | undefined
+  until?: string | undefined
 }
 
 export const outputShape = z.strictObject({
   task: z.string(), name: z.string(), node: z.string(), line: z.string(),
+  time: z.string().optional().describe('UTC, with nine decimals; absent if the log has no timestamps'),
+  stream: z.enum(['stdout', 'stderr']).optional().describe('Absent if the log has no timestamps'),
+  base64: z.string().optional().describe('The exact bytes of a line that is not valid UTF-8'),
+  isPartial: z.boolean().optional().describe('The line is very long, and continues in the next one of its stream'),
 })
 export const noteShape = z.strictObject({ note: z.string().describe('Why output is missing') })
 export const logLineShape = z.union([outputShape, noteShape]).meta({ id: 'ServiceLogLine' })

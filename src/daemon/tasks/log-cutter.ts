@@ -1,12 +1,13 @@
-// Tasks write their output themselves, so a log that has grown too long is cut behind their backs: its
-// end is kept beside it, and it begins anew. Writers append, so they go on at zero.
+// Limits plain logs: those of tasks that an earlier release started, or that run on a host without Perl. Such a task
+// writes to the file itself, so the end is copied to a second file and the log is truncated. Writers append, so they
+// go on at zero.
 import { statSync } from 'node:fs'
 import { type FileHandle, open, rename, rm, truncate } from 'node:fs/promises'
 import { LogOnce } from '../../base/log-once.ts'
 import { errnoName } from '../../base/storage-error.ts'
 import type { Core } from '../core.ts'
 import { taskDirectory } from './files.ts'
-import { logPath } from './processes.ts'
+import { logPath } from './log-files.ts'
 
 /** How often the length of logs is looked at: a task may write some hundred MB in a second. */
 const LOG_LOOK_MS = 1000

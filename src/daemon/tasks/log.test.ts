@@ -1,9 +1,8 @@
-import { appendFile, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { appendFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { setTimeout as delay } from 'node:timers/promises'
-import test, { type ExecutionContext } from 'ava'
-import { readLogPart, readTaskLog } from './log.ts'
+import test from 'ava'
+import { recordOf, tempLog, timeAt, writeLogFile } from './log.test-kit.ts'
+import { readTaskLog } from './log.ts'
 
 const DEADLINE_MS = 60_000
 
@@ -15,21 +14,17 @@ async function until(holds: () => boolean, what: string): Promise<void> {
   }
 }
 
-async function folderOf(t: ExecutionContext): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'tapmesh-log-'))
-  t.teardown(() => rm(folder, { recursive: true, force: true }))
-  return join(folder, 'task.log')
+type Options = Partial<Parameters<typeof readTaskLog>[0]>
+
+async function partsOf(path: string, options: Options = {}): Promise<string[]> {
+  const { signal } = new AbortController()
+  const ended = new Promise(() => {})
+  const log = readTaskLog({ path, follow: false, tailLines: undefined, ended, signal, ...options })
+  return Array.fromAsync(log, part => 'note' in part ? `note ${part.note}` : `${part.stream} ${part.bytes}`)
 }
 
-async function whole(path: string, tailLines?: number): Promise<string> {
-  const { signal } = new AbortController()
-  const ended = Promise.resolve()
-  let text = ''
-  for await (const part of readTaskLog({ path, follow: false, tailLines, ended, signal })) {
-    text += part.toString()
-  }
-  return text
-}
+const whole = async (path: string, tailLines?: number): Promise<string> =>
+  (await partsOf(path, { tailLines })).map(part => part.slice('stdout '.length)).join('')
 
 /** A reader that follows, what it has read, and a way to end the task. */
 function follower(path: string) {
@@ -40,7 +35,7 @@ function follower(path: string) {
     path, follow: true, tailLines: undefined, ended: task.promise, signal: abort.signal,
   })
   const done = (async () => {
-    for await (const part of log) seen.text += part.toString()
+    for await (const part of log) seen.text += 'note' in part ? part.note : part.bytes
   })()
   return { seen, end: () => task.resolve(), abort: () => abort.abort(), done }
 }
@@ -59,18 +54,25 @@ const tails: [what: string, text: string, tailLines: number | undefined, wanted:
 ]
 for (const [what, text, tailLines, wanted] of tails) {
   test(`tail: ${what}`, async t => {
-    const path = await folderOf(t)
+    const path = tempLog(t)
     await writeFile(path, text)
-    t.is(await whole(path, tailLines), wanted)
+    t.is(await whole(path, tailLines), wanted, 'of a plain log')
+    await rm(path)
+    // Long lines are in two records, and the log is in two files.
+    const records = (text.match(/.{1,7}\n?|\n/g) ?? []).map(piece => recordOf(1, piece))
+    const older = records.splice(0, records.length / 2).join('')
+    writeLogFile(path, 7, older)
+    writeLogFile(path, 7 + older.length, records.join(''))
+    t.is(await whole(path, tailLines), wanted, 'of records')
   })
 }
 
 test('a file that is not there is an empty one', async t => {
-  t.is(await whole(await folderOf(t)), '')
+  t.is(await whole(tempLog(t)), '')
 })
 
 test('following ends when the task has ended and all is sent', async t => {
-  const path = await folderOf(t)
+  const path = tempLog(t)
   await writeFile(path, 'one\n')
   const { seen, end, done } = follower(path)
   await until(() => seen.text === 'one\n', 'the first line')
@@ -83,7 +85,7 @@ test('following ends when the task has ended and all is sent', async t => {
 })
 
 test('following waits for a file that comes later', async t => {
-  const path = await folderOf(t)
+  const path = tempLog(t)
   const { seen, end, done } = follower(path)
   await writeFile(path, 'late\n')
   await until(() => seen.text === 'late\n', 'the line')
@@ -93,7 +95,7 @@ test('following waits for a file that comes later', async t => {
 })
 
 test('a file that was cut to zero is read again from its start', async t => {
-  const path = await folderOf(t)
+  const path = tempLog(t)
   await writeFile(path, 'a long first part\n')
   const { seen, end, done } = follower(path)
   await until(() => seen.text !== '', 'the first part')
@@ -106,7 +108,7 @@ test('a file that was cut to zero is read again from its start', async t => {
 })
 
 test('following stops when it is told to', async t => {
-  const path = await folderOf(t)
+  const path = tempLog(t)
   await writeFile(path, 'x\n')
   const { seen, abort, done } = follower(path)
   await until(() => seen.text === 'x\n', 'the line')
@@ -115,17 +117,41 @@ test('following stops when it is told to', async t => {
   t.is(seen.text, 'x\n')
 })
 
-test('a log in pieces, from its start, from its tail, and on', async t => {
-  const path = await folderOf(t)
-  t.deepEqual(await readLogPart(path, null, null, 9), { octets: new Uint8Array(), next: 0 })
-  await writeFile(path, 'one\ntwo\nthree\n')
-  const text = async (from: number | null, tail: number | null, octetsMax = 100) => {
-    const { octets, next } = await readLogPart(path, from, tail, octetsMax)
-    return [Buffer.from(octets).toString(), next]
-  }
-  t.deepEqual(await text(null, null, 6), ['one\ntw', 6])
-  t.deepEqual(await text(6, null), ['o\nthree\n', 14])
-  t.deepEqual(await text(14, null), ['', 14])
-  t.deepEqual(await text(null, 1), ['three\n', 14])
-  t.deepEqual(await text(99, null), ['one\ntwo\nthree\n', 14], 'it was cut meanwhile')
+const TALK = recordOf(1, 'one\n') + recordOf(2, 'tw') + recordOf(3, 'no\n', 'stderr') + recordOf(4, 'o\n')
+  + recordOf(5, 'three\n')
+
+test('streams stay apart, and each line gets one timestamp', async t => {
+  const path = tempLog(t)
+  writeLogFile(path, 0, TALK)
+  t.deepEqual(await partsOf(path), ['stdout one\ntw', 'stderr no\n', 'stdout o\nthree\n'])
+  t.deepEqual(await partsOf(path, { timestamps: true }), [`stdout ${timeAt(1)} one\n${timeAt(2)} tw`,
+    `stderr ${timeAt(3)} no\n`, `stdout o\n${timeAt(5)} three\n`])
+})
+
+test('a time range includes both ends, and following stops after it', async t => {
+  const path = tempLog(t)
+  writeLogFile(path, 0, TALK)
+  t.deepEqual(await partsOf(path, { since: timeAt(5) }), ['stdout three\n'])
+  t.deepEqual(await partsOf(path, { until: timeAt(1), follow: true }), ['stdout one\n'])
+})
+
+test('a plain log is shown whole, with its older part, and with a note if times are requested', async t => {
+  const path = tempLog(t)
+  await writeFile(`${path}.1`, 'one\n')
+  await writeFile(path, 'two\n')
+  t.deepEqual(await partsOf(path, { since: timeAt(5), timestamps: true }),
+    ['note the log of this task has no timestamps, so all of it is shown without them', 'stdout one\ntwo\n'])
+})
+
+test('a reader that is overtaken by rotation is told', async t => {
+  const path = tempLog(t)
+  writeLogFile(path, 0, recordOf(1, 'one\n'))
+  const { signal } = new AbortController()
+  const log = readTaskLog({ path, follow: true, tailLines: undefined, ended: Promise.resolve(), signal })
+  await log.next()
+  await rm(`${path}-0000000000000000`)
+  writeLogFile(path, 1044, recordOf(2, 'two\n'))
+  t.like((await log.next()).value,
+    { note: '1000 bytes of the log of this task were rotated out before they were read; raise tasks.logOctetsMax' })
+  await log.return()
 })

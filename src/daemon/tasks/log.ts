@@ -1,30 +1,39 @@
-// Reads the file that a task writes its output to, from the start or its last lines, and goes on
-// reading while it grows.
+// Reads a task's log, from the start or its last lines, and follows it while it grows.
 import { watch, type FSWatcher } from 'node:fs'
-import { open, type FileHandle } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { logTime } from '../../base/log-time.ts'
+import type { OutputName } from '../views.ts'
+import { readStoredPart } from './log-files.ts'
+import { LogHold } from './log-hold.ts'
+import {
+  endsLine, isInRange, type LogRecord, parseRecords, plainRecords, skippedNote, type TimeRange, untimedNote,
+} from './log-records.ts'
 
-const CHUNK_OCTETS = 65_536
+const PART_BYTES = 262_144
 /** The watch wakes earlier; this is for when there is none, and for what it misses. */
 const POLL_MS = 250
-const NEWLINE = 0x0a
 
-type LogReading = {
+type LogReading = TimeRange & Readonly<{
   path: string
   follow: boolean
-  /** Only the last lines; undefined: all. */
+  /** Only the last lines, counted before the time range is applied; undefined: all. */
   tailLines: number | undefined
+  /** Put the time before each line. */
+  timestamps?: boolean
+  /** The task waits for this reader before a rotation would remove what it has not read. */
+  hold?: boolean
   /** Settles when no more will be written; what is there then is still sent. */
   ended: Promise<unknown>
   /** Stops the reading, which then throws the signal's reason: it is not the end of the log. */
   signal: AbortSignal
-}
+}>
 
-/**
- * The octets of the log, oldest first. A file that is not there yet is an empty one, and one that
- * was cut is read again from its start.
- */
-export async function* readTaskLog(reading: LogReading): AsyncGenerator<Buffer, void> {
-  const { path, follow, tailLines, signal } = reading
+/** Output of one stream, or a note on why output is missing or not as requested. */
+export type LogOutput = Readonly<{ stream: OutputName; bytes: Buffer }> | Readonly<{ note: string }>
+
+/** What the task wrote, oldest first. Following ends with the task, or when `until` has passed. */
+export async function* readTaskLog(reading: LogReading): AsyncGenerator<LogOutput, void> {
+  const { path, follow, since, signal, tailLines, timestamps = false, until } = reading
   const bell = new Bell()
   let over = false
   const end = () => {
@@ -33,94 +42,64 @@ export async function* readTaskLog(reading: LogReading): AsyncGenerator<Buffer, 
   }
   reading.ended.then(end, end)
   signal.addEventListener('abort', end, { once: true })
-  const watcher = follow ? watchQuietly(path, bell) : null
-  let file = await openIfThere(path)
-  let at = file === null || tailLines === undefined ? 0 : await startOfTail(file, tailLines)
+  const watcher = follow ? watchQuietly(dirname(path), bell) : null
+  const hold = reading.hold === true ? new LogHold(path) : null
+  const inLine = new Set<OutputName>()
+  let needsTimes = timestamps || since !== undefined || until !== undefined
+  let at: number | null = null
+  let stopAt = Infinity
   try {
     while (!signal.aborted) {
       // Asked before reading: what was written until the end is then surely sent.
-      const last = over || !follow
-      file ??= await openIfThere(path)
-      if (file !== null) at = yield* readFrom(file, at, signal)
-      if (last) break
-      await bell.wait(POLL_MS)
+      const isLast = over || !follow || until !== undefined && logTime(Date.now()) > until
+      const part = await readStoredPart(path, at, tailLines ?? null, PART_BYTES)
+      at = part.next
+      hold?.moveTo(at)
+      if (isLast) stopAt = Math.min(stopAt, part.end)
+      if (part.skipped > 0) yield { note: skippedNote(part.skipped, 'this task') }
+      if (part.isPlain && needsTimes) {
+        needsTimes = false
+        yield { note: untimedNote('this task') }
+      }
+      const records = (part.isPlain ? plainRecords : parseRecords)(part.bytes)
+      yield* joinRecords(records.filter(({ time }) => isInRange(time, reading)), timestamps ? inLine : null)
+      if (at >= stopAt) break
+      if (at >= part.end) await bell.wait(POLL_MS)
     }
     signal.throwIfAborted()
   } finally {
     watcher?.close()
+    hold?.release()
     signal.removeEventListener('abort', end)
-    await file?.close()
   }
 }
 
 /**
- * A piece of a log from `from` on; null: from the last `tailLines` lines on, or from its start.
- * `next` is where the piece after it begins.
+ * Joins neighboring records of one stream.
+ * @param inLine the streams whose current line already has its timestamp; null: no timestamps
  */
-export async function readLogPart(path: string, from: number | null, tailLines: number | null,
-  octetsMax: number): Promise<{ octets: Uint8Array; next: number }> {
-  const file = await openIfThere(path)
-  if (file === null) return { octets: new Uint8Array(), next: 0 }
-  try {
-    const { size } = await file.stat()
-    const start = from ?? (tailLines === null ? 0 : await startOfTail(file, tailLines))
-    const at = start > size ? 0 : start // it was cut
-    const part = Buffer.alloc(Math.min(octetsMax, size - at))
-    const { bytesRead } = await file.read(part, 0, part.length, at)
-    return { octets: part.subarray(0, bytesRead), next: at + bytesRead }
-  } finally {
-    await file.close()
-  }
-}
-
-/** Sends what is there now, and returns where it ended. */
-async function* readFrom(
-  file: FileHandle, from: number, signal: AbortSignal,
-): AsyncGenerator<Buffer, number> {
-  const { size } = await file.stat()
-  let at = size < from ? 0 : from
-  while (at < size && !signal.aborted) {
-    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_OCTETS, size - at))
-    const { bytesRead } = await file.read(chunk, 0, chunk.length, at)
-    if (bytesRead === 0) return at
-    yield chunk.subarray(0, bytesRead)
-    at += bytesRead
-  }
-  return at
-}
-
-/** Offset of the last `lines` lines, found by reading backwards. */
-async function startOfTail(file: FileHandle, lines: number): Promise<number> {
-  const { size } = await file.stat()
-  if (lines === 0) return size
-  const chunk = Buffer.allocUnsafe(CHUNK_OCTETS)
-  let found = 0
-  for (let end = size; end > 0; end -= CHUNK_OCTETS) {
-    const start = Math.max(0, end - CHUNK_OCTETS)
-    const { bytesRead } = await file.read(chunk, 0, end - start, start)
-    for (let i = bytesRead - 1; i >= 0; i--) {
-      // The newline that ends the last line begins no other one.
-      if (chunk[i] !== NEWLINE || start + i === size - 1) continue
-      found++
-      if (found === lines) return start + i + 1
+function joinRecords(records: readonly LogRecord[], inLine: Set<OutputName> | null): LogOutput[] {
+  const runs: { stream: OutputName; parts: Buffer[] }[] = []
+  for (const record of records) {
+    const { bytes, stream, time } = record
+    if (runs.at(-1)?.stream !== stream) runs.push({ stream, parts: [] })
+    const { parts } = runs.at(-1)!
+    if (inLine !== null && time !== null) {
+      if (!inLine.has(stream)) parts.push(Buffer.from(`${time} `))
+      if (endsLine(record)) inLine.delete(stream)
+      else inLine.add(stream)
     }
+    parts.push(bytes)
   }
-  return 0
+  return runs.map(({ parts, stream }) => ({ stream, bytes: Buffer.concat(parts) }))
 }
 
-async function openIfThere(path: string): Promise<FileHandle | null> {
-  try {
-    return await open(path, 'r')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null
-    throw error
-  }
-}
-
-/** Null when there is no file yet or the kernel has no watch left; then the poll does the work. */
+/** Null when there is no directory or the kernel has no watch left; then the poll does the work. */
 function watchQuietly(path: string, bell: Bell): FSWatcher | null {
   try {
-    const watcher = watch(path, { persistent: false }, () => bell.ring())
+    const watcher = watch(path, { persistent: false }, (_, name) => {
+      if (name?.includes('.hold-') !== true) bell.ring()
+    })
     watcher.on('error', () => watcher.close())
     return watcher
   } catch {

@@ -1,8 +1,9 @@
 // Starting the process of a task, watching it end, and ending it. The process is a child of a small
 // shim (task-shim.sh) that keeps its exit code in a file, so tasks outlive the daemon.
-import { closeSync, openSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { overwriteFile, replaceFile } from '../../base/atomic-files.ts'
+import { parseKeepingNumbers } from '../../base/exact-json.ts'
 import type { FilledFile } from '../../cluster/secrets/rows.ts'
 import { closeDescriptor, openMemory } from '../../kernel/descriptor.ts'
 import { withNetns } from '../../kernel/namespace/netns.ts'
@@ -46,7 +47,6 @@ export type Home = Readonly<{
   limiting: readonly string[]
 }>
 
-export const logPath = (directory: string): string => `${directory}/output.log`
 const statusPath = (directory: string): string => `${directory}/status`
 
 /** Where a task looks for programs: what it was given, else what its file system is used to. */
@@ -55,7 +55,7 @@ export function searchPathOf({ env, rootfs }: Pick<TaskRecord, 'env' | 'rootfs'>
   return own ?? (rootfs === null ? hostPath() : DEFAULT_PATH)
 }
 
-const hostPath = (): string => process.env['PATH'] ?? DEFAULT_PATH
+export const hostPath = (): string => process.env['PATH'] ?? DEFAULT_PATH
 
 /** What a task is started with besides its record. */
 type StartParts = Readonly<{
@@ -63,8 +63,7 @@ type StartParts = Readonly<{
   mounts: readonly OwnMount[]
   /** Secrets and configs that it sees. */
   contents: readonly FilledFile[]
-  /** Absent: its output goes to its log. */
-  stdio?: Streams | undefined
+  stdio: Streams
   /** Of its terminal, where it has one. */
   window?: WindowSize | undefined
 }>
@@ -80,7 +79,6 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   const handed = contents.length === 0 ? undefined : openMemory(layOut(directory, contents))
   const { command, env } = task.rootfs === null
     ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
-  const log = openSync(logPath(directory), 'a', 0o600)
   try {
     const { pid, ended } = withNetns(home.netns, () => spawnProgram({
       argv: [
@@ -89,20 +87,19 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
         ...ordinarySchedule(), '/bin/sh', SHIM, hostname, directory, cgroup ?? '',
         searchPathOf(task), ...command,
       ],
-      ...stdio ?? { output: log },
+      ...stdio,
       handed,
       cwd: task.rootfs === null && mounts.length === 0 ? task.workdir ?? '/' : '/',
       env: { ...env, PATH: hostPath() }, // the shim's own; the command gets another
     }))
     return { pid, pidStart: processStart(pid) ?? '', ended }
   } finally {
-    closeSync(log)
     if (handed !== undefined) closeDescriptor(handed)
   }
 }
 
 /** Words in front of a command that begins in these control groups, or not at all. */
-function joinWords(groups: readonly string[]): string[] {
+export function joinWords(groups: readonly string[]): string[] {
   return groups.length === 0 ? [] : ['/bin/sh', '-c', JOIN, 'sh', ...groups, '']
 }
 
@@ -122,20 +119,22 @@ export async function runBeside(task: TaskRecord, { directory, cgroup, limiting 
   timeoutMs: number): Promise<Ran> {
   const inside = ['nsenter', '-t', String(task.pid), '-m', ...task.rootfs === null ? ['-n', '-u'] : [], '--']
   const { command, env } = task.rootfs === null ? hostCommand({ ...task, command: [...words] })
-    : { command: [...crunWords(directory), 'exec', `--user=${userWords(task)}`, task.id, ...words], env: {} }
+    : { command: [...crunWords(directory), 'exec', '--process=/proc/self/fd/5', task.id], env: {} }
   const place = task.rootfs === null
     ? [hostProgram('env'), `--chdir=${task.workdir ?? '/'}`, `PATH=${searchPathOf(task)}`] : []
   const own = cgroup === null ? null : `${cgroup}/beside-${besides += 1}`
-  if (own !== null) makeCgroup(own)
+  const handed = task.rootfs === null ? undefined : openMemory(besideProcess(directory, words))
   try {
+    if (own !== null) makeCgroup(own)
     return await runProgram({
       argv: [...joinWords(limiting), '/bin/sh', '-c', BESIDE, 'sh', own ?? '', ...ordinarySchedule(), ...inside, ...place, ...command],
-      cwd: '/', env: { ...env, PATH: hostPath() },
+      cwd: '/', env: { ...env, PATH: hostPath() }, handed,
     }, timeoutMs, BESIDE_OUTPUT_OCTETS_MAX, pid => {
       if (own === null) signalProcess(-pid, 'SIGKILL')
       else killCgroup(own)
     })
   } finally {
+    if (handed !== undefined) closeDescriptor(handed)
     if (own !== null) removeCgroup(own)
   }
 }
@@ -144,14 +143,14 @@ let besides = 0
 /** As in the shim: nobody but this shell holds the descriptor that tells of its end. */
 const BESIDE = '[ -z "$1" ] || echo $$ >"$1/cgroup.procs"; shift; "$@" 3>&-; exit $?'
 
-/** "UID:GID", as crun takes it. */
-function userWords({ rootfs, user }: TaskRecord): string {
-  const { uid, gid } = user === null ? ROOT_USER : resolveUser(user, rootfs!)
-  return `${uid}:${gid}`
+/** The task's own process with another command. Without it crun uses "/" and drops the supplementary groups. */
+function besideProcess(directory: string, words: readonly string[]): Buffer {
+  const config = parseKeepingNumbers(readFileSync(`${directory}/config.json`, 'utf8')) as { process: object }
+  return Buffer.from(JSON.stringify({ ...config.process, args: words, terminal: false, consoleSize: undefined }))
 }
 
 /** Path of a program of the host that is run for a task. */
-function hostProgram(name: string): string {
+export function hostProgram(name: string): string {
   return resolveProgram(name, { root: HOST_ROOT, workdir: '/', path: hostPath() })
 }
 
@@ -184,7 +183,7 @@ function hostCommand(task: TaskRecord): Command {
   ] }
 }
 
-/** crun(1), told by a config.json what to run; it passes signals on, and the exit code back. */
+/** crun(1), told by a config.json what to run; it passes the exit code back. */
 function rootfsCommand(task: TaskRecord, { netns, directory, layer }: Home, { mounts, window }: StartParts): Command {
   const rootfs = task.rootfs!
   const user = task.user === null ? ROOT_USER : resolveUser(task.user, rootfs)
@@ -221,15 +220,29 @@ export function exitCodeOf(directory: string): number | null {
 }
 
 /**
- * Signal the task's process group. The shim is in it and lets it pass. At a terminal a shell leads a group
- * of its own, and is signalled besides.
+ * Signal a container's first process, because crun does not pass every signal on. Otherwise, and for SIGKILL, signal
+ * the task's process group: the shim is in it and lets the signal pass. At a terminal a shell leads a group of its
+ * own, and is signalled besides.
  */
-export function signalTask({ pid, pidStart, tty }: Pick<TaskRecord, 'pid' | 'pidStart' | 'tty'>,
-  signal: NodeJS.Signals | number): void {
+export function signalTask({ id, pid, pidStart, tty }: Pick<TaskRecord, 'id' | 'pid' | 'pidStart' | 'tty'>,
+  directory: string, signal: NodeJS.Signals | number): void {
   if (pid === null || pidStart === null || !isProcess(pid, pidStart)) return
+  const first = signal === 'SIGKILL' ? null : firstProcessOf(directory, id)
+  if (first !== null) return signalProcess(first, signal)
   const apart = tty ? childrenOf(pid).filter(child => groupOf(child) !== pid) : []
   signalProcess(-pid, signal)
   for (const child of apart) signalProcess(child, signal)
+}
+
+/** null: the task is no container, or crun has not created it yet, or it has ended. */
+function firstProcessOf(directory: string, id: string): number | null {
+  try {
+    const status = JSON.parse(readFileSync(`${directory}/crun/${id}/status`, 'utf8')) as
+      { 'pid': number; 'process-start-time': number }
+    return isProcess(status.pid, String(status['process-start-time'])) ? status.pid : null
+  } catch {
+    return null
+  }
 }
 
 /**

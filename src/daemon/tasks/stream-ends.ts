@@ -1,7 +1,7 @@
 // What a task with a terminal or with an open stdin is started with, and the daemon's ends of that.
 // Copies of these ends are kept by processes that do nothing else: so nothing of the task ends with the
 // daemon, and the next one takes them from there.
-import { chownSync, closeSync, openSync, statSync } from 'node:fs'
+import { chownSync, closeSync, fchmodSync, openSync, statSync } from 'node:fs'
 import { closeDescriptor, copyDescriptorOf, openPipe } from '../../kernel/descriptor.ts'
 import { withNetns } from '../../kernel/namespace/netns.ts'
 import { makeCgroup } from '../../kernel/process/cgroup.ts'
@@ -50,6 +50,7 @@ export function openStreams(task: TaskRecord, home: Home, window: WindowSize | n
     }
     const [input, output, errors] = [openPipe(), openPipe(), openPipe()]
     given.push(input.from, output.to, errors.to)
+    given.forEach(fd => fchmodSync(fd, 0o666)) // so that any user of the task can open /dev/stdout
     Object.assign(ours, { input: input.to, output: output.from, errors: errors.from })
     keepers.push(keep('input', home, input.to), keep('output', home, output.from, errors.from))
     return { given: { input: input.from, output: output.to, errors: errors.to }, ours, keepers, closeGiven }

@@ -3,6 +3,8 @@
 # It stays as the parent, so that the exit code is kept also when no daemon is there to see it.
 # Nothing here has a name: a variable that the task was given would have it, too, and be changed.
 
+# If the log copier is killed, the task gets no SIGPIPE, and the daemon finds the pipes here for the next one.
+[ ! -p /proc/self/fd/1 ] || exec 6< /proc/self/fd/1 7< /proc/self/fd/2
 # What is in the group from the beginning cannot get out of it by any fork.
 [ -z "$3" ] || echo $$ > "$3/cgroup.procs"
 echo "$1" > /proc/sys/kernel/hostname
@@ -35,12 +37,12 @@ echo 0 > /proc/self/oom_score_adj
 umask 022
 ulimit -S -n 1024
 ulimit -H -n 524288 2>/dev/null
-# Signals for the group reach the command by themselves; the shim must outlive them.
-# 37 is RTMIN+3, by which systemd is asked to end.
-trap : HUP INT TERM QUIT USR1 USR2 WINCH 37
+# Signals for the group reach the command by themselves. The shim must outlive every one that can be caught.
+trap : 1 2 3 4 5 6 7 8 10 11 12 13 14 15 16 24 25 26 27 29 30 31 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 \
+  50 51 52 53 54 55 56 57 58 59 60 61 62 63 64
 # In a subshell, so that exec finds a program and nothing that the shell itself can do. Descriptor 3
 # tells the daemon that the shim lives; nobody else may hold it.
-(PATH=$4 && shift 4 && exec "$@") 3>&- 4>&-
+(PATH=$4 && shift 4 && exec "$@") 3>&- 4>&- 6<&- 7<&-
 set -- "$?"
 # The file is there, with room for three digits: it takes them also when the disk is full.
 echo "$1" >&4

@@ -1,11 +1,12 @@
 // What a task writes and reads through pipes, with clients that are quick, slow, or too many.
-import { closeSync, mkdtempSync, readFileSync, readSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, mkdtempSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { copyDescriptor, openPipe } from '../../kernel/descriptor.ts'
 import type { AttachedClient, WaitView } from '../views.ts'
+import { fileSink } from './log-sink.ts'
 import { ATTACHED_MAX, TaskStreams } from './task-streams.ts'
 
 const HOW: WaitView = { exitCode: 0, state: 'exited', error: null }
@@ -16,7 +17,8 @@ function streamsOf(t: ExecutionContext, awaitsClient = false) {
   const [input, output, errors] = [openPipe(), openPipe(), openPipe()]
   const kept = copyDescriptor(output.from)
   const logPath = join(folder, 'output.log')
-  const streams = new TaskStreams({ logPath, awaitsClient, log: pino({ level: 'silent' }),
+  writeFileSync(logPath, '')
+  const streams = new TaskStreams({ sink: fileSink(logPath), awaitsClient, log: pino({ level: 'silent' }),
     ends: { terminal: null, input: input.to, output: output.from, errors: errors.from } })
   const over = (): void => [input.from, output.to, errors.to].forEach(fd => closeSync(fd))
   return { kept, streams, stdout: output.to, stderr: errors.to, over, written: () => readFileSync(logPath, 'utf8') }

@@ -1,6 +1,5 @@
 // The terminal of a task, or its stdin, stdout and stderr as pipes: what it writes goes to its log and to
 // all who are attached, and what they type to it. The slowest of them sets the pace, the task waits then.
-import { type FileHandle, open } from 'node:fs/promises'
 import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ReadStream } from 'node:tty'
@@ -12,6 +11,7 @@ import { copyDescriptor } from '../../kernel/descriptor.ts'
 import { CrunOutput } from '../../kernel/process/crun-output.ts'
 import { setWindow, writeWhatFits } from '../../kernel/process/terminal.ts'
 import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../views.ts'
+import type { LogSink } from './log-sink.ts'
 import { closeEnds, type StreamEnds } from './stream-ends.ts'
 
 /** Of one task at one time. */
@@ -20,12 +20,14 @@ export const ATTACHED_MAX = 16
 const FIRST_CLIENT_MS = 10_000
 /** What is left in pipes is read at once when nobody writes any more. */
 const REST_MS = 2000
+/** The log takes what has been read by then, unless its copier hangs. */
+const SINK_MS_MAX = 10_000
 /** A terminal does not say when there is room for more input. */
 const FULL_TERMINAL_LOOK_MS = 5
 
 type Parts = Readonly<{
   ends: StreamEnds
-  logPath: string
+  sink: LogSink
   log: Log
   /** Nothing is read before somebody is attached: who starts the task misses nothing then. */
   awaitsClient: boolean
@@ -35,21 +37,20 @@ export class TaskStreams {
   readonly #ends: StreamEnds
   readonly #clients = new Set<AttachedClient>()
   readonly #log: Log
-  readonly #file: Promise<FileHandle>
+  readonly #sink: LogSink
   readonly #once = new LogOnce()
   readonly #input: Socket | null
-  readonly #sources: (ReadStream | Socket)[] = []
+  readonly #sources = new Map<OutputName, ReadStream | Socket>()
   readonly #met = Promise.withResolvers<void>()
   readonly #ending = Promise.withResolvers<void>()
   readonly #isRead: Promise<unknown>
   #kept: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor({ awaitsClient, ends, log, logPath }: Parts) {
+  constructor({ awaitsClient, ends, log, sink }: Parts) {
     this.#ends = ends
     this.#log = log
-    this.#file = open(logPath, 'a', 0o600)
-    this.#file.catch(error => this.#complain(error))
+    this.#sink = sink
     this.#input = ends.input === null ? null : new Socket({ fd: ends.input, readable: false, writable: true })
     this.#input?.on('error', () => {}).unref() // the task reads no more
     ends.input = null
@@ -102,14 +103,14 @@ export class TaskStreams {
     this.#ending.resolve()
     this.#clients.clear()
     this.#input?.destroy()
-    for (const source of this.#sources) {
+    for (const [from, source] of this.#sources) {
       const octets = source.destroyed ? null : source.pause().read() as Buffer | null
       source.destroy()
-      if (octets !== null) void this.#keep(octets)
+      if (octets !== null) void this.#keep(from, octets)
     }
     closeEnds(this.#ends)
-    await this.#kept
-    await this.#file.then(file => file.close()).catch(() => {})
+    if (!await settlesWithin(this.#kept, SINK_MS_MAX)) this.#log.warn('output of a task is missing in its log')
+    this.#sink.close()
   }
 
   /** Settles when nobody writes there any more. */
@@ -119,7 +120,7 @@ export class TaskStreams {
     if (from === 'stderr') this.#ends.errors = null
     else if (!isTerminal) this.#ends.output = null
     const source = isTerminal ? new ReadStream(fd) : new Socket({ fd, readable: true, writable: false })
-    this.#sources.push(source)
+    this.#sources.set(from, source)
     source.unref()
     const closed = Promise.withResolvers<void>()
     let passing = Promise.resolve()
@@ -139,14 +140,13 @@ export class TaskStreams {
   async #pass(from: OutputName, octets: Buffer): Promise<void> {
     if (octets.length === 0) return
     const taken = Promise.all([...this.#clients].map(client => client.output(from, octets)))
-    await this.#keep(octets)
+    await this.#keep(from, octets)
     await Promise.race([taken, this.#ending.promise])
   }
 
   /** In the log, in the order in which it came. */
-  #keep(octets: Buffer): Promise<void> {
-    this.#kept = this.#kept.then(async () => (await this.#file).appendFile(octets))
-      .catch(error => this.#complain(error))
+  #keep(from: OutputName, octets: Buffer): Promise<void> {
+    this.#kept = this.#kept.then(() => this.#sink.write(from, octets)).catch(error => this.#complain(error))
     return this.#kept
   }
 

@@ -28,13 +28,14 @@ import { answerDatagrams, netnsOf, openEndpoint, openTap, removeNetns } from './
 import { execPlaceOf } from './exec-place.ts'
 import { taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
+import { logPath } from './log-files.ts'
 import { withMounts } from './mount-sources.ts'
 import { ensureNetns, isAbandoned, leaveGivenNetns, restoreNetns } from './netns.ts'
 import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
 import { checkPort } from './port-check.ts'
 import {
-  adoptProcess, exitCodeOf, type Home, killRest, logPath, runBeside, signalTask, type Started, startProcess,
+  adoptProcess, exitCodeOf, type Home, killRest, runBeside, signalTask, type Started, startProcess,
 } from './processes.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
@@ -80,7 +81,7 @@ export class Tasks {
     this.health = new HealthMonitor(clock)
     this.images = new Images(core)
     this.volumes = new Volumes(core)
-    this.#streams = new StreamsOfTasks(core.log)
+    this.#streams = new StreamsOfTasks(core.log, () => core.config.tasks.logOctetsMax)
   }
 
   /** All tasks from before a restart. */
@@ -120,6 +121,17 @@ export class Tasks {
 
   logPathOf(which: string): string {
     return logPath(taskDirectory(this.#core, this.find(which)))
+  }
+
+  /** The configuration has been reloaded. */
+  applyLogLimit(): void {
+    this.#streams.applyLogLimit()
+  }
+
+  /** Whether the task has ended and all of its output is in its log. */
+  isLogComplete(which: string): boolean {
+    const task = this.find(which)
+    return (task.state === 'exited' || task.state === 'failed') && this.#exits.of(task) === undefined
   }
 
   /** The task when its process has ended; at once when it has ended already, or never had one. */
@@ -252,6 +264,7 @@ export class Tasks {
   /** A task that had ended before a restart holds nothing in the kernel. */
   async tidy(task: TaskRecord): Promise<void> {
     await this.#detach(task)
+    await this.#streams.end(task, this.#homeOf(task))
     if (task.remove) await this.discard(task)
   }
 
@@ -260,7 +273,7 @@ export class Tasks {
     if (task.pid === null || task.pidStart === null) {
       throw new ConflictError(`task "${task.name}" has no running process`, { task: task.name })
     }
-    signalTask(task, signal)
+    this.#signal(task, signal)
   }
 
   /**
@@ -273,9 +286,9 @@ export class Tasks {
     const ending = this.#exits.of(task)
     if (ending !== undefined && task.pid !== null) {
       task.state = 'stopping'
-      signalTask(task, task.stopSignal)
+      this.#signal(task, task.stopSignal)
       if (!await settlesWithin(ending, graceMs ?? task.stopGraceMs)) {
-        signalTask(task, 'SIGKILL')
+        this.#signal(task, 'SIGKILL')
         await ending
       }
     }
@@ -295,7 +308,7 @@ export class Tasks {
     if (ending !== undefined) {
       if (!force) throw runningError(task)
       task.remove = false // it is being removed right here
-      signalTask(task, 'SIGKILL')
+      this.#signal(task, 'SIGKILL')
       await ending
     }
     const discard = (): Promise<void> => {
@@ -313,7 +326,7 @@ export class Tasks {
    */
   async discard(task: TaskRecord, withVolumes = task.remove || !task.complete): Promise<void> {
     await this.#detach(task)
-    await this.#streams.end(task)
+    await this.#streams.end(task, this.#homeOf(task))
     // First, for its output may be what has filled the disk.
     rmSync(taskDirectory(this.#core, task), { recursive: true, force: true })
     if (task.image !== null) {
@@ -338,6 +351,10 @@ export class Tasks {
     task.state = 'running'
     task.startedAt = new Date(this.#clock.wallMs()).toISOString()
     this.#watch(task, started)
+  }
+
+  #signal(task: TaskRecord, signal: NodeJS.Signals | number): void {
+    signalTask(task, taskDirectory(this.#core, task), signal)
   }
 
   #watch(task: TaskRecord, started: Started): void {
@@ -367,6 +384,7 @@ export class Tasks {
     task.finishedAt = new Date(this.#clock.wallMs()).toISOString()
     this.#streams.release(task)
     task.error = await backgroundReason(task, this.#cgroups.pathOf(task))
+    await this.#streams.flush(task, this.#homeOf(task))
     task.pid = null
     task.pidStart = null
     task.state = 'exited'
@@ -376,7 +394,7 @@ export class Tasks {
       this.#core.saveSurely() // what says so goes with the group
     }
     await this.#detach(task)
-    await this.#streams.end(task)
+    await this.#streams.end(task, this.#homeOf(task))
     this.#core.saveSurely()
     const { error, exitCode, name } = task
     this.#core.log.info({ task: name, exitCode, ...error === null ? {} : { error } }, 'task ended')

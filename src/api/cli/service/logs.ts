@@ -5,16 +5,17 @@ import type { ServiceLogLine } from '../../client.ts'
 import { TAIL_LINES_MAX } from '../../limits.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { complain } from '../failure.ts'
+import { addTimeOptions, type TimeOptions, writeOutput } from '../task/log-options.ts'
 import { SHORT_ID_LENGTH } from '../text.ts'
 import { addExample, wholeNumber } from '../words.ts'
 
-type Options = { follow?: boolean; tail?: number; raw?: boolean; trunc?: boolean
-  taskIds?: boolean }
+type Options = TimeOptions & { follow?: boolean; tail?: number; raw?: boolean; trunc?: boolean; taskIds?: boolean }
+type Line = Exclude<ServiceLogLine, { note: string }>
 
 export function define(command: Command): void {
   command
-    .description('Show the output of the tasks of a service, on all nodes, or of one task. Before '
-      + 'each line stand the task and its node.')
+    .description('Show the output of the tasks of a service, on all nodes, or of one task, in time order. '
+      + 'Each line starts with its task and node.')
     .argument('<service|task>', 'service by name or id, or task by id')
     .option('-f, --follow', 'go on, also with tasks that begin later')
     .option('-n, --tail <n>', 'only the last lines of each task (default: all)',
@@ -23,19 +24,36 @@ export function define(command: Command): void {
     .option('--no-trunc', 'do not cut the ids of tasks')
     .option('--no-task-ids', 'leave the ids of tasks out')
     .action(async (name: string, options: Options) => {
-      const { follow, tail } = options
-      for await (const one of clientOf(command).serviceLogs(name, { follow, tail })) {
-        if ('note' in one) complain(one.note)
-        else process.stdout.write(`${prefixOf(one, options)}${one.line}\n`)
+      const untimed = new Set<string>()
+      for await (const one of clientOf(command).serviceLogs(name, options)) {
+        if ('note' in one) {
+          complain(one.note)
+          continue
+        }
+        // The daemon reports this for a time range.
+        if (options.timestamps === true && (options.since ?? options.until ?? one.time) === undefined) {
+          if (!untimed.has(one.task)) complain(`the log of ${one.name} has no timestamps`)
+          untimed.add(one.task)
+        }
+        await writeOutput(one.stream ?? 'stdout', bytesOf(one, options))
       }
     })
+  addTimeOptions(command)
   addSocketOption(command)
-  addExample(command, 'tapmesh service logs --tail 20 web', 'tapmesh service logs -f web')
+  addExample(command, 'tapmesh service logs --tail 20 web', 'tapmesh service logs -f -t --since 10m web')
+}
+
+/** With --raw alone, the pieces of a very long line are joined again. */
+function bytesOf(one: Line, options: Options): Uint8Array | string {
+  const time = options.timestamps === true && one.time !== undefined ? `${one.time} ` : ''
+  const prefix = time + prefixOf(one, options)
+  const end = one.isPartial === true && prefix === '' ? '' : '\n'
+  return one.base64 === undefined ? prefix + one.line + end
+    : Buffer.concat([Buffer.from(prefix), Buffer.from(one.base64, 'base64'), Buffer.from(end)])
 }
 
 /** "web.1.yf5uqm1kzx6d@node1    | ", as Docker has it. */
-function prefixOf({ task, name, node }: Exclude<ServiceLogLine, { note: string }>,
-  { raw, trunc, taskIds }: Options): string {
+function prefixOf({ task, name, node }: Line, { raw, trunc, taskIds }: Options): string {
   if (raw === true) return ''
   const shown = trunc === false ? task : task.slice(0, SHORT_ID_LENGTH)
   return printableLine(`${name}${taskIds === false ? '' : `.${shown}`}@${node}    | `)

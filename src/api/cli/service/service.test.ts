@@ -269,6 +269,18 @@ test('logs stand behind task and node', async t => {
   t.is((await run('service', 'logs', '--no-task-ids', 'web')).stdout, 'web.1@node1    | hello\n')
 })
 
+test('logs with times, streams, a time range and a very long line', async t => {
+  const { run, client, asked, services } = await lab(t)
+  await client.createService({ name: 'web', command: ['x'] })
+  const line = { task: 'yf5uqm1kzx6d', name: 'web.1', node: 'node1', time: '2026-01-02T03:04:05.123456789Z' }
+  services.logs.push({ ...line, stream: 'stdout', line: 'lo', isPartial: true },
+    { ...line, stream: 'stdout', line: 'ng' }, { ...line, stream: 'stderr', line: 'no' })
+  t.like(await run('service', 'logs', '--raw', 'web'), { stdout: 'long\n', stderr: 'no\n' })
+  t.like(await run('service', 'logs', '-t', '--since', '2026-01-02T04:00:00+01:00', '--until', line.time, 'web'),
+    { stderr: `${line.time} web.1.yf5uqm1kzx6d@node1    | no\n` })
+  t.is(asked.at(-1), `logs of web {"follow":false,"since":"2026-01-02T03:00:00.000000000Z","until":"${line.time}"}`)
+})
+
 test('create waits until all tasks run, with a line for each change', async t => {
   const { socketPath, services } = await lab(t)
   const words = ['service', 'create', '--name', 'web', '--replicas', '2', '--update-monitor',

@@ -2,6 +2,7 @@
 import { ApiError } from '../../../base/errors.ts'
 import type { TaskConnection, WaitView } from '../../client.ts'
 import { DetachKeys } from './detach-keys.ts'
+import { writeOutput } from './log-options.ts'
 import { giveTerminal, onWindowChange } from './own-terminal.ts'
 
 /** Where one can be: a task, by its daemon, or a terminal of ours. */
@@ -39,7 +40,7 @@ export async function stayAttached(connection: AttachedTo, how: AttachHow): Prom
     }
     for await (const part of connection.output()) {
       if (part.from === 'end') return part
-      await write(part.from === 'stdout' ? process.stdout : process.stderr, part.octets)
+      await writeOutput(part.from, part.octets)
     }
   } finally {
     for (const step of undo) step()
@@ -63,9 +64,4 @@ function passInput(connection: AttachedTo, keys: DetachKeys | null, leave: () =>
     stdin.removeAllListeners('data')
     stdin.destroy()
   }
-}
-
-async function write(stream: NodeJS.WriteStream, octets: Uint8Array): Promise<void> {
-  if (stream.write(octets)) return
-  await new Promise<void>(resolve => stream.once('drain', () => resolve()))
 }

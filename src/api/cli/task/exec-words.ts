@@ -1,6 +1,7 @@
 // The words that run a command beside a task: nsenter(1) and unshare(1), or crun(1) for one that has a
 // root file system of its own.
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { parseKeepingNumbers } from '../../../base/exact-json.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import type { ExecPlaceView, TaskView } from '../../client.ts'
 
@@ -101,7 +102,7 @@ export function processOf(own: Process, command: readonly string[], how: ExecHow
 }
 
 function ownProcess(directory: string): TaskProcess {
-  return (JSON.parse(readFileSync(`${directory}/config.json`, 'utf8')) as { process: TaskProcess }).process
+  return (parseKeepingNumbers(readFileSync(`${directory}/config.json`, 'utf8')) as { process: TaskProcess }).process
 }
 
 /** With a daemon that does not tell: as it was with the commands of its release. */

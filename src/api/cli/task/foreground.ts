@@ -2,11 +2,12 @@
 import {
   ApiError, ConflictError, LimitError, NotFoundError, TapmeshError, UsageError,
 } from '../../../base/errors.ts'
-import type { Client, LogOptions, TaskRun, TaskView, WaitView } from '../../client.ts'
+import type { Client, TaskLogOptions, TaskRun, TaskView, WaitView } from '../../client.ts'
 import { showingPulls } from '../image/progress.ts'
 import {
   complain, EXIT_FAILED, EXIT_NOT_STARTED, EXIT_SIGNAL_BASE, ExitError, lineOf,
 } from '../failure.ts'
+import { writeOutput } from './log-options.ts'
 
 const FORWARDED = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 const SIGINT_NUMBER = 2
@@ -19,7 +20,7 @@ export async function runInForeground(client: Client, body: TaskRun): Promise<nu
     // The daemon would remove a quick task before its output is read, so that is done here.
     task = await startTask(client, { ...body, remove: false })
     signals.sendTo(task.id)
-    const exitCode = await follow(client, task, { signal: signals.left })
+    const exitCode = await follow(client, task, { hold: true, signal: signals.left })
     if (body.remove === true) await client.removeTask(task.id, true, body.mounts !== undefined || task.image != null)
     return exitCode
   } catch (error) {
@@ -72,13 +73,13 @@ export class SignalProxy {
   }
 }
 
-/** Shows what the task writes until it ends. @param options of Client.taskLog() */
-export async function follow(client: Client, task: TaskView, options: LogOptions): Promise<number> {
+/** Shows what the task writes until it ends. @param options of Client.taskOutput() */
+export async function follow(client: Client, task: TaskView, options: TaskLogOptions): Promise<number> {
   const wait = client.waitTask(task.id, options.signal)
   // If the log fails first, that is the error to show.
   wait.catch(() => {})
-  for await (const octets of client.taskLog(task.id, { ...options, follow: true })) {
-    process.stdout.write(octets)
+  for await (const { from, octets } of client.taskOutput(task.id, { ...options, follow: true })) {
+    await writeOutput(from, octets)
   }
   const how = await wait
   if (how.state !== 'failed') return exitCodeOf(how)

@@ -3,6 +3,9 @@ import type { Command } from 'commander'
 import { TAIL_LINES_MAX } from '../../limits.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { addExample, wholeNumber } from '../words.ts'
+import { addTimeOptions, type TimeOptions, writeOutput } from './log-options.ts'
+
+type Options = TimeOptions & { follow?: boolean; tail?: number }
 
 export function define(command: Command): void {
   command
@@ -10,10 +13,10 @@ export function define(command: Command): void {
     .option('-f, --follow', 'go on until the task has ended')
     .option('-n, --tail <n>', 'only the last lines (default: all)',
       wholeNumber('--tail', 0, TAIL_LINES_MAX))
-    .action(async (name: string, { follow, tail }: { follow?: boolean; tail?: number }) => {
-      const log = clientOf(command).taskLog(name, { follow, tail })
-      for await (const octets of log) process.stdout.write(octets)
+    .action(async (name: string, options: Options) => {
+      for await (const { from, octets } of clientOf(command).taskOutput(name, options)) await writeOutput(from, octets)
     })
+  addTimeOptions(command)
   addSocketOption(command)
-  addExample(command, 'tapmesh logs -f --tail 20 web')
+  addExample(command, 'tapmesh logs -f --tail 20 web', 'tapmesh logs -t --since 10m web')
 }
