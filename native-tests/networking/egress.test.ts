@@ -17,6 +17,7 @@ const lab = useLab({ nodes: 2, peers: 'none', needs: { tools: ['ping', 'curl', '
 const INET_SEES = '198.51.100.11'
 const CLIENT = '192.168.56.1'
 const FILE = join(tmpdir(), `tapmesh-way-out-${process.pid}`)
+const MULTICAST = join(import.meta.dirname, 'multicast.py')
 /** Offset of the IPv4 source address in an Ethernet frame. */
 const SOURCE_AT = 26
 
@@ -159,3 +160,22 @@ lab.test('a task of internal networks has none, until it gets another network', 
   t.same((await lab.out(`${NODE}/shy`, 'ls', '/sys/class/net')).trim().split('\n'), ['eth0', 'lo'])
   await lab.client(NODE).removeTask('shy')
 })
+
+lab.test('multicast and broadcast use the first network, unless the task has its own route', async t => {
+  const device = async (task: string, address: string): Promise<string | undefined> =>
+    / dev (\w+)/.exec(await lab.out(`${NODE}/${task}`, 'ip', 'route', 'get', address))?.[1]
+  await lab.createNetwork('second', [NODE])
+  await lab.bareTask(NODE, 'sender', '', { networks: [{ network: 'mynet' }, { network: 'second' }] })
+  for (const group of ['239.1.2.3', '224.0.0.251', '255.255.255.255']) {
+    const receiver = lab.start(`${NODE}/web`, 'python3', '-u', MULTICAST, 'receive', group)
+    await until('the receiver listens', () => receiver.stdout !== '')
+    await lab.out(`${NODE}/sender`, 'python3', MULTICAST, 'send', group)
+    await until(`a datagram to ${group} arrives`, () => receiver.stdout.includes('hello'))
+    t.equal(await device('sender', group), 'eth0', group)
+  }
+  await lab.out(`${NODE}/sender`, 'ip', 'route', 'add', '224.0.0.0/4', 'dev', 'eth1')
+  await lab.client(NODE).disconnectTask('mynet', 'sender')
+  t.equal(await device('sender', '255.255.255.255'), 'eth2', 'the next network takes over')
+  t.equal(await device('sender', '239.1.2.3'), 'eth1', 'its own route stays')
+  await lab.client(NODE).removeTask('sender')
+}, { tools: ['python3'] })

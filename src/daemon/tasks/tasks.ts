@@ -18,6 +18,7 @@ import type { WayOut } from '../egress/way-out.ts'
 import type { Exclusive } from '../exclusive.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
+import { routeMulticast } from '../networks/multicast.ts'
 import type { Networks } from '../networks/networks.ts'
 import type { EndpointRecord, TaskRecord } from '../storage/state.ts'
 import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } from '../views.ts'
@@ -69,14 +70,14 @@ export class Tasks {
   /** Settles when the ends of tasks from before a restart are watched: what waits for one needs it. */
   readonly #recovered = Promise.withResolvers<void>()
 
-  constructor({ changes, clock, core, dns, networks, wayOut }: TaskParts) {
+  constructor({ changes, clock, core, dns, networks, wayOut }: TaskParts, cgroups = new TaskCgroups(core.log)) {
     this.#core = core
     this.#networks = networks
     this.#changes = changes
     this.#clock = clock
     this.#dns = dns
     this.#wayOut = wayOut
-    this.#cgroups = new TaskCgroups(core.log)
+    this.#cgroups = cgroups
     this.#exits = new ExitWatcher(changes, core.log)
     this.health = new HealthMonitor(clock)
     this.images = new Images(core)
@@ -137,9 +138,15 @@ export class Tasks {
   /** The task when its process has ended; at once when it has ended already, or never had one. */
   async ended(which: string): Promise<Pick<TaskRecord, 'error' | 'exitCode' | 'state'>> {
     const task = this.find(which)
-    await this.#recovered.promise
+    await this.#untilWatched(task)
     await this.#exits.of(task)
     return task
+  }
+
+  /** A task is listed before it has its process, both during its start and after a restart of the daemon. */
+  async #untilWatched(task: TaskRecord): Promise<void> {
+    await this.#recovered.promise
+    if (!task.complete) await this.#changes.run(() => {})
   }
 
   execPlace(which: string, user?: string): ExecPlaceView {
@@ -209,6 +216,7 @@ export class Tasks {
       }
       if (!isKept) {
         await answerDatagrams(this.#core, task)
+        await routeMulticast(this.#core, task)
         await this.#wayOut.attach(task)
       }
       this.#dns.look(task, isKept)
@@ -282,7 +290,7 @@ export class Tasks {
    */
   async stop(which: string, graceMs?: number): Promise<TaskView> {
     const task = this.find(which)
-    await this.#recovered.promise
+    await this.#untilWatched(task)
     const ending = this.#exits.of(task)
     if (ending !== undefined && task.pid !== null) {
       task.state = 'stopping'
@@ -325,6 +333,7 @@ export class Tasks {
    * @param withVolumes also volumes of its own: of one that never began, or is not kept, too
    */
   async discard(task: TaskRecord, withVolumes = task.remove || !task.complete): Promise<void> {
+    if (!this.#core.state.tasks.includes(task)) return // its namespace's name may belong to a new task by now
     await this.#detach(task)
     await this.#streams.end(task, this.#homeOf(task))
     // First, for its output may be what has filled the disk.
