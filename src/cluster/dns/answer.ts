@@ -32,6 +32,8 @@ export type Note = (step: string) => void
 export type Asker = Readonly<{
   /** The networks that the task is on, in the order of its interfaces. */
   networks: readonly NetworkNames[]
+  /** Id of the service that the task belongs to. */
+  service?: string | undefined
   /** All networks: names of those that it is not on are not its to know, nor the outside's. */
   others: () => readonly NetworkNames[]
 }>
@@ -54,7 +56,7 @@ export function answerName(asker: Asker, question: Question, random: Random32,
   }
   let isOurs = false
   for (const [network, part] of placesOf(asker.networks, name)) {
-    const found = lookUp(network, part)
+    const found = lookUp(network, part, asker.service)
     if (found === null) {
       note?.(`network ${network.name}: nothing is called "${part}"`)
       continue
@@ -151,13 +153,13 @@ function reverse({ networks, others }: Asker, name: string, type: number,
 }
 
 /** "_80._tcp.web": the tasks of a service, with the port that was asked for. */
-function servicePorts({ networks }: Asker, name: string, random: Random32,
+function servicePorts({ networks, service: own }: Asker, name: string, random: Random32,
   note?: Note): Verdict | null {
   const [, digits = '', service = ''] = SERVICE_PORT.exec(name) ?? []
   const port = Number(digits)
   if (service === '' || port > 65_535) return null
   for (const [network, part] of placesOf(networks, service)) {
-    const tasks = tasksBehind(network, part)
+    const tasks = tasksBehind(network, part, own)
     if (tasks === null || tasks.length === 0) continue
     note?.(`network ${network.name}: port ${port} of each task of service ${part}`)
     return yes(shuffled(tasks, random).map((task): NameRecord =>

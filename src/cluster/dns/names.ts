@@ -25,7 +25,11 @@ export type NetworkNames = Readonly<{
 export function namesOf(network: DirectoryNetwork, subnet: string): NetworkNames {
   const services = new Map<string, DirectoryService[]>()
   for (const service of network.services) {
-    for (const name of [service.name, ...service.aliases]) add(services, name, service)
+    for (const name of [service.name, ...service.aliases]) {
+      // Removed services come last, and keep only the names that no other service has.
+      const isTaken = services.get(name.toLowerCase())?.some(other => other.isRemoved !== true) === true
+      if (service.isRemoved !== true || !isTaken) add(services, name, service)
+    }
   }
   const tasks = new Map<string, DirectoryTask[]>()
   const hosts = new Map<string, DirectoryTask[]>()
@@ -50,13 +54,14 @@ type Found = Readonly<{
 /**
  * What `name`, in small letters, means in a network; null when nothing there is called so. Anybody
  * may give a task any host name, so services and tasks come before it.
+ * @param own id of the service whose task asks
  */
-export function lookUp({ hosts, services, tasks }: NetworkNames, name: string): Found | null {
+export function lookUp({ hosts, services, tasks }: NetworkNames, name: string, own?: string): Found | null {
   const named = services.get(name)
-  if (named !== undefined) return foundServices(named)
+  if (named !== undefined) return foundServices(named, own)
   if (name.startsWith(TASKS_PREFIX)) {
     const whole = services.get(name.slice(TASKS_PREFIX.length))
-    if (whole !== undefined) return foundTasks(whole)
+    if (whole !== undefined) return foundTasks(whole, own)
   }
   const ones = tasks.get(name)
   if (ones !== undefined) {
@@ -81,35 +86,39 @@ function namesText(tasks: readonly DirectoryTask[]): string {
 }
 
 /** An address that stands for a service is given while somebody is behind it, and no longer. */
-function foundServices(services: readonly DirectoryService[]): Found {
+function foundServices(services: readonly DirectoryService[], own: string | undefined): Found {
   const parts = services.map(service => {
     const { name, endpointMode, vip } = service
-    const taking = takingOf([service])
+    const taking = takingOf([service], own)
     if (taking.length === 0) return { addresses: [], because: `service ${name}, which has no task` }
-    if (vip !== null) return { addresses: [vip], because: `service ${name} by its VIP` }
+    if (vip !== null && service.tasks.some(task => task.isTaking)) {
+      return { addresses: [vip], because: `service ${name} by its VIP` }
+    }
     const why = endpointMode === 'dnsrr' ? 'by its tasks (dnsrr)'
-      : 'by its tasks, because it has no VIP yet'
+      : `by its tasks, because ${vip === null ? 'it has no VIP yet' : 'all of them are still starting'}`
     return { addresses: addressesOf(taking), because: `service ${name} ${why}` }
   })
   return { addresses: [...new Set(parts.flatMap(part => part.addresses))],
     because: parts.map(part => part.because).join('; ') }
 }
 
-function foundTasks(services: readonly DirectoryService[]): Found {
-  const taking = takingOf(services)
+function foundTasks(services: readonly DirectoryService[], own: string | undefined): Found {
+  const taking = takingOf(services, own)
   const named = services.map(({ name }) => name).join(', ')
   return { addresses: addressesOf(taking), because: taking.length === 0
     ? `service ${named}, which has no task` : `the tasks of service ${named}` }
 }
 
-function takingOf(services: readonly DirectoryService[]): DirectoryTask[] {
-  return services.flatMap(({ tasks }) => tasks.filter(task => task.isTaking))
+/** The tasks that take connections, and those of the asker's own service that are starting. */
+function takingOf(services: readonly DirectoryService[], own: string | undefined): DirectoryTask[] {
+  return services.flatMap(({ id, starting = [], tasks }) =>
+    [...tasks.filter(task => task.isTaking), ...id === own ? starting : []])
 }
 
 /** The tasks of `name`, if a service is called so in the network. */
-export function tasksBehind({ services }: NetworkNames, name: string): DirectoryTask[] | null {
+export function tasksBehind({ services }: NetworkNames, name: string, own?: string): DirectoryTask[] | null {
   const named = services.get(name)
-  return named === undefined ? null : takingOf(named)
+  return named === undefined ? null : takingOf(named, own)
 }
 
 function addressesOf(tasks: readonly DirectoryTask[]): string[] {

@@ -4,8 +4,9 @@
 import { ownLabelsOf } from '../services/abilities.ts'
 import { meetsAll } from '../services/constraints.ts'
 import type { TaskFact } from '../services/facts.ts'
+import { existingRow } from '../services/removals.ts'
 import {
-  ENDED_STATES, type NodeSpecRow, previousKey, type ServiceRow, type ServiceSpec,
+  ENDED_STATES, type NodeSpecRow, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../services/rows.ts'
 import type { ContentKind } from './limits.ts'
 import type { ContentFiles } from './rows.ts'
@@ -15,7 +16,9 @@ export type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager'
 
 export type RightsFacts = Readonly<{
   /** By id and previousKey(). */
-  services: ReadonlyMap<string, Pick<ServiceRow, 'spec'>>
+  services: ReadonlyMap<string, Pick<ServiceRow, 'createdAt' | 'generation' | 'spec'>>
+  /** By service id. */
+  rollouts: ReadonlyMap<string, RolloutRow>
   /** Of all nodes. */
   tasks: readonly Pick<TaskFact, 'node' | 'service' | 'slot' | 'state'>[]
   /** What managers say of the node. */
@@ -36,11 +39,20 @@ export function mayHave(asker: Asker, kind: ContentKind, name: string, facts: Ri
 export function runsService(asker: Asker, facts: RightsFacts, isSuch: (spec: ServiceSpec) => boolean): boolean {
   const own = facts.tasks.filter(({ node, state }) =>
     node === asker.nodeId && !ENDED_STATES.includes(state))
-  return own.some(({ service, slot }) => {
-    // During an update tasks of both specs are started.
-    const specs = [service, previousKey(service)].flatMap(key => facts.services.get(key)?.spec ?? [])
-    return specs.some(spec => isSuch(spec) && mayRun(asker, spec, slot, facts))
-  })
+  return own.some(({ service, slot }) =>
+    specsInUse(service, facts).some(spec => isSuch(spec) && mayRun(asker, spec, slot, facts)))
+}
+
+/** The spec of a service, and the previous one for as long as a rollout leaves tasks of it running. */
+function specsInUse(id: string, { rollouts, services }: RightsFacts): ServiceSpec[] {
+  const current = existingRow(services, id)
+  const previous = services.get(previousKey(id))
+  if (current === undefined) return []
+  const rollout = rollouts.get(id)
+  // A worker can reopen a rollout by claiming an old task, so one with a cause grants nothing.
+  const isOpen = rollout?.generation !== current.generation ? previous?.generation !== current.generation
+    : rollout.cause === undefined && (rollout.finishedAt === null || rollout.slots.length > 0)
+  return isOpen && previous !== undefined ? [current.spec, previous.spec] : [current.spec]
 }
 
 function mayRun(asker: Asker, { mode, replicas, task }: ServiceSpec, slot: string,

@@ -3,13 +3,18 @@
 import type { ServiceFact, TaskFact } from './facts.ts'
 import type { RolloutRow, ServiceTaskRow } from './rows.ts'
 import { isLive, isMoving, lastSide, replaceOrder } from './slots.ts'
-import { isCurrent, templateOf } from './templates.ts'
+import { isCurrent, isOfGeneration, isOutdated, templateOf } from './templates.ts'
 
 export type SlotState = Readonly<{
   slot: string
   /** The task that has the slot. */
   holder: TaskFact | null
-  /** It starts before the holder stops, which is then of an older generation. */
+  /**
+   * How the holder is being replaced; null: it is not, or it stops without waiting for a successor.
+   * "overlap": it stops when its successor is in service. "standby": it stops when its successor is ready to start.
+   */
+  handover: 'overlap' | 'standby' | null
+  /** The task that takes over from the holder. */
   successor: TaskFact | null
   /** Others that are to run, but must not. */
   losers: readonly TaskFact[]
@@ -21,21 +26,30 @@ export type SlotState = Readonly<{
   ended: readonly TaskFact[]
 }>
 
-/**
- * @param tasks   all of this slot
- * @param drained ids of nodes that are to be without tasks
- */
-export function settleSlot(service: ServiceFact, rollout: RolloutRow | undefined, slot: string,
-  tasks: readonly TaskFact[], drained: ReadonlySet<string>): SlotState {
+/** What the slots of a service depend on, besides their tasks. */
+export type Circumstances = Readonly<{
+  service: ServiceFact
+  rollout: RolloutRow | undefined
+  /** Ids of nodes that are to be without tasks. */
+  drained: ReadonlySet<string>
+  /** Every node that is here knows standby tasks. Otherwise all nodes must decide as the older ones do. */
+  hasStandby: boolean
+}>
+
+/** @param tasks all of this slot */
+export function settleSlot(circumstances: Circumstances, slot: string, tasks: readonly TaskFact[]): SlotState {
+  const { rollout, service } = circumstances
   const live = tasks.filter(task => isLive(task) && !task.isHidden)
   const claims = live.filter(task => task.desired === 'running')
-    .sort((a, b) => compareClaims(a, b, service, drained))
-  const holder = claims[0] ?? null
-  const mayBeTwo = holder !== null && isReplacedLater(service, rollout, holder, drained)
-  const successor = mayBeTwo
-    ? claims.find(task => task !== holder && isCurrent(task, service)) ?? null : null
+    .sort((a, b) => compareClaims(a, b, circumstances))
+  // Whatever its term and age, a task does not displace the one that it replaces before it runs.
+  const holder = claims.find(({ replaces, state }) => state === 'running' || !claims.some(({ id }) => id === replaces))
+    ?? claims[0] ?? null
+  const handover = holder === null ? null : handoverOf(circumstances, holder)
+  const successor = handover === null ? null
+    : claims.find(task => task !== holder && !isOutdated(task, service, rollout)) ?? null
   return {
-    slot, holder, successor,
+    slot, holder, handover, successor,
     losers: claims.filter(task => task !== holder && task !== successor),
     leaving: live.filter(task => task.desired !== 'running'),
     lost: tasks.filter(task => isLive(task) && task.isHidden),
@@ -43,33 +57,32 @@ export function settleSlot(service: ServiceFact, rollout: RolloutRow | undefined
   }
 }
 
-/** Whether the task that has a slot is to go, but not before another one is in service there. */
-export function isReplacedLater(service: ServiceFact, rollout: RolloutRow | undefined, holder: TaskFact,
-  drained: ReadonlySet<string>): boolean {
-  return isMoving(service, holder, drained)
-    || (!isCurrent(holder, service) && replaceOrder(service, rollout, holder.slot) === 'start-first')
+function handoverOf({ drained, hasStandby, rollout, service }: Circumstances, holder: TaskFact): SlotState['handover'] {
+  if (isMoving(service, holder, drained)) return 'overlap'
+  const order = isOutdated(holder, service, rollout) ? replaceOrder(service, rollout, holder.slot) : null
+  if (order === 'start-first') return 'overlap'
+  return order === 'stop-first' && hasStandby ? 'standby' : null
 }
 
 /**
  * Who comes first has the slot. One that runs what is wanted now is not stopped for one that does
  * not. Then, what a majority has given away does not move back. Then, the earlier has it.
  */
-function compareClaims(a: TaskFact, b: TaskFact, service: ServiceFact, drained: ReadonlySet<string>): number {
-  return rankOf(b, service, drained) - rankOf(a, service, drained) || b.term - a.term
-    || compareAge(a, b)
+function compareClaims(a: TaskFact, b: TaskFact, circumstances: Circumstances): number {
+  return rankOf(b, circumstances) - rankOf(a, circumstances) || b.term - a.term || compareAge(a, b)
 }
 
-function rankOf(task: TaskFact, service: ServiceFact, drained: ReadonlySet<string>): number {
+function rankOf(task: TaskFact, { drained, rollout, service }: Circumstances): number {
   if (task.state !== 'running' || !isCurrent(task, service)) return 0
-  return isMoving(service, task, drained) ? 1 : 2
+  return isMoving(service, task, drained) || isOutdated(task, service, rollout) ? 1 : 2
 }
 
 /** The claim of this node to a slot that has fallen to it. Its term may be raised: see terms.ts. */
 export function claimRow(service: ServiceFact, state: SlotState, wallMs: number): ServiceTaskRow {
-  const { ended, holder, lost, slot } = state
+  const { ended, handover, holder, lost, slot } = state
   const before = [...ended, ...lost, ...holder === null ? [] : [holder]]
   const last = ended[0]
-  const isSame = last !== undefined && isCurrent(last, service)
+  const isSame = last !== undefined && isOfGeneration(last, service)
   // Later than all before it, also when this node's clock is behind.
   const claimedAt = Math.max(wallMs, ...before.map(task => task.claimedAt + 1))
   return {
@@ -78,7 +91,10 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
     createdAt: claimedAt, claimedAt, stateAt: wallMs,
     term: Math.max(0, ...before.map(task => task.term)),
     attempt: !isSame ? 0 : last.attempt + (last.state === 'shutdown' ? 0 : 1),
-    template: templateOf(service), side: holder === null ? lastSide(before) : 1 - holder.side,
+    template: templateOf(service),
+    side: holder === null ? lastSide(before) : handover === 'standby' ? holder.side : 1 - holder.side,
+    ...holder === null ? {} : { replaces: holder.id },
+    ...handover === 'standby' ? { standby: 'preparing' } : {},
   }
 }
 

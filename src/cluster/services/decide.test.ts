@@ -1,6 +1,7 @@
 // Who has each slot, and where the next task goes: the same on every node.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { OWN_LABELS } from './abilities.ts'
 import { SLOT_TAKEN } from './claims.ts'
 import { meetsAll, parseConstraint } from './constraints.ts'
 import { decide, Decider, type SlotPlan } from './decide.ts'
@@ -176,6 +177,15 @@ test('start-first: a second task in the slot that is named, with the address of 
 
 const START_FIRST = { update: { ...serviceOf('x', 1).spec.update, order: 'start-first' as const } }
 const DRAINED = [nodeOf('n1', { availability: 'drain' }), ...NODES.slice(1)]
+
+test('a standby task is placed with the room that the old task has reserved', t => {
+  const web = serviceOf('web', 1, {}, { resources: { reserveMemoryOctets: 100 } }, 2)
+  const nodes = [nodeOf('n1', { labels: OWN_LABELS, resources: { memoryOctets: 100, nanoCpus: 1e9 } })]
+  const rollout: RolloutRow = { generation: 2, state: 'updating', slots: ['1'], startedAt: 0, finishedAt: null,
+    message: '' }
+  t.like(plansOf([web], [taskOf('web.1@n1')], nodes, new Map([['web', rollout]]))[0],
+    { handover: 'standby', node: 'n1' })
+})
 
 test('a drained node keeps a task of a start-first service until another is in service', t => {
   const web = serviceOf('web', 1, {}, START_FIRST)

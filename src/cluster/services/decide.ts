@@ -1,12 +1,14 @@
 // What is to become of every slot of every service, as the rows are now: who has it, or on which
 // node its next task is to be started, or why on none. It is asked by each node, and by whoever
 // shows services; all of them get the same answer from the same rows.
-import { compareText, homeOf, isReplacedLater, settleSlot, type SlotState } from './claims.ts'
+import { knowsStandby } from './abilities.ts'
+import { type Circumstances, compareText, homeOf, settleSlot, type SlotState } from './claims.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { Placement } from './placement.ts'
 import { restartAfter } from './restarts.ts'
 import type { RolloutRow } from './rows.ts'
 import { drainedNodes, wantedSlots } from './slots.ts'
+import { isCurrent } from './templates.ts'
 import { volumeOf, volumeTaskOf } from './volume-homes.ts'
 
 export type OrchestrationFacts = Readonly<{
@@ -56,15 +58,9 @@ type Found = Readonly<{
   generation: number
   rollout: RolloutRow | undefined
   drained: ReadonlySet<string>
+  hasStandby: boolean
   /** By slot, in their order. */
   slots: ReadonlyMap<string, Readonly<{ tasks: readonly TaskFact[]; state: SlotState }>>
-}>
-
-type Circumstances = Readonly<{
-  service: ServiceFact
-  rollout: RolloutRow | undefined
-  /** Ids of nodes that are to be without tasks. */
-  drained: ReadonlySet<string>
 }>
 
 const NO_TASKS: readonly TaskFact[] = []
@@ -84,17 +80,24 @@ export class Decider {
     const alive = new Set(facts.nodes.filter(node => node.isAlive).map(node => node.id))
     const byService = Map.groupBy(facts.tasks, task => task.service)
     const services = [...facts.services].sort((a, b) => compareText(a.id, b.id))
-    return new Map(services.map(service => {
-      const rollout = facts.rollouts.get(service.id)
+    const hasStandby = facts.nodes.every(node => !node.isAlive || knowsStandby(node.labels))
+    const settled = services.map(service => {
+      const circumstances = { service, rollout: facts.rollouts.get(service.id), drained, hasStandby }
       const wanted = new Set(wantedSlots(service, facts.nodes)
         .filter(slot => service.spec.mode === 'replicated' || alive.has(slot)))
-      const found = find({ service, rollout, drained }, wanted, byService.get(service.id) ?? NO_TASKS,
-        before.get(service.id))
+      const found = find(circumstances, wanted, byService.get(service.id) ?? NO_TASKS, before.get(service.id))
       this.#found.set(service.id, found)
       const states = [...found.slots.values()].map(({ state }) => state)
+      for (const { handover, holder, successor } of hasStandby ? states : []) {
+        if (successor !== null) placement.recount(holder!, -1, handover === 'standby')
+      }
+      return { circumstances, wanted, states }
+    })
+    return new Map(settled.map(({ circumstances, states, wanted }) => {
+      const { service } = circumstances
       // Those that stay where they were come first: new ones are spread around them.
       const staying = new Map(states.filter(state => wanted.has(state.slot)).map(state =>
-        [state.slot, stayingTask(placement, { service, rollout, drained }, state)]))
+        [state.slot, nextTask(placement, circumstances, state)]))
       return [service.id, states.map(state => {
         const isWanted = wanted.has(state.slot)
         const next = !isWanted ? NOTHING
@@ -106,27 +109,27 @@ export class Decider {
 }
 
 /** Field by field: there is one for each slot at each step, and spreads are slow. */
-function planOf(service: ServiceFact, { slot, holder, successor, losers, leaving, lost, ended }: SlotState,
+function planOf(service: ServiceFact, { slot, holder, handover, successor, losers, leaving, lost, ended }: SlotState,
   { isVacant, node, others, delayMs, reason }: NextTask, isWanted: boolean): SlotPlan {
-  return { slot, holder, successor, losers, leaving, lost, ended, isVacant, node, others, delayMs, reason, service,
-    isWanted }
+  return { slot, holder, handover, successor, losers, leaving, lost, ended, isVacant, node, others, delayMs, reason,
+    service, isWanted }
 }
 
-function find({ service, rollout, drained }: Circumstances, wanted: ReadonlySet<string>,
+function find(circumstances: Circumstances, wanted: ReadonlySet<string>,
   tasks: readonly TaskFact[], before: Found | undefined): Found {
-  const { generation, spec } = service
+  const { drained, hasStandby, rollout, service: { generation, spec } } = circumstances
   const bySlot = Map.groupBy(tasks, task => task.slot)
   const names = new Set([...wanted, ...bySlot.keys()])
   const known = before?.slots ?? new Map<string, never>()
   const isOrdered = known.size === names.size && [...known.keys()].every(slot => names.has(slot))
   const mayKeep = before?.spec === spec && before.generation === generation
-    && before.rollout === rollout && isSameSet(before.drained, drained)
+    && before.rollout === rollout && before.hasStandby === hasStandby && isSameSet(before.drained, drained)
   const slots = isOrdered ? known.keys() : [...names].sort(compareSlots)
-  return { spec, generation, rollout, drained, slots: new Map([...slots].map(slot => {
+  return { spec, generation, rollout, drained, hasStandby, slots: new Map([...slots].map(slot => {
     const own = bySlot.get(slot) ?? NO_TASKS
     const last = mayKeep ? known.get(slot) : undefined
     return [slot, last !== undefined && isSame(last.tasks, own) ? last
-      : { tasks: own, state: settleSlot(service, rollout, slot, own, drained) }]
+      : { tasks: own, state: settleSlot(circumstances, slot, own) }]
   })) }
 }
 
@@ -143,16 +146,28 @@ type NextTask = Pick<SlotPlan, 'isVacant' | 'node' | 'others' | 'delayMs' | 'rea
 const NOTHING: NextTask = { isVacant: false, node: null, others: [], delayMs: 0, reason: '' }
 
 /** Null when another node has to be found. */
-function stayingTask(placement: Placement, circumstances: Circumstances, state: SlotState): NextTask | null {
-  if (!isVacant(circumstances, state)) return NOTHING
-  const { service } = circumstances
+function nextTask(placement: Placement, circumstances: Circumstances, state: SlotState): NextTask | null {
+  if (!isVacant(state)) return NOTHING
+  const { hasStandby, rollout, service } = circumstances
+  const { handover, holder } = state
+  if (holder === null || !hasStandby) return stayingTask(placement, service, state, false)
+  const mayMove = isCurrent(holder, service) ? rollout?.moving?.includes(holder.id) === true : service.spreads === true
+  const moves = mayMove && placement.isCrowded(service, holder.node)
+  placement.recount(holder, -1, handover === 'standby')
+  const next = stayingTask(placement, service, state, moves) ?? spreadTask(placement, service, state)
+  if (next.node === null) placement.recount(holder, 1, handover === 'standby')
+  return next
+}
+
+/** @param moves only a volume keeps the slot on its node */
+function stayingTask(placement: Placement, service: ServiceFact, state: SlotState, moves: boolean): NextTask | null {
   const { delayMs, reason } = restartAfter(service, state.ended[0])
   if (delayMs === null) return { ...NOTHING, isVacant: true, delayMs, reason }
   const keeper = volumeTaskOf(service, state)
   const tied = keeper === null ? null
     : placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!)
   if (tied !== null) return { ...tied, isVacant: true, others: [], delayMs }
-  const node = placement.stay(service, homeOf(state))
+  const node = moves ? null : placement.stay(service, homeOf(state))
   return node === null ? null
     : { isVacant: true, node, others: placement.othersFor(service, node), delayMs, reason: '' }
 }
@@ -163,9 +178,8 @@ function spreadTask(placement: Placement, service: ServiceFact, state: SlotState
   return { ...chosen, isVacant: true, others: placement.othersFor(service, chosen.node), delayMs }
 }
 
-function isVacant({ service, rollout, drained }: Circumstances, { holder, leaving, successor }: SlotState): boolean {
-  if (holder === null) return leaving.length === 0
-  return successor === null && leaving.length === 0 && isReplacedLater(service, rollout, holder, drained)
+function isVacant({ handover, holder, leaving, successor }: SlotState): boolean {
+  return leaving.length === 0 && (holder === null || (handover !== null && successor === null))
 }
 
 /** "2" before "10", and names after numbers. */

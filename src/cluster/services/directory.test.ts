@@ -1,5 +1,6 @@
 // Who is found where: which tasks count, in which order, and what a network knows of a service.
 import test from 'ava'
+import { lookUp, namesOf } from '../dns/names.ts'
 import { directoryOf } from './directory.ts'
 import type { EndpointFact, ServiceFact, TaskFact } from './facts.ts'
 import { serviceSpec } from './rows.ts'
@@ -76,4 +77,48 @@ test('of one endpoint the task stays the same object until its row or the name o
   t.is(found(running, { ...WEB, spec: { ...SPEC, name: 'shop' } })?.name, 'shop.2.task2')
   t.is(found(task('2', 'draining'))?.isTaking, false)
   t.is(found(task('2', 'failed')), undefined)
+})
+
+/** What `name` resolves to for a task of service `own`. */
+function resolve(facts: Omit<Parameters<typeof directoryOf>[0], 'networks'>, name: string, own?: string) {
+  return lookUp(namesOf(directoryOf({ networks: NETWORKS, ...facts })[0]!, '10.0.1.0/24'), name, own)?.addresses
+}
+
+function withStarting(spec: Partial<ServiceFact['spec']>, ...running: string[]) {
+  const starting = ['4', '5']
+  return { services: [{ ...WEB, spec: { ...SPEC, ...spec } }],
+    tasks: [...running.map(slot => task(slot, 'running')),
+      ...starting.map(slot => ({ ...task(slot, 'starting'), container: null }))],
+    endpoints: [...running, ...starting].map(slot => ({ ...endpoint(slot), task: `web.${slot}.task${slot}` })) }
+}
+
+test('the tasks of a service find its starting tasks, and no other task does', t => {
+  const starting = ['10.0.1.4', '10.0.1.5']
+  for (const name of ['tasks.web', 'web', 'www']) {
+    t.deepEqual(resolve(withStarting({}), name, 'svc'), starting, name)
+    t.deepEqual(resolve(withStarting({}), name, 'other'), [], name)
+    t.deepEqual(resolve(withStarting({}), name), [], name)
+  }
+  t.deepEqual(resolve(withStarting({}, '3'), 'tasks.web', 'svc'), ['10.0.1.3', ...starting])
+  t.deepEqual(resolve(withStarting({}, '3'), 'web', 'svc'), ['10.0.1.2'], 'the VIP, once it leads to a task')
+  t.deepEqual(resolve(withStarting({ endpointMode: 'dnsrr' }, '3'), 'web', 'svc'), ['10.0.1.3', ...starting])
+})
+
+test('members with a host name per slot still learn from tasks.NAME whether any of them is healthy', t => {
+  t.deepEqual(resolve(withStarting({ task: { ...SPEC.task, hostname: 'db-{{.Task.Slot}}' } }), 'tasks.web', 'svc'), [])
+})
+
+test('a removed service keeps its names and backends, but yields aliases and ports to other services', t => {
+  const port = (published: number) =>
+    ({ protocol: 'tcp', mode: 'ingress', published, target: 80, source: 'node' }) as const
+  const networks = [{ id: 'net', aliases: ['www'] }, { id: 'in', aliases: [] }]
+  const spec = { ...SPEC, ports: [port(80), port(81)], task: { ...SPEC.task, networks } }
+  const next = { ...WEB, id: 'next', spec: { ...spec, name: 'next', ports: [port(81)] } }
+  const facts = { services: [next], removed: [{ ...WEB, spec }], tasks: [task('3', 'draining')],
+    endpoints: [endpoint('3'), { ...endpoint('3'), network: 'in' }] }
+  t.deepEqual(resolve(facts, 'web'), ['10.0.1.2'])
+  t.deepEqual(resolve(facts, 'tasks.web'), ['10.0.1.3'])
+  t.deepEqual(resolve(facts, 'www'), [])
+  const [ingress] = directoryOf({ ...facts, networks: [{ id: 'in', name: 'ingress' }] })
+  t.like(ingress!.services[1], { ports: [port(80)], tasks: [{ address: '10.0.1.3', isTaking: false }] })
 })

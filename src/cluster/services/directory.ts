@@ -1,5 +1,6 @@
 // Who is to be found where: the services and tasks of each network with their names and addresses,
 // computed from the rows of this moment and never stored. Names (DNS) and load balancing read it.
+import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import type { EndpointFact, NetworkFact, ServiceFact, TaskFact } from './facts.ts'
 import { type PublishedPort, taskName } from './rows.ts'
 
@@ -33,6 +34,10 @@ export type DirectoryService = Readonly<{
   ports: readonly PublishedPort[]
   /** In service, by slot and then by id: those that run or are about to stop. */
   tasks: readonly DirectoryTask[]
+  /** Not in service yet. Only the service's own tasks find these under its names, so that they can form a cluster. */
+  starting?: readonly DirectoryTask[]
+  /** It was removed, and is listed until its tasks have ended. */
+  isRemoved?: true
 }>
 
 export type DirectoryNetwork = Readonly<{
@@ -46,29 +51,42 @@ export type DirectoryNetwork = Readonly<{
 type DirectoryFacts = Readonly<{
   networks: readonly NetworkFact[]
   services: readonly ServiceFact[]
+  /** Removed services with tasks that have not ended. */
+  removed?: readonly ServiceFact[]
   tasks: readonly TaskFact[]
   endpoints: readonly EndpointFact[]
 }>
 
 const HOSTNAME_DIGITS = 12
 const STATES_IN_SERVICE = ['running', 'draining']
+const STATES_STARTING = ['preparing', 'starting']
+const SLOT_TEMPLATE = /\{\{\s*\.Task\.Slot\s*\}\}/
 
 /** Rows of nodes that are not here must have been left out. */
 export function directoryOf(facts: DirectoryFacts): DirectoryNetwork[] {
   const byContainer = new Map(facts.tasks.filter(task => task.container !== null)
     .map(task => [task.container!, task]))
-  const services = new Map(facts.services.map(service => [service.id, service]))
+  const { removed = [] } = facts
+  const services = new Map([...facts.services, ...removed].map(service => [service.id, service]))
+  // The row of a task names its container only once it is in service, but the container's name ends in the task's id.
+  const starting = new Map(facts.tasks.filter(({ container, desired, state }) =>
+    container === null && desired === 'running' && STATES_STARTING.includes(state))
+    .map(task => [`${task.node} ${task.id}`, task.service]))
   const byNetwork = Map.groupBy(facts.endpoints, endpoint => endpoint.network)
   return facts.networks.map(network => {
     const found = (byNetwork.get(network.id) ?? [])
       .map(endpoint => taskAt(endpoint, byContainer, services)).filter(one => one !== null)
     const ofService = Map.groupBy(found, one => one.row?.service)
+    const startingOf = Map.groupBy(starting.size === 0 ? [] : ofService.get(undefined) ?? [],
+      ({ task }) => starting.get(`${task.node} ${task.name.slice(task.name.lastIndexOf('.') + 1)}`))
+    const listed = (service: ServiceFact): DirectoryService[] =>
+      serviceIn(network.id, service, ofService.get(service.id) ?? [], startingOf.get(service.id) ?? [])
+    const existing = facts.services.flatMap(listed)
     return {
       id: network.id,
       name: network.name,
       tasks: found.map(({ task }) => task),
-      services: facts.services.flatMap(service =>
-        serviceIn(network.id, service, ofService.get(service.id) ?? [])),
+      services: [...existing, ...removed.flatMap(listed).map(service => asRemoved(service, network, existing))],
     }
   })
 }
@@ -111,14 +129,28 @@ function taskAt(endpoint: EndpointFact, byContainer: ReadonlyMap<string, TaskFac
 
 /** @param found its tasks there */
 function serviceIn(network: string, { id, spec, vips }: ServiceFact, found: readonly Found[],
-): DirectoryService[] {
+  starting: readonly Found[]): DirectoryService[] {
   const attachment = spec.task.networks.find(one => one.id === network)
   if (attachment === undefined) return []
   const { name, endpointMode, ports, scheduler, weights } = spec
   const tasks = found.toSorted(bySlot).map(({ task }) => task)
   const vip = endpointMode === 'vip' ? vips.get(network) ?? null : null
-  return [{ id, name, aliases: attachment.aliases, endpointMode, vip, scheduler, weights, ports,
-    tasks }]
+  // Members with a host name per slot find each other by it, and learn from tasks.NAME whether any is healthy.
+  const isFixed = SLOT_TEMPLATE.test(spec.task.hostname ?? '')
+  return [{ id, name, aliases: attachment.aliases, endpointMode, vip, scheduler, weights, ports, tasks,
+    starting: isFixed ? [] : starting.map(({ task }) => task) }]
+}
+
+/**
+ * Tasks that are removed together may need each other in order to stop cleanly, so they take connections from
+ * other tasks to the end. Published ports only keep their open connections, until another service needs the port.
+ */
+function asRemoved(service: DirectoryService, network: NetworkFact, existing: readonly DirectoryService[],
+): DirectoryService {
+  const keyOf = ({ protocol, published }: PublishedPort): string => `${published}/${protocol}`
+  const taken = new Set(existing.flatMap(({ ports }) => ports.map(keyOf)))
+  return { ...service, isRemoved: true, ports: service.ports.filter(port => !taken.has(keyOf(port))),
+    tasks: service.tasks.map(task => ({ ...task, isTaking: network.name !== INGRESS_NETWORK })) }
 }
 
 function bySlot(a: Found, b: Found): number {

@@ -25,6 +25,8 @@ export type ServiceFact = Readonly<{
   spec: ServiceSpec
   version: number
   generation: number
+  /** The update to this generation spreads the tasks over the nodes again. */
+  spreads?: true | undefined
   /** Its addresses by network id: what the leases say. */
   vips: ReadonlyMap<string, string>
 }>

@@ -6,6 +6,7 @@ import { isHeld } from '../leases/allocator.ts'
 import { claimRow, SLOT_TAKEN } from './claims.ts'
 import { meetsAll } from './constraints.ts'
 import { Decider, type PlanOf, type Plans, type SlotPlan, slotIndex } from './decide.ts'
+import { mayStop } from './disruption.ts'
 import { type DrainCounters, Drains } from './drains.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
 import { Majority } from './majority.ts'
@@ -14,12 +15,13 @@ import type {
 } from './orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
+import { TombstoneSweeper } from './removals.ts'
 import { RolloutDriver } from './rollout.ts'
-import { leaseKey } from './rows.ts'
-import { isMoving, leaseSlot, replaceOrder } from './slots.ts'
-import { isCurrent, listensBefore } from './templates.ts'
+import { leaseKey, previousKey } from './rows.ts'
+import { isMoving, leaseSlot, policyIn, replaceOrder } from './slots.ts'
+import { isCurrent, isOutdated, listensBefore, templateOf } from './templates.ts'
 import { APART_LOOK_MS, Terms } from './terms.ts'
-import { Vacancies } from './vacancies.ts'
+import { Vacancies, VANISHED_MS } from './vacancies.ts'
 
 /** Between a claim and the start: another claim that is under way is heard of within this time. */
 const SETTLE_MS = 100
@@ -52,6 +54,7 @@ export class Orchestrator {
   readonly #drains: Drains
   readonly #decider = new Decider()
   readonly #driver: RolloutDriver
+  readonly #sweeper: TombstoneSweeper
   readonly #vacancies = new Vacancies()
   readonly #terms: Terms
   #isCaughtUp = false
@@ -66,6 +69,7 @@ export class Orchestrator {
     this.#beganMs = now.nowMs
     this.#now = now
     this.#driver = new RolloutDriver(options.node)
+    this.#sweeper = new TombstoneSweeper(options.node)
     this.#terms = new Terms(options.node)
     this.#own = new OwnTasks(options.node, options.restored, now)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters)
@@ -84,6 +88,11 @@ export class Orchestrator {
     return this.#own.get(task)?.isLive === true
   }
 
+  /** Whether a standby task may start. */
+  isReleased(task: string): boolean {
+    return this.#own.get(task)?.isReleased === true
+  }
+
   /** @param events in the order in which they happened */
   step(now: Now, facts: ServiceFacts, events: readonly LocalEvent[]): Orders {
     this.#now = now
@@ -97,19 +106,21 @@ export class Orchestrator {
     this.#vacancies.follow(now.nowMs, plans)
     const self = facts.nodes.find(node => node.id === this.#node)
     const majority = new Majority(facts.nodes, this.#node, now.nowMs)
-    this.#judge(facts, planOf, majority, self)
+    this.#judge(facts, plans, planOf, majority, self)
     if (self !== undefined) this.#claim(majority, plans)
     if (this.#isCaughtUp) {
       this.#terms.step(this.#own, planOf, majority, now.nowMs, atMs => this.#wake(atMs))
     } else this.#wake(now.nowMs + APART_LOOK_MS)
     const starts = self === undefined ? [] : this.#advance(facts, self)
+    this.#release(planOf)
     const stops = this.#drains.takeStops(facts, now.nowMs, atMs => this.#wake(atMs))
     const words = this.#drains.takeWords(facts, now.nowMs, atMs => this.#wake(atMs))
     const forgets = this.#own.takeForgotten(planOf)
     const driven = this.#driver.step(now, facts, plans)
-    this.#wake(driven.wakeAtMs)
+    const swept = this.#sweeper.step(now, facts)
+    this.#wake(Math.min(driven.wakeAtMs, swept.wakeAtMs))
     return {
-      writes: [...this.#own.writes(facts.tasks), ...driven.writes], words, starts,
+      writes: [...this.#own.writes(facts.tasks), ...driven.writes, ...swept.writes], words, starts,
       stops: [...stops.keys()],
       unheard: new Map([...stops].filter(([, nodes]) => nodes.length > 0)), forgets,
       isCalling: this.#terms.isCalling,
@@ -122,7 +133,7 @@ export class Orchestrator {
     for (const own of this.#own) own.written = ''
   }
 
-  #judge(facts: ServiceFacts, planOf: PlanOf, majority: Majority,
+  #judge(facts: ServiceFacts, plans: Plans, planOf: PlanOf, majority: Majority,
     self: NodeFact | undefined): void {
     const { nowMs, wallMs } = this.#now
     for (const own of this.#own) {
@@ -132,11 +143,17 @@ export class Orchestrator {
         own.leave(nowMs, wallMs, 'its service is gone', true)
         continue
       }
+      // It will be started with the spec as it is now.
+      if (!own.isStarted && !isCurrent(own.row, plan.service)) {
+        own.row.template = templateOf(plan.service)
+        own.row.attempt = 0
+      }
       // An update that was rolled back before it reached this task is none for it.
       if (isCurrent(own.row, plan.service)) own.row.generation = plan.service.generation
       const hasLost = plan.losers.some(task => task.id === own.id)
         && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, majority, nowMs))
       const why = this.#whyNot(facts, plan, own, hasLost, self)
+        ?? (isReplacedNow(facts, plan, plans.get(own.row.service)!, own) ? '' : null)
       if (why !== null) own.leave(nowMs, wallMs, why)
     }
   }
@@ -147,14 +164,16 @@ export class Orchestrator {
     const { service, isWanted } = plan
     if (!isWanted) return ''
     const isDrained = self?.availability === 'drain'
-    if (hasLost) return isCurrent(own.row, service) && !isDrained ? SLOT_TAKEN : ''
+    if (hasLost) {
+      return isDrained || isOutdated(own.factOf(this.#node), service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
+    }
     if (!isDrained) own.drainedMs = null
     else if (!this.#isAwaiting(plan, own)) return ''
-    if (self !== undefined && !meetsAll(service.spec.task.constraints, self)) {
-      return 'the node does not meet the constraints any more'
-    }
-    const order = replaceOrder(service, facts.rollouts.get(service.id), plan.slot)
-    return order === 'stop-first' && !isCurrent(own.row, service) ? '' : null
+    if (self === undefined || meetsAll(service.spec.task.constraints, self)) return null
+    // New constraints reach a task through the rollout, like any other change. Its own apply at once.
+    const started = [service, facts.rows.get(previousKey(service.id))].find(row => row && isCurrent(own.row, row))
+    return started === undefined || meetsAll(started.spec.task.constraints, self) ? null
+      : 'the node does not meet the constraints any more'
   }
 
   /** This node is drained: whether the task stays until another one is in service in its place. */
@@ -210,10 +229,30 @@ export class Orchestrator {
       own.isStarted = true
       this.#served = { sinceMs: own.sinceMs, atMs: nowMs }
       // An image may have to be pulled first.
-      if (service.spec.image === undefined) own.enter('starting', wallMs)
-      starts.push({ task: own.id, service, slot: row.slot, node: self, networks, listens: listensOf(service) })
+      const isStandby = row.standby !== undefined
+      if (service.spec.image === undefined && !isStandby) own.enter('starting', wallMs)
+      else row.error = ''
+      starts.push({ task: own.id, service, slot: row.slot, node: self, networks, listens: listensOf(service),
+        isStandby })
     }
     return starts
+  }
+
+  /** Releases the standby tasks that are ready and have their slots to themselves. */
+  #release(planOf: PlanOf): void {
+    const { nowMs, wallMs } = this.#now
+    for (const own of this.#own) {
+      if (own.row.standby !== 'ready' || own.row.state !== 'preparing' || own.isReleased) continue
+      const plan = planOf(own.row)
+      own.orphanedMs = plan?.lost.some(({ id }) => id === own.row.replaces) ? own.orphanedMs ?? nowMs : null
+      if (plan?.holder?.id !== own.id || plan.leaving.length > 0 || own.isHeldBack) continue
+      if (own.orphanedMs !== null && own.orphanedMs + VANISHED_MS > nowMs) {
+        this.#wake(own.orphanedMs + VANISHED_MS)
+        continue
+      }
+      own.isReleased = true
+      own.enter('starting', wallMs)
+    }
   }
 
   /** Null while one of them has not been given. */
@@ -245,4 +284,13 @@ export class Orchestrator {
   #wake(atMs: number): void {
     this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs)
   }
+}
+
+/** Whether a task stops now because a stop-first rollout replaces it. @param slots all of its service */
+function isReplacedNow({ rollouts }: ServiceFacts, plan: SlotPlan, slots: readonly SlotPlan[], own: OwnTask): boolean {
+  const { handover, holder, service, slot, successor } = plan
+  const rollout = rollouts.get(service.id)
+  if (rollout === undefined || holder?.id !== own.id) return false
+  if (handover === null) return replaceOrder(service, rollout, slot) === 'stop-first' && !isCurrent(holder, service)
+  return successor?.standby === 'ready' && mayStop(plan, slots, policyIn(service.spec, rollout))
 }

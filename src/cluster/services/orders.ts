@@ -19,6 +19,8 @@ export type ServiceFacts = OrchestrationFacts & DrainFacts & Readonly<{
 
 /** What became of local tasks. */
 export type LocalEvent =
+  /** A standby task has its image and has passed its checks. */
+  | Readonly<{ type: 'prepared'; task: string }>
   /** Its process has begun, and takes no connections yet. */
   | Readonly<{ type: 'started'; task: string; container: string }>
   | Readonly<{ type: 'running'; task: string; container: string; listens?: number | undefined }>
@@ -41,6 +43,8 @@ export type StartOrder = Readonly<{
   networks: readonly Readonly<{ network: string; address: string }>[]
   /** On so many ports tasks of the service listened before; null: that is not known. */
   listens: number | null
+  /** Prepare it, report "prepared", and start it only when Orchestrator.isReleased() allows. */
+  isStandby: boolean
 }>
 
 export type Orders = Readonly<{

@@ -17,6 +17,10 @@ export class OwnTask implements StoppingTask {
   written = ''
   /** It has been told to the one who starts processes. */
   isStarted = false
+  /** Of a standby task: the task that it replaces is gone, and it has been told to start. */
+  isReleased = false
+  /** Since when the node of the task that it replaces has been out of sight; null: it is not. */
+  orphanedMs: number | null = null
   isStopped = false
   /** The local task, from its beginning on: its row names it when others may be led to it. */
   container: string | null = null

@@ -41,6 +41,9 @@ export class OwnTasks {
     const own = this.#tasks.get(event.task)
     if (own === undefined || !own.isLive) return
     switch (event.type) {
+      case 'prepared':
+        own.row.standby = 'ready'
+        return
       case 'started':
         own.container = event.container
         if (own.row.state === 'preparing') own.enter('starting', wallMs)

@@ -7,7 +7,7 @@ import { meetsAll } from './constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import type { HostResources } from './resources.ts'
 import { isLive } from './slots.ts'
-import { templateOf } from './templates.ts'
+import { isOfGeneration } from './templates.ts'
 
 /** With so many failed tasks of a service in its history a node comes after all others. */
 const TIRED_FAILURES = 5
@@ -30,7 +30,7 @@ export class Placement {
   /** What is not reserved, by node; of an older release none is known, and a service that reserves goes to none. */
   readonly #left: ReadonlyMap<string, HostResources>
 
-  /** What failed with an earlier template of a service says nothing. */
+  /** What failed in an earlier generation of a service says nothing. */
   constructor(nodes: readonly NodeFact[], tasks: readonly TaskFact[],
     services: readonly ServiceFact[]) {
     this.#nodes = nodes
@@ -43,11 +43,11 @@ export class Placement {
     }))
     this.#left = this.#reserved.size === 0 ? new Map()
       : new Map(nodes.flatMap(({ id, resources }) => resources === undefined ? [] : [[id, { ...resources }]]))
-    const templates = new Map(services.map(service => [service.id, templateOf(service)]))
+    const byId = new Map(services.map(service => [service.id, service]))
     for (const task of tasks) {
       if (isLive(task)) {
         if (!task.isHidden && task.desired === 'running') this.#count(task.service, task.node)
-      } else if (task.template === templates.get(task.service)) this.#countFailure(task)
+      } else if (byId.has(task.service) && isOfGeneration(task, byId.get(task.service)!)) this.#countFailure(task)
     }
   }
 
@@ -55,8 +55,7 @@ export class Placement {
   stay(service: ServiceFact, home: string | null): string | null {
     if (home === null || !this.#candidatesOf(service).nodes.includes(home)) return null
     if (!this.#hasRoom(service.id, home) || !this.#hasPorts(service.id, home)) return null
-    const failures = this.#failures.get(service.id)
-    if ((failures?.get(home) ?? 0) >= TIRED_FAILURES) return null
+    if (this.#isTired(service.id, home)) return null
     this.#count(service.id, home)
     return home
   }
@@ -79,6 +78,25 @@ export class Placement {
     }
     this.#count(service.id, home)
     return { node: home, reason: '' }
+  }
+
+  /** Whether moving one task of the service from `home` to another node would spread the tasks more evenly. */
+  isCrowded(service: ServiceFact, home: string): boolean {
+    const { id, spec } = service
+    const { nodes } = this.#candidatesOf(service)
+    if (spec.mode === 'global' || !nodes.includes(home)) return false
+    const own = this.#perService.get(id)
+    return nodes.some(node => (own?.get(node) ?? 0) + 1 < (own?.get(home) ?? 0) && !this.#isTired(id, node)
+      && this.#hasRoom(id, node) && this.#hasPorts(id, node))
+  }
+
+  /**
+   * Stops counting a task that is being replaced, or with `by` 1 counts it again.
+   * @param freesRoom it ends before its successor starts, so the successor can have what it has reserved
+   */
+  recount({ node, service }: TaskFact, by: -1 | 1, freesRoom: boolean): void {
+    if (freesRoom) this.#reserve(service, node, by)
+    this.#tally(service, node, by)
   }
 
   /** Those that may have the task of `node`, too. */
@@ -109,13 +127,11 @@ export class Placement {
 
   #best(service: string, slot: string, nodes: readonly string[]): string | null {
     const own = this.#perService.get(service)
-    const failures = this.#failures.get(service)
     let best: string | null = null
     let bestRank = -1
     let bestHash = -1
     for (const node of nodes) {
-      const isTired = (failures?.get(node) ?? 0) >= TIRED_FAILURES
-      const rank = (isTired ? 2 ** 40 : 0) + (own?.get(node) ?? 0) * 2 ** 20
+      const rank = (this.#isTired(service, node) ? 2 ** 40 : 0) + (own?.get(node) ?? 0) * 2 ** 20
         + (this.#perNode.get(node) ?? 0)
       if (best !== null && rank > bestRank) continue
       const hash = hashOf(service, slot, node)
@@ -151,18 +167,29 @@ export class Placement {
     return left !== undefined && left.memoryOctets >= wanted.memoryOctets && left.nanoCpus >= wanted.nanoCpus
   }
 
+  #isTired(service: string, node: string): boolean {
+    return (this.#failures.get(service)?.get(node) ?? 0) >= TIRED_FAILURES
+  }
+
   #count(service: string, node: string): void {
-    const wanted = this.#reserved.get(service)
-    const left = this.#left.get(node)
-    if (wanted !== undefined && left !== undefined) {
-      left.memoryOctets -= wanted.memoryOctets
-      left.nanoCpus -= wanted.nanoCpus
-    }
+    this.#reserve(service, node, 1)
     for (const port of this.#hostPorts.get(service) ?? []) {
       this.#portHolders.set(`${node} ${port}`, service)
     }
-    addTo(this.#perNode, node, 1)
-    addTo(countsOf(this.#perService, service), node, 1)
+    this.#tally(service, node, 1)
+  }
+
+  #reserve(service: string, node: string, tasks: number): void {
+    const wanted = this.#reserved.get(service)
+    const left = this.#left.get(node)
+    if (wanted === undefined || left === undefined) return
+    left.memoryOctets -= tasks * wanted.memoryOctets
+    left.nanoCpus -= tasks * wanted.nanoCpus
+  }
+
+  #tally(service: string, node: string, tasks: number): void {
+    addTo(this.#perNode, node, tasks)
+    addTo(countsOf(this.#perService, service), node, tasks)
   }
 
   /** A command that cannot be started on a node most likely never can. */

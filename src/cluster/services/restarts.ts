@@ -1,7 +1,7 @@
 // When a slot whose task has ended gets another one.
 import { plural } from '../../base/text.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
-import { isCurrent } from './templates.ts'
+import { isOfGeneration } from './templates.ts'
 
 /** Of one slot so many ended tasks are kept, to be looked at. */
 export const HISTORY_TASKS = 5
@@ -19,9 +19,9 @@ const AT_ONCE: Restart = { delayMs: 0, reason: '' }
 const DOUBLINGS_MAX = 6
 
 /** @param last the task that ended last in this slot */
-export function restartAfter(service: Pick<ServiceFact, 'spec'>,
+export function restartAfter(service: Pick<ServiceFact, 'generation' | 'spec'>,
   last: TaskFact | undefined): Restart {
-  if (last === undefined || last.state === 'shutdown' || !isCurrent(last, service)) {
+  if (last === undefined || last.state === 'shutdown' || !isOfGeneration(last, service)) {
     return AT_ONCE
   }
   const { condition, delayMs, maxAttempts } = service.spec.task.restart

@@ -3,7 +3,9 @@ import test from 'ava'
 import { decide } from './decide.ts'
 import type { TaskFact } from './facts.ts'
 import { RolloutDriver } from './rollout.ts'
-import { type RolloutRow, rolloutRow, TABLE_ROLLOUT, type UpdatePolicy } from './rows.ts'
+import {
+  firstVersion, type RolloutRow, rolloutRow, type ServiceRow, TABLE_ROLLOUT, type TaskTemplate, type UpdatePolicy,
+} from './rows.ts'
 import { nodeOf, serviceOf, specOf, taskOf } from './services.test-kit.ts'
 import { templateOf } from './templates.ts'
 
@@ -13,15 +15,16 @@ const MONITOR_MS = 5000
 /** A service of two slots whose generation 2 is rolled out. */
 class Rollout {
   readonly web
+  readonly rows = new Map<string, ServiceRow>()
   row: RolloutRow = { generation: 2, state: 'updating', slots: [], startedAt: 0, finishedAt: null,
     message: 'update in progress' }
   /** Of each manager; all but one leave it to that one. */
   readonly #drivers = NODES.map(node => new RolloutDriver(node.id))
   #nowMs = 1000
 
-  constructor(policy: Partial<UpdatePolicy>) {
+  constructor(policy: Partial<UpdatePolicy>, task: Partial<TaskTemplate> = {}) {
     const update = { ...specOf('web', 2).update, monitorMs: MONITOR_MS, ...policy }
-    this.web = serviceOf('web', 2, { command: ['new'] }, { update, rollback: update }, 2)
+    this.web = serviceOf('web', 2, { command: ['new'], ...task }, { update, rollback: update }, 2)
   }
 
   task(what: string, state: TaskFact['state'], more: Partial<TaskFact> = {}): TaskFact {
@@ -45,7 +48,7 @@ class Rollout {
 
   #facts(tasks: readonly TaskFact[]) {
     return { nodes: NODES, services: [this.web], tasks, rollouts: new Map([['web', this.row]]),
-      rows: new Map(), leases: new Map(), networks: new Map(), isCaughtUp: true,
+      rows: this.rows, leases: new Map(), networks: new Map(), isCaughtUp: true,
       isFollowed: true }
   }
 }
@@ -102,6 +105,44 @@ for (const [afterMs, state] of [[MONITOR_MS - 200, 'paused'], [MONITOR_MS + 200,
     t.is(rollout.step([ill, both[1]!], state === 'completed' ? 100 : afterMs).state, state)
   })
 }
+
+for (const [condition, state] of [['any', 'paused'], ['on-failure', 'updating'], ['none', 'updating']] as const) {
+  test(`a new task that exits with 0 within the monitor period, restart condition ${condition}: ${state}`, t => {
+    const rollout = new Rollout({}, { restart: { condition, delayMs: 5000, maxAttempts: null } })
+    rollout.step(OLD)
+    rollout.step([rollout.task('web.1@n1', 'running'), OLD[1]!])
+    t.like(rollout.step([rollout.task('web.1@n1', 'complete'), OLD[1]!], 300),
+      { state, slots: state === 'paused' ? [] : ['2'] })
+  })
+}
+
+test('the first new task must last for the monitor period before the next slot is named', t => {
+  const rollout = new Rollout({})
+  rollout.step(OLD)
+  const half = [rollout.task('web.1@n3', 'running'), OLD[1]!]
+  t.deepEqual(rollout.step(half).slots, [])
+  t.deepEqual(rollout.step(half, MONITOR_MS - 1).slots, [])
+  t.deepEqual(rollout.step(half, 1).slots, ['2'])
+})
+
+test('a slot whose task does not run is named first, and one without a task holds up the others', t => {
+  t.deepEqual(new Rollout({}).step([OLD[0]!, taskOf('web.2@n2', 'starting')]).slots, ['2'])
+  t.deepEqual(new Rollout({}).step([OLD[0]!, taskOf('web.2@n2', 'failed')]).slots, [])
+  t.deepEqual(new Rollout({ parallelism: 2 }).step([OLD[0]!, taskOf('web.2@n2', 'failed')]).slots, ['1'])
+})
+
+test('a task that is left from an unfinished update is replaced before those of the version that ran', t => {
+  const rollout = new Rollout({})
+  const previous = firstVersion(specOf('web', 2), 0)
+  rollout.rows.set('web/previous', previous)
+  t.deepEqual(rollout.step([taskOf('web.1@n1', 'running', { template: templateOf(previous) }), OLD[1]!]).slots, ['2'])
+})
+
+test('a named slot is taken back when another goes down before the new version has run', t => {
+  const rollout = new Rollout({})
+  t.deepEqual(rollout.step(OLD).slots, ['1'])
+  t.deepEqual(rollout.step([OLD[0]!, taskOf('web.2@n2', 'failed')]).slots, [])
+})
 
 test('a rollout that is over is opened again for an old task that comes back', t => {
   const rollout = new Rollout({ order: 'stop-first' })

@@ -3,29 +3,37 @@
 import { rendezvousFirst } from '../../base/rendezvous.ts'
 import { plural } from '../../base/text.ts'
 import type { Write } from '../tables/events.ts'
+import { reversal, rolloutWrite } from './changes.ts'
 import { UNHEALTHY } from './claims.ts'
 import type { Plans, SlotPlan } from './decide.ts'
+import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disruption.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
 import { Majority } from './majority.ts'
 import type { Now, ServiceFacts } from './orders.ts'
-import {
-  previousKey, type RolloutRow, type ServiceRow, TABLE_ROLLOUT, TABLE_SERVICE, type UpdatePolicy,
-} from './rows.ts'
+import { MOVING_TASKS_MAX, slotsToMove } from './rebalance.ts'
+import { previousKey, type RolloutRow, type ServiceTaskState, type UpdatePolicy } from './rows.ts'
 import { policyOf } from './slots.ts'
-import { isCurrent } from './templates.ts'
+import { isCurrent, isOutdated, templateOf } from './templates.ts'
 
 /**
  * A rollout of a generation that the service has not: its row most often is on its way. After this
  * it is taken for what is left of a change that another one has overtaken, on two sides of a split.
  */
 const AHEAD_WAIT_MS = 2000
+/** Follows the message of a rollout while a slot without a node holds it up. */
+const WAITING = '; waiting for slot '
+const STARTING_STATES: readonly ServiceTaskState[] = ['assigned', 'preparing', 'starting']
 
 /** What is known of a rollout besides its row; forgotten when another node drives it. */
 type Drive = {
-  generation: number
-  state: RolloutRow['state']
+  /** Differs between any two rollouts of a service. */
+  rollout: string
   /** When the last slot was done, or the rollout begun. */
   doneAtMs: number
+  /** A task of the new version has lasted for the monitor period. Until then the first new tasks hold up the rest. */
+  isProven: boolean
+  /** Ids of tasks that were seen starting: they belong to this rollout, whatever the clocks of their nodes show. */
+  starting: Set<string>
   /** When tasks were first seen running, by id. */
   runningMs: Map<string, number>
   /** Slots in which a new task has failed. */
@@ -68,10 +76,7 @@ export class RolloutDriver {
         this.#reopen(now, service, row, slots)
         continue
       }
-      const drive = sameDrive(before.get(service.id), row) ?? {
-        generation: row.generation, state: row.state, doneAtMs: now.nowMs, runningMs: new Map(),
-        failed: new Set(),
-      }
+      const drive = driveOf(before.get(service.id), service, row, policy, now.nowMs)
       this.#drives.set(service.id, drive)
       this.#drive({ now, facts, service, row, slots, policy, drive })
     }
@@ -83,37 +88,52 @@ export class RolloutDriver {
     const failed = failedTasks(step)
     for (const { slot } of failed) drive.failed.add(slot)
     const isTooMuch = drive.failed.size / slots.length > (policy.maxFailureRatio ?? 0)
-    if (failed.length > 0 && isTooMuch && policy.failureAction !== 'continue') {
+    if (failed.length > 0 && (row.cause === 'rebalance' || (isTooMuch && policy.failureAction !== 'continue'))) {
       return this.#fail(step, failed[0]!)
     }
+    this.#watchTrial(step)
     const named = new Set(row.slots)
-    const inWork = slots.filter(plan => named.has(plan.slot) && !isDone(plan, service))
+    const inWork = stillAllowed(step, slots.filter(plan => named.has(plan.slot) && !isDone(plan, row)))
     if (inWork.length < named.size) drive.doneAtMs = now.nowMs
-    const waiting = slots.filter(plan => !named.has(plan.slot) && isOld(plan, service))
-    // What fails while the old task runs on is tried again, and does not hold up the others.
-    const busy = inWork.filter(plan => !isFailing(plan, service)).length
-    const room = (policy.parallelism === 0 ? Infinity : policy.parallelism) - busy
-    const isFirst = named.size === 0 && inWork.length === 0 && isFresh(slots, service)
+    const waiting = waitingSlots(step, inWork)
+    const ready = nextSlots(step, inWork, waiting)
+    const isFirst = named.size === 0 && isFresh(slots, service)
     const nextAtMs = isFirst ? now.nowMs : drive.doneAtMs + policy.delayMs
-    const mayGoOn = waiting.length > 0 && room > 0
-    if (mayGoOn && nextAtMs > now.nowMs) this.#wake(nextAtMs)
-    const next = mayGoOn && nextAtMs <= now.nowMs
-      ? waiting.slice(0, Math.min(room, waiting.length)) : []
-    const names = [...inWork, ...next].map(plan => plan.slot)
-    if (names.join() !== row.slots.join()) {
-      return this.#writeRow(service.id, { ...row, slots: names })
+    if (ready.length > 0 && nextAtMs > now.nowMs) this.#wake(nextAtMs)
+    const working = nextAtMs <= now.nowMs ? [...inWork, ...ready] : inWork
+    const names = working.map(plan => plan.slot)
+    const obstacle = waiting.length > 0 && ready.length === 0 && inWork.length === 0
+      ? slots.find(plan => isUnplaced(plan) && isDown(plan, policy)) : undefined
+    const message = row.message.split(WAITING)[0]!
+      + (obstacle === undefined ? '' : `${WAITING}${obstacle.slot}, which has no task: ${obstacle.reason}`)
+    if (names.join() !== row.slots.join() || message !== row.message) {
+      return this.#writeRow(service.id, { ...row, slots: names, message, moving: movingTasks(step, working) })
     }
-    if (waiting.length > 0 || !inWork.every(plan => keepsOld(plan, service))) return
+    if (waiting.length > 0 || !inWork.every(keepsOld)) return
+    const mayYetProve = (plan: SlotPlan): boolean => !isGivenUp(plan, policy) && !isUnplaced(plan)
+      && (isOnTrial(step, plan) || isDown(plan, policy))
+    if (!drive.isProven && slots.some(mayYetProve)) return
     const overAtMs = drive.doneAtMs + policy.monitorMs
     if (overAtMs > now.nowMs) return this.#wake(overAtMs)
     this.#complete(step, names.length)
   }
 
+  /** Notes when the first task of the new version has lasted for the monitor period. */
+  #watchTrial({ drive, now, policy, row, service, slots }: Step): void {
+    for (const { holder } of drive.isProven ? [] : slots) {
+      if (holder?.state !== 'running' || !isCurrent(holder, service)) continue
+      const provenAtMs = drive.runningMs.get(holder.id)! + policy.monitorMs
+      const ranBefore = !drive.starting.has(holder.id) && holder.stateAt + policy.monitorMs <= row.startedAt
+      if (ranBefore || provenAtMs <= now.nowMs) drive.isProven = true
+      else this.#wake(provenAtMs)
+    }
+  }
+
   /** @param kept slots whose old task runs on, because the new one fails: they stay named */
-  #complete({ now, row, service }: Step, kept: number): void {
-    const isUpdate = row.state === 'updating'
-    const what = isUpdate ? 'update completed' : 'rollback completed'
-    this.#writeRow(service.id, { ...row, state: isUpdate ? 'completed' : 'rollback_completed',
+  #complete({ drive, now, row, service }: Step, kept: number): void {
+    const what = `${nameOf(row)} completed`
+    this.#writeRow(service.id, { ...row, state: row.state === 'updating' ? 'completed' : 'rollback_completed',
+      ...drive.failed.size > 0 && !drive.isProven ? { hasFailed: true } : {},
       finishedAt: now.wallMs, message: kept === 0 ? what
         : `${what}, but in ${plural(kept, 'slot')} the new task fails and the old one runs on` })
   }
@@ -138,8 +158,8 @@ export class RolloutDriver {
     const isOver = row.state === 'completed' || row.state === 'rollback_completed'
     const isBack = slots.some(plan => isOld(plan, service) && !row.slots.includes(plan.slot))
     if (!isOver || !isBack) return
-    this.#writeRow(service.id, begun(row.generation,
-      row.state === 'completed' ? 'updating' : 'rollback_started', wallMs))
+    const next = begun(row.generation, row.state === 'completed' ? 'updating' : 'rollback_started', wallMs)
+    this.#writeRow(service.id, row.hasFailed === true ? next : { ...next, cause: 'straggler' })
   }
 
   #fail({ now, facts, service, row, policy }: Step, failed: TaskFact): void {
@@ -147,7 +167,7 @@ export class RolloutDriver {
     const previous = facts.rows.get(previousKey(service.id))
     const current = facts.rows.get(service.id)
     const why = `due to failure or early termination of task ${failed.id}`
-    const isWanted = isUpdate && policy.failureAction === 'rollback'
+    const isWanted = nameOf(row) === 'update' && policy.failureAction === 'rollback'
     // Behind a split tasks may fail because others are missing; most of the cluster is not undone
     // for that.
     const mayDecide = new Majority(facts.nodes, this.#node, now.nowMs).isAllThereCanBe
@@ -155,21 +175,13 @@ export class RolloutDriver {
       const hint = isWanted && !mayDecide ? '; not rolled back, for most nodes are missing' : ''
       return this.#writeRow(service.id, { ...row, slots: [],
         state: isUpdate ? 'paused' : 'rollback_paused',
-        message: `${isUpdate ? 'update' : 'rollback'} paused ${why}${hint}` })
+        message: `${nameOf(row)} paused ${why}${hint}` })
     }
-    const next: ServiceRow = { ...current, spec: previous.spec, version: current.version + 1,
-      generation: current.generation + 1, updatedAt: now.wallMs }
-    this.#write(TABLE_SERVICE, service.id, next)
-    this.#writeRow(service.id, { ...begun(next.generation, 'rollback_started', now.wallMs),
-      message: `update rolled back ${why}` })
+    this.#writes.push(...reversal(current, service.id, previous.spec, now.wallMs, `update rolled back ${why}`).writes)
   }
 
   #writeRow(service: string, row: RolloutRow): void {
-    this.#write(TABLE_ROLLOUT, service, row)
-  }
-
-  #write(table: string, key: string, row: RolloutRow | ServiceRow): void {
-    this.#writes.push({ table, key, value: new TextEncoder().encode(JSON.stringify(row)) })
+    this.#writes.push(rolloutWrite(service, row))
   }
 
   #wake(atMs: number): void {
@@ -184,58 +196,120 @@ function begun(generation: number, state: 'updating' | 'rollback_started',
     message: state === 'updating' ? 'update in progress' : 'rollback in progress' }
 }
 
-function sameDrive(drive: Drive | undefined, row: RolloutRow): Drive | undefined {
-  return drive?.generation === row.generation && drive.state === row.state ? drive : undefined
+function nameOf({ cause, state }: RolloutRow): string {
+  return cause === 'rebalance' ? cause : state === 'updating' ? 'update' : 'rollback'
+}
+
+/** @param known the drive of the last step, which goes on if it is of the same rollout */
+function driveOf(known: Drive | undefined, service: ServiceFact, row: RolloutRow, policy: UpdatePolicy,
+  nowMs: number): Drive {
+  const rollout = `${row.generation} ${row.state} ${row.startedAt} ${templateOf(service)}`
+  if (known?.rollout === rollout) return known
+  return { rollout, doneAtMs: row.cause === 'rebalance' ? nowMs - policy.delayMs : nowMs,
+    isProven: row.cause !== undefined, starting: new Set(), runningMs: new Map(), failed: new Set() }
+}
+
+/**
+ * The named slots without those that the parallelism no longer has room for, because another slot has gone down
+ * while the new version is unproven. Only a slot whose old task still serves can be taken back.
+ */
+function stillAllowed(step: Step, named: readonly SlotPlan[]): readonly SlotPlan[] {
+  const { drive, policy, service, slots } = step
+  if (drive.isProven || policy.failureAction === 'continue') return named
+  const intact = named.filter(plan => isServing(plan) && isOld(plan, service) && !isGivenUp(plan, policy))
+  const taken = slots.filter(plan => isDown(plan, policy) || isOnTrial(step, plan))
+  const surplus = new Set(intact.slice(Math.max(0, parallelismOf(policy) - taken.length)))
+  return named.filter(plan => !surplus.has(plan))
+}
+
+/**
+ * Slots whose task is still to be replaced. Tasks that do not run come first, then those that are left from updates
+ * that did not complete, and last those of the version that ran.
+ */
+function waitingSlots({ facts, row, service, slots }: Step, inWork: readonly SlotPlan[]): SlotPlan[] {
+  const named = new Set(row.slots)
+  const old = slots.filter(plan => !named.has(plan.slot) && isOld(plan, service))
+  if (old.length === 0 && row.cause === 'rebalance') {
+    return inWork.length > 0 ? [] : slotsToMove(facts, service, slots).slice(0, MOVING_TASKS_MAX)
+  }
+  const previous = facts.rows.get(previousKey(service.id))
+  const worth = (plan: SlotPlan): number => !isServing(plan) ? 0 : previous && isCurrent(plan.holder!, previous) ? 2 : 1
+  return old.sort((a, b) => worth(a) - worth(b))
+}
+
+/** The waiting slots that the parallelism has room for. Slots that are down hold up only those that are not. */
+function nextSlots(step: Step, inWork: readonly SlotPlan[], waiting: readonly SlotPlan[]): SlotPlan[] {
+  const { policy, slots } = step
+  // What fails while the old task runs on is tried again, and does not hold up the others.
+  const busy = new Set(inWork.filter(plan => plan.holder === null || plan.successor !== null
+    || !isGivenUp(plan, policy)))
+  const isTaken = (plan: SlotPlan): boolean => busy.has(plan) || isDown(plan, policy) || plan.losers.length > 0
+    || (policy.failureAction !== 'continue' && isOnTrial(step, plan))
+  const roomBeside = (taken: readonly SlotPlan[]): number => Math.max(0, parallelismOf(policy) - taken.length)
+  return [
+    ...waiting.filter(plan => !isServing(plan)).slice(0, roomBeside([...busy].filter(plan => !isServing(plan)))),
+    ...waiting.filter(isServing).slice(0, roomBeside(slots.filter(isTaken))),
+  ]
+}
+
+/** The tasks that a rebalance replaces in these slots. */
+function movingTasks({ row, service }: Step, slots: readonly SlotPlan[]): string[] | undefined {
+  if (row.cause !== 'rebalance') return undefined
+  return slots.flatMap(({ holder, leaving, losers, slot }) => row.slots.includes(slot)
+    ? [holder, ...leaving, ...losers].flatMap(task => task !== null && row.moving?.includes(task.id) ? [task.id] : [])
+    : isCurrent(holder!, service) ? [holder!.id] : [])
 }
 
 /** Tasks of the new generation that failed while, or soon after, they were started. */
 function failedTasks({ now, service, row, slots, policy, drive }: Step): TaskFact[] {
-  const seen = new Map<string, number>()
-  for (const { holder, successor } of slots) {
-    for (const task of [holder, successor]) {
-      if (task === null || task.state !== 'running') continue
-      seen.set(task.id, drive.runningMs.get(task.id) ?? now.nowMs)
-    }
-  }
-  const before = drive.runningMs
+  const before = { runningMs: drive.runningMs, starting: drive.starting }
   // One that is ill has failed, though it serves its last connections.
   const over = slots.flatMap(({ ended, leaving }) => [...ended, ...leaving.filter(isIll)])
-  for (const { id } of over) if (before.has(id)) seen.set(id, before.get(id)!)
-  drive.runningMs = seen
+  const live = slots.flatMap(({ holder, successor }) => [holder, successor]).filter(task => task !== null)
+  drive.runningMs = new Map()
+  drive.starting = new Set()
+  for (const { id, state } of [...live, ...over]) {
+    const runningMs = before.runningMs.get(id) ?? (state === 'running' ? now.nowMs : undefined)
+    if (runningMs !== undefined) drive.runningMs.set(id, runningMs)
+    if (before.starting.has(id) || STARTING_STATES.includes(state)) drive.starting.add(id)
+  }
   return over.filter(task => {
-    const isOurs = isCurrent(task, service) && task.stateAt >= row.startedAt
-    if (!isOurs || (task.state !== 'failed' && task.state !== 'rejected' && !isIll(task))) return false
-    const runningMs = before.get(task.id)
+    const isOurs = isCurrent(task, service) && (task.stateAt >= row.startedAt || drive.starting.has(task.id))
+    if (!isOurs || !isFailure(task, service)) return false
+    const runningMs = drive.runningMs.get(task.id)
     return runningMs === undefined || now.nowMs - runningMs <= policy.monitorMs
   })
+}
+
+/** Exit code 0 is a failure, too, unless the restart condition expects tasks to finish and this one did. */
+function isFailure(task: TaskFact, { spec }: ServiceFact): boolean {
+  if (task.state === 'complete') return spec.task.restart.condition === 'any' || task.error !== ''
+  return task.state === 'failed' || task.state === 'rejected' || isIll(task)
 }
 
 function isIll({ error, state }: TaskFact): boolean {
   return state === 'draining' && error.startsWith(UNHEALTHY)
 }
 
-/** Its task is of the new generation and runs, or has failed, or there will be none. */
-function isDone({ holder, leaving, delayMs, ended, node, successor }: SlotPlan,
-  service: ServiceFact): boolean {
-  if (holder === null) {
-    return leaving.length === 0
-      && (delayMs === null || node === null || hasFailed(ended, service))
-  }
-  return isCurrent(holder, service) && holder.state === 'running'
-    && successor === null
+function isServing({ holder }: SlotPlan): boolean {
+  return holder?.state === 'running'
 }
 
-function isFailing({ ended, holder, successor }: SlotPlan, service: ServiceFact): boolean {
-  return holder !== null && successor === null && hasFailed(ended, service)
+/** Its new task runs, but no task of the new version has lasted for the monitor period yet. */
+function isOnTrial({ drive, service }: Step, plan: SlotPlan): boolean {
+  return !drive.isProven && isServing(plan) && !isOld(plan, service)
+}
+
+/** Its task is of the new generation and runs, or has failed, or there will be none. */
+function isDone(plan: SlotPlan, row: RolloutRow): boolean {
+  const { delayMs, holder, leaving, losers, node, service, successor } = plan
+  if (holder === null) return leaving.length === 0 && (delayMs === null || node === null || hasFailed(plan))
+  return isServing(plan) && !isOutdated(holder, service, row) && successor === null && losers.length === 0
 }
 
 /** A new task was tried beside the old one, and failed. */
-function keepsOld(plan: SlotPlan, service: ServiceFact): boolean {
-  return isOld(plan, service) && hasFailed(plan.ended, service)
-}
-
-function hasFailed([last]: readonly TaskFact[], service: ServiceFact): boolean {
-  return last !== undefined && isCurrent(last, service) && last.state !== 'shutdown'
+function keepsOld(plan: SlotPlan): boolean {
+  return isOld(plan, plan.service) && hasFailed(plan)
 }
 
 /** A node that takes no new tasks keeps the one of a global service that it has. */

@@ -3,10 +3,12 @@
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { Change, Write } from '../tables/events.ts'
 import type { SimNode, World } from '../tables/simulation.test-kit.ts'
+import { OWN_LABELS } from './abilities.ts'
 import { makeDrainCounters } from './drains.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { Orchestrator } from './orchestrator.ts'
 import type { LocalEvent, Orders, RestoredTask, ServiceFacts, StartOrder } from './orders.ts'
+import { existingServices } from './removals.ts'
 import {
   type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, SERVICE_TABLES,
   type ServiceTaskRow, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
@@ -17,6 +19,9 @@ export const NETWORK = 'net'
 const NETWORKS = new Map([[NETWORK, { name: NETWORK }]])
 /** A command that no node can start. */
 export const BAD_COMMAND = 'bad'
+/** A command that fails soon after it is in service. */
+export const CRASHING_COMMAND = 'crashing'
+const CRASH_SPREAD_MS = 800
 const GATHER_MS = 25
 const START_MIN_MS = 20
 const START_SPREAD_MS = 300
@@ -27,9 +32,11 @@ export type LocalTask = {
   service: string
   slot: string
   generation: number
+  /** The first word of its command, without the tag of an image. */
+  program: string
   address: string | null
   begunMs: number
-  state: 'starting' | 'running' | 'ended'
+  state: 'running' | 'ended'
 }
 
 type Shown<T> = Readonly<{ value: T; isShown: boolean }>
@@ -68,6 +75,9 @@ export class ServiceHost {
   readonly local = new Map<string, LocalTask>()
   /** Called before a task is stopped. @param isUnheard not all nodes have said that they know */
   onStop: (id: string, isUnheard: boolean) => void = () => {}
+  onWrite: (writes: readonly Write[]) => void = () => {}
+  /** How long it takes to get the image of a task. */
+  pullMs: (order: StartOrder) => number = () => 0
   bootedMs = 0
   /** It takes everybody for present who was not called dead, as versions before 0.2 do. */
   isOld = false
@@ -80,6 +90,8 @@ export class ServiceHost {
   readonly #random: Random32
   readonly #tables = new Map<string, Map<string, Shown<unknown>>>()
   readonly #facts = new Map<string, Readonly<{ table: string; made: unknown }>>()
+  /** Standby tasks that are ready, each with the function that starts it. */
+  readonly #standby = new Map<string, () => void>()
   #machine: Orchestrator | null = null
   #events: LocalEvent[] = []
   #wakeMs = Infinity
@@ -99,13 +111,13 @@ export class ServiceHost {
       .filter(row => row.table === TABLE_TASK && row.value !== null
         && row.key.startsWith(`${node.id}/`))
       .map(row => this.#restored(row.key.slice(node.id.length + 1), decode(row.value!)))
-    for (const [id, task] of this.local) {
-      const isKnown = restored.some(one => one.id === id)
-      if (task.state === 'starting' || !isKnown) this.local.delete(id)
+    for (const id of this.local.keys()) {
+      if (!restored.some(one => one.id === id)) this.local.delete(id)
     }
     this.#life += 1
     this.bootedMs = this.#world.nowMs
     this.#events = []
+    this.#standby.clear()
     this.#wakeMs = Infinity
     this.#machine = new Orchestrator({ node: node.id, makeId: () => this.#makeId(), restored,
       drainCounters: this.drainCounters }, this.#now())
@@ -144,7 +156,9 @@ export class ServiceHost {
   }
 
   write(...writes: Write[]): void {
-    if (writes.length > 0) this.#world.step(this.node, { type: 'write', writes })
+    if (writes.length === 0) return
+    this.#world.step(this.node, { type: 'write', writes })
+    this.onWrite(writes)
   }
 
   /** The process of a task ends by itself. */
@@ -155,13 +169,11 @@ export class ServiceHost {
   }
 
   get facts(): ServiceFacts {
-    const services = this.#made('services', TABLE_SERVICE, rows => [...rows]
-      .filter(([key]) => !key.includes('/'))
-      .map(([id, { value }]): ServiceFact => {
-        const { spec: written, version, generation } = value as ServiceRow
+    const services = this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
+      .map(([id, { spec: written, version, generation, spreads }]): ServiceFact => {
         const spec = !this.isStoppingFirst ? written
           : { ...written, update: { ...written.update, order: 'stop-first' as const } }
-        return { id, spec, version, generation, vips: new Map() }
+        return { id, spec, version, generation, spreads, vips: new Map() }
       }))
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row)))
@@ -182,7 +194,7 @@ export class ServiceHost {
   #made<T>(what: string, table: string, make: (rows: Map<string, Shown<unknown>>) => T): T {
     const known = this.#facts.get(what)
     if (known !== undefined) return known.made as T
-    const made = make(this.#tables.get(table)!)
+    const made = make(this.#tables.get(table) ?? new Map())
     this.#facts.set(what, { table, made })
     return made
   }
@@ -193,11 +205,11 @@ export class ServiceHost {
 
   #nodes(): NodeFact[] {
     const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
-    return this.#hosts.map(({ node, isManager }) => ({
+    return this.#hosts.map(({ node, isManager, isOld, isStoppingFirst }) => ({
       id: node.id, name: node.name, role: isManager ? 'manager' : 'worker',
       isAlive: node === this.node || this.node.peers.get(node.name)?.state === 'alive',
       availability: specs.get(node.id)?.availability ?? 'active',
-      labels: { zone: node.index % 2 === 0 ? 'a' : 'b' },
+      labels: { zone: node.index % 2 === 0 ? 'a' : 'b', ...isOld || isStoppingFirst ? {} : OWN_LABELS },
       ...this.#contact(node),
     }))
   }
@@ -208,8 +220,7 @@ export class ServiceHost {
   }
 
   #restored(id: string, row: ServiceTaskRow): RestoredTask {
-    const task = this.local.get(id)
-    const local = task === undefined || task.state === 'starting' ? 'none' : task.state
+    const local = this.local.get(id)?.state ?? 'none'
     return { id, row, local, container: local === 'none' ? null : id, exitCode: 0 }
   }
 
@@ -245,7 +256,12 @@ export class ServiceHost {
       const other = this.#hosts.find(({ node }) => node.id === to)
       if (other !== undefined) this.#world.send(this.node, other.node, octets, false)
     }
-    for (const order of starts) this.#start(order)
+    for (const order of starts) this.#prepare(order)
+    for (const [id, start] of this.#standby) {
+      if (this.#machine!.isLive(id) && !this.#machine!.isReleased(id)) continue
+      this.#standby.delete(id)
+      start()
+    }
     for (const id of stops) {
       this.onStop(id, unheard.has(id))
       const task = this.local.get(id)
@@ -257,18 +273,27 @@ export class ServiceHost {
     for (const id of forgets) this.local.delete(id)
   }
 
-  #start({ task: id, service, slot, networks }: StartOrder): void {
-    const task: LocalTask = { id, service: service.id, slot, generation: service.generation,
-      address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'starting' }
-    this.local.set(id, task)
-    this.#later(START_MIN_MS + pick(this.#random, START_SPREAD_MS), () => {
-      if (service.spec.task.command[0] === BAD_COMMAND) {
-        this.local.delete(id)
+  #prepare(order: StartOrder): void {
+    const { isStandby, service, task: id } = order
+    const program = service.spec.task.command[0]!.split(':')[0]!
+    this.#later(this.pullMs(order) + START_MIN_MS + pick(this.#random, START_SPREAD_MS), () => {
+      if (program === BAD_COMMAND) {
         return this.#tell({ type: 'refused', task: id, error: 'no such program', isForGood: true })
       }
-      task.state = 'running'
-      this.#tell({ type: 'running', task: id, container: id })
+      if (!isStandby) return this.#start(order, program)
+      this.#standby.set(id, () => this.#later(START_MIN_MS, () => this.#start(order, program), false))
+      this.#tell({ type: 'prepared', task: id })
     }, false)
+  }
+
+  #start({ task: id, service, slot, networks }: StartOrder, program: string): void {
+    if (!this.#machine!.isLive(id)) return
+    const task: LocalTask = { id, service: service.id, slot, generation: service.generation, program,
+      address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'running' }
+    this.local.set(id, task)
+    this.#tell({ type: 'running', task: id, container: id })
+    if (program !== CRASHING_COMMAND) return
+    this.#later(GATHER_MS + pick(this.#random, CRASH_SPREAD_MS), () => this.end(task, pick(this.#random, 2)), true)
   }
 
   #tell(event: LocalEvent): void {

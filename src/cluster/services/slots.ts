@@ -65,8 +65,12 @@ export function policyOf({ spec, generation }: Pick<ServiceFact, 'spec' | 'gener
 export function replaceOrder({ spec, generation }: Pick<ServiceFact, 'spec' | 'generation'>,
   rollout: RolloutRow | undefined, slot: string): UpdatePolicy['order'] | null {
   if (rollout?.generation !== generation || !rollout.slots.includes(slot)) return null
-  return rollout.state === 'updating' || rollout.state === 'completed' ? spec.update.order
-    : spec.rollback.order
+  return policyIn(spec, rollout).order
+}
+
+/** The policy of a rollout, also of one that is paused or over. */
+export function policyIn(spec: ServiceFact['spec'], { state }: RolloutRow): UpdatePolicy {
+  return state.startsWith('rollback') ? spec.rollback : spec.update
 }
 
 /** Ids of the nodes that are to be without tasks. */

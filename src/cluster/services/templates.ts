@@ -2,7 +2,7 @@
 // split, so two tasks of one generation may differ: what they were started with tells.
 import { createHash } from 'node:crypto'
 import type { ServiceFact, TaskFact } from './facts.ts'
-import { ENDED_STATES, type TaskTemplate } from './rows.ts'
+import { ENDED_STATES, type RolloutRow, type TaskTemplate } from './rows.ts'
 
 const DIGITS = 16
 const known = new WeakMap<TaskTemplate, string>()
@@ -33,4 +33,16 @@ export function listensBefore(service: Pick<ServiceFact, 'id' | 'spec'>, tasks: 
 export function isCurrent(task: Pick<TaskFact, 'template'>,
   service: Pick<ServiceFact, 'spec'>): boolean {
   return task.template === templateOf(service)
+}
+
+/** Whether a task belongs to the latest update: one that was rolled back may have had the same template. */
+export function isOfGeneration(task: Pick<TaskFact, 'generation' | 'template'>,
+  service: Pick<ServiceFact, 'generation' | 'spec'>): boolean {
+  return task.generation === service.generation && isCurrent(task, service)
+}
+
+/** Whether a task is to be replaced: it has another template, or a rebalance moves it. */
+export function isOutdated(task: Pick<TaskFact, 'id' | 'template'>, service: Pick<ServiceFact, 'spec'>,
+  rollout: RolloutRow | undefined): boolean {
+  return !isCurrent(task, service) || rollout?.moving?.includes(task.id) === true
 }

@@ -7,7 +7,7 @@ import type { Plans, SlotPlan } from './decide.ts'
  * A slot whose task went out of sight, with its node or while its daemon starts anew, is left alone
  * for so long: most often the task is there again.
  */
-const VANISHED_MS = 3000
+export const VANISHED_MS = 3000
 
 type Seen = Readonly<{ holder: string | null; vanishedAtMs: number | null; vacantSinceMs: number }>
 

@@ -20,7 +20,8 @@ export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
   return {
     why: async spec => {
       const networks = networksOf(spec.task)
-      const task = { endpoints: networks.map(({ id }) => ({ network: id })) }
+      const task = { endpoints: networks.map(({ id }) => ({ network: id })),
+        service: spec.task === undefined ? null : tasks.find(spec.task).service }
       return why(dns, spec, task, networks.map(({ name }) => name))
     },
     names: which => networksOf(which).flatMap(namesIn),

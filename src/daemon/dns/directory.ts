@@ -14,7 +14,10 @@ import type { State } from '../storage/state.ts'
 const NAMELESS_NETWORK = 'ingress'
 
 /** A task, as far as its names go: the networks of its interfaces, in their order. */
-export type NamedTask = Readonly<{ endpoints: readonly Readonly<{ network: string }>[] }>
+export type NamedTask = Readonly<{
+  endpoints: readonly Readonly<{ network: string }>[]
+  service?: Readonly<{ service: string }> | null
+}>
 
 export type DirectoryOwner = Readonly<{
   state: Pick<State, 'networks' | 'tasks'>
@@ -43,6 +46,7 @@ export class NameDirectory {
   askerOf(task: NamedTask): Asker {
     return {
       networks: task.endpoints.flatMap(({ network }) => this.#names(network) ?? []),
+      service: task.service?.service,
       others: () => this.networks(),
     }
   }

@@ -3,14 +3,17 @@ import { oncePer } from '../../base/memo.ts'
 import { isHeld } from '../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../cluster/secrets/limits.ts'
 import type { RightsFacts } from '../../cluster/secrets/rights.ts'
+import type { ServiceTables } from '../../cluster/services/changes.ts'
 import { type DirectoryNetwork, directoryOf } from '../../cluster/services/directory.ts'
 import type {
   EndpointFact, NetworkFact, NodeFact, ServiceFact, TaskFact,
 } from '../../cluster/services/facts.ts'
 import type { ServiceFacts } from '../../cluster/services/orders.ts'
+import { existingServices, removedServices } from '../../cluster/services/removals.ts'
 import {
   leaseKey, type LeaseRow, type NodeSpecRow, type ServiceRow, type ServiceTaskRow,
 } from '../../cluster/services/rows.ts'
+import { isLive } from '../../cluster/services/slots.ts'
 import type { ClusterLink } from './link.ts'
 import type { ClusterRecords, Known } from './records.ts'
 import { type EndpointRow, ownerOf } from './shapes.ts'
@@ -40,24 +43,37 @@ export function contentFacts({ contents }: ClusterRecords): Record<ContentKind, 
 }
 
 export function serviceFacts(records: ClusterRecords): ServiceFact[] {
-  return [...records.services].filter(([key]) => !key.includes('/'))
-    .map(([id, row]) => serviceFact(records, id, row))
+  return existingServices(records.services).map(([id, row]) => serviceFact(records, id, row))
+}
+
+/** Removed services with tasks that have not ended. They want no more tasks. */
+export function removedServiceFacts(records: ClusterRecords): (ServiceFact & { createdAt: number })[] {
+  const removed = removedServices(records.services)
+  if (removed.length === 0) return []
+  const alive = new Set(taskFacts(records).filter(task => isLive(task) && !task.isHidden).map(task => task.service))
+  return removed.filter(([id]) => alive.has(id)).map(([id, row]) => ({ ...serviceFact(records, id, row),
+    spec: { ...row.spec, mode: 'replicated', replicas: 0 }, createdAt: row.createdAt }))
+}
+
+/** What the rows that a command writes depend on. */
+export function serviceTables(records: ClusterRecords): ServiceTables {
+  return { rows: plainRows(records.services), rollouts: plainRows(records.rollouts), tasks: taskFacts(records) }
 }
 
 function serviceFact(records: ClusterRecords, id: string, row: Known<ServiceRow>): ServiceFact {
-  const { spec, version, generation } = row
+  const { spec, version, generation, spreads } = row
   const vips = new Map<string, string>()
   for (const { id: network } of spec.task.networks) {
     const lease = records.leases.get(leaseKey(network, { kind: 'vip', service: id }))
     if (isHeld(lease)) vips.set(network, lease.address)
   }
-  return { id, spec, version, generation, vips }
+  return { id, spec, version, generation, spreads, vips }
 }
 
 /** By which is decided what a node is handed. */
 export function rightsFacts(records: ClusterRecords, nodeId: string): RightsFacts {
-  return { services: records.services, tasks: taskFacts(records), nodeSpec: records.nodeSpecs.get(nodeId),
-    nodeLabels: records.nodes.get(nodeId)?.labels ?? {} }
+  return { services: records.services, rollouts: records.rollouts, tasks: taskFacts(records),
+    nodeSpec: records.nodeSpecs.get(nodeId), nodeLabels: records.nodes.get(nodeId)?.labels ?? {} }
 }
 
 /** Rows of the tasks of one node, by task id. */
@@ -96,8 +112,7 @@ export function serviceFactsOf(link: ClusterLink): Omit<ServiceFacts, 'isFollowe
     return contact === null ? node : { ...node, contact }
   })
   return {
-    nodes, services: serviceFacts(records), tasks: taskFacts(records),
-    rollouts: plainRows(records.rollouts), rows: plainRows(records.services),
+    nodes, services: serviceFacts(records), ...serviceTables(records),
     leases: heldLeases(records), networks: records.networks, isCaughtUp,
   }
 }
@@ -113,7 +128,7 @@ const plainRow = oncePer(
 /** Who is to be found where at this moment. */
 export const clusterDirectory = onceARevision((records): readonly DirectoryNetwork[] =>
   directoryOf({
-    networks: networkFacts(records), services: serviceFacts(records),
+    networks: networkFacts(records), services: serviceFacts(records), removed: removedServiceFacts(records),
     tasks: taskFacts(records).filter(task => !task.isHidden), endpoints: endpointFacts(records),
   }))
 

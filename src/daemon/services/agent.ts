@@ -10,12 +10,13 @@ import { printableLine } from '../../base/text.ts'
 import { Throttle } from '../../base/throttle.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../cluster/secrets/rows.ts'
 import { UNHEALTHY } from '../../cluster/services/claims.ts'
+import { givenHealth } from '../../cluster/services/given-health.ts'
 import type { TaskMount } from '../../cluster/services/mounts.ts'
 import { Orchestrator } from '../../cluster/services/orchestrator.ts'
 import type {
   LocalEvent, Now, RestoredTask, ServiceFacts, StartOrder,
 } from '../../cluster/services/orders.ts'
-import { isChecked, type ServiceTaskRow, taskName } from '../../cluster/services/rows.ts'
+import { type ServiceTaskRow, taskName } from '../../cluster/services/rows.ts'
 import type { Core } from '../core.ts'
 import type { Exclusive } from '../exclusive.ts'
 import { ImageError } from '../images/failure.ts'
@@ -23,6 +24,7 @@ import { lackFinder } from '../leases/facts.ts'
 import { serviceFactsOf } from '../records/facts.ts'
 import type { ClusterLink } from '../records/link.ts'
 import type { TaskRecord } from '../storage/state.ts'
+import { checkTask } from '../tasks/plan.ts'
 import type { Tasks } from '../tasks/tasks.ts'
 import type { TaskSpec, TaskView } from '../views.ts'
 import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
@@ -55,6 +57,8 @@ type AgentParts = Readonly<{
 export class ServiceAgent {
   readonly #parts: AgentParts
   readonly #local = new Map<string, string>()
+  /** Standby tasks that are ready, each with the function that lets it go on. */
+  readonly #standby = new Map<string, () => void>()
   #link: ClusterLink | null = null
   /** Its rows change while this node leaves it, and are nothing to act on any more. */
   #left: ClusterLink | null = null
@@ -105,6 +109,7 @@ export class ServiceAgent {
     this.#machine = null
     this.#events = []
     this.#local.clear()
+    this.#release([...this.#standby.keys()])
   }
 
   #begin(link: ClusterLink): void {
@@ -140,18 +145,20 @@ export class ServiceAgent {
   #step(): void {
     const { clock, core, log } = this.#parts
     const link = this.#link
-    if (link === null || this.#machine === null || core.link !== link) return
+    const machine = this.#machine
+    if (link === null || machine === null || core.link !== link) return
     const events = this.#events
     this.#events = []
     const beganMs = clock.nowMs()
     try {
-      const orders = this.#machine.step(this.#now(), this.#facts(link), events)
+      const orders = machine.step(this.#now(), this.#facts(link), events)
       // What follows from the orders is not counted.
       this.#steps.rest(Math.max(STEP_GAP_MS, (clock.nowMs() - beganMs) * STEP_GAP_TIMES))
       if (orders.writes.length > 0) link.write(orders.writes)
       for (const { to, octets } of orders.words) link.send(to, octets)
       if (orders.isCalling) link.callAll()
       for (const order of orders.starts) void this.#start(order, link)
+      this.#release([...this.#standby.keys()].filter(id => !machine.isLive(id) || machine.isReleased(id)))
       for (const id of orders.stops) void this.#stop(id)
       for (const [task, nodes] of orders.unheard) {
         log.warn({ task, nodes }, 'a task stops of which not all nodes have said that they know')
@@ -160,7 +167,7 @@ export class ServiceAgent {
       this.#steps.callIn(orders.wakeAtMs - clock.nowMs())
     } catch (error) {
       log.error({ err: error }, 'services are not followed; trying again')
-      this.#machine.doubt()
+      machine.doubt()
       this.#steps.rest(FAILED_GAP_MS)
       this.#steps.callIn(0)
     }
@@ -188,7 +195,10 @@ export class ServiceAgent {
         if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
       }
       const spec = { ...taskSpecOf(order), contents }
-      const task = await tasks.withFiles(spec, ready => this.#run(ready, link, order.task))
+      const task = await tasks.withFiles(spec, async ready => {
+        if (order.isStandby) await this.#standBy(ready, link, order.task)
+        return this.#run(ready, link, order.task)
+      })
       // It was taken back in its last moment before it began.
       if (this.#machine?.isLive(order.task) === false) return void this.#remove(task.id)
       this.#local.set(order.task, task.id)
@@ -203,6 +213,23 @@ export class ServiceAgent {
       this.#tell(link, { type: 'refused', task: order.task,
         error: String((error as Error).message).slice(0, ERROR_LETTERS_MAX),
         isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
+    }
+  }
+
+  /** Checks a task, and waits with its image and secrets until the old task has ended or this one is withdrawn. */
+  async #standBy(spec: TaskSpec, link: ClusterLink, id: string): Promise<void> {
+    await checkTask(spec)
+    if (link !== this.#link) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#standby.set(id, resolve)
+    this.#tell(link, { type: 'prepared', task: id })
+    await promise
+  }
+
+  #release(ids: readonly string[]): void {
+    for (const id of ids) {
+      this.#standby.get(id)?.()
+      this.#standby.delete(id)
     }
   }
 
@@ -381,7 +408,7 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSp
       [`${LABEL}.task.id`]: task,
       [`${LABEL}.task.name`]: fullName,
     },
-    health: health !== undefined && isChecked(health) ? health : undefined,
+    health: health === undefined ? undefined : givenHealth(health),
     resources: service.spec.resources,
     mounts: service.spec.mounts?.map(mount => filledMount(mount, values)),
     readOnly: service.spec.readOnly,

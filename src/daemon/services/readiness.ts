@@ -2,6 +2,7 @@
 // On what it is to listen say the ports that its service publishes, and what tasks before it did.
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
+import { givenHealth } from '../../cluster/services/given-health.ts'
 import { plural } from '../../base/text.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 
@@ -57,7 +58,7 @@ export function lackText(open: ReadonlySet<string>, { published, before }: Await
 
 export function awaitedOf({ health, ports }: Pick<ServiceSpec, 'health' | 'ports'>, before: number | null): Awaited {
   return { published: ports.map(({ protocol, target }) => `${target}/${protocol}`), before,
-    startPeriodMs: health?.startPeriodMs ?? null }
+    startPeriodMs: (health && givenHealth(health).startPeriodMs) ?? null }
 }
 
 /**
