@@ -1,6 +1,6 @@
 // Places in the words of a service are filled for each task; others are refused by name.
 import test from 'ava'
-import { fillTemplate } from './agent.ts'
+import { fillTemplate } from '../../cluster/services/placeholders.ts'
 
 const VALUES = { '.Task.Slot': '3', '.Node.Hostname': 'n$1', '.Service.Name': 'web' }
 

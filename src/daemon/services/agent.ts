@@ -13,6 +13,7 @@ import { UNHEALTHY } from '../../cluster/services/claims.ts'
 import { givenHealth } from '../../cluster/services/given-health.ts'
 import type { TaskMount } from '../../cluster/services/mounts.ts'
 import { Orchestrator } from '../../cluster/services/orchestrator.ts'
+import { fillTemplate, type TemplateValues } from '../../cluster/services/placeholders.ts'
 import type {
   LocalEvent, Now, RestoredTask, ServiceFacts, StartOrder,
 } from '../../cluster/services/orders.ts'
@@ -421,8 +422,6 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSp
   }
 }
 
-type TemplateValues = Readonly<Record<string, string>>
-
 function filledMount({ labels, source, target, ...mount }: TaskMount, values: TemplateValues): TaskMount {
   return {
     ...mount, target: fillTemplate(target, values),
@@ -430,19 +429,4 @@ function filledMount({ labels, source, target, ...mount }: TaskMount, values: Te
     labels: labels === undefined ? undefined : Object.fromEntries(Object.entries(labels)
       .map(([key, value]) => [key, fillTemplate(value, values)])),
   }
-}
-
-const PLACE = /\{\{\s*(.*?)\s*\}\}/g
-
-/**
- * Fills in what is different for each task of a service: {{.Task.Slot}} and the like, as Docker has
- * them, in host names, environments and mounts.
- * @throws UsageError for a place whose name is not known; it lists those that are
- */
-export function fillTemplate(text: string, values: TemplateValues): string {
-  return text.replaceAll(PLACE, (place, name: string) => {
-    if (Object.hasOwn(values, name)) return values[name]!
-    throw new UsageError(`${place} is not known here; use one of ${
-      Object.keys(values).map(known => `{{${known}}}`).join(', ')}`, { place })
-  })
 }
