@@ -25,7 +25,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'services/health services/readiness',
     'package/bare-debian',
     'tooling/documents',
-    'services/stacks-with-images',
+    'services/stacks-with-images services/updates',
     'integrations/memberlist',
     'cluster/partition cluster/attacks',
     'integrations/engines integrations/docker',

@@ -10,7 +10,7 @@ import { VNI_INGRESS } from '../../cluster/networks/subnets.ts'
 import type { NodeFact } from '../../cluster/services/facts.ts'
 import { parseLeaseKey } from '../../cluster/services/rows.ts'
 import { leaseSlots } from '../../cluster/services/slots.ts'
-import { nodeFacts, serviceFacts, taskFacts } from '../records/facts.ts'
+import { nodeFacts, removedServiceFacts, serviceFacts, taskFacts } from '../records/facts.ts'
 import type { ClusterRecords } from '../records/records.ts'
 import { ownerOf } from '../records/shapes.ts'
 
@@ -99,9 +99,9 @@ function wantingOf(records: ClusterRecords, nodes: readonly NodeFact[]): Wanting
   const tasks = Map.groupBy(taskFacts(records), task => task.service)
   const nodeNetworks = new Set([...records.networks].filter(([, { vni }]) => vni === VNI_INGRESS)
     .map(([id]) => id))
-  const services = serviceFacts(records).flatMap(service => {
-    const { id, spec } = service
-    const { createdAt } = records.services.get(id)!
+  const existing = serviceFacts(records).map(one => ({ ...one, createdAt: records.services.get(one.id)!.createdAt }))
+  const services = [...existing, ...removedServiceFacts(records)].flatMap(service => {
+    const { createdAt, id, spec } = service
     const own = spec.task.networks.map(network => network.id)
     const slots = leaseSlots(service, nodes, tasks.get(id) ?? [], records.rollouts.get(id))
     return [{ id, createdAt, networks: own, hasVip: spec.endpointMode === 'vip', slots }]

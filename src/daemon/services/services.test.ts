@@ -141,8 +141,11 @@ test('workers and nodes without a cluster are told so', async t => {
   t.throws(() => alone.list(), { instanceOf: ConflictError, message: /in no cluster/ })
 })
 
+const completed = (generation: number) =>
+  ({ generation, state: 'completed', slots: [], startedAt: 1, finishedAt: 2, message: '' })
+
 test('an update changes what is said, and rollback takes it back', async t => {
-  const { services, records } = bench()
+  const { services, records, put } = bench()
   await services.create(input({ env: ['A=1', 'B=2'], labels: { a: '1', b: '2' },
     ports: [port(8080, 80), port(8443, 443)], constraints: ['node.id==n1'],
     networks: [{ network: 'mynet', aliases: [] }] }))
@@ -162,6 +165,7 @@ test('an update changes what is said, and rollback takes it back', async t => {
     networks: [{ id: 'net2', aliases: [] }], restart: { condition: 'any', delayMs: 1 } })
   t.like(service.spec.update, { parallelism: 2, order: 'stop-first' })
   t.is(service.previous?.replicas, 1)
+  put(TABLE_ROLLOUT, WEB, completed(2))
   const back = (await services.rollback('web')).service
   t.like(back, { version: 3, generation: 3 })
   t.deepEqual(back.spec, service.previous!)
@@ -201,7 +205,7 @@ test('another number replaces no tasks, and nothing said writes nothing', async 
 })
 
 test('another health check replaces the tasks, and rollback brings back the one before', async t => {
-  const { services, writes } = bench()
+  const { services, writes, put } = bench()
   const health = { ...HEALTH_DEFAULTS, command: ['true'], retries: 5 }
   t.deepEqual((await services.create(input({ health }))).service.spec.health, health)
   const changed = await services.update('web', { health: { tcpPort: 80, intervalMs: 1000 } })
@@ -209,6 +213,7 @@ test('another health check replaces the tasks, and rollback brings back the one 
   t.deepEqual(changed.service.spec.health, { ...health, command: [], tcpPort: 80, intervalMs: 1000 })
   t.like((await services.update('web', { health: { tcpPort: 80 } })).service, { version: 2 })
   t.is(writes.length, 2, 'the same again changes nothing')
+  put(TABLE_ROLLOUT, WEB, completed(2))
   const { service } = await services.update('web', { health: null })
   t.like(service, { generation: 3 })
   t.false('health' in service.spec)
@@ -261,13 +266,15 @@ test('unknown names', async t => {
     message: /"web" does not have a previous spec/ })
 })
 
-test('a service that is removed leaves nothing', async t => {
+test('a service that is removed leaves only a tombstone', async t => {
   const { services, records } = bench()
   await services.create(input())
   await services.update('web', { force: true })
+  t.true(records.services.get(WEB)!.spreads)
   await services.rollback('web')
   t.deepEqual(await services.remove(WEB.slice(0, 6)), { pending: [] })
-  t.is(records.services.size, 0)
+  t.deepEqual([...records.services.keys()], [`${WEB}/removed`])
+  t.deepEqual(services.list(), [])
   t.is(records.rollouts.size, 0)
 })
 

@@ -4,20 +4,17 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../base/clock.ts'
 import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import { findNamed } from '../../base/ids.ts'
+import * as changes from '../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../cluster/services/image-names.ts'
-import {
-  encodeService, firstVersion, nextVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec,
-  TABLE_ROLLOUT, TABLE_SERVICE, taskName,
-} from '../../cluster/services/rows.ts'
-import type { Write } from '../../cluster/tables/events.ts'
+import { previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName } from '../../cluster/services/rows.ts'
 import type { Core } from '../core.ts'
 import type { PinnedImage } from '../images/images.ts'
 import { checkElsewhere, unservedAddresses } from '../ingress/host-ports.ts'
 import type { IngressPorts } from '../ingress/ports.ts'
 import { portKey } from '../ingress/steered-ports.ts'
-import { contentFacts, nodeFacts } from '../records/facts.ts'
+import { contentFacts, nodeFacts, serviceTables } from '../records/facts.ts'
 import { type ClusterLink, notInCluster } from '../records/link.ts'
-import { encodeRow, lostKey, TABLE_CLUSTER } from '../records/shapes.ts'
+import { lostKey, TABLE_CLUSTER } from '../records/shapes.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
@@ -102,10 +99,7 @@ export class Services implements ServiceControl {
     const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
     const id = serviceIdOf(name)
-    // A service of this name that went during a split may have left these behind.
-    this.#write(link, [serviceWrite(id, name, firstVersion(spec, this.#clock.wallMs())),
-      { table: TABLE_SERVICE, key: previousKey(id), value: null },
-      { table: TABLE_ROLLOUT, key: id, value: null }])
+    this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
     this.#core.log.info({ service: name, id }, 'service created')
     const pending = spec.mode === 'replicated' ? [] : awayNodes(link.records, spec)
       .map(node => `${node} is down: its task of ${name} starts when it is back`)
@@ -130,14 +124,16 @@ export class Services implements ServiceControl {
 
   update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged> {
     return this.#change(which, { version, image: change.image, isCommandNew: change.command !== undefined,
+      isForced: change.force,
       planned: ({ spec }, image, facts) => changeService(spec, { ...change, image }, facts) })
   }
 
   /** Plans twice: to refuse before an image is pulled, and afterwards against the service as it is then. */
-  async #change(which: string, { image: name, isCommandNew, planned, version }: Readonly<{
+  async #change(which: string, { image: name, isCommandNew, isForced, planned, version }: Readonly<{
     version: number | undefined
     image: string | undefined
     isCommandNew: boolean
+    isForced?: boolean | undefined
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('change services'))
@@ -161,10 +157,10 @@ export class Services implements ServiceControl {
     const spec = planned(service, image, facts())
     checkUndoesNothing(base.spec, service.spec, spec)
     if (!isDeepStrictEqual(spec, service.spec)) {
-      const next = nextVersion(service, spec, this.#clock.wallMs())
+      const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
       link.checkDisk()
-      this.#write(link, versionWrites(service, next))
-      this.#tell(service, next, 'service updated')
+      this.#write(link, next)
+      this.#tell(service, next.row, 'service updated')
     }
     return { service: this.get(service.id), pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec)] }
   }
@@ -178,11 +174,11 @@ export class Services implements ServiceControl {
       throw new ConflictError(`service "${service.name}" does not have a previous spec: it was not `
         + 'updated yet', { service: service.name })
     }
-    const wallMs = this.#clock.wallMs()
-    const next = nextVersion(service, restoreService(previous.spec, this.#facts(link)), wallMs)
+    const spec = restoreService(previous.spec, this.#facts(link))
+    const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
     link.checkDisk()
-    this.#write(link, [...versionWrites(service, next), rollbackWrite(service, next, wallMs)])
-    this.#tell(service, next, 'service rolled back')
+    this.#write(link, next)
+    this.#tell(service, next.row, 'service rolled back')
     return { service: this.get(service.id), pending: pendingOf(link, service) }
   }
 
@@ -192,9 +188,7 @@ export class Services implements ServiceControl {
     checkVersion(service, version)
     const pending = pendingOf(link, service)
     const { id, name } = service
-    link.write([{ table: TABLE_SERVICE, key: id, value: null },
-      { table: TABLE_SERVICE, key: previousKey(id), value: null },
-      { table: TABLE_ROLLOUT, key: id, value: null },
+    link.write([...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
       ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
     this.#core.log.info({ service: name, id }, 'service removed')
     return { pending }
@@ -286,7 +280,9 @@ export class Services implements ServiceControl {
     for (const port of added) checkElsewhere(records, nodeId, port)
   }
 
-  #write(link: ClusterLink, writes: readonly Write[]): void {
+  /** @throws LimitError when a row would be too long */
+  #write(link: ClusterLink, { row, writes }: changes.RowChange): void {
+    for (const { value } of writes) if (value !== null) checkLength(row.spec.name, value)
     this.#lost.follow(link)
     link.write(writes)
     this.#lost.follow(link)
@@ -337,23 +333,4 @@ function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
   return awayTasks(records, id).map(({ node, slots }) => `${node} is down: what it has of ${name} `
     + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) follows when it is back`)
-}
-
-function versionWrites({ id, name, ...before }: NamedService, next: ServiceRow): Write[] {
-  return [serviceWrite(id, name, next), serviceWrite(previousKey(id), name, { ...before, lineage: undefined })]
-}
-
-/** A rollback that was asked for is told as one; how far it has come is written by its driver. */
-function rollbackWrite({ id }: NamedService, { generation }: ServiceRow, wallMs: number): Write {
-  return { table: TABLE_ROLLOUT, key: id, value: encodeRow({
-    generation, state: 'rollback_started', slots: [], startedAt: wallMs, finishedAt: null,
-    message: 'manually requested rollback',
-  }) }
-}
-
-/** @throws LimitError when the row would be too long */
-function serviceWrite(key: string, name: string, row: ServiceRow): Write {
-  const value = encodeService(row)
-  checkLength(name, value)
-  return { table: TABLE_SERVICE, key, value }
 }

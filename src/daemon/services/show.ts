@@ -6,6 +6,7 @@ import { meetsAll } from '../../cluster/services/constraints.ts'
 import { withDigest } from '../../cluster/services/image-names.ts'
 import { decide, type Plans, type SlotPlan } from '../../cluster/services/decide.ts'
 import type { NodeFact, TaskFact } from '../../cluster/services/facts.ts'
+import { existingServices } from '../../cluster/services/removals.ts'
 import {
   leaseKey, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../../cluster/services/rows.ts'
@@ -20,7 +21,7 @@ export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
 
 /** All services by name, without their previous specs. */
 export function namedServices(records: ClusterRecords): NamedService[] {
-  return [...records.services].filter(([key]) => !key.includes('/'))
+  return existingServices(records.services)
     .map(([id, { spec, version, generation, spreads, createdAt, updatedAt, lineage }]) =>
       ({ id, name: spec.name, spec, version, generation, spreads, createdAt, updatedAt, lineage }))
     .sort((a, b) => compare(a.name, b.name))
