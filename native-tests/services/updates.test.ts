@@ -82,6 +82,20 @@ lab.test('members that need to find each other become healthy, and a forced upda
   await lab.client(NODE).removeService('peers')
 })
 
+lab.test('rebalance moves only the tasks that must move', async t => {
+  await lab.client(NODE).updateNode('node2', { availability: 'drain' })
+  await untilEqual(lab)
+  await service('create', '-q', '--name', 'even', '--replicas', '4', '--update-monitor', '200ms', '--', 'sleep', '1000')
+  const before = await runningIds('even')
+  await lab.client(NODE).updateNode('node2', { availability: 'active' })
+  t.equal(await service('rebalance', '-q', 'even'), 'even: moving 2 tasks')
+  const tasks = await untilRunning(lab, NODE, 'even', 4)
+  t.same(tasks.map(({ id, node }) => [node!.name, before.includes(id)]).sort(),
+    [['node1', true], ['node1', true], ['node2', false], ['node2', false]])
+  t.equal(await service('rebalance', 'even'), 'even is already balanced')
+  await lab.client(NODE).removeService('even')
+})
+
 /** Echoes lines, ignores TERM, and exits at the line "exit". */
 const SERVER = `import os, signal, socket, threading
 signal.signal(signal.SIGTERM, signal.SIG_IGN)

@@ -13,7 +13,7 @@ import type { EchoView } from '../daemon/ping/views.ts'
 import type { PacketsView } from '../daemon/packets/views.ts'
 import type { ConfigView, SecretView } from '../daemon/secrets/views.ts'
 import type {
-  ServiceChanged, ServiceLogLine, ServiceProblem, ServiceTaskView, ServiceView,
+  ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
 } from '../daemon/services/views.ts'
 import type {
   ExecPlaceView, LearnedView, NetworkServiceView, NetworkView, StatusView, TaskView, VtepView, WaitView,
@@ -240,6 +240,7 @@ export function makeClient(options: ClientOptions = {}) {
         timeoutMs: timeoutMs + (mayPull(body) ? PULL_MS_MAX : 0) }),
     rollBackService: (which: string, version?: number) =>
       post<ServiceChanged>(`/v1/services/${part(which)}/rollback`, { version }),
+    rebalanceService: (which: string) => post<ServiceRebalanced>(`/v1/services/${part(which)}/rebalance`, {}),
     removeService: (which: string, options: { version?: number } = {}) => ask<{ pending: string[] }>(
       { method: 'DELETE', path: `/v1/services/${part(which)}${query({ version: options.version })}` }),
     /** Output of a service's tasks on all nodes, or of one task by its id. */

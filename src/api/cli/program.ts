@@ -75,6 +75,8 @@ const COMMANDS: readonly Row[] = [
   ['service scale', 'Change the number of tasks of services',
     () => import('./service/scale.ts')],
   ['service update', 'Change a service', () => import('./service/update.ts')],
+  ['service rebalance', 'Spread the tasks of a service evenly over the nodes',
+    () => import('./service/rebalance.ts')],
   ['service rollback', 'Undo the last update of a service',
     () => import('./service/rollback.ts')],
   ['service rm', 'Remove services', () => import('./service/rm.ts')],

@@ -158,6 +158,7 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/registries/logout', [], { registry: 'a.example' }],
   ['POST /v1/services', [], SERVICE],
   ['GET /v1/services', []],
+  ['POST /v1/services/:service/rebalance', ['web'], {}],
   ['GET /v1/services/:service', ['web']],
   ['GET /v1/services/:service/tasks', ['web']],
   ['POST /v1/services/:service/update', ['web'], { replicas: 3, update: { order: 'start-first' } }],

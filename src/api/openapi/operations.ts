@@ -14,7 +14,7 @@ import { echoShape } from '../../daemon/ping/views.ts'
 import { packetsShape } from '../../daemon/packets/views.ts'
 import { configShape, secretShape } from '../../daemon/secrets/views.ts'
 import {
-  changedShape, logLineShape, problemShape, serviceShape, serviceTaskShape,
+  changedShape, logLineShape, problemShape, rebalancedShape, serviceShape, serviceTaskShape,
 } from '../../daemon/services/views.ts'
 import {
   execPlaceShape, learnedShape, networkServiceShape, networkShape, statusShape, taskShape, vtepShape, waitShape,
@@ -259,6 +259,9 @@ export const OPERATIONS: Readonly<Record<string, Readonly<Record<string, Operati
       answer: json(changedShape) },
     'POST /v1/services/:service/rollback': { id: 'rollBackService',
       summary: 'Go back to what stood before the last change', answer: json(changedShape) },
+    'POST /v1/services/:service/rebalance': { id: 'rebalanceService', summary: 'Spread a service evenly over the nodes',
+      description: '409 for a global service, one with a named volume, or during an update.',
+      answer: json(rebalancedShape) },
     'GET /v1/services/:service/logs': { id: 'serviceLogs',
       summary: 'Read the output of a service, or of one of its tasks, from all nodes',
       description: 'Managers only. In time order; with `follow` until you hang up.',

@@ -300,6 +300,9 @@ function addServices(on: On, services: ServiceControl): void {
   on('POST', '/v1/services/:service/rollback', withBody(serviceVersion, async ({ version }, exchange) => {
     answer(exchange.response, 200, await services.rollback(exchange.params.service ?? '', version))
   }))
+  on('POST', '/v1/services/:service/rebalance', withBody(nothing, async (_, { params, response }) => {
+    answer(response, 200, services.rebalance(params.service ?? ''))
+  }))
   on('GET', '/v1/services/:service/logs', withQuery(serviceLogs, (spec, exchange) => {
     const { service = '' } = exchange.params
     return sendLines(exchange, services.logs(service, spec, exchange.signal))

@@ -6,13 +6,14 @@ import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import { findNamed } from '../../base/ids.ts'
 import * as changes from '../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../cluster/services/image-names.ts'
+import { planRebalance } from '../../cluster/services/rebalance.ts'
 import { previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName } from '../../cluster/services/rows.ts'
 import type { Core } from '../core.ts'
 import type { PinnedImage } from '../images/images.ts'
 import { checkElsewhere, unservedAddresses } from '../ingress/host-ports.ts'
 import type { IngressPorts } from '../ingress/ports.ts'
 import { portKey } from '../ingress/steered-ports.ts'
-import { contentFacts, nodeFacts, serviceTables } from '../records/facts.ts'
+import { contentFacts, nodeFacts, serviceFacts, serviceTables } from '../records/facts.ts'
 import { type ClusterLink, notInCluster } from '../records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../records/shapes.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
@@ -29,7 +30,7 @@ import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
 import { unusedHealth } from './unused-health.ts'
 import type {
   ServiceChange, ServiceChanged, ServiceControl, ServiceInput, ServiceLogLine, ServiceLogsSpec,
-  ServiceProblem, ServicesCheck, ServiceTaskView, ServiceView,
+  ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
 
 type Parts = Readonly<{
@@ -180,6 +181,20 @@ export class Services implements ServiceControl {
     this.#write(link, next)
     this.#tell(service, next.row, 'service rolled back')
     return { service: this.get(service.id), pending: pendingOf(link, service) }
+  }
+
+  rebalance(which: string): ServiceRebalanced {
+    const link = this.#managing('rebalance services')
+    const { id, name } = this.#find(which)
+    const { records } = link
+    const facts = { nodes: nodeFacts(records), services: serviceFacts(records), ...serviceTables(records) }
+    const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
+    if (row !== null) {
+      link.checkDisk()
+      link.write([changes.rolloutWrite(id, row)])
+      this.#core.log.info({ service: name, id, moves }, 'service rebalance started')
+    }
+    return { service: this.get(id), moves }
   }
 
   async remove(which: string, version?: number): Promise<{ pending: string[] }> {

@@ -164,6 +164,9 @@ export const changedShape = z.strictObject({
 }).meta({ id: 'ServiceChanged' })
 export interface ServiceChanged extends z.output<typeof changedShape> {}
 
+export const rebalancedShape = z.strictObject({ service: serviceShape, moves: count.describe('Tasks that will move') })
+export interface ServiceRebalanced extends z.output<typeof rebalancedShape> {}
+
 /** Services to create or replace, after the other objects were created and those in `remove` were removed. */
 export type ServicesCheck = {
   services: (ServiceInput & { name: string })[]
@@ -213,6 +216,8 @@ export interface ServiceControl {
   replace(which: string, input: ServiceInput, version?: number): Promise<ServiceChanged>
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
   rollback(which: string, version?: number): Promise<ServiceChanged>
+  /** Move the fewest tasks that spread it evenly. @throws ConflictError when its tasks cannot move */
+  rebalance(which: string): ServiceRebalanced
   /** @returns what must wait for nodes that are down */
   remove(which: string, version?: number): Promise<{ pending: string[] }>
   /** Of the tasks of a service, or of one task by its id, until the signal fires or all is said. */

@@ -64,6 +64,7 @@ export function makeFakeServices(asked: string[]): FakeServices {
       if (service.previous === null) throw new ConflictError(`${which} has no previous spec`)
       return changed(service)
     },
+    rebalance: which => ({ service: find(which), moves: 0 }),
     remove: async which => {
       asked.push(`remove service ${which}`)
       services.splice(services.indexOf(find(which)), 1)
