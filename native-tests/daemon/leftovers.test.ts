@@ -101,7 +101,7 @@ async function foldersAndGroups(): Promise<string[]> {
     groups=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/self/mounts)/tapmesh.slice/tapmesh-tasks.service
     for place in /var/lib/tapmesh/tasks "$groups"; do
       find "$place" -mindepth 1 -maxdepth 1 -type d -printf '%f\\n' 2>/dev/null || true
-    done | sed 's/-log$//' | sort -u`)
+    done | sed '/^log-copier$/d' | sort -u`)
   return found.split('\n').filter(id => id !== '')
 }
 

@@ -95,10 +95,10 @@ lab.test('the copier is outside the limits of its task, and is replaced if it is
   const id = await lab.bareTask(NODE, 'steady', 'mynet', { resources: { limitPids: 20 },
     command: ['sh', '-c', `echo one; ${gate('/run/more')}; echo two; touch /run/written; exec sleep 1000`] })
   await untilOutput('steady', 'one')
-  const [pid = ''] = readFileSync(`${directoryOf(id)}/log-copier.pid`, 'utf8').split(' ')
+  const [pid = ''] = readFileSync(lab.path(NODE, '/var/lib/tapmesh/log-copier.pid'), 'utf8').split(' ')
   const groups = await lab.out(NODE, 'cat', `/proc/${pid}/cgroup`)
   t.notMatch(groups, new RegExp(`/${id}(?:/|$)`, 'm'))
-  t.match(groups, `/tapmesh-tasks.service/${id}-log\n`)
+  t.match(groups, '/tapmesh-tasks.service/log-copier\n')
   await lab.daemon(NODE, 'kill')
   await lab.out(NODE, 'kill', '-KILL', pid)
   touch('/run/more')
@@ -119,20 +119,24 @@ lab.test('a reloaded limit applies to a running task', async t => {
   }
   await reload('tasks:\n  logOctetsMax: 65536\n')
   await until('the log is rotated', () => logFilesOf(id).length > 1)
-  t.equal(readFileSync(`${directoryOf(id)}/log-limit`, 'utf8'), '65536\n')
+  t.ok(Number(logFilesOf(id).toSorted().at(-1)!.slice(-16)) < LOG_BYTES_MAX, 'before the previous limit')
   await reload('')
   await client().removeTask('busy', true)
 })
 
-lab.test('without perl a task still runs, with a plain log and a warning', async t => {
-  const perls = '$(type -ap perl | xargs realpath | sort -u)'
-  const hidden = await lab.sh(NODE, `for perl in ${perls}; do mount --bind /dev/null $perl; echo $perl; done`)
-  await lab.runTask(NODE, 'plain', 'mynet', 'sh', '-c', 'echo one; echo two >&2')
-  await lab.out(NODE, 'umount', ...hidden.trim().split('\n'))
-  await client().waitTask('plain')
-  t.match(await tapmesh('logs', '-t', 'plain'), { stdout: /^one\ntwo\n$/, stderr: /has no timestamps/ })
-  t.match(await lab.log(NODE), 'perl is not installed')
-  await client().removeTask('plain')
+lab.test('a copier that is still starting when the daemon is killed finds the pipes of its task', async t => {
+  await lab.runTask(NODE, 'first', 'mynet', 'sleep', '1000')
+  const pid = (await lab.out(NODE, 'cut', '-d', ' ', '-f1', '/var/lib/tapmesh/log-copier.pid')).split('\n')[0]!
+  await lab.out(NODE, 'kill', '-STOP', pid)
+  await lab.runTask(NODE, 'early', 'mynet', 'sh', '-c', 'touch /run/begun; seq 100000; touch /run/early')
+  await untilFile('/run/begun')
+  await lab.daemon(NODE, 'kill')
+  await lab.out(NODE, 'kill', '-CONT', pid)
+  await untilFile('/run/early')
+  await lab.daemon(NODE, 'start')
+  await client().waitTask('early')
+  t.equal(await taskOutput(lab, NODE, 'early'), Array.from({ length: 100_000 }, (_, n) => n + 1).join('\n'))
+  for (const name of ['early', 'first']) await client().removeTask(name, true)
 })
 
 lab.test('nothing is left', async t => {

@@ -207,8 +207,8 @@ lab.test('a task of a daemon that had no unit for them is brought into it', asyn
   await lab.daemon(NODE, 'kill')
   const pids = await inGroups(`mkdir ${id}; cat tapmesh-tasks.service/${id}/cgroup.procs
     for pid in $(cat tapmesh-tasks.service/${id}/cgroup.procs); do echo $pid >${id}/cgroup.procs; done
-    for pid in $(cat tapmesh-tasks.service/${id}-log/cgroup.procs); do echo $pid >../cgroup.procs; done
-    rmdir tapmesh-tasks.service/${id} tapmesh-tasks.service/${id}-log tapmesh-tasks.service`)
+    for pid in $(cat tapmesh-tasks.service/log-copier/cgroup.procs); do echo $pid >../cgroup.procs; done
+    rmdir tapmesh-tasks.service/${id} tapmesh-tasks.service/log-copier tapmesh-tasks.service`)
   await lab.daemon(NODE, 'start')
   t.equal(await inGroups(`cat tapmesh-tasks.service/${id}/cgroup.procs`), pids, 'the same processes')
   t.equal((await inGroups('ls -d */')).trim(), 'tapmesh-tasks.service/')

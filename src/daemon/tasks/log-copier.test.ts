@@ -1,5 +1,5 @@
 // The real copier between pipes and a log.
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { closeSync, readdirSync, readFileSync, statSync, writeFileSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -8,7 +8,7 @@ import { pino } from 'pino'
 import { logTime } from '../../base/log-time.ts'
 import { processStart } from '../../kernel/process/processes.ts'
 import { LogCopier } from './log-copier.ts'
-import { readStoredPart } from './log-files.ts'
+import { readOutputPart, readStoredPart } from './log-files.ts'
 import { LogHold } from './log-hold.ts'
 import { type LogRecord, parseRecords } from './log-records.ts'
 import { pipeSink } from './log-sink.ts'
@@ -16,16 +16,28 @@ import { tempLog, writeLogFile } from './log.test-kit.ts'
 
 const LIMIT = 65_536
 
+type Earlier = readonly { path: string; shim: number }[]
+
+const copierIn = (directory: string, bytesMax: () => number, earlier: Earlier = []): LogCopier => new LogCopier({
+  pidPath: `${directory}/log-copier.pid`, cgroup: null, log: pino({ level: 'silent' }), bytesMax,
+  earlier: () => earlier })
+const textOf = async (path: string): Promise<string> =>
+  (await readOutputPart(path, null, null, 2 ** 21)).bytes.toString('latin1')
+
 function copierOf(t: ExecutionContext, bytesMax = LIMIT, path = tempLog(t)) {
   const directory = dirname(path)
-  const copier = new LogCopier({ directory, cgroup: null }, pino({ level: 'silent' }))
-  const pipes = copier.open(bytesMax)
+  const all = copierIn(directory, () => bytesMax)
+  const pipes = all.open(path)
+  const copier = { end: () => all.end(path), setLimit: (bytes: number) => {
+    bytesMax = bytes
+    all.applyLimit()
+  } }
   t.teardown(() => copier.end())
   const records = async (): Promise<LogRecord[]> =>
     parseRecords((await readStoredPart(path, null, null, 2 ** 24)).bytes)
   return {
-    copier, pipes, records,
-    text: async () => Buffer.concat((await records()).map(({ bytes }) => bytes)).toString('latin1'),
+    all, copier, path, pipes, records,
+    text: () => textOf(path),
     pid: () => Number.parseInt(readFileSync(`${directory}/log-copier.pid`, 'utf8')),
     files: () => readdirSync(directory).filter(name => name.startsWith('output.log-'))
       .map(name => `${directory}/${name}`),
@@ -60,7 +72,7 @@ test('stderr is read although stdout has ended at the same moment', async t => {
   writeSync(pipes.errors, 'fatal\n')
   Object.values(pipes).forEach(fd => closeSync(fd))
   process.kill(pid(), 'SIGCONT')
-  await until(() => processStart(pid()) === null)
+  await until(async () => await text() !== '')
   t.is(await text(), 'fatal\n')
 })
 
@@ -82,7 +94,7 @@ test('a hold keeps what its reader has not read, also at the end of the task', a
   const hold = new LogHold(path)
   const { copier, files, pipes, text } = copierOf(t, LIMIT, path)
   writeSync(pipes.output, numbered(0, 5000))
-  await until(() => files().length === 3)
+  await until(() => files().length >= 3)
   await copier.end()
   hold.release()
   t.is(await text(), numbered(0, 5000))
@@ -150,15 +162,62 @@ test('a copier that is killed is replaced, also after the task has ended', async
   t.is(await text(), 'one\ntwo\n')
 })
 
-test('a copier ignores SIGTERM, passes half a record, and ends with its pipes', async t => {
+test('a copier ignores SIGTERM, passes half a record, and without a daemon ends with its pipes', async t => {
   const path = tempLog(t)
   writeLogFile(path, 500, '1970-01-01T00:0')
-  const { pid, pipes, text } = copierOf(t, LIMIT, path)
+  const { all, pid, pipes, text } = copierOf(t, LIMIT, path)
   writeSync(pipes.output, 'one\n')
   await until(async () => await text() === 'one\n')
+  await all.close()
   process.kill(pid(), 'SIGTERM')
   writeSync(pipes.output, 'two\n')
   Object.values(pipes).forEach(fd => closeSync(fd))
   await until(() => processStart(pid()) === null)
   t.is(await text(), 'one\ntwo\n')
+})
+
+test('one copier serves all logs, is not held up by a held or flooding one, and exits after the last', async t => {
+  const { all, copier, pid, pipes, text } = copierOf(t)
+  const first = pid()
+  const [held, flooded] = [tempLog(t), tempLog(t)]
+  const hold = new LogHold(held)
+  for (const path of [held, flooded]) {
+    const ends = all.open(path)
+    const writer = spawn('yes', ['x'.repeat(1000)], { stdio: ['ignore', ends.output, 'ignore'] })
+    t.teardown(() => void writer.kill())
+    Object.values(ends).forEach(fd => closeSync(fd))
+  }
+  const filesOf = (path: string) => readdirSync(dirname(path)).filter(name => name.startsWith('output.log-'))
+  await until(() => filesOf(held).length >= 3 && filesOf(flooded).length >= 2)
+  writeSync(pipes.output, 'one\n')
+  await until(async () => await text() === 'one\n')
+  t.true(filesOf(held).length <= 4, 'the held task waits')
+  await Promise.all([all.end(held), all.end(flooded)])
+  hold.release()
+  t.is(pid(), first)
+  t.not(processStart(first), null)
+  await copier.end()
+  t.is(processStart(first), null)
+})
+
+test('the copier of the next daemon takes over in the middle of the output', async t => {
+  const { all, path, pid, pipes, text } = copierOf(t, 2 ** 30)
+  const script = 'exec 6</proc/self/fd/1 7</proc/self/fd/2; n=0; '
+    + 'until [ -e "$0" ]; do seq -f "line %.0f" $n $((n + 19)); n=$((n + 20)); sleep 0.01; done; echo $n'
+  const shim = spawn('sh', ['-c', script, `${path}.stop`], { stdio: ['ignore', pipes.output, pipes.errors] })
+  t.teardown(() => void shim.kill())
+  const exited = new Promise(resolve => shim.on('exit', resolve))
+  await until(async () => await text() !== '')
+  await all.close()
+  const first = pid()
+  const next = copierIn(dirname(path), () => 2 ** 30, [{ path, shim: shim.pid! }])
+  await next.takeOver()
+  t.is(processStart(first), null)
+  const { length } = await text()
+  await until(async () => (await text()).length > length)
+  writeFileSync(`${path}.stop`, '')
+  await exited
+  await next.end(path)
+  const count = Number(/(\d+)\n$/.exec(await text())![1])
+  t.is(await text(), `${numbered(0, count)}${count}\n`)
 })

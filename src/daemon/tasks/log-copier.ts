@@ -1,186 +1,255 @@
-// The pipes that lead to a task's log, and the process that empties them: log-copier.pl. It outlives the daemon, so
-// the task never waits for one. It is outside the task's namespaces and control group, so the task's limits and
-// signals do not reach it.
-import { closeSync, constants, fchmodSync, openSync, readFileSync } from 'node:fs'
-import { setTimeout as delay } from 'node:timers/promises'
+// The pipes that lead to the logs of tasks, and the one process that empties them: log-copier-main.ts. It outlives the
+// daemon, so tasks never wait for one. It is outside their namespaces and control groups, so their limits and signals
+// do not reach it. Each daemon starts its own copier, which takes over from the previous one.
+import { constants, fchmodSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { overwriteFile } from '../../base/atomic-files.ts'
 import type { Log } from '../../base/log.ts'
 import { LogOnce } from '../../base/log-once.ts'
+import { settlesWithin } from '../../base/promises.ts'
 import { closeDescriptor, openPipe } from '../../kernel/descriptor.ts'
-import { untilEnded } from '../../kernel/process/adopted.ts'
-import { isCgroupPopulated, makeCgroup, removeCgroup } from '../../kernel/process/cgroup.ts'
-import { isProcess, processStart, signalProcess } from '../../kernel/process/processes.ts'
+import { makeCgroup, removeCgroup } from '../../kernel/process/cgroup.ts'
+import { isProcess, processStart } from '../../kernel/process/processes.ts'
 import { spawnProgram } from '../../kernel/process/spawn.ts'
-import { logPath } from './log-files.ts'
-import { type Home, hostPath, hostProgram, joinWords } from './processes.ts'
+import type { OutputName } from '../views.ts'
+import { hostPath, hostProgram, joinWords } from './processes.ts'
 import { ordinarySchedule } from './schedule.ts'
 
-const SCRIPT = fileURLToPath(new URL('./log-copier.pl', import.meta.url))
-/** The number of the system call. Perl has no finer clock than seconds without a module. */
-const CLOCK_GETTIME: Readonly<Record<string, number>> = { x64: 228, arm64: 113 }
+const MAIN = fileURLToPath(new URL('./log-copier-main.ts', import.meta.url))
+const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--v8-pool-size=1', '--disable-sigusr1']
 /** The descriptors by which task-shim.sh keeps the pipes open for reading. */
-const SHIM_DESCRIPTORS = [6, 7]
-/** How long a copier may take for the rest after its task has ended. */
+const STREAMS = [{ stream: 'stdout', shimFd: 6 }, { stream: 'stderr', shimFd: 7 }] as const
+/** How long the copier may take for the rest after a task has ended. */
 const LOG_DRAIN_MS_MAX = 10_000
-const DRAIN_POLL_MS = 2
 const RESTART_DELAY_MS = 1000
 
 /** The ends to write to. */
 export type LogPipes = Readonly<{ output: number; errors: number }>
-type Process = Readonly<{ pid: number; start: string }>
+export type CopierProcess = Readonly<{ pid: number; start: string }>
+/** `paths`: where in /proc the pipe may be opened. */
+export type PipeAddress = Readonly<{ stream: OutputName; inode: number; paths: readonly string[] }>
+/** Each `path` is that of a log. */
+export type CopierRequest = Readonly<{
+  /** The size at which a file of a log is rotated. */
+  bytesMax: number
+  /** Logs that are being copied already are skipped. */
+  open?: readonly Readonly<{ path: string; pipes: readonly PipeAddress[] }>[]
+  /** Copiers that must exit before this one writes. */
+  predecessors?: readonly CopierProcess[]
+  /** Each is answered with its id when the log is complete. */
+  end?: readonly Readonly<{ id: number; path: string }>[]
+}>
 
-/** Whether this host can run a copier. */
-export function canCopyLogs(): boolean {
-  try {
-    hostProgram('perl')
-    return process.arch in CLOCK_GETTIME
-  } catch {
-    return false
-  }
-}
+export type CopierParts = Readonly<{
+  /** Lists the copiers that may be running, one "PID START" per line. All releases must agree on it, and on SIGURG. */
+  pidPath: string
+  cgroup: string | null
+  log: Log
+  bytesMax: () => number
+  /** The running tasks of an earlier daemon: the path of each log, and the pid of the shim. */
+  earlier: () => readonly Readonly<{ path: string; shim: number }>[]
+}>
+
+/** `fds`: our ends to read from. They keep the output until a copier has opened the pipes. */
+type Source = { fds: number[]; shim: number | null }
+type Running = Readonly<{ requests: Socket; ended: Promise<unknown> }>
 
 export class LogCopier {
-  readonly #directory: string
-  readonly #cgroup: string | null
-  readonly #log: Log
+  readonly #parts: CopierParts
   readonly #once = new LogOnce()
-  /** The ends to read stdout and stderr from, for the next process if this one is killed. */
-  readonly #sources: number[] = []
-  #process: Process | null
-  /** null: unknown, because it is not our child. */
-  #exitCode: Promise<number | null> = Promise.resolve(null)
+  /** By the path of the log. */
+  readonly #sources = new Map<string, Source>()
+  readonly #unanswered = new Map<number, Readonly<{ path: string; resolve: () => void }>>()
+  #lastId = 0
+  #running: Running | null = null
+  #takenOver: Promise<void> | null = null
 
-  /** Finds the process that an earlier daemon started, if there is one. */
-  constructor({ cgroup, directory }: Pick<Home, 'cgroup' | 'directory'>, log: Log) {
-    this.#directory = directory
-    this.#cgroup = cgroup === null ? null : `${cgroup}-log`
-    this.#log = log
-    this.#process = readProcess(this.#pidPath)
+  constructor(parts: CopierParts) {
+    this.#parts = parts
   }
 
-  /** Starts copying from new pipes. The caller closes the ends that it gets. */
-  open(bytesMax: number): LogPipes {
-    this.setLimit(bytesMax)
+  /** Takes over from the copier of an earlier daemon, once. Settles when that has written everything it read. */
+  takeOver(): Promise<void> {
+    if (this.#takenOver !== null) return this.#takenOver
+    for (const { path, shim } of this.#parts.earlier()) {
+      const fds: number[] = []
+      try {
+        for (const { shimFd } of STREAMS) {
+          fds.push(openSync(`/proc/${shim}/fd/${shimFd}`, constants.O_RDONLY | constants.O_NONBLOCK))
+        }
+        this.#sources.set(path, { fds, shim })
+      } catch (error) {
+        fds.forEach(closeDescriptor)
+        if (processStart(shim) !== null) this.#parts.log.error({ path, err: error }, 'cannot open the pipes of a task')
+      }
+    }
+    const isNeeded = this.#sources.size > 0 || this.#livingCopiers().length > 0
+    return this.#takenOver = (isNeeded ? this.#drain('') : Promise.resolve()).then(() => this.#stopIfIdle())
+  }
+
+  /** Starts copying from new pipes to the log at `path`. The caller closes the ends that it gets. */
+  open(path: string): LogPipes {
+    void this.takeOver()
+    const source: Source = { fds: [], shim: null }
     const targets: number[] = []
+    this.#sources.set(path, source)
     try {
-      while (targets.length < 2) {
+      while (targets.length < STREAMS.length) {
         const { from, to } = openPipe()
-        this.#sources.push(from)
+        source.fds.push(from)
         targets.push(to)
         // Opening /dev/stdout checks the mode of the pipe, and the task may change to any user.
         fchmodSync(to, 0o666)
       }
-      this.#start()
+      if (this.#running === null) this.#start()
+      else this.#send({ open: [addressOf(path, source)] })
       return { output: targets[0]!, errors: targets[1]! }
     } catch (error) {
       targets.forEach(closeDescriptor)
-      this.close()
+      this.#forget(path)
       throw error
     }
   }
 
-  /** Watches the copier of a task that an earlier daemon started. @param shim the pid of the task's shim */
-  adopt(shim: number, bytesMax: number): void {
-    for (const fd of SHIM_DESCRIPTORS) {
-      this.#sources.push(openSync(`/proc/${shim}/fd/${fd}`, constants.O_RDONLY | constants.O_NONBLOCK))
+  /** The task's shim holds the pipes too, so the copier finds them even if the daemon is killed first. */
+  setShim(path: string, shim: number): void {
+    const source = this.#sources.get(path)!
+    source.shim = shim
+    this.#send({ open: [addressOf(path, source)] })
+  }
+
+  applyLimit(): void {
+    this.#send({})
+  }
+
+  /** The task has ended. Settles when all of its output is in the log and, after the last task, the copier is gone. */
+  async end(path: string): Promise<void> {
+    await this.takeOver()
+    if (this.#sources.has(path)) await this.#drain(path)
+    this.#forget(path)
+    await this.#stopIfIdle()
+  }
+
+  /** Lets go of the copier once it has opened all pipes. It goes on until they are closed. */
+  async close(): Promise<void> {
+    if (this.#running !== null) await this.#drain('')
+    for (const path of this.#sources.keys()) this.#forget(path)
+    this.#running?.requests.destroy()
+    this.#running = null
+  }
+
+  #forget(path: string): void {
+    this.#sources.get(path)?.fds.forEach(closeDescriptor)
+    this.#sources.delete(path)
+  }
+
+  /** @param path of the log to complete; '': only wait until the earlier requests are done */
+  async #drain(path: string): Promise<void> {
+    const id = this.#lastId += 1
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#unanswered.set(id, { path, resolve })
+    if (this.#running === null) this.#restart()
+    else this.#send({ end: [{ id, path }] })
+    if (!await settlesWithin(promise, LOG_DRAIN_MS_MAX)) {
+      this.#parts.log.warn({ path }, 'the log copier did not answer; the last output of a task may be missing')
     }
-    if (this.#isRunning()) this.#restartAfter(untilEnded(this.#process!.pid, this.#process!.start))
-    else this.#restartAfter(Promise.resolve())
-    this.setLimit(bytesMax)
+    this.#unanswered.delete(id)
   }
 
-  /** @param bytesMax the size at which a file of the log is rotated */
-  setLimit(bytesMax: number): void {
-    overwriteFile(this.#limitPath, `${bytesMax}\n`, 0o600)
+  async #stopIfIdle(): Promise<void> {
+    if (this.#isNeeded()) return
+    const running = this.#running
+    this.#running = null
+    running?.requests.destroy()
+    if (running !== null) await settlesWithin(running.ended, LOG_DRAIN_MS_MAX)
+    if (this.#running === null && this.#parts.cgroup !== null) removeCgroup(this.#parts.cgroup)
   }
 
-  /** The task has ended. Settles when all of its output is in the log and the process is gone. */
-  async end(): Promise<void> {
-    // One that was killed has left output in the pipes.
-    if (await this.#drain() && await this.#exitCode !== 0 && this.#restart()) await this.#drain()
-    this.close()
-    if (this.#cgroup !== null) removeCgroup(this.#cgroup)
+  #isNeeded(): boolean {
+    return this.#sources.size > 0 || this.#unanswered.size > 0
   }
 
-  /** Stops watching. The process goes on until its pipes are closed. */
-  close(): void {
-    this.#sources.splice(0).forEach(closeDescriptor)
-  }
-
-  get #pidPath(): string {
-    return `${this.#directory}/log-copier.pid`
-  }
-
-  get #limitPath(): string {
-    return `${this.#directory}/log-limit`
-  }
-
-  #isRunning(): boolean {
-    return this.#process !== null && isProcess(this.#process.pid, this.#process.start)
-  }
-
-  /** @returns whether the process has ended in time */
-  async #drain(): Promise<boolean> {
-    const deadline = performance.now() + LOG_DRAIN_MS_MAX
-    while (this.#isRunning() || this.#cgroup !== null && isCgroupPopulated(this.#cgroup)) {
-      const isLate = performance.now() > deadline
-      // Repeated, because a copier that is still starting ignores it.
-      if (this.#isRunning()) signalProcess(this.#process!.pid, isLate ? 'SIGKILL' : 'SIGURG')
-      if (isLate) {
-        this.#log.warn('the log copier did not finish; the last output of the task may be missing')
-        return false
-      }
-      await delay(DRAIN_POLL_MS)
-    }
-    return true
+  #send(request: Omit<CopierRequest, 'bytesMax'>): void {
+    this.#running?.requests.write(`${JSON.stringify({ ...request, bytesMax: this.#parts.bytesMax() })}\n`)
   }
 
   #start(): void {
-    if (this.#cgroup !== null) makeCgroup(this.#cgroup)
-    const nowhere = openSync('/dev/null', 'w')
+    const { cgroup, log, pidPath } = this.#parts
+    const predecessors = this.#livingCopiers()
+    if (cgroup !== null) makeCgroup(cgroup)
+    const fds: number[] = []
+    const pipe = () => {
+      const ends = openPipe()
+      fds.push(ends.from, ends.to)
+      return ends
+    }
     try {
-      const { pid, ended } = spawnProgram({
-        argv: [...joinWords(this.#cgroup === null ? [] : [this.#cgroup]), hostProgram('env'), ...ordinarySchedule(),
-          'perl', SCRIPT, logPath(this.#directory), this.#limitPath, String(CLOCK_GETTIME[process.arch])],
-        cwd: '/', env: { PATH: hostPath() }, input: this.#sources[0]!, handed: this.#sources[1]!, output: nowhere,
+      const [requests, answers] = [pipe(), pipe()]
+      const cache = process.env['NODE_COMPILE_CACHE']
+      const { ended, pid } = spawnProgram({
+        argv: [...joinWords(cgroup === null ? [] : [cgroup]), hostProgram('env'), ...ordinarySchedule(),
+          process.execPath, ...NODE_FLAGS, MAIN],
+        cwd: '/', env: { PATH: hostPath(), ...cache === undefined ? {} : { NODE_COMPILE_CACHE: cache } },
+        input: requests.from, output: answers.to,
       })
-      this.#process = { pid, start: processStart(pid) ?? '' }
-      this.#exitCode = ended
-      this.#restartAfter(ended)
-      overwriteFile(this.#pidPath, `${pid} ${this.#process.start}\n`, 0o600)
+      // A copier that is not listed gets no request, and exits.
+      overwriteFile(pidPath, [{ pid, start: processStart(pid) }, ...predecessors]
+        .map(one => `${one.pid} ${one.start}\n`).join(''), 0o600)
+      fds.splice(0, fds.length, requests.from, answers.to)
+      const input = new Socket({ fd: answers.from, readable: true, writable: false }).unref()
+      createInterface({ input }).on('error', () => {}).on('line', line => this.#hear(line))
+      const running = this.#running = {
+        ended, requests: new Socket({ fd: requests.to, readable: false, writable: true }).on('error', () => {}).unref(),
+      }
+      void ended.then(exitCode => {
+        if (this.#running !== running) return
+        running.requests.destroy()
+        this.#running = null
+        if (this.#once.isNew('exit', String(exitCode))) log.warn({ exitCode }, 'the log copier ended and is restarted')
+        this.#restartLater()
+      })
     } finally {
-      closeSync(nowhere)
+      fds.forEach(closeDescriptor)
+    }
+    this.#send({ predecessors, open: [...this.#sources].map(([path, source]) => addressOf(path, source)),
+      end: [...this.#unanswered].map(([id, { path }]) => ({ id, path })) })
+  }
+
+  #hear(line: string): void {
+    if (/^\d+$/.test(line)) {
+      this.#unanswered.get(Number(line))?.resolve()
+      this.#once.clear()
+    } else if (this.#once.isNew(line)) this.#parts.log.warn({ output: line }, 'the log copier reports a fault')
+  }
+
+  /** The delay keeps a copier that fails at once from using the CPU. */
+  #restartLater(): void {
+    setTimeout(() => this.#restart(), RESTART_DELAY_MS).unref()
+  }
+
+  #restart(): void {
+    if (this.#running !== null || !this.#isNeeded()) return
+    try {
+      this.#start()
+    } catch (err) {
+      if (this.#once.isNew('start', String(err))) this.#parts.log.error({ err }, 'cannot start the log copier')
+      this.#restartLater()
     }
   }
 
-  /** A copier ends by itself only with its task. The delay keeps one that fails at once from using the CPU. */
-  #restartAfter(ended: Promise<unknown>): void {
-    void ended.then(async exitCode => {
-      if (exitCode === 0) return
-      await delay(RESTART_DELAY_MS, undefined, { ref: false })
-      if (this.#restart() && this.#once.isNew('restart')) this.#log.warn('the log copier ended and was restarted')
-    })
-  }
-
-  #restart(): boolean {
-    if (this.#sources.length < 2 || this.#isRunning()) return false
+  #livingCopiers(): CopierProcess[] {
     try {
-      this.#start()
-      return true
-    } catch (error) {
-      if (this.#once.isNew('failure', String(error))) this.#log.error({ err: error }, 'cannot start the log copier')
-      this.#restartAfter(Promise.resolve())
-      return false
+      return [...readFileSync(this.#parts.pidPath, 'utf8').matchAll(/^(\d+) (\d+)$/gm)]
+        .map(([, pid, start = '']) => ({ pid: Number(pid), start })).filter(({ pid, start }) => isProcess(pid, start))
+    } catch {
+      return []
     }
   }
 }
 
-function readProcess(path: string): Process | null {
-  try {
-    const [pid, start = ''] = readFileSync(path, 'utf8').split(/\s/)
-    return Number(pid) > 1 ? { pid: Number(pid), start } : null
-  } catch {
-    return null
-  }
+function addressOf(path: string, { fds, shim }: Source): { path: string; pipes: PipeAddress[] } {
+  return { path, pipes: STREAMS.map(({ shimFd, stream }, n) => ({ stream, inode: fstatSync(fds[n]!).ino,
+    paths: [`/proc/${process.pid}/fd/${fds[n]}`, ...shim === null ? [] : [`/proc/${shim}/fd/${shimFd}`]] })) }
 }

@@ -1,6 +1,5 @@
-// Limits plain logs: those of tasks that an earlier release started, or that run on a host without Perl. Such a task
-// writes to the file itself, so the end is copied to a second file and the log is truncated. Writers append, so they
-// go on at zero.
+// Limits plain logs: those of tasks that an earlier release started. Such a task writes to the file itself, so the end
+// is copied to a second file and the log is truncated. Writers append, so they go on at zero.
 import { statSync } from 'node:fs'
 import { type FileHandle, open, rename, rm, truncate } from 'node:fs/promises'
 import { LogOnce } from '../../base/log-once.ts'

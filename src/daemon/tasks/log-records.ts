@@ -5,7 +5,7 @@ import type { OutputName } from '../views.ts'
 
 export const NEWLINE = 0x0a
 export const HEADER_BYTES = 40
-/** log-copier.pl splits longer lines. */
+/** log-writer.ts splits longer lines. */
 export const RECORD_BYTES_MAX = HEADER_BYTES + 16_384 + 1
 const TIME_LENGTH = 30
 const HEADER = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}Z std(?:out|err) [FP] /y

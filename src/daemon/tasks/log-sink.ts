@@ -9,7 +9,7 @@ export type LogSink = Readonly<{
   close(): void
 }>
 
-/** To the task's log copier. It takes over the descriptors. */
+/** To the log copier. It takes over the descriptors. */
 export function pipeSink({ errors, output }: LogPipes): LogSink {
   const socketOf = (fd: number): Socket =>
     new Socket({ fd, readable: false, writable: true }).on('error', () => {}).unref()

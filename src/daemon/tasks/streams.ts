@@ -1,5 +1,5 @@
-// The terminals, pipes and log copiers of all tasks.
-import { existsSync, openSync, writeFileSync } from 'node:fs'
+// The terminals, pipes and logs of all tasks.
+import { existsSync } from 'node:fs'
 import { ConflictError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
@@ -9,39 +9,46 @@ import type { WindowSize } from '../../kernel/process/terminal.ts'
 import type { TaskRecord } from '../storage/state.ts'
 import type { AttachedClient, TaskSpec, TaskStdio } from '../views.ts'
 import { resizeInside } from './crun-terminal.ts'
-import { canCopyLogs, LogCopier } from './log-copier.ts'
+import { type CopierParts, LogCopier } from './log-copier.ts'
 import { logPath } from './log-files.ts'
 import { fileSink, type LogSink, pipeSink } from './log-sink.ts'
-import type { Home } from './processes.ts'
+import type { Home, Started } from './processes.ts'
 import { closeEnds, endKeeper, hasStreams, openStreams, takeUpEnds } from './stream-ends.ts'
 import { TaskStreams } from './task-streams.ts'
 
+type Parts = Omit<CopierParts, 'earlier'> & Readonly<{
+  /** All tasks of this node. */
+  tasks: () => readonly TaskRecord[]
+  directoryOf: (task: TaskRecord) => string
+}>
+
 export class StreamsOfTasks {
   readonly #log: Log
-  readonly #logBytesMax: () => number
   readonly #tasks = new Map<string, TaskStreams>()
-  readonly #copiers = new Map<string, LogCopier>()
+  readonly #copier: LogCopier
   /** Of terminals inside of root file systems, as they were asked for last. */
   readonly #windows = new Map<string, WindowSize>()
 
-  constructor(log: Log, logBytesMax: () => number) {
-    this.#log = log
-    this.#logBytesMax = logBytesMax
+  constructor({ directoryOf, tasks, ...parts }: Parts) {
+    this.#log = parts.log
+    this.#copier = new LogCopier({ ...parts, earlier: () => tasks().flatMap(task => {
+      const { pid, pidStart } = task
+      const directory = directoryOf(task)
+      const hasPipes = pid !== null && isProcess(pid, pidStart ?? '') && !hasStreams(task) && !isPlain(directory)
+      return hasPipes ? [{ path: logPath(directory), shim: pid }] : []
+    }) })
   }
 
   /** Start a task with what it is to have. */
-  around<T>(task: TaskRecord, home: Home, { awaitsClient, window }: Pick<TaskSpec, 'awaitsClient' | 'window'>,
-    start: (given: Streams) => T): T {
-    if (!canCopyLogs()) {
-      this.#logOf(task).warn('perl is not installed, so the log of this task has no timestamps, mixes stdout and '
-        + 'stderr, and can lose lines; install perl')
-      writeFileSync(logPath(home.directory), '', { mode: 0o600 })
-    }
+  around(task: TaskRecord, home: Home, { awaitsClient, window }: Pick<TaskSpec, 'awaitsClient' | 'window'>,
+    start: (given: Streams) => Started): Started {
     if (!hasStreams(task)) {
-      const given = isPlain(home) ? { output: openSync(logPath(home.directory), 'a') }
-        : this.#copierOf(task, home).open(this.#logBytesMax())
+      const path = logPath(home.directory)
+      const given = this.#copier.open(path)
       try {
-        return start(given)
+        const started = start(given)
+        this.#copier.setShim(path, started.pid)
+        return started
       } finally {
         Object.values(given).forEach(closeDescriptor)
       }
@@ -49,7 +56,7 @@ export class StreamsOfTasks {
     const { closeGiven, given, keepers, ours } = openStreams(task, home, window ?? null)
     let sink: LogSink | undefined
     try {
-      sink = this.#sinkOf(task, home)
+      sink = this.#sinkOf(home)
       const started = start(given)
       task.keepers = keepers
       this.#tasks.set(task.id, new TaskStreams({ ends: ours, sink, log: this.#logOf(task), awaitsClient }))
@@ -66,16 +73,13 @@ export class StreamsOfTasks {
 
   /** Of a task from before a restart, also of one that has ended since: it may have written more. */
   takeUp(task: TaskRecord, home: Home): void {
-    const { pid, pidStart } = task
+    void this.#copier.takeOver()
+    if (!hasStreams(task)) return
     let sink: LogSink | undefined
     try {
-      if (hasStreams(task)) {
-        sink = this.#sinkOf(task, home)
-        this.#tasks.set(task.id,
-          new TaskStreams({ ends: takeUpEnds(task.keepers), sink, log: this.#logOf(task), awaitsClient: false }))
-      } else if (pid !== null && isProcess(pid, pidStart ?? '') && !isPlain(home)) {
-        this.#copierOf(task, home).adopt(pid, this.#logBytesMax())
-      }
+      sink = this.#sinkOf(home)
+      this.#tasks.set(task.id,
+        new TaskStreams({ ends: takeUpEnds(task.keepers), sink, log: this.#logOf(task), awaitsClient: false }))
     } catch (error) {
       sink?.close()
       this.#log.error({ task: task.name, err: error }, 'the terminal or pipes of a task are not taken up: it may wait '
@@ -84,13 +88,7 @@ export class StreamsOfTasks {
   }
 
   applyLogLimit(): void {
-    for (const [id, copier] of this.#copiers) {
-      try {
-        copier.setLimit(this.#logBytesMax())
-      } catch (error) {
-        this.#log.warn({ id, err: error }, 'a task keeps the previous limit of its log')
-      }
-    }
+    this.#copier.applyLimit()
   }
 
   /** @throws ConflictError it has ended, or has neither terminal nor stdin */
@@ -129,7 +127,7 @@ export class StreamsOfTasks {
 
   /** Its process has ended. Settles when what that wrote is in the log, unless the daemon reads it: see end(). */
   async flush(task: TaskRecord, home: Home): Promise<void> {
-    if (!this.#tasks.has(task.id)) await this.#endCopier(task, home)
+    if (!this.#tasks.has(task.id)) await this.#copier.end(logPath(home.directory))
   }
 
   /** No process of the task is left. */
@@ -140,7 +138,7 @@ export class StreamsOfTasks {
     const { error, exitCode, state } = task
     await streams?.end({ error, exitCode, state })
     this.release(task)
-    await this.#endCopier(task, home)
+    await this.#copier.end(logPath(home.directory))
   }
 
   /** Tasks live on. Those with a terminal or stdin wait when they have written more than it holds. */
@@ -148,25 +146,11 @@ export class StreamsOfTasks {
     const all = [...this.#tasks.values()]
     this.#tasks.clear()
     await Promise.all(all.map(streams => streams.close()))
-    for (const copier of this.#copiers.values()) copier.close()
-    this.#copiers.clear()
+    await this.#copier.close()
   }
 
-  #sinkOf(task: TaskRecord, home: Home): LogSink {
-    if (isPlain(home)) return fileSink(logPath(home.directory))
-    return pipeSink(this.#copierOf(task, home).open(this.#logBytesMax()))
-  }
-
-  #copierOf(task: TaskRecord, home: Home): LogCopier {
-    const copier = this.#copiers.get(task.id) ?? new LogCopier(home, this.#logOf(task))
-    this.#copiers.set(task.id, copier)
-    return copier
-  }
-
-  #endCopier(task: TaskRecord, home: Home): Promise<void> {
-    const copier = this.#copierOf(task, home)
-    this.#copiers.delete(task.id)
-    return copier.end()
+  #sinkOf({ directory }: Home): LogSink {
+    return isPlain(directory) ? fileSink(logPath(directory)) : pipeSink(this.#copier.open(logPath(directory)))
   }
 
   #logOf({ name }: TaskRecord): Log {
@@ -174,5 +158,5 @@ export class StreamsOfTasks {
   }
 }
 
-/** A task keeps the kind of log that it was started with: see log-files.ts. */
-const isPlain = ({ directory }: Home): boolean => existsSync(logPath(directory))
+/** A task that an earlier release started keeps its plain log: see log-files.ts. */
+const isPlain = (directory: string): boolean => existsSync(logPath(directory))

@@ -82,7 +82,11 @@ export class Tasks {
     this.health = new HealthMonitor(clock)
     this.images = new Images(core)
     this.volumes = new Volumes(core)
-    this.#streams = new StreamsOfTasks(core.log, () => core.config.tasks.logOctetsMax)
+    this.#streams = new StreamsOfTasks({
+      log: core.log, bytesMax: () => core.config.tasks.logOctetsMax,
+      pidPath: `${core.config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
+      tasks: () => core.state.tasks, directoryOf: task => taskDirectory(core, task),
+    })
   }
 
   /** All tasks from before a restart. */
