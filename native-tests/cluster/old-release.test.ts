@@ -325,10 +325,10 @@ lab.test('each word of the command line is still one', async t => {
   t.equal(await lab.tapmesh('node1', '__complete', '--', 'network', 'inspect', 'my'), 'mynet')
 })
 
-/** "tapmesh network create --subnet <cidr>" and so on, also each letter; without what people do not see. */
+/** "tapmesh network create --subnet <>" and so on, also each letter; without what people do not see. */
 function wordsOf(command: Command, parents = ''): string[] {
   const path = `${parents}${command.name()} `
-  return [path, ...command.options.flatMap(({ flags }) => flags.split(', ').map(one => path + one)),
+  return [path, ...command.options.flatMap(({ flags }) => flags.split(', ').map(one => path + one.replace(/<.*>/, '<>'))),
     ...command.commands.filter(inner => !inner.name().startsWith('_'))
       .flatMap(inner => wordsOf(inner, path))]
 }

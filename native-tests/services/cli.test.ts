@@ -227,7 +227,7 @@ lab.test('followed logs bring what comes, from nodes that were not there at firs
   await until('node3 is heard', () => /tick\.1\..*@node3 .*says\n/.test(follow.stdout))
   await tapmesh('node1', 'service', 'rm', 'tick', 'talk')
   t.equal(await within('the end of the service ends it', follow.ended), 0)
-  t.equal(follow.stderr, '')
+  t.equal(follow.stderr.replace(/^tick\.1\..* Terminated\n/gm, ''), '', "only the tasks' own stderr")
 })
 
 const refused: [what: string, words: string[], line: RegExp][] = [

@@ -12,7 +12,7 @@ const SEEDS = process.env['SEED'] === undefined ? Array.from({ length: 40 }, (_,
 const AUTHORITY = createPrivateKey({ key: Buffer.from(`302e020100300506032b657004220420${'07'.repeat(32)}`, 'hex'), format: 'der', type: 'pkcs8' })
 const NETWORKS = ['red', 'blue']
 const STEP_MS = 2000
-const NO_SERVICES = { services: new Map(), tasks: [], nodeSpec: undefined, nodeLabels: {} }
+const NO_SERVICES = { services: new Map(), rollouts: new Map(), tasks: [], nodeSpec: undefined, nodeLabels: {} }
 
 class History {
   nowMs = 0
@@ -142,7 +142,7 @@ test('rotations lose no frame, also while one worker gets no key', t => {
   }
 })
 
-const service = constraints => new Map([['web', { spec: { mode: 'replicated', replicas: 1, task: { constraints, networks: [{ id: 'red' }] } } }]])
+const service = constraints => new Map([['web', { createdAt: 1, generation: 1, spec: { mode: 'replicated', replicas: 1, task: { constraints, networks: [{ id: 'red' }] } } }]])
 const tasks = [{ node: 'w1', service: 'web', slot: '1', state: 'assigned' }]
 const RIGHTS = [
   ['runs a service in it', {}, { services: service([]), tasks }, true],
