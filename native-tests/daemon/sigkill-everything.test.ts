@@ -8,8 +8,8 @@ import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, needs: { tools: ['ping', 'pgrep'] } })
-/** A process has a control group where there are any. */
-const GROUPED = lacking({ cgroup2: true }) === false ? 1 : 0
+/** The task's process and the log copier each have a control group, where there are any. */
+const GROUPED = lacking({ cgroup2: true }) === false ? 2 : 0
 const addressOf = (node: string) => `10.0.1.1${node.slice(-1)}`
 
 /** Kill the daemon and everything that lives in a task's namespace, at once. */
