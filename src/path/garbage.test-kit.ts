@@ -2,7 +2,7 @@
 // frames through breathe() over ports that allocate nothing, and prints as JSON what the collector
 // did meanwhile. Arguments: traffic, frames of a batch, and how many frames are to be forwarded.
 import { GCProfiler } from 'node:v8'
-import { type Clock, systemClock } from '../base/clock.ts'
+import type { Clock } from '../base/clock.ts'
 import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay, type Waiter } from '../kernel/io/port.ts'
 import { makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
@@ -63,12 +63,13 @@ const MSS_OPTION = [2, 4, 0x05, 0xb4]
 const WARM_UP_FRAMES = 250_000
 const WARM_UP_ROUNDS_MAX = 24
 const CALM_OCTETS_MAX = 8192
-/** The real clock, but quick, so that what happens once a second is warm too. */
-const CLOCK_FACTOR = 20
-const quickClock: Clock = {
-  nowMs: () => systemClock.nowMs() * CLOCK_FACTOR,
-  wallMs: () => systemClock.wallMs(),
-}
+/**
+ * Time passes with the frames that are read. With the real clock, a stall of the process could reach code that the
+ * warm-up had not, and its compilation would be counted. It is quick, so that what happens once a second is warm too.
+ */
+const MS_PER_FRAME = 0.01
+const time = Float64Array.of(1000.5)
+const quickClock: Clock = { nowMs: () => time[0]!, wallMs: () => 1_700_000_000_000 + time[0]! }
 const KEPT_OCTETS = 64
 const VXLAN_HEADER = [8, 0, 0, 0, 0, VNI >> 8, VNI & 0xff, 0]
 
@@ -107,6 +108,7 @@ class Replay {
 
   receive(): number {
     const count = this.#at.length
+    time[0]! += count * MS_PER_FRAME
     for (let n = 0; n < count; n++) {
       this.#ring.at[n] = this.#at[n]!
       this.#ring.length[n] = this.#length[n]!
