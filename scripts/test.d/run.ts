@@ -70,7 +70,10 @@ async function checkSource(files: readonly string[]): Promise<Result[]> {
 async function unitStage(jobs: readonly Job[]): Promise<Result[]> {
   const unit = await runUnit(jobs.flatMap(job => job.files))
   times.push(...unit.times)
-  return unit.results.map(judgeSkip)
+  const judged = unit.results.map(judgeSkip)
+  // The details follow only after the native tests.
+  for (const result of judged) if (result.outcome === 'failed') console.log(resultLine(result))
+  return judged
 }
 
 async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
