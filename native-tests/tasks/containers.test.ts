@@ -121,7 +121,7 @@ lab.test('a restart keeps edits of /etc/hosts and a long check, in spite of an i
   await client().removeTask('long', true)
 })
 
-lab.test("a manager's login reaches a worker only for its services, and is on no disk there", async t => {
+lab.test("a manager's login reaches a worker only for its services, and is on no disk in clear", async t => {
   const login = { registry: REGISTRY, username: USER, password: PASSWORD }
   const image = (tag: number) => `${REGISTRY}/private/app:${tag}`
   const create = (name: string, ...words: string[]) => tapmesh('service', 'create', '-d', '--name', name,
@@ -134,9 +134,11 @@ lab.test("a manager's login reaches a worker only for its services, and is on no
   await t.rejects(lab.client('node2').pullImage(image(1)), /access denied/)
   await create('one', image(1))
   await untilRunning(lab, NODE, 'one', 1)
-  const found = await lab.run('node2', 'grep', '-rlF', '-D', 'skip', '-e', AUTH, '-e', PASSWORD,
-    '--exclude-dir=overlay', '/var/lib/tapmesh', '/run/tapmesh')
-  t.equal(found.stdout, '')
+  for (const node of lab.nodes) {
+    const found = await lab.run(node, 'grep', '-rlF', '-D', 'skip', '-e', AUTH, '-e', PASSWORD,
+      '--exclude-dir=overlay', '/var/lib/tapmesh', '/run/tapmesh')
+    t.equal(found.stdout, '', node)
+  }
   for (const node of lab.nodes) t.notMatch(await lab.log(node), new RegExp(`${AUTH}|${PASSWORD}`))
 
   await client().logOut(REGISTRY)

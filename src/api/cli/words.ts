@@ -46,7 +46,9 @@ const AGE_MS_MAX = 10 * 365 * 24 * 3_600_000
 export function momentMs(text: string, nowMs: number): number {
   if (/^\d{9,11}$/.test(text)) return Number(text) * 1000
   const moment = /^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text
-  const ms = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(moment) : NaN
+  const [date, day] = /^\d{4}-\d\d-(\d\d)/.exec(text) ?? []
+  // Date.parse() takes February 30 for a day in March.
+  const ms = date !== undefined && new Date(date).getUTCDate() === Number(day) ? Date.parse(moment) : NaN
   return Number.isNaN(ms) ? nowMs - duration('until', AGE_MS_MAX)(text) : ms
 }
 
@@ -93,6 +95,7 @@ export function healthOf(options: HealthOptions) {
     if (said.length === 0) return null
     throw new UsageError('--no-healthcheck goes with no other --health option')
   }
+  if (healthCmd?.trim() === '') throw new UsageError('--health-cmd is empty; give a command, or use --no-healthcheck')
   if (healthCmd !== undefined && healthTcp !== undefined) {
     throw new UsageError('--health-cmd and --health-tcp are two ways: choose one')
   }

@@ -29,6 +29,8 @@ const protocol = z.enum(['tcp', 'udp'], { error: 'it is "tcp" or "udp"' })
 const replicas = z.int({ error: 'replicas are a whole number' })
 const weights = z.record(z.string().regex(/^\d{1,4}$/, 'a slot is a number'), whole(0, 65_535))
 
+const ipv4 = z.string().refine(address => tryIpv4(address) >= 0, 'a host address is an IPv4 address, such as 127.0.0.1')
+
 const publish = z.strictObject({
   protocol: protocol.default('tcp'),
   mode: z.enum(['ingress', 'host'], { error: 'it is "ingress" or "host"' })
@@ -36,8 +38,7 @@ const publish = z.strictObject({
   published: port.optional().describe('Absent: one from 30000 to 32767 is chosen'),
   target: port,
   source: z.enum(['node', 'preserve']).optional(),
-  hostIp: z.string().refine(address => tryIpv4(address) >= 0, 'a host address is an IPv4 address, such as 127.0.0.1')
-    .transform(address => address === '0.0.0.0' ? undefined : address).optional()
+  hostIp: ipv4.transform(address => address === '0.0.0.0' ? undefined : address).optional()
     .describe('Publish it only on this address of the nodes; absent: on all'),
 })
 
@@ -166,8 +167,8 @@ export const serviceUpdate = z.strictObject({
   networksAdd: z.array(attachment).optional(),
   networksRemove: z.array(which).optional(),
   portsAdd: z.array(publish).optional(),
-  portsRemove: z.array(z.strictObject({ target: port, protocol: protocol.default('tcp') }))
-    .optional().describe('By target port'),
+  portsRemove: z.array(z.strictObject({ target: port, protocol: protocol.default('tcp'), hostIp: ipv4.optional() }))
+    .optional().describe('By target port; with `hostIp` only those on that address'),
   health: health.nullable().optional().describe('null: no check any more'),
   resources: resourcesChange.optional(),
   secretsAdd: contentFiles.optional(),

@@ -43,6 +43,8 @@ export class Logins {
     }
     if (local || this.cluster?.canShare !== true) return
     await this.cluster.share(scopeOf(registry), Buffer.from(`${username}:${password}`).toString('base64'))
+    // A copy here would outlast a logout on another manager.
+    await this.#forget(registry)
   }
 
   /** A manager also removes the shared login, whichever manager made it. */
@@ -52,7 +54,16 @@ export class Logins {
       await this.cluster.withdraw(scope)
       if (!Object.hasOwn(await this.#own(), scope)) return
     }
-    await this.#podman.run(['logout', ...this.#podman.authWords(), '--', registry])
+    await this.#forget(registry)
+  }
+
+  async #forget(registry: string): Promise<void> {
+    try {
+      await this.#podman.run(['logout', ...this.#podman.authWords(), '--', registry])
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      throw new ConflictError(error.message.replace(/^Error: /, ''), { registry })
+    }
   }
 
   /**

@@ -31,3 +31,11 @@ test('a program on another node does not block a port on the address of this one
   await t.throwsAsync(services.create(input({ ports: [port(25, 25, { hostIp: '192.168.56.12' })] })), { message: /smtpd/ })
   await t.notThrowsAsync(services.create(input({ ports: [port(25, 25, { hostIp: '192.168.56.11' })] })))
 })
+
+test('a port is removed only from the address that is named', async t => {
+  const { services } = bench()
+  await services.create(input({ ports: [port(9001, 80, LOOPBACK), port(9001, 80, { hostIp: '127.0.0.2' })] }))
+  const change = { portsRemove: [{ target: 80, protocol: 'tcp', hostIp: '127.0.0.2' }] }
+  t.deepEqual((await services.update('web', change)).service.spec.ports.map(({ hostIp }) => hostIp), ['127.0.0.1'])
+  await t.throwsAsync(services.update('web', change), { message: /80\/tcp on 127\.0\.0\.2/ })
+})

@@ -227,13 +227,14 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
 
 /** One that is added takes the place of another of the same target. */
 function changedPorts({ name, ports }: ServiceSpec, change: Pick<ServiceChange, 'portsAdd' | 'portsRemove'>): PortInput[] {
-  for (const { target, protocol } of change.portsRemove ?? []) {
-    if (ports.some(one => one.target === target && one.protocol === protocol)) continue
-    throw new ConflictError(`service "${name}" publishes no port that leads to `
-      + `${target}/${protocol}`, { target, protocol })
-  }
-  const kept = ports.filter(port => change.portsRemove?.some(({ target, protocol }) =>
-    target === port.target && protocol === port.protocol) !== true)
+  const removed = (change.portsRemove ?? []).flatMap(({ hostIp, protocol, target }) => {
+    const found = ports.filter(one => one.target === target && one.protocol === protocol
+      && (hostIp === undefined || (one.hostIp ?? '0.0.0.0') === hostIp))
+    if (found.length > 0) return found
+    throw new ConflictError(`service "${name}" publishes no port that leads to ${target}/${protocol}`
+      + (hostIp === undefined ? '' : ` on ${hostIp}`), { target, protocol })
+  })
+  const kept = ports.filter(port => !removed.includes(port))
   const added = (change.portsAdd ?? []).filter(port => !kept.some(one =>
     one.published === port.published && one.protocol === port.protocol
       && one.target === port.target && one.mode === port.mode && one.hostIp === port.hostIp))
@@ -411,8 +412,9 @@ function planPorts(
         + 'target, mode and source', { port: key })
     }
     if (owner !== undefined) {
-      throw new ConflictError(`port ${key} is published by service "${owner}" already; `
-        + 'choose another one', { port: key, service: owner })
+      throw new ConflictError(`port ${key} is published by service "${owner}" already; choose another one`
+        + (port.hostIp === undefined ? '' : ': services cannot share a port, even on different addresses'),
+      { port: key, service: owner })
     }
     own.set(key, [...same, port])
     owners.set(key, name)

@@ -278,7 +278,7 @@ export class Services implements ServiceControl {
         + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
     }
     return { image, note: fault === null ? [] : [`${isGuess ? `no node has a program "${name}", and ` : ''}image ${image.name} could not be accessed on a registry to record its digest`
-      + `${fault === '' ? '' : ` (${fault})`}. Each node will access it independently, possibly leading to different `
+      + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `
       + 'nodes running different versions of the image'] }
   }
 

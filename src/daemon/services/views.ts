@@ -134,7 +134,7 @@ export type ServiceChange = Partial<Pick<PlainTemplate,
   networksRemove?: string[]
   portsAdd?: PortInput[]
   /** By target port. */
-  portsRemove?: { target: number; protocol: 'tcp' | 'udp' }[]
+  portsRemove?: { target: number; protocol: 'tcp' | 'udp'; hostIp?: string | undefined }[]
   /** By slot; a weight of 1 is that of every slot without one. */
   weights?: Record<string, number>
   /** Replace the tasks although nothing of them has changed. */

@@ -70,3 +70,11 @@ test('a plain log in parts, from its start, from its tail, and after a cut', asy
   t.is(`${(await readOutputPart(path, second.next, null, 100)).bytes}`, 'four\n')
   t.is(`${(await readOutputPart(path, null, 2, 100)).bytes}`, 'three\nfour\n')
 })
+
+test('a reader continues at the start of a file that somebody has truncated', async t => {
+  const path = tempLog(t)
+  writeLogFile(path, 100, recordOf(1, 'one\n') + recordOf(1, 'two\n'))
+  const { next } = await readStoredPart(path, null, null, 1000)
+  writeLogFile(path, 100, recordOf(2, 'new\n'))
+  t.is(textOf((await readStoredPart(path, next, null, 1000)).bytes), 'new\n')
+})

@@ -82,7 +82,7 @@ const moments: [text: string, ms: number][] = [
 for (const [text, ms] of moments) {
   test(`until=${text}`, t => t.is(momentMs(text, 1e12), ms))
 }
-for (const text of ['yesterday', '2026-13-45', '']) {
+for (const text of ['2026-02-30', 'yesterday', '2026-13-45', '']) {
   test(`until=${text} is refused`, t => {
     t.throws(() => momentMs(text, 1e12), { code: 'TM_USAGE' })
   })

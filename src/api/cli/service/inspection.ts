@@ -51,6 +51,7 @@ function specInspection(spec: ServiceSpec): Record<string, unknown> {
         StopGracePeriod: task.stopGraceMs * NS_PER_MS, Rootfs: task.rootfs ?? '',
         ...spec.tty === true ? { TTY: true } : {},
         ...spec.health === undefined ? {} : { Healthcheck: healthInspection(spec.health) },
+        ...spec.image?.noHealthcheck === true && spec.health === undefined ? { Healthcheck: { Test: ['NONE'] } } : {},
         ...spec.resources?.ulimits === undefined ? {} : { Ulimits: spec.resources.ulimits
           .map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })) },
         ...spec.secrets === undefined ? {} : { Secrets: spec.secrets.map(file => fileInspection('Secret', file)) },

@@ -258,10 +258,10 @@ export function portsOf(words: string): Publish[] {
     target: port, protocol: protocolOf(words, protocol), ...hostIpOf(words, address) }))
 }
 
-/** "80" or "80/udp", as --publish-rm has it; also "8080:80", whose target counts. */
-export function targetOf(words: string): { target: number; protocol: 'tcp' | 'udp' } {
-  const [{ target, protocol = 'tcp' }] = portsOf(words) as [Publish]
-  return { target, protocol }
+/** "80" or "80/udp", as --publish-rm has it; also "8080:80", whose target counts, and a host address. */
+export function targetOf(words: string): NonNullable<ServiceUpdate['portsRemove']>[number] {
+  const [{ hostIp, target, protocol = 'tcp' }] = portsOf(words) as [Publish]
+  return { target, protocol, ...hostIp === undefined ? {} : { hostIp } }
 }
 
 /** "mynet" or "name=mynet,alias=www" */

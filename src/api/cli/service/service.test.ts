@@ -76,6 +76,7 @@ test('health checks are asked for in the words of Docker', async t => {
   t.deepEqual(JSON.parse((await run('service', 'inspect', 'app')).stdout)[0].Spec.TaskTemplate.ContainerSpec.Healthcheck,
     { Retries: 5 })
   for (const [words, line] of [
+    [['--health-cmd', ''], /--health-cmd is empty/],
     [['--health-cmd', 'x', '--health-tcp', '80'], /two ways: choose one/],
     [['--no-healthcheck', '--health-cmd', 'x'], /goes with no other/],
     [['--health-interval', '1ms', '--health-cmd', 'x'], /100/],
@@ -332,4 +333,12 @@ test('create reads --env-file, and --env comes after it', async t => {
   writeFileSync(join(directory, 'env'), 'A=file\nB=file\n')
   await run('service', 'create', '-d', '-e', 'A=flag', '--env-file', join(directory, 'env'), 'x')
   t.deepEqual(JSON.parse(asked.at(-1)!.slice('create service '.length)).env, ['A=file', 'B=file', 'A=flag'])
+})
+
+test('inspect shows a disabled health check as Docker does', async t => {
+  const { run, services } = await lab(t)
+  await run('service', 'create', '-d', '--name', 'app', 'app:1')
+  services.services[0]!.spec.image!.noHealthcheck = true
+  t.is((await run('service', 'inspect', '-f', '{{json .Spec.TaskTemplate.ContainerSpec.Healthcheck}}', 'app')).stdout,
+    '{"Test":["NONE"]}\n')
 })
