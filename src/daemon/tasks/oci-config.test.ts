@@ -1,4 +1,5 @@
 // What crun is told: the parts of config.json that make the difference between two tasks.
+import { spawnSync } from 'node:child_process'
 import test from 'ava'
 import { ociConfig, type OciTask } from './oci-config.ts'
 import type { OwnMount } from './own-mounts.ts'
@@ -82,4 +83,12 @@ test('what it was given comes in place of what all have, and after what it lies 
     ['/dev/shm', 'tmpfs', 'size=1024'],
     ['/etc/hosts', '/srv/hosts', 'ro'],
   ])
+})
+
+test('the hook of an image reads all of its stdin, so that crun never gets EPIPE', t => {
+  const [{ args: [argv0, ...args], path }] = ociConfig({ ...task, root: '/no/such/layer' }).hooks.createContainer
+  // More than the kernel buffers.
+  const { error, stderr } = spawnSync(path, args, { argv0, input: '{}\n'.repeat(200_000), encoding: 'utf8' })
+  t.is(error, undefined)
+  t.regex(stderr, /mount: /)
 })

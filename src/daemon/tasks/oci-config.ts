@@ -130,9 +130,11 @@ export function ociConfig(task: OciTask): Record<string, unknown> {
 function rootOf({ isReadonly, root, rootfs }: OciTask): Record<string, unknown> {
   const isImage = root !== rootfs
   if (!isImage) return { root: { path: root, readonly: isReadonly } }
-  const path = resolveProgram('mount', { root: HOST_ROOT, workdir: '/', path: process.env['PATH'] ?? DEFAULT_PATH })
-  const args = ['mount', '-n', '-o', `remount,bind,nodev,${isReadonly ? 'ro' : 'rw'}`, '--', root]
-  return { root: { path: root, readonly: false }, hooks: { createContainer: [{ path, args }] } }
+  const program = resolveProgram('mount', { root: HOST_ROOT, workdir: '/', path: process.env['PATH'] ?? DEFAULT_PATH })
+  // crun writes the container's state to the hook's stdin, and fails the start if the hook has exited by then.
+  const args = ['sh', '-c', 'while read -r _; do :; done; exec "$@"', 'sh',
+    program, '-n', '-o', `remount,bind,nodev,${isReadonly ? 'ro' : 'rw'}`, '--', root]
+  return { root: { path: root, readonly: false }, hooks: { createContainer: [{ path: '/bin/sh', args }] } }
 }
 
 function rlimitOf({ name, soft, hard }: Ulimit) {
