@@ -63,7 +63,7 @@ export class Watches {
     return () => {
       if (!this.#watches.has(watch)) return
       for (const row of rows) this.#filters.remove(row)
-      this.#read()
+      this.read()
       this.#watches.delete(watch)
       if (this.#watches.size === 0) clearInterval(this.#timer)
     }
@@ -100,11 +100,13 @@ export class Watches {
   #begin(): void {
     this.onFirst()
     this.#readers = this.memories.map(({ ring }, worker) => new TraceReader(ring, worker))
-    this.#timer = setInterval(() => this.#read(), READ_MS)
+    this.#timer = setInterval(() => this.read(), READ_MS)
     this.#timer.unref()
   }
 
-  #read(): void {
+  /** Delivers new records to all watches. */
+  read(): void {
+    if (this.#watches.size === 0) return
     for (const reader of this.#readers) {
       const { missed, records } = reader.read()
       if (records.length === 0 && missed === 0) continue

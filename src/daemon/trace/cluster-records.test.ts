@@ -20,6 +20,7 @@ function makeNode(id: string, aheadMs: number, recent: ReturnType<typeof recordO
   const takes = new Map<Node['note'], readonly unknown[]>()
   const nowMs = () => performance.now() + aheadMs
   const source: RecordSource = { watch: (filters, take) => (takes.set(take, filters), () => void takes.delete(take)),
+    read: () => {},
     recent: async () => ({ records: recent, sinceMs: recent[0]?.monotonicMs ?? null }), hasRecorder: recent.length > 0 }
   return { id, own: new OwnRecords({ source, monotonicMs: nowMs }), nowMs, watches: () => takes.size,
     filters: () => [...takes.values()].flat().length,
@@ -93,6 +94,55 @@ test('packets of three nodes come in the order in which they passed, by one cloc
     t.true(performance.now() < endMs, 'nobody watches any more')
     await new Promise(resolve => setTimeout(resolve, 10))
   }
+})
+
+/** Captures while node2's answers take `lagMs`, and returns once all nodes are watching. */
+async function captureWithLag() {
+  const { nodes, parts } = makeCluster()
+  const link = { lagMs: 20 }
+  const observe: typeof observeNodeOften = (cluster, nodeId, options, talk) =>
+    parts.observe(cluster, nodeId, options, ask => talk(async (subject, body) => {
+      const answer = await ask(subject, body)
+      if (nodeId === 'node2') await new Promise(resolve => setTimeout(resolve, link.lagMs))
+      return answer
+    }))
+  const stream = watchCluster({ ...parts, observe }, CAPTURE, new AbortController().signal)
+  while ((await stream.next()).value.awaited.length > 0);
+  const pass = (node: number, hop: 'to-tunnel' | 'from-tunnel', sequence: number) =>
+    nodes[node]!.note([recordOf({ hop, monotonicMs: nodes[node]!.nowMs(), head: tcpHead({ sequence }) })], 0)
+  const collect = async (count: number) =>
+    (await read(stream, all => all.flatMap(({ records }) => records).length === count)).flatMap(({ records }) => records)
+  return { collect, link, pass }
+}
+
+for (const lagMs of [20, 150, 600]) {
+  test(`packets keep their order when one node reports them ${lagMs} ms late`, async t => {
+    const { collect, link, pass } = await captureWithLag()
+    link.lagMs = lagMs
+    const collected = collect(80)
+    const way = [[0, 'to-tunnel'], [1, 'from-tunnel'], [1, 'to-tunnel'], [0, 'from-tunnel']] as const
+    for (let n = 0; n < 80; n++) {
+      const [node, hop] = way[n % 4]!
+      pass(node, hop, n >> 1)
+      await new Promise(resolve => setTimeout(resolve, n % 4 === 3 ? 37 : 1))
+    }
+    const records = await collected
+    t.deepEqual(records.map(({ hop, node }) => `${node} ${hop}`),
+      records.map((_, n) => `node${way[n % 4]![0] + 1} ${way[n % 4]![1]}`))
+    t.deepEqual(records, records.toSorted((a, b) => a.wallMs - b.wallMs))
+  })
+}
+
+test('a stalled node delays the others only briefly, and its late packets keep their times', async t => {
+  const { collect, link, pass } = await captureWithLag()
+  await new Promise(resolve => setTimeout(resolve, 1000))
+  link.lagMs = 3000
+  pass(1, 'to-tunnel', 1)
+  await new Promise(resolve => setTimeout(resolve, 200))
+  pass(0, 'to-tunnel', 2)
+  const [first, second] = await collect(2)
+  t.deepEqual([first!.node, second!.node], ['node1', 'node2'])
+  t.true(Math.abs(first!.wallMs - second!.wallMs - 200) < 20)
 })
 
 /** A trace on nodes of which the last one is reached only after `reached`; and the filters that each was given. */

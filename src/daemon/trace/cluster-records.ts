@@ -21,7 +21,7 @@ const RECORDS_SUBJECT = 'packets'
 const POLL_MS = 100
 /** The same after an answer that had no room for more. */
 const MORE_MS = 30
-/** Questions at the beginning that only tell the clocks. */
+/** Requests at the start of a session that only measure the clocks; on a slow link, as many as fit into POLL_MS. */
 const CLOCK_ROUNDS = 8
 /** One connection is used for so long; the other side ends it after CONNECTION_TIMEOUT_MS. */
 const SESSION_MS = 8000
@@ -35,7 +35,7 @@ export const LISTEN_WAIT_MS = 3000
 const REQUEST_FRAME_OCTETS = 256
 
 export type ClusterRecords = Readonly<{
-  /** In order of time, as far as they arrived in time: a few may belong in front of the last ones. */
+  /** In time order, except for the records of a node that stalled or fell behind. */
   records: readonly NodeRecord[]
   /** Noted, and written over before they were read. */
   missed: number
@@ -125,8 +125,7 @@ class Watcher {
   #notes: string[] = []
   #failure: unknown = null
   #lastAwaited: string | null = null
-  /** Batches that the records of flight recorders still need. */
-  #rounds = 2
+  #isOver = false
 
   constructor(parts: ClusterRecordsParts, watch: ClusterWatch) {
     this.#parts = parts
@@ -145,7 +144,7 @@ class Watcher {
 
   /** All has been handed over that there was. */
   get isOver(): boolean {
-    return this.#watch.past === true && this.#asked.size === 0 && this.#rounds <= 0
+    return this.#isOver
   }
 
   /** What is new since the last time, or null. */
@@ -156,8 +155,9 @@ class Watcher {
     this.#markWhenAllListen()
     // Of the past the first records may come last.
     if (isPast && this.#asked.size > 0) return null
-    if (isPast) this.#rounds -= 1
-    const { missed, records } = this.#gathering.next(this.#parts.clock.wallOffsetMs())
+    this.#isOver = isPast
+    const { clock } = this.#parts
+    const { missed, records } = this.#gathering.next(clock.monotonicMs(), clock.wallOffsetMs())
     const notes = this.#notes
     const awaited = [...this.#awaited.values()]
     const isSame = awaited.join() === this.#lastAwaited
@@ -183,6 +183,7 @@ class Watcher {
       this.#asked.set(id, asking.catch(error => { this.#failure ??= error }).finally(() => {
         this.#awaited.delete(id)
         this.#asked.delete(id)
+        this.#gathering.stopWaitingFor(id)
       }))
     }
   }
@@ -235,7 +236,7 @@ class Watcher {
     const isLast = this.#over.signal.aborted
     const askedMs = clock.monotonicMs()
     const answer = own.ask(isLast ? { ...this.#question, isLast } : this.#question)
-    this.#take(this.#question, { nodeId, node, askedMs, answeredMs: clock.monotonicMs(), answer })
+    this.#take(this.#question, { nodeId, node, askedMs, answeredMs: clock.monotonicMs(), answer, isForClock: false })
     return isLast || answer.isOver ? 'never' : this.#next(answer)
   }
 
@@ -268,6 +269,7 @@ class Watcher {
         if (error instanceof NotFoundError && this.#watch.nodes === 'all') return
         this.#say(nodeId, `packets of ${node} are missing: ${error.message}`)
         this.#awaited.delete(nodeId)
+        this.#gathering.stopWaitingFor(nodeId)
         if (this.#watch.past === true) return
         await this.#pause(CALL_AGAIN_MS)
       }
@@ -278,21 +280,21 @@ class Watcher {
   async #session(nodeId: string, node: string, ask: (subject: string, body: unknown) => Promise<unknown>,
   ): Promise<boolean> {
     const { clock } = this.#parts
-    const endMs = clock.monotonicMs() + SESSION_MS
-    for (let round = 0; clock.monotonicMs() < endMs; round++) {
+    const startMs = clock.monotonicMs()
+    for (let round = 0; clock.monotonicMs() < startMs + SESSION_MS; round++) {
       const whole = this.#question
       const { program, ...short } = whole
       // What does not fit into a request is sorted out here.
       const isSent = JSON.stringify(whole).length + REQUEST_FRAME_OCTETS <= REQUEST_OCTETS_MAX
       const question = isSent ? whole : short
       const isLast = this.#over.signal.aborted
-      const isForClock = round < CLOCK_ROUNDS && !isLast
       const askedMs = clock.monotonicMs()
+      const isForClock = round < CLOCK_ROUNDS && askedMs < startMs + POLL_MS && !isLast
       const body = await ask(RECORDS_SUBJECT, { ...question, ...isLast ? { isLast } : {}, ...isForClock ? { isForClock } : {} })
       const answeredMs = clock.monotonicMs()
       const answer = answerIn(body)
       const records = isSent ? answer.records : answer.records.filter(record => isWanted({ program }, record))
-      this.#take(whole, { nodeId, node, askedMs, answeredMs, answer: { ...answer, records } })
+      this.#take(whole, { nodeId, node, askedMs, answeredMs, answer: { ...answer, records }, isForClock })
       if (isLast || answer.isOver) return true
       const pauseMs = isForClock ? 0 : this.#next(answer)
       if (pauseMs > 0) await this.#pause(pauseMs)

@@ -24,6 +24,8 @@ export const FORGOTTEN_MS = 8000
 export type RecordSource = Readonly<{
   /** Answers how to end it. */
   watch(filters: readonly PacketFilter[], take: (records: readonly PacketRecord[], missed: number) => void): () => void
+  /** Delivers the records that the packet workers have written so far. */
+  read(): void
   /** What the flight recorder has, oldest first: the last `most` of what is wanted. */
   recent(isWanted: (record: PacketRecord) => boolean, most: number): Promise<Recent>
   readonly hasRecorder: boolean
@@ -97,6 +99,7 @@ export class OwnRecords {
     const nowMs = this.#parts.monotonicMs()
     const watch = this.#of(asked, nowMs)
     watch.askedMs = nowMs
+    if (asked.isForClock !== true) this.#parts.source.read()
     const { hasRecorder } = this.#parts.source
     const { missed, sinceMs } = watch
     if (asked.isForClock === true) {

@@ -34,6 +34,7 @@ export function makeOwnRecords(recent: PacketRecord[] = []) {
   const takes = new Set<Parameters<RecordSource['watch']>[1]>()
   const source: RecordSource = {
     watch: (_, take) => (takes.add(take), () => void takes.delete(take)),
+    read: () => {},
     recent: async isWanted => ({ records: recent.filter(isWanted), sinceMs: recent[0]?.monotonicMs ?? null }), hasRecorder: recent.length > 0,
   }
   let off = (): void => {}
