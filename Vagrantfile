@@ -5,9 +5,9 @@
 #   vagrant/smoke.sh
 #
 # TAPMESH_BOX=debian/bookworm64   another box; it must be Debian or Ubuntu with systemd
-# TAPMESH_MEMORY=768              megabytes of each machine; TAPMESH_CPUS=1
-# TAPMESH_OFFLINE=1               the machines install nothing but what is in dist/packages
-# TAPMESH_EMULATE=1               libvirt without KVM: slow, and works anywhere; vagrant/vmlab sets it
+# TAPMESH_MEMORY=768              memory of each machine in MB; TAPMESH_CPUS=1
+# TAPMESH_OFFLINE=1               install only the packages in dist/packages
+# TAPMESH_EMULATE=1               libvirt without KVM: slow, but works anywhere; vagrant/vmlab sets it
 
 nodes = File.readlines(File.join(__dir__, "vagrant", "nodes"), chomp: true)
   .reject { |line| line.empty? || line.start_with?("#") }.map(&:split)
@@ -16,7 +16,7 @@ cpus = Integer(ENV.fetch("TAPMESH_CPUS", "1"))
 emulate = ENV["TAPMESH_EMULATE"] == "1"
 offline = ENV.fetch("TAPMESH_OFFLINE", "0")
 
-abort "TAPMESH_MEMORY=#{memory}: a node needs 512 megabytes at least" if memory < 512
+abort "TAPMESH_MEMORY=#{memory}: a node needs at least 512 MB" if memory < 512
 packages = File.join(__dir__, "dist", "packages")
 Dir.mkdir(File.dirname(packages)) unless Dir.exist?(File.dirname(packages))
 Dir.mkdir(packages) unless Dir.exist?(packages)
@@ -41,7 +41,7 @@ Vagrant.configure("2") do |config|
       packaging.synchronize do
         if Dir.glob(File.join(packages, "tapmesh_*.deb")).empty?
           system(File.join(__dir__, "scripts", "package"), "deb") or
-            raise "scripts/package could not make the package; it needs Linux with dpkg"
+            raise "scripts/package could not build the package; it needs Linux with dpkg"
         end
       end
     end

@@ -2,7 +2,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: a service that lacks a task for longer than an update takes
+  - name: a service is missing a task for longer than an update takes
     interval: 1m
     input_series:
       - {series: 'tapmesh_service_wanted_tasks{job="tapmesh",instance="node1",service="web"}', values: '3x20'}
@@ -18,10 +18,10 @@ tests:
         exp_alerts:
           - exp_labels: {job: tapmesh, service: web, severity: warning}
             exp_annotations:
-              summary: The service web lacks 1 of its tasks.
-              description: See "tapmesh service ps --no-trunc web".
+              summary: Service web is missing 1 of its desired tasks.
+              description: Run "tapmesh service ps --no-trunc web".
 
-  - name: drops that grow, and those that every node has
+  - name: increasing drops alert, routine ones do not
     interval: 1m
     input_series:
       - {series: 'tapmesh_dropped_frames_total{job="tapmesh",instance="node1",reason="tap_full"}', values: '0+600x20'}
@@ -33,10 +33,10 @@ tests:
         exp_alerts:
           - exp_labels: {job: tapmesh, instance: node1, reason: tap_full, severity: warning}
             exp_annotations:
-              summary: 'node1 drops 10 frames a second: tap_full.'
-              description: What each reason means, and what to do, stands in docs/OPERATING.md, "What to look at".
+              summary: 'node1 is dropping 10 frames per second: tap_full.'
+              description: See docs/reference/drop-reasons.md for the cause and the remedy.
 
-  - name: a node that all managers miss, and one that only one does
+  - name: a node is down for all managers, another for only one
     interval: 1m
     input_series:
       - {series: 'tapmesh_node_ready{job="tapmesh",instance="node1",node="node3"}', values: '1 0x10'}
@@ -49,5 +49,5 @@ tests:
         exp_alerts:
           - exp_labels: {job: tapmesh, node: node3, severity: critical}
             exp_annotations:
-              summary: All managers see node3 down.
-              description: Its services run elsewhere by now. See "tapmesh node ls"; if it will not come back, "tapmesh node rm node3".
+              summary: All managers report node node3 as down.
+              description: Its replicated tasks are rescheduled on other nodes. Run "tapmesh node ls". If the node is permanently gone, run "tapmesh node rm node3".

@@ -1,4 +1,4 @@
-# Alerts for Prometheus, for a scrape job named "tapmesh": docs/OPERATING.md, "Traffic and alerts".
+# Alerts for Prometheus, for a scrape job named "tapmesh": see docs/how-to/monitor.md.
 groups:
   - name: tapmesh
     rules:
@@ -7,32 +7,32 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The tapmesh daemon of {{ $labels.instance }} does not answer.
-          description: Its tasks run on, but nothing carries their frames. On that host see "systemctl status tapmesh".
+          summary: The tapmesh daemon on {{ $labels.instance }} is not responding.
+          description: Tasks keep running, but have no overlay connectivity while the daemon is down. Run "systemctl status tapmesh" on that host.
 
       - alert: TapmeshNodeDown
         expr: max by (job, node) (tapmesh_node_ready) == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: All managers see {{ $labels.node }} down.
-          description: Its services run elsewhere by now. See "tapmesh node ls"; if it will not come back, "tapmesh node rm {{ $labels.node }}".
+          summary: All managers report node {{ $labels.node }} as down.
+          description: Its replicated tasks are rescheduled on other nodes. Run "tapmesh node ls". If the node is permanently gone, run "tapmesh node rm {{ $labels.node }}".
 
       - alert: TapmeshTunnelClosed
         expr: min by (job, instance, peer, direction) (tapmesh_tunnel_open) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Tasks of {{ $labels.instance }} and {{ $labels.peer }} cannot speak with each other.
-          description: VXLAN datagrams do not get through, direction {{ $labels.direction }}. Open UDP port 4789 between both; "tapmesh doctor" says where.
+          summary: Tasks on {{ $labels.instance }} and {{ $labels.peer }} cannot communicate.
+          description: VXLAN traffic is blocked in direction "{{ $labels.direction }}". Open UDP port 4789 between the nodes. Run "tapmesh doctor" to locate the block.
 
       - alert: TapmeshUnderlayWithoutAddress
         expr: tapmesh_underlay_ready == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: The tunnels of {{ $labels.instance }} have no address.
-          description: See "tapmesh status" on that host.
+          summary: The underlay address of {{ $labels.instance }} is unavailable.
+          description: Run "tapmesh status" on that host for the cause.
 
       - alert: TapmeshServiceLacksTasks
         expr: >-
@@ -41,10 +41,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The service {{ $labels.service }} lacks {{ $value }} of its tasks.
-          description: See "tapmesh service ps --no-trunc {{ $labels.service }}".
+          summary: Service {{ $labels.service }} is missing {{ $value }} of its desired tasks.
+          description: Run "tapmesh service ps --no-trunc {{ $labels.service }}".
 
-      # A healthy node drops now and then for the reasons that are left out here.
+      # The excluded reasons also occur on a healthy node.
       - alert: TapmeshFramesDropped
         expr: >-
           sum by (job, instance, reason)
@@ -52,37 +52,37 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} drops {{ printf "%.0f" $value }} frames a second: {{ $labels.reason }}.'
-          description: What each reason means, and what to do, stands in docs/OPERATING.md, "What to look at".
+          summary: '{{ $labels.instance }} is dropping {{ printf "%.0f" $value }} frames per second: {{ $labels.reason }}.'
+          description: See docs/reference/drop-reasons.md for the cause and the remedy.
 
       - alert: TapmeshFlowTableNearlyFull
         expr: tapmesh_flows / tapmesh_flows_limit > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The flow table of {{ $labels.instance }} is {{ $value | humanizePercentage }} full.
-          description: When it is full, old connections through virtual addresses are given up for new ones. Raise the setting "plane.flows".
+          summary: The flow table on {{ $labels.instance }} is {{ $value | humanizePercentage }} full.
+          description: A full table evicts old load-balanced connections to admit new ones. Raise the "plane.flows" setting.
 
       - alert: TapmeshCertificateEndsSoon
         expr: tapmesh_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.
-          description: It renews itself while a manager is in reach. See "tapmesh node ls", and the log of the daemon.
+          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          description: Automatic renewal requires a reachable manager. Run "tapmesh node ls" and check the daemon log.
 
       - alert: TapmeshNotSaved
         expr: tapmesh_unsaved_files > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: The disk of {{ $labels.instance }} does not take what a restart of tapmesh must find.
-          description: Make room. Until then changes are refused; "tapmesh status" names the files.
+          summary: tapmesh cannot save its state on {{ $labels.instance }}.
+          description: Changes are rejected until the state is saved. Run "tapmesh status" to list the files and errors, and check for a full disk.
 
       - alert: TapmeshHindered
         expr: tapmesh_obstacles > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Settings of {{ $labels.instance }} keep something of tapmesh from working.
-          description: '"tapmesh status" on that host says what, and which command helps.'
+          summary: Host settings on {{ $labels.instance }} prevent a tapmesh feature from working.
+          description: Run "tapmesh status" on that host for the cause and the fix.

@@ -1,8 +1,8 @@
-# Settings of the tapmesh daemon. What is not said here has its default; all settings stand in
-# https://github.com/tapmesh/tapmesh docs/CLI.md and in tapmesh(1).
+# Configuration of the tapmesh daemon. Every setting is optional. For the full list, see
+# /usr/share/doc/tapmesh/docs/reference/settings.md.
 #
-# Say at least which address of this host the other nodes can reach. Without it the daemon takes the
-# device of the default route.
+# Set underlay.address to the address at which other nodes reach this host. Without it, the daemon
+# uses the interface of the default route. After a change, run: systemctl restart tapmesh
 
 #underlay:
 #  address: 192.168.56.11

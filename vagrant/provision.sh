@@ -34,11 +34,11 @@ keep_trying() {
 main() {
   [[ -n $name ]] || { echo 'usage: provision.sh NAME' >&2; exit 2; }
   address=$(table | awk -v name="$name" '$1 == name { print $2 }')
-  [[ -n $address ]] || die "is not in $nodes"
+  [[ -n $address ]] || die "not listed in $nodes"
   first=$(table | awk 'NR == 1 { print $1 }')
   first_address=$(table | awk 'NR == 1 { print $2 }')
   if in_cluster; then
-    say 'is in the cluster already, nothing to do'
+    say 'already in the cluster; nothing to do'
     return
   fi
   check_address
@@ -56,7 +56,7 @@ in_cluster() { command -v tapmesh >/dev/null && tapmesh node ls >/dev/null 2>&1;
 
 check_address() {
   ip -brief address | grep -q " $address/" ||
-    die "no device has the address $address; is the private network taken by another program?"
+    die "no interface has the address $address; check whether another program uses the private network"
 }
 
 name_hosts() {
@@ -70,7 +70,7 @@ install_package() {
   local package missing=() tool
   package=$(ls -t "$packages"/tapmesh_*_"$(dpkg --print-architecture)".deb 2>/dev/null | head -n 1)
   [[ -n $package ]] ||
-    die "no package for $(dpkg --print-architecture) in $packages; make it: scripts/package deb"
+    die "no package for $(dpkg --print-architecture) in $packages; build it with: scripts/package deb"
   for tool in tcpdump curl ping; do
     command -v "$tool" >/dev/null || missing+=("$tool")
   done
@@ -78,7 +78,7 @@ install_package() {
   if [[ ${TAPMESH_OFFLINE:-0} == 1 ]]; then
     (( ${#missing[@]} == 0 )) || die "offline, and the box lacks: ${missing[*]}"
     dpkg -i "$packages"/*_"$(dpkg --print-architecture)".deb >/dev/null ||
-      die "dpkg could not install what is in $packages, see above"
+      die "dpkg could not install the packages in $packages; see above"
   else
     apt-get -qq update
     apt-get -qq -y install --no-install-recommends tcpdump curl iputils-ping libpcap0.8 \
@@ -90,7 +90,7 @@ start_daemon() {
   printf 'node:\n  name: %s\nunderlay:\n  address: %s\n' "$name" "$address" >"$config"
   systemctl enable --quiet tapmesh
   systemctl restart tapmesh || die "the daemon did not start: $(journalctl -u tapmesh -n 5 -o cat)"
-  keep_trying "$daemon_seconds" tapmesh status || die "the daemon does not answer: $said"
+  keep_trying "$daemon_seconds" tapmesh status || die "the daemon is not responding: $said"
 }
 
 # The others get the token from a socket of systemd, from the lab's own network only. Whoever is in

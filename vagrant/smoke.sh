@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Shows that a lab works, one line for each check: on the machines of `vagrant up`, or on the
-# namespace lab (scripts/lab smoke runs it so). It needs three nodes in one cluster, and leaves them
-# as they were.
+# Checks that a lab works and prints one line per check. It runs on the machines of `vagrant up` or on
+# the namespace lab (as scripts/lab smoke does). It needs three nodes in one cluster, and removes
+# everything that it creates.
 #
 #   vagrant/smoke.sh                  the machines of the Vagrantfile
 #   vagrant/smoke.sh --lab NAME       the namespace lab NAME
@@ -17,8 +17,8 @@ main() {
   case ${1-} in
     '') ;;
     --lab) lab=${2:?'--lab needs a name'} ;;
-    -h | --help) sed -n '2,8s/^# \{0,1\}//p' "$0"; exit 0 ;;
-    *) echo "smoke: unknown word \"$1\"; see vagrant/smoke.sh --help" >&2; exit 2 ;;
+    -h | --help) sed -n '2,7s/^# \{0,1\}//p' "$0"; exit 0 ;;
+    *) echo "smoke: unknown argument \"$1\"; see vagrant/smoke.sh --help" >&2; exit 2 ;;
   esac
   mapfile -t nodes < <(grep -v '^#' "$root/vagrant/nodes" | cut -d' ' -f1)
   mapfile -t addresses < <(grep -v '^#' "$root/vagrant/nodes" | cut -d' ' -f2)
@@ -33,10 +33,10 @@ main() {
   check 'ping across hosts' pings_cross
   check 'curl across hosts' curls_cross
   check 'VXLAN on UDP 4789' vxlan_on_wire
-  check 'VIP, one after the other' vip_goes_round
+  check 'VIP round robin' vip_goes_round
   check 'published port on all nodes' port_answers
   check 'node powered off' node_goes
-  check 'node back' node_comes
+  check 'node restarted' node_comes
   printf 'smoke: %d checks, %d passed, %d failed\n' $(( passed + failed )) "$passed" "$failed"
   (( failed == 0 ))
 }
@@ -139,7 +139,7 @@ network_everywhere() {
   local node
   on "${nodes[0]}" tapmesh network create "$network" || return
   for node in "${nodes[@]}"; do eventually has_network "$node" || return; done
-  echo "made on ${nodes[0]}, known on ${#nodes[@]}"
+  echo "created on ${nodes[0]}, visible on ${#nodes[@]} nodes"
 }
 
 start_task() {
@@ -171,25 +171,25 @@ pings_cross() {
   for from in "${nodes[@]}"; do
     for to in "${nodes[@]}"; do
       [[ $from != "$to" ]] || continue
-      eventually answers_ping "$from" "$to" || { echo "$from to $to: no answer"; return 1; }
+      eventually answers_ping "$from" "$to" || { echo "$from to $to: no reply"; return 1; }
       pairs=$(( pairs + 1 ))
     done
   done
-  echo "$pairs pairs of nodes answer"
+  echo "$pairs pairs of nodes reply"
 }
 
 # $1: the node whose task asks; $2: the node whose task answers.
 page_names_client() {
   local page
   page=$(on "$1" tapmesh exec "smoke-$1" -- curl -s --max-time 20 "http://$(<"$work/$2")/") ||
-    { echo "$1 to $2: no page"; return 1; }
+    { echo "$1 to $2: no HTTP response"; return 1; }
   grep -q "RemoteAddr: $(<"$work/$1"):" <<<"$page" || { echo "$page"; return 1; }
 }
 
 curls_cross() {
   local to
   for to in "${nodes[@]:1}"; do eventually page_names_client "${nodes[0]}" "$to" || return; done
-  echo "pages of $(( ${#nodes[@]} - 1 )) nodes, each saw the address of the asking task"
+  echo "tasks on $(( ${#nodes[@]} - 1 )) nodes responded, and each saw the client task's address"
 }
 
 # $1: the file that tcpdump writes.
@@ -233,7 +233,7 @@ start_service() {
 each_task_answers_once() {
   local count=${#nodes[@]} number
   for (( number = 0; number < count; number++ )); do
-    who_answers || { echo "no answer from http://$network/" >&2; return 1; }
+    who_answers || { echo "no response from http://$network/" >&2; return 1; }
   done >"$work/answers"
   [[ $(sort -u "$work/answers" | wc -l) == "$count" ]] || { cat "$work/answers"; return 1; }
 }
@@ -247,7 +247,7 @@ vip_goes_round() {
 
 # $1: a node; $2: an address that the page is asked for there.
 has_page() {
-  on "$1" curl -sf --max-time 20 "http://$2:$port/" || { echo "$1: no page of $2:$port"; return 1; }
+  on "$1" curl -sf --max-time 20 "http://$2:$port/" || { echo "$1: no response from $2:$port"; return 1; }
 }
 
 # The port of the service, on the address of each node from the first one, and on its loopback.
@@ -259,7 +259,7 @@ port_answers() {
     eventually has_page "${nodes[number]}" 127.0.0.1 || return
   done
   remove_service || return
-  echo "port $port of ${#nodes[@]} nodes, by their addresses and by 127.0.0.1"
+  echo "port $port on ${#nodes[@]} nodes, at their addresses and at 127.0.0.1"
 }
 
 sees_down() { on "${nodes[0]}" tapmesh node ls | grep " $last " | grep -q ' Down '; }
@@ -269,7 +269,7 @@ node_goes() {
   power_off "$last" || return
   await "$soon_seconds" sees_down || { on "${nodes[0]}" tapmesh node ls; return 1; }
   eventually answers_ping "${nodes[0]}" "${nodes[1]}" || { echo 'the others cannot reach each other'; return 1; }
-  echo "$last is down after $(( SECONDS - began )) s, the others go on"
+  echo "$last is down after $(( SECONDS - began )) s, and the others stay connected"
 }
 
 node_comes() {
@@ -283,8 +283,8 @@ node_comes() {
   start_task "$last" || return
   address_of "$last" >"$work/$last"
   await "$soon_seconds" answers_ping "${nodes[0]}" "$last" ||
-    { echo "no answer from a task of $last"; return 1; }
-  echo "$last is ready after $(( SECONDS - began )) s, and its task answers"
+    { echo "no reply from a task on $last"; return 1; }
+  echo "$last is ready after $(( SECONDS - began )) s, and its task replies"
 }
 
 main "$@"

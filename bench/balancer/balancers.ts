@@ -33,8 +33,8 @@ type Bridged = Readonly<{ from: Call['from']; backends: readonly End[] }>
 
 export const direct: Balancer = {
   name: 'direct', needs: {}, ways: ['vip'], backends: 1,
-  about: 'no balancing: one backend by its own address, over the kernel\'s VXLAN device with a bridge '
-    + 'and veth pairs, which nftables and haproxy use as well',
+  about: 'one backend without load balancing, over kernel VXLAN with a bridge and veth pairs. nftables and '
+    + 'haproxy use the same network',
   version: async () => '',
   async raise(hosts, way) {
     const { from, backends: [backend] } = await raiseBridged(hosts, way, 1)
@@ -44,8 +44,8 @@ export const direct: Balancer = {
 
 export const nftables: Balancer = {
   name: 'nftables', needs: { nft: 'nftables', sysctl: 'procps' }, ways: WAYS, backends: BACKENDS,
-  about: 'DNAT with `numgen inc`. VIP: hook output in the client\'s own namespace, so that no hop is '
-    + 'added. Ingress: hook prerouting on the asked host, and masquerading towards the overlay',
+  about: 'DNAT with `numgen inc`, in the output hook of the client\'s namespace (VIP) or in the prerouting '
+    + 'hook of host 2 with masquerading (published port)',
   version: () => firstMatch(['nft', '--version'], /nftables v(\S+)/),
   async raise(hosts, way) {
     const { from, backends } = await raiseBridged(hosts, way, BACKENDS)
@@ -69,8 +69,7 @@ export const nftables: Balancer = {
 
 export const haproxy: Balancer = {
   name: 'haproxy', needs: { haproxy: 'haproxy' }, ways: WAYS, backends: BACKENDS,
-  about: '`mode tcp`, round robin, a thread for each processor. VIP: on the client\'s host, with an '
-    + 'address in the overlay. Ingress: on the asked host',
+  about: '`mode tcp`, round robin, one thread per CPU, on host 1 (VIP) or host 2 (published port)',
   version: () => firstMatch(['haproxy', '-v'], /version (\S+)/),
   async raise(hosts, way) {
     const { from, backends } = await raiseBridged(hosts, way, BACKENDS)

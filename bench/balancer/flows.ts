@@ -55,7 +55,7 @@ function measure(asked: Int32Array, find: (n: number) => number, found: boolean)
   const begin = process.cpuUsage()
   for (let i = 0; i < asked.length; i++) if ((find(asked[i]!) !== NO_FLOW) === found) right += 1
   const { user, system } = process.cpuUsage(begin)
-  if (right !== asked.length) throw new Error(`${asked.length - right} flows are not as they were`)
+  if (right !== asked.length) throw new Error(`${asked.length - right} lookups returned the wrong result`)
   return (user + system) * 1000 / asked.length
 }
 
@@ -69,19 +69,19 @@ const flows = makeTable()
 const random = makeRandom(1)
 const asked = Int32Array.from({ length: FLOWS }, () => random() % FLOWS)
 const kinds: [name: string, find: (n: number) => number, found: boolean][] = [
-  ['of a client', n => findForward(flows, KIND, clientOf(n), VIRTUAL, portOf(n) << 16 | 53), true],
-  ['of a backend', n => findReply(flows, KIND, BACKEND, clientOf(n), 53 << 16 | portOf(n)), true],
-  ['that is not there', n => findReply(flows, KIND, BACKEND, clientOf(n), 54 << 16 | portOf(n)),
+  ['client to backend', n => findForward(flows, KIND, clientOf(n), VIRTUAL, portOf(n) << 16 | 53), true],
+  ['backend to client', n => findReply(flows, KIND, BACKEND, clientOf(n), 53 << 16 | portOf(n)), true],
+  ['miss', n => findReply(flows, KIND, BACKEND, clientOf(n), 54 << 16 | portOf(n)),
     false],
   // What any look-up must do, and what the machine takes for that alone.
-  ['a word of a row', n => flows.own.rows[((1 + n) << FLOW_SHIFT) + FLOW_KIND]!, true],
+  ['one memory read', n => flows.own.rows[((1 + n) << FLOW_SHIFT) + FLOW_KIND]!, true],
 ]
 const report = Object.fromEntries(kinds.map(([name, find, found]) =>
   [name, middleAndLeast(Array.from({ length: ROUNDS }, () => measure(asked, find, found)))] as const))
 if (values.json) console.log(JSON.stringify(report))
 else {
-  console.log(`look-up of a flow among ${FLOWS}, in random order: ns of processor time`)
-  console.log('                     median  least')
+  console.log(`CPU time per lookup among ${FLOWS} flows in random order, in ns`)
+  console.log('                     median    min')
   for (const [name, ns] of Object.entries(report)) {
     console.log(name.padEnd(20), ...ns.map(one => one.toFixed(1).padStart(6)))
   }

@@ -1,12 +1,12 @@
 // New connections through balancers: tapmesh beside nftables and HAProxy, which lead them over the
 // kernel's own VXLAN device. Words of the command line -> rounds -> report.
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { tapmeshBalancer } from './tapmesh.ts'
 import { type Balancer, direct, haproxy, nftables, type Way, WAYS } from './balancers.ts'
 import {
-  balanceFileOf, balanceReportOf, type BalanceFailure, type BalanceReport, type BalanceRow,
+  balanceReportOf, type BalanceFailure, type BalanceReport, type BalanceRow,
   type BalanceSample, balanceTextOf, faultsOf,
 } from './report.ts'
 import { compile } from '../common/compile.ts'
@@ -16,11 +16,11 @@ import { BenchError, fileIn, type Hosts, openHosts, waitUntil } from '../common/
 import { takeLock } from '../common/lock.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
 import { leastDisturbed } from '../common/quiet.ts'
+import { writePages } from '../pages/pages.ts'
 import { leaveUnpaced } from '../tunnel/subjects.ts'
 
 const BALANCERS: readonly Balancer[] = [direct, nftables, haproxy, tapmeshBalancer]
 const RESULTS = join(import.meta.dirname, '..', 'results')
-const FILE = join(import.meta.dirname, '..', 'BALANCE.md')
 const AT_ONCE = 16
 const READY_TIMEOUT_MS = 30_000
 const READY_SECONDS = 0.05
@@ -40,17 +40,17 @@ const EFFORTS: Readonly<Record<'full' | 'quick' | 'smoke', Effort>> = {
   smoke: { rounds: 1, manySeconds: 0.5, bulkSeconds: 0.3, warmSeconds: 0.2, repeatsMax: 0 },
 }
 
-const HELP = `bench/balance: new connections through balancers.
+const HELP = `bench/balance: compare tapmesh's load balancing with nftables and HAProxy.
 
 Usage: bench/balance [options]
 
   -q, --quick            one round, about a minute and a half
-      --smoke            under a minute: does each balancer work, and is each row sane?
-  -n, --rounds N         how often each row is measured (default 5)
-  -w, --ways LIST        of ${WAYS.join(', ')}
-  -p, --subjects LIST    of ${BALANCERS.map(({ name }) => name).join(', ')}
-      --json             one JSON object on stdout instead of the table
-      --write            also write bench/BALANCE.md and bench/results/balance-latest.json
+      --smoke            check that each balancer gives plausible values (under a minute)
+  -n, --rounds N         number of rounds (default 5)
+  -w, --ways LIST        paths to measure: any of ${WAYS.join(', ')}
+  -p, --subjects LIST    any of ${BALANCERS.map(({ name }) => name).join(', ')}
+      --json             print JSON instead of tables
+      --write            update bench/BALANCE.md and bench/results/balance-latest.json
   -h, --help
 
 Example: bench/balance --quick -w vip -p nftables,tapmesh
@@ -68,7 +68,7 @@ function readOptions(words: readonly string[]) {
   })
   const mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
   const effort = { ...EFFORTS[mode], rounds: roundsOf(values.rounds, EFFORTS[mode].rounds) }
-  const ways = values.ways?.split(',').map(word => pick('way', word, WAYS, way => way)) ?? WAYS
+  const ways = values.ways?.split(',').map(word => pick('path', word, WAYS, way => way)) ?? WAYS
   const balancers = values.subjects?.split(',')
     .map(word => pick('subject', word, BALANCERS, ({ name }) => name)) ?? BALANCERS
   const { json, write, help = false } = values
@@ -179,14 +179,14 @@ async function prepare(
   await sendBulk(call, warmSeconds)
 }
 
-function store(report: BalanceReport, text: string, write: boolean): void {
+function store(report: BalanceReport, write: boolean): void {
   mkdirSync(RESULTS, { recursive: true })
   const json = `${JSON.stringify(report, null, 1)}\n`
   const name = `${report.when.replaceAll(/[:.]/g, '-')}-balance-${report.mode}.json`
   writeFileSync(join(RESULTS, name), json)
   if (!write) return
   writeFileSync(join(RESULTS, 'balance-latest.json'), json)
-  writeFileSync(FILE, balanceFileOf(text, existsSync(FILE) ? readFileSync(FILE, 'utf8') : ''))
+  writePages()
 }
 
 async function main(): Promise<number> {
@@ -211,11 +211,11 @@ async function main(): Promise<number> {
     machine: await machineNow(loadBefore),
   }, ways, rounds.samples)
   const text = balanceTextOf(report, balancers)
-  store(report, text, write)
+  store(report, write)
   process.stdout.write(json ? `${JSON.stringify(report, null, 1)}\n` : text)
   const faults = faultsOf(report, balancers)
   for (const fault of faults) process.stderr.write(`bench/balance: ${fault}\n`)
-  if (mode === 'smoke' && faults.length === 0) process.stderr.write('smoke: every row is sane\n')
+  if (mode === 'smoke' && faults.length === 0) process.stderr.write('smoke: all values are plausible\n')
   return faults.length === 0 ? 0 : 1
 }
 

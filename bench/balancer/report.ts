@@ -1,8 +1,9 @@
-// The report of bench/balance: rows, medians, one table, and what is kept of the last one.
+// The report of bench/balance: medians, plausibility checks and Markdown tables.
 import { type Balancer, BACKENDS, type Way } from './balancers.ts'
 import type { Machine } from '../common/machine.ts'
+import { conditionLines, ratioCell, tableOf } from '../common/markdown.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
-import { type Figure, figureOf, measuredOn, ratioOf, tableOf } from '../tunnel/report.ts'
+import { type Figure, figureOf, ratioOf } from '../tunnel/report.ts'
 
 export type BalanceRow = 'connections' | 'p99' | 'failed' | 'share' | 'bulk'
 
@@ -13,26 +14,26 @@ type Row = Readonly<{
   digits: number
   /** What --smoke accepts of who has two backends */
   sane: readonly [least: number, most: number]
-  compared: boolean
+  /** null: no ratio is shown */
+  better: 'higher' | 'lower' | null
 }>
 
 const EVEN_PERCENT = 100 / BACKENDS
 
 const ROWS: readonly Row[] = [
-  { key: 'connections', title: 'new connections', unit: '/s', digits: 0, sane: [200, 1e6],
-    compared: true },
-  { key: 'p99', title: '... p99 of the time of one', unit: 'us', digits: 0, sane: [10, 1e6],
-    compared: true },
-  { key: 'failed', title: '... failed', unit: '', digits: 0, sane: [0, 0], compared: false },
-  { key: 'share', title: '... of the busier backend', unit: '%', digits: 1,
-    sane: [EVEN_PERCENT, EVEN_PERCENT + 5], compared: false },
-  { key: 'bulk', title: 'one stream', unit: 'Gbit/s', digits: 2, sane: [0.1, 400],
-    compared: true },
+  { key: 'connections', title: 'New connections', unit: '/s', digits: 0, sane: [200, 1e6], better: 'higher' },
+  { key: 'p99', title: 'Connection duration, p99', unit: 'us', digits: 0, sane: [10, 1e6], better: 'lower' },
+  { key: 'failed', title: 'Failed connections', unit: '', digits: 0, sane: [0, 0], better: null },
+  { key: 'share', title: 'Share of the busier backend', unit: '%', digits: 1,
+    sane: [EVEN_PERCENT, EVEN_PERCENT + 5], better: null },
+  { key: 'bulk', title: 'TCP, 1 stream', unit: 'Gbit/s', digits: 2, sane: [0.1, 400], better: 'higher' },
 ]
 const REFERENCES = ['nftables', 'haproxy']
-const WAY_TITLES: Readonly<Record<Way, string>> = { vip: 'VIP', ingress: 'Ingress' }
-/** What stands from here on in the last report was written by a person, and stays. */
-const KEPT_HEADING = '## What the figures say'
+const WAY_TITLES: Readonly<Record<Way, string>> = { vip: 'Virtual IP', ingress: 'Published port' }
+const WAY_PATHS: Readonly<Record<Way, string>> = {
+  vip: 'An endpoint on host 1 connects to a VIP with two backends on host 2.',
+  ingress: 'Host 1 connects over the underlay to port 8080 of host 2. The two backends are on host 1.',
+}
 
 export type BalanceSample = Readonly<{
   way: Way
@@ -94,7 +95,7 @@ export function faultsOf(report: BalanceReport, balancers: readonly Balancer[]):
         const { min = NaN, max = NaN } = bySubject[name]?.[key] ?? {}
         if (min >= least && max <= most) continue
         if (report.failures.some(one => one.way === way && one.subject === name)) continue
-        faults.push(`${way} ${name} ${key}: ${min} to ${max} ${unit}, not ${least} to ${most}`)
+        faults.push(`${way} ${name} ${key}: ${min} to ${max} ${unit}, expected ${least} to ${most}`)
       }
     }
   }
@@ -102,44 +103,40 @@ export function faultsOf(report: BalanceReport, balancers: readonly Balancer[]):
 }
 
 export function balanceTextOf(report: BalanceReport, balancers: readonly Balancer[]): string {
-  const lines = Object.keys(report.figures).flatMap(way =>
-    ROWS.map(row => lineOf(report, way as Way, row)))
   return [
-    `${report.when}, ${report.mode} run of ${Math.round(report.seconds)} s, `
-    + `${report.rounds} ${report.rounds === 1 ? 'round' : 'rounds'}.`,
-    ...measuredOn(report), '',
-    `Medians; in brackets the ratio to ${REFERENCES.join(' and to ')}.`, '',
-    ...tableOf([['Row', 'Unit', ...report.subjects], ...lines]), '',
-    '- A new connection is: connect, 64 octets there, 64 back, and the end, which the server '
-    + `begins. One client has ${report.atOnce} of them under way.`,
-    '- Failed are those that are refused, reset or not over within 3 s, of all rounds together.',
-    '- One stream is TCP flat out, as the server has counted it.',
-    '- Client, balancers and backends share the processors of the machine.',
+    `Measured on ${report.when.slice(0, 10)} in ${report.mode} mode. Values are medians of ${report.rounds} `
+    + `${report.rounds === 1 ? 'round' : 'rounds'}.`, '',
+    ...conditionLines(report), '',
+    ...Object.keys(report.figures).flatMap(way => sectionOf(report, way as Way)),
+    '## Subjects and metrics', '',
     ...balancers.map(({ name, about }) => `- ${name}: ${about}.`),
+    `- One client keeps ${report.atOnce} connections in progress. Each sends and receives 64 bytes, and the server `
+    + 'closes it.',
+    '- Failed connections were refused, reset or unfinished after 3 s. They are summed over all rounds.',
+    '- TCP throughput is measured at the server.',
+    '- The client, balancers and backends share the CPUs.',
     ...report.failures.map(({ way, subject, round, message }) =>
       `- FAILED: ${way} ${subject}, round ${round + 1}: ${message}`), '',
   ].join('\n')
 }
 
-/** The file as it is to be: the new table, and what a person has written below the last one. */
-export function balanceFileOf(text: string, last: string): string {
-  const at = last.indexOf(KEPT_HEADING)
-  return '# New connections\n\nWritten by `bench/balance --write`; every single value is in '
-    + '[results/balance-latest.json](results/balance-latest.json).\n[README.md](README.md) says what '
-    + `is measured. What stands below "What the figures say" is kept.\n\n${text}\n${at < 0 ? `${KEPT_HEADING}\n` : last.slice(at)}`
+function sectionOf(report: BalanceReport, way: Way): string[] {
+  const figure = (subject: string, key: BalanceRow) => report.figures[way]?.[subject]?.[key]
+  const subjects = report.subjects.filter(subject => ROWS.some(({ key }) => figure(subject, key) !== undefined))
+  const references = subjects.includes('tapmesh') ? REFERENCES.filter(other => subjects.includes(other)) : []
+  const lines = ROWS.map(row => [
+    row.title, row.unit,
+    ...subjects.map(subject => cellOf(row, figure(subject, row.key))),
+    ...references.map(other => row.better === null ? ''
+      : ratioCell(ratioOf(figure('tapmesh', row.key)?.median, figure(other, row.key)?.median), row.better)),
+  ])
+  const head = ['Metric', 'Unit', ...subjects, ...references.map(other => `tapmesh ÷ ${other}`)]
+  return [`## ${WAY_TITLES[way]}`, '', WAY_PATHS[way], '', ...tableOf([head, ...lines]), '']
 }
 
-function lineOf(report: BalanceReport, way: Way, row: Row): string[] {
-  const figure = (subject: string) => report.figures[way]?.[subject]?.[row.key]
-  const cells = report.subjects.map(subject => {
-    const found = figure(subject)
-    if (found === undefined) return ''
-    // One that failed in one of the rounds must be seen.
-    if (row.key === 'failed') return String(found.values.reduce((sum, one) => sum + one, 0))
-    const shown = found.median.toFixed(row.digits)
-    if (!row.compared) return shown
-    const ratios = REFERENCES.map(other => ratioOf(found.median, figure(other)?.median))
-    return `${shown} (${ratios.map(ratio => ratio?.toFixed(2) ?? '-').join(' ')})`
-  })
-  return [`${WAY_TITLES[way]}: ${row.title}`, row.unit, ...cells]
+function cellOf(row: Row, figure: Figure | undefined): string {
+  if (figure === undefined) return ''
+  // A median would hide a failure in one round.
+  if (row.key === 'failed') return String(figure.values.reduce((sum, one) => sum + one, 0))
+  return figure.median.toFixed(row.digits)
 }

@@ -11,8 +11,7 @@ const VIP_TIMEOUT_MS = 15_000
 
 export const tapmeshBalancer: Balancer = {
   name: 'tapmesh', needs: {}, ways: WAYS, backends: BACKENDS, version,
-  about: 'a cluster of two nodes, a service of two tasks, scheduler `rr`, one packet worker. VIP: '
-    + 'the address of the service. Ingress: its published port, on the node without a task',
+  about: 'two nodes with one packet worker each, and a service with two tasks and the `rr` scheduler',
   async raise(hosts, way) {
     const [one, two] = hosts
     await makeCluster(hosts)
@@ -49,6 +48,6 @@ async function virtualAddress(manager: Host): Promise<Call['address']> {
     const [vip] = JSON.parse(said) as { Addr: string }[]
     address = vip?.Addr.split('/')[0] ?? ''
     return address !== ''
-  }, VIP_TIMEOUT_MS, 'the virtual address of the service')
+  }, VIP_TIMEOUT_MS, 'the service VIP')
   return address
 }

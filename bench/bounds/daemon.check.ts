@@ -7,7 +7,7 @@ const SECONDS = 30
 
 const lab = useLab({ nodes: 3, timers: false, needs: { tools: ['ping', 'iperf3'] } })
 
-lab.test(`${SECONDS} s of iperf3 both ways, ping, and tasks that come and go`, async t => {
+lab.test(`${SECONDS} s of iperf3 in both directions, ping, and tasks that come and go`, async t => {
   await startPair(lab)
   const { bytes, pings } = await mixedLoad(lab, SECONDS)
   for (const [direction, count] of Object.entries(bytes)) {

@@ -31,8 +31,8 @@ lab.test('TCP in both directions and between two pairs at once, and UDP', async 
   await check('forward', 'node2', 'node1')
   await check('reverse', 'node3', 'node1', '--reverse')
   await Promise.all([
-    check('four streams beside another pair', 'node3', 'node1', '--parallel', '4'),
-    check('one stream beside another pair', 'node1', 'node2'),
+    check('four streams concurrent with another pair', 'node3', 'node1', '--parallel', '4'),
+    check('one stream concurrent with another pair', 'node1', 'node2'),
   ])
   await checkUdpLoss(t, lab, 'three nodes',
     { from: 'node2/a', to: addressOf('node1'), bitrate: '10M', length: 1422, bytes: '2000000' }, 1)

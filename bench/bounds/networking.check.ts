@@ -24,7 +24,7 @@ const lab = useLab({ nodes: 3, peers: 'cluster', timers: false,
   needs: { tools: ['dig', 'python3', 'iperf3', 'curl', 'ip', 'ss'], rawSocket: true } })
 const names = new DnsLab(lab)
 
-lab.test('a change is answered by on every node within milliseconds', async t => {
+lab.test('a DNS change reaches every node within milliseconds', async t => {
   await names.startNameServer('inet', INET)
   await names.setUp()
   const spreads: number[] = []
@@ -35,7 +35,7 @@ lab.test('a change is answered by on every node within milliseconds', async t =>
   checkBound(t, 'new name, from the first node to the last, median', median(spreads), { max: 50, unit: 'ms' })
 })
 
-lab.test('a service without tasks is denied at once', async t => {
+lab.test('a service without tasks returns NXDOMAIN immediately', async t => {
   await deploy(lab, { name: 'empty', networks: [{ network: 'demo' }], replicas: 0, command: SLEEP })
   await untilBalanced(lab, 'empty', 'demo', 0)
   const times: number[] = []
@@ -80,15 +80,16 @@ lab.test('during an update the request rate holds, and every node confirms each 
   t.strictSame(faults, [])
   checkBound(t, 'request rate', perSecond, { min: PER_SECOND * 0.95, unit: 'per second' })
   const logs = await Promise.all(lab.nodes.map(node => lab.log(node)))
-  checkBound(t, 'tasks stopped before all nodes had confirmed', logs.join().split('not all nodes have said').length - 1,
+  checkBound(t, 'tasks stopped before all nodes had confirmed',
+    logs.join().split('before all nodes acknowledged the drain').length - 1,
     { max: 0, unit: 'tasks' })
 })
 
-lab.test('an address that a host gets answers on published ports at once', async t => {
+lab.test('a new host address serves published ports immediately', async t => {
   await lab.out('node2', 'ip', 'address', 'add', '192.168.56.100/24', 'dev', 'eth1')
-  const added = await durationMs(() => until('it answers', async () =>
+  const added = await durationMs(() => until('it responds', async () =>
     (await lab.run('client', 'curl', '-s', '--max-time', '2', 'http://192.168.56.100:8080/')).code === 0))
-  checkBound(t, 'until a new address answers', added, { max: 5000, unit: 'ms' })
+  checkBound(t, 'until a new address responds', added, { max: 5000, unit: 'ms' })
   await lab.out('node2', 'ip', 'address', 'del', '192.168.56.100/24', 'dev', 'eth1')
   const removed = await durationMs(() => until('its route is gone', async () =>
     !(await lab.out('node2', 'ip', 'route', 'show', 'table', '4096')).includes('192.168.56.100 ')))

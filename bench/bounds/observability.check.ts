@@ -36,7 +36,7 @@ lab.test('iperf3 gets the rate, and no more', async t => {
   await server.stop()
 })
 
-lab.test('the page shows a new service within two seconds, and Ctrl-C ends its server at once', async t => {
+lab.test('the web UI shows a new service within two seconds, and Ctrl-C ends its server at once', async t => {
   const ui = lab.start('node1', 'tapmesh', 'ui')
   const url = await until('its address', () => /^http:\S+/m.exec(ui.stdout)?.[0])
   const browser = await openBrowser(lab, 'node1')
@@ -47,7 +47,7 @@ lab.test('the page shows a new service within two seconds, and Ctrl-C ends its s
   await lab.client('node1').createService({ name: 'web', networks: [{ network: 'mynet' }], replicas: 2,
     ports: [{ published: 8080, target: 80 }], command: WHOAMI })
   const shown = await durationMs(() => page.locator('.services', { hasText: 'web' }).waitFor())
-  checkBound(t, 'until the page shows a new service', shown, { max: 2000, unit: 'ms' })
+  checkBound(t, 'until the web UI shows a new service', shown, { max: 2000, unit: 'ms' })
   const pid = /pid=(\d+)/.exec(await lab.out('node1', 'ss', '-Hltnp', 'sport = :4780'))![1]!
   await lab.out('node1', 'kill', '-INT', pid)
   checkBound(t, 'from SIGINT to the exit', await durationMs(() => within('its end', ui.ended)),

@@ -29,7 +29,8 @@ function slowestMs(count: number, run: (index: number) => unknown): number {
 
 tap.test('forwarding tables', async t => {
   const rows = largestRows()
-  checkBound(t, 'building the largest table image', await durationMs(() => buildImage(rows)), { unit: 'ms', max: 1000 })
+  checkBound(t, 'building the largest forwarding tables', await durationMs(() => buildImage(rows)),
+    { unit: 'ms', max: 1000 })
 })
 
 tap.test('epoll', async t => {

@@ -35,7 +35,7 @@ export function pick<T>(
 export function roundsOf(word: string | undefined, usual: number): number {
   const rounds = Number(word ?? usual)
   if (Number.isInteger(rounds) && rounds >= 1 && rounds <= ROUNDS_MAX) return rounds
-  throw new UsageError(`--rounds ${word}: not a number from 1 to ${ROUNDS_MAX}`)
+  throw new UsageError(`--rounds ${word}: must be an integer from 1 to ${ROUNDS_MAX}`)
 }
 
 const ROUNDS_MAX = 100

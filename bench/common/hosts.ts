@@ -70,7 +70,7 @@ export async function waitUntil(
 ): Promise<void> {
   const endMs = performance.now() + timeoutMs
   while (!await holds()) {
-    if (performance.now() > endMs) throw new BenchError(`${what}: not within ${timeoutMs / 1000} s`)
+    if (performance.now() > endMs) throw new BenchError(`${what}: timed out after ${timeoutMs / 1000} s`)
     await new Promise(resolve => setTimeout(resolve, POLL_MS))
   }
 }
@@ -126,7 +126,7 @@ async function joinHosts(pair: readonly [Host, Host], setting: Setting): Promise
   const joined = await exec(['nsenter', '-t', String(one.pid), '-n', 'ip', 'link', 'add',
     UNDERLAY_DEVICE, 'mtu', mtu, 'type', 'veth', 'peer', 'name', UNDERLAY_DEVICE, 'mtu', mtu,
     'netns', String(two.pid)])
-  if (joined.code !== 0) throw new BenchError(`cannot join the two hosts: ${joined.stderr.trim()}`)
+  if (joined.code !== 0) throw new BenchError(`cannot connect the two hosts: ${joined.stderr.trim()}`)
   for (const host of pair) {
     await host.run(['ip', 'addr', 'add', `${host.address}/24`, 'dev', UNDERLAY_DEVICE])
     await host.run(['ip', 'link', 'set', UNDERLAY_DEVICE, 'up'])
@@ -158,7 +158,7 @@ function watch(child: ChildProcess, host: 1 | 2): Watched {
     output: () => output,
     until: async (ready, what) => {
       await waitUntil(() => over || ready.test(output), START_TIMEOUT_MS, what)
-      if (!ready.test(output)) throw new BenchError(`${what}: ended: ${lastWords(output)}`)
+      if (!ready.test(output)) throw new BenchError(`${what}: exited: ${lastWords(output)}`)
     },
   }
 }
@@ -166,7 +166,7 @@ function watch(child: ChildProcess, host: 1 | 2): Watched {
 /** The only child of an unshare or nsenter that forked. */
 function childOf(pid: number | undefined): number {
   for (const [child, { parent }] of takeSnapshot().processes) if (parent === pid) return child
-  throw new BenchError(`process ${pid} has no child any more`)
+  throw new BenchError(`process ${pid} no longer has a child process`)
 }
 
 async function closeHolder(holder: ChildProcess): Promise<void> {

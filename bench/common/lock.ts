@@ -19,7 +19,7 @@ export async function takeLock(): Promise<() => Promise<void>> {
     holder.stdout.once('data', () => resolve(true))
     void closed.then(() => resolve(false))
   })
-  if (!await held) throw new BenchError(`${LOCK_FILE} is held by another run for ${LOCK_WAIT_S} s`)
+  if (!await held) throw new BenchError(`${LOCK_FILE} is still held by another run after ${LOCK_WAIT_S} s`)
   return () => {
     holder.stdin.end()
     return closed

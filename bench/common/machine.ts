@@ -29,7 +29,7 @@ const NEEDS: Readonly<Record<string, string>> = {
 /** @throws AbsentError that names everything that is missing at once */
 export function checkMachine(subjects: readonly { needs: typeof NEEDS }[]): void {
   if (process.getuid?.() !== 0) {
-    throw new AbsentError('the bench makes network namespaces: run it as root')
+    throw new AbsentError('the benchmark creates network namespaces; run it as root')
   }
   // Root may come without the directories of administration, through su for one.
   process.env['PATH'] = `${process.env['PATH'] ?? ''}:/usr/local/sbin:/usr/sbin:/sbin:/usr/bin:/bin`

@@ -49,7 +49,7 @@ async function atRest(what: string): Promise<void> {
   await pause(REST_SECONDS * 1000)
   const ms = (await processorMs('node1') - beforeMs) / REST_SECONDS
   const megabytes = Number(await sh('node1', `ps -o rss= -p ${PID}`)) * 1024 / 1e6
-  say(what, `${ms.toFixed(1)} ms a second, ${megabytes.toFixed(0)} MB`)
+  say(what, `${ms.toFixed(1)} ms/s, ${megabytes.toFixed(0)} MB`)
 }
 
 async function runningTasks(): Promise<number> {
@@ -63,12 +63,12 @@ const untilRunning = (count: number): Promise<void> =>
 
 async function resting(): Promise<boolean> {
   await lab('daemon', 'node2', 'restart')
-  say('processor time until a daemon answers', `${(await processorMs('node2')).toFixed(0)} ms`)
-  await atRest('at rest among 3 nodes')
+  say('CPU time until the API responds', `${(await processorMs('node2')).toFixed(0)} ms`)
+  await atRest('idle with 3 nodes')
   await sh('node1', `for n in $(seq ${SERVICES}); do ${CURL} -o /dev/null http://tapmesh/v1/services --json \
     '{"name": "s'$n'", "networks": [{"network": "large"}], "command": ["sleep", "9999"]}'; done`)
   await untilRunning(SERVICES)
-  await atRest(`at rest with ${SERVICES} services of one task`)
+  await atRest(`idle with ${SERVICES} services of one task`)
   return true
 }
 
@@ -87,8 +87,8 @@ async function restarting(): Promise<boolean> {
   const after = await sleepers()
   const ended = before.filter(pid => !after.includes(pid)).length
   const isCalledDead = (await lab('logs', 'node1') + await lab('logs', 'node3')).includes('"change":"failed"')
-  say(`restart under ${RESTARTED_TASKS} tasks`, `${tookMs} ms (${labMs} with the lab's script and a status), `
-    + `${ended} ended, ${isCalledDead ? '' : 'not '}called dead`)
+  say(`restart with ${RESTARTED_TASKS} tasks`, `${tookMs} ms (${labMs} including scripts/lab and tapmesh status), `
+    + `${ended} tasks exited, ${isCalledDead ? '' : 'not '}declared dead`)
   return tookMs < RESTART_MAX_MS && ended === 0 && !isCalledDead
 }
 
@@ -104,8 +104,8 @@ async function starting(): Promise<boolean> {
     }
     return await runningTasks() === STARTED_TASKS
   }, STEP_MAX_MS, `${STARTED_TASKS} tasks`))
-  say(`${STARTED_TASKS} tasks start`, `${(tookMs / 1000).toFixed(0)} s`)
-  for (const [command, ms] of slowestMs) say(`  meanwhile the slowest of ${round}: ${command}`, `${ms} ms`)
+  say(`starting ${STARTED_TASKS} tasks`, `${(tookMs / 1000).toFixed(0)} s`)
+  for (const [command, ms] of slowestMs) say(`  slowest of ${round} concurrent runs: ${command}`, `${ms} ms`)
   return Math.max(...slowestMs.values()) < ANSWER_MAX_MS
 }
 

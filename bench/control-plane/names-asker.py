@@ -25,5 +25,5 @@ while (now := time.monotonic()) < began + seconds + 1:
             break
         took.append(time.monotonic() - sent.pop(struct.unpack('>H', octets[:2])[0]))
 took.sort()
-print(f'         {asked} asked, {len(took)} answered, p50 {took[len(took) // 2] * 1e6:.0f} us, '
+print(f'         {asked} queries, {len(took)} responses, p50 {took[len(took) // 2] * 1e6:.0f} us, '
       f'p99 {took[len(took) * 99 // 100] * 1e6:.0f} us')

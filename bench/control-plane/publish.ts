@@ -113,7 +113,7 @@ class Bench {
       if (counters[wanted]! > count) {
         return { compileMs, buildMs, adoptedMs, packetMs: nowMs }
       }
-      if (nowMs > ROUND_TIMEOUT_MS) throw new Error('no datagram was judged by the new tables')
+      if (nowMs > ROUND_TIMEOUT_MS) throw new Error('timed out waiting for a datagram to use the new forwarding tables')
       // The first tables of all judge nothing, and a datagram may be lost.
       const isLate = nowMs > lateMs
       if (counters[other]! === sent && !isLate) continue
@@ -168,10 +168,10 @@ function readWords(): { rounds: number; rows: number[]; json: boolean } {
   const rounds = Number(values.rounds ?? 500)
   const rows = (values.rows ?? '100,1000,10000').split(',').map(Number)
   if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX) {
-    throw new UsageError(`--rounds ${values.rounds}: not a number from 1 to ${ROUNDS_MAX}`)
+    throw new UsageError(`--rounds ${values.rounds}: must be an integer from 1 to ${ROUNDS_MAX}`)
   }
   if (!rows.every(count => Number.isInteger(count) && count >= NODES && count <= 60_000)) {
-    throw new UsageError(`--rows ${values.rows}: numbers from ${NODES} to 60000, with commas`)
+    throw new UsageError(`--rows ${values.rows}: must be comma-separated integers from ${NODES} to 60000`)
   }
   return { rounds, rows, json: values.json ?? false }
 }

@@ -77,7 +77,7 @@ export class GossipGroup {
       // One after the other, as machines join. A burst would measure the burst.
       this.#members.push(await this.#startOne(index))
     }
-    await this.#know('all know all')
+    await this.#know('full membership')
   }
 
   async stop(): Promise<void> {
@@ -137,7 +137,7 @@ export class GossipGroup {
     this.#members[index] = again
     const alive = await Promise.all(others.map((member, i) => member.event('member',
       event => event['name'] === name && event['state'] === 'alive', from[i], REACH_MS)))
-    await this.#know('all know all again')
+    await this.#know('full membership after the restart')
     const dead = this.#dead.find(one => one.name === name && one.toUs === Infinity)
     if (dead !== undefined) dead.toUs = nowUs()
     const { atUs } = await again.ready()

@@ -7,23 +7,23 @@ import { GossipGroup, type Idle } from './group.ts'
 import { type Kind, KINDS, type Starter, starterOf } from './kinds.ts'
 import { takeLock } from '../common/lock.ts'
 
-const HELP = `bench/gossip: measure the mesh beside HashiCorp's memberlist, as real processes.
+const HELP = `bench/gossip: compare tapmesh's gossip with HashiCorp's memberlist, using real processes.
 
 Usage: bench/gossip [options]
 
-  -m, --members LIST     how many members (default 3,10,25,50)
-  -k, --kinds LIST       of ${KINDS.join(', ')} (default all)
-  -c, --changes N        how many changes are told, one after the other (default 60)
-      --kills N          how many members are killed and started again (default 3)
-  -i, --idle-seconds N   for how long nothing happens (default 20)
-      --clear            in the clear; else everything is sealed with AES-128
+  -m, --members LIST     cluster sizes (default 3,10,25,50)
+  -k, --kinds LIST       any of ${KINDS.join(', ')} (default all)
+  -c, --changes N        number of consecutive changes (default 60)
+      --kills N          number of members to kill and restart (default 3)
+  -i, --idle-seconds N   duration of the idle measurement (default 20)
+      --clear            disable encryption (default: AES-128)
   -q, --quick            3 and 10 members, few changes, one kill
-      --json             one JSON object on stdout instead of the table
+      --json             print JSON instead of a table
   -h, --help
 
-Kinds: memberlist is Debian's Go package; mesh is our membership alone; cluster is all that a node
-does in a cluster: membership, keep-alives to every other node, tables, and a store on disk.
-A change is a user message that memberlist's program passes on, or a row of a table.
+Kinds: "memberlist" is Debian's Go package, "mesh" is tapmesh's membership protocol alone, and
+"cluster" adds keepalives, replicated tables and the store on disk.
+A change is one memberlist user message or one table row. It counts as undelivered after 15 s.
 
 Example: bench/gossip --quick --json | jq .results
 `
@@ -91,13 +91,13 @@ function readPlan(words: readonly string[]): Plan | null {
 function count(name: string, text: string, min: number, max: number): number {
   const value = Number(text)
   if (Number.isInteger(value) && value >= min && value <= max) return value
-  throw new UsageError(`--${name}: "${text}" is no number from ${min} to ${max}`)
+  throw new UsageError(`--${name}: "${text}" is not an integer from ${min} to ${max}`)
 }
 
 function kindOf(name: string): Kind {
   const found = KINDS.find(kind => kind === name)
   if (found === undefined) {
-    throw new UsageError(`--kinds: there is no "${name}"; there are ${KINDS.join(', ')}`)
+    throw new UsageError(`--kinds: unknown kind "${name}"; use ${KINDS.join(', ')}`)
   }
   return found
 }
@@ -146,9 +146,9 @@ function quantile(values: readonly number[], part: number): number {
 }
 
 const HEADINGS = [
-  'members', 'kind', 'change at half, p50 ms', 'change at all, p50/p99/max ms',
-  'kill, first/all p50 (max) s', 'restart at all, p50 ms', 'idle CPU ms/s', 'B/s', 'packets/s',
-  'RSS MiB', 'never told', 'false deaths',
+  'members', 'kind', 'change reaches half, p50 ms', 'change reaches all, p50/p99/max ms',
+  'kill, first/all p50 (max) s', 'restart seen by all, p50 ms', 'idle CPU ms/s', 'B/s', 'packets/s',
+  'RSS MiB', 'undelivered', 'false deaths',
 ]
 
 function rowOf(result: Result): string[] {

@@ -2,6 +2,7 @@
 // chart of plain bars is all that is needed. The bars are medians, the thin lines least and most.
 import type { Report } from './report.ts'
 import { type Row, ROWS, type RowKey } from './rows.ts'
+import { labelOf } from './text.ts'
 
 const PANELS: readonly (readonly [setting: 'A' | 'B', row: RowKey])[] = [
   ['A', 'tcp1'], ['B', 'tcp1'], ['A', 'tcp4'], ['A', 'udp64'], ['A', 'udp1400'], ['A', 'rr'],
@@ -13,7 +14,7 @@ const WIDTH = 860
 const COLUMNS = 2
 const GAP = 28
 const LABEL_WIDTH = 86
-const VALUE_WIDTH = 62
+const VALUE_WIDTH = 100
 const BAR_HEIGHT = 15
 const BAR_STEP = 20
 const TITLE_HEIGHT = 30
@@ -31,7 +32,7 @@ const STYLE = `
     .range { stroke: #e6edf3 }
   }`
 
-type Bar = Readonly<{ subject: string; median: number; min: number; max: number }>
+type Bar = Readonly<{ subject: string; median: number; min: number; max: number; lossPercent?: number }>
 
 /** The whole picture as the text of an SVG file. */
 export function chartOf(report: Report): string {
@@ -52,21 +53,23 @@ export function chartOf(report: Report): string {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" `
     + `height="${height}" role="img" aria-label="Benchmark results"><style>${STYLE}</style>`,
-    `<text x="${GAP}" y="26" class="title">tapmesh beside the kernel's VXLAN and other userspace `
+    `<text x="${GAP}" y="26" class="title">tapmesh compared with kernel VXLAN and other userspace `
     + 'tunnels</text>',
     `<text x="${GAP}" y="46" class="faint">${escaped(headOf(report))}</text>`, ...drawn, '</svg>', '',
   ].join('\n')
 }
 
 function headOf({ when, machine }: Report): string {
-  return `${when.slice(0, 10)}, Linux ${machine.kernel}, ${machine.cores} cores, two hosts on one `
-    + 'machine, MTU 1500. A: offloads of the underlay on, B: off. \u2191 more is better.'
+  return `${when.slice(0, 10)}, Linux ${machine.kernel}, ${machine.cores} cores. A: offloads on, B: off. `
+    + 'Bars: median; lines: range. Arrows point toward better.'
 }
 
 function barsOf(report: Report, setting: 'A' | 'B', key: RowKey): Bar[] {
-  return Object.entries(report.figures[setting] ?? {}).flatMap(([subject, figures]) => {
-    const figure = figures[key]
-    return subject === LEFT_OUT || figure === undefined ? [] : [{ subject, ...figure }]
+  return report.subjects.flatMap(subject => {
+    const figures = report.figures[setting]?.[subject]
+    const figure = figures?.[key]
+    const lossPercent = key === 'udp64' ? figures?.udp64_loss?.median : undefined
+    return subject === LEFT_OUT || figure === undefined ? [] : [{ subject, lossPercent, ...figure }]
   })
 }
 
@@ -81,13 +84,14 @@ function panelOf(setting: string, row: Row, bars: readonly Bar[], width: number)
     const y = TITLE_HEIGHT + n * BAR_STEP
     const middle = y + BAR_HEIGHT / 2
     const kind = bar.subject === 'tapmesh' ? 'ours' : bar.subject === 'kvxlan' ? 'kernel' : 'bar'
+    const loss = bar.lossPercent === undefined ? '' : ` (${bar.lossPercent.toFixed(0)}% loss)`
     const end = LABEL_WIDTH + scale(bar.max)
-    return `<text y="${y + 12}">${escaped(bar.subject)}</text>`
+    return `<text y="${y + 12}">${escaped(labelOf(bar.subject))}</text>`
       + `<rect class="${kind}" x="${LABEL_WIDTH}" y="${y}" width="${scale(bar.median)}" `
       + `height="${BAR_HEIGHT}" rx="2"/>`
       + `<line class="range" x1="${LABEL_WIDTH + scale(bar.min)}" x2="${end}" y1="${middle}" `
       + `y2="${middle}"/><text x="${end + 6}" y="${y + 12}" class="faint">`
-      + `${bar.median.toFixed(row.digits)}</text>`
+      + `${bar.median.toFixed(row.digits)}${loss}</text>`
   }).join('')
 }
 

@@ -2,7 +2,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { chartOf } from './chart.ts'
 import { compile } from '../common/compile.ts'
 import { closeOnSignals, enter, pick, roundsOf } from '../common/entry.ts'
 import type { Setting } from '../common/hosts.ts'
@@ -15,11 +14,13 @@ import { ovsAfxdp, ovsTap } from './peers/ovs.ts'
 import { quicktun } from './peers/quicktun.ts'
 import { tinc, tincCipher } from './peers/tinc.ts'
 import type { Report } from './report.ts'
-import { insaneValues, reportOf, textOf } from './report.ts'
+import { insaneValues, reportOf } from './report.ts'
 import { Session } from './session.ts'
 import type { Subject } from './subjects.ts'
 import { kvxlan, kvxlanBridge, veth } from './subjects.ts'
 import { tapmesh, tapmeshOf, tapmeshSealed, tapmeshWorkers } from './tapmesh.ts'
+import { textOf } from './text.ts'
+import { writePages } from '../pages/pages.ts'
 
 const REFERENCES: readonly Subject[] = [veth, kvxlan, kvxlanBridge]
 const PEERS: readonly Subject[] = [tinc, quicktun, ovsTap, ovsAfxdp]
@@ -29,27 +30,26 @@ const KNOWN: readonly Subject[] = [...REFERENCES, limit, tapmesh, tapmeshSealed,
 const SETTINGS: readonly Setting[] = ['A', 'B']
 const RESULTS = join(import.meta.dirname, '..', 'results')
 
-const HELP = `bench/run: measure tapmesh beside the kernel's own VXLAN device.
+const HELP = `bench/run: compare tapmesh with kernel VXLAN and other tunnels.
 
 Usage: bench/run [options]
        bench/run --check [FILE…]   check the latency and throughput bounds in bench/bounds
 
-  -q, --quick            about five minutes: the rows that have bars, others once
-      --smoke            seconds: does every row of the references give a sane number?
-  -s, --settings A,B     A: veth offloads as the kernel sets them; B: all off (default A;
-                         A,B with --quick)
-  -n, --rounds N         how often each row is measured (default 5)
-  -p, --subjects LIST    of ${KNOWN.map(({ name }) => name).join(', ')}
-      --peers            the other userspace tunnels, too
-      --before TREE      the daemon of another working tree, too
-      --json             one JSON object on stdout instead of the table
-      --write            also write bench/RESULTS.md, its picture and
-                         bench/results/latest.json
+  -q, --quick            repeat only the main metrics (about five minutes)
+      --smoke            check that the reference subjects give plausible values (seconds)
+  -s, --settings A,B     A: default veth offloads; B: all off (default A, or A,B with --quick)
+  -n, --rounds N         number of rounds (default 5)
+  -p, --subjects LIST    any of ${KNOWN.map(({ name }) => name).join(', ')}
+      --peers            also measure other userspace tunnels; needs tinc, quicktun, nebula and
+                         openvswitch-switch
+      --before TREE      also measure the daemon of another working tree
+      --json             print JSON instead of tables
+      --write            update bench/RESULTS.md, its chart and bench/results/latest.json
   -h, --help
 
-Subjects: veth is the underlay alone; kvxlan the kernel's VXLAN device as endpoint; kvxlan-br the
-same behind a bridge and a veth pair, as Docker wires it; tapmesh a daemon and a task on each host,
-tapmesh-wN one with N packet workers, sealed one in an encrypted network; limit a program that only copies.
+Subjects: "veth" is the underlay alone, "kvxlan" the kernel VXLAN device, "kvxlan-br" the same behind
+a bridge and a veth pair as in Docker, "tapmesh-wN" tapmesh with N packet workers, "sealed" tapmesh on
+an encrypted network, and "limit" a C program that only copies packets.
 
 Example: bench/run --quick --json | jq .ratios
 `
@@ -116,12 +116,7 @@ function store(report: Report, write: boolean): void {
   writeFileSync(join(RESULTS, `${report.when.replaceAll(/[:.]/g, '-')}-${report.mode}.json`), json)
   if (!write) return
   writeFileSync(join(RESULTS, 'latest.json'), json)
-  const title = '# Results\n\nWritten by `bench/run --write`; every single value is in '
-    + '[results/latest.json](results/latest.json).\n[README.md](README.md) says what is measured, '
-    + '[PROFILE.md](PROFILE.md) what stands in the way of more.\n\n'
-    + '![Results as bars](results.svg)\n\n'
-  writeFileSync(join(import.meta.dirname, '..', 'results.svg'), chartOf(report))
-  writeFileSync(join(import.meta.dirname, '..', 'RESULTS.md'), title + textOf(report))
+  writePages()
 }
 
 async function main(): Promise<number> {
@@ -137,7 +132,7 @@ async function main(): Promise<number> {
   const failures = report.failures.map(failure => failure.message)
   const faults = failures.length > 0 ? failures : insaneValues(report)
   for (const fault of faults) process.stderr.write(`smoke: ${fault}\n`)
-  process.stderr.write(faults.length === 0 ? 'smoke: every row is sane\n' : 'smoke: failed\n')
+  process.stderr.write(faults.length === 0 ? 'smoke: all values are plausible\n' : 'smoke: failed\n')
   return faults.length === 0 ? 0 : 1
 }
 

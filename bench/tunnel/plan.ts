@@ -1,5 +1,5 @@
 // What is measured when: a full run measures everything in every round; a quick one spends its five
-// minutes on the rows that the bars are set on, and looks at the others once.
+// minutes on the main rows, and looks at the others once.
 import type { Setting } from '../common/hosts.ts'
 import type { Effort, Probe } from './probes.ts'
 import {
@@ -50,7 +50,7 @@ const ALL_PROBES: readonly Probe[] = [
 ]
 
 /**
- * The subjects that the bars are set on. The others are visited in so many rounds of each setting:
+ * The main subjects. The others are visited in so many rounds of each setting:
  * they are further away than their own spread, and a run of all would take an hour.
  */
 const BARRED = new Set(['kvxlan', 'kvxlan-br', 'tapmesh', 'tapmesh-w2', 'tapmesh-w4', 'sealed', 'nebula', 'before'])

@@ -39,7 +39,7 @@ export async function prepare(path: DataPath, effort: Effort): Promise<void> {
   const largest = ['-M', 'do', '-s', String(path.mtu - 28)] // IPv4 and ICMP headers
   const reach = ['ping', '-q', '-c', '1', '-W', '1', ...largest, to.address]
   await waitUntil(() => from.host.run(reach, from.netns).then(() => true, () => false),
-    CONNECT_TIMEOUT_MS, `ping with ${path.mtu} octets from ${from.address} to ${to.address}`)
+    CONNECT_TIMEOUT_MS, `ping with ${path.mtu} bytes from ${from.address} to ${to.address}`)
   await to.host.start(['iperf3', '-s', '--forceflush'], to.netns, /Server listening/)
   await startEchoes(to)
   await iperf(path, path.warmUpSeconds ?? 1)
@@ -151,7 +151,7 @@ async function pingTimesUs(path: DataPath, count: number, intervalS: number): Pr
   const output = await from.host.run(['ping', '-c', String(count), '-i', String(intervalS),
     '-W', '1', to.address], from.netns)
   const times = [...output.matchAll(/time=([\d.]+) ms/g)].map(found => Number(found[1]) * 1e3)
-  if (times.length < count * 0.95) throw new BenchError(`ping: ${times.length} of ${count} answers`)
+  if (times.length < count * 0.95) throw new BenchError(`ping: ${times.length} of ${count} replies received`)
   return times.sort((a, b) => a - b)
 }
 

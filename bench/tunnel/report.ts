@@ -1,10 +1,9 @@
-// From samples to what people and programs read: medians, ratios, one table, one JSON object.
-import { barLines } from './bars.ts'
+// Reduces samples to a report of medians and ratios.
 import type { Setting } from '../common/hosts.ts'
 import type { Machine } from '../common/machine.ts'
 import type { Mode } from './plan.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
-import type { Row, RowKey } from './rows.ts'
+import type { RowKey } from './rows.ts'
 import { ROWS } from './rows.ts'
 import type { Failure, Outcome, Sample } from './session.ts'
 
@@ -46,26 +45,16 @@ export type Report = Readonly<{
 
 /** For programs: what the keys of the JSON mean. */
 const NOTES = [
-  'A: the veth pair of the underlay as the kernel makes it; B: tso, gso, gro, tx and rx off.',
-  'A ratio is the median of tapmesh divided by the median of the other one: ROW_SETTING by kvxlan, '
-  + 'ROW_SETTING_br by kvxlan-br, ROW_SETTING_peer by the best of the peers, ROW_SETTING_limit and '
-  + 'ROW_SETTING_before by these subjects. ROW_SETTING_sealed is sealed by tapmesh, ROW_SETTING_sealed_peer sealed by '
-  + 'the best peer that encrypts.',
+  'Setting A: the underlay veth pair with default offloads. B: tso, gso, gro, tx and rx off.',
+  'A ratio is the median of tapmesh divided by that of a reference: kvxlan for ROW_SETTING, kvxlan-br for '
+  + 'ROW_SETTING_br, the best other tunnel for ROW_SETTING_peer, and the named subject for ROW_SETTING_limit and '
+  + 'ROW_SETTING_before. ROW_SETTING_sealed divides encrypted by unencrypted tapmesh, and ROW_SETTING_sealed_peer by '
+  + 'the best other encrypted tunnel.',
   'Higher is better, except for ping*, rr_p50, rr_p99, udp64_loss, cpu, cpu_tunnel and rss.',
-  'udp64 counts what arrives per second when the sender sends flat out; udp64_clean is the highest '
-  + 'rate that loses less than 1 %.',
-  'ping is the median of one ping each 10 ms on an otherwise idle machine; ping_1ms one each 1 ms.',
-  'cpu is the time of all processors, with tools and interrupts and without other people\'s '
-  + 'processes, per GB of the 1-stream TCP run.',
-]
-
-/** For people, below the table. */
-const TABLE_NOTES = [
-  'A: the underlay\'s veth pair as the kernel makes it; B: its tso, gso, gro, tx and rx off.',
-  '"< 1 % lost" is the highest rate that loses less than that.',
-  'Pings go over an otherwise idle machine.',
-  'CPU is the time of all processors, tools and interrupts included and processes of others not, '
-  + 'per GB of the 1-stream TCP run.',
+  'udp64 is the received rate at full load; udp64_clean is the highest rate with under 1% loss.',
+  'ping is the median at 10 ms intervals on an otherwise idle machine; ping_1ms at 1 ms intervals.',
+  'cpu is the time of all CPUs per GB of the single TCP stream, including load tools and interrupts '
+  + 'and excluding unrelated processes.',
 ]
 
 type Run = Readonly<{
@@ -165,78 +154,9 @@ export function insaneValues(report: Report): string[] {
         const kernel = figures.rss === undefined
         if (value === undefined && kernel && (key === 'cpu_tunnel' || key === 'rss')) continue
         if (value !== undefined && value >= least && value <= most) continue
-        faults.push(`${setting} ${subject} ${key}: ${value} ${unit}, not ${least} to ${most}`)
+        faults.push(`${setting} ${subject} ${key}: ${value} ${unit}, expected ${least} to ${most}`)
       }
     }
   }
   return faults
-}
-
-/** The table, with what it was measured on, as Markdown that is as readable on a terminal. */
-export function textOf(report: Report): string {
-  const { subjects } = report
-  const head = ['Row', 'Unit', ...subjects]
-  const bars = barLines(report.ratios, report.figures['A']?.[OURS]?.rss?.median)
-  const lines = report.settings.flatMap(setting => ROWS.map(row => lineOf(report, setting, row)))
-  const shown = lines.filter(line => line.slice(2).some(cell => cell !== ''))
-  return [
-    `${report.when}, ${report.mode} run of ${Math.round(report.seconds)} s, settings `
-    + `${report.settings.join(' and ')}, rounds: ${roundsOf(report)}.`,
-    ...measuredOn(report), '',
-    `Medians; in brackets the ratio to kvxlan and to kvxlan-br.`, '',
-    ...tableOf([head, ...shown]), '',
-    ...bars.length === 0 ? [] : [...tableOf(bars), ''],
-    ...TABLE_NOTES.map(note => `- ${note}`),
-    ...report.failures.map(({ setting, subject, round, message }) => {
-      return `- FAILED: ${setting} ${subject}, round ${round + 1}: ${message}`
-    }), '',
-  ].join('\n')
-}
-
-/** What the figures were measured on and with, and who else was there. */
-export function measuredOn(
-  { machine, versions, repeated, disturbed }:
-  Pick<Report, 'machine' | 'versions' | 'repeated' | 'disturbed'>,
-): string[] {
-  return [
-    `Linux ${machine.kernel}, ${machine.cores} cores (${machine.processor}), `
-    + `${machine.memoryGb} GB, load ${machine.loadBefore} before and ${machine.loadAfter} after.`,
-    `A system call takes ${machine.systemCallNs} ns, to wake a thread and hear from it `
-    + `${machine.wakeMicros} us.`,
-    `${Object.entries(versions).map(([name, version]) => `${name} ${version}`).join(', ')}.`,
-    `Done again because others used the machine: ${repeated}; values still disturbed: `
-    + `${disturbed}.`,
-  ]
-}
-
-/** Values behind the medians of the first row: the number of rounds that came to their end. */
-function roundsOf(report: Report): string {
-  return report.settings.map(setting => {
-    const subjects = Object.values(report.figures[setting] ?? {})
-    return `${Math.max(0, ...subjects.map(figures => figures.tcp1?.values.length ?? 0))}`
-  }).join(' and ')
-}
-
-function lineOf(report: Report, setting: Setting, row: Row): string[] {
-  const median = (subject: string) => report.figures[setting]?.[subject]?.[row.key]?.median
-  const cells = report.subjects.map(subject => {
-    const value = median(subject)
-    if (value === undefined) return ''
-    const ratios = Object.values(REFERENCES).map(other => ratioOf(value, median(other)))
-    const compared = ratios.map(ratio => ratio?.toFixed(2) ?? '-').join(' ')
-    return `${value.toFixed(row.digits)} (${compared})`
-  })
-  return [`${setting} ${row.title}`, row.unit, ...cells]
-}
-
-/** @param lines the head first */
-export function tableOf(lines: readonly (readonly string[])[]): string[] {
-  const widths = (lines[0] ?? []).map((_, column) => {
-    return Math.max(...lines.map(line => line[column]?.length ?? 0))
-  })
-  const drawn = lines.map(line => {
-    return `| ${line.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join(' | ')} |`
-  })
-  const rule = `|${widths.map(width => '-'.repeat(width + 2)).join('|')}|`
-  return [drawn[0] ?? '', rule, ...drawn.slice(1)]
 }

@@ -18,7 +18,7 @@ const WARM_UP_SECONDS = 8
 
 /** With one packet worker, as it is when nothing is configured. */
 export const tapmesh: Subject = withWorkers('tapmesh', 1)
-/** With several of them. They are not part of the usual runs; see docs/decisions/0018. */
+/** With several of them. They are not part of the usual runs; see docs/explanation/architecture.md. */
 export const tapmeshWorkers: readonly Subject[] = [2, 4].map(workers =>
   withWorkers(`tapmesh-w${workers}`, workers))
 
@@ -72,7 +72,7 @@ export async function startDaemon(host: Host, workers: number, tree = ROOT): Pro
     .catch((error: Error) => {
       throw new BenchError(`${error.message}: ${lastWords(daemon.output())}`)
     })
-  if (over) throw new BenchError(`tapmesh daemon ended: ${lastWords(daemon.output())}`)
+  if (over) throw new BenchError(`tapmesh daemon exited: ${lastWords(daemon.output())}`)
   return daemon
 }
 

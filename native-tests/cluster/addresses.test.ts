@@ -76,7 +76,7 @@ lab.test('an address that is named is given once in the cluster', async t => {
   await untilEqual(lab)
   const answer = await lab.run('node3', 'tapmesh', 'run', '-d', '--network', 'many,ip=10.0.1.200')
   t.equal(answer.code, 1)
-  t.match(answer.stderr, /address 10\.0\.1\.200 is taken; choose another/)
+  t.match(answer.stderr, /address 10\.0\.1\.200 is already in use; choose another/)
   t.equal((await lab.status('node3')).endpoints.length, 0)
 })
 
@@ -116,7 +116,7 @@ lab.test('both sides of a split give addresses, and none twice', async t => {
   const answer = await lab.run(clash.late, 'tapmesh', 'run', '-d', '--network',
     `split,ip=${clash.other}`)
   t.equal(answer.code, 1)
-  t.match(answer.stderr, /may not be given while a manager is missing/)
+  t.match(answer.stderr, /cannot allocate address \S+: it belongs to the range of an unreachable manager/)
   // Between the cut and its discovery the other side has given this one.
   await lab.runTask(clash.late, 'younger', `split,ip=${clash.address}`, 'sleep', '10000')
   await cut(lab, 'node3', false)
@@ -146,7 +146,7 @@ lab.test('after a split the younger of two with one address moves, while its tas
   t.notMatch(device, ` ${address}/`)
   t.match(await lab.out(`${late}/younger`, 'ip', '-o', 'link', 'show', 'eth0'), mac)
   await untilReached(lab, `${early}/elder`, next)
-  t.match(await lab.log(late), /another holder had this address before; the task has a new one/)
+  t.match(await lab.log(late), /duplicate address; the task was assigned a new one/)
 })
 
 lab.test('a full subnet says so, and has room when an address has rested', async t => {
@@ -156,10 +156,10 @@ lab.test('a full subnet says so, and has room when an address has rested', async
   await untilEqual(lab)
   const answer = await lab.run('node3', 'tapmesh', 'run', '-d', '--name', 'late', '--network', 'small')
   t.equal(answer.code, 1)
-  t.match(answer.stderr, /no address of 10\.77\.0\.0\/29 is free: of 5, 5 are used and 0 rest/)
+  t.match(answer.stderr, /no available addresses in 10\.77\.0\.0\/29: of 5 addresses, 5 in use and 0 waiting/)
   await lab.client('node2').removeTask('full-3', true)
   await until('there is room again', () => lab.bareTask('node3', 'late', 'small').catch((error: Error) => {
-    if (!/no address of \S+ is free/.test(error.message)) throw error
+    if (!/no available addresses in /.test(error.message)) throw error
     return false
   }))
   await untilSame(t, 'the subnet is full again', async () => (await hostsOf('node3', 'small')).length, 5)

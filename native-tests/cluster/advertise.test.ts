@@ -26,7 +26,7 @@ lab.test('what this machine does not have is refused, and nothing is moved', asy
   for (const wanted of ['eth9', '192.168.56.99', 'lo0']) {
     const answer = await lab.run('node1', 'tapmesh', 'init', '--advertise-addr', wanted)
     t.equal(answer.code, 2, wanted)
-    t.match(answer.stderr, new RegExp(`^tapmesh: --advertise-addr ${wanted}: this machine has no`))
+    t.match(answer.stderr, new RegExp(`^tapmesh: invalid --advertise-addr ${wanted}: must be an IPv4 address`))
   }
   t.equal(await underlayOf('node1'), NAT)
   t.equal(await clusterOf(lab, 'node1'), null)
@@ -35,7 +35,7 @@ lab.test('what this machine does not have is refused, and nothing is moved', asy
 lab.test('with several addresses init names them, and does not guess', async t => {
   const answer = await lab.run('node1', 'tapmesh', 'init')
   t.equal(answer.code, 1)
-  t.match(answer.stderr, /^tapmesh: this machine has several addresses, [^\n]+--advertise-addr[^\n]+\n$/)
+  t.match(answer.stderr, /^tapmesh: could not choose [^\n]+ has multiple addresses: [^\n]+--advertise-addr\n$/)
   t.match(answer.stderr, '192.168.56.11 (eth1)')
   t.match(answer.stderr, '10.0.2.15 (eth0)')
   t.equal(await clusterOf(lab, 'node1'), null)
@@ -59,14 +59,14 @@ const shut = (rule: string) => `nft add table ip shut
   nft add rule ip shut in iifname eth1 ${rule}`
 const unreached: [name: string, rule: string, advertise: string[], says: RegExp][] = [
   ['the address that every node has', '', ['--advertise-addr', NAT], new RegExp('^tapmesh: node1 '
-    + 'cannot reach 10\\.0\\.2\\.15:7946, neither by UDP nor TCP \\(refused\\); .* name another '
-    + 'address of this machine with --advertise-addr: 192\\.168\\.56\\.12 \\(eth1\\)\\n$')],
+    + 'cannot reach 10\\.0\\.2\\.15:7946 over UDP or TCP \\(refused\\); .* specify another '
+    + 'address of this host with --advertise-addr: 192\\.168\\.56\\.12 \\(eth1\\)\\n$')],
   ['no UDP to the mesh', 'udp dport 7946 drop', [],
-    /^tapmesh: node1 cannot reach 192\.168\.56\.12:7946\/udp, only by TCP; let UDP and TCP port 7946/],
+    /^tapmesh: node1 cannot reach 192\.168\.56\.12:7946\/udp, although TCP works; allow inbound TCP and UDP port 7946/],
   ['no TCP to the mesh', 'tcp dport 7946 drop', [],
-    /^tapmesh: node1 cannot reach 192\.168\.56\.12:7946\/tcp, only by UDP; /],
+    /^tapmesh: node1 cannot reach 192\.168\.56\.12:7946\/tcp, although UDP works; /],
   ['no UDP to the tunnels', 'udp dport 4789 drop', [],
-    /^tapmesh: node1 cannot reach 192\.168\.56\.12:4789\/udp, where frames are to arrive; /],
+    /^tapmesh: node1 cannot reach 192\.168\.56\.12:4789\/udp, the VXLAN port; /],
 ]
 for (const [name, rule, advertise, says] of unreached) {
   lab.test(`who is not reached does not join, and hears why: ${name}`, async t => {

@@ -49,8 +49,8 @@ lab.test('forged gossip is counted and has no effect', async t => {
   t.equal(await stateOf(lab, 'node1', 'node2'), 'alive')
   t.equal(await stateOf(lab, 'node1', 'node3'), 'alive')
   const log = await lab.log('node1')
-  t.match(log, /gossip refused/)
-  const lines = log.split('\n').filter(line => line.includes('gossip refused'))
+  t.match(log, /gossip message rejected/)
+  const lines = log.split('\n').filter(line => line.includes('gossip message rejected'))
   t.ok(lines.length <= 3, `${lines.length} lines: said once a minute for each source`)
 })
 
@@ -89,7 +89,7 @@ lab.test('gossip of a node that is said again does not bring it back, nor evict 
 lab.test('a node that was removed is shut out, and its name is free', async t => {
   const refused = await lab.run('node1', 'tapmesh', 'node', 'rm', 'node3')
   t.equal(refused.code, 1)
-  t.match(refused.stderr, /node3 is alive/)
+  t.match(refused.stderr, /node3 is not down/)
   await lab.tapmesh('node1', 'node', 'rm', '--force', 'node3')
   await until('node3 has left', async () => await clusterOf(lab, 'node3') === null)
   await untilEqual(lab, ['node1', 'node2'])
@@ -111,7 +111,7 @@ lab.test('silent connections of one address keep nobody from joining', async t =
   await untilWhole(lab)
   await silent.stop()
   const said = (await lab.log('node1')).split('\n')
-    .filter(line => line.includes('all streams of gossip are taken'))
+    .filter(line => line.includes('gossip connection limit reached'))
   t.equal(said.length, 1)
   t.match(said[0], /"source":"192\.168\.56\.1"/)
 })
@@ -123,6 +123,6 @@ lab.test('refused requests over TLS are counted, and one line tells of them', as
   await until('all are counted', async () =>
     (await clusterOf(lab, 'node1'))!.counters['joins.bad-request'] === REQUESTS)
   const said = (await lab.log('node1')).split('\n')
-    .filter(line => line.includes('nobody was let in') && line.includes('"source":"192.168.56.1"'))
+    .filter(line => line.includes('join request rejected') && line.includes('"source":"192.168.56.1"'))
   t.equal(said.length, 1)
 })

@@ -48,7 +48,7 @@ async function isSentAway(test: Test): Promise<void> {
   })
   test.match(status.lastCluster, { name: 'lab', end: 'removed' } as Partial<StatusView['lastCluster']>)
   test.match(await lab.tapmesh('node3', 'status'),
-    /\nCluster +inactive\nRemoved +from cluster "lab" by \S+, .* ago; to join again: tapmesh join --token TOKEN 192/)
+    /\nCluster +inactive\nRemoved +from cluster "lab" by \S+, .* ago; to rejoin, run: tapmesh join --token TOKEN 192/)
   await untilSame(test, 'the others are left', async () => (await nodesOf(lab, 'node1')).length, OTHERS.length)
 }
 
@@ -76,7 +76,7 @@ lab.test('one that was removed meanwhile leaves, and its tasks of services end',
   await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null)
   await until('no task of a service is left', async () =>
     (await lab.api<TaskView[]>('node3', 'tasks')).length === 0)
-  t.match(await lab.log('node3'), /a manager has removed this node; it leaves the cluster/)
+  t.match(await lab.log('node3'), /this node was removed by a manager; leaving the cluster/)
   await untilSame(t, 'connections to published ports are refused', async () =>
     (await lab.run('client', 'curl', '-s', '--max-time', '3', 'http://192.168.56.13:8080/')).code, CURL_NO_CONNECTION)
   await isSentAway(t)
@@ -107,7 +107,7 @@ lab.test('a leave that nobody hears is said, and a manager can make good for it'
   await cut(lab, 'node3', true)
   const left = await lab.run('node3', 'tapmesh', 'leave', '--force')
   t.equal(left.code, 0)
-  t.match(left.stderr, new RegExp(`^tapmesh: no manager has heard it: .* tapmesh node rm -f ${id}\n$`))
+  t.match(left.stderr, new RegExp(`^tapmesh: no manager acknowledged .* tapmesh node rm -f ${id}\n$`))
   t.match(await lab.tapmesh('node3', 'status'), new RegExp(`\nLeft +cluster "lab" .* node rm -f ${id}\n`))
   await lab.tapmesh('node1', 'node', 'rm', '-f', id)
   await cut(lab, 'node3', false)
@@ -118,7 +118,8 @@ lab.test('a manager ends the certificate of a node that is in no list', async t 
   const id = 'n'.repeat(25)
   const refused = await lab.run('node1', 'tapmesh', 'node', 'rm', id)
   t.equal(refused.code, 1)
-  t.match(refused.stderr, /^tapmesh: there is no node "n+" any more; to end its certificate, .* use --force\n$/)
+  t.match(refused.stderr,
+    /^tapmesh: node "n+" is no longer in the cluster; use --force to revoke its certificate .*\n$/)
   t.equal(await lab.tapmesh('node1', 'node', 'rm', '-f', id), id)
   await until('node2 knows it', async () =>
     (await rowsOf(lab, 'node2', 'cluster')).some(row => row.key === `removed/${id}`))

@@ -21,9 +21,9 @@ async function refuses(test: Test, node: string, code: number, says: RegExp,
 lab.test('without a cluster there is none to look at', async t => {
   t.equal(await clusterOf(lab, 'node1'), null)
   t.match(await lab.tapmesh('node1', 'status'), /\nCluster +inactive\n/)
-  await refuses(t, 'node1', 1, /in no cluster.*tapmesh init/, 'join-token', 'worker')
-  await refuses(t, 'node1', 1, /in no cluster/, 'node', 'ls')
-  await refuses(t, 'node1', 1, /in no cluster/, 'leave')
+  await refuses(t, 'node1', 1, /not part of a cluster.*tapmesh init/, 'join-token', 'worker')
+  await refuses(t, 'node1', 1, /not part of a cluster/, 'node', 'ls')
+  await refuses(t, 'node1', 1, /not part of a cluster/, 'leave')
 })
 
 lab.test('init prints what Docker prints, with our words', async t => {
@@ -31,7 +31,7 @@ lab.test('init prints what Docker prints, with our words', async t => {
   t.match(said, /^Cluster initialized: current node \([0-9a-z]{25}\) is now a manager\.\n\n/)
   t.match(said, /\n {4}tapmesh join --token TMTKN-1-[0-9a-z]{50}-[0-9a-z]{25} 192\.168\.56\.11:7946/)
   t.match(said, /run 'tapmesh join-token manager' and follow the instructions\.$/)
-  await refuses(t, 'node1', 1, /in the cluster "lab" already/, 'init')
+  await refuses(t, 'node1', 1, /already part of cluster "lab"/, 'init')
 })
 
 lab.test('two more join with a token', async t => {
@@ -70,7 +70,7 @@ lab.test('peers are measured, and their tables compared', async t => {
 
 lab.test('joins that cannot be are refused, and change nothing', async t => {
   const token = await tokenOf(lab, 'node1', 'worker')
-  await refuses(t, 'node2', 1, /in the cluster "lab" already/, 'join', '--token', token, SEED)
+  await refuses(t, 'node2', 1, /already part of cluster "lab"/, 'join', '--token', token, SEED)
   await lab.tapmesh('node3', 'leave')
   t.equal(await clusterOf(lab, 'node3'), null)
   const wrong = `${token.slice(0, -3)}${token.endsWith('abc') ? 'xyz' : 'abc'}`
@@ -79,7 +79,7 @@ lab.test('joins that cannot be are refused, and change nothing', async t => {
     `-${a === '0' ? '1' : '0'}${rest}-`)
   await refuses(t, 'node3', 1, /token|cluster|certificate/i, 'join', '--token', other, SEED)
   await refuses(t, 'node3', 2, /token/i, 'join', '--token', 'SWMTKN-1-a-b', SEED)
-  await refuses(t, 'node3', 1, /192\.168\.56\.11:7947 refuses connections/, 'join', '--token', token,
+  await refuses(t, 'node3', 1, /connection to 192\.168\.56\.11:7947 refused/, 'join', '--token', token,
     '192.168.56.11:7947')
   await refuses(t, 'node3', 1, /192\.168\.56\.99/, 'join', '--token', token, '192.168.56.99')
 })
@@ -92,7 +92,8 @@ lab.test('a token that was rotated admits nobody, the new one does', async t => 
   // The port is that of Docker Swarm's managers, which fingers know.
   const said = await lab.sh('node3',
     'echo ' + fresh + ' >/run/token; tapmesh join --token-file /run/token 192.168.56.11:2377 2>&1')
-  t.match(said, /joined the cluster "lab" as a worker\.\n.*Docker Swarm; 192\.168\.56\.11:7946 was asked\n$/)
+  t.match(said,
+    /joined the cluster "lab" as a worker\.\n.*Docker Swarm; joined through 192\.168\.56\.11:7946 instead\n$/)
   await untilWhole(lab)
   await untilEqual(lab)
 })

@@ -125,7 +125,7 @@ lab.test('network connect gives a task that runs an interface, disconnect takes 
   const { received, text } = await pingEach(lab, 'node1/bare-node1', endpoints[1]!.address, 2)
   t.equal(received, 2, text)
   const twice = await lab.run('node1', 'tapmesh', 'network', 'connect', 'second', 'bare-node1')
-  t.match(twice, { code: 1, stderr: /"bare-node1" is in network "second" already/ })
+  t.match(twice, { code: 1, stderr: /"bare-node1" is already connected to network "second"/ })
 
   await lab.daemon('node1', 'restart')
   await until('the task has both again', async () =>
@@ -139,7 +139,7 @@ lab.test('network connect gives a task that runs an interface, disconnect takes 
   await untilReached(lab, 'node1/bare-node1', endpoints[1]!.address)
   t.equal((await pingEach(lab, 'node1/bare-node1', endpoints[1]!.address, 2)).received, 2)
   const again = await lab.run('node1', 'tapmesh', 'network', 'disconnect', 'mynet', 'bare-node1')
-  t.match(again, { code: 1, stderr: /"bare-node1" is not in network "mynet"/ })
+  t.match(again, { code: 1, stderr: /"bare-node1" is not connected to network "mynet"/ })
 
   await lab.tapmesh('node1', 'network', 'connect', 'mynet', 'bare-node1')
   t.same((await lab.task('node1', 'bare-node1')).endpoints.map(one => one.interface).sort(),
@@ -165,14 +165,14 @@ lab.test('a network with --attachable=false is not for tasks of run', async t =>
     ['network', 'connect', 'closed', 'bare-node3']]) {
     const refused = await lab.run('node3', 'tapmesh', ...words)
     t.equal(refused.code, 1)
-    t.match(refused.stderr, /network "closed" is not attachable: only tasks of services may join/)
+    t.match(refused.stderr, /network "closed" is not manually attachable: only service tasks can connect/)
   }
 })
 
 lab.test('rm of a network in use names who uses it; prune takes the others', async t => {
   const used = await lab.run('node1', 'tapmesh', 'network', 'rm', 'mynet')
   t.equal(used.code, 1)
-  t.match(used.stderr, /"mynet" is used by bare-node[23] on node[23], bare-node[23] on node[23]; /)
+  t.match(used.stderr, /"mynet" is in use by bare-node[23] on node[23], bare-node[23] on node[23]; /)
   const kept = await lab.tapmesh('node1', 'network', 'prune', '-f', '--filter', 'until=1h')
   t.equal(kept, '')
   t.equal(await lab.tapmesh('node1', 'network', 'prune', '-f'), 'Deleted Networks:\nclosed')

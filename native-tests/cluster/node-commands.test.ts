@@ -81,10 +81,10 @@ lab.test('node update: workers may not, and a role stays', async t => {
   const worker = await lab.run('node2', 'tapmesh', 'node', 'update', '--availability', 'active',
     'self')
   t.equal(worker.code, 1)
-  t.match(worker.stderr, /this node is a worker, and only managers change nodes; .*: node1/)
+  t.match(worker.stderr, /this node is a worker, and only managers can update nodes; .*: node1/)
   const role = await lab.run('node1', 'tapmesh', 'node', 'update', '--role', 'manager', 'node2')
   t.equal(role.code, 1)
-  t.match(role.stderr, /the role of node node2 stands in its certificate .* join-token manager/)
+  t.match(role.stderr, /cannot change the role of node node2 .* its certificate .* join-token manager/)
   t.equal(await lab.tapmesh('node1', 'node', 'inspect', '-f', '{{.Spec.Role}}', 'node2'), 'worker')
 })
 

@@ -67,19 +67,19 @@ lab.test('no address yet: the daemon answers, says so, and goes on when it comes
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', 'ip -4 address flush dev eth1')
   await lab.daemon('node3', 'start')
-  t.match(await lab.tapmesh('node3', 'status'), new RegExp('\\nUnderlay +waits for its address: '
-    + 'underlay\\.device eth1 is not there or has no IPv4 address; there is 10\\.0\\.2\\.15 \\(eth0\\)'))
+  t.match(await lab.tapmesh('node3', 'status'), new RegExp('\\nUnderlay +waiting for an address: '
+    + 'underlay\\.device eth1 does not exist or has no IPv4 address; this host has 10\\.0\\.2\\.15 \\(eth0\\)'))
   t.match(await lab.tapmesh('node3', 'ps'), /on-node3/, 'its tasks are still there')
   await lab.sh('node3', 'ip address add 192.168.56.33/24 dev eth1')
   await untilAt('node3', '192.168.56.33')
-  t.notMatch(await lab.tapmesh('node3', 'status'), /waits/)
+  t.notMatch(await lab.tapmesh('node3', 'status'), /waiting for/)
 })
 
 lab.test('an address that nobody has: the setting is named, and what there is', async t => {
   await configure('node3', 'address: 192.168.56.99')
   await lab.daemon('node3', 'restart')
   t.equal((await lab.status('node3')).underlay.fault,
-    'underlay.address 192.168.56.99 is on no device of this machine; there is 192.168.56.33 (eth1) '
+    'underlay.address 192.168.56.99 is not assigned to any interface on this host; this host has 192.168.56.33 (eth1) '
     + 'and 10.0.2.15 (eth0); set underlay.address or underlay.device')
   await lab.sh('node3', 'ip address add 192.168.56.99/24 dev eth1')
   await untilAt('node3', '192.168.56.99')

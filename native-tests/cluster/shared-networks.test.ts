@@ -23,7 +23,7 @@ lab.test('a network that one node creates is known on all, alike', async t => {
   }
   const twice = await lab.run('node1', 'tapmesh', 'network', 'create', 'mynet')
   t.equal(twice.code, 1)
-  t.match(twice.stderr, /there is a network "mynet" already/)
+  t.match(twice.stderr, /network with name "mynet" already exists/)
 })
 
 lab.test('tasks get addresses of their own, and reach each other without a word', async t => {
@@ -63,7 +63,7 @@ lab.test('who has an address is not asked on the wire', async t => {
 lab.test('a network that is used cannot be removed, and says who uses it where', async t => {
   const answer = await lab.run('node1', 'tapmesh', 'network', 'rm', 'mynet')
   t.equal(answer.code, 1)
-  t.match(answer.stderr, /"mynet" is used by web-node1, web-node[23] on node[23], web-node/)
+  t.match(answer.stderr, /"mynet" is in use by web-node1, web-node[23] on node[23], web-node/)
 })
 
 lab.test('a task that goes is gone everywhere, and so is the network after the last', async () => {

@@ -64,7 +64,7 @@ rowsTest('words that are no command', [
 ])
 
 rowsTest('networks that cannot be', [
-  [['network', 'create', '--subnet', '10.0.9.0', 'x'], 2, /"10\.0\.9\.0" is not an IPv4 subnet/],
+  [['network', 'create', '--subnet', '10.0.9.0', 'x'], 2, /invalid subnet "10\.0\.9\.0": expected IPv4/],
   [['network', 'create', '--subnet', '10.0.9.0/33', 'x'], 2, /"10\.0\.9\.0\/33"/],
   [['network', 'create', '--subnet', '10.0.1.128/25', 'x'], 1, /10\.0\.1\.128\/25.*mynet/],
   [['network', 'create', '--subnet', '10.0.0.0/8', 'x'], 1, /10\.0\.0\.0\/8/],
@@ -83,7 +83,7 @@ rowsTest('networks that cannot be', [
   [['network', 'create', 'a/b'], 2, /name.*1 to 63/],
   [['network', 'create', LONG], 2, /name.*1 to 63/],
   [['network', 'create', ''], 2, /name.*1 to 63/],
-  [['network', 'rm', 'mynet'], 1, /used by web/],
+  [['network', 'rm', 'mynet'], 1, /in use by web/],
   [['network', 'rm', 'none'], 1, /"none"/],
   [['network', 'inspect', 'none'], 1, /"none"/],
 ])
@@ -93,14 +93,14 @@ const command = ['--', 'sleep', '999']
 rowsTest('tasks that cannot be', [
   [run(...command), 2, /--network/],
   [run('--network', 'none', ...command), 1, /"none"/],
-  [run('--network', 'mynet,ip=10.0.9.9', ...command), 2, /10\.0\.9\.9 is not in 10\.0\.1\.0\/24/],
-  [run('--network', 'mynet,ip=10.0.1.8', ...command), 1, /10\.0\.1\.8 is taken/],
+  [run('--network', 'mynet,ip=10.0.9.9', ...command), 2, /10\.0\.9\.9 is not in subnet 10\.0\.1\.0\/24/],
+  [run('--network', 'mynet,ip=10.0.1.8', ...command), 1, /10\.0\.1\.8 is already in use/],
   [run('--network', 'mynet,ip=10.0.1.1', ...command), 2, /10\.0\.1\.1 is the gateway/],
   [run('--network', 'mynet,ip=10.0.1.0', ...command), 2, /10\.0\.1\.0 is the network address/],
   [run('--network', 'mynet,ip=10.0.1.255', ...command), 2, /10\.0\.1\.255 is the broadcast/],
   [run('--network', 'mynet,ip=ten', ...command), 2, /"ten"/],
   [run('--network', 'mynet,mac=1', ...command), 2, /mac=1/],
-  [run('--network', 'mynet', '--network', 'mynet', ...command), 2, /mynet is given twice/],
+  [run('--network', 'mynet', '--network', 'mynet', ...command), 2, /"mynet" is specified multiple times/],
   [run('--network', 'mynet', '--name', 'web', ...command), 1, /"web"/],
   [run('--network', 'mynet', '--name', 'bad name', ...command), 2, /name.*1 to 63/],
   [run('--network', 'mynet', '--name', LONG, ...command), 2, /name.*1 to 63/],
@@ -111,7 +111,7 @@ rowsTest('tasks that cannot be', [
   [['wait', 'none'], 1, /"none"/],
   [['kill', '-s', 'NONE', 'web'], 2, /"NONE"/],
   [['exec', 'none', 'true'], 1, /"none"/],
-  [['inspect', 'none'], 1, /"none"/],
+  [['inspect', 'none'], 1, /no such object: none/],
 ])
 
 lab.test('a program that is not there', async t => {
@@ -123,7 +123,7 @@ lab.test('a program that is not there', async t => {
 
 lab.test('an address that was refused is not lost', async t => {
   await lab.createNetwork('second', [NODE])
-  await refuses(t, 1, /10\.0\.1\.8 is taken/, 'tapmesh', ...run('--network', 'second,ip=10.0.3.77',
+  await refuses(t, 1, /10\.0\.1\.8 is already in use/, 'tapmesh', ...run('--network', 'second,ip=10.0.3.77',
     '--network', 'mynet,ip=10.0.1.8', ...command))
   await lab.bareTask(NODE, 'again', 'second,ip=10.0.3.77')
   t.match(await lab.task(NODE, 'again'), { endpoints: [{ address: '10.0.3.77' }] })
@@ -165,7 +165,7 @@ lab.test('a configuration that cannot be read or used', async t => {
   const daemon = (path: string) => ['tapmesh', 'daemon', '--config', path]
   await refuses(t, 1, /\/no\/such\.yaml: ENOENT/, ...daemon('/no/such.yaml'))
   await refuses(t, 1, /\/etc: EISDIR/, ...daemon('/etc'))
-  await refusesConfig(t, 'node: [', /test\.yaml: not YAML/)
+  await refusesConfig(t, 'node: [', /test\.yaml: invalid YAML/)
   await refusesConfig(t, 'nodes: 3\nunderlay:\n  port: 99999\n  ttl: many\nlog:\n  level: loud',
     /test\.yaml: (?=.*nodes)(?=.*underlay\.port)(?=.*underlay\.ttl)(?=.*log\.level)/)
   await refusesConfig(t, 'underlay:\n  address: 192.168.56.300', /underlay\.address/)
@@ -174,7 +174,7 @@ lab.test('a configuration that cannot be read or used', async t => {
     /\/etc\/passwd\/run/)
   for (const setting of ['run', 'state']) {
     await refusesConfig(t, `underlay:\n  address: 192.168.56.11\npaths:\n  ${setting}: /proc/x/y`,
-      new RegExp(`paths\\.${setting} /proc/x/y cannot be used: .*no directory can be made in /proc`))
+      new RegExp(`cannot use paths\\.${setting} \\(/proc/x/y\\): .*cannot create a directory in /proc`))
   }
 })
 
@@ -182,13 +182,13 @@ lab.test('port 4789 in use', async t => {
   const other = lab.start(NODE, process.execPath, '-e', 'const socket = '
     + 'require("node:dgram").createSocket("udp4").bind(4789, () => console.log("bound"))')
   await until('the other program', () => other.stdout.includes('bound'))
-  await refuses(t, 1, /192\.168\.56\.11:4789 is in use/, 'tapmesh', 'daemon')
+  await refuses(t, 1, /192\.168\.56\.11:4789 is already in use/, 'tapmesh', 'daemon')
   await other.stop()
 })
 
 lab.test('port 4789 in use by a kernel VXLAN device', async t => {
   await lab.sh(NODE, 'ip link add vx0 type vxlan id 1 dstport 4789 && ip link set vx0 up')
-  await refuses(t, 1, /192\.168\.56\.11:4789 is in use/, 'tapmesh', 'daemon')
+  await refuses(t, 1, /192\.168\.56\.11:4789 is already in use/, 'tapmesh', 'daemon')
   await lab.out(NODE, 'ip', 'link', 'delete', 'vx0')
 }, { links: ['vxlan'] })
 
@@ -205,7 +205,7 @@ lab.test('a daemon that is not started by root', async t => {
 lab.test('a state file that is damaged is left as it is', async t => {
   const path = '/var/lib/tapmesh/state.json'
   await lab.sh(NODE, `cp ${path} /tmp/state-${lab.name}; echo '{"format":' >${path}`)
-  await refuses(t, 1, /state\.json is damaged.*move it away/, 'tapmesh', 'daemon')
+  await refuses(t, 1, /state\.json is corrupt.*move it aside/, 'tapmesh', 'daemon')
   t.equal(await lab.out(NODE, 'cat', path), '{"format":\n')
   await lab.sh(NODE, `mv /tmp/state-${lab.name} ${path}`)
 })

@@ -35,7 +35,7 @@ lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, `mkdir /run/kept; cp -a ${STATE}/. /run/kept
     mount -t tmpfs -o size=8m,mode=700 state ${STATE}; cp -a /run/kept/. ${STATE}
-    printf 'tasks:\\n  logOctetsMax: ${LOG_OCTETS_MAX}\\n' >>${CONFIG}`)
+    printf 'tasks:\\n  logMaxBytes: ${LOG_OCTETS_MAX}\\n' >>${CONFIG}`)
   await lab.daemon(NODE, 'start')
   await lab.createNetwork('mynet', [NODE])
   await lab.runTask(NODE, 'web', 'mynet,ip=10.0.1.11', 'sleep', '1000')
@@ -50,14 +50,14 @@ lab.test('a state folder on a disk of 8 MiB, and tasks', async t => {
 lab.test('a full disk: changes are refused by name, packets and what happens anyway go on',
   async t => {
     await fill()
-    const said = /^tapmesh: disk full: cannot write \/var\/lib\/tapmesh\/\S+; make room in \/var\/lib/
+    const said = /^tapmesh: disk full: cannot write \/var\/lib\/tapmesh\/\S+; free up space in \/var\/lib/
     t.match(await refusal('network', 'create', 'other'), said)
     t.match(await refusal('run', '-d', '--network', 'mynet', '--', 'sleep', '1000'), said)
     t.match(await refusal('service', 'create', '--network', 'mynet', '--', 'sleep', '1000'), said)
     await tapmesh('stop', 'short')
     t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
     await untilSame(t, 'what is not saved', unsaved, ['cluster.db', 'state.json'])
-    t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.json.*tried again/m)
+    t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.json.*retrying/m)
     await untilReached(lab, 'node2/user', '10.0.1.11')
   })
 
@@ -113,8 +113,8 @@ lab.test('a state folder that cannot be written is called that, and not damaged'
   await lab.sh(NODE, `mount --bind ${STATE} ${STATE}; mount -o remount,bind,ro ${STATE}`)
   const { code, stderr } = await lab.run(NODE, 'sh', '-c', `${DAEMON} >/dev/null`)
   t.equal(code, 1)
-  t.match(stderr, /^tapmesh: read-only file system: cannot write \S+cluster\.db; mount \/var\/lib/)
-  t.notMatch(stderr, /damaged|move/)
+  t.match(stderr, /^tapmesh: read-only file system: cannot write \S+cluster\.db; remount \/var\/lib/)
+  t.notMatch(stderr, /corrupt|move/)
   await lab.out(NODE, 'umount', STATE)
   await lab.daemon(NODE, 'start')
   t.match((await lab.task(NODE, 'web')).state, 'running')

@@ -160,7 +160,7 @@ lab.test('what was half made is undone, whenever the daemon was killed', async t
     await untilSame(t, when, waysOut, tasks.map(task => task.wayOut!.device).toSorted())
     if (half === undefined) {
       const wasBegun = (await lab.log(NODE)).split('\n')
-        .some(line => line.includes('half-made') && line.includes(`"half${round}"`))
+        .some(line => line.includes('partially created') && line.includes(`"half${round}"`))
       if (wasBegun) undone += 1
       else windowMs *= WINDOW_FACTOR
       continue

@@ -85,10 +85,10 @@ lab.test('SIGHUP: the log level changes at once', async t => {
 })
 
 lab.test('SIGHUP: what only a restart brings is said, and a fault changes nothing', async t => {
-  await reload('  port: 4790\\n', 'settings wait for a restart')
-  t.match((await logged('settings wait for a restart')).at(-1), { settings: 'underlay.port' })
+  await reload('  port: 4790\\n', 'changed settings require a daemon restart')
+  t.match((await logged('changed settings require a daemon restart')).at(-1), { settings: 'underlay.port' })
   t.equal((await lab.status(NODE)).underlay.port, 4789)
-  await reload('  ttl: none\\n', 'configuration not changed')
+  await reload('  ttl: none\\n', 'configuration reload failed; keeping the current configuration')
   t.equal((await lab.status(NODE)).node, NODE)
   await reload('', 'configuration reloaded')
 })
@@ -126,7 +126,7 @@ lab.test('a task that has switched IPv6 off is taken up again, and keeps it off'
   await lab.daemon(NODE, 'start')
   const { plane, endpoints } = await lab.status(NODE)
   t.equal(plane.ports, endpoints.length, 'the packet path has every endpoint')
-  t.same(await logged('task not taken up'), [])
+  t.same(await logged('failed to restore a task'), [])
   t.notMatch(await lab.out(where, 'ip', 'address', 'show', 'dev', 'eth0'), /inet6/)
 })
 

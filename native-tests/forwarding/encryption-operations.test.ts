@@ -26,11 +26,11 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
   const pings = lab.start('node1/a', 'ping', '-i', '0.1', B)
   t.match(await lab.out('node2', 'tcpdump', '-nc4', '-i', 'eth1', TUNNELLED), /VXLAN.*vni 5000/)
   t.match(await lab.tapmesh('node2', 'capture', '-c', '4', TUNNELLED),
-    /VXLAN vni 5000, opened: .*10.9.0.11 > 10.9.0.12: ICMP echo request/)
+    /VXLAN vni 5000, decrypted: .*10.9.0.11 > 10.9.0.12: ICMP echo request/)
   const blind = await lab.out('node2', 'setpriv', '--reuid=65534', '--inh-caps=+net_raw,+net_admin',
     '--ambient-caps=+net_raw,+net_admin',
     'tapmesh', 'capture', '-i', 'eth1', '-c', '4', TUNNELLED)
-  t.match(blind, /VXLAN vni 5000: sealed, spi [0-9a-f]{8}, length 114/)
+  t.match(blind, /VXLAN vni 5000: encrypted, spi [0-9a-f]{8}, length 114/)
   t.notMatch(blind, /ICMP/)
   t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'),
     /answered in [^]*arrives from node1/)
@@ -38,7 +38,7 @@ lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read t
   const large = lab.start('node2', 'tapmesh', 'capture', 'udp port 4789 and udp[32] > 1')
   await until('a super-frame is opened by its last piece', async () => {
     await download(lab, 'node1/a', URL, OCTETS / 10)
-    return /opened, piece (\d+) of \1: .*10.9.0.12.8000 > 10.9.0.11/.test(large.stdout)
+    return /decrypted, fragment (\d+) of \1: .*10.9.0.12.8000 > 10.9.0.11/.test(large.stdout)
   })
   await large.stop()
 })
@@ -127,7 +127,7 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
 lab.test('a damaged key store is named; a worker without the key is, too, and sends nothing', async t => {
   await lab.daemon('node2', 'stop')
   await lab.sh('node2', `sed -i -E 's/"secret":".{8}/"secret":"00000000/' ${KEYS}`)
-  t.match(await lab.run('node2', 'tapmesh', 'daemon'), { code: 1, stderr: `${KEYS} is damaged; take it away` })
+  t.match(await lab.run('node2', 'tapmesh', 'daemon'), { code: 1, stderr: `${KEYS} is corrupt; delete it` })
   // Gossip passes; what begins as TLS does not.
   await lab.sh('node2',
     `rm ${KEYS}; nft 'add table ip shut; add chain ip shut out { type filter hook output priority 0; }
@@ -135,13 +135,13 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
   await lab.daemon('node2', 'start')
   await until('node2 is named', async () =>
     JSON.stringify((await lab.client('node1').network('private')).sealing).includes('it has no key'))
-  t.match(await lab.tapmesh('node1', 'status'), /^Sealed +private: node2: it has no key: /m)
+  t.match(await lab.tapmesh('node1', 'status'), /^Encrypted +private: node2: it has no key: /m)
   const capture = await tcpdump(lab, 'node2', 'eth1', `udp port 4789 and udp[12:4] >> 8 = ${VNI}`)
   for (const [where, to] of [['node2/b', A], ['node1/a', B]]) {
     t.equal((await ping(lab, where, to, '-c1', '-W1')).received, 0)
   }
   t.match(await lab.run('node2', 'tapmesh', 'run', '-d', '--network', 'private'),
-    { stderr: /node2 has no key of the sealed network "private"/ })
+    { stderr: /node2 has no key for encrypted network "private"/ })
   await capture.stop()
   t.equal(capture.frames().length, 0)
   await until('the drop is counted', async () => await lab.drops('node2', 'sealed_no_key') > 0)
@@ -161,7 +161,7 @@ lab.test('a node of the old release is named, does not know the network, and get
   await untilWhole(lab, lab.nodes)
   await untilEqual(lab, lab.nodes)
   t.match(await lab.tapmesh('node1', 'status'),
-    /^Sealed +private: node3: its release knows no sealed networks; upgrade it$/m)
+    /^Encrypted +private: node3: its tapmesh version does not support encrypted networks; upgrade it$/m)
   t.same((await lab.status('node3')).networks.map(({ name }) => name), ['plain'])
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'many', '--replicas', '4', '--network', 'private',
     '--', 'sleep', '1000')

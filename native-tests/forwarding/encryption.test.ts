@@ -19,7 +19,7 @@ lab.test('what cannot be sealed is refused, with what to do', async t => {
   await resetUnderlay(lab, [])
   const create = (option: string) => lab.run('node1', 'tapmesh', 'network', 'create', '--opt', option, 'x')
   t.match(await create('encrypted=maybe'),
-    { code: 2, stderr: /allowed are encrypted, encrypted=true and encrypted=false/ })
+    { code: 2, stderr: /expected encrypted, encrypted=true or encrypted=false/ })
   t.match(await create('encrypted'), { code: 1, stderr: /tapmesh init/ })
   await lab.client('node1').initCluster({ insecure: true })
   t.match(await create('encrypted'), { code: 1, stderr: /without --insecure/ })
@@ -41,8 +41,8 @@ lab.test('state and age of the key are shown; only who serves the network has it
     const views = await Promise.all(['node1', 'node2'].map(node => lab.client(node).network('private')))
     return views.every(({ sealing }) => sealing?.state === 'sealed')
   })
-  t.match(await lab.tapmesh('node2', 'status'), /^Sealed +private: with 1 node, key .* old$/m)
-  t.match(await lab.tapmesh('node3', 'status'), /^Sealed +private: no endpoint here$/m)
+  t.match(await lab.tapmesh('node2', 'status'), /^Encrypted +private: with 1 node, key .* old$/m)
+  t.match(await lab.tapmesh('node3', 'status'), /^Encrypted +private: no local endpoints$/m)
   t.match(await lab.tapmesh('node1', 'peers'), /SEALED[^]*node2 .*private \(key .* old\)/)
   t.match(JSON.parse(await lab.tapmesh('node1', 'network', 'inspect', 'private')),
     [{ Options: { encrypted: '' }, Mtu: 1416, Sealing: { State: 'sealed', Peers: [{ Name: 'node2' }] } }])

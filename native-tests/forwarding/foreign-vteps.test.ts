@@ -57,7 +57,7 @@ lab.test('vtep add, ls and rm', async t => {
     [['add', '192.168.56.11'], 1, "this node's own"], [['add', '239.1.1.1'], 2, 'unicast'],
     [['add', '192.168.56.300'], 2, '"192.168.56.300"'],
     [['add', '192.168.56.12', '--network', 'none'], 1, '"none"'],
-    [['rm', '192.168.56.99'], 1, 'no VTEP 192.168.56.99'],
+    [['rm', '192.168.56.99'], 1, 'VTEP 192.168.56.99 not found'],
   ] as const
   for (const [words, code, says] of rows) {
     t.match(await lab.run('node1', 'tapmesh', 'vtep', ...words), { code, stderr: says })

@@ -116,7 +116,7 @@ lab.test('connections of tasks with a larger MTU begin with what fits: nothing i
   })
 
 lab.test('tapmesh ping shows it', async t => {
-  t.match(await lab.tapmesh(NEAR, 'ping', '-c', '2', FAR), /\nPath MTU: 1400 octets/)
+  t.match(await lab.tapmesh(NEAR, 'ping', '-c', '2', FAR), /\nPath MTU: 1400 bytes/)
 })
 
 lab.test('a task with a larger MTU of its own is told the right one, in ICMP', async t => {

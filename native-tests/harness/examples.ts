@@ -80,7 +80,7 @@ const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\bweb\.\d+\b/g, 'web.N'],
   [/\b(?:REACHABLE|STALE|DELAY|PROBE)\b/g, 'STATE'],
   [/(?<=Masq +\d+ +)\d+ +\d+/g, 'FLOWS'],
-  [/\b\d+(?= (?:ports?|learned|packets? captured|octets|tasks)\b)/g, 'NUMBER'],
+  [/\b\d+(?= (?:ports?|learned|packets? captured|bytes(?! from)|tasks)\b)/g, 'NUMBER'],
 ]
 
 /** A line as it is each time, with one blank for many. */

@@ -1,4 +1,4 @@
-// The lab of a test process: up before its first test, removed after its last (docs/LAB.md).
+// The lab of a test process: up before its first test, removed after its last (docs/reference/lab.md).
 import { spawn, type ChildProcess } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ const UP_TIMEOUT_MS = 240_000
 const TOOLS_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 const ENTER = join(ROOT, 'scripts', 'lab.d', 'enter')
 
-/** How the nodes know each other: docs/LAB.md. */
+/** How the nodes know each other: docs/reference/lab.md. */
 export type Peers = 'cluster' | 'vteps' | 'none'
 export type Timers = Partial<Config['timers']>
 export type LabOptions = Readonly<{

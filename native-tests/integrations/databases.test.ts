@@ -13,7 +13,7 @@ const UPDATES = 3
 const SETTLED_MS = 480_000
 /** By scripts/setup. */
 const DATABASES = join(ROOT, 'node_modules', '.databases')
-const PAGE = 'docs/OPERATING.md'
+const PAGE = 'docs/how-to/services-and-stacks.md'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['useradd', 'getent'], files: [DATABASES] } })
 

@@ -96,12 +96,15 @@ lab.test('a network of Docker is one of tapmesh, or is refused with the reason',
     await docker.makeImage()
   }))
   const rows: [what: string, words: string[], refusal: RegExp][] = [
-    ['addresses of Docker', ['mynet'], /addresses come from tapmesh, too: add --ipam-driver tapmesh/],
-    ['no such network', [...OURS, 'network=nobody', 'mynet'], /no network of tapmesh is called "nobody"/],
-    ['no network named', [...OURS.slice(0, 2), 'mynet'], /no network of tapmesh was named/],
-    ['another subnet', [...OURS, 'network=mynet', '--subnet', '10.9.0.0/24', 'mynet'], /subnet of network "mynet" is 10\.0\.1\.0\/24/],
-    ['a range', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--ip-range', '10.0.1.64/26', 'mynet'], /leave out --ip-range/],
-    ['a gateway', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--gateway', '10.0.1.9', 'mynet'], /is 10\.0\.1\.1: leave out/],
+    ['addresses of Docker', ['mynet'], /requires the tapmesh IPAM driver; add --ipam-driver tapmesh/],
+    ['no such network', [...OURS, 'network=nobody', 'mynet'], /tapmesh network "nobody" not found/],
+    ['no network named', [...OURS.slice(0, 2), 'mynet'], /no tapmesh network specified/],
+    ['another subnet', [...OURS, 'network=mynet', '--subnet', '10.9.0.0/24', 'mynet'],
+      /network "mynet" has subnet 10\.0\.1\.0\/24/],
+    ['a range', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--ip-range', '10.0.1.64/26', 'mynet'],
+      /remove --ip-range/],
+    ['a gateway', [...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', '--gateway', '10.0.1.9', 'mynet'],
+      /is 10\.0\.1\.1; remove --gateway/],
   ]
   for (const [what, words, refusal] of rows) t.match(await one.refusal(...CREATE, ...words), refusal, what)
   for (const docker of [one, two]) {
@@ -147,7 +150,7 @@ lab.test('containers of two nodes, services and tasks find each other', async t 
 lab.test('addresses that are used, and two networks for a container', async t => {
   t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--ip', '10.0.1.77', 'box', 'true'), /10\.0\.1\.77/)
   t.match(await one.refusal('run', '--pull', 'never', '--network', 'mynet', '--mac-address', '02:42:00:00:00:01', 'box', 'true'),
-    /the MAC follows from the address/)
+    /derives the MAC address from the IP address/)
   await one.out('rm', '-f', ...(await one.out('ps', '-aq', '--filter', 'status=created')).split('\n'))
   await one.out('network', 'connect', 'second', 'web')
   await two.begin('near', 'second')

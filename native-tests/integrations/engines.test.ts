@@ -103,13 +103,13 @@ lab.test('a task gives its networks to a namespace that somebody else has made',
 
 lab.test('what is no namespace for a task is refused, and nothing changes', async t => {
   const rows: [what: string, body: object, status: string, message: RegExp][] = [
-    ['of the host', { netns: '/proc/1/ns/net' }, '409', /network namespace of the host/],
-    ['none', { netns: '/run/netns/nobody' }, '400', /is no network namespace/],
-    ['a file', { netns: '/etc/hosts' }, '400', /is no network namespace/],
-    ['below a file', { netns: '/etc/hosts/x' }, '400', /is no network namespace/],
-    ['of a task', { netns: '/run/netns/tm-far' }, '409', /network namespace of task "far" already/],
-    ['with a command', { netns: '/run/netns/hand', command: ['true'] }, '400', /leave out `netns`, or the command/],
-    ['with such a device', { netns: '/run/netns/hand' }, '409', /has a device "eth0" already/],
+    ['of the host', { netns: '/proc/1/ns/net' }, '409', /is the host network namespace, /],
+    ['none', { netns: '/run/netns/nobody' }, '400', /is not a network namespace/],
+    ['a file', { netns: '/etc/hosts' }, '400', /is not a network namespace/],
+    ['below a file', { netns: '/etc/hosts/x' }, '400', /is not a network namespace/],
+    ['of a task', { netns: '/run/netns/tm-far' }, '409', /is already the network namespace of task "far"/],
+    ['with a command', { netns: '/run/netns/hand', command: ['true'] }, '400', /either `netns` or a command/],
+    ['with such a device', { netns: '/run/netns/hand' }, '409', /interface "eth0" already exists/],
   ]
   await lab.bareTask(NODE, 'far', 'mynet')
   await lab.sh(NODE, 'ip -n hand tuntap add eth0 mode tap')
@@ -134,7 +134,7 @@ lab.test('a task ends with the namespace that it was given', async t => {
     const task = await lab.task(NODE, 'kept')
     return task.state === 'exited' && task
   })
-  t.equal(error, 'the network namespace /run/netns/short is gone')
+  t.equal(error, 'network namespace /run/netns/short no longer exists')
   await lab.client(NODE).removeTask('kept')
 
   await lab.sh(NODE, 'ip netns add short')
@@ -146,7 +146,7 @@ lab.test('a task ends with the namespace that it was given', async t => {
 
 lab.test('CNI: each call may come twice, in any order, and for what is gone', async t => {
   t.same(await cni('DEL'), { code: 0, answer: null })
-  t.match(await cni('CHECK'), { code: 1, answer: { code: 100, msg: /has no eth0/ } })
+  t.match(await cni('CHECK'), { code: 1, answer: { code: 100, msg: /has no tapmesh interface eth0/ } })
   const first = await cni('ADD', { CNI_ARGS: 'IgnoreUnknown=1;K8S_POD_NAME=box;IP=10.0.1.99' })
   t.match(first, { code: 0, answer: { cniVersion: '1.0.0',
     interfaces: [{ name: 'eth0', mac: '02:42:0a:00:01:63', sandbox: '/run/netns/hand' }],
@@ -159,7 +159,8 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.match(await cni('ADD', { CNI_IFNAME: 'eth1' }, { network: 'second', cniVersion: '0.4.0' }),
     { code: 0, answer: { cniVersion: '0.4.0', ips: [{ version: '4' }] } })
   t.same(await devicesIn('hand'), ['lo', 'eth0', 'tm-out', 'eth1'])
-  t.match(await cni('ADD', {}, { network: 'second' }), { code: 1, answer: { code: 100, msg: /has eth0 already/ } })
+  t.match(await cni('ADD', {}, { network: 'second' }),
+    { code: 1, answer: { code: 100, msg: /already has interface eth0/ } })
   t.match(await cni('ADD', { CNI_NETNS: '/run/netns/nobody' }), { code: 1, answer: { code: 7 } })
   for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_IFNAME: 'eth1' }), { code: 0, answer: null })
   t.equal((await ping(lab, 'node2/far', '10.0.1.99')).received, 1, 'the other interface stays')

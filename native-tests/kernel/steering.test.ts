@@ -136,7 +136,7 @@ t.test('a device keeps its kind, and is used with any number of workers', { skip
 t.test('a device that is no TAP is refused in words', { skip }, async t => {
   await exec(['ip', '-n', NETNS, 'link', 'add', 'other', 'type', 'veth', 'peer', 'name', 'other2'])
   for (const count of [1, 2]) {
-    t.throws(() => tap('other', count, -1), { message: /no TAP of ours stands in the way/ })
+    t.throws(() => tap('other', count, -1), { message: /an incompatible device with this name already exists/ })
   }
 })
 

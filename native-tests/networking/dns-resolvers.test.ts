@@ -142,11 +142,11 @@ lab.test('the sockets of a task go with it', async t => {
 
 lab.test('tapmesh dns why explains, and dns ls lists', async t => {
   const why = await lab.tapmesh('node1', 'dns', 'why', '--task', 'util', 'whoami')
-  t.match(why, /^whoami A, asked by task util: demo\n {2}1\. network demo: "whoami" is service /)
+  t.match(why, /^whoami A, queried by task util: demo\n {2}1\. network demo: "whoami" matches service /)
   t.match(why, /NOERROR in [\d.]+ ms\n {2}A 10\.0\.1\.\d+ \(TTL 600 s\)$/)
-  t.match(await lab.tapmesh('node1', 'dns', 'why', 'go-demo-db'), /has no task\n.*NXDOMAIN/s)
+  t.match(await lab.tapmesh('node1', 'dns', 'why', 'go-demo-db'), /has no tasks\n.*NXDOMAIN/s)
   t.match(await lab.tapmesh('node1', 'dns', 'why', OUTSIDE_NAME),
-    new RegExp(`198\\.51\\.100\\.8: NOERROR|asked .* s ago: NOERROR`))
+    new RegExp(`198\\.51\\.100\\.8: NOERROR|cached response .* s old: NOERROR`))
   t.match(await lab.tapmesh('node3', 'dns', 'ls'), /^demo +whoami +service +10\.0\.1\.\d+$/m)
 })
 

@@ -14,11 +14,11 @@ const hostEnd = async (node: string, task: string) =>
 
 /** Firewalls of each kind that let nothing pass from one device to another, and their end. */
 const FIREWALLS: [name: RegExp, begin: string, end: string][] = [
-  [/chain FORWARD of iptables-nft drops what tasks send out, and the answers to tasks/,
+  [/chain FORWARD of iptables-nft drops outbound traffic from tasks and return traffic to tasks/,
     'iptables-nft -P FORWARD DROP', 'nft delete table ip filter'],
   [/chain FORWARD of iptables-legacy drops/, 'iptables-legacy -P FORWARD DROP',
     'iptables-legacy -P FORWARD ACCEPT; iptables-legacy -F'],
-  [/chain pass of the table inet own of nftables drops/, `nft 'table inet own { chain pass {
+  [/chain pass of nftables table inet own drops/, `nft 'table inet own { chain pass {
     type filter hook forward priority 0; policy drop; iifname "docker0" accept; }; }'`,
   'nft delete table inet own'],
 ]
@@ -39,14 +39,14 @@ lab.test('a firewall in the way is named, and what helps helps', async t => {
     t.match(obstacles, [{ hinders: 'way out', reason: name }])
     const { help, reason } = obstacles[0]!
     reasons.push(reason)
-    t.match(await lab.tapmesh(NODE, 'status'), `What helps:\n  ${help.join('\n  ')}\n`)
+    t.match(await lab.tapmesh(NODE, 'status'), `To fix:\n  ${help.join('\n  ')}\n`)
     await lab.sh(NODE, help.join(' && '))
     t.ok(await isEchoed(lab, `${NODE}/web`, INET), help.join(' && '))
     await until('it is open', async () => (await lab.status(NODE)).wayOut.state === 'open')
     await lab.sh(NODE, end)
   }
   const said = (await lab.log(NODE)).split('\n')
-    .filter(line => line.includes('a setting of this host stands in the way'))
+    .filter(line => line.includes('a host setting blocks traffic'))
   // The daemon may also log the state between two commands of the help, which has another reason.
   t.same(reasons.map(reason => said.filter(line => line.includes(reason)).length), [1, 1, 1], 'each is said once')
 })
@@ -98,7 +98,7 @@ lab.test('without nft it is told, once, and everything else works; it comes with
   await lab.sh('node2', `ip address add 172.18.7.1/24 dev eth1
     mount --bind /dev/null /usr/sbin/nft`)
   await lab.daemon('node2', 'start')
-  const reason = /nft is not installed; install it with: apt install nftables/
+  const reason = /nft is not installed; run `apt install nftables`/
   await until('it says so', async () =>
     reason.test((await lab.status('node2')).wayOut.reason ?? ''))
   for (const name of ['one', 'two']) await lab.bareTask('node2', name, 'mynet')
@@ -106,7 +106,7 @@ lab.test('without nft it is told, once, and everything else works; it comes with
   t.ok(await isEchoed(lab, 'node2/one', endpoint!.address), 'tasks reach each other')
   t.match(wayOut, { address: '172.19.0.4' }, 'beside what the host has')
   t.match((await ping(lab, 'node2/one', INET)).text, 'Network is unreachable')
-  t.match(await lab.tapmesh('node2', 'status'), /^Way out +closed: the command nft is not/m)
+  t.match(await lab.tapmesh('node2', 'status'), /^Egress +closed: nft is not installed/m)
   const said = (await lab.log('node2')).split('\n').filter(line => reason.test(line))
   t.equal(said.length, 1)
   await lab.sh('node2', 'umount /usr/sbin/nft')

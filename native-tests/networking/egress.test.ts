@@ -69,7 +69,7 @@ lab.test('B2, B15, E7, E9: host, network ls and inspect show it as Docker does',
   }])
   t.same(JSON.parse(await lab.tapmesh(NODE, 'network', 'inspect', 'docker_gwbridge')), shown,
     "by Docker's name, too")
-  t.match(await lab.tapmesh(NODE, 'status'), /^Way out +172\.18\.0\.0\/16 by tapmesh_gw, 1 task/m)
+  t.match(await lab.tapmesh(NODE, 'status'), /^Egress +172\.18\.0\.0\/16 via tapmesh_gw, 1 task/m)
   for (const words of [['rm', 'tapmesh_gwbridge'], ['create', 'tapmesh_gwbridge']]) {
     t.match(await lab.run(NODE, 'tapmesh', 'network', ...words),
       { code: 1, stderr: /"tapmesh_gwbridge"/ })
@@ -111,7 +111,7 @@ lab.test('tasks of a node do not meet there, and nobody comes in', async t => {
   await lab.out(`${NODE}/web`, 'ip', 'address', 'add', '192.0.2.1/32', 'dev', 'lo')
   t.ok(await isSilent(lab, `${NODE}/web`, INET, '-I', '192.0.2.1'), 'from an address that is not its own')
   const dropped = await lab.out(NODE, 'nft', 'list', 'chain', 'ip', 'tapmesh', 'forward')
-  for (const rule of ['tasks do not meet here', 'nobody else comes in', 'no routers for others']) {
+  for (const rule of ['isolate tasks from each other', 'drop other inbound traffic', 'do not forward unrelated']) {
     t.match(dropped, new RegExp(`packets [1-9].*${rule}`))
   }
 })

@@ -27,7 +27,7 @@ lab.test('a firewall in the way of published ports, or of other nodes, is named'
   await lab.sh('node2', 'iptables-nft -P FORWARD DROP')
   t.equal((await ask(1)).code, 28, 'it does not answer')
   const [found] = await obstaclesFor('published ports')
-  t.match(found, { reason: /chain FORWARD of iptables-nft drops what comes for 8080\/tcp, and the/,
+  t.match(found, { reason: /chain FORWARD of iptables-nft drops inbound traffic to 8080\/tcp and replies to/,
     help: ['iptables-nft -I FORWARD -o tm-ingress -p tcp --dport 8080 -j ACCEPT',
       'iptables-nft -I FORWARD -i tm-ingress -j ACCEPT'] })
   await lab.sh('node2', found!.help.join(' && '))
@@ -37,9 +37,9 @@ lab.test('a firewall in the way of published ports, or of other nodes, is named'
   // Answers of the others come in, as they do with ufw, and nothing else.
   await lab.sh('node2', `iptables-nft -A INPUT -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT
     iptables-nft -A INPUT -i lo -j ACCEPT; iptables-nft -P INPUT DROP`)
-  t.match(await obstaclesFor('tunnels'), [{ reason: /INPUT .* what other nodes send to 4789\/udp/ }])
+  t.match(await obstaclesFor('tunnels'), [{ reason: /INPUT .* traffic from other nodes to 4789\/udp/ }])
   const all = await obstaclesFor('cluster')
-  t.match(all, [{ reason: /7946\/udp, and what other nodes send to 7946\/tcp/ }])
+  t.match(all, [{ reason: /7946\/udp and traffic from other nodes to 7946\/tcp/ }])
   await lab.sh('node2', 'nft delete table ip filter')
   await until('nothing is in the way', async () =>
     (await lab.status('node2')).obstacles.length === 0)

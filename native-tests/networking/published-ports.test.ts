@@ -49,7 +49,7 @@ lab.test('a program that has one port of a range keeps it, and is named', async 
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name',
     'twice', '-p', '30100:80', '--', 'sleep', '9')
   t.equal(code, 1)
-  t.match(stderr, /port 30100\/tcp is published by service "media" already/)
+  t.match(stderr, /port 30100\/tcp is already published by service "media"/)
 })
 
 lab.test('an address that a host gets answers on published ports', async t => {

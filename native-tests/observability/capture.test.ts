@@ -106,7 +106,7 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
     const load = lab.start(A, 'ping', '-q', '-i0.005', '-s900', B)
     t.equal(await running.exited(), 1)
     await load.stop()
-    t.match(running.stderr, /disk full: cannot write \/run\/small\/x; make room in/)
+    t.match(running.stderr, /disk full: cannot write \/run\/small\/x; free up space in/)
     t.match(await lab.run('node1', 'capinfos', '-c', '/run/small/x'), { code: 0, stdout: /Number of packets/, stderr: '' })
   }
   await lab.out('node1', 'umount', '/run/small')
@@ -127,17 +127,18 @@ lab.test('of the underlay: times are those of tcpdump', async t => {
 
 lab.test('a worker has its own packets, and says so', async t => {
   const running = await capture('node3', '--node', 'all', '-c', '4', 'icmp')
-  t.match(running.stderr, 'note: this node is a worker: only its own packets are seen')
+  t.match(running.stderr, 'note: this node is a worker: only its own packets are shown')
   t.match(running.stderr, 'capturing on node3, all hops')
   t.equal((await ping(lab, 'node3/c', B)).received, 1)
   t.equal(await running.exited(), 0)
   t.same(running.stdout.match(/node\d \S+/g), ['node3 from-task', 'node3 to-tunnel', 'node3 from-tunnel', 'node3 to-task'])
-  t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'), { code: 1, stderr: /only managers look at packets/ })
+  t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'),
+    { code: 1, stderr: /only managers can capture or trace packets/ })
 })
 
 lab.test('the past: how to have it, and then what has passed', async t => {
   t.match(await lab.run('node1', 'tapmesh', 'capture', '--past'),
-    { code: 1, stderr: /node1: the flight recorder is off; set plane\.recorderOctets/, stdout: '' })
+    { code: 1, stderr: /node1: the flight recorder is off; set plane\.recorderBytes/, stdout: '' })
   await lab.sh('node1', "printf 'plane:\\n  recorderOctets: 4194304\\n' >>/etc/tapmesh/tapmesh.yaml")
   await lab.daemon('node1', 'restart')
   await untilReached(lab, A, B)

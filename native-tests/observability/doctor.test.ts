@@ -33,7 +33,7 @@ const serve = (name: string, published: number, replicas = 1) => lab.client(NODE
   .createService({ name, replicas, networks: IN_MYNET, ports: [{ published, target: 80 }], command: WHOAMI })
 
 lab.test('a young lab is healthy, and so is one whose tasks begin, and one that works', async t => {
-  t.match(await lab.run(NODE, 'tapmesh', 'doctor'), { code: 0, stdout: /^none of \d+ checks found anything\n$/ })
+  t.match(await lab.run(NODE, 'tapmesh', 'doctor'), { code: 0, stdout: /^\d+ checks found no problems\n$/ })
   await lab.createNetwork('mynet', [NODE])
   await serve('web', 8080, 3)
   t.same(await findingsNow(), [])
@@ -50,31 +50,35 @@ lab.test('a daemon that does not run', async t => {
     (await findingsNow()).some(({ check, node }) => node === 'node3' && check === 'nodes'))
   const { code, findings } = await diagnose(NODE)
   t.equal(code, 1)
-  t.match(findings.find(({ node }) => node === 'node3'), { check: 'nodes', text: /^its daemon does not run; the machine 192.168.56.13 answers$/,
-    mend: /^systemctl start tapmesh / })
+  t.match(findings.find(({ node }) => node === 'node3'), { check: 'nodes',
+    text: /^the daemon is not running, but host 192.168.56.13 is reachable$/, mend: /^systemctl start tapmesh / })
 })
 
 /** What is planted, where, by which script, and what the doctor says of it. It can be planted again. */
 const FAULTS: readonly [what: string, node: string, script: string, text: RegExp, mend: RegExp][] = [
   ['a firewall that forwards nothing', 'node2', 'nft list table inet f >/dev/null 2>&1 '
     + "|| nft 'add table inet f; add chain inet f fw { type filter hook forward priority 0; policy drop; }'",
-  /^published ports do not answer: chain fw of the table inet f .* drops what comes for 8080\/tcp/, /^nft insert rule inet f fw oifname tm-ingress/],
+  /^published ports are unreachable: chain fw of nftables table inet f drops inbound traffic to 8080\/tcp/,
+  /^nft insert rule inet f fw oifname tm-ingress/],
   ['no forwarding', 'node2', 'sysctl -qw net.ipv4.ip_forward=0',
-    /^net.ipv4.ip_forward is 0: published ports do not answer \(8080\/tcp/, /^sysctl -w net.ipv4.ip_forward=1$/],
+    /^net.ipv4.ip_forward is 0: published ports are unreachable \(8080\/tcp/, /^sysctl -w net.ipv4.ip_forward=1$/],
   ['a device that forwards nothing', NODE, 'sysctl -qw net.ipv4.conf.eth1.forwarding=0',
-    /^published ports do not answer: net.ipv4.conf.eth1.forwarding is 0/, /^sysctl -w net.ipv4.conf.eth1.forwarding=1$/],
+    /^published ports are unreachable: net.ipv4.conf.eth1.forwarding is 0/,
+    /^sysctl -w net.ipv4.conf.eth1.forwarding=1$/],
   ['a rule of routing that is gone', 'node3', 'while ip rule del dport 8080 ipproto tcp 2>/dev/null; do :; done',
-    /^the rule for the published port 8080 is gone/, /^ip rule add priority 99 ipproto tcp dport 8080 lookup 4096/],
+    /^the routing rule for published port 8080 is missing/,
+    /^ip rule add priority 99 ipproto tcp dport 8080 lookup 4096/],
   ['a route where a network is', 'node3', 'ip route replace 10.0.1.0/25 dev eth0',
     /^network mynet \(10.0.1.0\/24\) overlaps route 10.0.1.0\/25 dev eth0/, /^ip route del 10.0.1.0\/25 dev eth0 /],
   ['strict paths, and a way back by another device', 'node3',
     'sysctl -qw net.ipv4.conf.eth1.rp_filter=1; ip route replace 192.168.56.12/32 via 10.0.2.2 dev eth0',
-    /^rp_filter drops what node2 sends by eth1, for the way back to 192.168.56.12 leads by eth0$/,
+    /^rp_filter drops packets from node2 on eth1 because the route to 192.168.56.12 uses eth0$/,
     /^sysctl -w net.ipv4.conf.eth1.rp_filter=2$/],
-  ['a port that another program has', 'node3', ':', /^python3 \(pid \d+\) has port 8081\/tcp, which is published/, /^kill \d+ /],
+  ['a port that another program has', 'node3', ':',
+    /^published port 8081\/tcp is in use by python3 \(pid \d+\): /, /^kill \d+ /],
   ['a task whose program is missing', NODE, ':',
-    /^0 of 1 tasks of service broken run; broken.1: cannot run "nosuchprogram"/, /^tapmesh service ps broken /],
-  ['what is left of a task', NODE, ':', /left of tasks that are gone: tm-old, /, /^tapmesh doctor --clean /],
+    /^service broken has 0\/1 tasks running; broken.1: cannot run "nosuchprogram"/, /^tapmesh service ps broken /],
+  ['what is left of a task', NODE, ':', /orphaned resources of removed tasks: tm-old, /, /^tapmesh doctor --clean /],
 ]
 
 lab.test('faults are found, each with its node and with what mends it', async t => {
@@ -136,7 +140,8 @@ lab.test('a report has all nodes, and no secrets', async t => {
   await until('the health check has spoken', async () =>
     (await lab.client(NODE).serviceTasks('ill')).some(({ error }) => error.includes(health!)))
   const tokens = await Promise.all((['worker', 'manager'] as const).map(role => tokenOf(lab, NODE, role)))
-  t.match(await lab.tapmesh(NODE, 'report', '-o', '/run/report.tar.gz'), /^\/run\/report.tar.gz \([\d.]+ KiB\) has status, .*\nLook through it before you send it/)
+  t.match(await lab.tapmesh(NODE, 'report', '-o', '/run/report.tar.gz'),
+    /^\/run\/report.tar.gz \([\d.]+ KiB\) contains status, .*\nReview it before sharing/)
   const all = await lab.sh(NODE, 'cd /run && tar xzf report.tar.gz && find tapmesh-report -type f | sort && find tapmesh-report -type f -exec cat {} +')
   for (const node of lab.nodes) {
     for (const file of ['status.json', 'tasks.json', 'log.txt', 'routes.txt', 'firewall.txt', 'host.txt']) {
@@ -160,5 +165,6 @@ lab.test('a node alone is healthy, too, in a cluster and in none, and a worker l
   await lab.client('node2').initCluster({})
   t.match(await diagnose('node2'), { code: 0, findings: [], diagnosis: { nodes: ['node2'], notes: [] } })
   await lab.client('node3').joinCluster({ token, seeds: ['192.168.56.11'] })
-  t.match(await diagnose('node3'), { code: 0, findings: [], diagnosis: { nodes: ['node3'], notes: [/^this node is a worker, so only it was looked at/] } })
+  t.match(await diagnose('node3'), { code: 0, findings: [],
+    diagnosis: { nodes: ['node3'], notes: [/^only this worker node was checked/] } })
 })

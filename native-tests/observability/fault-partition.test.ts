@@ -31,7 +31,7 @@ lab.test('a node that is cut off is dead for the others, answers its own user, a
   await until('node1 sees node3 dead', async () =>
     (await peersOf(lab, 'node1')).find(({ name }) => name === 'node3')?.state === 'dead', DEAD_DEADLINE_MS)
   await until('node3 sees nobody', async () => await aliveFor(lab, 'node3') === 0, DEAD_DEADLINE_MS)
-  t.match(await lab.tapmesh('node3', 'status'), /^Faults +1 on purpose; see: tapmesh fault ls$/m)
+  t.match(await lab.tapmesh('node3', 'status'), /^Faults +1 injected; run `tapmesh fault ls`$/m)
   t.match(await lab.tapmesh('node3', 'fault', 'rm', '--all'), /^1$/m)
   await untilWhole(lab)
   await untilReached(lab, A, C_ADDRESS)

@@ -89,18 +89,18 @@ lab.test('a fault ends by itself, and with the daemon', async t => {
   t.same(await lab.api('node1', 'faults'), [])
   await untilReached(lab, A, B_ADDRESS)
   const log = await lab.log('node1')
-  t.match(log, /"lossPercent":100.*a fault was made on purpose/)
-  t.match(log, /a fault on purpose is over/)
+  t.match(log, /"lossPercent":100.*fault injected/)
+  t.match(log, /injected fault ended/)
 })
 
 const REFUSED: [words: string, code: number, says: RegExp][] = [
-  ['', 2, /say what is to happen/],
-  ['--loss 5', 2, /--loss "5" is not a share such as 5%/],
-  ['--delay 20ms 5ms 25%', 2, /not a time/],
-  ['--rate 10mbps', 2, /octets a second.*10mbit/],
-  ['--partition --loss 5%', 2, /nothing passes a partition/],
-  ['--to node9 --loss 5%', 1, /no node .*"node9"/],
-  ['--to node1 --loss 5%', 1, /this node itself/],
+  ['', 2, /no fault specified/],
+  ['--loss 5', 2, /--loss "5" is not a percentage .* such as 5%/],
+  ['--delay 20ms 5ms 25%', 2, /not a duration/],
+  ['--rate 10mbps', 2, /bytes per second.*10mbit/],
+  ['--partition --loss 5%', 2, /--partition cannot be combined with other faults/],
+  ['--to node9 --loss 5%', 1, /node "node9" not found/],
+  ['--to node1 --loss 5%', 1, /it is the local node/],
 ]
 lab.test('what cannot be is refused in one line, and nothing is made', async t => {
   for (const [words, code, says] of REFUSED) {

@@ -31,7 +31,8 @@ lab.test('a port for Prometheus, at an address that comes later: one route, for 
   await lab.sh('node1', `printf 'metrics:\\n  listen: 192.168.56.77:9464\\n' >>/etc/tapmesh/tapmesh.yaml
     kill -HUP "$(cat /run/tapmesh/tapmesh.pid)"`)
   await until('the reason', async () => typeof (await lab.status('node1')).metrics?.fault === 'string')
-  t.match(await lab.tapmesh('node1', 'status'), /Metrics +wait for 192.168.56.77:9464: this host has no such address/)
+  t.match(await lab.tapmesh('node1', 'status'),
+    /Metrics +cannot listen on 192.168.56.77:9464: address not available on this host/)
   await lab.sh('node1', 'ip address add 192.168.56.77/24 dev eth1')
   const ask = (...words: string[]) => lab.run('client', 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', ...words)
   const url = 'http://192.168.56.77:9464'
@@ -39,7 +40,7 @@ lab.test('a port for Prometheus, at an address that comes later: one route, for 
   t.match(await lab.out('client', 'curl', '-s', `${url}/metrics`), '\ntapmesh_link_receive_bytes_total{')
   t.equal((await ask(`${url}/v1/status`)).stdout, '404')
   t.equal((await ask('-d', '{}', `${url}/metrics`)).stdout, '405')
-  t.match(await lab.tapmesh('node1', 'status'), /Metrics +for Prometheus on 192.168.56.77:9464/)
+  t.match(await lab.tapmesh('node1', 'status'), /Metrics +listening on 192.168.56.77:9464/)
 })
 
 const skip = lab.lacks
@@ -94,7 +95,7 @@ lab.test('ping: nodes, tasks, services and addresses', async t => {
   t.match(await answered('node2'), { code: 0, stdout: /^underlay +0 %.*\nmesh /m })
   t.match(await answered('b'), { code: 0, stdout: /^overlay +0 %.*\n\nFrom a to b \(10\.0\.1\.\d+, network mynet\)$/m })
   t.match(await ping('10.0.1.200'), { code: 1, stdout: /^overlay +100 %/m })
-  t.match(await ping('none'), { code: 1, stderr: 'there is no node "none"; nothing in a network is called "none"' })
+  t.match(await ping('none'), { code: 1, stderr: 'node "none" not found; task or service "none" not found' })
   await answered('web')
   t.match(await answered('web.1'), { code: 0, stdout: /^From a to web\.1 \(/m })
   await lab.createNetwork('other', ['node2'])

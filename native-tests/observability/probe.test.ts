@@ -13,8 +13,9 @@ const lab = useLab({ nodes: 3, peers: 'cluster',
   needs: { tools: ['nft', 'ip', 'ping', 'python3', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
 const tree = useRelease(lab.lacks === false)
 const [NEAR, FAR] = ['node1', 'node3'] as const
-const CLOSED = 'node1 -> node3: UDP 4789 is closed, 7946 is open. Their tasks cannot speak. Open it on node3.'
-const LOGGED = 'frames do not get through between two nodes'
+const CLOSED = 'node1 -> node3: UDP 4789 is blocked, although port 7946 is open. '
+  + 'Tasks on these nodes cannot communicate. Open the port on node3.'
+const LOGGED = 'tunnel connectivity lost'
 
 /** The ways between `node` and `other`, as `node` sees them now: "open closed" is out and in. */
 async function ways(node: string, other: string): Promise<string> {
@@ -87,17 +88,17 @@ lab.test('closed one way: said by both ends, the log and the doctor, whose comma
   t.match(await lab.tapmesh(NEAR, 'ping', '-c1', FAR), CLOSED)
   t.match(await lab.tapmesh(NEAR, 'status'), `Tunnels    ${CLOSED}`)
   t.equal((await ping(lab, `${NEAR}/a`, '10.0.1.13', '-c1', '-W1')).received, 0)
-  const [way, mend] = await found(t, ['node1 → node3', /^UDP 4789 is closed, 7946 is open: /],
-    [FAR, new RegExp('^what node1 sends to UDP 4789 reaches eth1 and is dropped there: '
-      + 'rule "ip saddr 192.168.56.11 udp dport 4789 drop" of chain input of the table inet site ')])
-  t.equal(way, 'let UDP 4789 from node1 in on node3')
+  const [way, mend] = await found(t, ['node1 → node3', /^UDP port 4789 is blocked \(gossip port 7946 is open\): /],
+    [FAR, new RegExp('^traffic from node1 to UDP port 4789 reaches eth1 but is dropped: '
+      + 'rule "ip saddr 192.168.56.11 udp dport 4789 drop" of chain input of nftables table inet site$')])
+  t.equal(way, 'allow UDP port 4789 from node1 on node3')
   await lab.sh(FAR, mend!)
   await untilReached(lab, `${NEAR}/a`, '10.0.1.13')
   await untilWays(NEAR, FAR, 'open open')
   for (const node of [NEAR, FAR]) {
     const log = await until('the log says that it is open', async () => {
       const text = await lab.log(node)
-      return text.includes('frames get through between two nodes again') && text
+      return text.includes('tunnel connectivity restored') && text
     })
     t.equal(log.split(LOGGED).length, 2, `${node} has said it once`)
   }
@@ -113,7 +114,8 @@ NFT`)
   await untilWays(NEAR, FAR, 'closed closed')
   await untilWays(FAR, NEAR, 'closed closed')
   t.equal(await ways(NEAR, 'node2'), 'open open')
-  t.match(await found(t, [FAR, /^what node1 sends to UDP 4789 does not reach eth1$/]), [/^let UDP 4789 through on the way /])
+  t.match(await found(t, [FAR, /^traffic from node1 to UDP port 4789 does not reach eth1$/]),
+    [/^allow UDP port 4789 from node1 in the firewalls, /])
   await lab.sh(NEAR, 'nft delete table inet between')
   await untilWays(FAR, NEAR, 'open open')
 })
@@ -134,9 +136,10 @@ lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who g
     '0800000000000000 02746d507200 02746d507200 88b5 0003 616263',
     `08000000${vni.toString(16).padStart(6, '0')}00 ffffffffffff 020000000001 9000 ${'00'.repeat(46)}`)
   await drop(FAR, 'udp dport 4789 meta length 1401-1500')
-  t.match(await found(t, ['node1 → node3', /^packets of 1500 octets do not get through, .*\(MTU 1450\).* takes 1400$/],
-    [NEAR, /^192\.168\.56\.1 is no node, and sends frames to UDP 4789: /]),
-  [/ tapmesh network create --mtu 1350 /, /^close UDP 4789 to it; /])
+  t.match(await found(t,
+    ['node1 → node3', /^1500-byte packets \(network MTU 1450\) are dropped because the path MTU is 1400: /],
+    [NEAR, /^unknown VTEP 192\.168\.56\.1 sends packets to UDP port 4789: /]),
+  [/ tapmesh network create --mtu 1350 /, /^block UDP port 4789 from that address, /])
   await stranger.stop()
   t.equal(stranger.stdout, '')
   t.ok((await lab.status(NEAR)).cluster!.counters['tunnels.refused']! > 0, 'it is counted')
@@ -151,15 +154,15 @@ lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants
   const add = 'ip link add vx0 type vxlan id 42 dstport 4789 dev eth1'
   await lab.sh(FAR, add)
   await drop(FAR, 'udp dport 4789 meta length > 1500')
-  const [setting, mend] = await found(t, ['node1 → node3', /^datagrams that leave in trains do not arrive/],
-    [FAR, /^the VXLAN device vx0 is to have UDP 4789/])
-  t.match(setting, /plane\.udpSegment: false/)
+  const [setting, mend] = await found(t, ['node1 → node3', /^UDP GSO batches are dropped/],
+    [FAR, /^kernel VXLAN device vx0 is also configured for UDP port 4789/])
+  t.match(setting, /plane: \{udpSegment: false\}/)
   await lab.sh(FAR, `nft delete table inet site; ${mend}`)
   await lab.daemon(FAR, 'stop')
   await lab.sh(FAR, `${add}; ip link set vx0 up`)
   const { code, stderr, stdout } = await lab.run(FAR, 'timeout', '100', 'tapmesh', 'daemon')
   t.not(code, 0)
-  t.match(stderr + stdout, /UDP 192\.168\.56\.13:4789 is in use by a VXLAN device of the kernel /)
+  t.match(stderr + stdout, /UDP 192\.168\.56\.13:4789 is already in use by a kernel VXLAN device /)
   await lab.sh(FAR, mend!)
 })
 

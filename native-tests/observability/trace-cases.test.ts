@@ -80,13 +80,13 @@ lab.test('what would happen is told without sending anything', async t => {
   t.equal(said, ['ping a → b, network mynet: would reach b', '  node1   a sends to b',
     '          through the tunnel to node3', '  node3   arrives from node1', '          into b'].join('\n'))
   t.match(await lab.tapmesh('node2', 'trace', '--what-if', 'tcp a > db:5432'),
-    /: dropped\n[^]*vip_no_backend[^]*Look at: tapmesh service ps db$/)
+    /: dropped\n[^]*vip_no_backend[^]*Next step: tapmesh service ps db$/)
   t.match(await lab.tapmesh('node1', 'trace', '--what-if', 'tcp 192.168.56.1 > node2:8080'),
     /^tcp client → node2:8080, network ingress: would reach web\.1\n/)
   t.match(await lab.tapmesh('node1', 'trace', '--what-if', 'udp a > 198.51.100.8:53'),
-    /: would leave by the way out of node1/)
+    /: would leave through egress on node1/)
   t.match(await lab.tapmesh('node3', 'trace', '--what-if', 'icmp b > a'),
-    /: would go on to node1, where this node cannot look\n/)
+    /: would be forwarded to node1, which this node cannot query\n/)
   t.equal(await lab.count('node1', 'flows.made'), before)
   t.same(frames.frames().filter(frame => frame.includes(Buffer.from([10, 0, 1]))), [])
 })
@@ -119,8 +119,8 @@ lab.test('a worker sees its own packets only, and says so', async t => {
   await others.stop()
   t.same(views, [])
   t.equal(code, 1)
-  t.match(stderr, /this node is a worker: only its own packets are seen/)
-  t.match(stderr, /nothing was seen in 3 s/)
+  t.match(stderr, /this node is a worker: only its own packets are shown/)
+  t.match(stderr, /no matching packets in 3 s/)
   const own = await trace(lab, 'node3', ['--from', 'b'], () => ping(lab, 'node3/b', A))
   t.same(way(own.views[0]!), ['node3 b sends to a', 'node3 through the tunnel to node1', 'node3 arrives from node1',
     'node3 into b'])
@@ -129,7 +129,7 @@ lab.test('a worker sees its own packets only, and says so', async t => {
 lab.test('unknown names are told with what there is; Ctrl-C ends a trace', async t => {
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'trace', '--from', 'nobody')
   t.equal(code, 1)
-  t.match(stderr, new RegExp('^tapmesh: no task, service or node nobody; tasks: a, b, c, .*; '
+  t.match(stderr, new RegExp('^tapmesh: task, service or node "nobody" not found; tasks: a, b, c, .*; '
     + 'services: db, lc, rr, web; nodes: node1, node2, node3$', 'm'))
   const said = await lab.sh('node1', `
     tapmesh trace --from a --timeout 1h 2>/run/said & trace=$!

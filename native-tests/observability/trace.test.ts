@@ -15,10 +15,10 @@ lab.test('a drop is told with its reason, and where to look', async t => {
     () => lab.run('node1/a', 'curl', '--max-time', '60', `http://${vip}:5432/`))
   t.equal(view!.verdict, 'dropped')
   t.same(way(view!), ['node1 a sends to service db:5432',
-    'node1 DROPPED: no task of it takes connections (vip_no_backend)', 'node1 a is told: host unreachable'])
+    'node1 DROPPED: the service has no available backend (vip_no_backend)', 'node1 a is notified: host unreachable'])
   t.equal(view!.lookAt, 'tapmesh service ps db')
   const dropped = await trace(lab, 'node1', ['--dropped', '--from', 'b'],
     () => lab.run('node3/b', 'ping', '-c1', '-W1', '10.0.1.250'))
   t.match(dropped.views[0]!.steps.at(-1), { node: 'node3', reason: 'unknown_address',
-    text: 'DROPPED: nobody in the network has this address (unknown_address)' })
+    text: 'DROPPED: no task in the network has the requested address (unknown_address)' })
 })

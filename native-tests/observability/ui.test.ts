@@ -49,7 +49,7 @@ lab.test('it shows nodes and tasks, and a new service', async t => {
   await lab.client(NODE).createService(
     { name: 'web', networks: IN_MYNET, replicas: 2, ports: [{ published: 8080, target: 80 }], command: WHOAMI })
   await page.locator('.services', { hasText: 'web' }).waitFor()
-  await page.locator('.services', { hasText: '2 of 2 run' }).waitFor()
+  await page.locator('.services', { hasText: '2/2 running' }).waitFor()
 })
 
 lab.test('what flows between the nodes moves', async () => {
@@ -66,12 +66,12 @@ lab.test('a packet of each of the three ways is sent and drawn', async t => {
   for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   await untilReached(lab, `${NODE}/a`, await addressOf('b'))
   const ways: [title: string, way: RegExp, steps: number][] = [
-    ['From task to task', /ping a → b · answered in/, 8],
+    ['Task to task', /ping a → b · answered in/, 8],
     ['To a service', /tcp a → web:80 · answered in/, 4],
     ['To a published port', /tcp .*:8080 · answered in/, 4],
   ]
   for (const [title, verdict, steps] of ways) {
-    await page.getByRole('button', { name: `Follow it: ${title}` }).click()
+    await page.getByRole('button', { name: `Trace: ${title}` }).click()
     await page.locator('.way h3', { hasText: verdict }).waitFor()
     t.ok(await page.locator('.way circle').count() >= steps, title)
     t.match(await page.locator('.way ol').innerText(), /\d µs/)
@@ -86,8 +86,8 @@ lab.test('a drop turns red, says why in words, and is no barrier: by axe-core, l
   const vip = await untilBalanced(lab, 'db', 'mynet', 0)
   const hurt = page.locator('.card.hurt', { hasText: NODE })
   for (const [colorScheme, language, words] of [
-    ['light', '简体中文', /frames?: no task of the service takes connections/],
-    ['dark', 'English', /帧：该服务没有可接受连接的任务/],
+    ['light', '简体中文', /frames?: the service has no available backend/],
+    ['dark', 'English', /帧：服务没有可用的后端/],
   ] as const) {
     // Drops are shown for a minute, which a busy machine may need for the first half of this.
     await lab.run(`${NODE}/a`, 'curl', '-s', '--max-time', '60', `http://${vip}:5432/`)
@@ -118,8 +118,8 @@ lab.test('who is foreign is refused: another name, another page', async t => {
   t.equal(await statusOf('-H', 'Origin: http://evil.example', `${URL}events`), '403')
   t.equal((await lab.run('client', 'curl', '-s', '--max-time', '60', 'http://192.168.56.11:4780/')).code, 7)
   const second = await lab.run(NODE, 'tapmesh', 'ui')
-  t.match(second, { code: 1, stderr: 'tapmesh: 127.0.0.1:4780 is in use by another program; choose another port with '
-    + '--listen\n' })
+  t.match(second, { code: 1,
+    stderr: 'tapmesh: 127.0.0.1:4780 is already in use; specify another port with --listen\n' })
 })
 
 lab.test('beyond the host it wants a token; with it services are scaled', async t => {
@@ -131,13 +131,13 @@ lab.test('beyond the host it wants a token; with it services are scaled', async 
   const other = await openPage(url)
   await other.getByLabel('Token').fill('a-wrong-one')
   await other.getByRole('button', { name: 'Open' }).click()
-  await other.getByText('the token is wrong').waitFor()
+  await other.getByText('invalid token').waitFor()
   await other.getByLabel('Token').fill(TOKEN)
   await other.getByRole('button', { name: 'Open' }).click()
   await other.locator('details', { hasText: 'web' }).locator('summary').click()
-  await other.getByRole('button', { name: 'One more task of web' }).click()
+  await other.getByRole('button', { name: 'Scale up web' }).click()
   await untilRunning(lab, NODE, 'web', 3)
-  await page.locator('.services', { hasText: '3 of 3 run' }).waitFor()
+  await page.locator('.services', { hasText: '3/3 running' }).waitFor()
   t.notOk((await lab.out('node2', 'sh', '-c', 'tr "\\0" " " </proc/[0-9]*/cmdline 2>/dev/null || true')).includes(TOKEN))
   await ui.stop('SIGINT')
 })
@@ -152,7 +152,7 @@ lab.test('Ctrl-C ends it, also while its page is open', async t => {
   const pid = (await lab.out(NODE, 'pgrep', '-f', 'ui --listen 127.0.0.1:0')).trim().split('\n')[0]!
   await lab.out(NODE, 'kill', '-INT', pid)
   t.equal(await within('its end', ui.ended), 0)
-  await other.getByText('does not answer').waitFor()
+  await other.getByText('Cannot reach the web UI server').waitFor()
   await browser.close()
 })
 

@@ -77,9 +77,9 @@ lab.test('a worker that is stopped or killed amid batches holds no device, and t
 // as locked memory: filters answer as those do.
 const HOSTS: [name: string, words: string[], log: RegExp, writes: boolean][] = [
   ['io_uring is disabled', refusing('io_uring_setup', 'EPERM'), /kernel.io_uring_disabled or a seccomp filter/, false],
-  ['a seccomp filter hides it', refusing('io_uring_setup', 'ENOSYS'), /a seccomp filter hides it/, false],
+  ['a seccomp filter hides it', refusing('io_uring_setup', 'ENOSYS'), /a seccomp filter blocks it/, false],
   ['the kernel is older than 6.1', refusing('io_uring_setup', 'EINVAL'), /older than Linux 6.1/, false],
-  ['the kernel is that of Debian 12', refusing('preadv2', 'EOPNOTSUPP'), /since Linux 6.4/, true],
+  ['the kernel is that of Debian 12', refusing('preadv2', 'EOPNOTSUPP'), /require Linux 6.4 or later/, true],
   ['no memory may be locked', refusing('io_uring_setup', 'ENOMEM'), /LimitMEMLOCK/, false],
 ]
 

@@ -91,7 +91,7 @@ lab.test('a daemon that may not raise its priority says so, and runs all the sam
   const daemon = lab.start('node2', 'setpriv', '--bounding-set=-sys_nice', 'tapmesh', 'daemon')
   await until('it answers', () => lab.status('node2').catch(() => false))
   await until('it warns', () =>
-    /another priority than plane\.nice: is CAP_SYS_NICE/.test(daemon.stdout + daemon.stderr))
+    /priority differs from plane\.nice; check for CAP_SYS_NICE/.test(daemon.stdout + daemon.stderr))
   t.equal(await threadsOf('node2', -7), 0)
   await daemon.stop()
   await lab.daemon('node2', 'start')
@@ -200,7 +200,7 @@ lab.test('a device of one queue stays so: one worker reads it, and all write to 
   await restartWith(lab, 'node2', { workers: 2 }, 'kill')
   const { plane } = await lab.status('node2')
   t.match(plane, { workers: 2, ports: 2, multiQueuePorts: 1 })
-  t.match(await lab.tapmesh('node2', 'status'), /2 workers \(1 port with one\)/)
+  t.match(await lab.tapmesh('node2', 'status'), /2 workers \(1 single-queue port\)/)
   for (const where of ['node2/old', B]) await untilReached(lab, where, A_ADDRESS)
   await untilReached(lab, B, '10.0.1.13')
   t.equal(await download(lab, 'node2/old', URL, OCTETS), HASH)
@@ -230,7 +230,7 @@ lab.test('a device that is taken away from all workers comes back once', async t
   await untilReached(lab, B, A_ADDRESS)
   t.match((await lab.status('node2')).plane, { ports: 2, multiQueuePorts: 2 })
   const log = await lab.log('node2')
-  t.equal([...log.matchAll(/the device of an endpoint is gone/g)].length, 1)
+  t.equal([...log.matchAll(/endpoint device disappeared/g)].length, 1)
 })
 
 lab.test('a second daemon is refused the port that several sockets share', async t => {
@@ -239,5 +239,5 @@ lab.test('a second daemon is refused the port that several sockets share', async
      printf 'paths: {run: /run/other, state: /run/other-state}\n' >>/run/o.yaml
      timeout 60 tapmesh daemon --config /run/o.yaml`)
   t.not(code, 0)
-  t.match(stderr + stdout, /UDP 192\.168\.56\.11:4789 is in use/)
+  t.match(stderr + stdout, /UDP 192\.168\.56\.11:4789 is already in use/)
 })

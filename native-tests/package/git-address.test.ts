@@ -20,7 +20,7 @@ t.teardown(() => rmSync(folder, { recursive: true, force: true }))
 lab.test('a branch of built files is made, and once only', async t => {
   const make = () => plain(join(ROOT, 'scripts', 'package'), 'git', '--out', repository)
   t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n$/ })
-  t.match(await make(), { code: 0, stdout: /has these files already\n$/ })
+  t.match(await make(), { code: 0, stdout: /is up to date\n$/ })
   const log = await plain('git', '-C', repository, 'log', '--format=%s', 'release')
   t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+ for npm\n$/)
 })
@@ -43,9 +43,9 @@ lab.test('npm installs it in a project and for everybody, and the main job runs'
   await mainJob(t, first!, second!, '192.168.56.11')
 })
 
-lab.test('the example of docs/API.md is sound for a strict compiler, and runs', async t => {
+lab.test('the example of docs/reference/api.md is sound for a strict compiler, and runs', async t => {
   const [, example = ''] = /```ts\n(import .* from 'tapmesh\/client'\n[^]*?)```/.exec(
-    readFileSync(join(ROOT, 'docs', 'API.md'), 'utf8')) ?? []
+    readFileSync(join(ROOT, 'docs', 'reference', 'api.md'), 'utf8')) ?? []
   writeFileSync(join(project, 'example.ts'), example)
   writeFileSync(join(project, 'wrong.ts'), `import { makeClient } from 'tapmesh/client'
     export const vni: string = (await makeClient().network('mynet')).vni\n`)
@@ -55,12 +55,12 @@ lab.test('the example of docs/API.md is sound for a strict compiler, and runs', 
   t.match(await compile('example.ts'), { code: 0, stdout: '' })
   t.match(await compile('wrong.ts'), { stdout: /^wrong\.ts\(2,\d+\): error TS2322: .*\n$/ })
   t.match(readFileSync(join(project, 'node_modules/tapmesh/dist/daemon/views.d.ts'), 'utf8'),
-    /interface TaskView \{[^}]*\/\*\* As `ip netns` shows it \*\/\n +netns: string;/,
+    /interface TaskView \{[^}]*\/\*\* Network namespace name, as listed by `ip netns` \*\/\n +netns: string;/,
     'an editor shows what a field is')
   const run = () => lab.out('node1', 'env', '-u', 'NODE_OPTIONS', process.execPath,
     join(project, 'example.ts'))
   t.equal(await run(), 'node1 Ready\nnode2 Ready\nmade api\n')
-  t.match(await run(), /there is a network "api" already\n$/)
+  t.match(await run(), /network with name "api" already exists\n$/)
 })
 
 lab.test('a branch that was not built says what to install', async t => {

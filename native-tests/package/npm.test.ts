@@ -75,7 +75,7 @@ lab.test('two nodes: tasks reach each other, paths are probed, packets are captu
     lab.nodes.map(node => startInstalled(lab, node, command)))
   await mainJob(t, first!, second!, '192.168.56.11')
   await until('the path is measured', async () =>
-    (await lab.run('node1', command, 'ping', '-c1', 'node2')).stdout.includes('Path MTU: 1500 octets'))
+    (await lab.run('node1', command, 'ping', '-c1', 'node2')).stdout.includes('Path MTU: 1500 bytes'))
   const captured = second!.out(command, 'capture', '-c', '3')
   let isOver = false
   captured.finally(() => { isOver = true }).catch(() => {})

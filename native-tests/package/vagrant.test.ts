@@ -45,7 +45,7 @@ t.test('a machine for each line of the table, and too little memory is refused',
   async t => {
     const few = await vagrant(['validate', '--ignore-provider'], 'TAPMESH_MEMORY=256')
     t.not(few.code, 0)
-    t.match(few.stderr, 'a node needs 512 megabytes at least')
+    t.match(few.stderr, 'a node needs at least 512 MB')
     const { stdout, stderr } = await vagrant(['status', '--machine-readable'])
     const machines = [...stdout.matchAll(/^\d+,(node\d),state,/gm)].map(found => found[1])
     if (machines.length > 0) t.same([...new Set(machines)], ['node1', 'node2', 'node3'])
@@ -59,11 +59,11 @@ t.test('the scripts for the machines are sound, and say what is wrong', { skip }
   }
   const settings = ['env', '-u', 'NODE_OPTIONS', `TAPMESH_LAB=${ROOT}`, provision]
   t.match(await exec(settings), { code: 2, stderr: 'usage: provision.sh NAME' })
-  t.match(await exec([...settings, 'node7']), { code: 1, stderr: /^node7: is not in .*nodes$/m })
+  t.match(await exec([...settings, 'node7']), { code: 1, stderr: /^node7: not listed in .*nodes$/m })
   writeFileSync(join(folder, 'tapmesh'), '#!/bin/sh\nexit 1\n', { mode: 0o755 })
   const path = `PATH=${folder}:${process.env['PATH']}`
   const words = ['unshare', '--net', 'env', path, `TAPMESH_LAB=${ROOT}`, provision, 'node2']
-  t.match(await exec(words), { code: 1, stderr: 'no device has the address 192.168.56.12' })
+  t.match(await exec(words), { code: 1, stderr: 'no interface has the address 192.168.56.12' })
 })
 
 t.test('vmlab names what is not installed, and "all" installs it', { skip }, async t => {
@@ -127,7 +127,7 @@ t.test('vmlab starts cleanly after an interrupted run', withFakes, async t => {
   const leftovers = fake.pids()
   t.not(leftovers.length, 0)
   fake.program('vagrant', `test ! -e ${volume}`)
-  t.match(await fake.vmlab(['up']), { code: 0, stdout: /^vmlab: removing what an earlier run left\n/ })
+  t.match(await fake.vmlab(['up']), { code: 0, stdout: /^vmlab: cleaning up after an earlier run\n/ })
   t.same(fake.pids().filter(pid => leftovers.includes(pid)), [])
 })
 
@@ -160,7 +160,7 @@ t.test('provisioning a node that is in a cluster changes nothing', { skip }, asy
   const path = `PATH=${folder}:${process.env['PATH']}`
   const provision = join(ROOT, 'vagrant', 'provision.sh')
   t.match(await exec(['env', path, `TAPMESH_LAB=${ROOT}`, provision, 'node2']),
-    { code: 0, stdout: 'node2: is in the cluster already, nothing to do\n' })
+    { code: 0, stdout: 'node2: already in the cluster; nothing to do\n' })
 })
 
 t.test('the smoke test passes on the namespace lab', { skip: lab.lacks }, async t => {

@@ -232,22 +232,22 @@ lab.test('followed logs bring what comes, from nodes that were not there at firs
 
 const refused: [what: string, words: string[], line: RegExp][] = [
   ['unknown network', ['create', '-d', '--network', 'none', 'x'],
-    /^tapmesh: there is no network "none"\n$/],
+    /^tapmesh: network "none" not found\n$/],
   ['name taken', ['create', '-d', '--name', 'web', 'x'],
-    /^tapmesh: there is a service "web" already; .*\n$/],
+    /^tapmesh: service "web" already exists; .*\n$/],
   ['port taken on any node', ['create', '-d', '--name', 'w2', '-p', '8080:81', 'x'],
-    /^tapmesh: port 8080\/tcp is published by service "web" already; choose another one\n$/],
+    /^tapmesh: port 8080\/tcp is already published by service "web"; choose another port\n$/],
   ['replicas below zero', ['create', '-d', '--replicas', '-1', 'x'],
-    /^tapmesh: a service has 0 to 1024 replicas, not -1\n$/],
-  ['scaled below zero', ['scale', '-d', 'web=-1'], /^tapmesh: a service has 0 to 1024 replicas/],
+    /^tapmesh: replicas must be between 0 and 1024, got -1\n$/],
+  ['scaled below zero', ['scale', '-d', 'web=-1'], /^tapmesh: replicas must be between 0 and 1024/],
   ['unknown constraint', ['create', '-d', '--constraint', 'node.colour==red', 'x'],
-    /^tapmesh: the constraint "node\.colour==red" is not understood; .*\n$/],
+    /^tapmesh: invalid constraint "node\.colour==red"; .*\n$/],
   ['unknown service', ['update', '-d', '--force', 'none'],
-    /^tapmesh: there is no service "none"\n$/],
+    /^tapmesh: service "none" not found\n$/],
   ['nothing to go back to', ['rollback', '-d', 'util'],
     /^tapmesh: service "util" does not have a previous spec.*\n$/],
   ['too large a service', ['create', '-d', '--name', 'big', '-e', `A=${'x'.repeat(4000)}`, 'x'],
-    /^tapmesh: service "big" takes \d+ octets, and 4096 fit; .*\n$/],
+    /^tapmesh: service "big" is too large \(\d+ bytes, limit 4096\); .*\n$/],
 ]
 for (const [what, words, line] of refused) {
   lab.test(`bad input, exit 1 and nothing half-made: ${what}`, async t => {
@@ -264,11 +264,12 @@ lab.test('bad input: a command that no node has leaves nothing, and with -d it w
   const words = ['--name', 'bad', '--restart-delay', '200ms', '--', 'no-such-program']
   const { code, stderr, stdout } = await lab.run('node1', 'tapmesh', 'service', 'create', ...words)
   t.same([code, stdout], [1, ''])
-  t.match(stderr, /^tapmesh: no node has a program "no-such-program"; an image is named [^\n]+\n$/)
+  t.match(stderr, /^tapmesh: executable "no-such-program" not found on any node; to run an image, [^\n]+\n$/)
   t.notMatch(await tapmesh('node2', 'service', 'ls'), / bad /)
   const waiting = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', ...words)
   t.equal(waiting.code, 0)
-  t.match(waiting.stderr, /"no-such-program";.* The service waits for one; .*service rm bad\n$/)
+  t.match(waiting.stderr,
+    /"no-such-program" not found on any node;.* The service stays pending until a node has it; .*service rm bad`\n$/)
   await until('its first task was refused', async () =>
     (await tasksOf('node1', 'bad')).some(({ error }) => error.includes('no-such-program')))
   t.match(await lab.tapmesh('node1', 'service', 'ps', '--no-trunc', 'bad'),
@@ -283,13 +284,13 @@ lab.test('bad input: a full subnet stands in service ps, and who uses it is name
     '--replicas', '5', '--', 'sleep', '1000')
   await untilRunning(lab, 'node1', 'full', 4)
   await until('the fifth task waits', async () =>
-    (await tasksOf('node1', 'full')).some(({ error }) => error.startsWith('no address')))
+    (await tasksOf('node1', 'full')).some(({ error }) => error.startsWith('no available addresses')))
   await until('the fifth says why it waits', async () =>
     (await lines('node2', 'service', 'ps', '--no-trunc', 'full')).some(row =>
-      /Running +(Pending|Assigned|Preparing) .* "no address of 10\.77\.0\.0\/29 .*"/.test(row)))
+      /Running +(Pending|Assigned|Preparing) .* "no available addresses in 10\.77\.0\.0\/29: .*"/.test(row)))
   const used = await lab.run('node1', 'tapmesh', 'network', 'rm', 'tiny')
   t.equal(used.code, 1)
-  t.match(used.stderr, /"tiny" is used by .*full/, 'rm of a network in use names who uses it')
+  t.match(used.stderr, /"tiny" is in use by .*full/, 'rm of a network in use names who uses it')
   await lab.client('node1').removeService('full')
 })
 

@@ -40,7 +40,7 @@ lab.test('a swarm is begun, and two nodes join at the port that they know', asyn
       '--advertise-addr', ADDRESSES[n - 1]!, `${ADDRESSES[0]}:2377`)
     t.equal(code, 0, stderr)
     t.match(stdout, /^This node joined .* as a worker\.$/m)
-    t.match(stderr, /2377 is the port of Docker Swarm; 192\.168\.56\.11:7946 was asked/)
+    t.match(stderr, /port 2377 belongs to Docker Swarm; joined through 192\.168\.56\.11:7946 instead/)
   }
   await untilWhole(lab)
   const nodes = await typed('node1', 'tapmesh node ls')
@@ -149,7 +149,8 @@ lab.test('an image that nobody has is told, and what names a program is one', as
       { code: 125, stderr: new RegExp(`^tapmesh: No such image: ${image.replace(/:latest$/, '')}:latest \\(.*\\)\n$`) })
   }
   const create = ['service', 'create', '--name', 'named']
-  await refused(t, 1, /no node has a program "nginx:2"; an image is named without "--"/, 'service', 'update', '--args', 'nginx:2', 'front')
+  await refused(t, 1, /executable "nginx:2" not found on any node; to run an image, omit the "--"/,
+    'service', 'update', '--args', 'nginx:2', 'front')
   await lab.tapmesh('node1', ...create, ...QUICK, 'sleep', '1000')
   // A program that one node has is one, wherever it is asked for.
   await lab.sh('node3', 'mkdir -p /run/own; ln -s /bin/sleep /run/own/only-here')
@@ -163,7 +164,7 @@ lab.test('a daemon that goes to the background says how it stays', async t => {
     await lab.sh(node, `printf 'defaults\\n timeout client 9s\\n timeout server 9s\\n timeout connect 9s\\n`
       + `listen a\\n mode http\\n bind :8099\\n' >/run/own.cfg`)
   }
-  const hint = 'haproxy went to the background; run it with: haproxy -f /run/own.cfg -db'
+  const hint = 'haproxy daemonized; run it in the foreground with: haproxy -f /run/own.cfg -db'
   const alone = await lab.run('node1', 'tapmesh', 'run', '--name', 'gone', '--network', 'shop', '--', 'haproxy', '-D',
     '-f', '/run/own.cfg')
   t.same([alone.code, alone.stderr], [0, `tapmesh: ${hint}\n`])
@@ -179,9 +180,9 @@ lab.test('a daemon that goes to the background says how it stays', async t => {
 })
 
 lab.test('options that stand elsewhere are named', async t => {
-  await refused(t, 2, /say --env-add/, 'service', 'update', '--env', 'A=1', 'front')
-  await refused(t, 2, /say --publish-add/, 'service', 'update', '-p', '8001:8000', 'front')
-  await refused(t, 2, /services publish ports/, 'run', '-p', '8001:8000', 'sleep', '9')
+  await refused(t, 2, /use --env-add/, 'service', 'update', '--env', 'A=1', 'front')
+  await refused(t, 2, /use --publish-add/, 'service', 'update', '-p', '8001:8000', 'front')
+  await refused(t, 2, /only services can publish ports/, 'run', '-p', '8001:8000', 'sleep', '9')
 })
 
 lab.test('services go, and the last node leaves', async t => {

@@ -214,8 +214,9 @@ async function restartOne(t: Test): Promise<void> {
     / [1-9] received/, 'names and frames')
   const said = (await lab.log('node2')).split('\n').slice(lines).filter(line => line !== '')
     .map(line => JSON.parse(line) as { msg: string; tasks?: number; tookMs?: number })
-  const taken = said.findIndex(({ msg }) => msg === 'tasks taken up')
-  t.ok(said.findIndex(({ msg }) => msg === 'in a cluster') < taken, 'it joins first')
+  const taken = said.findIndex(({ msg }) => msg === 'tasks restored')
+  const joined = said.findIndex(({ msg }) => msg === 'cluster membership active')
+  t.ok(joined >= 0 && joined < taken, 'it joins first')
   t.comment(`${said[taken]!.tasks} tasks taken up in ${said[taken]!.tookMs} ms`)
   t.ok(plane.generation < said[taken]!.tasks!, `${plane.generation} images, not one for each task`)
 }

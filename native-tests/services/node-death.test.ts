@@ -29,10 +29,10 @@ lab.test('a node that is down does not hold up a command, which says what is pen
   const made = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name', 'late',
     '--mode', 'global', '--', 'sleep', '1000')
   t.equal(made.code, 0)
-  t.equal(made.stderr, 'tapmesh: node3 is down: its task of late starts when it is back\n')
+  t.equal(made.stderr, 'tapmesh: node3 is down: its late task will start when the node returns\n')
   const removed = await lab.run('node1', 'tapmesh', 'service', 'rm', 'util')
   t.equal(removed.code, 0)
-  t.match(removed.stderr, /^tapmesh: node3 is down: what it has of util \(util\..*\) follows /)
+  t.match(removed.stderr, /^tapmesh: node3 is down: its tasks of util \(util\..*\) will be reconciled /)
   const logs = await lab.run('node1', 'tapmesh', 'service', 'logs', 'web')
   t.equal(logs.code, 0)
   await lab.daemon('node3', 'start')

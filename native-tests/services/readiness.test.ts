@@ -79,7 +79,7 @@ lab.test('a task that SIGSTOP has stopped gets no connection after its check has
   await until('it has ended', async () =>
     (await lab.client(NODE).serviceTasks('frozen')).some(({ state }) => state === 'failed'))
   t.match(await lab.tapmesh(NODE, 'service', 'ps', '--no-trunc', 'frozen'),
-    /Failed .*"unhealthy: the process that listens on 80\/tcp is stopped"/)
+    /Failed .*"unhealthy: the process listening on 80\/tcp is stopped"/)
   await lab.client(NODE).removeService('frozen')
 })
 

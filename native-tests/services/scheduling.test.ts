@@ -138,7 +138,7 @@ lab.test('a command that is not there is refused with its reason, and tried late
   await create('typo', { command: ['no-such-program'], restart: { delayMs: RESTART_DELAY_MS } })
   const refused = await until('a task was refused', async () => (await tasksOf('typo'))
     .find(task => task.state === 'rejected'))
-  t.match(refused.error, /cannot run "no-such-program": PATH has no such program/)
+  t.match(refused.error, /cannot run "no-such-program": executable file not found in \$PATH/)
   await until('and another', async () => (await tasksOf('typo'))
     .filter(task => task.state === 'rejected').length >= 2)
 })

@@ -74,8 +74,8 @@ lab.test('a refused redeploy changes and prunes nothing, and names each service 
   template: {command: sleep 1000, environment: {A: '{{if eq .Task.Slot "1"}}x{{end}}'}}`)
   const { code, stderr, stdout } = await deploy('--prune')
   t.same([code, stdout], [1, ''])
-  t.match(stderr, /stack\.yml:3: services\.os: the constraint .*stack\.yml:4: services\.long: /)
-  t.match(stderr, /stack\.yml:5: services\.template: environment variable A: \{\{if .* is not known/)
+  t.match(stderr, /stack\.yml:3: services\.os: invalid constraint .*stack\.yml:4: services\.long: /)
+  t.match(stderr, /stack\.yml:5: services\.template: environment variable A: unknown placeholder \{\{if /)
   t.same(await state(), before)
 })
 
@@ -102,7 +102,7 @@ lab.test('what cannot be deployed whole leaves nothing', async t => {
   second: {command: sleep 1000, ports: ["8080:80"]}`)
   const { code, stderr } = await lab.run('node1', 'tapmesh', 'stack', 'deploy', '-c', '/etc/shop/stack.yml', 'other')
   t.equal(code, 1)
-  t.match(stderr, /port 8080\/tcp is published by service "shop_web" already/)
+  t.match(stderr, /port 8080\/tcp is already published by service "shop_web"/)
   t.notMatch(await objectNames(), /other_/)
 })
 

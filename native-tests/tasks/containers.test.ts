@@ -74,7 +74,7 @@ lab.test('the check of an OCI image counts, with the times that were given', asy
   await untilRunning(lab, NODE, 'late', 1)
   await client().removeService('late')
   t.match(await lab.run(NODE, 'tapmesh', 'run', '--network', 'mynet', '--health-retries', '5', PLAIN),
-    { code: 2, stderr: /--health-cmd or --health-tcp is missing: the image .*plain:1 has no health check/ })
+    { code: 2, stderr: /require --health-cmd or --health-tcp: image .*plain:1 has no health check/ })
   const { pending } = await client().createService({ name: 'unused', image: PLAIN, replicas: 0,
     health: { retries: 5 } })
   t.match(pending.join(), /health options have no effect/)
@@ -115,7 +115,7 @@ lab.test('a restart keeps edits of /etc/hosts and a long check, in spite of an i
   await lab.daemon(NODE, 'start')
   await until('it is healthy', async () => (await healthOf('long'))?.status === 'healthy')
   t.match(await tapmesh('exec', 'long', 'cat', '/etc/hosts'), /\n10\.9\.9\.9 mine$/)
-  t.match(await lab.log(NODE), /invalid and was skipped.*broken|broken.*invalid and was skipped/)
+  t.match(await lab.log(NODE), /skipped invalid record.*broken|broken.*skipped invalid record/)
   t.match((await lab.run(NODE, 'tapmesh', 'doctor')).stdout, /state\.damaged-[0-9a-f]+\.json/)
   t.match(await lab.sh(NODE, 'cat /var/lib/tapmesh/state.damaged-*.json'), '{"name":"broken"}')
   await client().removeTask('long', true)

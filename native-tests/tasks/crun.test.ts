@@ -129,7 +129,7 @@ lab.test('it keeps its files in /etc when those of the root file system are repl
   await lab.sh(NODE, `cd ${ROOT}/etc; for file in resolv.conf hosts; do
     echo '# replaced' >.new; mv .new $file; done`)
   await until('the daemon mounts its own again', async () =>
-    (await lab.log(NODE)).includes('tasks have their own again') && await seen() === own)
+    (await lab.log(NODE)).includes('restored the bind mounts of tasks') && await seen() === own)
   t.equal(await seen(), own)
   await lab.sh(NODE, `cd ${ROOT}/etc; : >resolv.conf; : >hosts`)
 })
@@ -172,21 +172,21 @@ lab.test('what cannot be run is refused before anything is made', async t => {
   type Row = [code: number, says: RegExp, ...words: string[]]
   const command = ['--', 'sleep', '999']
   const rows: Row[] = [
-    [125, /"no-such": PATH has no such program in \/var\/lib\/box/, '--rootfs', ROOT, '--',
+    [125, /"no-such": executable file not found in \$PATH in \/var\/lib\/box/, '--rootfs', ROOT, '--',
       'no-such'],
-    [125, /"\/usr\/bin\/curl": there is no such executable file in/, '--rootfs', ROOT, '--',
+    [125, /"\/usr\/bin\/curl": no such executable file in/, '--rootfs', ROOT, '--',
       '/usr/bin/curl'],
     [125, /"gone"/, '--rootfs', ROOT, '--', 'gone'],
     [125, /"\/text"/, '--rootfs', ROOT, '--', '/text'],
-    [2, /root file system \/no\/such is no directory/, '--rootfs', '/no/such', ...command],
-    [2, /root file system \/etc\/passwd is no directory/, '--rootfs', '/etc/passwd', ...command],
-    [2, /no user "nobody" in \/var\/lib\/box\/etc\/passwd/, '--rootfs', ROOT, '-u', 'nobody',
+    [2, /root file system \/no\/such is not a directory/, '--rootfs', '/no/such', ...command],
+    [2, /root file system \/etc\/passwd is not a directory/, '--rootfs', '/etc/passwd', ...command],
+    [2, /user "nobody": no matching entries in \/var\/lib\/box\/etc\/passwd/, '--rootfs', ROOT, '-u', 'nobody',
       ...command],
-    [2, /\/opt: there is no such directory in/, '--rootfs', ROOT, '-w', '/opt', ...command],
-    [2, /--rootfs FOLDER/, '--runtime', 'crun', ...command],
+    [2, /\/opt: no such directory in/, '--rootfs', ROOT, '-w', '/opt', ...command],
+    [2, /--rootfs DIRECTORY/, '--runtime', 'crun', ...command],
     [2, /--runtime crun/, '--runtime', 'process', '--rootfs', ROOT, ...command],
-    [2, /a runtime is "process" or "crun"/, '--runtime', 'runc', '--rootfs', ROOT, ...command],
-    [2, /a command to run/, '--rootfs', ROOT],
+    [2, /runtime: must be "process" or "crun"/, '--runtime', 'runc', '--rootfs', ROOT, ...command],
+    [2, /no command specified/, '--rootfs', ROOT],
   ]
   for (const [code, says, ...words] of rows) {
     const answer = await lab.run(NODE, 'tapmesh', 'run', '-d', '--network', 'mynet', ...words)

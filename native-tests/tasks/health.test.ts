@@ -44,8 +44,9 @@ lab.test('one that fails, hangs or is not there makes its task unhealthy, and le
     { runtime: 'crun', rootfs: '/var/lib/box' })
   await start('missing', { command: shell('no-such-program') })
   await start('silent', { tcpPort: 81 })
-  for (const [name, output] of [['ill', /^no$/m], ['hangs', /longer than 0\.3 s/], ['boxed-hangs', /longer/],
-    ['missing', /no-such-program.*not found/], ['silent', /does not listen on 81\/tcp/]] as const) {
+  for (const [name, output] of [['ill', /^no$/m], ['hangs', /exceeded timeout \(0\.3s\)/],
+    ['boxed-hangs', /exceeded timeout/],
+    ['missing', /no-such-program.*not found/], ['silent', /not listening on 81\/tcp/]] as const) {
     t.match((await untilHealth(name, 'unhealthy')).output, output, name)
   }
   await lab.sh(NODE, 'touch /run/well')

@@ -63,7 +63,8 @@ lab.test('a task sees the files, environment, folder and volumes of its image, a
   t.equal(await tapmesh('volume', 'ls', '-q'), '')
   // A word that names a program of the host is one, as it always was.
   t.equal((await run('hostname')).code, 0)
-  t.match(await run('--', 'web:1'), { code: 125, stderr: /"web:1": PATH has no such program; an image is named without "--"/ })
+  t.match(await run('--', 'web:1'),
+    { code: 125, stderr: /"web:1": executable file not found in \$PATH; to run an image, omit the "--"/ })
 })
 
 lab.test('ten tasks on two nodes answer by VIP and published port', async t => {
@@ -122,8 +123,9 @@ lab.test('bad input: service ps says in the words of Docker why there is no imag
   const rows: [name: string, image: string, says: RegExp][] = [
     ['absent', 'no-such:1', /^No such image: no-such:1$/],
     ['arm', 'arm:1', /platform \(linux\/arm64\) does not match the detected host platform \(linux\/amd64\)/],
-    ['closed', 'registry:5001/web:1', /^No such image: registry:5001\/web:1 \(access denied; .*tapmesh login registry:5001\)$/],
-    ['silent', 'registry:5002/web:1', /^No such image: registry:5002\/web:1 \(no answer for 30 seconds\)$/],
+    ['closed', 'registry:5001/web:1',
+      /^No such image: registry:5001\/web:1 \(pull access denied; run `tapmesh login registry:5001` .*\)$/],
+    ['silent', 'registry:5002/web:1', /^No such image: registry:5002\/web:1 \(no response for 30 seconds\)$/],
   ]
   await Promise.all(rows.map(async ([name, image, says]) => {
     if (name !== 'silent') await tapmesh('service', 'create', '-d', '--name', name, '--restart-delay', '2s', image)
@@ -164,7 +166,7 @@ lab.test('two nodes pull at once, a pull that breaks off is taken up, and a full
 lab.test('without podman it is said what to install', async t => {
   await lab.sh(NODE, 'mount --bind /dev/null "$(command -v podman)"')
   const answer = await run('web:1')
-  t.match(answer, { code: 125, stderr: /^tapmesh: images need podman, .*: apt install podman crun\n$/ })
+  t.match(answer, { code: 125, stderr: /^tapmesh: images require podman, .*; run `apt install podman crun`\n$/ })
   await lab.sh(NODE, 'umount "$(command -v podman)"')
 })
 

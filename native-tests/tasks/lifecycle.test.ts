@@ -167,7 +167,7 @@ lab.test('a task may join two networks, as eth0 and eth2: eth1 is the way out', 
   t.match(addresses, /eth1 +inet 172\.18\./)
   t.match(addresses, /eth2 +inet 10\.0\.1\./)
   t.match(await lab.run(NODE, 'tapmesh', 'network', 'rm', 'second'),
-    { code: 1, stderr: /used by both/ })
+    { code: 1, stderr: /in use by both/ })
   await client().removeTask('both')
   await client().removeNetwork('second')
 })

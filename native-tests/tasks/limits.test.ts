@@ -118,7 +118,7 @@ lab.test('an update changes a limit, and 0 takes it back', async t => {
 lab.test('what no node has is said at once, and the tasks wait', async t => {
   const { code, stderr } = await lab.run(NODE, 'tapmesh', 'service', 'create', '-d', '--name', 'big', '--reserve-memory', '64t', '--', 'sleep', '1000')
   t.equal(code, 0)
-  t.match(stderr, /no node has 64 TiB free/)
+  t.match(stderr, /no node has 64 TiB of memory available/)
   t.match(await tapmeshInSync(lab, 'node2', 'service', 'ps', '--no-trunc', 'big'),
     /Pending .*no suitable node \(insufficient resources on 2 nodes\)/)
   await tapmeshInSync(lab, 'node2', 'service', 'update', '-d', '--reserve-memory', '1m', 'big')
@@ -157,7 +157,7 @@ lab.test('a host that cannot keep a limit refuses the task, and has others', asy
   const words = ['tapmesh', 'run', '-d', '--network', 'mynet', '--name', 'one']
   const { code, stderr } = await lab.run('node2', ...words, '--pids-limit', '10', '--', 'sleep', '1000')
   t.not(code, 0)
-  t.match(stderr, /cannot limit the processes of a task: /)
+  t.match(stderr, /cannot set a PID limit on this host: /)
   t.same(await lab.api('node2', 'tasks'), [])
   await lab.out('node2', ...words, '--', 'sleep', '1000')
   await lab.tapmesh('node2', 'rm', '-f', 'one')

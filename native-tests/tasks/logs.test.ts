@@ -117,7 +117,7 @@ lab.test('a reloaded limit applies to a running task', async t => {
     writeFileSync(config, text + more)
     await lab.out(NODE, 'kill', '-HUP', String((await lab.status(NODE)).pid))
   }
-  await reload('tasks:\n  logOctetsMax: 65536\n')
+  await reload('tasks:\n  logMaxBytes: 65536\n')
   await until('the log is rotated', () => logFilesOf(id).length > 1)
   t.ok(Number(logFilesOf(id).toSorted().at(-1)!.slice(-16)) < LOG_BYTES_MAX, 'before the previous limit')
   await reload('')

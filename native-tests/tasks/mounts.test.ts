@@ -52,7 +52,7 @@ for (const [kind, options] of kinds) {
     t.match(await run(...options, '--mount', 'type=bind,src=/var/lib/srv/none,dst=/var/lib/srv/here', '--', 'true'),
       { code: 2, stderr: /invalid mount: bind source path does not exist on node1: \/var\/lib\/srv\/none/ })
     t.match(await run(...options, '-v', '/var/lib/srv/a.conf:/var/lib/srv/here', '--', 'true'),
-      { code: 2, stderr: /\/var\/lib\/srv\/a\.conf is a file, and \/var\/lib\/srv\/here is none/ })
+      { code: 2, stderr: /\/var\/lib\/srv\/a\.conf is a file, but \/var\/lib\/srv\/here is not/ })
   })
 
   lab.test(`mounts upon mounts, and memory, ${kind}`, async t => {

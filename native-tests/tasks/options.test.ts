@@ -154,7 +154,7 @@ lab.test('programs are looked for where PATH of the task says, and are never the
     t.match(own, { code: 17, stdout: 'own 9\n' })
     const nowhere = await lab.run(NODE, 'tapmesh', 'run', '--rm', '--network', 'mynet',
       '-e', 'PATH=/var/lib', '--', 'sleep', '9')
-    t.match(nowhere, { code: 125, stderr: /"sleep": PATH has no such program/ })
+    t.match(nowhere, { code: 125, stderr: /"sleep": executable file not found in \$PATH/ })
   })
 
 lab.test('names of service tasks are names of namespaces', async t => {
@@ -219,7 +219,7 @@ lab.test('a task of a daemon that had no unit for them is brought into it', asyn
 lab.test('no task begins while those of the host are being ended', async t => {
   await inGroups('echo 0 >tapmesh-tasks.service/cgroup.max.descendants')
   const refused = await lab.run(NODE, 'tapmesh', 'run', '--network', 'mynet', '--', 'true')
-  t.match(refused, { code: 125, stderr: /: EAGAIN; .* the unit that holds it is being stopped\n$/ })
+  t.match(refused, { code: 125, stderr: /: EAGAIN; cannot create the cgroup while its systemd unit is stopping\n$/ })
   await inGroups('rmdir tapmesh-tasks.service') // as systemd does at the end
   t.equal(await output([], 'echo', 'again'), 'again')
   t.same(await kernelState(lab, NODE), before)

@@ -151,7 +151,7 @@ lab.test('a worker is given what its tasks use, and nothing else', async t => {
   t.match(await ask('db-password-2'), /^given: 32\n$/)
   const { code, stderr } = await lab.run(WORKER, 'tapmesh', 'run', '--network', 'mynet', '--secret', 'other', '--', 'true')
   t.not(code, 0)
-  t.match(stderr, /this node is a worker, and only managers give secrets/)
+  t.match(stderr, /this node is a worker, and only managers can use secrets/)
 })
 
 lab.test('without a manager a task waits, and says for what', async t => {
@@ -160,7 +160,7 @@ lab.test('without a manager a task waits, and says for what', async t => {
   await lab.client(WORKER).killTask(container!)
   const tasks = await until('the reason is told', async () => {
     const all = await lab.api<ServiceTaskView[]>(WORKER, 'services/db/tasks')
-    return all.some(({ error }) => error.startsWith('secret db-password-2 is on no manager that answers')) && all
+    return all.some(({ error }) => error.startsWith('cannot fetch secret "db-password-2" from any manager')) && all
   })
   t.same(tasks.filter(({ state }) => state === 'running'), [])
   for (const node of ['node1', 'node2']) await lab.daemon(node, 'start')

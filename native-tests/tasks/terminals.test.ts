@@ -132,7 +132,7 @@ lab.test('a client that is killed, and a daemon that stops, leave the task alone
   t.equal(exitCode, -9)
   await until('its connection is gone', async () =>
     (await lab.sh(NODE, 'ss -xH state established src /run/tapmesh/tapmesh.sock | wc -l')).trim() === '0')
-  const attached = atTerminal([['type', 'echo ag${X}ain\r'], ['see', 'again'], ['see', 'runs on'], ['end']],
+  const attached = atTerminal([['type', 'echo ag${X}ain\r'], ['see', 'again'], ['see', 'is still running'], ['end']],
     'attach', 'shell')
   await until('one is attached', async () => (await taskOutput(lab, NODE, 'shell')).includes('again'))
   await lab.daemon(NODE, 'restart')
@@ -154,7 +154,8 @@ lab.test('without a terminal of ours', async t => {
   const refused = await lab.run(NODE, 'tapmesh', 'run', '-it', ...IN, '--', 'true')
   t.match(refused, { code: 1, stderr: /the input device is not a TTY/ })
   t.equal(await lab.sh(NODE, `tapmesh run -t --rm ${IN.join(' ')} -- sh -c 'test -t 1 && stty size'`), '0 0\r\n')
-  t.match(await lab.run(NODE, 'tapmesh', 'run', '-t', ...IN), { code: 2, stderr: /name a command/ })
+  t.match(await lab.run(NODE, 'tapmesh', 'run', '-t', ...IN),
+    { code: 2, stderr: /a terminal or stdin requires a command/ })
   t.match(await lab.run(NODE, 'tapmesh', 'run', '-it', '--detach-keys', 'hey', ...IN, '--', 'true'),
     { code: 2, stderr: /--detach-keys "hey"/ })
 })

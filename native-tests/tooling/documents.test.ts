@@ -11,10 +11,10 @@ const TOOLS = ['curl', 'jq', 'drill', 'dig', 'nslookup', 'ping', 'tcpdump', 'nft
 
 /** Pages that are typed from the first example to the last, and those with the same ones. */
 const PAGES = [
-  { page: 'docs/TOUR.md', same: ['docs/TOUR.zh-CN.md'], peers: 'none', timers: {} },
-  { page: 'docs/API.md', same: [], peers: 'cluster', timers: {} },
+  { page: 'docs/tutorial.md', same: ['docs/tutorial.zh-CN.md'], peers: 'none', timers: {} },
+  { page: 'docs/reference/api.md', same: [], peers: 'cluster', timers: {} },
   // It waits for nodes to be declared dead.
-  { page: 'docs/LAB.md', same: [], peers: 'cluster', timers: { failureDetectionMultiplier: 2 } },
+  { page: 'docs/reference/lab.md', same: [], peers: 'cluster', timers: { failureDetectionMultiplier: 2 } },
 ] as const
 
 const read = (page: string) => readFileSync(join(ROOT, page), 'utf8')

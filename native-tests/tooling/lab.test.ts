@@ -133,7 +133,7 @@ t.test('exec hands over input, folder and exit code', async t => {
   t.equal((await run('node1', 'pwd')).stdout.trim(), process.cwd())
   const absent = await run('node1', 'no-such-command')
   t.equal(absent.code, 127)
-  t.match(absent.stderr, 'no command "no-such-command"')
+  t.match(absent.stderr, 'no-such-command: command not found')
 })
 
 t.test('a command ends when its exec is killed', async t => {
@@ -194,7 +194,7 @@ t.test('up starts daemons that know each other, and they can be stopped and kill
     t.match(await lab('daemon', 'node2', 'start'), { code: 0, stdout: 'up' })
     t.equal((await run('node2', 'tapmesh', 'status')).code, 0)
   }
-  t.match(await lab('daemon', 'node2', 'start'), { code: 1, stderr: 'runs already' })
+  t.match(await lab('daemon', 'node2', 'start'), { code: 1, stderr: 'is already running' })
   t.match((await lab('logs', 'node2')).stdout, 'daemon stopped')
   t.match(await lab('daemon', 'node2', 'restart'), { code: 0, stdout: 'up' })
 })
@@ -216,7 +216,7 @@ t.test('a daemon that cannot start is shown with its log', async t => {
   t.equal((await run('node3', 'sh', '-c', 'echo nonsense: 1 >>/etc/tapmesh/tapmesh.yaml')).code, 0)
   const { code, stderr } = await lab('daemon', 'node3', 'restart')
   t.equal(code, 1)
-  t.match(stderr, 'node3: the daemon ended; the end of its log:')
+  t.match(stderr, 'node3: the daemon exited; last lines of its log:')
   t.match(stderr, 'nonsense')
 })
 
@@ -230,22 +230,22 @@ t.test('down leaves nothing', async t => {
   t.notMatch(readdirSync('/sys/class/net'), /^(node|nat|lan|wan)/, 'no device')
   const again = await lab('down')
   t.equal(again.code, 0)
-  t.match(again.stdout, 'nothing to take down')
+  t.match(again.stdout, 'nothing to remove')
   t.equal((await lab('status')).code, 1)
 })
 
 t.test('bad input gets one line that names the thing', async t => {
   const rows: [words: string[], code: number, says: string][] = [
-    [['dance'], 2, 'unknown verb "dance"'],
+    [['dance'], 2, 'unknown command "dance"'],
     [['up', '--fast'], 2, 'unknown option "--fast"'],
     [['up', '--nodes', '10'], 2, '--nodes 10'],
     [['up', '--nodes'], 2, 'needs a value'],
     [['up', '--name', 'Two Words'], 2, '"Two Words"'],
     [['up', '--name', 'ninechars'], 2, '"ninechars"'],
     [['exec', 'node1'], 2, 'exec HOST -- CMD'],
-    [['status', '--nodes', '2'], 2, 'belong to "up"'],
-    [['exec', '--name', OTHER, 'node1', '--', 'true'], 1, `no lab "${OTHER}"`],
-    [['logs', '--name', OTHER, 'node1'], 1, `no lab "${OTHER}"`],
+    [['status', '--nodes', '2'], 2, 'apply only to "up"'],
+    [['exec', '--name', OTHER, 'node1', '--', 'true'], 1, `lab "${OTHER}" does not exist`],
+    [['logs', '--name', OTHER, 'node1'], 1, `lab "${OTHER}" does not exist`],
   ]
   for (const [words, code, says] of rows) {
     const answer = await exec([LAB, ...words])
@@ -255,9 +255,9 @@ t.test('bad input gets one line that names the thing', async t => {
   }
   t.equal((await lab('up', '--no-daemon', '--nodes', '1')).code, 0)
   t.match(await run('node7', 'true'), { code: 1, stderr: 'it has: node1 client inet' })
-  t.match(await lab('daemon', 'client', 'start'), { code: 1, stderr: 'client is a plain host' })
+  t.match(await lab('daemon', 'client', 'start'), { code: 1, stderr: 'client is not a node' })
   t.match(await lab('daemon', 'node1', 'jump'), { code: 2, stderr: '"jump"' })
-  t.match(await lab('daemon', 'node1', 'stop'), { code: 1, stderr: 'does not run' })
+  t.match(await lab('daemon', 'node1', 'stop'), { code: 1, stderr: 'is not running' })
   t.match(await lab('logs', 'node1'), { code: 1, stderr: 'no daemon has run' })
   t.match(await lab('up', '--nodes', '2'), { code: 1, stderr: 'up with 1 nodes' })
 })

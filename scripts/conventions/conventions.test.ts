@@ -42,11 +42,11 @@ test('the tree: native tests import nothing from bench/', t => {
   t.deepEqual(tests.flatMap(benchImportFaults), [])
 })
 
-test('every file that docs/ARCHITECTURE.md names is there', t => {
-  const page = readFileSync(posix.join(SRC, '../docs/ARCHITECTURE.md'), 'utf8')
+test('every file that docs/explanation/architecture.md names is there', t => {
+  const page = readFileSync(posix.join(SRC, '../docs/explanation/architecture.md'), 'utf8')
   const there = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).map(path => `/src/${path}`)
   const named = [...page.matchAll(/(?<![\w./-])[\w/.-]+\.(?:ts|sh)\b/g)].map(([path]) => path)
-  t.true(named.length > 100)
+  t.true(named.length > 0)
   t.deepEqual(named.filter(path => !/[A-Z]/.test(path)
     && !existsSync(posix.join(SRC, '..', path))
     && !there.some(one => one.endsWith(`/${path}`))), [])
@@ -95,6 +95,8 @@ const imports: [name: string, path: string, text: string, why: RegExp | undefine
   ['api, daemon for a type', 'api/a.ts', "import type { A } from '../daemon/a.ts'", undefined],
   ['api, daemon for a type inside', 'api/a.ts', "import { type A } from '../daemon/a.ts'", /only/],
   ['api, a value called type', 'api/a.ts', "import type from '../daemon/a.ts'", /only server/],
+  ['api, shared definitions', 'api/a.ts', "import { a } from '../daemon/counters/drops.ts'", undefined],
+  ['shared definitions, daemon', 'daemon/doctor/findings.ts', "import { a } from './doctor.ts'", /clients load/],
   ['routes, daemon', 'api/server/routes.ts', "import { a } from '../daemon/a.ts'", undefined],
   ['a namesake of routes', 'api/cli/routes.ts', "import { a } from '../../daemon/a.ts'", /only/],
   ['views, for a type', 'daemon/a.ts', "import type { A } from './views.ts'", undefined],

@@ -7,12 +7,14 @@ const NATIVE_PACKAGES = ['cap', 'koffi', 'netlink', 'raw-socket']
 const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
 const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts']
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts']
+/** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
+const DAEMON_SHARES = /^daemon\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
 const VIEWS = /^daemon\/(?:\w+\/)?view(?:s|-parts)\.ts$/
 
 /** It runs in a browser, with what it shares with its server. */
 const PAGE = 'api/ui/page/'
-const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts']
+const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/counters/drops.ts']
 const PAGE_PACKAGES = /^preact(?:\/|$)/
 
 /** `path` is relative to src/, with slashes. */
@@ -123,6 +125,8 @@ function roomFault(
     return VIEWS.test(path) || path.startsWith('api/openapi/') ? undefined
       : 'views are imported for their types: only api/openapi loads them'
   }
+  if (DAEMON_SHARES.test(target)) return undefined
+  if (DAEMON_SHARES.test(path) && other === 'daemon' && !typeOnly) return 'clients load this file'
   if (own === 'api' && other === 'daemon' && !typeOnly && !API_SEES_DAEMON.includes(path)) {
     return 'in api only server.ts, routes.ts and serve.ts know the daemon'
   }

@@ -27,11 +27,16 @@ const REGEX = /\/(?:[^/\\[\n]|\\.|\[(?:[^\]\\\n]|\\.)*\])+\/\w*/y
 const TEMPLATE_TEXT = /(?:[^`\\$]|\\[\s\S]|\$(?!\{))*/y
 const MARK = /=>|\.\.\.|\?\.(?!\d)|[\s\S]/y
 
-/** The tokens of `text` without space and comments. What stands in `${}` of a template counts. */
+/**
+ * The tokens of `text` without space and comments. A template is one token with `${}` for each substitution,
+ * followed by the tokens of its substitutions.
+ */
 export function tokensOf(text: string): Token[] {
   const tokens: Token[] = []
   /** For each template that is open: how many braces are open inside its current `${}`. */
   const templates: number[] = []
+  /** For each template that is open: the index of its token. */
+  const templateTokens: number[] = []
   let at = 0
   let line = 1
   const take = (pattern: RegExp): string | undefined => {
@@ -42,8 +47,14 @@ export function tokensOf(text: string): Token[] {
     return found
   }
   const templateText = () => {
-    line += (take(TEMPLATE_TEXT) ?? '').split('\n').length - 1
-    if (text[at] === '`') templates.pop()
+    const piece = take(TEMPLATE_TEXT) ?? ''
+    const index = templateTokens.at(-1)!
+    tokens[index] = { ...tokens[index]!, text: tokens[index]!.text + piece + (text[at] === '`' ? '`' : '${}') }
+    line += piece.split('\n').length - 1
+    if (text[at] === '`') {
+      templates.pop()
+      templateTokens.pop()
+    }
     at += text[at] === '`' ? 1 : 2
   }
   while (at < text.length) {
@@ -64,6 +75,7 @@ export function tokensOf(text: string): Token[] {
     if (mark === '`') {
       add('template', mark)
       templates.push(0)
+      templateTokens.push(tokens.length - 1)
       templateText()
     } else if (mark === '}' && templates.at(-1) === 0) {
       templateText()

@@ -3,16 +3,25 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command } from 'commander'
+import { EXIT_FAILED, EXIT_NOT_STARTED, EXIT_SIGNAL_BASE, EXIT_USAGE } from '../../src/api/cli/failure.ts'
 import { makeWholeProgram } from '../../src/api/cli/program.ts'
 import { DEFAULT_CONFIG_PATH } from '../../src/daemon/config.ts'
 
 const MANIFEST = join(import.meta.dirname, '..', '..', 'package.json')
 const { version } = JSON.parse(readFileSync(MANIFEST, 'utf8')) as { version: string }
 const FILES: readonly (readonly [path: string, what: string])[] = [
-  [DEFAULT_CONFIG_PATH, 'Settings of the daemon.'],
-  ['/run/tapmesh/tapmesh.sock', 'Where the daemon answers.'],
-  ['/var/lib/tapmesh', 'What the daemon remembers: networks, tasks and their logs, the identity of '
-    + 'the node, the tables of the cluster.'],
+  [DEFAULT_CONFIG_PATH, 'Daemon configuration.'],
+  ['/run/tapmesh/tapmesh.sock', 'Unix socket of the daemon API.'],
+  ['/var/lib/tapmesh', "Persistent state: networks, tasks and their logs, volumes, the node's identity and the cluster "
+    + 'tables.'],
+]
+const EXIT_CODES: readonly (readonly [code: string, meaning: string])[] = [
+  ['0', 'Success.'],
+  [`${EXIT_FAILED}`, 'The command failed, or doctor found a problem.'],
+  [`${EXIT_USAGE}`, 'Invalid usage.'],
+  [`${EXIT_NOT_STARTED}`, 'run could not start the task.'],
+  [`${EXIT_SIGNAL_BASE}+N`, 'The program started by run or exec was killed by signal N. Otherwise run and exec exit '
+    + "with the program's exit code."],
 ]
 
 /** What is not to be read as a request of man(7), and is to be printed as it stands. */
@@ -57,7 +66,7 @@ const commands = leavesOf(program)
 console.log([
   `.TH TAPMESH 1 "" "tapmesh ${version}" "User Commands"`,
   '.SH NAME',
-  'tapmesh \\- userspace overlay network between Linux hosts',
+  'tapmesh \\- userspace VXLAN overlay network with Docker Swarm\\-style services',
   '.SH SYNOPSIS',
   '.B tapmesh',
   '.I COMMAND',
@@ -65,12 +74,20 @@ console.log([
   '.SH DESCRIPTION',
   plain(program.description()),
   '.SH OPTIONS',
-  ...sectionOf(program).slice(2).filter(line => line !== '' && !line.startsWith('See ')),
+  ...sectionOf(program).slice(2),
   '.SH COMMANDS',
-  ...commands.flatMap(command => ['.TP', `.B ${plain(nameOf(command))}`,
-    plain(command.description())]),
-  '.SH COMMANDS IN DETAIL',
+  ...[...Map.groupBy(program.commands, command => command.helpGroup())].flatMap(([heading, members]) => [
+    `.SS "${plain(heading.replace(/:$/, ''))}"`,
+    ...members.flatMap(leavesOf).flatMap(command => ['.TP', `.B ${plain(nameOf(command))}`, plain(command.summary())]),
+  ]),
+  '.SH COMMAND REFERENCE',
   ...commands.flatMap(sectionOf),
+  '.SH EXIT STATUS',
+  ...EXIT_CODES.flatMap(([code, meaning]) => ['.TP', `.B ${code}`, plain(meaning)]),
+  '.SH ENVIRONMENT',
+  '.TP',
+  '.B TAPMESH_SOCKET',
+  plain('Path of the daemon socket, unless --socket is specified.'),
   '.SH FILES',
   ...FILES.flatMap(([path, what]) => ['.TP', `.I ${plain(path)}`, plain(what)]),
 ].join('\n'))

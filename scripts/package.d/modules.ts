@@ -79,7 +79,7 @@ function copyPackage(place: string): void {
 /** Every start would read zod's messages in sixty languages, of which one is used. */
 function keepOneLanguage(): void {
   const index = join(to, 'zod/v4/locales/index.js')
-  if (!existsSync(index)) throw new Error('zod has its languages elsewhere now')
+  if (!existsSync(index)) throw new Error(`${index} not found; update keepOneLanguage()`)
   writeFileSync(index, "export { default as en } from './en.js'\n")
 }
 

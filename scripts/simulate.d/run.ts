@@ -30,7 +30,7 @@ function number(text: string | undefined, name: string, fallback: number, max: n
   if (text === undefined) return fallback
   const value = Number(text)
   if (Number.isInteger(value) && value >= 0 && value <= max) return value
-  return usage(`--${name} is a number from 0 to ${max}, not "${text}"`)
+  return usage(`--${name} must be a number from 0 to ${max}, not "${text}"`)
 }
 
 function readOptions(): Options | 'latency' {
@@ -97,7 +97,7 @@ async function runJobs({ cuts, first, jobs, seeds, services, story }: Options): 
 function showLatency(): void {
   const right = 'right' as const
   const table = new Table({
-    head: ['NODES', 'CHANGES', 'P50 MS', 'P99 MS', 'WORST MS', 'SENT BY EACH', 'IDLE OCTETS/S'],
+    head: ['NODES', 'CHANGES', 'P50 MS', 'P99 MS', 'WORST MS', 'SENT BY EACH', 'IDLE BYTES/S'],
     style: { head: [], border: [], compact: true },
     colAligns: [right, right, right, right, right, right, right],
   })

@@ -14,7 +14,7 @@ export type TaskOutput =
 export const UPGRADE_HEADERS = { connection: 'Upgrade', upgrade: ATTACH_PROTOCOL }
 
 /** Who leaves waits no longer for a task to take what was written. */
-const LAST_INPUT_MS = 2000
+export const LAST_INPUT_MS = 2000
 
 /** What the daemon answers when the connection is the task's from now on. */
 export type Upgraded = Readonly<{ response: IncomingMessage; socket: Socket; head: Buffer }>

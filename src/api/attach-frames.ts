@@ -51,7 +51,7 @@ export function windowFrame({ columns, rows }: WindowSize): Buffer {
 
 /** @throws UsageError */
 export function windowIn(octets: Buffer): WindowSize {
-  if (octets.length !== 4) throw new UsageError('a window has 16 bits of columns and 16 of rows')
+  if (octets.length !== 4) throw new UsageError('invalid window size frame: expected 16-bit columns and 16-bit rows')
   return { columns: octets.readUInt16BE(), rows: octets.readUInt16BE(2) }
 }
 
@@ -71,9 +71,9 @@ export class FrameReader {
     while (all.length - at >= HEADER_OCTETS) {
       const kind = all.readUInt8(at)
       const length = all.readUInt32BE(at + 1)
-      if (!isKind(kind)) throw new UsageError(`there is no frame of kind ${kind}`)
+      if (!isKind(kind)) throw new UsageError(`unknown frame type ${kind}`)
       if (length > FRAME_OCTETS_MAX) {
-        throw new LimitError(`a frame has ${length} octets, and may have ${FRAME_OCTETS_MAX}`)
+        throw new LimitError(`frame of ${length} bytes exceeds the limit of ${FRAME_OCTETS_MAX}`)
       }
       const end = at + HEADER_OCTETS + length
       if (end > all.length) break

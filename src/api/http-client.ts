@@ -9,7 +9,7 @@ import { TaskConnection, UPGRADE_HEADERS, type Upgraded } from './attach-client.
 import { request as httpRequest } from './node-http.ts'
 import type { ErrorView } from './schema/error.ts'
 
-const ANSWER_OCTETS_MAX = 256 << 20
+export const ANSWER_OCTETS_MAX = 256 << 20
 /** Longest line of a stream of JSON values. */
 const LINE_LENGTH_MAX = 1 << 20
 
@@ -105,7 +105,7 @@ function begin(socketPath: string, question: Ask, more: Record<string, string> =
     const asked = httpRequest({ socketPath, method, path, headers, agent: false, signal })
     // An idle time-out on the connection: it covers the wait for the answer and a stalled body.
     asked.setTimeout(timeoutMs, () => asked.destroy(new ApiError(
-      `the daemon on ${socketPath} did not answer within ${timeoutMs / 1000} s`, { socketPath })))
+      `the daemon at ${socketPath} did not respond within ${timeoutMs / 1000} s`, { socketPath })))
     asked.on('error', error => {
       reject(signal?.aborted === true ? error : unanswered(socketPath, error))
     })
@@ -139,7 +139,7 @@ function parsed(socketPath: string, text: string): unknown {
 }
 
 function strange(socketPath: string): ApiError {
-  return new ApiError(`what answers on ${socketPath} is not a tapmesh daemon of this version`,
+  return new ApiError(`unexpected response from ${socketPath}: not a compatible tapmesh daemon`,
     { socketPath })
 }
 
@@ -148,18 +148,19 @@ function unanswered(socketPath: string, cause: unknown): TapmeshError {
   const { code, message } = cause as NodeJS.ErrnoException
   const facts = { socketPath, errno: code }
   if (code === 'ENOENT' || code === 'ECONNREFUSED') {
-    return new ApiError(`no daemon answers on ${socketPath}; start it with: tapmesh daemon`,
+    return new ApiError(`cannot connect to the tapmesh daemon at ${socketPath}; is it running? Run \`systemctl start `
+      + `tapmesh\` or \`tapmesh daemon\``,
       facts, cause)
   }
   if (code === 'EACCES' || code === 'EPERM') {
-    return new ApiError(`no permission to use ${socketPath}; be root or a member of the group `
-      + 'that owns it', facts, cause)
+    return new ApiError(`permission denied while trying to connect to the tapmesh daemon at ${socketPath}; run as root `
+      + `or join the group that owns the socket`, facts, cause)
   }
   if (code === 'ECONNRESET' || code === 'EPIPE') {
-    return new ApiError(`the daemon on ${socketPath} closed the connection before its answer was `
-      + 'complete; its log says why', facts, cause)
+    return new ApiError(`the daemon at ${socketPath} closed the connection before completing its response; see the `
+      + `daemon log`, facts, cause)
   }
-  return new ApiError(`cannot ask the daemon on ${socketPath}: ${message}`, facts, cause)
+  return new ApiError(`request to the daemon at ${socketPath} failed: ${message}`, facts, cause)
 }
 
 /** The error that the daemon threw, as far as its code tells. */

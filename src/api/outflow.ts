@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 
 /** What waits for the other side, besides what the kernel holds for it. */
-const IN_FLIGHT_OCTETS_MAX = 262_144
+export const IN_FLIGHT_OCTETS_MAX = 262_144
 
 export class Outflow {
   readonly #socket: Socket

@@ -26,8 +26,8 @@ export function findNamed<T extends { id: string; name: string }>(kind: string, 
   const matches = which === '' ? [] : all.filter(thing => thing.id.startsWith(which))
   if (matches.length === 1) return matches[0]!
   if (matches.length > 1) {
-    throw new ConflictError(`"${which}" is the beginning of ${matches.length} ${kind} ids; `
-      + 'give more digits', { which })
+    throw new ConflictError(
+      `${kind} ID prefix "${which}" is ambiguous (${matches.length} matches found); specify a longer prefix`, { which })
   }
-  throw new NotFoundError(`there is no ${kind} "${which}"`, { which })
+  throw new NotFoundError(`${kind} "${which}" not found`, { which })
 }

@@ -6,7 +6,7 @@ import { LogTail } from './log-tail.ts'
 
 /** Of this process: it has one stdout. */
 const sink = new LogSink()
-const TAIL_OCTETS_MAX = 131_072
+export const TAIL_OCTETS_MAX = 131_072
 const tail = new LogTail(TAIL_OCTETS_MAX)
 
 export type Log = Logger

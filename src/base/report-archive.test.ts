@@ -13,6 +13,6 @@ test('what tar unpacks', async t => {
 
 test('the beginning, or the end', t => {
   t.is(cut('abc', 3), 'abc')
-  t.is(cut('abcd', 3), 'abc\n[1 more letters were left out]\n')
-  t.is(cut('abcd', 3, true), '[1 more letters were left out]\nbcd')
+  t.is(cut('abcd', 3), 'abc\n[1 characters truncated]\n')
+  t.is(cut('abcd', 3, true), '[1 characters truncated]\nbcd')
 })

@@ -6,14 +6,14 @@ import { type TarEntry, tarOf } from './tar.ts'
 const NAME = 'tapmesh-report'
 const FILE_MODE = 0o600
 const FOLDER_MODE = 0o700
-const ABOUT = `This is a report of tapmesh, for those who look for a fault.
+const ABOUT = `This is a tapmesh diagnostic report.
 
-findings.txt   what tapmesh doctor has found on all nodes; findings.json has it with all checks
-tables/        what all nodes share
-NODE/          status, counters, settings, log, routes and firewall of each node
+findings.txt   findings of tapmesh doctor on all nodes; findings.json also lists every check
+tables/        the cluster tables
+NODE/          status, counters, settings, log, routes and firewall rules of each node
 
-Look through it before you send it. It names hosts, addresses, networks, services and programs. It has no keys
-and tokens, no secrets and configs, no values of environments and labels, and nothing that tasks have written.
+Review it before you share it. It contains the names of hosts, networks, services and programs, and IP addresses.
+It contains no keys, tokens, secrets, configs, environment variable values, label values or task output.
 `
 
 /** Text by path, such as "node1/log.txt": one folder deep. */
@@ -35,6 +35,6 @@ export function reportArchive(files: ReportFiles): Promise<Buffer> {
  */
 export function cut(text: string, lettersMax: number, isTail = false): string {
   if (text.length <= lettersMax) return text
-  const note = `[${text.length - lettersMax} more letters were left out]\n`
+  const note = `[${text.length - lettersMax} characters truncated]\n`
   return isTail ? note + text.slice(-lettersMax) : `${text.slice(0, lettersMax)}\n${note}`
 }

@@ -6,8 +6,8 @@ import { errnoName, isThere, unwritable } from './storage-error.ts'
 const refused = (code: string) => Object.assign(new Error(`${code}: said Node`), { code })
 
 const rows: [error: unknown, message: RegExp, errno: string | null][] = [
-  [refused('ENOSPC'), /^disk full: cannot write \/a\/b\/c; make room in \/a\/b /, 'ENOSPC'],
-  [refused('EROFS'), /^read-only file system: cannot write \/a\/b\/c; mount \/a\/b /, 'EROFS'],
+  [refused('ENOSPC'), /^disk full: cannot write \/a\/b\/c; free up space in \/a\/b /, 'ENOSPC'],
+  [refused('EROFS'), /^read-only file system: cannot write \/a\/b\/c; remount \/a\/b /, 'EROFS'],
   [refused('EACCES'), /^permission denied: /, 'EACCES'],
   [refused('EMFILE'), /^too many open files: .*LimitNOFILE/, 'EMFILE'],
   [new KernelError('mkdir', 28), /^disk full: /, 'ENOSPC'],

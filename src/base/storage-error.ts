@@ -6,15 +6,15 @@ import { KernelError, TapmeshError } from './errors.ts'
 
 /** What has happened, and what helps; `PLACE` is the directory. */
 const FAULTS: Readonly<Record<string, readonly [what: string, remedy: string]>> = {
-  ENOSPC: ['disk full', 'make room in PLACE (see: df -h PLACE, df -i PLACE)'],
-  EDQUOT: ['disk quota used up', 'make room in PLACE, or raise the quota'],
-  EROFS: ['read-only file system', 'mount PLACE so that it can be written'],
-  EACCES: ['permission denied', 'see the owner and mode of PLACE, and who runs this'],
-  EPERM: ['not permitted', 'see the attributes of PLACE (lsattr), and who runs this'],
-  EIO: ['the disk fails', 'see what the kernel says of it: dmesg'],
-  EMFILE: ['too many open files', 'raise the limit of open files (LimitNOFILE of the unit)'],
-  ENFILE: ['too many open files on this machine', 'raise sysctl fs.file-max'],
-  ENOMEM: ['no memory', 'see what uses it: free -m'],
+  ENOSPC: ['disk full', 'free up space in PLACE (check with: df -h PLACE, df -i PLACE)'],
+  EDQUOT: ['disk quota exceeded', 'free up space in PLACE, or raise the quota'],
+  EROFS: ['read-only file system', 'remount PLACE read-write'],
+  EACCES: ['permission denied', 'check the owner and mode of PLACE, and which user runs tapmesh'],
+  EPERM: ['operation not permitted', 'check the attributes of PLACE (lsattr), and which user runs tapmesh'],
+  EIO: ['input/output error', 'check the kernel log: dmesg'],
+  EMFILE: ['too many open files', 'raise the open file limit (LimitNOFILE in the systemd unit)'],
+  ENFILE: ['too many open files in system', 'raise sysctl fs.file-max'],
+  ENOMEM: ['out of memory', 'check memory usage: free -m'],
 }
 
 /** The disk refuses what this program has to remember: 500 in the API. */
@@ -38,7 +38,7 @@ export function isThere(path: string): boolean {
     return statSync(path, { throwIfNoEntry: false }) !== undefined
   } catch (error) {
     const errno = errnoName(error)
-    throw new StorageError(storageText('cannot look at', path, errno), path, errno, error)
+    throw new StorageError(storageText('cannot stat', path, errno), path, errno, error)
   }
 }
 

@@ -18,7 +18,7 @@ for (const [text, value] of addresses) {
   test(`address "${text}"`, t => {
     t.is(tryIpv4(text), value)
     if (value >= 0) t.is(formatIpv4(value), text)
-    else t.throws(() => parseIpv4(text), { message: new RegExp(`"${text}" is not`) })
+    else t.throws(() => parseIpv4(text), { message: new RegExp(`invalid IPv4 address "${text}"`) })
   })
 }
 

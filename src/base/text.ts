@@ -6,7 +6,7 @@ import { UsageError } from './errors.ts'
 /** "10.0.1.8" -> 0x0a000108 */
 export function parseIpv4(text: string): number {
   const address = tryIpv4(text)
-  if (address < 0) throw new UsageError(`"${text}" is not an IPv4 address such as 10.0.1.8`)
+  if (address < 0) throw new UsageError(`invalid IPv4 address "${text}": expected an address such as 10.0.1.8`)
   return address
 }
 
@@ -36,7 +36,7 @@ export function parseCidr(text: string): Cidr {
   const address = parts === null ? -1 : tryIpv4(parts[1] ?? '')
   const prefix = Number(parts?.[2] ?? -1)
   if (address < 0 || prefix < 0 || prefix > 32) {
-    throw new UsageError(`"${text}" is not an IPv4 subnet such as 10.0.1.0/24`)
+    throw new UsageError(`invalid subnet "${text}": expected IPv4 CIDR notation such as 10.0.1.0/24`)
   }
   const size = 2 ** (32 - prefix)
   const network = address - (address % size)
@@ -63,7 +63,8 @@ export function parseHostPort(
   const address = parts === null ? -1 : tryIpv4(parts[1] ?? '')
   const port = parts?.[2] === undefined ? defaultPort : Number(parts[2])
   if (address < 0 || port < 1 || port > 65535) {
-    throw new UsageError(`"${text}" is not an address such as 192.168.56.12 or 192.168.56.12:4789`)
+    throw new UsageError(
+      `invalid address "${text}": expected IP or IP:PORT, such as 192.168.56.12 or 192.168.56.12:4789`)
   }
   return { address, port }
 }
@@ -77,7 +78,7 @@ export function macOfAddress(address: number): string {
 export function parseMac(text: string): readonly [high: number, low: number] {
   const mac = tryMac(text)
   if (mac !== undefined) return mac
-  throw new UsageError(`"${text}" is not a MAC address such as 02:42:0a:00:01:08`)
+  throw new UsageError(`invalid MAC address "${text}": expected an address such as 02:42:0a:00:01:08`)
 }
 
 /** As parseMac; undefined when `text` is none. */

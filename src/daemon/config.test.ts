@@ -2,6 +2,7 @@ import test from 'ava'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { ALIASES, SETTINGS as DEFINED } from './config-schema.ts'
 import { loadConfig, needsRestart, parseConfig } from './config.ts'
 
 test('an empty file gives the defaults', t => {
@@ -99,7 +100,7 @@ test('a file in another encoding is refused by name', t => {
   const path = join(mkdtempSync(join(tmpdir(), 'tapmesh-config-')), 'tapmesh.yaml')
   t.teardown(() => rmSync(dirname(path), { recursive: true }))
   writeFileSync(path, Buffer.from('node: {name: "m\u00fcnchen"}', 'latin1'))
-  t.throws(() => loadConfig(path), { code: 'TM_CONFIG', message: /it is not UTF-8; save it as/ })
+  t.throws(() => loadConfig(path), { code: 'TM_CONFIG', message: /not valid UTF-8; save it as/ })
 })
 
 test('a section whose lines are all comments, and a name without a value, are not there', t => {
@@ -116,7 +117,7 @@ for (const [word, value] of [['yes', true], ['On', true], ['no', false], ['OFF',
 
 test('a no-break space is named with its line, but for comments and quoted text', t => {
   t.throws(() => parseConfig('node: {}\nunderlay:\n  port:\u00a04789\n', 'x.yaml'),
-    { code: 'TM_CONFIG', message: /^x\.yaml: line 3 has a blank of another kind \(U\+00A0\)/ })
+    { code: 'TM_CONFIG', message: /^x\.yaml: line 3 contains a non-ASCII space \(U\+00A0\)/ })
   t.is(parseConfig('# caf\u00e9\u00a0!\npaths: {run: "/run/a\u00a0b"}', 'x').paths.run,
     '/run/a\u00a0b')
 })
@@ -153,7 +154,8 @@ for (const [text, message] of [
   ['underlay: {sourcePorts: 3}', 'x.yaml: underlay.sourcePorts: not one of 1, 2, 4, 8, 16'],
   ['underlay: {sourcePorts: 32}', 'x.yaml: underlay.sourcePorts: not one of 1, 2, 4, 8, 16'],
   ['{underlay: {sourcePorts: 2}, plane: {workers: 4}}',
-    'x.yaml: underlay.sourcePorts: 2 are too few for plane.workers: 4; each needs one'],
+    'x.yaml: underlay.sourcePorts: must be at least plane.workers (4), because each packet worker needs its own '
+      + 'source port'],
 ] as const) {
   test(`refused: ${text}`, t => {
     t.throws(() => parseConfig(text, 'x.yaml'), { code: 'TM_CONFIG', message })
@@ -184,4 +186,63 @@ test('a reload says what waits for a restart', t => {
   const after = parseConfig('underlay: {port: 4790}\nlog: {level: debug}', 'x')
   t.deepEqual(needsRestart(before, after), ['underlay.port'])
   t.deepEqual(needsRestart(before, before), [])
+})
+
+test('a reload applies the log level, the log size of tasks and the metrics address, and nothing else', t => {
+  t.deepEqual(DEFINED.filter(({ reloads }) => reloads).map(({ name }) => name),
+    ['log.level', 'tasks.logMaxBytes', 'metrics.listen'])
+  const after = parseConfig('{log: {format: json}, wayOut: {enabled: false}, metrics: {listen: ":9464"}}', 'x')
+  t.deepEqual(needsRestart(parseConfig('', 'x'), after), ['log.format', 'egress.enabled'])
+})
+
+test('every setting has a description', t => {
+  t.deepEqual(DEFINED.filter(({ schema }) => !schema.description?.endsWith('.')).map(({ name }) => name), [])
+})
+
+/** Two valid values of each renamed setting. The first is not its default. */
+const RENAMED: Record<string, unknown[]> = {
+  'egress.enabled': [false, true],
+  'egress.subnet': ['172.29.0.0/16', '172.30.0.0/16'],
+  'plane.coalesceAcks': [false, true],
+  'plane.recorderBytes': [4096, 0],
+  'tasks.logMaxBytes': [70_000, 80_000],
+}
+
+function sectionsWith(...values: [name: string, value: unknown][]): object {
+  const sections: Record<string, object> = {}
+  for (const [name, value] of values) {
+    const [part, key] = name.split('.')
+    sections[part] = { ...sections[part], [key]: value }
+  }
+  return sections
+}
+
+for (const [name, alias] of Object.entries(ALIASES)) {
+  const [value, other] = RENAMED[name]
+  const parse = (...values: [string, unknown][]) => parseConfig(JSON.stringify(sectionsWith(...values)), 'x')
+
+  test(`${name} and ${alias} are one setting`, t => {
+    const config = parse([name, value])
+    t.like(config, sectionsWith([name, value], [alias, value]))
+    t.deepEqual(parse([alias, value]), config)
+    t.deepEqual(parse([name, value], [alias, value]), config)
+  })
+
+  test(`${name} and ${alias} must not differ`, t => {
+    t.throws(() => parse([name, value], [alias, other]),
+      { code: 'TM_CONFIG', message: `x: ${name} and its alias ${alias} have different values; remove ${alias}` })
+  })
+
+  test(`an error names ${name} or ${alias}, whichever the file uses`, t => {
+    for (const used of [name, alias]) {
+      t.throws(() => parse([used, 'wrong']), { message: new RegExp(`^x: ${used}: [^;]*$`) })
+    }
+  })
+}
+
+test('both names of a section can be mixed, and values are compared after parsing', t => {
+  const config = parseConfig('{egress: {enabled: "no"}, wayOut: {enabled: false, subnet: 172.29.0.0/16}}', 'x')
+  t.deepEqual(config.egress, { enabled: false, subnet: '172.29.0.0/16' })
+  t.deepEqual(config.wayOut, config.egress)
+  t.is(parseConfig('tasks: {logMaxBytes: "70000", logOctetsMax: 70000}', 'x').tasks.logMaxBytes, 70_000)
 })

@@ -155,7 +155,7 @@ async function contentsFor({ core, contentsOf }: ControlParts, files: ContentFil
   if (filesOf(files).length === 0) return []
   const { link } = core
   if (link === null) throw notInCluster()
-  link.checkManager('give secrets and configs to tasks of `run`')
+  link.checkManager('use secrets and configs with `tapmesh run`')
   checkFiles(files)
   const known = contentFacts(link.records)
   return contentsOf(link, filesOf({ secrets: plannedFiles('secret', files.secrets ?? [], known),

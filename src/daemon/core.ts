@@ -165,6 +165,6 @@ export class Core {
       this.state.nextPortId += 1
       return { portId, slot }
     }
-    throw new LimitError(`this node has ${PORTS_MAX} endpoints, which is the most it can serve`)
+    throw new LimitError(`this node has reached the limit of ${PORTS_MAX} endpoints`)
   }
 }

@@ -94,7 +94,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
   // ---- above this line nothing on the machine has been changed ----
   makeDirectories(config)
   const onLack: OnLack = (feature, error) => log.info({ feature, err: error },
-    'the kernel refuses what plane asks for: frames take the slower way')
+    'data plane feature not available in this kernel; using a slower fallback')
   const tapKind = probeTapKind(config, onLack)
   const uring = { reads: config.plane.uringReads && probeUringReads(onLack), writes: config.plane.uringWrites }
   const changes = new Exclusive(new Pace(systemClock))
@@ -104,7 +104,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
   const onPortDead: OnPortDead = ({ worker, portId, fd, errno }) => {
     // Of several workers each tells of the same device; it may have been made anew since.
     if (core?.taps.get(portId)?.fds[worker] !== fd) return
-    log.warn({ portId, errno }, 'the device of an endpoint is gone')
+    log.warn({ portId, errno }, 'endpoint device disappeared')
     core.taps.delete(portId)
     core.publish() // the workers close it
     reconciler?.soon()
@@ -173,7 +173,7 @@ async function startWith(config: Config, log: Log, host: Rtnetlink,
     failed: tunnel.failed,
     alive: () => tunnel.datapath.alive(),
     statusText: () => core.underlayFault === null ? ''
-      : `waits for the address of the underlay: ${core.underlayFault}`,
+      : `waiting for the underlay address: ${core.underlayFault}`,
     reload: fresh => reload(core, tasks, fresh),
     stop: async () => {
       stopMallocTrim()
@@ -210,7 +210,7 @@ async function takeUpAll({ core, tasks, changes, engines, wayOut }:
 Pick<ClusterParts, 'core' | 'tasks' | 'changes'> & { engines: EngineEndpoints; wayOut: WayOut }): Promise<void> {
   await changes.run(() => recoverTasks(core, tasks, engines))
   changes.run(() => wayOut.look())
-    .catch(err => core.log.error({ err }, 'the way out of tasks is not made yet'))
+    .catch(err => core.log.error({ err }, 'failed to set up egress; will retry'))
 }
 
 function makeServices({ core, ingress, networks, tasks, version }:
@@ -280,7 +280,7 @@ async function openTunnel(spec: TunnelSpec, underlay: UnderlayAddress, log: Log)
   const wanted = spec.config.plane.nice
   if (nice !== wanted) {
     log.warn({ nice, wanted },
-      'packet workers have another priority than plane.nice: is CAP_SYS_NICE missing?')
+      'packet worker priority differs from plane.nice; check for CAP_SYS_NICE')
   }
   return tunnel
 }
@@ -298,10 +298,10 @@ async function stoppingOn(starting: Promise<void>, tunnel: Tunnel): Promise<void
 function reload(core: Core, tasks: Tasks, fresh: Config): void {
   const waiting = needsRestart(core.config, fresh)
   if (waiting.length > 0) {
-    core.log.warn({ settings: waiting.join(' ') }, 'settings wait for a restart')
+    core.log.warn({ settings: waiting.join(' ') }, 'changed settings require a daemon restart')
   }
   core.log.level = fresh.log.level
-  core.config = { ...core.config, log: fresh.log, tasks: fresh.tasks }
+  core.config = { ...core.config, log: { ...core.config.log, level: fresh.log.level }, tasks: fresh.tasks }
   tasks.applyLogLimit()
   core.log.info('configuration reloaded')
 }
@@ -311,21 +311,20 @@ function makeDirectories({ paths }: Config): void {
     try {
       makeDirectory(paths[setting], mode)
     } catch (error) {
-      throw new ConfigError(`paths.${setting} ${paths[setting]} cannot be used: ${
-        (error as Error).message}`, { path: paths[setting] }, error)
+      throw new ConfigError(
+        `cannot use paths.${setting} (${paths[setting]}): ${(error as Error).message}`, { path: paths[setting] }, error)
     }
   }
 }
 
 function checkMachine(): void {
   if (process.getuid?.() !== 0) {
-    throw new AbsentError('the daemon needs root, for namespaces and TAP devices; run it with sudo')
+    throw new AbsentError('the daemon requires root to create namespaces and TAP devices; run it with sudo')
   }
   try {
     accessSync('/dev/net/tun', constants.R_OK | constants.W_OK)
   } catch (error) {
-    throw new AbsentError('/dev/net/tun is missing or closed to us; '
-      + 'load the driver with: modprobe tun', {}, error)
+    throw new AbsentError('/dev/net/tun is missing or not accessible; run `modprobe tun` to load the driver', {}, error)
   }
 }
 

@@ -39,7 +39,7 @@ export class Exclusive {
    */
   run<T>(change: () => Promise<T> | T): Promise<T> {
     if (this.#people.length >= WAITING_MAX) {
-      return Promise.reject(new LimitError(`${WAITING_MAX} changes wait already; try again later`))
+      return Promise.reject(new LimitError(`${WAITING_MAX} changes are already queued; try again later`))
     }
     return this.#wait(this.#people, change, null)
   }
@@ -130,5 +130,5 @@ function taskOf<T>(change: () => Promise<T> | T, key: string | null,
 }
 
 function stoppingError(): TapmeshError {
-  return new TapmeshError('TM_STOPPING', 'the daemon is stopping')
+  return new TapmeshError('TM_STOPPING', 'the daemon is shutting down')
 }

@@ -20,7 +20,7 @@ export const ROUND_TASKS_MAX = 32
 export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndpoints): Promise<void> {
   const beganMs = performance.now()
   // Of containers that have left, before a device is made for them again.
-  await engines.sweep().catch(err => core.log.warn({ err }, 'devices of containers not looked at yet'))
+  await engines.sweep().catch(err => core.log.warn({ err }, 'failed to check container devices; will retry'))
   const waiting = core.state.tasks.slice()
   const count = waiting.length
   const takeTurns = async () => {
@@ -36,20 +36,20 @@ export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndp
   tasks.areRecovered()
   if (count === 0) return
   core.log.info({ tasks: count, tookMs: Math.round(performance.now() - beganMs) },
-    'tasks taken up')
+    'tasks restored')
 }
 
 async function recoverOne(core: Core, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord,
   isHurried: boolean): Promise<void> {
   try {
     if (!task.complete) {
-      core.log.warn({ task: task.name }, 'half-made task undone')
+      core.log.warn({ task: task.name }, 'removing a partially created task')
       await tasks.discard(task)
     } else if (task.state === 'exited' || task.state === 'failed') await tasks.tidy(task)
     else if (!await engines.look(task)) await tasks.recover(task, isHurried)
   } catch (error) {
     task.error = String(error instanceof Error ? error.message : error)
-    core.log.error({ task: task.name, err: error }, 'task not taken up')
+    core.log.error({ task: task.name, err: error }, 'failed to restore a task')
   }
 }
 
@@ -133,7 +133,7 @@ export class Reconciler {
         }
       }
     } catch (error) {
-      if (!this.#isStopped) this.#core.log.error({ err: error }, 'reconciling failed')
+      if (!this.#isStopped) this.#core.log.error({ err: error }, 'reconciliation failed')
     } finally {
       this.#isLooking = false
     }
@@ -154,7 +154,7 @@ export class Reconciler {
     } catch (error) {
       const text = error instanceof Error ? error.message : String(error)
       if (task.error !== text) {
-        this.#core.log.warn({ task: task.name, err: error }, 'task not healed yet')
+        this.#core.log.warn({ task: task.name, err: error }, 'failed to repair a task; will retry')
       }
       task.error = text
     }

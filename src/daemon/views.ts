@@ -27,54 +27,54 @@ import type { TrafficControl } from './traffic/views.ts'
 import type { VolumeControl } from './volumes/views.ts'
 
 export const endpointShape = z.strictObject({
-  task: z.string().describe('Name of its task'),
+  task: z.string().describe('Task name'),
   taskId: z.string(),
-  network: z.string().describe('Name of its network'),
-  interface: z.string().describe('As the task sees it: "eth0"'),
-  address: z.string().describe('IPv4, without the prefix: "10.0.1.8"'),
+  network: z.string().describe('Network name'),
+  interface: z.string().describe('Interface name inside the task, such as "eth0"'),
+  address: z.string().describe('IPv4 address without the prefix length, such as "10.0.1.8"'),
   prefix: z.int(),
   mac: z.string(),
-  ipv6: z.string().describe('The link-local one; empty where the MTU is below 1280'),
+  ipv6: z.string().describe('Link-local address; empty if the MTU is below 1280'),
   mtu: z.int(),
-  promiscuous: z.boolean().describe('It may send from any address, and hears what nobody takes'),
+  promiscuous: z.boolean().describe('The task may use any source address and receives unknown-unicast frames'),
 }).meta({ id: 'Endpoint' })
 /** The interface of a task in a network. */
 export interface EndpointView extends z.output<typeof endpointShape> {}
 
 export const networkShape = z.strictObject({
-  id: z.string().describe('25 digits of base 36; of a "bridge" 64 hex digits'),
+  id: z.string().describe('25 base-36 digits; 64 hex digits for a "bridge" network'),
   name: z.string(),
-  driver: z.string().describe('"overlay"; or "bridge": the gateway network of the node, no VNI'),
-  scope: z.string().describe('"swarm": of the cluster; "local": of this node alone'),
+  driver: z.string().describe('"overlay", or "bridge" for the node\'s gateway network, which has no VNI'),
+  scope: z.string().describe('"swarm": cluster-wide; "local": this node only'),
   createdAt: time,
   subnet: z.string().describe('"10.0.1.0/24"'),
   gateway: z.string(),
   vni: z.int(),
-  mtu: z.int().describe('Of its tasks, octets'),
+  mtu: z.int().describe('MTU of task interfaces, in bytes'),
   labels,
-  attachable: z.boolean().describe('Tasks of POST /v1/tasks may join, not only those of services'),
-  internal: z.boolean().describe('Its tasks get no way out of the cluster'),
-  encrypted: z.boolean().optional().describe('Frames between nodes are sealed; absent: they are not'),
-  sealing: sealingShape.optional().describe('Of an encrypted network of the cluster'),
-  ingress: z.boolean().describe('It is the one of published ports, which nobody made'),
+  attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
+  internal: z.boolean().describe('The network provides no egress'),
+  encrypted: z.boolean().optional().describe('Traffic between nodes is encrypted; absent if it is not'),
+  sealing: sealingShape.optional().describe('Encryption state of an encrypted cluster network'),
+  ingress: z.boolean().describe('This is the ingress network, which carries the routing mesh'),
   skipped: z.array(z.strictObject({ subnet: z.string(), reason: z.string() }))
-    .describe('Subnets that were passed over when this one was chosen'),
-  endpoints: z.array(endpointShape).describe('Those of this node'),
+    .describe('Subnets skipped during automatic allocation'),
+  endpoints: z.array(endpointShape).describe('Endpoints on this node'),
   peers: z.array(z.strictObject({
-    node: z.string(), id: z.string(), address: z.string().describe('Of its VTEP'),
-  })).describe('Nodes of the cluster that have endpoints in it'),
+    node: z.string(), id: z.string(), address: z.string().describe('VTEP address'),
+  })).describe('Cluster nodes with endpoints in the network'),
   vteps: z.array(z.string()),
   lacks: z.array(z.strictObject({
     holder: z.string().describe('"web.3", "a task of node2"'), reason: z.string(),
-  })).optional().describe('Who is to have an address in it and has none; not in lists'),
+  })).optional().describe('Tasks and services still waiting for an address; omitted in lists'),
 }).meta({ id: 'Network' })
 export interface NetworkView extends z.output<typeof networkShape> {}
 
 export const vtepShape = z.strictObject({
   address: z.string(),
   port: z.int(),
-  network: z.string().nullable().describe('null: for every network'),
-  remoteChecksum: z.boolean().describe('It agreed to finish inner checksums'),
+  network: z.string().nullable().describe('null: all networks'),
+  remoteChecksum: z.boolean().describe('The VTEP completes inner checksums'),
 }).meta({ id: 'Vtep' })
 export interface VtepView extends z.output<typeof vtepShape> {}
 
@@ -85,51 +85,51 @@ export const taskShape = z.strictObject({
   id: z.string().describe('64 hex digits'),
   name: z.string(),
   state: taskState,
-  error: z.string().nullable().describe('Why it failed, or was of no use: it went to the background'),
+  error: z.string().nullable().describe('Why the task failed, or that its process daemonized'),
   pid: z.int().nullable(),
   exitCode: z.int().nullable(),
-  hostname: z.string().describe('12 hex digits, unless it was given another one'),
-  netns: z.string().describe('As `ip netns` shows it'),
+  hostname: z.string().describe('12 hex digits unless specified'),
+  netns: z.string().describe('Network namespace name, as listed by `ip netns`'),
   givenNetns: z.string().nullable()
-    .describe('Path of that namespace where somebody else has made it; null: the daemon has'),
+    .describe('Path of an externally created network namespace; null if the daemon created it'),
   directory: z.string()
-    .describe('Folder of the host that holds its log, the files of its own in /etc, and so on'),
-  command: z.array(z.string()).describe('Empty: a bare namespace'),
+    .describe("Host directory that holds the task's log, its /etc files and other state"),
+  command: z.array(z.string()).describe('Empty for a network namespace without a process'),
   user: z.string().nullable().describe('null: root'),
   runtime: z.enum(['process', 'crun']),
   rootfs: z.string().nullable(),
-  image: z.string().nullable().describe('Its name; null: it runs in none'),
+  image: z.string().nullable().describe('Image name; null if the task uses no image'),
   mounts: z.array(z.strictObject({
     type: z.enum(['bind', 'volume', 'tmpfs']),
-    name: z.string().nullable().describe('Of a volume'),
-    source: z.string().describe('Where its files are on this node; empty: in memory'),
+    name: z.string().nullable().describe('Volume name'),
+    source: z.string().describe('Path on this node; empty for a tmpfs'),
     target: z.string(),
     readOnly: z.boolean(),
   })),
-  readOnly: z.boolean().describe('It can write to nothing but its mounts'),
-  stopGraceMs: z.int().describe('From SIGTERM to SIGKILL'),
+  readOnly: z.boolean().describe('The file system is read-only except for mounts'),
+  stopGraceMs: z.int().describe('Grace period between SIGTERM and SIGKILL'),
   health: z.strictObject({
     status: z.enum(['starting', 'healthy', 'unhealthy']),
-    failures: count.describe('Checks that failed one after the other'),
-    output: z.string().describe('Of the last check'),
-  }).nullable().describe('null: it has no check, or no process'),
-  resources: taskResources.nullable().describe('Its limits; null: it may use what the host has'),
-  oomKilled: z.boolean().describe('It has ended because its memory was full'),
-  cgroups: z.array(z.string()).describe('Folders of its control groups, while it runs'),
-  tty: z.boolean().describe('It has a terminal'),
+    failures: count.describe('Consecutive failed checks'),
+    output: z.string().describe('Output of the last check'),
+  }).nullable().describe('null if the task has no health check or no process'),
+  resources: taskResources.nullable().describe('Resource limits; null if unlimited'),
+  oomKilled: z.boolean().describe('The task was killed for running out of memory'),
+  cgroups: z.array(z.string()).describe('Cgroup directories, while the task is running'),
+  tty: z.boolean().describe('The task has a pseudo-TTY'),
   stdin: z.enum(['none', 'open', 'once'])
-    .describe('"none": it is empty; "once": it ends with the first who is attached and ends his'),
+    .describe('"none": stdin is empty; "once": the first client to send EOF closes stdin'),
   labels,
   service: z.strictObject({ service: z.string(), slot: z.string(), taskId: z.string() })
-    .nullable().describe('The service whose task it is; null: it was started by hand'),
-  ports: z.array(portShape).describe('That its service publishes, while it lives'),
+    .nullable().describe('The service that owns the task; null for a standalone task'),
+  ports: z.array(portShape).describe('Ports published by its service, while the task is running'),
   createdAt: time,
   startedAt: time.nullable(),
   finishedAt: time.nullable(),
   promiscuous: z.boolean(),
-  remove: z.boolean().describe('It is removed when its process ends'),
+  remove: z.boolean().describe('The task is removed when its process exits'),
   endpoints: z.array(endpointShape),
-  wayOut: plugShape.nullable().describe('Its way out of the cluster; null: it has none'),
+  wayOut: plugShape.nullable().describe('Egress interface; null if the task has none'),
 }).meta({ id: 'Task' })
 export interface TaskView extends z.output<typeof taskShape> {}
 
@@ -148,13 +148,13 @@ export const statusShape = z.strictObject({
     sourcePorts: z.array(z.int()),
   }),
   plane: z.strictObject({
-    generation: count.describe('Of the tables that the packet workers have'),
+    generation: count.describe('Generation of the forwarding tables in use by the packet workers'),
     networks: count,
     ports: count,
     workers: count.describe('Packet workers'),
-    multiQueuePorts: count.describe('Ports of which each worker reads a queue of its own'),
+    multiQueuePorts: count.describe('Ports with a separate queue for each packet worker'),
     learned: count,
-    flows: count.describe('Flows to virtual addresses'),
+    flows: count.describe('Flows to VIPs'),
     features: z.strictObject({
       tcpSegmentation: z.boolean(),
       udpSegmentation: z.boolean(),
@@ -163,28 +163,28 @@ export const statusShape = z.strictObject({
       multiQueue: z.boolean(),
       uringReads: z.boolean().optional(),
       uringWrites: z.boolean().optional(),
-    }).describe('What this kernel has and the configuration leaves on'),
+    }).describe('Features that the kernel supports and the configuration enables'),
   }),
-  cluster: clusterShape.nullable().describe('null: this node is in no cluster'),
+  cluster: clusterShape.nullable().describe('null if this node is not part of a cluster'),
   lastCluster: lastClusterShape.nullable()
-    .describe('The one that removed this node, or that has not heard that it left'),
+    .describe('The previous cluster, if it removed this node or has not learned that the node left'),
   networks: z.array(networkShape),
   endpoints: z.array(endpointShape),
   vteps: z.array(vtepShape),
   dns: z.strictObject({
-    servers: count.describe('Tasks whose names are served'),
+    servers: count.describe('Tasks served by the embedded DNS server'),
     upstreams: z.array(z.string()).describe('Name servers of the host'),
   }),
-  wayOut: wayOutShape.describe('How tasks reach what is outside of the cluster'),
+  wayOut: wayOutShape.describe('Egress from tasks to destinations outside the cluster'),
   obstacles: z.array(obstacleShape)
-    .describe('Settings of this host that keep something from working'),
-  faults: count.optional().describe('Faults that somebody has made on purpose: GET /v1/faults'),
+    .describe('Host settings that prevent a feature from working'),
+  faults: count.optional().describe('Number of injected faults; see GET /v1/faults'),
   unsaved: z.array(z.strictObject({ path: z.string(), error: z.string(), since: time }))
-    .describe('What the disk does not take of what is to outlive the daemon; tried each second'),
+    .describe('State files that could not be written; retried every second'),
   metrics: z.strictObject({ listen: z.string(), fault: z.string().nullable() }).nullable().optional()
-    .describe('Where Prometheus can read this node over TCP, and what keeps it from that; null: nowhere'),
-  counters: counters.describe('Frames, octets and questions by name; docs/CLI.md explains each'),
-  drops: counters.describe('Dropped frames by reason'),
+    .describe('TCP address of the metrics endpoint and any error listening on it; null if disabled'),
+  counters: counters.describe('Counters by name; see docs/reference/counters.md'),
+  drops: counters.describe('Dropped frames by reason; see docs/reference/drop-reasons.md'),
 }).meta({ id: 'Status' })
 /** `underlay.fault`: why it has no address, or lost the one that it had; null: all is well. */
 export interface StatusView extends z.output<typeof statusShape> {}
@@ -200,13 +200,13 @@ export interface LearnedView extends z.output<typeof learnedShape> {}
 export const waitShape = z.strictObject({
   exitCode: z.int().nullable(),
   state: taskState,
-  error: z.string().nullable().describe('Why it failed, or was of no use'),
+  error: z.string().nullable().describe('Why the task failed, or that its process daemonized'),
 }).meta({ id: 'Ended' })
 /** GET /v1/tasks/:task/wait */
 export interface WaitView extends z.output<typeof waitShape> {}
 
 export const execPlaceShape = z.strictObject({
-  env: z.array(z.string()).describe('"KEY=VALUE" each, all of its environment'),
+  env: z.array(z.string()).describe('The complete environment, as "KEY=VALUE" entries'),
   workdir: z.string(),
   user: z.strictObject({ uid: z.int(), gid: z.int(), groups: z.array(z.int()) }),
 }).meta({ id: 'ExecPlace' })
@@ -226,17 +226,17 @@ export type NetworkSpec = {
 }
 
 export const networkServiceShape = z.strictObject({
-  name: z.string().describe('Empty: tasks that belong to no service'),
+  name: z.string().describe('Service name; empty for standalone tasks'),
   vip: z.string().nullable(),
   ports: z.array(z.strictObject({
     published: z.int(), target: z.int(), protocol: z.string(),
   })),
   tasks: z.array(z.strictObject({
     name: z.string(),
-    endpoint: z.string().describe('NODE/PORT, the key of its row'),
+    endpoint: z.string().describe("NODE/PORT, the key of the endpoint's table row"),
     address: z.string(),
     host: z.string().describe('Underlay address of its node'),
-  })).describe('Of all nodes'),
+  })).describe('Tasks on all nodes'),
 }).meta({ id: 'NetworkService' })
 /** What a network knows of a service; name "": tasks that belong to none. */
 export interface NetworkServiceView extends z.output<typeof networkServiceShape> {}

@@ -33,5 +33,5 @@ test('what cannot be made is named, and nothing waits for ever', t => {
     t.like(error, { errnoName }, path)
   }
   t.throws(() => makeDirectory('/proc/x/y', 0o700),
-    { message: /no directory can be made in \/proc$/ })
+    { message: /cannot create a directory in \/proc$/ })
 })

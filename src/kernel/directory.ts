@@ -32,7 +32,7 @@ function makeOne(path: string, mode: number): void {
     if (code === 'EEXIST' && isDirectory(path)) return // somebody else was quicker
     if (code !== 'ENOENT') throw kernelErrorOf(error)
     throw new KernelError('mkdir', ENOENT, { path },
-      `no directory can be made in ${dirname(path)}`)
+      `cannot create a directory in ${dirname(path)}`)
   }
 }
 

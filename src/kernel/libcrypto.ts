@@ -59,7 +59,7 @@ export class AesOcb implements Cipher {
     const { algorithm, create, setKey } = this.#calls
     const key = BigInt(create())
     assert(key !== 0n && octets.length === KEY_OCTETS
-      && setKey(key, algorithm(), 0, octets, 0, use === 'seal' ? ENCRYPT : DECRYPT) === 1, 'OpenSSL takes a key')
+      && setKey(key, algorithm(), 0, octets, 0, use === 'seal' ? ENCRYPT : DECRYPT) === 1, 'OpenSSL accepts the key')
     return key
   }
 

@@ -68,7 +68,7 @@ function openLibrary(): LibraryHandle {
       reason ??= error
     }
   }
-  throw new AbsentError('capture needs libpcap; run: apt install libpcap0.8', {}, reason)
+  throw new AbsentError('packet capture requires libpcap; run `apt install libpcap0.8`', {}, reason)
 }
 
 function devicesOf(library: LibraryHandle, memcpy: (...words: unknown[]) => unknown): string[] {

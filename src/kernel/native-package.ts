@@ -15,7 +15,7 @@ export function loadNativePackage(name: NativePackage, what: string): unknown {
   try {
     return createRequire(import.meta.url)(name)
   } catch (error) {
-    throw new AbsentError(`${what} needs the optional package "${name}", `
+    throw new AbsentError(`${what} requires the optional package "${name}", `
       + adviceFor(String((error as Error).message), IS_TREE), {}, error)
   }
 }
@@ -23,11 +23,11 @@ export function loadNativePackage(name: NativePackage, what: string): unknown {
 /** What is wrong, by the words of the loader, and what to do about it. */
 export function adviceFor(reason: string, isTree: boolean): string {
   if (reason.includes('libpcap.so')) {
-    return 'which needs libpcap; run: apt install libpcap0.8'
+    return 'which requires libpcap; run `apt install libpcap0.8`'
   }
   if (isTree) {
-    return 'which is not compiled here; run: rm -r node_modules && scripts/setup'
+    return 'which has not been built; run `rm -r node_modules && scripts/setup`'
   }
-  return `which this installation does not have for Node ${process.versions.node} on `
-    + `${process.arch}; install a package that was made on such a machine, by "scripts/package"`
+  return `which this installation lacks for Node ${process.versions.node} on ${process.arch}; `
+    + 'install a package built with `scripts/package` on that platform'
 }

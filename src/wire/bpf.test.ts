@@ -34,13 +34,13 @@ for (const [name, program, result] of runs) {
 }
 
 const faults: [name: string, program: BpfInstruction[], why: RegExp][] = [
-  ['nothing', [], /has not 1 to 4096/],
-  ['too much', Array.from({ length: 4097 }, () => RETURN_A), /has not 1 to 4096/],
+  ['nothing', [], /must have 1 to 4096/],
+  ['too much', Array.from({ length: 4097 }, () => RETURN_A), /must have 1 to 4096/],
   ['no end', [[0x00, 0, 0, 1]], /does not end/],
-  ['a jump out', [[0x15, 1, 0, 0], RETURN_A], /jumps out/],
-  ['a jump back', [[0x05, 0, 0, 0xffff_fffe], RETURN_A], /jumps out of itself, or back, at 0/],
+  ['a jump out', [[0x15, 1, 0, 0], RETURN_A], /out of bounds/],
+  ['a jump back', [[0x05, 0, 0, 0xffff_fffe], RETURN_A], /jumps backward or out of bounds at instruction 0/],
   ['memory that is not there', [[0x02, 0, 0, 16], RETURN_A], /memory/],
   ['division by zero', [[0x34, 0, 0, 0], RETURN_A], /divides by zero/],
-  ['unknown arithmetic', [[0xc4, 0, 0, 1], RETURN_A], /arithmetic/],
+  ['unknown arithmetic', [[0xc4, 0, 0, 1], RETURN_A], /ALU operation/],
 ]
 for (const [name, program, why] of faults) test(`refused: ${name}`, t => t.regex(bpfFault(program) ?? '', why))

@@ -45,24 +45,24 @@ const memory = new Uint32Array(MEMORY_WORDS)
 
 /** Why `program` cannot be run, or null: each path through it ends, and it writes nowhere else. */
 export function bpfFault(program: readonly BpfInstruction[]): string | null {
-  if (program.length === 0 || program.length > BPF_PROGRAM_MAX) return `has not 1 to ${BPF_PROGRAM_MAX} instructions`
+  if (program.length === 0 || program.length > BPF_PROGRAM_MAX) return `must have 1 to ${BPF_PROGRAM_MAX} instructions`
   for (const [at, [code, ifTrue, ifFalse, value]] of program.entries()) {
     const left = program.length - at - 1
     const kind = code & 7
     const isConstant = kind === ALU && (code & WITH_X) === 0
     if (kind === JMP) {
-      if ((code & OPERATION) > LAST_JUMP) return `has an unknown jump at ${at}`
+      if ((code & OPERATION) > LAST_JUMP) return `has an unknown jump at instruction ${at}`
       const farthest = (code & OPERATION) === JUMP_ALWAYS ? value : Math.max(ifTrue, ifFalse)
-      if (farthest >= left) return `jumps out of itself, or back, at ${at}`
+      if (farthest >= left) return `jumps backward or out of bounds at instruction ${at}`
     } else if (isConstant && value === 0 && ((code & OPERATION) === DIVIDE || (code & OPERATION) === MODULO)) {
-      return `divides by zero at ${at}`
+      return `divides by zero at instruction ${at}`
     } else if (kind === ALU && (code & OPERATION) > LAST_OPERATION) {
-      return `has unknown arithmetic at ${at}`
+      return `has an unknown ALU operation at instruction ${at}`
     } else if (((kind <= LDX && (code & MODE) === MEMORY) || kind === ST || kind === STX) && value >= MEMORY_WORDS) {
-      return `uses memory that is not there, at ${at}`
+      return `accesses invalid scratch memory at instruction ${at}`
     }
   }
-  return (program.at(-1)![0] & 7) === RET ? null : 'does not end'
+  return (program.at(-1)![0] & 7) === RET ? null : 'does not end with a return instruction'
 }
 
 /**

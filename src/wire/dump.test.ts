@@ -98,7 +98,7 @@ const frames: [name: string, octets: string, line: string][] = [
   ['third tag', '02420a00010902420a00010881000001810000028100000308', `${LINE}, VLAN 1, VLAN 2, `
     + 'ethertype 0x8100, length 3'],
   ['other ARP', '02420a00010902420a0001080806' + '0006080006040001'.padEnd(56, '0'),
-    `${LINE}, ARP not about IPv4 over Ethernet, length 28`],
+    `${LINE}, ARP not IPv4 over Ethernet, length 28`],
   ['reverse ARP operation', '02420a00010902420a0001080806' + '0001080006040003'.padEnd(56, '0'),
     `${LINE}, ARP operation 3, 0.0.0.0 to 0.0.0.0`],
   ['ARP reply for another station', '02420a00010902420a0001080806' + '0001080006040002'

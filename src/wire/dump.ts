@@ -161,14 +161,14 @@ function isSealed(dv: DataView, at: number, octets: number): boolean {
 }
 
 function sealedText(dv: DataView, at: number, octets: number, open?: OpenSealed): string {
-  const piece = recordPieces(dv, at) === 1 ? '' : `, piece ${pieceNumber(dv, at) + 1} of ${recordPieces(dv, at)}`
+  const piece = recordPieces(dv, at) === 1 ? '' : `, fragment ${pieceNumber(dv, at) + 1} of ${recordPieces(dv, at)}`
   const start = `VXLAN vni ${sealedVni(dv, at)}`
   const frame = octets === SEALED_HEADER_OCTETS + pieceOctets(dv, at) ? open?.(dv, at) ?? null : null
   if (frame !== null) {
-    return `${start}, opened${piece}: ${frameLine(new DataView(frame.buffer), frame.byteOffset, frame.length)}`
+    return `${start}, decrypted${piece}: ${frameLine(new DataView(frame.buffer), frame.byteOffset, frame.length)}`
   }
   const spi = (sealedSpi(dv, at) >>> 0).toString(16).padStart(8, '0')
-  return `${start}: sealed, spi ${spi}, length ${recordOctets(dv, at)}${piece}`
+  return `${start}: encrypted, spi ${spi}, length ${recordOctets(dv, at)}${piece}`
 }
 
 function vxlanText(dv: DataView, at: number, octets: number, open?: OpenSealed): string {
@@ -203,7 +203,7 @@ function etherPayloadText(dv: DataView, typeAt: number, octets: number): string 
 function arpText(dv: DataView, at: number, octets: number): string {
   if (octets < ARP_OCTETS) return TRUNCATED
   const operation = arpOperation(dv, at, octets)
-  if (operation < 0) return `not about IPv4 over Ethernet, length ${octets}`
+  if (operation < 0) return `not IPv4 over Ethernet, length ${octets}`
   const sender = ipv4AddressText(dv, at + ARP_SENDER_ADDRESS)
   const target = ipv4AddressText(dv, at + ARP_TARGET_ADDRESS)
   if (operation === ARP_REQUEST) return `who-has ${target} tell ${sender}`

@@ -71,7 +71,7 @@ export function assemble(lines: readonly Line[]): Uint8Array {
   for (const line of lines) {
     if (typeof line !== 'string') instructions.push(line)
     else {
-      assert(!places.has(line), 'a label stands once')
+      assert(!places.has(line), 'a label is defined once')
       places.set(line, instructions.length)
     }
   }

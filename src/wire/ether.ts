@@ -7,7 +7,7 @@ export const ETHER_SOURCE = 6
 export const ETHER_TYPE = 12
 export const VLAN_TAG_OCTETS = 4
 /** One service tag around one customer tag: who finds another behind them knows no payload. */
-const VLAN_TAGS_MAX = 2
+export const VLAN_TAGS_MAX = 2
 
 export const ETHERTYPE_IPV4 = 0x0800
 export const ETHERTYPE_ARP = 0x0806

@@ -1,4 +1,4 @@
-// hot: the header of a datagram of a sealed network: docs/SEALED.md
+// hot: the header of a datagram of a sealed network: docs/reference/wire-formats.md
 //
 // A record is what is sealed at once: a frame in one datagram, or a super-frame in several pieces.
 import { VXLAN_HEADER_OCTETS, VXLAN_I_FLAG, VXLAN_OVERHEAD_OCTETS } from './vxlan.ts'

@@ -114,7 +114,7 @@ test('run -d, ps, stop, inspect and rm', async t => {
     { name: 'web', state: 'running' }, { Name: 'mynet' },
   ])
   t.like(await run('inspect', 'none'), {
-    code: 1, stdout: '[]\n', stderr: 'tapmesh: there is no task, network, volume, service, node, secret or config "none"\n',
+    code: 1, stdout: '[]\n', stderr: 'tapmesh: no such object: none\n',
   })
   t.deepEqual(await run('rm', 'job', 'web'), {
     code: 1, stdout: 'job\n', stderr: 'tapmesh: task web runs; stop it first or use --force\n',
@@ -144,7 +144,7 @@ test('a second Ctrl-C leaves the task alone', async t => {
   await until(() => asked.includes(`kill ${'02'.repeat(32)} SIGINT`), 'the signal', DEADLINE_MS)
   child.kill('SIGINT')
   t.like(await ended, {
-    code: 130, stderr: 'tapmesh: left task-0202 running; stop it with: tapmesh rm -f task-0202\n',
+    code: 130, stderr: 'tapmesh: task-0202 is still running; to stop and remove it, run `tapmesh rm -f task-0202`\n',
   })
   t.is(tasks.length, 2)
 })
@@ -212,7 +212,7 @@ test('whoami: a port in use is named', async t => {
 
 test('whoami ends at once on SIGTERM, with exit 0', async t => {
   const { child, seen, ended } = start(t, ['whoami', '--port', '0'])
-  await until(() => seen.stderr.includes('answers on port'), 'the server', DEADLINE_MS)
+  await until(() => seen.stderr.includes('listening on port'), 'the server', DEADLINE_MS)
   child.kill('SIGTERM')
   t.is((await ended).code, 0)
 })

@@ -5,10 +5,10 @@ import { reportFailure } from './failure.ts'
 import { makeProgram, type Row } from './program.ts'
 
 /** Shells ask it. It reads all of the program, which therefore does not name it. */
-const COMPLETE: Row = ['__complete', 'Say what may stand at the end of a command line',
+const COMPLETE: Row = ['__complete', 'Print completions for a command line',
   () => import('./completion/complete.ts')]
 /** bin/tapmesh-plugin asks it. */
-const PLUGIN: Row = ['_plugin', 'Answer a container engine', () => import('./host/plugin.ts')]
+const PLUGIN: Row = ['_plugin', 'Handle a container engine plugin call', () => import('./host/plugin.ts')]
 
 /** Runs one command line, and returns its exit code. */
 export async function runCommandLine(typed: string[]): Promise<number> {

@@ -7,7 +7,7 @@ const FLAGS = '--socket <path>'
 
 export function addSocketOption(command: Command): void {
   command.addOption(new Option(FLAGS,
-    `socket of the daemon (default: TAPMESH_SOCKET or ${DEFAULT_SOCKET_PATH})`))
+    `daemon socket (default: TAPMESH_SOCKET or ${DEFAULT_SOCKET_PATH})`))
 }
 
 /** The socket named nearest to `command`. */

@@ -42,14 +42,14 @@ test("Docker's words for tasks, as they are typed", async t => {
 })
 
 const misplaced: [words: string, line: RegExp][] = [
-  ['service update --env A=1 web', /: --env is for a new service; say --env-add, or --env-rm to take one away; see /],
-  ['service update -e A=1 web', /say --env-add/],
-  ['service update web --publish 81:80', /say --publish-add/],
-  ['service update --name other web', /a service keeps its name; .*service create --name/],
-  ['build -t app .', /^tapmesh: no command 'build': images are made elsewhere, .*; see 'tapmesh --help'$/m],
-  ['container start web', /no command 'start': a task that has ended does not begin again/],
-  ['node promote node2', /no command 'promote': a node has its role by the token/],
-  ['run -d -p 8080:80 sleep 9', /services publish ports, .*: tapmesh service create -p 8080:80 -- COMMAND/],
+  ['service update --env A=1 web', /: --env is only valid for service create; use --env-add or --env-rm; see /],
+  ['service update -e A=1 web', /use --env-add/],
+  ['service update web --publish 81:80', /use --publish-add/],
+  ['service update --name other web', /the name of a service cannot be changed; .*service create --name/],
+  ['build -t app .', /^tapmesh: unsupported command 'build': tapmesh does not build .*; see 'tapmesh --help'$/m],
+  ['container start web', /unsupported command 'start': tasks cannot be restarted/],
+  ['node promote node2', /unsupported command 'promote': a node's role is set by its join token/],
+  ['run -d -p 8080:80 sleep 9', /only services can publish ports; use `tapmesh service create -p 8080:80 -- COMMAND/],
 ]
 for (const [words, line] of misplaced) {
   test(`what stands elsewhere: ${words}`, async t => {

@@ -51,26 +51,28 @@ export function refuseCreateOptions(command: Command): void {
     const [plain, remove] = [add.replace(/-add$/, ''), add.replace(/add$/, 'rm')]
     if (known.has(plain)) continue
     const flags = [LETTERS[plain], plain].filter(flag => flag !== undefined).join(', ')
-    refuseOption(command, `${flags} <value>`, `${plain} is for a new service; say ${add}`
-      + (known.has(remove) ? `, or ${remove} to take one away` : ''))
+    refuseOption(command, `${flags} <value>`, `${plain} is only valid for service create; use ${add}`
+      + (known.has(remove) ? ` or ${remove}` : ''))
   }
   if (known.has('--mount-add') && !known.has('--tmpfs')) {
-    refuseOption(command, '--tmpfs <folder>', '--tmpfs is for a new service; say --mount-add '
-      + 'type=tmpfs,target=FOLDER, or --mount-rm FOLDER to take one away')
+    refuseOption(command, '--tmpfs <directory>', '--tmpfs is only valid for service create; use --mount-add '
+      + 'type=tmpfs,target=DIRECTORY or --mount-rm DIRECTORY')
   }
   if (known.has('--env-add')) {
-    refuseOption(command, '--env-file <file>', '--env-file is for a new service; use --env-add for each variable')
+    refuseOption(command, '--env-file <file>', '--env-file is only valid for service create; use --env-add for each '
+      + 'variable')
   }
   for (const what of KEPT) {
     if (known.has(`--${what}`)) continue
-    refuseOption(command, `--${what} <${what}>`, `a service keeps its ${what}; make another one with: `
-      + `tapmesh service create --${what}`)
+    refuseOption(command, `--${what} <${what}>`, `the ${what} of a service cannot be changed; create a new service `
+      + `with \`tapmesh service create --${what}\``)
   }
 }
 
-const NO_BUILD = 'images are made elsewhere, such as by podman build, and come from a registry or by tapmesh image load'
-const ENDED = 'a task that has ended does not begin again: run it anew'
-const ROLE = 'a node has its role by the token with which it joins: let it leave, and join again'
+const NO_BUILD = 'tapmesh does not build or export images; use podman or Docker, then pull the image from a registry '
+  + 'or run `tapmesh image load`'
+const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'
+const ROLE = "a node's role is set by its join token; leave the cluster and rejoin with the other token"
 /** Commands of Docker that are not here, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
   build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD, save: NO_BUILD, tag: NO_BUILD,

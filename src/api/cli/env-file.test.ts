@@ -22,10 +22,10 @@ test('a variable a line, as it stands there', t => {
 })
 
 for (const [what, text, message] of [
-  ['no name', 'A=1\n=hidden', /env:2: the variable has no name/],
+  ['no name', 'A=1\n=hidden', /env:2: missing variable name/],
   ['"export"', 'export A=hidden', /env:1: .*remove "export"$/],
-  ['spaces around "="', '\r\nB = hidden', /env:2: the variable name contains white space/],
-  ['the second line of a value', 'A="one\nhidden words"', /env:2: the variable name contains white space/],
+  ['spaces around "="', '\r\nB = hidden', /env:2: the variable name contains whitespace/],
+  ['the second line of a value', 'A="one\nhidden words"', /env:2: the variable name contains whitespace/],
   ['a zero-width space', 'A\u200b=hidden', /env:1: .*U\+200B/],
   ['Latin-1', Buffer.from('A=1\nCITY=K\u00f6ln\nB=2', 'latin1'), /env:2: the line is not valid UTF-8; save/],
   ['Latin-1 after a valid U+FFFD', Buffer.from([...Buffer.from('A=\ufffd\n\nB='), 0xe4]), /env:3: .*not valid UTF-8/],
@@ -39,7 +39,7 @@ for (const [what, text, message] of [
 test('a name that every object has is not a variable', t => t.deepEqual(read('constructor\ntoString'), []))
 
 test('a file that is missing, a directory or endless is refused', t => {
-  t.throws(() => environmentIn('/no/such'), { code: 'TM_NOT_FOUND', message: 'there is no file /no/such' })
+  t.throws(() => environmentIn('/no/such'), { code: 'TM_NOT_FOUND', message: 'no such file: /no/such' })
   t.throws(() => environmentIn('/'), { code: 'TM_NOT_FOUND', message: '/ is a directory, not a file' })
   t.throws(() => environmentIn('/dev/zero'), { code: 'TM_USAGE', message: /larger than the limit of 1 MiB/ })
 })

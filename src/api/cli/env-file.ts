@@ -3,7 +3,7 @@ import { codePointOf, plainText, UNUSUAL_SPACE } from '../../base/encoding.ts'
 import { UsageError } from '../../base/errors.ts'
 import { readInput } from './input-file.ts'
 
-const ENV_FILE_BYTES_MAX = 1 << 20
+export const ENV_FILE_BYTES_MAX = 1 << 20
 
 export type Variables = Readonly<Record<string, string | undefined>>
 
@@ -44,9 +44,9 @@ export function parseEnvFile(bytes: Uint8Array, path: string, variables: Variabl
 
 /** Messages never quote the line: it may be part of a password. */
 function problemOf(name: string): string | null {
-  if (name === '') return 'the variable has no name; write NAME=VALUE'
+  if (name === '') return 'missing variable name; use NAME=VALUE'
   if (/^export\s+\S/.test(name)) return 'an environment file is not a shell script; remove "export"'
   const [unusual] = UNUSUAL_SPACE.exec(name) ?? []
   if (unusual !== undefined) return `the variable name contains the character ${codePointOf(unusual)}; remove it`
-  return /\s/.test(name) ? 'the variable name contains white space; write NAME=VALUE, one per line' : null
+  return /\s/.test(name) ? 'the variable name contains whitespace; use NAME=VALUE, one per line' : null
 }

@@ -62,6 +62,6 @@ function pathOf(command: Command): string {
 function wordsOf(error: CommanderError): string {
   const [, command = ''] = /unknown command '([^']*)'/.exec(error.message) ?? []
   const absence = absenceOf(command)
-  if (absence !== null) return `no command '${command}': ${absence}`
+  if (absence !== null) return `unsupported command '${command}': ${absence}`
   return error.message.replace(/^error: /, '').replace(/\s*\n\s*\(Did/, ' (did').replace(/\.$/, '')
 }

@@ -16,8 +16,8 @@ type Asked = {
 
 export function addImageOptions(command: Command): void {
   command
-    .option('--image <image>', 'image to run in; all words behind the options are then for it')
-    .option('--entrypoint <command>', 'in place of that of the image, in one word')
+    .option('--image <image>', 'image to run; any command and arguments are passed to it')
+    .option('--entrypoint <command>', "override the image's entrypoint; quote it as one argument")
 }
 
 /** @param words what stands behind the options */

@@ -25,7 +25,7 @@ export function readInput(path: string, bytesMax: number, descriptor?: number): 
   } catch (error) {
     const errno = errnoName(error)
     if (errno === null) throw error
-    throw new NotFoundError(errno === 'ENOENT' ? `there is no file ${path}`
+    throw new NotFoundError(errno === 'ENOENT' ? `no such file: ${path}`
       : errno === 'EISDIR' ? `${path} is a directory, not a file` : storageText('cannot read', path, errno), { path })
   } finally {
     if (descriptor === undefined && fd !== undefined) closeSync(fd)

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { NotFoundError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
 import { clientOf, addSocketOption } from './connect.ts'
+import { addHelpList, addHelpSection } from './help.ts'
 import { addInspectOptions, type InspectOptions, printInspections } from './inspections.ts'
 import { networkInspection } from './network/text.ts'
 import { nodeInspection } from './node/text.ts'
@@ -11,17 +12,25 @@ import { configInspection, secretInspection } from './secret/text.ts'
 import { serviceInspection } from './service/inspection.ts'
 import { volumeInspection } from './volume/text.ts'
 import { addExample } from './words.ts'
+import { FUNCTIONS } from './template/functions.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'tasks, networks, volumes, services, nodes, secrets or configs, by name or id; the first '
-      + 'kind that has the name is shown')
+    .description('Display detailed information on tasks, networks, volumes, services, nodes, secrets or configs as '
+      + 'JSON. If objects of several types have the same name, the first type in this list is used.')
+    .argument('<name...>', 'object names or IDs')
     .action(async (names: string[], options: InspectOptions) => {
       const client = clientOf(command)
       await printInspections(names, name => anything(client, name), options)
     })
   addInspectOptions(command, '{{json .labels}}')
   addSocketOption(command)
+  addHelpSection(command, 'Templates', `
+In every command, --format takes Go template syntax: fields, pipelines,
+variables, if, range and with. For tasks, Docker's .Name, .Id and .Created
+also work, as do the main fields of .State, .Config and
+.NetworkSettings.Networks.`)
+  addHelpList(command, 'Template functions', Object.keys(FUNCTIONS))
   addExample(command, 'tapmesh inspect web', "tapmesh inspect -f '{{.pid}}' web")
 }
 
@@ -69,5 +78,5 @@ async function anything(client: Client, name: string): Promise<unknown> {
       if (!(error instanceof NotFoundError)) throw error
     }
   }
-  throw new NotFoundError(`there is no task, network, volume, service, node, secret or config "${name}"`, { name })
+  throw new NotFoundError(`no such object: ${name}`, { name })
 }

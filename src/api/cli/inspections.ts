@@ -13,7 +13,7 @@ export type InspectOptions = Readonly<{ format?: string }>
 /** @param example a template that fits what is inspected */
 export function addInspectOptions(command: Command, example: string): void {
   command.option('-f, --format <format>',
-    `"json" (everything in one line), "table TEMPLATE", or a template such as '${example}'`)
+    `"json" (on one line), "table TEMPLATE", or a Go template such as '${example}'`)
 }
 
 export async function printInspections(

@@ -92,7 +92,7 @@ test('list: without things there is the heading, or nothing', t => {
 for (const format of ['{{.Nam}}', 'table {{.Nam}}']) {
   test(`list: an unknown field is refused, without things, too: ${format}`, t => {
     for (const things of [THINGS, []]) {
-      const expected = { instanceOf: UsageError, message: /no field \.Nam/ }
+      const expected = { instanceOf: UsageError, message: /can't evaluate field \.Nam/ }
       t.throws(() => text({ format }, things), expected)
     }
   })
@@ -116,10 +116,10 @@ for (const [words, names] of filters) {
 }
 
 const refused: [word: string, line: RegExp][] = [
-  ['nme=x', /there is no filter "nme"; there are: id, name, kind, label$/],
-  ['constructor=x', /there is no filter "constructor"/],
-  ['name', /--filter "name": write KEY=VALUE/],
-  ['kind=ugly', /kind is one of: good, bad/],
+  ['nme=x', /unknown filter "nme"; valid filters: id, name, kind, label$/],
+  ['constructor=x', /unknown filter "constructor"/],
+  ['name', /--filter "name": expected KEY=VALUE/],
+  ['kind=ugly', /kind must be one of: good, bad/],
 ]
 for (const [word, line] of refused) {
   test(`a wrong filter: ${word}`, t => {

@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import { jsonText } from '../../base/text.ts'
+import { addHelpList } from './help.ts'
 import { print, printJson } from './output.ts'
 import { GAP, tableText } from './table.ts'
 import { HEADING_FUNCTIONS } from './template/functions.ts'
@@ -65,18 +66,21 @@ const TABLE = 'table'
 /** A column that is cut to fit keeps so many. */
 const ELASTIC_LETTERS_MIN = 12
 
-export function addListOptions<T>(command: Command, { quiet, filters, table }: Listing<T>): void {
+export function addListOptions<T>(command: Command, { columns, quiet, filters, table }: Listing<T>): void {
   const example = `{{.${table.find(name => name !== quiet)}}}`
-  if (quiet !== undefined) command.option('-q, --quiet', 'print only ids')
+  if (quiet !== undefined) command.option('-q, --quiet', `print only ${quiet === 'ID' ? 'IDs' : 'names'}`)
   if (filters !== undefined) {
-    command.option('-f, --filter <key=value>',
-      `only those with: ${Object.keys(filters).join(', ')}`, collect)
+    command.option('-f, --filter <key=value>', 'filter the output (repeatable); a row must match every label, '
+      + 'and one value of each other key', collect)
+    addHelpList(command, 'Filters', Object.entries(filters).map(([key, { values }]) =>
+      values === undefined ? key : `${key}=${values.join('|')}`))
   }
   command
-    .option('--format <format>', '"table", "json" (one object a line), "table TEMPLATE", or a '
-      + `template such as '${example}'`)
-    .option('--no-trunc', 'do not cut ids and texts')
-    .option('--json', 'print everything as JSON')
+    .option('--format <format>', '"table", "json" (one object per line), "table TEMPLATE", or a Go template such as '
+      + `'${example}'`)
+    .option('--no-trunc', 'do not truncate output')
+    .option('--json', 'print the full API response as JSON')
+  addHelpList(command, 'Template fields', Object.keys(columns).map(name => `.${name}`))
 }
 
 /**
@@ -111,15 +115,15 @@ export function filtered<T>({ filters = {} }: Listing<T>, things: readonly T[],
 function filterOf<T>(filters: NonNullable<Listing<T>['filters']>, word: string,
 ): { key: string; value: string } {
   const at = word.indexOf('=')
-  if (at <= 0) throw new UsageError(`--filter "${word}": write KEY=VALUE`)
+  if (at <= 0) throw new UsageError(`--filter "${word}": expected KEY=VALUE`)
   const [key, value] = [word.slice(0, at), word.slice(at + 1)]
   if (!Object.hasOwn(filters, key)) {
-    throw new UsageError(`--filter "${word}": there is no filter "${key}"; there are: `
+    throw new UsageError(`--filter "${word}": unknown filter "${key}"; valid filters: `
       + Object.keys(filters).join(', '))
   }
   const { values } = filters[key]!
   if (values !== undefined && !values.includes(value)) {
-    throw new UsageError(`--filter "${word}": ${key} is one of: ${values.join(', ')}`)
+    throw new UsageError(`--filter "${word}": ${key} must be one of: ${values.join(', ')}`)
   }
   return { key, value }
 }

@@ -62,14 +62,14 @@ test('inspect: templates', async t => {
 })
 
 const wrong: [words: string[], line: RegExp][] = [
-  [['network', 'ls', '--format', '{{.Nme}}'], /there is no field \.Nme; there are: \.ID, \.Name, /],
-  [['network', 'ls', '--filter', 'scope=moon'], /scope is one of: swarm, global, local; see /],
-  [['node', 'ls', '--filter', 'colour=red'], /there is no filter "colour"; there are: id, name, /],
-  [['vtep', 'ls', '--format', '{{.Address'], /a "\{\{" has no "\}\}"/],
-  [['fdb', 'ls', '--filter', 'mac'], /--filter "mac": write KEY=VALUE/],
-  [['peers', '--filter', 'state=well'], /state is one of: alive, suspect/],
-  [['cluster', 'tables', '--format', '{{.Key}}'], /there is no field \.Key; there are: \.Table/],
-  [['network', 'inspect', '-f', '{{.Nme}}', 'mynet'], /there is no field \.Nme/],
+  [['network', 'ls', '--format', '{{.Nme}}'], /can't evaluate field \.Nme; available fields: \.ID, \.Name, /],
+  [['network', 'ls', '--filter', 'scope=moon'], /scope must be one of: swarm, global, local; see /],
+  [['node', 'ls', '--filter', 'colour=red'], /unknown filter "colour"; valid filters: id, name, /],
+  [['vtep', 'ls', '--format', '{{.Address'], /unclosed action: missing "\}\}"/],
+  [['fdb', 'ls', '--filter', 'mac'], /--filter "mac": expected KEY=VALUE/],
+  [['peers', '--filter', 'state=well'], /state must be one of: alive, suspect/],
+  [['cluster', 'tables', '--format', '{{.Key}}'], /can't evaluate field \.Key; available fields: \.Table/],
+  [['network', 'inspect', '-f', '{{.Nme}}', 'mynet'], /can't evaluate field \.Nme/],
 ]
 for (const [words, line] of wrong) {
   test(`exit 2 and one line: ${words.join(' ')}`, async t => {

@@ -17,20 +17,20 @@ const mounts: [words: string, mount: object][] = [
 for (const [words, mount] of mounts) test(`--mount ${words}`, t => t.deepEqual(mountOf(words), mount))
 
 const wrong: [words: string, line: RegExp][] = [
-  ['', /"" is none of type, source/],
-  ['source=data', /target=FOLDER is missing/],
-  ['type=bind,target=/a', /source=PATH is missing/],
+  ['', /unknown key ""; valid keys: type, source/],
+  ['source=data', /target is required/],
+  ['type=bind,target=/a', /source is required/],
   ['type=npipe,target=/a', /bind, volume or tmpfs/],
-  ['target=/a,colour=red', /"colour" is none of/],
-  ['target=/a,constructor=red', /"constructor" is none of/],
-  ['target', /"target" has no value/],
-  ['target=/a,ro=perhaps', /readonly is true or false/],
-  ['type=tmpfs,target=/a,volume-nocopy', /volume-nocopy does not go with type=tmpfs/],
-  ['target=/a,tmpfs-size=1m', /tmpfs-size does not go with type=volume/],
-  ['type=tmpfs,target=/a,tmpfs-size=much', /"much" is no amount of memory/],
-  ['type=tmpfs,target=/a,tmpfs-mode=888', /"888" is no mode/],
-  ['target=/a,volume-driver=nfs', /only driver/],
-  ['type=bind,source=/a"b,target=/a', /quotation marks as a whole/],
+  ['target=/a,colour=red', /unknown key "colour"/],
+  ['target=/a,constructor=red', /unknown key "constructor"/],
+  ['target', /"target" requires a value/],
+  ['target=/a,ro=perhaps', /readonly must be true or false/],
+  ['type=tmpfs,target=/a,volume-nocopy', /volume-nocopy cannot be used with type=tmpfs/],
+  ['target=/a,tmpfs-size=1m', /tmpfs-size cannot be used with type=volume/],
+  ['type=tmpfs,target=/a,tmpfs-size=much', /"much" is not a size/],
+  ['type=tmpfs,target=/a,tmpfs-mode=888', /"888" is not an octal mode/],
+  ['target=/a,volume-driver=nfs', /only the "local" volume driver/],
+  ['type=bind,source=/a"b,target=/a', /invalid CSV/],
 ]
 for (const [words, line] of wrong) {
   test(`no --mount: ${words}`, t => t.throws(() => mountOf(words), { code: 'TM_USAGE', message: line }))
@@ -45,12 +45,12 @@ test('-v: a path is a folder that is made, a word is a volume', t => {
     { type: 'volume', source: 'data', target: '/data', readOnly: true, noCopy: true })
   t.deepEqual(said('/data'), { type: 'volume', target: '/data' })
   for (const words of ['a:b:c:d', ':/data', 'data:', '']) t.throws(() => volumeOf(words), { code: 'TM_USAGE' }, words)
-  t.throws(() => volumeOf('a:/b:rshared'), { message: /"rshared" is none of ro, rw/ })
+  t.throws(() => volumeOf('a:/b:rshared'), { message: /unknown option "rshared"; valid options: ro, rw/ })
 })
 
 test('--tmpfs', t => {
   t.deepEqual(tmpfsOf('/run'), { type: 'tmpfs', target: '/run' })
   t.deepEqual(tmpfsOf('/run:rw,noexec,size=1.5g,mode=755,exec'),
     { type: 'tmpfs', target: '/run', sizeOctets: 1.5 * 2 ** 30, mode: 0o755, exec: true })
-  t.throws(() => tmpfsOf('/run:uid=3'), { message: /"uid" is none of/ })
+  t.throws(() => tmpfsOf('/run:uid=3'), { message: /unknown option "uid"/ })
 })

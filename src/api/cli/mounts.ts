@@ -16,10 +16,9 @@ export type MountOptions = {
 
 export function addMountOptions(command: Command): void {
   command
-    .option('--mount <type=…,source=…,target=…>', 'show the tasks a file or folder of their node (type=bind), a '
-      + 'volume (default) or memory (type=tmpfs); also readonly', collect)
-    .option('--tmpfs <folder[:options]>', 'memory in place of a folder, such as /run:size=64m,mode=755', collect)
-    .option('--read-only', 'let them write to nothing but their mounts')
+    .option('--mount <mount>', 'attach a volume, bind mount or tmpfs (repeatable)', collect)
+    .option('--tmpfs <directory[:options]>', 'mount a tmpfs (repeatable)', collect)
+    .option('--read-only', 'mount the root filesystem read-only, including /tmp; mounts stay writable')
 }
 
 /** undefined: nothing was said. */
@@ -37,14 +36,14 @@ type Key = Readonly<{
 }>
 
 const truth = (name: string, set: (mount: Mount, value: boolean) => void): Key['take'] => (mount, value, words) => {
-  if (!/^(?:true|false|1|0)$/.test(value)) throw wrong(words, `${name} is true or false`)
+  if (!/^(?:true|false|1|0)$/.test(value)) throw wrong(words, `${name} must be true or false`)
   set(mount, value === 'true' || value === '1')
 }
 
 const KEYS: Readonly<Record<string, Key>> = {
   type: { take: (mount, value, words) => {
     if (value !== 'bind' && value !== 'volume' && value !== 'tmpfs') {
-      throw wrong(words, 'a type is bind, volume or tmpfs')
+      throw wrong(words, 'type must be bind, volume or tmpfs')
     }
     mount.type = value
   } },
@@ -60,7 +59,7 @@ const KEYS: Readonly<Record<string, Key>> = {
     mount.labels = { ...mount.labels, [at < 0 ? value : value.slice(0, at)]: at < 0 ? '' : value.slice(at + 1) }
   } },
   'volume-driver': { type: 'volume', take: (_, value, words) => {
-    if (value !== 'local') throw wrong(words, 'the only driver of volumes is "local"')
+    if (value !== 'local') throw wrong(words, 'only the "local" volume driver is supported')
   } },
   'tmpfs-size': { type: 'tmpfs', take: (mount, value) => { mount.sizeOctets = memoryOf('tmpfs-size')(value) } },
   'tmpfs-mode': { type: 'tmpfs', take: (mount, value, words) => { mount.mode = modeOf(value, words) } },
@@ -74,16 +73,18 @@ export function mountOf(words: string): MountInput {
     const at = field.indexOf('=')
     const name = (at < 0 ? field : field.slice(0, at)).toLowerCase()
     const key = ALIASES[name] ?? name
-    if (!Object.hasOwn(KEYS, key)) throw wrong(words, `"${name}" is none of ${Object.keys(KEYS).join(', ')}`)
-    if (at < 0 && !['readonly', 'volume-nocopy'].includes(key)) throw wrong(words, `"${name}" has no value`)
+    if (!Object.hasOwn(KEYS, key)) {
+      throw wrong(words, `unknown key "${name}"; valid keys: ${Object.keys(KEYS).join(', ')}`)
+    }
+    if (at < 0 && !['readonly', 'volume-nocopy'].includes(key)) throw wrong(words, `"${name}" requires a value`)
     return [key, at < 0 ? 'true' : field.slice(at + 1)] as const
   })
   for (const [key, value] of pairs) KEYS[key]!.take(mount, value, words)
   const stray = pairs.find(([key]) => (KEYS[key]!.type ?? mount.type) !== mount.type)
-  if (stray !== undefined) throw wrong(words, `${stray[0]} does not go with type=${mount.type}`)
-  if (mount.target === '') throw wrong(words, 'target=FOLDER is missing')
+  if (stray !== undefined) throw wrong(words, `${stray[0]} cannot be used with type=${mount.type}`)
+  if (mount.target === '') throw wrong(words, 'target is required')
   if (mount.source === '') delete mount.source
-  if (mount.type === 'bind' && mount.source === undefined) throw wrong(words, 'source=PATH is missing')
+  if (mount.type === 'bind' && mount.source === undefined) throw wrong(words, 'source is required for a bind mount')
   return mount.type === 'bind' && /^\.\.?(?:\/|$)/.test(mount.source!)
     ? { ...mount, source: resolve(mount.source!) } : mount
 }
@@ -95,12 +96,12 @@ export function volumeOf(words: string): MountInput {
   const parts = words.split(':')
   const [source, target, modes = ''] = parts.length === 1 ? [undefined, words] : parts
   if (parts.length > 3 || target === undefined || target === '' || source === '') {
-    throw new UsageError(`--volume "${words}": write SOURCE:TARGET[:ro]; a path with ":" goes with --mount`)
+    throw new UsageError(`--volume "${words}": expected SOURCE:TARGET[:ro]; use --mount if a path contains ":"`)
   }
   const said = modes === '' ? [] : modes.split(',')
   const strange = said.find(mode => !VOLUME_MODES.includes(mode))
   if (strange !== undefined) {
-    throw new UsageError(`--volume "${words}": "${strange}" is none of ${VOLUME_MODES.join(', ')}`)
+    throw new UsageError(`--volume "${words}": unknown option "${strange}"; valid options: ${VOLUME_MODES.join(', ')}`)
   }
   const propagation = said.find(mode => /private|slave/.test(mode)) as MountInput['propagation']
   const readOnly = said.includes('ro') || undefined
@@ -121,21 +122,23 @@ export function tmpfsOf(words: string): MountInput {
     else if (key === 'exec') mount.exec = true
     else if (key === 'ro') mount.readOnly = true
     else if (!['rw', 'noexec', 'nosuid', 'nodev'].includes(key)) {
-      throw new UsageError(`--tmpfs "${words}": "${key}" is none of size=, mode=, exec, noexec, nosuid, nodev, ro, rw`)
+      throw new UsageError(`--tmpfs "${words}": unknown option "${key}"; valid options: size=, mode=, exec, noexec, `
+        + 'nosuid, nodev, ro, rw')
     }
   }
   return mount
 }
 
 function modeOf(text: string, words: string): number {
-  if (!/^[0-7]{1,5}$/.test(text)) throw wrong(words, `"${text}" is no mode in octal, such as 1777`)
+  if (!/^[0-7]{1,5}$/.test(text)) throw wrong(words, `"${text}" is not an octal mode such as 1777`)
   return Number.parseInt(text, 8)
 }
 
 /** A line of CSV: RFC 4180. */
 function fieldsOf(line: string): string[] {
   if (!/^(?:"(?:[^"]|"")*"|[^",]*)(?:,(?:"(?:[^"]|"")*"|[^",]*))*$/.test(line)) {
-    throw wrong(line, 'a field with a quotation mark or comma stands in quotation marks as a whole, and "" in it is one')
+    throw wrong(line, 'invalid CSV; enclose a field that contains a comma or quote in double quotes, and double each '
+      + 'quote inside it')
   }
   return [...line.matchAll(/(?:^|,)(?:"((?:[^"]|"")*)"|([^",]*))/g)]
     .map(([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain)

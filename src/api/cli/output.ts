@@ -35,8 +35,8 @@ export type ViewOptions = Readonly<{ format?: string; json?: boolean }>
 export function addViewOptions(command: Command, example: string): void {
   command
     .option('-f, --format <format>',
-      `"json" (in one line), "table TEMPLATE", or a template such as '${example}'`)
-    .option('--json', 'print everything as JSON')
+      `"json" (on one line), "table TEMPLATE", or a Go template such as '${example}'`)
+    .option('--json', 'print the full API response as JSON')
 }
 
 /**

@@ -9,136 +9,151 @@ type Load = () => Promise<{ define(command: Command): void }>
 export type Row = readonly [words: string, summary: string, load: Load]
 
 const GROUPS: readonly (readonly [word: string, summary: string])[] = [
-  ['node', 'Manage the nodes of the cluster'],
-  ['cluster', 'Look into the cluster, and renew its keys'],
-  ['network', 'Manage overlay networks'],
+  ['image', 'Manage images on this node'],
+  ['network', 'Manage networks'],
+  ['volume', 'Manage volumes on this node'],
+  ['vtep', 'Manage static VXLAN tunnel endpoints (VTEPs)'],
+  ['cluster', 'Inspect cluster state and rotate gossip keys'],
+  ['node', 'Manage nodes'],
   ['service', 'Manage services'],
-  ['stack', 'Manage stacks of services'],
+  ['stack', 'Manage stacks'],
   ['secret', 'Manage secrets'],
   ['config', 'Manage configs'],
-  ['volume', 'Manage the volumes of this node'],
-  ['image', 'Manage the images of this node'],
-  ['vtep', 'Manage the remote VTEPs that are named by hand'],
-  ['fault', 'Spoil the way to other nodes on purpose, to see what that does'],
-  ['fdb', 'Show where MAC addresses were learned'],
-  ['lb', 'Show what this node balances'],
-  ['dns', 'Show names, and how they are answered'],
+  ['dns', 'Inspect service discovery'],
+  ['lb', 'Inspect the load balancer on this node'],
+  ['fdb', 'Inspect the forwarding database (FDB)'],
+  ['fault', 'Inject network faults toward other nodes'],
 ]
 
-const COMMANDS: readonly Row[] = [
-  ['daemon', 'Run the daemon of this host', () => import('./host/daemon.ts')],
-  ['init', 'Begin a cluster with this node', () => import('./cluster/init.ts')],
-  ['join', 'Join a cluster', () => import('./cluster/join.ts')],
-  ['join-token', 'Show or renew the token for new nodes',
-    () => import('./cluster/join-token.ts')],
-  ['leave', 'Leave the cluster', () => import('./cluster/leave.ts')],
-  ['node ls', 'List nodes', () => import('./node/ls.ts')],
-  ['node inspect', 'Show nodes in detail, as JSON', () => import('./node/inspect.ts')],
-  ['node ps', 'List the tasks of services on nodes', () => import('./node/ps.ts')],
-  ['node update', 'Change the availability or labels of a node',
-    () => import('./node/update.ts')],
-  ['node rm', 'Forget nodes', () => import('./node/rm.ts')],
-  ['peers', 'Show the members of the mesh as this node sees them',
-    () => import('./cluster/peers.ts')],
-  ['ping', 'Measure the way to another node', () => import('./host/ping.ts')],
-  ['cluster tables', 'Show what all nodes know together',
-    () => import('./cluster/tables.ts')],
-  ['cluster watch', 'Show changes of the cluster as they come',
-    () => import('./cluster/watch.ts')],
-  ['cluster rotate-keys', 'Give the gossip a new key',
-    () => import('./cluster/rotate-keys.ts')],
-  ['status', 'Show node, networks, endpoints, VTEPs and counters',
-    () => import('./host/status.ts')],
-  ['doctor', 'Look for what is wrong, and say what mends it',
-    () => import('./host/doctor.ts')],
-  ['report', 'Write down what a report of a fault needs', () => import('./host/report.ts')],
-  ['top', 'Show what passes now, by link, service or task', () => import('./top/top.ts')],
-  ['info', 'Show what this node is, and in which cluster', () => import('./host/info.ts')],
-  ['ui', 'Show the cluster as a live page in the browser', () => import('./host/ui.ts')],
+const COMMON: readonly Row[] = [
+  ['run', 'Create and run a task on this node', () => import('./task/run.ts')],
+  ['exec', 'Run a command in a running task', () => import('./task/exec.ts')],
+  ['ps', 'List the tasks on this node', () => import('./task/ps.ts')],
+  ['logs', 'Fetch the logs of a task', () => import('./task/logs.ts')],
+  ['inspect', 'Display detailed information on tapmesh objects', () => import('./inspect.ts')],
+  ['login', 'Log in to a registry', () => import('./image/login.ts')],
+  ['logout', 'Log out from a registry', () => import('./image/login.ts')],
+  ['info', 'Display node and cluster information', () => import('./host/info.ts')],
+]
+
+const MANAGEMENT: readonly Row[] = [
+  ['image ls', 'List images', () => import('./image/ls.ts')],
+  ['image pull', 'Download an image from a registry', () => import('./image/pull.ts')],
+  ['image load', 'Load images from a tar archive or stdin', () => import('./image/load.ts')],
+  ['image rm', 'Remove one or more images', () => import('./image/rm.ts')],
+  ['image prune', 'Remove unused images', () => import('./image/prune.ts')],
   ['network create', 'Create a network', () => import('./network/create.ts')],
   ['network ls', 'List networks', () => import('./network/ls.ts')],
-  ['network inspect', 'Show networks in detail, as JSON',
-    () => import('./network/inspect.ts')],
-  ['network rm', 'Remove networks', () => import('./network/rm.ts')],
-  ['network connect', 'Connect a task to a network',
-    () => import('./network/connect.ts')],
-  ['network disconnect', 'Disconnect a task from a network',
-    () => import('./network/disconnect.ts')],
-  ['network prune', 'Remove all networks that nobody uses',
-    () => import('./network/prune.ts')],
-  ['service create', 'Create a service', () => import('./service/create.ts')],
-  ['service ls', 'List services', () => import('./service/ls.ts')],
-  ['service ps', 'List the tasks of services', () => import('./service/ps.ts')],
-  ['service inspect', 'Show services in detail, as JSON or in lines',
-    () => import('./service/inspect.ts')],
-  ['service logs', 'Show the output of a service', () => import('./service/logs.ts')],
-  ['service scale', 'Change the number of tasks of services',
-    () => import('./service/scale.ts')],
-  ['service update', 'Change a service', () => import('./service/update.ts')],
-  ['service rebalance', 'Spread the tasks of a service evenly over the nodes',
-    () => import('./service/rebalance.ts')],
-  ['service rollback', 'Undo the last update of a service',
-    () => import('./service/rollback.ts')],
-  ['service rm', 'Remove services', () => import('./service/rm.ts')],
-  ['stack deploy', 'Make or change what stack files say', () => import('./stack/deploy.ts')],
-  ['stack ls', 'List stacks', () => import('./stack/ls.ts')],
-  ['stack services', 'List the services of a stack', () => import('./stack/services.ts')],
-  ['stack ps', 'List the tasks of a stack', () => import('./stack/ps.ts')],
-  ['stack config', 'Print what stack files say together', () => import('./stack/config.ts')],
-  ['stack rm', 'Remove stacks', () => import('./stack/rm.ts')],
-  ['secret create', 'Create a secret', () => import('./secret/create.ts')],
-  ['secret ls', 'List secrets', () => import('./secret/ls.ts')],
-  ['secret inspect', 'Show secrets in detail, without their content', () => import('./secret/inspect.ts')],
-  ['secret rm', 'Remove secrets', () => import('./secret/rm.ts')],
-  ['config create', 'Create a config', () => import('./secret/create.ts')],
-  ['config ls', 'List configs', () => import('./secret/ls.ts')],
-  ['config inspect', 'Show configs in detail, with their content', () => import('./secret/inspect.ts')],
-  ['config rm', 'Remove configs', () => import('./secret/rm.ts')],
+  ['network inspect', 'Display detailed information on one or more networks', () => import('./network/inspect.ts')],
+  ['network rm', 'Remove one or more networks', () => import('./network/rm.ts')],
+  ['network connect', 'Connect a task to a network', () => import('./network/connect.ts')],
+  ['network disconnect', 'Disconnect a task from a network', () => import('./network/disconnect.ts')],
+  ['network prune', 'Remove all unused networks', () => import('./network/prune.ts')],
   ['volume create', 'Create a volume', () => import('./volume/create.ts')],
   ['volume ls', 'List volumes', () => import('./volume/ls.ts')],
-  ['volume inspect', 'Show volumes in detail, as JSON', () => import('./volume/inspect.ts')],
-  ['volume rm', 'Remove volumes with their files', () => import('./volume/rm.ts')],
-  ['volume prune', 'Remove volumes that no task has', () => import('./volume/prune.ts')],
-  ['image ls', 'List images', () => import('./image/ls.ts')],
-  ['image pull', 'Pull an image', () => import('./image/pull.ts')],
-  ['image load', 'Take images in from an archive', () => import('./image/load.ts')],
-  ['image rm', 'Remove images', () => import('./image/rm.ts')],
-  ['image prune', 'Remove images that no task has', () => import('./image/prune.ts')],
-  ['login', 'Say to a registry who this node is', () => import('./image/login.ts')],
-  ['logout', 'Forget what a registry was told', () => import('./image/login.ts')],
-  ['vtep add', 'Name a remote VTEP', () => import('./vtep/add.ts')],
-  ['vtep ls', 'List the named VTEPs', () => import('./vtep/ls.ts')],
-  ['vtep rm', 'Forget a named VTEP', () => import('./vtep/rm.ts')],
-  ['fault add', 'Lose, delay, double, reorder or limit what goes to other nodes, or cut it',
-    () => import('./fault/add.ts')],
-  ['fault ls', 'List faults, and what they did', () => import('./fault/ls.ts')],
-  ['fault rm', 'End faults', () => import('./fault/rm.ts')],
-  ['fdb ls', 'List learned MAC addresses', () => import('./host/fdb-ls.ts')],
-  ['lb ls', 'List services and their backends, as ipvsadm does',
-    () => import('./lb/ls.ts')],
-  ['lb rules', 'List what is balanced by which service', () => import('./lb/rules.ts')],
-  ['lb flows', 'List connections through virtual addresses',
-    () => import('./lb/flows.ts')],
-  ['dns ls', 'List the names that tasks can ask for', () => import('./dns/ls.ts')],
-  ['dns why', 'Show how the answer to a name comes about', () => import('./dns/why.ts')],
-  ['run', 'Run a command in a network namespace of its own', () => import('./task/run.ts')],
-  ['attach', 'Be at the terminal of a task, or see what it writes', () => import('./task/attach.ts')],
-  ['exec', 'Run a command beside a task, in its namespaces', () => import('./task/exec.ts')],
-  ['ps', 'List tasks', () => import('./task/ps.ts')],
-  ['stop', 'Stop tasks', () => import('./task/stop.ts')],
-  ['kill', 'Send a signal to tasks', () => import('./task/kill.ts')],
-  ['wait', 'Wait for tasks to end and print their exit codes', () => import('./task/wait.ts')],
-  ['rm', 'Remove tasks', () => import('./task/rm.ts')],
-  ['logs', 'Show the output of a task', () => import('./task/logs.ts')],
-  ['inspect', 'Show tasks, networks, services or nodes in detail, as JSON',
-    () => import('./inspect.ts')],
-  ['capture', 'Show VXLAN packets of the underlay as they pass',
-    () => import('./host/capture.ts')],
-  ['trace', 'Follow a packet over the nodes: where did it go, and why?', () => import('./trace/trace.ts')],
-  ['whoami', 'Run a small web server that tells who it is', () => import('./host/whoami.ts')],
-  ['completion', 'Print what makes the Tab key work in a shell',
-    () => import('./completion/completion.ts')],
+  ['volume inspect', 'Display detailed information on one or more volumes', () => import('./volume/inspect.ts')],
+  ['volume rm', 'Remove one or more volumes and their data', () => import('./volume/rm.ts')],
+  ['volume prune', 'Remove unused volumes', () => import('./volume/prune.ts')],
+  ['vtep add', 'Add one or more static VTEPs', () => import('./vtep/add.ts')],
+  ['vtep ls', 'List static VTEPs', () => import('./vtep/ls.ts')],
+  ['vtep rm', 'Remove a static VTEP', () => import('./vtep/rm.ts')],
 ]
+
+const CLUSTER: readonly Row[] = [
+  ['init', 'Initialize a cluster', () => import('./cluster/init.ts')],
+  ['join', 'Join a cluster as a worker or manager', () => import('./cluster/join.ts')],
+  ['join-token', 'Display or rotate a join token', () => import('./cluster/join-token.ts')],
+  ['leave', 'Leave the cluster', () => import('./cluster/leave.ts')],
+  ['cluster tables', 'List the replicated tables, or the rows of one table', () => import('./cluster/tables.ts')],
+  ['cluster watch', 'Stream membership and table changes', () => import('./cluster/watch.ts')],
+  ['cluster rotate-keys', 'Rotate the gossip encryption key', () => import('./cluster/rotate-keys.ts')],
+  ['node ls', 'List the nodes in the cluster', () => import('./node/ls.ts')],
+  ['node inspect', 'Display detailed information on one or more nodes', () => import('./node/inspect.ts')],
+  ['node ps', 'List the service tasks on one or more nodes', () => import('./node/ps.ts')],
+  ['node update', 'Update the availability or labels of a node', () => import('./node/update.ts')],
+  ['node rm', 'Remove one or more nodes from the cluster', () => import('./node/rm.ts')],
+  ['service create', 'Create a service', () => import('./service/create.ts')],
+  ['service ls', 'List services', () => import('./service/ls.ts')],
+  ['service ps', 'List the tasks of one or more services', () => import('./service/ps.ts')],
+  ['service inspect', 'Display detailed information on one or more services', () => import('./service/inspect.ts')],
+  ['service logs', 'Fetch the logs of a service or task', () => import('./service/logs.ts')],
+  ['service scale', 'Scale one or more replicated services', () => import('./service/scale.ts')],
+  ['service update', 'Update a service', () => import('./service/update.ts')],
+  ['service rebalance', 'Spread the tasks of a service evenly across the nodes',
+    () => import('./service/rebalance.ts')],
+  ['service rollback', 'Revert the last change to a service', () => import('./service/rollback.ts')],
+  ['service rm', 'Remove one or more services', () => import('./service/rm.ts')],
+  ['stack deploy', 'Deploy a new stack or update an existing stack', () => import('./stack/deploy.ts')],
+  ['stack ls', 'List stacks', () => import('./stack/ls.ts')],
+  ['stack services', 'List the services in a stack', () => import('./stack/services.ts')],
+  ['stack ps', 'List the tasks in a stack', () => import('./stack/ps.ts')],
+  ['stack config', 'Print the merged and interpolated stack file', () => import('./stack/config.ts')],
+  ['stack rm', 'Remove one or more stacks', () => import('./stack/rm.ts')],
+  ['secret create', 'Create a secret from a file or stdin', () => import('./secret/create.ts')],
+  ['secret ls', 'List secrets', () => import('./secret/ls.ts')],
+  ['secret inspect', 'Display the metadata of one or more secrets', () => import('./secret/inspect.ts')],
+  ['secret rm', 'Remove one or more unused secrets', () => import('./secret/rm.ts')],
+  ['config create', 'Create a config from a file or stdin', () => import('./secret/create.ts')],
+  ['config ls', 'List configs', () => import('./secret/ls.ts')],
+  ['config inspect', 'Display one or more configs and their content (managers only)',
+    () => import('./secret/inspect.ts')],
+  ['config rm', 'Remove one or more unused configs', () => import('./secret/rm.ts')],
+]
+
+const TASK: readonly Row[] = [
+  ['attach', 'Attach stdin, stdout and stderr to a running task', () => import('./task/attach.ts')],
+  ['stop', 'Stop one or more running tasks', () => import('./task/stop.ts')],
+  ['kill', 'Send a signal to one or more running tasks', () => import('./task/kill.ts')],
+  ['wait', 'Wait for tasks to stop, then print their exit codes', () => import('./task/wait.ts')],
+  ['rm', 'Remove one or more tasks', () => import('./task/rm.ts')],
+]
+
+const DIAGNOSTIC: readonly Row[] = [
+  ['status', "Display this node's networks, endpoints, VTEPs and counters", () => import('./host/status.ts')],
+  ['doctor', 'Check for problems and suggest fixes', () => import('./host/doctor.ts')],
+  ['report', 'Collect diagnostics for a bug report', () => import('./host/report.ts')],
+  ['ping', 'Test connectivity to a node, service, task or overlay address', () => import('./host/ping.ts')],
+  ['trace', 'Trace a packet across the nodes', () => import('./trace/trace.ts')],
+  ['capture', 'Capture packets on the underlay or at each overlay hop', () => import('./host/capture.ts')],
+  ['top', 'Display live traffic by link, service or task', () => import('./top/top.ts')],
+  ['peers', 'List gossip peers and the state of their tunnels', () => import('./cluster/peers.ts')],
+  ['ui', 'Serve the web UI', () => import('./host/ui.ts')],
+  ['dns ls', 'List the names that tasks can resolve', () => import('./dns/ls.ts')],
+  ['dns why', 'Explain how a name is resolved', () => import('./dns/why.ts')],
+  ['lb ls', 'List virtual services and their backends in ipvsadm format', () => import('./lb/ls.ts')],
+  ['lb rules', 'List the VIPs and published ports of each service', () => import('./lb/rules.ts')],
+  ['lb flows', 'List load-balanced connections on this node', () => import('./lb/flows.ts')],
+  ['fdb ls', 'List learned MAC addresses', () => import('./host/fdb-ls.ts')],
+  ['fault add', 'Inject loss, delay, duplication, reordering, a rate limit or a partition',
+    () => import('./fault/add.ts')],
+  ['fault ls', 'List injected faults and their packet counts', () => import('./fault/ls.ts')],
+  ['fault rm', 'Remove one or more injected faults', () => import('./fault/rm.ts')],
+]
+
+const OTHER: readonly Row[] = [
+  ['daemon', 'Run the tapmesh daemon', () => import('./host/daemon.ts')],
+  ['whoami', 'Run a test web server that reports its hostname and addresses', () => import('./host/whoami.ts')],
+  ['completion', 'Generate a shell completion script', () => import('./completion/completion.ts')],
+]
+
+/** The headings of `tapmesh --help`, in order. */
+const SECTIONS: readonly (readonly [heading: string, rows: readonly Row[]])[] = [
+  ['Common Commands:', COMMON],
+  ['Management Commands:', MANAGEMENT],
+  ['Cluster Commands:', CLUSTER],
+  ['Task Commands:', TASK],
+  ['Diagnostic Commands:', DIAGNOSTIC],
+  ['Other Commands:', OTHER],
+]
+
+const FOOTER = `
+Refer to an object by its name, its ID, or a unique prefix of its ID.
+Run 'tapmesh COMMAND --help' for more information on a command.
+
+Example:
+  tapmesh network create mynet
+  tapmesh run -d --name web --network mynet -- sleep 600
+`
 
 /** The command line with all commands loaded, for whoever reads it and does not run it. */
 export async function makeWholeProgram(): Promise<Command> {
@@ -163,7 +178,7 @@ export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): 
   const { version } = JSON.parse(
     readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
   const program = new Command('tapmesh')
-    .description('A userspace overlay network for Linux: VXLAN between hosts, tasks in namespaces.')
+    .description('A userspace VXLAN overlay network for Linux with Docker Swarm-style services.')
     .version(`tapmesh ${version}`, '--version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand(false)
@@ -177,9 +192,8 @@ export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): 
   }
   prepareParent(program, prepare)
   addSocketOption(program)
-  program.addHelpText('after', "\nSee 'tapmesh COMMAND --help' for each command.\n\nExample:\n"
-    + '  tapmesh network create mynet\n  tapmesh run -d --name web --network mynet -- sleep 600\n')
-  for (const [words, summary, load] of [...COMMANDS, ...more]) {
+  program.addHelpText('after', FOOTER)
+  const add = ([words, summary, load]: Row): void => {
     const [first = '', second] = words.split(' ')
     const parent = second === undefined ? program : groupOf(program, first, prepare)
     const command = parent.command(second ?? first, { hidden: first.startsWith('_') })
@@ -187,6 +201,11 @@ export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): 
     loaders.set(command, load)
     onDefined?.(command, load)
   }
+  for (const [heading, rows] of SECTIONS) {
+    program.commandsGroup(heading)
+    for (const row of rows) add(row)
+  }
+  for (const row of more) add(row)
   return program
 }
 

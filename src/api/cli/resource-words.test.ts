@@ -8,7 +8,7 @@ const memory: [text: string, octets: number | null][] = [
 ]
 for (const [text, octets] of memory) {
   test(`memory "${text}"`, t => {
-    if (octets === null) t.throws(() => memoryOf('--memory')(text), { message: /^--memory ".*" is no amount/ })
+    if (octets === null) t.throws(() => memoryOf('--memory')(text), { message: /^--memory ".*" is not a size/ })
     else t.is(memoryOf('--memory')(text), octets)
   })
 }
@@ -18,7 +18,7 @@ const cpus: [text: string, nano: number | null][] = [
 ]
 for (const [text, nano] of cpus) {
   test(`processors "${text}"`, t => {
-    if (nano === null) t.throws(() => nanoCpusOf('--cpus')(text), { message: /no number of processors/ })
+    if (nano === null) t.throws(() => nanoCpusOf('--cpus')(text), { message: /not a number of CPUs/ })
     else t.is(nanoCpusOf('--cpus')(text), nano)
   })
 }
@@ -26,11 +26,11 @@ for (const [text, nano] of cpus) {
 test('ulimits have one number or two', t => {
   t.deepEqual(ulimitOf('nofile=1024:2048'), { name: 'nofile', soft: 1024, hard: 2048 })
   t.deepEqual(ulimitOf('core=-1'), { name: 'core', soft: -1, hard: -1 })
-  for (const word of ['nofile', 'nofile=', 'nofile=a', 'nofile=1:2:3', '=1']) t.throws(() => ulimitOf(word), { message: /write NAME=SOFT:HARD/ })
+  for (const word of ['nofile', 'nofile=', 'nofile=a', 'nofile=1:2:3', '=1']) t.throws(() => ulimitOf(word), { message: /expected NAME=SOFT\[:HARD\]/ })
 })
 
 test('a limit that is said by both of its names is one', t => {
   t.is(runResourcesOf({}), undefined)
   t.deepEqual(runResourcesOf({ memory: 5, limitMemory: 5, cpus: 1 }), { limitMemoryOctets: 5, limitNanoCpus: 1 })
-  t.throws(() => runResourcesOf({ memory: 5, limitMemory: 6 }), { message: /--memory and --limit-memory are the same limit/ })
+  t.throws(() => runResourcesOf({ memory: 5, limitMemory: 6 }), { message: /--memory and --limit-memory set the same limit/ })
 })

@@ -30,18 +30,19 @@ const ULIMIT_EXAMPLE = 'nofile=1024:2048'
 
 function addLimitOptions(command: Command): void {
   command
-    .option('--limit-memory <octets>', 'what the processes of a task may use together, as 512m or 2g',
+    .option('--limit-memory <bytes>', 'memory limit per task, at least 6m; the task can use the same amount of swap',
       memoryOf('--limit-memory'))
-    .option('--limit-cpu <n>', 'processors that a task may use, as 0.5', nanoCpusOf('--limit-cpu'))
-    .option('--limit-pids <n>', 'processes and threads that it may have', wholeNumber('--limit-pids', 0, PIDS_MAX))
+    .option('--limit-cpu <n>', 'CPU limit per task, such as 0.5', nanoCpusOf('--limit-cpu'))
+    .option('--limit-pids <n>', 'maximum number of processes and threads per '
+      + 'task', wholeNumber('--limit-pids', 0, PIDS_MAX))
 }
 
 export function addRunResourceOptions(command: Command): void {
   addLimitOptions(command)
   command
-    .option('-m, --memory <octets>', 'the same as --limit-memory', memoryOf('--memory'))
-    .option('--cpus <n>', 'the same as --limit-cpu', nanoCpusOf('--cpus'))
-    .option('--pids-limit <n>', 'the same as --limit-pids; -1: no limit', text =>
+    .option('-m, --memory <bytes>', 'same as --limit-memory', memoryOf('--memory'))
+    .option('--cpus <n>', 'same as --limit-cpu', nanoCpusOf('--cpus'))
+    .option('--pids-limit <n>', 'same as --limit-pids; -1 for unlimited', text =>
       text === '-1' ? 0 : wholeNumber('--pids-limit', 0, PIDS_MAX)(text))
   addUlimitOption(command)
 }
@@ -50,12 +51,15 @@ export function addRunResourceOptions(command: Command): void {
 export function addServiceResourceOptions(command: Command): void {
   addLimitOptions(command)
   command
-    .option('--reserve-memory <octets>', 'only nodes that have so much left for a task', memoryOf('--reserve-memory'))
-    .option('--reserve-cpu <n>', 'only nodes that have so many processors left', nanoCpusOf('--reserve-cpu'))
+    .option('--reserve-memory <bytes>', 'place tasks only on nodes with this much unreserved '
+      + 'memory', memoryOf('--reserve-memory'))
+    .option('--reserve-cpu <n>', 'place tasks only on nodes with this many unreserved '
+      + 'CPUs', nanoCpusOf('--reserve-cpu'))
 }
 
 export function addUlimitOption(command: Command): void {
-  command.option('--ulimit <name=soft[:hard]>', `limit of each process, as ${ULIMIT_EXAMPLE}`, collect)
+  command.option('--ulimit <name=soft[:hard]>', `set a ulimit, such as ${ULIMIT_EXAMPLE}; -1 for unlimited `
+    + '(repeatable)', collect)
 }
 
 /** undefined: nothing was said. */
@@ -79,7 +83,7 @@ export function resourcesOf(options: ServiceResourceOptions): TaskResourcesChang
 
 function one(option: string, value: number | undefined, other: string, otherValue: number | undefined) {
   if (value === undefined || otherValue === undefined || value === otherValue) return value ?? otherValue
-  throw new UsageError(`${option} and ${other} are the same limit: say one of them`)
+  throw new UsageError(`${option} and ${other} set the same limit; specify only one`)
 }
 
 /** A parser: "512m", "1.5g", "512MiB", "4096" -> octets. As Docker has it, "m" and "MB" are 2^20, too. */
@@ -88,7 +92,7 @@ export function memoryOf(option: string): (text: string) => number {
     const [, number, unit = 'b'] = /^(\d{1,15}(?:\.\d{1,9})?) ?(?:([kmgtp])i?)?b?$/i.exec(text) ?? []
     const octets = Math.floor(Number(number) * 1024 ** UNITS.indexOf(unit.toLowerCase()))
     if (Number.isSafeInteger(octets)) return octets
-    throw new UsageError(`${option} "${text}" is no amount of memory such as 512m or 2g`)
+    throw new UsageError(`${option} "${text}" is not a size such as 512m or 2g`)
   }
 }
 
@@ -99,13 +103,14 @@ export function nanoCpusOf(option: string): (text: string) => number {
   return text => {
     const cpus = /^(?:\d{1,4}(?:\.\d{0,9})?|\.\d{1,9})$/.test(text) ? Number(text) : Infinity
     if (cpus <= CPUS_MAX) return Math.round(cpus * 1e9)
-    throw new UsageError(`${option} "${text}" is no number of processors such as 0.5 or 2`)
+    throw new UsageError(`${option} "${text}" is not a number of CPUs such as 0.5 or 2`)
   }
 }
 
 /** "nofile=1024:2048"; one number is both limits, -1 is none. */
 export function ulimitOf(word: string): TaskUlimit {
   const [, name, soft, hard = soft] = /^([a-z]+)=(-1|\d{1,15})(?::(-1|\d{1,15}))?$/.exec(word) ?? []
-  if (name === undefined) throw new UsageError(`--ulimit "${word}": write NAME=SOFT:HARD, as in ${ULIMIT_EXAMPLE}`)
+  if (name === undefined) throw new UsageError(`--ulimit "${word}": expected NAME=SOFT[:HARD], such as `
+    + `${ULIMIT_EXAMPLE}`)
   return { name: name as TaskUlimit['name'], soft: Number(soft), hard: Number(hard) }
 }

@@ -14,8 +14,8 @@ const usage: [what: string, words: string, line: RegExp][] = [
   ['an excess argument', 'network create a b', /too many arguments.*; see 'tapmesh network c/],
   ['a number that is none', 'network create --vni x a', /--vni "x" is not a whole number from 0/],
   ['a label without key', 'network create --label =v a', /--label "=v" has no key/],
-  ['a wrong network option', 'run --network a,mac=b x', /--network "a,mac=b": write NETWORK or/],
-  ['two addresses', 'run --network a,ip=1.2.3.4,ip=1.2.3.5 x', /--network "a,ip=.*: write/],
+  ['a wrong network option', 'run --network a,mac=b x', /--network "a,mac=b": expected NETWORK or/],
+  ['two addresses', 'run --network a,ip=1.2.3.4,ip=1.2.3.5 x', /--network "a,ip=.*: expected/],
   ['exec without command', 'exec web --', /missing required argument 'command'/],
   ['a port out of range', 'whoami --port 65536', /--port "65536" is not a whole number from 0 to/],
 ]
@@ -34,13 +34,13 @@ test('what the daemon calls wrong words is a usage error, too', async t => {
   const words = ['network', 'create', '--subnet', '10.0.0.0/33', '--vni', '0', 'b']
   const { code, stderr } = await run(...words)
   t.is(code, 2)
-  t.regex(stderr, /^tapmesh: subnet: "10\.0\.0\.0\/33" is not .*; vni: .*; see 'tapmesh network cr/)
+  t.regex(stderr, /^tapmesh: subnet: invalid subnet "10\.0\.0\.0\/33": .*; vni: .*; see 'tapmesh network cr/)
 })
 
 test('exit 1 and one line: no daemon', async t => {
   const { code, stderr } = await cli(['ps'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.is(code, 1)
-  t.is(stderr, 'tapmesh: no daemon answers on /tmp/no-such.sock; start it with: tapmesh daemon\n')
+  t.is(stderr, 'tapmesh: cannot connect to the tapmesh daemon at /tmp/no-such.sock; is it running? Run `systemctl start tapmesh` or `tapmesh daemon`\n')
 })
 
 test('exit 1: no such network', async t => {
@@ -51,12 +51,35 @@ test('exit 1: no such network', async t => {
 })
 
 test('help and version, from a start of its own', async t => {
-  t.regex((await cli(['--help'])).stdout, /\n  network +Manage .*\n[^]*\n  whoami +Run a small/)
+  t.regex((await cli(['--help'])).stdout, /\n  network +Manage .*\n[^]*\n  whoami +Run a test web server/)
   t.regex((await cli(['--version'])).stdout, /^tapmesh \d+\.\d+\.\d+\n$/)
   const [first, second] = await Promise.all([['help', 'network', 'ls'], ['network', 'ls', '-h']]
     .map(words => cli(words)))
   t.regex(first!.stdout, /^Usage: tapmesh network ls/)
   t.deepEqual(first, { ...second!, code: 0 })
+})
+
+test('--help lists every command once, under the heading of its group', async t => {
+  const headings = ['Common', 'Management', 'Cluster', 'Task', 'Diagnostic', 'Other'].map(word => `${word} Commands:`)
+  const { stdout } = await cli(['--help'])
+  const sections = stdout.split('\n\n').filter(section => /^.*Commands:\n/.test(section))
+  t.deepEqual(sections.map(section => section.split('\n')[0]), headings)
+  const listed = sections.flatMap((section, n) =>
+    [...section.matchAll(/^  (\S+)/gm)].map(([, name]) => [name, headings[n]]))
+  t.deepEqual(listed, makeProgram({}).commands.map(command => [command.name(), command.helpGroup()]))
+})
+
+test('the help of a list names its filters and template fields', async t => {
+  const { stdout } = await cli(['service', 'ls', '--help'])
+  t.regex(stdout, /\nFilters:\n  id, name, mode=replicated\|global, label\n/)
+  t.regex(stdout, /\nTemplate fields:\n  \.ID, \.Name, \.Mode, \.Replicas, \.Image, \.Ports, \.Labels\n/)
+})
+
+test('the help of run and service create fits 80 columns, apart from the examples', async t => {
+  for (const words of [['run'], ['service', 'create'], ['service', 'update']]) {
+    const [help = ''] = (await cli([...words, '--help'])).stdout.split('\nExample:')
+    t.deepEqual(help.split('\n').filter(line => line.length > 80), [])
+  }
 })
 
 test('every command has a help with an example', async t => {

@@ -31,8 +31,8 @@ export function duration(option: string, maxMs: number): (text: string) => numbe
     const parts = [...text.matchAll(/([\d.]+)(ms|[smh])/g)]
     const ms = parts.reduce((sum, [, n, unit]) => sum + Number(n) * UNITS_MS[unit!]!, 0)
     if (isOne && ms <= maxMs) return Math.round(ms)
-    throw new UsageError(`${option} "${text}" is not a time such as 500ms, 10s or 1m30s, `
-      + `of ${maxMs / 3_600_000} hours at most`)
+    throw new UsageError(`${option} "${text}" is not a duration of at most ${maxMs / 3_600_000} hours, such as 500ms, `
+      + '10s or 1m30s')
   }
 }
 
@@ -69,18 +69,19 @@ const RETRIES_MAX = 1000
 export function addHealthOptions(command: Command): void {
   const time = (option: string) => duration(option, DURATION_MS_MAX)
   command
-    .option('--health-cmd <command>', 'for a shell beside the task: exit code 0 says that it is well')
-    .option('--health-tcp <port>', 'instead: it is well while it listens there',
+    .option('--health-cmd <command>', 'shell command to run in the task; exit code 0 means healthy')
+    .option('--health-tcp <port>', 'instead of a command, check that the task listens on this TCP port',
       wholeNumber('--health-tcp', 1, PORT_MAX))
-    .option('--health-interval <time>', 'between two checks (default: the image\'s, or 30s)',
+    .option('--health-interval <duration>', "time between checks (default: the image's, or 30s)",
       time('--health-interval'))
-    .option('--health-timeout <time>', 'a check may take (default: the image\'s, or 30s)',
+    .option('--health-timeout <duration>', "maximum time for one check (default: the image's, or 30s)",
       time('--health-timeout'))
-    .option('--health-retries <n>', 'failures that make it unhealthy (default: the image\'s, or 3)',
+    .option('--health-retries <n>', "consecutive failures needed to report unhealthy (default: the image's, or 3)",
       wholeNumber('--health-retries', 1, RETRIES_MAX))
-    .option('--health-start-period <time>', 'before that time failures do not count (default: the image\'s, or 0s)',
+    .option('--health-start-period <duration>', 'startup time during which failures do not count (default: the '
+      + "image's, or 0s)",
       time('--health-start-period'))
-    .option('--no-healthcheck', 'disable the check, including the image\'s')
+    .option('--no-healthcheck', "disable the health check, including the image's")
 }
 
 /** null: no check is wanted; undefined: nothing was said. */
@@ -93,17 +94,15 @@ export function healthOf(options: HealthOptions) {
   }).filter(([, value]) => value !== undefined)
   if (options.healthcheck === false) {
     if (said.length === 0) return null
-    throw new UsageError('--no-healthcheck goes with no other --health option')
+    throw new UsageError('--no-healthcheck conflicts with --health-* options')
   }
-  if (healthCmd?.trim() === '') throw new UsageError('--health-cmd is empty; give a command, or use --no-healthcheck')
+  if (healthCmd?.trim() === '') throw new UsageError('--health-cmd is empty; specify a command or --no-healthcheck')
   if (healthCmd !== undefined && healthTcp !== undefined) {
-    throw new UsageError('--health-cmd and --health-tcp are two ways: choose one')
+    throw new UsageError('--health-cmd and --health-tcp cannot be used together')
   }
   return said.length === 0 ? undefined : Object.fromEntries(said) as TaskHealthCheck
 }
 
-/** What secrets and configs are said as, for any command that starts tasks. */
-export const CONTENT_WORDS = '<name|source=name,target=file,uid=…,gid=…,mode=0400>'
 
 const CONTENT_KEYS = ['source', 'src', 'target', 'uid', 'gid', 'mode']
 
@@ -114,17 +113,17 @@ export function contentOf(option: string, words: string): ContentFile {
     const at = word.indexOf('=')
     const key = word.slice(0, Math.max(0, at))
     if (!CONTENT_KEYS.includes(key)) {
-      throw new UsageError(`${option} "${words}": "${word}" is none of ${CONTENT_KEYS.join('=, ')}=`)
+      throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${CONTENT_KEYS.join('=, ')}=`)
     }
     return [key === 'src' ? 'source' : key, word.slice(at + 1)]
   }))
   const [name, target] = [given.get('source'), given.get('target')]
-  if (name === undefined) throw new UsageError(`${option} "${words}" names none; add source=NAME`)
+  if (name === undefined) throw new UsageError(`${option} "${words}" has no source; add source=NAME`)
   const number = (key: string, digits: RegExp, base: number, what: string): object => {
     const text = given.get(key)
     if (text === undefined) return {}
     if (digits.test(text)) return { [key]: Number.parseInt(text, base) }
-    throw new UsageError(`${option} "${words}": ${key} is ${what}`)
+    throw new UsageError(`${option} "${words}": ${key} must be ${what}`)
   }
   return { name, ...target === undefined ? {} : { target },
     ...number('uid', /^\d{1,10}$/, 10, 'a number'), ...number('gid', /^\d{1,10}$/, 10, 'a number'),
@@ -140,7 +139,7 @@ export function collect(text: string, before: string[] | undefined): string[] {
 export function labelsOf(words: string[]): Record<string, string> {
   return Object.fromEntries(words.map(word => {
     const at = word.indexOf('=')
-    if (at === 0) throw new UsageError(`--label "${word}" has no key: write KEY=VALUE`)
+    if (at === 0) throw new UsageError(`--label "${word}" has no key; expected KEY=VALUE`)
     return at < 0 ? [word, ''] : [word.slice(0, at), word.slice(at + 1)]
   }))
 }
@@ -151,7 +150,7 @@ export function networkOf(words: string): { network: string; address?: string } 
   let address: string | undefined
   for (const option of options) {
     if (!option.startsWith('ip=') || address !== undefined) {
-      throw new UsageError(`--network "${words}": write NETWORK or NETWORK,ip=ADDRESS`)
+      throw new UsageError(`--network "${words}": expected NETWORK or NETWORK,ip=ADDRESS`)
     }
     address = option.slice('ip='.length)
   }
@@ -179,7 +178,7 @@ export function commandOf(text: string): string[] {
     const character = text[at]!
     if (character === quote) quote = null
     else if (character === '\\' && quote !== '\'') {
-      if (++at === text.length) throw new UsageError('the command ends with a backslash; write \\\\ for a literal one')
+      if (++at === text.length) throw new UsageError('the command ends with a backslash; use \\\\ for a literal one')
       word = (word ?? '') + text[at]!
     } else if (quote === null && (character === '"' || character === '\'')) {
       quote = character
@@ -191,7 +190,7 @@ export function commandOf(text: string): string[] {
     }
   }
   if (quote !== null) {
-    throw new UsageError(`the command has a ${quote} that is not closed; close it, or write \\${quote}`)
+    throw new UsageError(`the command has an unterminated ${quote} quote; close it, or escape it as \\${quote}`)
   }
   return word === null ? words : [...words, word]
 }

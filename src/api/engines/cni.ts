@@ -30,7 +30,8 @@ export async function answerCni(client: Client, env: Environment, input: () => P
     const version = textIn(conf, 'cniVersion') ?? cniVersion
     if (command === 'VERSION') return { exitCode: 0, answer: { cniVersion: version, supportedVersions: VERSIONS } }
     if (!VERSIONS.includes(version)) {
-      throw refusal(INCOMPATIBLE_VERSION, `CNI ${version} is not spoken here; "cniVersion" can be ${VERSIONS.join(', ')}`)
+      throw refusal(INCOMPATIBLE_VERSION,
+        `unsupported CNI version ${version}; set "cniVersion" to one of ${VERSIONS.join(', ')}`)
     }
     cniVersion = version
     const answer = await obey(client, command, env, conf)
@@ -52,7 +53,7 @@ async function obey(client: Client, command: string, env: Environment, conf: Fie
     case 'STATUS':
       await client.network(networkOf(conf)).catch((error: Error) => { throw refusal(NOT_AVAILABLE, error.message) })
       return null
-    default: throw refusal(INVALID_ENVIRONMENT, `CNI_COMMAND "${command}" is not known`)
+    default: throw refusal(INVALID_ENVIRONMENT, `unknown CNI_COMMAND "${command}"`)
   }
 }
 
@@ -80,14 +81,14 @@ async function check(client: Client, env: Environment, conf: Fields): Promise<nu
     interface: needed(env, 'CNI_IFNAME'), netns: needed(env, 'CNI_NETNS') })
   const known = listIn(fieldsIn(conf, 'prevResult'), 'ips').map(ip => (ip as Fields | null)?.['address'])
   if (known.length === 0 || known.includes(`${address}/${prefix}`)) return null
-  throw new ConflictError(`${device} has the address ${address}/${prefix}, and not ${known.join(', ')}`)
+  throw new ConflictError(`${device} has address ${address}/${prefix}, expected ${known.join(', ')}`)
 }
 
 /** Take away what came by this configuration and is not in the engine's list. */
 async function collect(client: Client, conf: Fields): Promise<null> {
   const given = conf['cni.dev/valid-attachments']
   const valid = given === null ? [] : given // Go encodes a nil slice as null
-  if (!Array.isArray(valid)) throw new UsageError('GC needs the list "cni.dev/valid-attachments"')
+  if (!Array.isArray(valid)) throw new UsageError('GC requires the list "cni.dev/valid-attachments"')
   const kept = new Set(valid.map((one: Fields | null) => `${one?.['containerID']} ${one?.['ifname']}`))
   const { name } = await client.network(networkOf(conf))
   for (const task of await tasksOfContainers(client)) {
@@ -120,14 +121,14 @@ function portOf(env: Environment, conf: Fields): ContainerPort {
 
 function networkOf(conf: Fields): string {
   const network = textIn(conf, 'network') ?? textIn(conf, 'name')
-  if (network === undefined) throw new UsageError('the configuration does not say which "network" of tapmesh is meant')
+  if (network === undefined) throw new UsageError('the CNI configuration names no tapmesh network; set "network"')
   return network
 }
 
 function needed(env: Environment, name: string): string {
   const value = env[name] ?? ''
   if (value !== '') return value
-  throw refusal(INVALID_ENVIRONMENT, `${name} is not set: container engines call this program, and people do not`)
+  throw refusal(INVALID_ENVIRONMENT, `${name} is not set; this CNI plugin must be run by a container runtime`)
 }
 
 const refusal = (code: number, message: string): UsageError => new UsageError(message, { cni: code })

@@ -33,7 +33,7 @@ export const containerOf = ({ labels }: TaskView): string => labels[CONTAINER_LA
 export async function connectContainer(client: Client, port: ContainerPort): Promise<Connected> {
   const { address, container, interface: device, network } = port
   const netns = inodeOf(port.netns)
-  if (netns === undefined) throw new UsageError(`there is no network namespace ${port.netns}`)
+  if (netns === undefined) throw new UsageError(`network namespace ${port.netns} not found`)
   const tasks = await client.tasks()
   let task = tasks.find(one => containerOf(one) === container)
   if (task !== undefined && inodeOf(`${NETNS_DIRECTORY}/${task.netns}`) !== netns) {
@@ -44,7 +44,8 @@ export async function connectContainer(client: Client, port: ContainerPort): Pro
   if (task !== undefined && there !== undefined) {
     const { name } = await client.network(network)
     if (there.network === name && (address ?? there.address) === there.address) return { task, endpoint: there }
-    throw new ConflictError(`container ${container} has ${device} already: ${there.address} in network "${there.network}"`)
+    throw new ConflictError(`container ${container} already has interface ${device}: ${there.address} in network `
+      + `"${there.network}"`)
   }
   const wanted = { address, interface: device }
   const made = task !== undefined ? await client.connectTask(network, { ...wanted, task: task.id })
@@ -75,7 +76,7 @@ Pick<ContainerPort, 'container' | 'interface' | 'netns'>): Promise<EndpointView>
   const task = (await tasksOfContainers(client)).find(one => containerOf(one) === container)
   const endpoint = task?.endpoints.find(one => one.interface === device)
   if (endpoint !== undefined && inodeOf(`${NETNS_DIRECTORY}/${task?.netns}`) === inodeOf(netns)) return endpoint
-  throw new NotFoundError(`container ${container} has no ${device} of tapmesh in ${netns}`)
+  throw new NotFoundError(`container ${container} has no tapmesh interface ${device} in ${netns}`)
 }
 
 /** Its own name as far as that is free and can name a task, else one that nobody else has. */

@@ -28,8 +28,8 @@ const GATEWAY_REQUEST = 'com.docker.network.gateway'
 const TEXT_MAX = 4096
 
 const text = z.string().max(TEXT_MAX)
-const id = z.string().regex(/^[0-9a-f]{12,64}$/, 'is to be an id of Docker')
-const address = z.string().refine(value => value === '' || tryIpv4(value) >= 0, 'is to be an IPv4 address')
+const id = z.string().regex(/^[0-9a-f]{12,64}$/, 'must be a Docker ID')
+const address = z.string().refine(value => value === '' || tryIpv4(value) >= 0, 'must be an IPv4 address')
 const options = z.record(text, z.unknown()).nullish()
 const nothing = z.unknown()
 
@@ -59,7 +59,7 @@ export function makeDockerDriver(daemon: DockerDaemon): DockerDriver {
     if (found === undefined) return undefined
     const result = found.body.safeParse(body)
     if (!result.success && isEmpty(body)) {
-      throw new UsageError('the daemon of tapmesh was started anew while Docker asked it; try again')
+      throw new UsageError('the tapmesh daemon restarted during the request; try again')
     }
     if (!result.success) {
       const [{ message, path }] = result.error.issues as [z.core.$ZodIssue]
@@ -74,7 +74,7 @@ const isEmpty = (body: unknown): boolean => typeof body === 'object' && body !==
 
 /** What Docker's user reads. A fault of ours is for the log alone. */
 export function errorText(error: unknown): string {
-  return error instanceof TapmeshError ? error.message : 'the daemon of tapmesh failed; its log says why'
+  return error instanceof TapmeshError ? error.message : 'internal error in the tapmesh daemon; see its log'
 }
 
 function generalCalls(): Record<string, Call> {
@@ -99,8 +99,8 @@ function addressCalls(daemon: DockerDaemon): Record<string, Call> {
   const fresh = new Set<string>()
   return {
     'IpamDriver.RequestPool': call(pool, async ({ Options, Pool, SubPool, V6 }) => {
-      if (V6) throw new UsageError('networks of tapmesh give out IPv4 addresses: leave out --ipv6')
-      if (SubPool !== '') throw new UsageError('tapmesh gives the addresses of the whole network: leave out --ip-range')
+      if (V6) throw new UsageError('tapmesh networks support only IPv4; remove --ipv6')
+      if (SubPool !== '') throw new UsageError('tapmesh allocates from the whole subnet; remove --ip-range')
       const { name, subnet } = await networkFor(daemon, Options?.['network'], Pool)
       const PoolID = `${name}/${subnet}`
       fresh.add(PoolID)
@@ -115,7 +115,7 @@ function addressCalls(daemon: DockerDaemon): Record<string, Call> {
       const { prefix } = parseCidr(subnet)
       if (Options?.['RequestAddressType'] === GATEWAY_REQUEST) {
         if (Address === '' || Address === gateway) return { Address: `${gateway}/${prefix}`, Data: {} }
-        throw new UsageError(`the gateway of network "${name}" is ${gateway}: leave out --gateway`)
+        throw new UsageError(`the gateway of network "${name}" is ${gateway}; remove --gateway`)
       }
       const held = await daemon.hold(name, Address === '' ? undefined : Address, fresh.has(PoolID))
       return { Address: `${held}/${prefix}`, Data: {} }
@@ -128,12 +128,13 @@ function addressCalls(daemon: DockerDaemon): Record<string, Call> {
       return {}
     }),
     'NetworkDriver.CreateNetwork': call(newNetwork, async ({ IPv4Data, IPv6Data }) => {
-      if ((IPv6Data ?? []).length > 0) throw new UsageError('networks of tapmesh give out IPv4 addresses: leave out --ipv6')
+      if ((IPv6Data ?? []).length > 0) throw new UsageError('tapmesh networks support only IPv4; remove --ipv6')
       const [first, ...others] = IPv4Data ?? []
       if (first?.AddressSpace !== ADDRESS_SPACE) {
-        throw new UsageError('addresses come from tapmesh, too: add --ipam-driver tapmesh --ipam-opt network=NAME')
+        throw new UsageError('the tapmesh network driver requires the tapmesh IPAM driver; add --ipam-driver tapmesh '
+          + '--ipam-opt network=NAME')
       }
-      if (others.length > 0) throw new UsageError('a network of tapmesh has one subnet: leave out the other --subnet')
+      if (others.length > 0) throw new UsageError('a tapmesh network has only one subnet; remove the extra --subnet')
       const { name, subnet } = await networkFor(daemon, undefined, first.Pool)
       fresh.delete(`${name}/${subnet}`)
       return {}
@@ -148,7 +149,7 @@ function networkCalls(daemon: DockerDaemon): Record<string, Call> {
       const { Address = '', MacAddress = '' } = Interface ?? {}
       const mac = await daemon.claim(EndpointID, Address.split('/')[0] ?? '')
       if (MacAddress !== '' && MacAddress.toLowerCase() !== mac) {
-        throw new UsageError('the MAC follows from the address in networks of tapmesh: leave out --mac-address')
+        throw new UsageError('tapmesh derives the MAC address from the IP address; remove --mac-address')
       }
       // Only what was not said may be answered.
       return { Interface: MacAddress === '' ? { MacAddress: mac } : {} }
@@ -176,20 +177,21 @@ async function networkFor(daemon: DockerDaemon, name: unknown, subnet: string): 
   const found = typeof name === 'string' ? networks.find(one => one.name === name || one.id === name)
     : networks.find(one => one.subnet === subnet)
   if (found === undefined) {
-    const what = typeof name === 'string' ? `is called "${name}"` : subnet === '' ? 'was named' : `has the subnet ${subnet}`
-    throw new UsageError(`no network of tapmesh ${what}: say --ipam-opt network=NAME with one of tapmesh network ls, `
-      + 'or make it first with: tapmesh network create NAME')
+    const what = typeof name === 'string' ? `tapmesh network "${name}" not found`
+      : subnet === '' ? 'no tapmesh network specified' : `no tapmesh network has subnet ${subnet}`
+    throw new UsageError(`${what}; specify --ipam-opt network=NAME with a name from \`tapmesh network ls\`, or run `
+      + '`tapmesh network create NAME` first')
   }
   if (subnet === '' || subnet === found.subnet) return found
-  throw new UsageError(`the subnet of network "${found.name}" is ${found.subnet}, and not ${subnet}`)
+  throw new UsageError(`network "${found.name}" has subnet ${found.subnet}, not ${subnet}`)
 }
 
 async function networkOfPool(daemon: DockerDaemon, poolId: string): Promise<NetworkView> {
   const [name, subnet] = splitPool(poolId)
   const found = (await daemon.networks()).find(one => one.name === name)
   if (found?.subnet === subnet) return found
-  throw new UsageError(`tapmesh has no network "${name}" with the subnet ${subnet} any more: remove Docker's with `
-    + 'docker network rm, and make both anew')
+  throw new UsageError(`tapmesh network "${name}" with subnet ${subnet} no longer exists; run \`docker network rm\`, `
+    + 'then recreate both networks')
 }
 
 function splitPool(poolId: string): [name: string, subnet: string] {

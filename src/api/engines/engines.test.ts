@@ -10,16 +10,17 @@ const CONF = { cniVersion: '1.0.0', name: 'mynet', type: 'tapmesh' }
 
 const rows: [what: string, env: Record<string, string>, input: string, code: number, msg: RegExp][] = [
   ['no engine calls', {}, '', 4, /^CNI_COMMAND is not set/],
-  ['an unknown command', { ...ENV, CNI_COMMAND: 'FLY' }, JSON.stringify(CONF), 4, /"FLY" is not known/],
+  ['an unknown command', { ...ENV, CNI_COMMAND: 'FLY' }, JSON.stringify(CONF), 4, /unknown CNI_COMMAND "FLY"/],
   ['no interface', { ...ENV, CNI_COMMAND: 'ADD', CNI_IFNAME: '' }, JSON.stringify(CONF), 4, /^CNI_IFNAME is not set/],
-  ['an old version', { ...ENV, CNI_COMMAND: 'ADD' }, '{"cniVersion":"0.1.0"}', 1, /^CNI 0\.1\.0 is not spoken/],
-  ['no JSON', { ...ENV, CNI_COMMAND: 'ADD' }, '{', 7, /no JSON/],
-  ['a list', { ...ENV, CNI_COMMAND: 'ADD' }, '[]', 7, /no JSON object/],
-  ['a network that is no text', { ...ENV, CNI_COMMAND: 'ADD' }, '{"network":7}', 7, /"network" is to be a text/],
-  ['no network', { ...ENV, CNI_COMMAND: 'ADD' }, '{}', 7, /which "network"/],
+  ['an old version', { ...ENV, CNI_COMMAND: 'ADD' }, '{"cniVersion":"0.1.0"}', 1, /^unsupported CNI version 0\.1\.0/],
+  ['no JSON', { ...ENV, CNI_COMMAND: 'ADD' }, '{', 7, /not valid JSON/],
+  ['a list', { ...ENV, CNI_COMMAND: 'ADD' }, '[]', 7, /must be a JSON object/],
+  ['a network that is no text', { ...ENV, CNI_COMMAND: 'ADD' }, '{"network":7}', 7, /"network" must be a string/],
+  ['no network', { ...ENV, CNI_COMMAND: 'ADD' }, '{}', 7, /set "network"/],
   ['two addresses', { ...ENV, CNI_COMMAND: 'ADD', CNI_ARGS: 'IP=10.0.1.7,10.0.1.8' }, JSON.stringify(CONF), 7, /one address/],
-  ['a MAC', { ...ENV, CNI_COMMAND: 'ADD', CNI_ARGS: 'MAC=02:00:00:00:00:01' }, JSON.stringify(CONF), 7, /the MAC follows/],
-  ['no such namespace', { ...ENV, CNI_COMMAND: 'ADD' }, JSON.stringify(CONF), 7, /there is no network namespace/],
+  ['a MAC', { ...ENV, CNI_COMMAND: 'ADD', CNI_ARGS: 'MAC=02:00:00:00:00:01' }, JSON.stringify(CONF), 7,
+    /derives the MAC address/],
+  ['no such namespace', { ...ENV, CNI_COMMAND: 'ADD' }, JSON.stringify(CONF), 7, /namespace .* not found/],
   ['GC without a list', { ...ENV, CNI_COMMAND: 'GC' }, JSON.stringify(CONF), 7, /valid-attachments/],
   ['STATUS without the network', { CNI_COMMAND: 'STATUS' }, JSON.stringify({ ...CONF, name: 'other' }), 50, /other/],
 ]
@@ -48,10 +49,11 @@ test('netavark is told what is wrong in its own form', async t => {
   const client = makeClient({ socketPath: '/nowhere/tapmesh.sock' })
   const ask = (words: string[], input: object = {}) => answerNetavark(client, words, async () => JSON.stringify(input), '1.2.3')
   t.deepEqual(await ask(['info']), { exitCode: 0, answer: { version: '1.2.3', api_version: '1.0.0' } })
-  t.deepEqual(await ask(['fly']), { exitCode: 1, answer: { error: '"fly" is none of create, setup, teardown and info' } })
-  t.deepEqual(await ask(['create']), { exitCode: 1, answer: { error: 'the network has no name' } })
+  t.deepEqual(await ask(['fly']),
+    { exitCode: 1, answer: { error: 'unknown command "fly"; expected create, setup, teardown or info' } })
+  t.deepEqual(await ask(['create']), { exitCode: 1, answer: { error: 'the network name is required' } })
   t.deepEqual(await ask(['setup', '/run/netns/x']),
-    { exitCode: 1, answer: { error: '"container_id" and "interface_name" are needed' } })
+    { exitCode: 1, answer: { error: '"container_id" and "interface_name" are required' } })
 })
 
 const MAC = '02:42:0a:00:01:02'
@@ -73,7 +75,7 @@ test('netavark accepts the MAC that follows from the address, as podman network 
   const { setup } = await daemon(t)
   for (const options of [{ static_mac: MAC }, { static_mac: MAC, static_ips: ['10.0.1.3'] }]) {
     t.like(await setup(options), { exitCode: 1,
-      answer: { error: 'the MAC follows from the address in networks of tapmesh; leave it out' } })
+      answer: { error: 'tapmesh derives the MAC address from the IP address; do not specify one' } })
   }
   t.like(await setup({ static_mac: MAC.toUpperCase(), static_ips: ['10.0.1.2'] }),
     { exitCode: 0, answer: { interfaces: { eth0: { mac_address: MAC } } } })

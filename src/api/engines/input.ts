@@ -13,10 +13,10 @@ export function parseFields(text: string): Fields {
   try {
     value = JSON.parse(text)
   } catch {
-    throw new UsageError('what came on stdin is no JSON')
+    throw new UsageError('stdin is not valid JSON')
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
-  throw new UsageError('what came on stdin is no JSON object')
+  throw new UsageError('stdin must be a JSON object')
 }
 
 /** An object in a field; an empty one when there is none. */
@@ -35,12 +35,12 @@ export function textIn(fields: Fields, key: string): string | undefined {
   const value = fields[key]
   if (value === undefined || value === null || value === '') return undefined
   if (typeof value === 'string') return value
-  throw new UsageError(`"${key}" is to be a text`)
+  throw new UsageError(`"${key}" must be a string`)
 }
 
 /** Of the addresses that a container is to have, "10.0.1.7" or "10.0.1.7/24" each, the one that it can have. */
 export function oneAddress(wanted: readonly unknown[]): string | undefined {
-  if (wanted.length > 1) throw new UsageError('a container has one address in each network of tapmesh')
+  if (wanted.length > 1) throw new UsageError('a container can have only one address per tapmesh network')
   return wanted.length === 0 ? undefined : String(wanted[0]).split('/')[0]
 }
 
@@ -52,5 +52,5 @@ export function checkMac(mac: string | undefined, address: string | undefined): 
   if (mac === undefined) return
   const number = tryIpv4(address ?? '')
   if (number >= 0 && mac.toLowerCase() === macOfAddress(number)) return
-  throw new UsageError('the MAC follows from the address in networks of tapmesh; leave it out')
+  throw new UsageError('tapmesh derives the MAC address from the IP address; do not specify one')
 }

@@ -20,7 +20,7 @@ export async function answerNetavark(client: Client, [verb, netns]: readonly str
         await disconnectContainer(client, container, device)
         return { exitCode: 0, answer: null }
       }
-      default: throw new UsageError(`"${verb}" is none of create, setup, teardown and info`)
+      default: throw new UsageError(`unknown command "${verb}"; expected create, setup, teardown or info`)
     }
   } catch (error) {
     return { exitCode: 1, answer: { error: error instanceof Error ? error.message : String(error) } }
@@ -31,7 +31,7 @@ export async function answerNetavark(client: Client, [verb, netns]: readonly str
 async function create(client: Client, network: Fields): Promise<object> {
   const { gateway, internal, name, subnet } = await client.network(networkOf(network))
   const other = listIn(network, 'subnets').map(one => (one as Fields | null)?.['subnet']).find(one => one !== subnet)
-  if (other !== undefined) throw new UsageError(`network "${name}" of tapmesh has the subnet ${subnet}, and not ${other}`)
+  if (other !== undefined) throw new UsageError(`tapmesh network "${name}" has subnet ${subnet}, not ${other}`)
   // Podman is to choose no addresses, and to serve no names.
   return { ...network, subnets: [{ subnet, gateway }], internal, ipv6_enabled: false, dns_enabled: false,
     ipam_options: { driver: 'none' } }
@@ -57,11 +57,11 @@ function containerIn(asked: Fields): { container: string; device: string; option
   const container = textIn(asked, 'container_id')
   const device = textIn(options, 'interface_name')
   if (container !== undefined && device !== undefined) return { container, device, options }
-  throw new UsageError('"container_id" and "interface_name" are needed')
+  throw new UsageError('"container_id" and "interface_name" are required')
 }
 
 function networkOf(network: Fields): string {
   const name = textIn(fieldsIn(network, 'options'), 'network') ?? textIn(network, 'name')
-  if (name === undefined) throw new UsageError('the network has no name')
+  if (name === undefined) throw new UsageError('the network name is required')
   return name
 }

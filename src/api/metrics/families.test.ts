@@ -20,6 +20,15 @@ test('each name is there once, and as Prometheus wants it', async t => {
   }
 })
 
+test('help comes from the registry of counters and drop reasons', async t => {
+  const observed = await observedInMemory()
+  const families = familiesOf({ ...observed, status: { ...observed.status, counters: { 'dns.cached': 1, 'a.b': 2 } } })
+  const helpOf = (name: string) => families.find(family => family.name === name)!.help
+  t.is(helpOf('tapmesh_dns_cached_total'), 'DNS queries served from the cache.')
+  t.is(helpOf('tapmesh_a_b_total'), 'Counter a.b of tapmesh status.')
+  t.regex(helpOf('tapmesh_dropped_frames_total'), / vip_no_backend: the service has no available backend\./)
+})
+
 test('no two counters of a node get one name', t => {
   const named = (part: string, names: readonly string[]) => names.map(name => `${part}.${name}`)
   const all = [...COUNT_NAMES, ...named('dns', DNS_COUNTS), ...named('mesh', MESH_COUNTERS), ...named('swim', SWIM_COUNTERS),

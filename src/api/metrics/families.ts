@@ -1,5 +1,7 @@
 // What Prometheus is told of this node, out of what the API shows. How many series there are follows from
 // names that people chose, so each kind has a limit; what is above it is left out, and counted.
+import { findCounter } from '../../daemon/counters/descriptions.ts'
+import { DROP_REASONS } from '../../daemon/counters/drops.ts'
 import type {
   FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskView,
 } from '../client.ts'
@@ -10,6 +12,10 @@ export const NAMED_MAX = 1000
 
 const MEMBER_STATES: readonly PeerView['state'][] = ['alive', 'suspect', 'dead', 'left']
 const TASK_STATES: readonly TaskView['state'][] = ['created', 'running', 'stopping', 'exited', 'failed']
+
+/** The format has help for a metric but not for a label value, so this one lists the reasons. */
+const DROPS_HELP = ['Frames dropped, by reason.',
+  ...Object.entries(DROP_REASONS).map(([name, { description }]) => `${name}: ${description}.`)].join(' ')
 
 export type Observed = Readonly<{
   status: StatusView
@@ -34,23 +40,25 @@ export function familiesOf(observed: Observed): Family[] {
   return [
     ...aboutNode(observed),
     ...linkFamilies(links),
-    counter('tapmesh_dropped_frames_total', 'Frames that went nowhere, by reason; docs/CLI.md explains each.',
+    counter('tapmesh_dropped_frames_total', DROPS_HELP,
       Object.entries(status.drops).map(([reason, count]) => [{ reason }, count])),
     ...Object.entries({ ...status.counters, ...status.cluster?.counters }).map(([name, count]) =>
-      counter(counterName(name), `Counter ${name} of tapmesh status; docs/CLI.md explains it.`, [[{}, count]])),
-    gauge('tapmesh_members', 'Other members of the mesh as this node sees them.',
+      counter(counterName(name), findCounter(name)?.description ?? `Counter ${name} of tapmesh status.`, [[{},
+        count]])),
+    gauge('tapmesh_members', 'Gossip peers of this node, by state.',
       status.cluster === null ? [] : byState(MEMBER_STATES, observed.peers)),
-    gauge('tapmesh_node_ready', 'Nodes of the cluster that are there (1) or down (0), as a manager sees them.',
+    gauge('tapmesh_node_ready', 'Whether a node is ready (1) or down (0); reported by managers.',
       nodes.map(([node, entries]) => [{ node }, entries.some(entry => entry.status === 'Ready') ? 1 : 0])),
-    gauge('tapmesh_service_wanted_tasks', 'Tasks that a service is to have on all nodes, as a manager sees it.',
+    gauge('tapmesh_service_wanted_tasks', 'Desired number of tasks of a service; reported by managers.',
       services.map(({ name, wanted }) => [{ service: name }, wanted])),
-    gauge('tapmesh_service_running_tasks', 'Tasks of a service that run on all nodes, as a manager sees it.',
+    gauge('tapmesh_service_running_tasks', 'Running tasks of a service on all nodes; reported by managers.',
       services.map(({ name, running }) => [{ service: name }, running])),
-    gauge('tapmesh_service_completed_tasks', 'Tasks of a service that have done their work, as a manager sees it.',
+    gauge('tapmesh_service_completed_tasks', 'Completed tasks of a service; reported by managers.',
       services.map(({ completed, name }) => [{ service: name }, completed])),
-    gauge('tapmesh_tunnel_open', 'Whether frames get through between this node and another, 1 or 0, by direction; '
-      + 'left out while it is not known.', observed.peers.flatMap(tunnelSamples)),
-    gauge('tapmesh_metrics_left_out', `What has no metrics, because there are more than ${NAMED_MAX}.`, [
+    gauge('tapmesh_tunnel_open', 'Whether the tunnel to a peer passes traffic (1) or is blocked (0), by direction; '
+      + 'absent while unknown.', observed.peers.flatMap(tunnelSamples)),
+    gauge('tapmesh_metrics_left_out',
+      `Links, nodes or services omitted from the metrics because there are more than ${NAMED_MAX}.`, [
       [{ of: 'links' }, allLinks.length - links.length], [{ of: 'nodes' }, allNodes.length - nodes.length],
       [{ of: 'services' }, observed.services.length - services.length],
     ]),
@@ -61,25 +69,30 @@ function aboutNode({ flows, process, status, tasks }: Observed): Family[] {
   const { cluster, node, obstacles, plane, underlay, unsaved, version } = status
   const one = (value: number): Sample[] => [[{}, value]]
   return [
-    gauge('tapmesh_build_info', 'The release that runs.', [[{ version }, 1]]),
-    gauge('tapmesh_node_info', 'What this node is called, and its place in the cluster.',
+    gauge('tapmesh_build_info', 'Version of the running daemon, as a label.', [[{ version }, 1]]),
+    gauge('tapmesh_node_info', 'Name, cluster and role of this node, as labels.',
       [[{ node, cluster: cluster?.name ?? '', role: cluster?.role ?? '' }, 1]]),
-    gauge('tapmesh_underlay_ready', 'Whether the tunnels of this node have their address.',
+    gauge('tapmesh_underlay_ready', 'Whether the underlay address of this node is available (1) or not (0).',
       one(underlay.fault === null ? 1 : 0)),
-    gauge('tapmesh_packet_workers', 'Threads that carry frames.', one(plane.workers)),
-    gauge('tapmesh_tables_generation', 'Of the tables that the packet workers have.', one(plane.generation)),
+    gauge('tapmesh_packet_workers', 'Number of packet worker threads.', one(plane.workers)),
+    gauge('tapmesh_tables_generation', 'Generation of the forwarding tables in use by the packet workers.',
+      one(plane.generation)),
     gauge('tapmesh_fdb_entries', 'Learned MAC addresses.', one(plane.learned)),
-    gauge('tapmesh_flows', 'Connections through virtual addresses in the flow table.', one(flows.used)),
-    gauge('tapmesh_flows_limit', 'How many the flow table can hold: setting plane.flows.', one(flows.capacity)),
-    gauge('tapmesh_tasks', 'Tasks of this node.', byState(TASK_STATES, tasks)),
-    gauge('tapmesh_obstacles', 'Settings of this host that hinder something; tapmesh status names them.',
+    gauge('tapmesh_flows', 'Load-balanced connections in the flow table.', one(flows.used)),
+    gauge('tapmesh_flows_limit', 'Capacity of the flow table, set by plane.flows.', one(flows.capacity)),
+    gauge('tapmesh_tasks', 'Tasks on this node, by state.', byState(TASK_STATES, tasks)),
+    gauge('tapmesh_obstacles', 'Host settings that prevent a feature from working; tapmesh status lists them.',
       one(obstacles.length)),
-    gauge('tapmesh_unsaved_files', 'Files that the disk does not take; tapmesh status names them.', one(unsaved.length)),
-    gauge('tapmesh_certificate_expiry_timestamp_seconds', 'When the certificate of this node ends.',
+    gauge('tapmesh_unsaved_files', 'State files that could not be written; tapmesh status lists them.',
+      one(unsaved.length)),
+    gauge('tapmesh_certificate_expiry_timestamp_seconds',
+      'Expiry time of the node certificate since the Unix epoch, in seconds.',
       cluster === null ? [] : one(Date.parse(cluster.certificate.expiresAt) / 1000)),
-    gauge('process_start_time_seconds', 'When the daemon was started, since 1970.', one(process.startedSeconds)),
-    counter('process_cpu_seconds_total', 'Processor time of the daemon.', one(process.processorSeconds)),
-    gauge('process_resident_memory_bytes', 'Memory of the daemon.', one(process.memoryOctets)),
+    gauge('process_start_time_seconds', 'Start time of the process since the Unix epoch, in seconds.',
+      one(process.startedSeconds)),
+    counter('process_cpu_seconds_total', 'Total user and system CPU time spent, in seconds.',
+      one(process.processorSeconds)),
+    gauge('process_resident_memory_bytes', 'Resident memory size, in bytes.', one(process.memoryOctets)),
   ]
 }
 
@@ -87,10 +100,10 @@ function linkFamilies(links: readonly LinkView[]): Family[] {
   const of = (name: string, help: string, sum: (link: LinkView) => number): Family =>
     counter(name, help, links.map(link => [{ network: link.network, peer: link.peer }, sum(link)]))
   return [
-    of('tapmesh_link_receive_frames_total', 'Frames from a peer.', ({ inFrames }) => inFrames),
-    of('tapmesh_link_receive_bytes_total', 'Octets of frames from a peer.', ({ inOctets }) => inOctets),
-    of('tapmesh_link_transmit_frames_total', 'Frames to a peer.', ({ outFrames }) => outFrames),
-    of('tapmesh_link_transmit_bytes_total', 'Octets of frames to a peer.', ({ outOctets }) => outOctets),
+    of('tapmesh_link_receive_frames_total', 'Frames received from a peer.', ({ inFrames }) => inFrames),
+    of('tapmesh_link_receive_bytes_total', 'Bytes of inner frames received from a peer.', ({ inOctets }) => inOctets),
+    of('tapmesh_link_transmit_frames_total', 'Frames sent to a peer.', ({ outFrames }) => outFrames),
+    of('tapmesh_link_transmit_bytes_total', 'Bytes of inner frames sent to a peer.', ({ outOctets }) => outOctets),
   ]
 }
 

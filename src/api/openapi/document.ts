@@ -15,17 +15,17 @@ type Json = Record<string, unknown>
 
 /** What stands in a path, by its name there. */
 const PARAMS: Record<string, string> = {
-  network: 'A network: its name, its id, or the beginning of an id that fits no other',
-  task: 'A task of this node: name, id, or beginning of an id',
-  address: 'Address of a VTEP, with its port when that is not 4789',
-  node: 'A node: name, id, beginning of an id, or "self"',
-  service: 'A service: name, id, or beginning of an id',
-  secret: 'A secret: name, id, or beginning of an id',
-  config: 'A config: name, id, or beginning of an id',
-  fault: 'Id of a fault that was made on purpose',
-  volume: 'A volume of this node: its whole name',
-  table: 'A table, as GET /v1/cluster/tables names it',
-  role: 'The role that the token gives',
+  network: 'Network name, ID or unique ID prefix',
+  task: 'Name, ID or unique ID prefix of a task on this node',
+  address: 'VTEP address, with the port unless it is 4789',
+  node: 'Node name, ID or unique ID prefix, or "self"',
+  service: 'Service name, ID or unique ID prefix',
+  secret: 'Secret name, ID or unique ID prefix',
+  config: 'Config name, ID or unique ID prefix',
+  fault: 'ID of an injected fault',
+  volume: 'Full name of a volume on this node',
+  table: 'Table name, as listed by GET /v1/cluster/tables',
+  role: 'Role of nodes that join with the token',
 }
 
 /** What the server registers. Nobody is asked, so there need be no daemon behind it. */
@@ -55,13 +55,13 @@ export function makeDocument(version: string, routes: readonly Route[] = routesO
     openapi: '3.1.1',
     info: {
       title: 'tapmesh', version,
-      summary: 'What can be asked of a daemon of tapmesh, over its Unix socket',
-      description: 'docs/API.md says how to call it. Answers may get new fields: pass over what '
-        + 'you do not know. In what you send, unknown fields are refused.',
+      summary: 'The HTTP API of the tapmesh daemon, served on a Unix socket',
+      description: 'See docs/reference/api.md for usage. Later releases may add response fields, so clients must '
+        + 'ignore unknown ones. Unknown fields in requests are rejected.',
       license: { name: 'MIT', identifier: 'MIT' },
     },
     servers: [{ url: 'http://tapmesh',
-      description: `On the Unix socket ${DEFAULT_SOCKET_PATH}; any host name will do` }],
+      description: `Unix socket ${DEFAULT_SOCKET_PATH}; the host name is ignored` }],
     tags: Object.keys(OPERATIONS).map(name => ({ name })),
     paths,
     components: { responses: errorAnswers(error => given(error, shapes)), schemas: shapes },
@@ -101,19 +101,19 @@ function queryParameters(query: z.ZodType): Json[] {
 
 function answerOf(answer: Answer, shapes: Json): Json {
   switch (answer.kind) {
-    case 'nothing': return { description: 'Done' }
-    case 'upgrade': return { description: 'The connection is that of the task' }
+    case 'nothing': return { description: 'No content' }
+    case 'upgrade': return { description: 'The connection is attached to the task' }
     case 'octets': return {
-      description: 'A stream of octets',
+      description: 'A byte stream',
       content: { 'application/octet-stream': {} },
     }
-    case 'text': return { description: 'The answer', content: { 'text/plain': { schema: { type: 'string' } } } }
+    case 'text': return { description: 'Success', content: { 'text/plain': { schema: { type: 'string' } } } }
     case 'lines': return {
-      description: 'A stream: one JSON object of this shape a line',
+      description: 'A stream of JSON objects, one per line',
       content: { 'application/x-ndjson': { schema: given(answer.shape, shapes) } },
     }
     case 'json': return {
-      description: 'The answer',
+      description: 'Success',
       content: { 'application/json': { schema: given(answer.shape, shapes) } },
     }
   }

@@ -7,16 +7,15 @@ type Json = Record<string, unknown>
 
 /** By status; "default" for all others. */
 const REFUSALS: Record<string, string> = {
-  400: 'TM_USAGE: the request does not fit its shape, or is not JSON',
-  404: 'TM_NOT_FOUND: the thing named is not there',
-  409: 'TM_CONFLICT: it is there already, is in use, or stands against it. TM_LIMIT: a limit is '
-    + 'reached; docs/LIMITS.md has them',
-  413: 'TM_LIMIT: the body is longer than 4 MiB',
-  default: '405 TM_USAGE: another method is meant, which the header "allow" names. '
-    + '503 TM_STOPPING: the daemon is about to end. 500, any other code: this machine or the '
-    + 'daemon failed. TM_ABSENT: it lacks something; TM_KERNEL: the kernel refused; TM_INTERNAL: '
-    + 'nobody foresaw it, and the log of the daemon says more. 404 and 409, too, where a body or a '
-    + 'query names a thing',
+  400: 'TM_USAGE: the request is not valid JSON or does not match the schema',
+  404: 'TM_NOT_FOUND: no such object',
+  409: 'TM_CONFLICT: the object already exists, is in use, or conflicts with the current state. TM_LIMIT: a limit was '
+    + 'reached; see docs/reference/limits.md',
+  413: 'TM_LIMIT: the request body exceeds 4 MiB',
+  default: '405 TM_USAGE: method not allowed; the "allow" header lists the supported methods. 503 TM_STOPPING: the '
+    + 'daemon is shutting down. 500 with any other code: the host or the daemon failed. TM_ABSENT: a prerequisite is '
+    + 'missing; TM_KERNEL: the kernel rejected an operation; TM_INTERNAL: unexpected error, see the daemon log. 404 '
+    + 'and 409 are also returned for objects named in the body or query',
 }
 
 /** @param given  makes the schema of a shape */

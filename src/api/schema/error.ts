@@ -3,11 +3,11 @@ import { z } from 'zod'
 
 export const errorShape = z.strictObject({
   error: z.strictObject({
-    code: z.string().describe('Stays the same from version to version: "TM_NOT_FOUND"'),
+    code: z.string().describe('Error code, stable across releases, such as "TM_NOT_FOUND"'),
     message: z.string()
-      .describe('One sentence for people: what is wrong, with which thing, what to do'),
+      .describe('Human-readable message: the object, the cause and the next step'),
     facts: z.record(z.string(), z.unknown())
-      .describe('The things that the message names, as values; for 400 each fault by its place'),
+      .describe('Machine-readable details; for 400, the validation errors by field path'),
   }),
 }).meta({ id: 'Error' })
 export interface ErrorView extends z.output<typeof errorShape> {}

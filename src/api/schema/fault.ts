@@ -11,20 +11,22 @@ const SUFFERED = ['lossPercent', 'delayMs', 'duplicatePercent', 'reorderPercent'
 /** POST /v1/faults */
 export const faultAdd = z.strictObject({
   to: z.array(which).min(1).max(FAULT_NODES_MAX).optional()
-    .describe('Nodes by name or id, VTEPs by address; absent: all others'),
-  network: which.optional().describe('Only frames of this network'),
-  partition: z.boolean().optional().describe('Nothing comes and nothing goes, gossip neither'),
-  mesh: z.boolean().optional().describe('Datagrams of gossip suffer it, too; the rate is of the tunnel alone'),
+    .describe('Node names or IDs, or VTEP addresses; default: all other nodes'),
+  network: which.optional().describe('Affect only this network'),
+  partition: z.boolean().optional().describe('Drop all traffic in both directions, including gossip'),
+  mesh: z.boolean().optional().describe('Also affect gossip datagrams; the rate limit applies only to the tunnel'),
   lossPercent: percent,
   delayMs: between(0, FAULT_DELAY_MS_MAX, 'milliseconds').optional(),
   jitterMs: between(0, FAULT_DELAY_MS_MAX, 'milliseconds').optional()
-    .describe('Each waits up to so much less or more'),
+    .describe('Maximum random variation of the delay, in either direction'),
   duplicatePercent: percent,
-  reorderPercent: percent.describe('So many do not wait for the delay; without one they wait 1 ms'),
-  rateBits: between(FAULT_RATE_BITS_MIN, FAULT_RATE_BITS_MAX, 'bits a second').optional()
-    .describe('With all headers, to all for whom it is together'),
-  seed: z.int().min(0).max(2 ** 31 - 1).optional().describe('Absent: by chance'),
-  forMs: between(1, DURATION_MS_MAX, 'milliseconds').optional().describe('It ends by itself after so long'),
+  reorderPercent: percent
+    .describe('Percentage of packets that skip the delay; without a delay, they are held for 1 ms'),
+  rateBits: between(FAULT_RATE_BITS_MIN, FAULT_RATE_BITS_MAX, 'bits per second').optional()
+    .describe('Rate limit in bits per second, including headers, shared by all destinations'),
+  seed: z.int().min(0).max(2 ** 31 - 1).optional().describe('Random seed; default: chosen at random'),
+  forMs: between(1, DURATION_MS_MAX, 'milliseconds').optional()
+    .describe('Remove the fault automatically after this time'),
 }).superRefine((fault, context) => {
   const message = faultFault(fault)
   if (message !== null) context.addIssue({ code: 'custom', message })
@@ -34,13 +36,15 @@ export type FaultAdd = z.input<typeof faultAdd>
 /** What does not fit together, or null. */
 function faultFault({ delayMs = 0, jitterMs = 0, mesh, network, partition, ...fault }: FaultAdd): string | null {
   const suffers = SUFFERED.some(name => ({ ...fault, delayMs }[name] ?? 0) > 0)
-  if (jitterMs > delayMs) return 'the jitter is longer than the delay, and nothing can arrive before it is sent'
+  if (jitterMs > delayMs) return 'the jitter must not exceed the delay'
   if (partition !== true) {
-    if (!suffers) return 'say what is to happen: a loss, a delay, duplicates, another order, a rate or a partition'
-    return mesh === true && network !== undefined ? 'gossip belongs to no network: leave out the network or the mesh' : null
+    if (!suffers) return 'no fault specified; specify loss, delay, duplication, reordering, a rate or a partition'
+    return mesh === true && network !== undefined ? 'conflicting options: --mesh cannot be combined with --network'
+      : null
   }
-  if (suffers) return 'nothing passes a partition, so nothing else can happen to it'
-  return network === undefined ? null : 'a partition is between nodes, for all networks: leave out the network'
+  if (suffers) return 'conflicting options: --partition cannot be combined with other faults'
+  return network === undefined ? null
+    : 'conflicting options: --partition affects all networks and cannot be combined with --network'
 }
 
 function between(min: number, max: number, unit: string) {

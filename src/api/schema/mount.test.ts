@@ -15,16 +15,16 @@ test('a name of a volume may hold a template', t => {
 })
 
 const refusals: [mount: object, line: RegExp][] = [
-  [{ target: 'a' }, /target: a target is an absolute path/],
-  [{ target: '/a/..' }, /not the root/],
+  [{ target: 'a' }, /target: mount path must be absolute/],
+  [{ target: '/a/..' }, /cannot be "\/"/],
   [{ target: '/a\0b' }, /NUL/],
-  [{ target: '/a', source: '/srv' }, /no name of a volume.*type=bind/],
-  [{ target: '/a', source: '..' }, /no name of a volume/],
-  [{ target: '/a', type: 'bind' }, /source of a bind is an absolute path/],
-  [{ target: '/a', type: 'bind', source: 'b' }, /source of a bind is an absolute path/],
-  [{ target: '/a', type: 'tmpfs', source: 'b' }, /a tmpfs has no source/],
-  [{ target: '/a', type: 'bind', source: '/b', mode: 1 }, /mode is for the type "tmpfs"/],
-  [{ target: '/a', type: 'bind', source: '/b', propagation: 'rshared' }, /mounts of a task stay its own/],
+  [{ target: '/a', source: '/srv' }, /invalid volume name.*type=bind/],
+  [{ target: '/a', source: '..' }, /invalid volume name/],
+  [{ target: '/a', type: 'bind' }, /source of a bind mount must be an absolute path/],
+  [{ target: '/a', type: 'bind', source: 'b' }, /source of a bind mount must be an absolute path/],
+  [{ target: '/a', type: 'tmpfs', source: 'b' }, /a tmpfs mount must not have a source/],
+  [{ target: '/a', type: 'bind', source: '/b', mode: 1 }, /mode is valid only for mount type "tmpfs"/],
+  [{ target: '/a', type: 'bind', source: '/b', propagation: 'rshared' }, /shared propagation is not supported/],
   [{ target: '/a', colour: 'red' }, /colour/],
 ]
 for (const [mount, line] of refusals) {
@@ -35,7 +35,7 @@ for (const [mount, line] of refusals) {
 test('each target once, 64 at most, and none without a process', t => {
   const refused = (value: object, message: RegExp) => t.throws(() => check(taskRun, value), { message })
   refused({ ...task, mounts: [{ target: '/a' }, { target: '/a/' }] }, /duplicate mount point: \/a/)
-  refused({ ...task, mounts: Array.from({ length: 65 }, (_, n) => ({ target: `/a${n}` })) }, /64 mounts at most/)
-  refused({ ...task, command: [], mounts: [{ target: '/a' }] }, /bare namespace/)
-  refused({ ...task, command: [], readOnly: true }, /bare namespace/)
+  refused({ ...task, mounts: Array.from({ length: 65 }, (_, n) => ({ target: `/a${n}` })) }, /at most 64 mounts/)
+  refused({ ...task, command: [], mounts: [{ target: '/a' }] }, /require a command or an image/)
+  refused({ ...task, command: [], readOnly: true }, /require a command or an image/)
 })

@@ -21,61 +21,62 @@ const VNI_MAX = 16_777_215
 const MTU_MIN = 576
 /** The largest IPv4 packet less 50 octets of headers: RFC 7348 section 5. */
 const MTU_MAX = 65_485
-const COMMAND_WORDS_MAX = 1024
+export const COMMAND_WORDS_MAX = 1024
 /** MAX_ARG_STRLEN of the kernel: linux/binfmts.h. */
-const WORD_OCTETS_MAX = 131_072
-const ENV_ENTRIES_MAX = 1024
-const LABELS_MAX = 64
+export const WORD_OCTETS_MAX = 131_072
+export const ENV_ENTRIES_MAX = 1024
+export const LABELS_MAX = 64
 const NODES_ASKED_MAX = 1000
-const NETWORKS_PER_TASK_MAX = 8
+export const NETWORKS_PER_TASK_MAX = 8
 /** What is somewhat longer than allowed is to be told by its length. */
 const DATA_LETTERS_MAX = 3 << 20
-const GRACE_MS = 10_000
+export const GRACE_MS = 10_000
 /** The UDP port of VXLAN: RFC 7348 section 5. */
 const VXLAN_PORT = 4789
 
-export const name = z.string().regex(NAME_PATTERN, 'a name is 1 to 63 of letters, digits, "_", '
-  + '"." and "-", and begins with a letter or digit')
+export const name = z.string().regex(NAME_PATTERN,
+  'must be 1 to 63 letters, digits, "_", "." or "-", starting with a letter or digit')
 export const text = z.string().max(4096)
 /** HOST_NAME_MAX of linux/limits.h is 64; a label of DNS has 63: RFC 1035 section 2.3.4. */
 const hostname = z.string().max(64)
   .regex(/^(?!-)[a-zA-Z0-9-]{1,63}(?<!-)(?:\.(?!-)[a-zA-Z0-9-]{1,63}(?<!-))*$/,
-    'a host name is up to 64 of letters, digits, "-" and "."')
-const path = text.startsWith('/', 'a path begins with "/"')
+    'must be a valid hostname of up to 64 letters, digits, "-" or "."')
+const path = text.startsWith('/', 'must be an absolute path')
 const word = z.string().max(WORD_OCTETS_MAX).refine(w => !w.includes('\0'), 'NUL is not allowed')
 export const words = z.array(word).max(COMMAND_WORDS_MAX)
 export const labels = z.record(text.min(1), text)
-  .refine(l => Object.keys(l).length <= LABELS_MAX, `at most ${LABELS_MAX} labels`)
-export const environment = z.array(word.regex(/^[^=\0]+=/, 'an environment entry is KEY=VALUE'))
+  .refine(l => Object.keys(l).length <= LABELS_MAX, `at most ${LABELS_MAX} labels are allowed`)
+export const environment = z.array(word.regex(/^[^=\0]+=/, 'must have the form KEY=VALUE'))
   .max(ENV_ENTRIES_MAX)
 const cidr = text.superRefine(refusedBy(parseCidr))
 const ipv4 = text.superRefine(refusedBy(parseIpv4))
 const hostPort = text.superRefine(refusedBy(value => parseHostPort(value, VXLAN_PORT)))
 /** A yes or no in a query. */
-export const flag = z.enum(['true', 'false', '1', '0'], { error: 'say true or false' })
+export const flag = z.enum(['true', 'false', '1', '0'], { error: 'must be true or false' })
   .transform(value => value === 'true' || value === '1')
 
 export const networkCreate = z.strictObject({
   name,
-  driver: z.literal('overlay', { error: 'the only driver is "overlay"' }).default('overlay'),
-  subnet: cidr.optional().describe('"10.0.7.0/24"; absent: the next one that is free'),
-  gateway: ipv4.optional().describe('Absent: the first address of the subnet'),
-  vni: whole(1, VNI_MAX).optional().describe('Absent: the next one from 4097'),
-  mtu: whole(MTU_MIN, MTU_MAX).optional().describe('Absent: what the paths between nodes take'),
+  driver: z.literal('overlay', { error: 'only the "overlay" driver is supported' }).default('overlay'),
+  subnet: cidr.optional().describe('Subnet in CIDR format, such as "10.0.7.0/24"; default: the next free subnet'),
+  gateway: ipv4.optional().describe('Default: the first address of the subnet'),
+  vni: whole(1, VNI_MAX).optional().describe('Default: the next free VNI from 4097'),
+  mtu: whole(MTU_MIN, MTU_MAX).optional().describe('Default: derived from the path MTU between nodes'),
   labels: labels.default({}),
-  attachable: z.boolean().default(true).describe('Tasks of POST /v1/tasks may join'),
-  internal: z.boolean().default(false).describe('Its tasks get no way out of the cluster'),
-  encrypted: z.boolean().optional().describe('Seal frames between nodes; so also "ingress" may be made'),
+  attachable: z.boolean().default(true).describe('Allow standalone tasks (POST /v1/tasks) to attach'),
+  internal: z.boolean().default(false).describe('Provide no egress to tasks on this network'),
+  encrypted: z.boolean().optional()
+    .describe('Encrypt traffic between nodes; also allows creating an encrypted "ingress" network'),
 })
 export type NetworkCreate = z.input<typeof networkCreate>
 
 const task = text.min(1).max(128)
 const device = z.string().regex(/^(?!(?:lo|tm-out|\.{1,2})$)[a-zA-Z0-9_.-]{1,15}$/,
-  'an interface has a name of 1 to 15 of letters, digits, "_", "." and "-", and neither "lo" nor "tm-out"')
-  .optional().describe('What the task calls its device; absent: the next of eth0, eth1, …')
+  'interface name must be 1 to 15 letters, digits, "_", "." or "-", and cannot be "lo" or "tm-out"')
+  .optional().describe('Interface name inside the task; default: the next of eth0, eth1, …')
 /** POST /v1/networks/:network/connect */
 export const networkConnect = z.strictObject({
-  task, address: ipv4.optional().describe('Absent: the next one that is free'), interface: device,
+  task, address: ipv4.optional().describe('Default: the next free address'), interface: device,
 })
 export type NetworkConnect = z.input<typeof networkConnect>
 
@@ -85,18 +86,18 @@ export const networkDisconnect = z.strictObject({ task })
 /** POST /v1/networks/prune */
 export const networkPrune = z.strictObject({
   untilMs: z.number().min(0).optional()
-    .describe('Only those that were made before, milliseconds since 1970'),
+    .describe('Only networks created before this time, in milliseconds since the Unix epoch'),
   labels: z.array(text).max(LABELS_MAX).default([])
-    .describe('"KEY" or "KEY=VALUE": only those with all of these'),
-  labelsNot: z.array(text).max(LABELS_MAX).default([]).describe('Only those with none of these'),
+    .describe('Only objects with all of these labels ("KEY" or "KEY=VALUE")'),
+  labelsNot: z.array(text).max(LABELS_MAX).default([]).describe('Only objects with none of these labels'),
 })
 export type NetworkPrune = z.input<typeof networkPrune>
 
 export const vtepAdd = z.strictObject({
   address: hostPort.describe('"192.168.56.12" or "192.168.56.12:4789"'),
-  network: name.optional().describe('Only for this network; absent: for every network'),
+  network: name.optional().describe('Restrict to this network; default: all networks'),
   remoteChecksum: z.boolean().optional()
-    .describe('The VTEP finishes inner checksums for us; only one of our own that agreed'),
+    .describe('Leave inner checksums for the VTEP to complete; only for a tapmesh VTEP configured to do so'),
 })
 export type VtepAdd = z.input<typeof vtepAdd>
 
@@ -105,23 +106,24 @@ export const vtepOfNetwork = vtepAdd.pick({ network: true })
 export const vtepRemove = vtepAdd.omit({ remoteChecksum: true })
 
 /** A check is not to keep a host busy. */
-const HEALTH_INTERVAL_MIN_MS = 100
-const HEALTH_RETRIES_MAX = 1000
+export const HEALTH_INTERVAL_MIN_MS = 100
+export const HEALTH_RETRIES_MAX = 1000
 
 /** What is absent comes from the image's check, or else is the default. */
 export const health = z.strictObject({
   command: words.optional()
-    .describe('The program and its arguments, run beside the task; exit code 0: it is well'),
+    .describe('Command to run in the task; exit code 0 means healthy'),
   tcpPort: whole(1, 65_535).nullable().optional()
-    .describe('Without a command: it is well while it listens on this TCP port'),
-  intervalMs: whole(HEALTH_INTERVAL_MIN_MS, DURATION_MS_MAX).optional().describe("Absent: the image's, or 30000"),
-  timeoutMs: whole(1, DURATION_MS_MAX).optional().describe("Absent: the image's, or 30000"),
+    .describe('Instead of a command: the task is healthy while it listens on this TCP port'),
+  intervalMs: whole(HEALTH_INTERVAL_MIN_MS, DURATION_MS_MAX).optional()
+    .describe("Default: the image's value, or 30000"),
+  timeoutMs: whole(1, DURATION_MS_MAX).optional().describe("Default: the image's value, or 30000"),
   retries: whole(1, HEALTH_RETRIES_MAX).optional()
-    .describe("Consecutive failures that make it unhealthy; absent: the image's, or 3"),
+    .describe("Consecutive failures needed to report unhealthy; default: the image's value, or 3"),
   startPeriodMs: whole(0, DURATION_MS_MAX).optional()
-    .describe("Failures before that time do not count, until it was healthy once; absent: the image's, or 0"),
+    .describe("Start period in which failures do not count until a check has passed; default: the image's value, or 0"),
 }).refine(({ command = [], tcpPort = null }) => command.length === 0 || tcpPort === null,
-  'a health check has a command or a TCP port')
+  'specify either a health check command or a TCP port, not both')
 export type TaskHealthCheck = z.input<typeof health>
 
 const ULIMITS_MAX = 16
@@ -129,12 +131,12 @@ const amount = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional().de
 
 /** What is absent is not limited, and in an update stays as it is. */
 export const resources = z.strictObject({
-  limitMemoryOctets: amount('What its processes may use together; 0: no limit'),
-  limitNanoCpus: amount('Processor time; 1000000000: one processor, 0: no limit'),
-  limitPids: amount('Processes and threads; 0: no limit'),
-  reserveMemoryOctets: amount('Only nodes that have so much left get a task; 0: any node'),
-  reserveNanoCpus: amount('Only nodes that have so much left get a task; 0: any node'),
-  ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Of each process; -1: no limit'),
+  limitMemoryOctets: amount('Memory limit in bytes; 0: unlimited'),
+  limitNanoCpus: amount('CPU limit in billionths of a CPU; 0: unlimited'),
+  limitPids: amount('Maximum number of processes and threads; 0: unlimited'),
+  reserveMemoryOctets: amount('Memory to reserve when scheduling, in bytes; 0: none'),
+  reserveNanoCpus: amount('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
+  ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),
 })
 export const resourcesChange = resources.extend({
   ulimitsRemove: z.array(text).max(ULIMITS_MAX).optional().describe('Names of ulimits'),
@@ -143,17 +145,17 @@ export type TaskResourcesChange = z.input<typeof resourcesChange>
 export type TaskUlimit = Ulimit
 
 /** Secrets or configs, each as a file that a task sees. */
-export const contentFiles = z.array(z.strictObject({ ...contentFile.shape, name: text.min(1).describe('Or its id') }))
+export const contentFiles = z.array(z.strictObject({ ...contentFile.shape, name: text.min(1).describe('Name or ID') }))
   .max(CONTENTS_PER_TASK_MAX)
 /** What a name of an image may be, the daemon says. */
 export const imageName = text.min(1)
 const side = whole(0, 65_535)
 const windowSize = z.strictObject({ columns: side, rows: side })
 
-const user = text.regex(/^[^:\0]+(?::[^:\0]+)?$/, 'a user is NAME[:GROUP] or UID[:GID]')
+const user = text.regex(/^[^:\0]+(?::[^:\0]+)?$/, 'must have the form NAME[:GROUP] or UID[:GID]')
 
 /** GET /v1/tasks/:task/exec */
-export const taskExec = z.strictObject({ user: user.optional().describe('Absent: that of the task') })
+export const taskExec = z.strictObject({ user: user.optional().describe('Default: the user of the task') })
 
 const hasProcess = ({ command, image }: { command: string[]; image?: string | undefined }): boolean =>
   command.length > 0 || image !== undefined
@@ -161,69 +163,70 @@ const hasProcess = ({ command, image }: { command: string[]; image?: string | un
 /** Of tasks and services alike. */
 export const imageParts = {
   image: imageName.optional()
-    .describe('In which it runs; `command` is then what its entrypoint is given'),
+    .describe('Image to run; `command` becomes the arguments of its entrypoint'),
   orImage: z.boolean().optional()
-    .describe('The first word of `command` is an image where the host has no such program'),
-  entrypoint: words.optional().describe("In place of the image's own"),
-  noHealthcheck: z.boolean().optional().describe('The health check of the image does not count'),
+    .describe('Treat the first element of `command` as an image if the host has no such program'),
+  entrypoint: words.optional().describe('Override the entrypoint of the image'),
+  noHealthcheck: z.boolean().optional().describe('Disable the health check of the image'),
 }
 
 export const taskRun = z.strictObject({
   name: name.optional(),
   networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), interface: device }))
-    .min(1, 'a task needs at least one --network').max(NETWORKS_PER_TASK_MAX),
-  netns: path.optional().describe('Of a network namespace that somebody else has made, such as "/run/netns/one" or '
-    + '"/proc/7/ns/net": the task gives it its networks, and ends with it. Goes without a command'),
-  command: words.refine(all => all[0] !== '', 'the command has no name').default([])
-    .describe('The program and its arguments; empty: a bare namespace'),
-  env: environment.default([]).describe('"KEY=VALUE" each'),
-  workdir: text.startsWith('/', 'the working directory is an absolute path').optional(),
+    .min(1, 'at least one network is required; specify --network').max(NETWORKS_PER_TASK_MAX),
+  netns: path.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
+    + '"/proc/7/ns/net". The task connects it to its networks and ends when it is removed. Cannot be combined with a '
+    + 'command'),
+  command: words.refine(all => all[0] !== '', 'the program name must not be empty').default([])
+    .describe('Program and arguments; empty for a network namespace without a process'),
+  env: environment.default([]).describe('Environment variables, as "KEY=VALUE" entries'),
+  workdir: text.startsWith('/', 'must be an absolute path').optional(),
   user: user.optional()
-    .describe('"NAME", "NAME:GROUP" or numbers; absent: root'),
-  hostname: hostname.optional().describe('Absent: the first 12 digits of its id'),
-  stopGraceMs: whole(0, GRACE_MS_MAX).default(GRACE_MS).describe('From SIGTERM to SIGKILL'),
+    .describe('NAME[:GROUP] or UID[:GID]; default: root'),
+  hostname: hostname.optional().describe('Default: the first 12 digits of the task ID'),
+  stopGraceMs: whole(0, GRACE_MS_MAX).default(GRACE_MS).describe('Grace period between SIGTERM and SIGKILL'),
   labels: labels.default({}),
-  runtime: z.enum(['process', 'crun'], { error: 'a runtime is "process" or "crun"' })
+  runtime: z.enum(['process', 'crun'], { error: 'must be "process" or "crun"' })
     .default('process'),
-  rootfs: path.optional().describe('Folder of an unpacked root file system; goes with "crun"'),
+  rootfs: path.optional().describe('Directory of an unpacked root file system; requires the "crun" runtime'),
   ...imageParts,
   health: health.optional(),
   resources: resources.omit({ reserveMemoryOctets: true, reserveNanoCpus: true }).optional(),
-  secrets: contentFiles.default([]).describe('On managers only'),
-  configs: contentFiles.default([]).describe('On managers only'),
+  secrets: contentFiles.default([]).describe('Managers only'),
+  configs: contentFiles.default([]).describe('Managers only'),
   mounts: mounts.optional(),
-  readOnly: z.boolean().optional().describe('It can write to nothing but its mounts'),
-  tty: z.boolean().default(false).describe('It gets a terminal'),
-  stdin: z.enum(['none', 'open', 'once'], { error: 'stdin is "none", "open" or "once"' }).default('none')
-    .describe('"once": it ends with the first who is attached and ends his'),
-  window: windowSize.optional().describe('Of its terminal, in characters'),
+  readOnly: z.boolean().optional().describe('Make the file system read-only except for mounts'),
+  tty: z.boolean().default(false).describe('Allocate a pseudo-TTY'),
+  stdin: z.enum(['none', 'open', 'once'], { error: 'must be "none", "open" or "once"' }).default('none')
+    .describe('"once": the first client to send EOF closes stdin'),
+  window: windowSize.optional().describe('Initial terminal size, in characters'),
   awaitsClient: z.boolean().default(false)
-    .describe('Its output waits for the first who is attached, 10 seconds at most'),
-  promiscuous: z.boolean().default(false).describe('It may send from any address'),
-  remove: z.boolean().default(false).describe('Remove the task when its process ends'),
+    .describe('Hold output until a client attaches, for up to 10 seconds'),
+  promiscuous: z.boolean().default(false).describe('Allow any source address'),
+  remove: z.boolean().default(false).describe('Remove the task when its process exits'),
 }).refine(task => task.image === undefined || task.rootfs === undefined,
-  'a task has the files of an image, or those of --rootfs: choose one')
+  'conflicting options: specify either an image or --rootfs, not both')
   .refine(task => (task.runtime === 'crun') === (task.rootfs !== undefined),
-  'the runtime "crun" goes with a root file system: --runtime crun --rootfs FOLDER')
+  '--runtime crun and --rootfs DIRECTORY must be specified together')
   .refine(task => task.runtime === 'process' || task.command.length > 0,
-    'in a root file system there is a command to run: name it')
+    'no command specified; --rootfs requires one')
   .refine(task => task.netns === undefined || !hasProcess(task),
-    'a command has a network namespace of its own: leave out `netns`, or the command')
+    'conflicting options: specify either `netns` or a command, not both')
   .refine(task => (!task.tty && task.stdin === 'none') || hasProcess(task),
-    'a bare namespace has no process that could have a terminal or stdin: name a command')
+    'a terminal or stdin requires a command or an image')
   .refine(task => task.health === undefined || hasProcess(task),
-    'a bare namespace has no process that could be healthy: name a command')
+    'a health check requires a command or an image')
   .refine(task => task.resources === undefined || hasProcess(task),
-    'a bare namespace has no process that could be limited: name a command')
+    'resource limits require a command or an image')
   .refine(task => task.secrets.length + task.configs.length === 0 || hasProcess(task),
-    'a bare namespace sees no secrets and configs: name a command')
+    'secrets and configs require a command or an image')
   .refine(task => task.mounts === undefined && task.readOnly === undefined || hasProcess(task),
-    'a bare namespace has no process that could see mounts: name a command')
+    'mounts and --read-only require a command or an image')
 export type TaskRun = z.input<typeof taskRun>
 
 export const taskStop = z.strictObject({
   graceMs: whole(0, GRACE_MS_MAX).optional()
-    .describe("From SIGTERM to SIGKILL; absent: the task's own"),
+    .describe("Grace period between SIGTERM and SIGKILL; default: the task's `stopGraceMs`"),
 })
 
 export const taskKill = z.strictObject({
@@ -232,58 +235,59 @@ export const taskKill = z.strictObject({
 
 /** DELETE /v1/tasks/:task */
 export const taskRemove = z.strictObject({
-  force: flag.default(false).describe('Also one that runs'),
-  volumes: flag.default(false).describe('Also its volumes that nobody has named'),
+  force: flag.default(false).describe('Remove the task even if it is running'),
+  volumes: flag.default(false).describe('Also remove its anonymous volumes'),
 })
 
 /** POST /v1/volumes */
 export const volumeCreate = z.strictObject({
-  name: z.string().optional().describe('Absent: one is made up'), labels: labels.default({}),
+  name: z.string().optional().describe('Default: a generated name'), labels: labels.default({}),
 })
 export type VolumeCreate = z.input<typeof volumeCreate>
 
 /** POST /v1/volumes/prune */
 export const volumePrune = z.strictObject({
-  all: z.boolean().default(false).describe('Also those with a name'),
+  all: z.boolean().default(false).describe('Remove all unused volumes, not just anonymous ones'),
   ...networkPrune.pick({ labels: true, labelsNot: true }).shape,
 })
 export type VolumePrune = z.input<typeof volumePrune>
 
-const logMoment = z.iso.datetime({ offset: true, error: 'a time is written as 2026-01-02T03:04:05Z' })
+const logMoment = z.iso.datetime({ offset: true, error: 'must be an RFC 3339 timestamp, such as 2026-01-02T03:04:05Z' })
   .transform(time => logTime(time)).optional()
 export const logRange = {
-  since: logMoment.describe('Only output from this time on; applied after `tail`'),
-  until: logMoment.describe('Only output up to this time; `follow` ends then'),
+  since: logMoment.describe('Only output since this time; applied after `tail`'),
+  until: logMoment.describe('Only output until this time; also ends `follow`'),
 }
 
 /** GET /v1/tasks/:task/logs */
 export const taskLogs = z.strictObject({
-  follow: flag.default(false).describe('Go on until its process has ended'),
-  tail: z.string().regex(/^\d{1,7}$/, 'tail is a number of lines').transform(Number)
-    .pipe(z.int().max(TAIL_LINES_MAX)).optional().describe('Only the last lines; absent: all'),
+  follow: flag.default(false).describe('Stream output until the process exits'),
+  tail: z.string().regex(/^\d{1,7}$/, 'must be a number of lines').transform(Number)
+    .pipe(z.int().max(TAIL_LINES_MAX)).optional()
+    .describe('Number of lines to return from the end of the log; default: all'),
   ...logRange,
-  timestamps: flag.optional().describe('Put its time and a space before each line'),
-  hold: flag.optional().describe('Make the task wait rather than rotate out what you have not read'),
-  frames: flag.optional().describe('Keep stdout and stderr apart, in the frames of `attach`'),
+  timestamps: flag.optional().describe('Prefix each line with its timestamp and a space'),
+  hold: flag.optional().describe('Block the task instead of rotating out output that the client has not read'),
+  frames: flag.optional().describe('Multiplex stdout and stderr using the frame format of `attach`'),
 })
 
 /** As the daemon finds out. */
 const place = text.min(1).max(255)
 const advertise = place.optional()
-  .describe('Address or device at which the others reach this node; absent: the underlay')
+  .describe('Address or interface advertised to other nodes; default: the underlay address')
 /** POST /v1/cluster/init */
 export const clusterInit = z.strictObject({
   advertise,
-  name: name.optional().describe('Of the cluster'),
-  insecure: z.boolean().default(false).describe('Gossip in the clear, to look at it'),
+  name: name.optional().describe('Cluster name'),
+  insecure: z.boolean().default(false).describe('Leave gossip unencrypted, for debugging'),
 })
 export type ClusterInit = z.input<typeof clusterInit>
 
 /** POST /v1/cluster/join */
 export const clusterJoin = z.strictObject({
   token: text.min(1),
-  seeds: z.array(place).min(1, 'name at least one node of the cluster').max(16)
-    .describe('Nodes to call, "192.168.56.11" or "192.168.56.11:7946" each'),
+  seeds: z.array(place).min(1, 'specify the address of at least one cluster node').max(16)
+    .describe('Nodes to contact, such as "192.168.56.11" or "192.168.56.11:7946"'),
   advertise,
 })
 export type ClusterJoin = z.input<typeof clusterJoin>
@@ -292,92 +296,93 @@ export type ClusterJoin = z.input<typeof clusterJoin>
 export const contentCreate = z.strictObject({
   name: text.min(1),
   labels: labels.default({}),
-  data: z.base64('the data is no base64').max(DATA_LETTERS_MAX, 'the data is too long')
-    .describe('The content, in base 64'),
-  keep: z.boolean().default(false).describe('One of this name that holds the same already is answered, and not refused'),
+  data: z.base64('must be valid base64').max(DATA_LETTERS_MAX, 'exceeds the maximum size')
+    .describe('Base64-encoded content'),
+  keep: z.boolean().default(false)
+    .describe('If an object with the same name and content exists, return it instead of failing'),
 })
 export type ContentCreate = z.input<typeof contentCreate>
 
 /** POST /v1/cluster/leave */
 export const clusterLeave = z.strictObject({
-  force: z.boolean().default(false).describe('Also as the last manager'),
+  force: z.boolean().default(false).describe('Leave even if this node is the last manager'),
 })
 
 /** POST /v1/nodes/:node/update */
 export const nodeUpdate = z.strictObject({
   specVersion: z.int().min(0).optional().describe('Compare-and-set: 409 unless the node has this `specVersion`'),
   availability: z.enum(['active', 'pause', 'drain'],
-    { error: 'an availability is "active", "pause" or "drain"' }).optional(),
+    { error: 'must be "active", "pause" or "drain"' }).optional(),
   labelsAdd: labels.optional(),
   labelsRemove: z.array(text).max(LABELS_MAX).optional(),
-  role: z.enum(['worker', 'manager'], { error: 'a role is "worker" or "manager"' }).optional(),
+  role: z.enum(['worker', 'manager'], { error: 'must be "worker" or "manager"' }).optional(),
 })
 export type NodeUpdate = z.input<typeof nodeUpdate>
 
 /** DELETE /v1/nodes/:node */
 export const nodeRemove = z.strictObject({
-  force: flag.default(false).describe('Also one that is alive'),
+  force: flag.default(false).describe('Remove the node even if it is alive'),
 })
 
 export const peersAsked = z.strictObject({
-  look: flag.default(false).describe('Find out first whether the tunnels are open; 3 seconds at most'),
+  look: flag.default(false).describe('Probe the tunnels first, for up to 3 seconds'),
 })
 
 /** A role in a path. */
 export const roleName = z.strictObject({
-  role: z.enum(['worker', 'manager'], { error: 'a role is "worker" or "manager"' }),
+  role: z.enum(['worker', 'manager'], { error: 'must be "worker" or "manager"' }),
 })
 
 /** GET /v1/nodes/:node/ping */
 export const nodePing = z.strictObject({
-  count: z.string().regex(/^\d{1,3}$/, 'count is a number').transform(Number)
+  count: z.string().regex(/^\d{1,3}$/, 'must be a number').transform(Number)
     .pipe(whole(1, PING_COUNT_MAX)).default(PING_COUNT)
-    .describe(`Echoes, 1 to ${PING_COUNT_MAX}; ${PING_COUNT} by default`),
+    .describe(`Number of echo requests, 1 to ${PING_COUNT_MAX}; default: ${PING_COUNT}`),
 })
 
 /** GET /v1/ping */
 export const echoTo = nodePing.extend({
-  to: z.string().min(1).max(253).describe('A service or task by its name in a network, or an IPv4 address'),
+  to: z.string().min(1).max(253).describe('Service name, task name or IPv4 address'),
   from: z.string().min(1).max(128).optional()
-    .describe('A task of this node, by name or id; absent: one that is in the network'),
+    .describe('Name or ID of the local task to send from; default: any task on the network'),
 })
 
 /** GET /v1/traffic */
 export const trafficOf = z.strictObject({
   node: z.string().min(1).max(128).default('self')
-    .describe('"self", which is the default; on managers also "all", or a node by name or id'),
+    .describe('"self" (the default); managers also accept "all", or a node name or ID'),
 })
 
 /** POST /v1/packets */
 export const packetsWatch = z.strictObject({
   ...packetQuestion,
   filters: packetQuestion.filters.min(1).default([{ kind: 'capture' }])
-    .describe('A packet has to fit one of them, and that whole; absent: every frame'),
-  network: z.string().min(1).max(128).optional().describe('Name or id; absent: all'),
+    .describe('A packet must match every field of at least one filter; default: all frames'),
+  network: z.string().min(1).max(128).optional().describe('Network name or ID; default: all networks'),
   nodes: z.union([z.literal('all'), z.array(z.string().min(1).max(128)).min(1).max(NODES_ASKED_MAX)]).default(['self'])
-    .describe('On managers "all", or names and ids; absent: only the asked node'),
+    .describe('"all", or node names and IDs (managers only); default: this node'),
 })
 export type PacketsWatch = z.input<typeof packetsWatch>
 
 /** GET /v1/lb/flows */
 export const lbFlows = z.strictObject({
-  service: z.string().min(1).max(63).optional().describe('Only those to this service'),
-  limit: z.string().regex(/^\d{1,6}$/, 'limit is a number of flows').transform(Number)
+  service: z.string().min(1).max(63).optional().describe('Only flows to this service'),
+  limit: z.string().regex(/^\d{1,6}$/, 'must be a number of flows').transform(Number)
     .pipe(z.int().min(1).max(FLOWS_LISTED_MAX)).default(FLOWS_LISTED)
-    .describe(`Flows at most, up to ${FLOWS_LISTED_MAX}; ${FLOWS_LISTED} by default`),
+    .describe(`Maximum number of flows, up to ${FLOWS_LISTED_MAX}; default: ${FLOWS_LISTED}`),
 })
 
 const listener = z.string().min(1).max(128).optional()
-  .describe('As this task hears it; absent: as one on all networks would')
-const DNS_NAME = 'a name has parts of 1 to 63 characters, with dots between them, and at most 253'
+  .describe('Resolve as this task; default: as a task attached to all networks')
+const DNS_NAME = 'must be a DNS name of up to 253 characters, with labels of 1 to 63 characters'
 
 /** GET /v1/dns/why */
 export const dnsWhy = z.strictObject({
   name: z.string(DNS_NAME).max(254, DNS_NAME)
     .regex(/^[^\s.]{1,63}(\.[^\s.]{1,63})*\.?$/, DNS_NAME)
-    .describe('A name, or an IPv4 address to ask whose it is'),
-  type: z.enum(DNS_TYPES, `the types are ${DNS_TYPES.join(', ')}`).optional()
-    .describe('Absent: A, or PTR for an address'),
+    .describe('DNS name, or an IPv4 address for a reverse lookup'),
+  type: z.enum(DNS_TYPES, `must be one of ${DNS_TYPES.join(', ')}`).optional()
+    .describe('Default: A, or PTR for an address'),
   task: listener,
 })
 
@@ -411,7 +416,8 @@ function signalOf(value: string, context: z.RefinementCtx): NodeJS.Signals {
   for (const [signal, number] of known) {
     if (wanted === signal || `SIG${wanted}` === signal || wanted === String(number)) return signal
   }
-  context.addIssue({ code: 'custom', message: `"${value}" is not a signal such as TERM or SIGINT` })
+  context.addIssue({ code: 'custom',
+    message: `invalid signal "${value}"; specify a name or number, such as TERM, SIGINT or 9` })
   return z.NEVER
 }
 
@@ -419,20 +425,22 @@ function signalOf(value: string, context: z.RefinementCtx): NodeJS.Signals {
 export const imagePull = z.strictObject({ name: imageName })
 
 /** POST /v1/images/load */
-export const imageLoad = z.strictObject({ path: path.describe('Of an archive on this node, as `docker save` writes it') })
+export const imageLoad = z.strictObject({ path: path
+  .describe('Path on this node of an archive written by `docker save`') })
 
 /** POST /v1/images/remove: its name would not fit a path */
 export const imageRemove = z.strictObject({
-  name: imageName, force: z.boolean().default(false).describe('Also by its id when it has several names'),
+  name: imageName, force: z.boolean().default(false).describe('Remove by ID even if the image has several tags'),
 })
 
 /** POST /v1/images/prune */
-export const imagePrune = z.strictObject({ all: z.boolean().default(false).describe('Also those with a name') })
+export const imagePrune = z.strictObject({ all: z.boolean().default(false)
+  .describe('Remove all unused images, not just dangling ones') })
 
 /** POST /v1/registries/login */
 export const registryLogin = z.strictObject({
   registry: text.min(1), username: text.min(1), password: text.min(1),
-  local: z.boolean().optional().describe('A manager does not share it with the cluster'),
+  local: z.boolean().optional().describe('On a manager, do not share the login with the cluster'),
 })
 export type RegistryLogin = z.input<typeof registryLogin>
 

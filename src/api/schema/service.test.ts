@@ -24,6 +24,12 @@ test('an update has what was said and no defaults', t => {
     { portsRemove: [{ target: 80, protocol: 'tcp' }] })
 })
 
+test('a grace period of two hours is accepted', t => {
+  const stopGraceMs = 7_200_000
+  t.like(serviceCreate.parse({ command: ['x'], stopGraceMs }), { stopGraceMs })
+  t.like(serviceUpdate.parse({ stopGraceMs }), { stopGraceMs })
+})
+
 const refused: [what: string, body: object][] = [
   ['no command', {}], ['an empty command', { command: [] }], ['no program', { command: [''] }],
   ['half a task', { command: ['x'], replicas: 1.5 }],

@@ -7,7 +7,7 @@ import { Outflow } from '../outflow.ts'
 import type { Exchange } from './http.ts'
 
 /** After the end of a task he may take his time for what is left, but not for ever. */
-const CLIENT_REST_MS = 3_600_000
+export const CLIENT_REST_MS = 3_600_000
 /** A daemon that stops waits no longer for those who are attached. */
 const STOP_MS = 500
 
@@ -15,7 +15,7 @@ const STOP_MS = 500
 export async function attach(control: Pick<Control, 'attachTask'>, { params, request, signal }: Exchange,
 ): Promise<void> {
   if (request.headers.upgrade !== ATTACH_PROTOCOL) {
-    throw new UsageError(`ask for it with the headers "connection: upgrade" and "upgrade: ${ATTACH_PROTOCOL}"`)
+    throw new UsageError(`attach requires the headers "connection: upgrade" and "upgrade: ${ATTACH_PROTOCOL}"`)
   }
   const { socket } = request
   const client = new SocketClient(socket)
@@ -41,7 +41,7 @@ async function act(stdio: TaskStdio, { kind, octets }: Frame): Promise<void> {
   if (kind === FRAME.stdin) await stdio.input(octets)
   else if (kind === FRAME.end) stdio.endInput()
   else if (kind === FRAME.window) stdio.resize(windowIn(octets))
-  else throw new UsageError(`a frame of kind ${kind} comes from the task alone`)
+  else throw new UsageError(`frame type ${kind} cannot be sent by a client`)
 }
 
 class SocketClient implements AttachedClient {

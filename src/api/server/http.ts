@@ -15,7 +15,7 @@ export const BODY_OCTETS_MAX = 4 << 20
 /** A body that is too long is read on, so that the answer is heard, but no further than this. */
 const DISCARD_OCTETS_MAX = 64 << 20
 /** Where the last element of an endless list of faults would help nobody. */
-const FAULTS_MAX = 20
+export const FAULTS_MAX = 20
 
 /** The body is longer than BODY_OCTETS_MAX: 413. */
 class OversizeError extends LimitError {}
@@ -115,7 +115,7 @@ export async function readJson(request: IncomingMessage, octetsMax = BODY_OCTETS
     if (lengthOctets > DISCARD_OCTETS_MAX) break
   }
   if (lengthOctets > octetsMax) {
-    throw new OversizeError(`the body is longer than ${octetsMax} octets`)
+    throw new OversizeError(`request body exceeds ${octetsMax} bytes`)
   }
   if (lengthOctets === 0) return {}
   try {
@@ -123,7 +123,7 @@ export async function readJson(request: IncomingMessage, octetsMax = BODY_OCTETS
   } catch (error) {
     // What is quoted may be a secret.
     const [what] = (error as Error).message.split(/ ['"]|, "/)
-    throw new UsageError(`the body is not JSON: ${what}`)
+    throw new UsageError(`request body is not valid JSON: ${what}`)
   }
 }
 
@@ -180,7 +180,7 @@ export function answerError(response: ServerResponse, error: unknown, log: Log):
   }
   const view: ErrorView = foreseen
     ? { error: { code: error.code, message: error.message, facts: { ...error.facts } } }
-    : { error: { code: 'TM_INTERNAL', message: 'the daemon failed; its log says why', facts: {} } }
+    : { error: { code: 'TM_INTERNAL', message: 'internal error; see the daemon log', facts: {} } }
   if (!response.req.complete) response.setHeader('connection', 'close')
   answer(response, statusOf(error), view)
 }

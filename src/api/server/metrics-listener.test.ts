@@ -55,7 +55,7 @@ test.serial('an address that another program has is named', async t => {
   const { listener, logged } = make()
   t.teardown(() => listener.close())
   await listener.use({ text: `${OWN_HOST}:${port}`, host: OWN_HOST, port })
-  t.deepEqual(listener.view(), { listen: `${OWN_HOST}:${port}`, fault: 'another program has this address' })
+  t.deepEqual(listener.view(), { listen: `${OWN_HOST}:${port}`, fault: 'address already in use' })
   t.is(logged.length, 1)
   await new Promise(resolve => other.close(resolve))
   clock.advance(5000)

@@ -12,15 +12,15 @@ const PATHS = ['/metrics', '/v1/metrics']
 const TRY_AGAIN_MS = 5000
 /** Whoever can reach the port may ask: it costs the daemon no more than an answer in this time. */
 const FRESH_MS = 1000
-const CONNECTIONS_MAX = 16
+export const CONNECTIONS_MAX = 16
 const HEADER_OCTETS_MAX = 8192
 const REQUEST_TIMEOUT_MS = 5000
 /** For an answer that nobody takes, and between two questions. */
 const IDLE_TIMEOUT_MS = 65_000
 
 const REASONS: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another program has this address', EADDRNOTAVAIL: 'this host has no such address',
-  EACCES: 'it is not allowed', ENOTFOUND: 'no such host is known',
+  EADDRINUSE: 'address already in use', EADDRNOTAVAIL: 'address not available on this host',
+  EACCES: 'permission denied', ENOTFOUND: 'no such host',
 }
 
 export type ListenAddress = Readonly<{ text: string; host: string | undefined; port: number }>
@@ -82,7 +82,7 @@ export class MetricsListener {
       const { code = '', message } = error as NodeJS.ErrnoException
       const fault = REASONS[code] ?? message
       if (fault !== this.#fault) {
-        log.warn({ listen: wanted.text, reason: fault }, 'metrics cannot be read there yet, trying again')
+        log.warn({ listen: wanted.text, reason: fault }, 'cannot listen on the metrics address, retrying')
       }
       this.#fault = fault
       this.#timer = setTimeout(() => void this.#try(wanted), TRY_AGAIN_MS)
@@ -103,16 +103,16 @@ export class MetricsListener {
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path = ''] = (request.url ?? '').split('?')
-    if (!PATHS.includes(path)) return say(response, 404, `there is only ${PATHS[0]}\n`)
+    if (!PATHS.includes(path)) return say(response, 404, `not found; metrics are at ${PATHS[0]}\n`)
     if (request.method !== 'GET') {
       response.setHeader('allow', 'GET')
-      return say(response, 405, `${path} answers GET alone\n`)
+      return say(response, 405, `method not allowed; ${path} supports only GET\n`)
     }
     try {
       say(response, 200, await this.#fresh(), METRICS_TYPE)
     } catch (err) {
       this.#options.log.error({ err }, 'metrics failed')
-      say(response, 500, 'the daemon failed; its log says why\n')
+      say(response, 500, 'internal error; see the daemon log\n')
     }
   }
 

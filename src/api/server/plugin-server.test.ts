@@ -45,19 +45,19 @@ test('unknown calls are 404, and faults are said so that drivers of both kinds a
   const [status, { Err, Error }] = await ask(plugin, '/IpamDriver.RequestPool', '{"Options":{"network":"x"}}') as
     [number, { Err: string; Error: string }]
   t.deepEqual([status, Err], [200, Error])
-  t.regex(Err, /^no network of tapmesh is called "x"/)
+  t.regex(Err, /^tapmesh network "x" not found/)
   t.deepEqual(await ask(plugin, '/Plugin.Activate', 'x'.repeat(PLUGIN_BODY_OCTETS_MAX + 1)),
-    [200, { Err: 'the body is longer than 1048576 octets', Error: 'the body is longer than 1048576 octets' }])
+    [200, { Err: 'request body exceeds 1048576 bytes', Error: 'request body exceeds 1048576 bytes' }])
   const id = 'a1'.repeat(32)
   t.like((await ask(plugin, '/NetworkDriver.Leave', JSON.stringify({ NetworkID: id, EndpointID: id })))[1],
-    { Err: 'the daemon of tapmesh failed; its log says why' })
+    { Err: 'internal error in the tapmesh daemon; see its log' })
 })
 
 test('a socket on which another plugin answers is refused', async t => {
   const plugin = `${(await makePath(t)).replace('/plugins/', '/')}`
   const other = createServer(socket => socket.destroy())
   await new Promise<void>(resolve => other.listen(plugin, resolve))
-  await t.throwsAsync(checkPluginSocket(plugin), { message: /^docker\.plugin: somebody else answers on .*tapmesh\.sock already/ })
+  await t.throwsAsync(checkPluginSocket(plugin), { message: /^docker\.plugin: .*tapmesh\.sock is already in use/ })
   await new Promise(resolve => other.close(resolve))
   await t.notThrowsAsync(checkPluginSocket(plugin))
 })

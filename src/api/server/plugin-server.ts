@@ -29,8 +29,8 @@ export type PluginParts = Readonly<{
  * @throws ConflictError
  */
 export function checkPluginSocket(plugin: string): Promise<void> {
-  return refuseIfAnswered(plugin, async () => `docker.plugin: somebody else answers on ${plugin} already; stop that plugin, `
-    + 'or choose another name')
+  return refuseIfAnswered(plugin, async () =>
+    `docker.plugin: ${plugin} is already in use; stop the other plugin or choose another name`)
 }
 
 export async function startPluginServer({ control, engines, log, settings }: PluginParts): Promise<{ close(): Promise<void> }> {
@@ -53,7 +53,8 @@ export async function startPluginServer({ control, engines, log, settings }: Plu
       } catch (error) {
         const errno = error instanceof TapmeshError ? error.facts['errno'] : String(error)
         if (once.isNew(engine)) {
-          log.warn({ engine, errno }, 'docker.engine does not say what containers are called: they are named after their endpoint')
+          log.warn({ engine, errno },
+            'cannot get container names from docker.engine; naming tasks after their endpoint ID')
         }
         return undefined
       }
@@ -61,7 +62,7 @@ export async function startPluginServer({ control, engines, log, settings }: Plu
   })
   const server = createServer((request, response) => void exchange(driver, request, response, log))
   await listen(server, plugin, CONNECTIONS_MAX, log)
-  log.info({ plugin }, 'driver for Docker ready')
+  log.info({ plugin }, 'Docker plugin ready')
   return { close: () => close(server) }
 }
 
@@ -74,11 +75,11 @@ async function exchange(driver: DockerDriver, request: IncomingMessage, response
   }
   try {
     const result = request.method === 'POST' ? await driver(name, await readJson(request, PLUGIN_BODY_OCTETS_MAX)) : undefined
-    if (result === undefined) say(404, { Err: `tapmesh has no call ${request.method} /${name}`.slice(0, 200) })
+    if (result === undefined) say(404, { Err: `unsupported plugin call ${request.method} /${name}`.slice(0, 200) })
     else say(200, result)
   } catch (err) {
-    if (err instanceof TapmeshError) log.info({ call: name, err }, 'refused to Docker')
-    else log.error({ call: name, err }, 'call of Docker failed')
+    if (err instanceof TapmeshError) log.info({ call: name, err }, 'Docker plugin request rejected')
+    else log.error({ call: name, err }, 'Docker plugin request failed')
     const text = errorText(err)
     say(200, { Err: text, Error: text }) // drivers of networks say the one, those of addresses the other
   }

@@ -38,7 +38,7 @@ import {
 import { sendTaskLog } from './task-log.ts'
 
 /** Longest network, task or VTEP in a path: ids have 64 digits. */
-const PARAM_LENGTH_MAX = 128
+export const PARAM_LENGTH_MAX = 128
 
 export type Routes = {
   /** @throws what the daemon throws, UsageError, NotFoundError: nothing has been answered then */
@@ -85,9 +85,9 @@ async function dispatch(
   if (found === null) {
     const path = url.split('?')[0]
     const others = METHODS.filter(other => other !== method && router.find(other, url) !== null)
-    if (others.length === 0) throw new NotFoundError(`the API has no ${method} ${path}`)
+    if (others.length === 0) throw new NotFoundError(`no such API route: ${method} ${path}`)
     response.setHeader('allow', others.join(', '))
-    throw new MethodError(`${path} answers ${others.join(' and ')}, not ${method}`)
+    throw new MethodError(`method ${method} not allowed; ${path} supports ${others.join(' and ')}`)
   }
   const { searchParams: query } = found
   const params = found.params as Record<string, string>

@@ -94,7 +94,7 @@ test('SIGHUP reads the configuration again, and a wrong one changes nothing', as
   await until(() => seen.said.includes('daemon reload debug'), 'the reload')
   await configure('log: { level: loud }\n')
   child.kill('SIGHUP')
-  await until(() => seen.log.includes('configuration not changed'), 'the refusal')
+  await until(() => seen.log.includes('configuration reload failed'), 'the refusal')
   t.is(seen.said, 'daemon reload debug\n')
   t.is(child.exitCode, null)
 })
@@ -104,7 +104,7 @@ test('a daemon that does not stop is left behind in time', async t => {
   await ready()
   child.kill('SIGINT')
   t.is(await ended, 1)
-  t.regex(seen.log, /not stopped in time/)
+  t.regex(seen.log, /shutdown timed out/)
 })
 
 test('a daemon that cannot go on is stopped, and the reason thrown', async t => {
@@ -129,6 +129,6 @@ test('nothing is started while another daemon answers', async t => {
   await first.ready()
   const second = await daemon(t, 'badly', 'well', folder)
   t.is(await second.ended, 1)
-  t.regex(second.seen.said, /^thrown another daemon \(node1, pid \d+\) answers on .*; stop it/)
+  t.regex(second.seen.said, /^thrown another daemon \(node1, pid \d+\) is listening on .*; stop it/)
   t.is(readFileSync(first.pidFile, 'utf8'), `${first.child.pid}\n`)
 })

@@ -19,7 +19,7 @@ import { refuseIfAnswered, startServer } from './server.ts'
 import { ServiceLife } from './service-life.ts'
 
 /** Longest time from the signal to stop until the end of the process. */
-const STOP_TIMEOUT_MS = 10_000
+export const STOP_TIMEOUT_MS = 10_000
 
 /** What this needs of a daemon. */
 export type Served = {
@@ -50,7 +50,7 @@ export async function serve(
   const log = await makeLog(config.log, config.node.name)
   life.warn = (facts, message) => log.warn(facts, message)
   const leaveLate = () => setTimeout(() => {
-    log.fatal({ stopTimeoutMs }, 'not stopped in time, leaving')
+    log.fatal({ stopTimeoutMs }, 'shutdown timed out, exiting')
     process.exit(1)
   }, stopTimeoutMs).unref()
   const end = watchForEnd(log)
@@ -111,7 +111,7 @@ function watchForEnd(log: Log): { reached: Promise<void>; unwatch(): void } {
     resolve()
   }
   const onFault = (error: unknown) => {
-    log.fatal({ err: error }, 'unforeseen, stopping')
+    log.fatal({ err: error }, 'unexpected error, stopping')
     reject(error)
   }
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal)
@@ -144,7 +144,7 @@ function reloadOnHangup(
       await daemon.reload(config)
       await metrics.use(config.metrics.listen ?? null)
     } catch (error) {
-      log.error({ err: error }, 'configuration not changed')
+      log.error({ err: error }, 'configuration reload failed; keeping the current configuration')
     }
     life.tell('READY=1')
   }
@@ -172,6 +172,6 @@ async function quietly(step: () => unknown, log: Log): Promise<void> {
   try {
     await step()
   } catch (error) {
-    log.error({ err: error }, 'a step of stopping failed')
+    log.error({ err: error }, 'shutdown step failed')
   }
 }

@@ -35,17 +35,17 @@ function raw(socketPath: string, method: string, path: string, body = ''): Promi
 }
 
 const refusals: [what: string, ask: [string, string, string?], status: number, text: RegExp][] = [
-  ['an unknown path', ['GET', '/v2/x'], 404, /"TM_NOT_FOUND".*no GET \/v2\/x/],
+  ['an unknown path', ['GET', '/v2/x'], 404, /"TM_NOT_FOUND".*no such API route: GET \/v2\/x/],
   ['a broken escape', ['GET', '/v1/tasks/%zz'], 404, /TM_NOT_FOUND/],
-  ['a wrong method', ['POST', '/v1/status', '{}'], 405, /answers GET, not POST/],
-  ['a method that is none of ours', ['PATCH', '/v1/networks'], 405, /answers GET and POST/],
+  ['a wrong method', ['POST', '/v1/status', '{}'], 405, /POST not allowed; .* supports GET"/],
+  ['a method that is none of ours', ['PATCH', '/v1/networks'], 405, /supports GET and POST/],
   ['a network that is not there', ['GET', '/v1/networks/none'], 404, /no network named none/],
   ['a task that is not there', ['GET', '/v1/tasks/none/logs'], 404, /no task named none/],
-  ['a body that is not JSON', ['POST', '/v1/networks', '{'], 400, /the body is not JSON/],
+  ['a body that is not JSON', ['POST', '/v1/networks', '{'], 400, /body is not valid JSON/],
   ['a body without a name', ['POST', '/v1/networks'], 400, /"name":/],
   ['an unknown query', ['GET', '/v1/networks?x=1'], 400, /\\"x\\"/],
-  ['a query given twice', ['DELETE', '/v1/tasks/t?force=1&force=1'], 400, /force: say true/],
-  ['a wrong VTEP', ['DELETE', '/v1/vteps/node2'], 400, /\\"node2\\" is not an address/],
+  ['a query given twice', ['DELETE', '/v1/tasks/t?force=1&force=1'], 400, /force: must be true/],
+  ['a wrong VTEP', ['DELETE', '/v1/vteps/node2'], 400, /invalid address \\"node2\\"/],
   ['an oversized body', ['POST', '/v1/networks', ' '.repeat(BODY_OCTETS_MAX + 1)], 413, /TM_LIMIT/],
 ]
 for (const [what, ask, status, text] of refusals) {
@@ -132,7 +132,7 @@ test('whoever hangs up no longer waits in the daemon', async t => {
   await until(() => asked.filter(words => words === 'wait web').length === 2, 'both to wait')
   abort.abort()
   await t.throwsAsync(wait, { name: 'AbortError' })
-  await until(() => logged.some(line => line.includes('client has gone')), 'the daemon to notice')
+  await until(() => logged.some(line => line.includes('client disconnected')), 'the daemon to notice')
   t.is((await raw(socketPath, 'POST', '/v1/tasks/web/kill', '{}')).status, 204)
   t.true((await first).done)
 })
@@ -158,7 +158,7 @@ test('what nobody foresaw is logged with its stack and answered without it', asy
   const { socketPath, logged } = await served(t)
   const { status, text } = await raw(socketPath, 'POST', '/v1/networks', '{"name":"broken"}')
   t.is(status, 500)
-  t.regex(text, /"TM_INTERNAL","message":"the daemon failed; its log says why"/)
+  t.regex(text, /"TM_INTERNAL","message":"internal error; see the daemon log"/)
   t.notRegex(text, /secret/)
   t.true(logged.some(line => line.includes('secret inner state') && line.includes('.ts:')))
 })
@@ -167,7 +167,7 @@ test('a second daemon is refused and told who is there', async t => {
   const { socketPath, control } = await served(t)
   await t.throwsAsync(startServer({ socketPath, control, log: pino({ level: 'silent' }) }), {
     code: 'TM_CONFLICT',
-    message: `another daemon (node1, pid ${process.pid}) answers on ${socketPath}; stop it first`,
+    message: `another daemon (node1, pid ${process.pid}) is listening on ${socketPath}; stop it first`,
   })
 })
 
@@ -197,7 +197,7 @@ test('a path longer than a socket may have is refused', async t => {
   const { folder, control } = await served(t)
   const socketPath = join(folder, 'x'.repeat(107))
   await t.throwsAsync(startServer({ socketPath, control, log: pino({ level: 'silent' }) }), {
-    code: 'TM_CONFIG', message: /longer than 107 octets/,
+    code: 'TM_CONFIG', message: /longer than 107 bytes/,
   })
 })
 
@@ -213,7 +213,8 @@ test('closing tells those who wait, and ends', async t => {
   await refused
   await until(() => idle.destroyed, 'the idle connection to be closed')
   await t.throwsAsync(client.status(), {
-    code: 'TM_API', message: `no daemon answers on ${socketPath}; start it with: tapmesh daemon`,
+    code: 'TM_API', message: `cannot connect to the tapmesh daemon at ${socketPath}; is it running? `
+      + 'Run `systemctl start tapmesh` or `tapmesh daemon`',
   })
 })
 
@@ -224,7 +225,7 @@ test('one connection too many is refused, said, and does no harm', async t => {
   for (const socket of idle) socket.on('error', () => {})
   await Promise.all(idle.map(socket => new Promise(resolve => socket.once('connect', resolve))))
   await t.throwsAsync(client.status(), { message: /closed the connection before/ })
-  t.true(logged.some(line => line.includes('API connection refused: too many')))
+  t.true(logged.some(line => line.includes('API connection refused: connection limit reached')))
   for (const socket of idle) socket.destroy()
   await until(() => idle.every(socket => socket.closed), 'the connections to close')
   t.is((await client.status()).node, 'node1')
@@ -245,7 +246,7 @@ test('a daemon that hangs is given up on, and a stranger is called one', async t
   t.teardown(() => strange.close())
   const client = makeClient({ socketPath })
   await t.throwsAsync(makeClient({ socketPath, timeoutMs: 100 }).status(),
-    { message: /did not answer within 0.1 s/ })
-  await t.throwsAsync(client.networks(), { message: /is not a tapmesh daemon of this version/ })
+    { message: /did not respond within 0.1 s/ })
+  await t.throwsAsync(client.networks(), { message: /not a compatible tapmesh daemon/ })
   await t.throwsAsync(client.tasks(), { message: /closed the connection/ })
 })

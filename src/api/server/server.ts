@@ -16,16 +16,16 @@ import { makeRoutes, type Routes } from './routes.ts'
 
 /** Each `logs --follow`, `wait` and foreground `run` holds one or two connections. */
 export const CONNECTIONS_MAX = 512
-const HEADERS_TIMEOUT_MS = 10_000
-const REQUEST_TIMEOUT_MS = 30_000
-const KEEP_ALIVE_MS = 5_000
+export const HEADERS_TIMEOUT_MS = 10_000
+export const REQUEST_TIMEOUT_MS = 30_000
+export const KEEP_ALIVE_MS = 5_000
 /** For a connection on which nothing moves; routes that wait for a task lift it. */
-const IDLE_TIMEOUT_MS = 120_000
+export const IDLE_TIMEOUT_MS = 120_000
 const CHECK_INTERVAL_MS = 5_000
 const CLOSE_GRACE_MS = 2_000
 const PROBE_TIMEOUT_MS = 2_000
 /** sun_path without its NUL: unix(7). */
-const SOCKET_PATH_OCTETS_MAX = 107
+export const SOCKET_PATH_OCTETS_MAX = 107
 
 type ServerOptions = { socketPath: string; control: Control; log: Log }
 
@@ -72,7 +72,7 @@ export async function refuseIfAnswered(socketPath: string, refusal = refusalOfDa
 }
 
 async function refusalOfDaemon(socketPath: string): Promise<string> {
-  return `another daemon${await nameOfOther(socketPath)} answers on ${socketPath}; stop it first`
+  return `another daemon${await nameOfOther(socketPath)} is listening on ${socketPath}; stop it first`
 }
 
 function isAnswered(socketPath: string): Promise<boolean> {
@@ -111,7 +111,7 @@ export async function listen(server: Server, socketPath: string, connectionsMax:
   server.keepAliveTimeout = KEEP_ALIVE_MS
   server.timeout = IDLE_TIMEOUT_MS
   server.maxConnections = connectionsMax
-  const refused = new RateLimitedLog(log, systemClock, 'API connection refused: too many')
+  const refused = new RateLimitedLog(log, systemClock, 'API connection refused: connection limit reached')
   server.on('drop', () => refused.warn(socketPath, { limit: connectionsMax }))
   server.on('close', () => refused.close())
   await bind(server, socketPath)
@@ -121,7 +121,7 @@ export async function listen(server: Server, socketPath: string, connectionsMax:
 async function bind(server: Server, socketPath: string): Promise<void> {
   if (Buffer.byteLength(socketPath) > SOCKET_PATH_OCTETS_MAX) {
     throw new ConfigError(`the socket path ${socketPath} is longer than `
-      + `${SOCKET_PATH_OCTETS_MAX} octets`, { socketPath })
+      + `${SOCKET_PATH_OCTETS_MAX} bytes`, { socketPath })
   }
   try {
     makeDirectory(dirname(socketPath), 0o755)
@@ -147,14 +147,14 @@ async function exchange(
 ): Promise<void> {
   const gone = new AbortController()
   const onStop = () => gone.abort(stopping.reason)
-  const onClose = () => gone.abort(new Error('the client has gone'))
+  const onClose = () => gone.abort(new Error('the client disconnected'))
   stopping.addEventListener('abort', onStop)
   response.on('close', onClose)
   try {
     stopping.throwIfAborted()
     await routes.handle(request, response, gone.signal)
   } catch (error) {
-    if (response.destroyed || request.errored !== null) log.debug({ err: error }, 'client has gone')
+    if (response.destroyed || request.errored !== null) log.debug({ err: error }, 'client disconnected')
     else answerError(response, error, log)
   } finally {
     stopping.removeEventListener('abort', onStop)

@@ -6,16 +6,16 @@ import { NotifySocket } from '../../kernel/process/notify-socket.ts'
 /** Between two looks at a start that is under way. */
 const START_LOOK_MS = 5000
 /** From one word to the next: on a slow machine whole minutes pass in which modules are loaded. */
-const START_SILENCE_MS = 300_000
+export const START_SILENCE_MS = 300_000
 /** Processor time between two looks, below which a start does nothing but wait. */
 const START_STEP_MS = 10
 /** Processor time in which a start comes to its end on any machine. */
-const START_PROCESSOR_MS_MAX = 300_000
+export const START_PROCESSOR_MS_MAX = 300_000
 /** Signs of life in each interval of the watchdog. */
 const SIGNS = 6
 /** The interval is at least so many times as long as a sign of life takes. */
 const PATIENCE = 10
-const WATCHDOG_MS_MAX = 600_000
+export const WATCHDOG_MS_MAX = 600_000
 const MICROS_PER_MS = 1000
 
 export type Watched = Readonly<{
@@ -92,7 +92,7 @@ export class ServiceLife {
       isAsked = true
       const beganMs = Math.min(dueMs, this.#nowMs())
       daemon.alive().then(() => this.#lives(this.#nowMs() - beganMs),
-        error => this.warn({ err: error }, 'no sign of life for the watchdog'))
+        error => this.warn({ err: error }, 'liveness check failed; watchdog not notified'))
         .finally(() => {
           isAsked = false
           dueMs = this.#nowMs() + everyMs
@@ -110,7 +110,7 @@ export class ServiceLife {
     try {
       this.#socket?.tell(...lines)
     } catch (error) {
-      this.warn({ err: error, word: lines.join(' ') }, 'the service manager was not told')
+      this.warn({ err: error, word: lines.join(' ') }, 'cannot notify the service manager')
     }
   }
 
@@ -130,7 +130,7 @@ export class ServiceLife {
     this.#watchdogMs = wantedMs
     this.tell(`WATCHDOG_USEC=${Math.round(wantedMs * MICROS_PER_MS)}`)
     this.warn({ tookMs: Math.round(tookMs), watchdogMs: wantedMs },
-      'signs of life take another time than they did; the watchdog waits accordingly')
+      'liveness check latency changed; watchdog timeout adjusted')
   }
 
   /** What `systemctl status` shows. */

@@ -49,7 +49,7 @@ async function bundle(): Promise<Buffer> {
     { cwd: fileURLToPath(FOLDER), encoding: 'buffer', maxBuffer: SCRIPT_OCTETS_MAX, timeout: BUNDLER_TIMEOUT_MS })
     return stdout
   } catch (error) {
-    throw new AbsentError(`the page cannot be put together: ${(error as Error).message.trim()}; `
-      + 'scripts/setup installs what that takes', {}, error)
+    throw new AbsentError(`cannot build the web UI: ${(error as Error).message.trim()}; run scripts/setup to install `
+      + `the build tools`, {}, error)
   }
 }

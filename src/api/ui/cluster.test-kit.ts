@@ -57,6 +57,9 @@ export async function serveMadeUp({ isNew = true, nodes, role = 'manager', servi
       ({ name: nodeName(n), state: 'alive', tables: 'equal' })),
     '/v1/networks': () => [{ id: id(1), name: 'mynet', driver: 'overlay', vni: 4097, mtu: 1450, subnet: '10.0.0.0/8', ingress: false }],
     '/v1/services': () => cluster.services,
+    // As from a release without severities.
+    '/v1/doctor': () => ({ nodes: ['node1'], notes: [], checks: [{ name: 'made-up', about: '', notTested: [],
+      findings: [{ check: 'made-up', node: 'node1', text: 'UDP port 4789 is blocked', mend: 'nft list ruleset' }] }] }),
     '/v1/networks/mynet/services': () => contents(nodes, tasksOfNode, cluster.services),
     ...isNew ? { '/v1/traffic': () => traffic(nodes, cluster.drops) } : {},
   }

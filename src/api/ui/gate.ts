@@ -12,7 +12,7 @@ export const TOKEN_HEADER = 'tapmesh-token'
 const WAIT_MS = 250
 const WAIT_MS_MAX = 8000
 /** Wrong tokens of one address that wait for their answer: more are not even looked at. */
-const WAITING_MAX = 4
+export const WAITING_MAX = 4
 /** Wrong tokens are forgotten after this. */
 const FORGOTTEN_MS = 60_000
 const ADDRESSES_MAX = 1000
@@ -46,8 +46,7 @@ export class Gate {
   refusePage({ headers }: Pick<Asked, 'headers'>): Refusal | null {
     const host = nameOf(headers.host)
     if (host !== null && (isIP(host) !== 0 || this.#names.has(host))) return null
-    return refusal(403, `this server is not called "${headers.host ?? ''}"; if it is, start it with: `
-      + 'tapmesh ui --host NAME')
+    return refusal(403, `host "${headers.host ?? ''}" is not allowed; to allow it, run \`tapmesh ui --host NAME\``)
   }
 
   /** What the page asks for. */
@@ -57,7 +56,7 @@ export class Gate {
     const isForeign = (site !== undefined && site !== 'same-origin' && site !== 'none')
       || (headers.origin !== undefined && !this.#isOwn(headers.origin, headers.host))
     return this.refusePage(asked)
-      ?? (isForeign ? refusal(403, 'another page may not ask here') : this.#refuseToken(asked))
+      ?? (isForeign ? refusal(403, 'cross-origin requests are not allowed') : this.#refuseToken(asked))
   }
 
   /** The answer to a wrong token has been given. */
@@ -75,18 +74,18 @@ export class Gate {
   #refuseToken({ address, headers, nowMs }: Asked): Refusal | null {
     if (this.#digest === null) return null
     const token = headers[TOKEN_HEADER]
-    if (typeof token !== 'string' || token === '') return refusal(401, 'a token is needed')
+    if (typeof token !== 'string' || token === '') return refusal(401, 'a token is required')
     const known = this.#guesses.get(address)
     const guesses = known === undefined || nowMs - known.lastMs > FORGOTTEN_MS && known.waiting === 0
       ? { count: 0, waiting: 0, lastMs: nowMs } : known
-    if (guesses.waiting >= WAITING_MAX) return refusal(429, 'too many wrong tokens; wait a minute')
+    if (guesses.waiting >= WAITING_MAX) return refusal(429, 'too many invalid tokens; try again in a minute')
     if (timingSafeEqual(digestOf(token), this.#digest)) return null
     const waitMs = Math.min(WAIT_MS_MAX, WAIT_MS * 2 ** guesses.count)
     guesses.count++
     guesses.waiting++
     guesses.lastMs = nowMs
     putLast(this.#guesses, address, guesses, ADDRESSES_MAX)
-    return { status: 401, why: 'the token is wrong', waitMs }
+    return { status: 401, why: 'invalid token', waitMs }
   }
 }
 

@@ -112,7 +112,7 @@ test('a daemon that goes is told, and what was known stays', async t => {
     }
     return about.get(SELF)?.fault !== ''
   })
-  t.regex(view.about.get(SELF)!.fault, /no daemon answers/)
+  t.regex(view.about.get(SELF)!.fault, /cannot connect to the tapmesh daemon/)
   t.is(view.nodes.size, 3)
 })
 
@@ -125,12 +125,17 @@ test('packets are followed as the daemon follows them', async t => {
   t.is((await ask('/trace', json('x'.repeat(20_000)))).status, 400)
 })
 
+test('findings from an older daemon get a severity', async t => {
+  const { ask } = await serve(t)
+  t.like(await (await ask('/doctor', json({}))).json(), { checks: [{ findings: [{ severity: 'error' }] }] })
+})
+
 test('it changes nothing without a token, and with it the number of tasks', async t => {
   const body = { service: 'service1', replicas: 4 }
   const open = await serve(t)
   const refused = await open.ask('/scale', json(body))
   t.is(refused.status, 403)
-  t.regex(await refused.text(), /only shows.*tapmesh ui --token/)
+  t.regex(await refused.text(), /read-only.*tapmesh ui --token/)
   const guarded = await serve(t, { token: 'the right one' })
   t.is((await guarded.ask('/scale', json(body))).status, 401)
   t.is((await guarded.ask('/events')).status, 401)
@@ -151,8 +156,9 @@ test('a foreign name gets neither data nor page', async t => {
 
 test('an address in use, and one of another machine, are named', async t => {
   const { options, ui } = await serve(t)
-  await t.throwsAsync(startUi({ ...options, port: ui.port }), { message: new RegExp(`^127.0.0.1:${ui.port} is in use`) })
-  await t.throwsAsync(startUi({ ...options, host: '192.0.2.1', port: 0 }), { message: /no address of this machine/ })
+  await t.throwsAsync(startUi({ ...options, port: ui.port }),
+    { message: new RegExp(`^127.0.0.1:${ui.port} is already in use`) })
+  await t.throwsAsync(startUi({ ...options, host: '192.0.2.1', port: 0 }), { message: /not an address of this host/ })
 })
 
 test('what the page is told holds no command and no environment', async t => {

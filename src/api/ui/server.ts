@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { systemClock } from '../../base/clock.ts'
 import { ConfigError, LimitError, NotFoundError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { withSeverities } from '../../daemon/doctor/findings.ts'
 import type { Client, Diagnosis } from '../client.ts'
 import { createServer } from '../node-http.ts'
 import { type Asset, readAssets } from './assets.ts'
@@ -14,7 +15,7 @@ import { Gate, type Refusal } from './gate.ts'
 import { sendOne } from './sender.ts'
 
 /** Each open page holds one, and one more while it follows a packet. */
-const CONNECTIONS_MAX = 128
+export const CONNECTIONS_MAX = 128
 const BODY_OCTETS_MAX = 16 << 10
 const HEADERS_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 30_000
@@ -60,7 +61,9 @@ export async function startUi(options: UiOptions): Promise<{ port: number; close
     'POST /trace': (request, response) => sendTrace(client, feed, request, response),
     'POST /doctor': async (request, response) => {
       await readObject(request)
-      answerJson(response, 200, await diagnose())
+      const found = await diagnose()
+      // A daemon that has not restarted since an upgrade reports no severities.
+      answerJson(response, 200, { ...found, checks: withSeverities(found.checks) })
     },
     'POST /scale': (request, response) => scale(client, token !== null, request, response),
   }
@@ -85,8 +88,8 @@ function listen(server: Server, host: string, port: number): Promise<void> {
   const where = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
   return new Promise((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => reject(new ConfigError(
-      error.code === 'EADDRINUSE' ? `${where} is in use by another program; choose another port with --listen`
-        : error.code === 'EADDRNOTAVAIL' ? `${host} is no address of this machine; say another with --listen`
+      error.code === 'EADDRINUSE' ? `${where} is already in use; specify another port with --listen`
+        : error.code === 'EADDRNOTAVAIL' ? `${host} is not an address of this host; specify another with --listen`
           : `cannot listen on ${where}: ${error.message}`, { where }, error)))
     server.listen(port, host, resolve)
   })
@@ -110,7 +113,7 @@ async function handle({ assets, gate, routes }: Parts, request: IncomingMessage,
       return void response.end(method === 'HEAD' ? undefined : asset.octets)
     }
     const route = Object.hasOwn(routes, `${method} ${path}`) ? routes[`${method} ${path}`] : undefined
-    if (route === undefined) throw new NotFoundError(`there is no ${method} ${path}`)
+    if (route === undefined) throw new NotFoundError(`no such route: ${method} ${path}`)
     await route(request, response)
   } catch (error) {
     answerFault(response, error)
@@ -130,7 +133,7 @@ function answerFault(response: ServerResponse, error: unknown): void {
   if (response.headersSent || response.destroyed) return void response.destroy()
   const status = error instanceof UsageError ? 400 : error instanceof NotFoundError ? 404
     : error instanceof ForbiddenError ? 403 : error instanceof TapmeshError ? 409 : 500
-  answerJson(response, status, { error: error instanceof TapmeshError ? error.message : 'this server failed' })
+  answerJson(response, status, { error: error instanceof TapmeshError ? error.message : 'internal server error' })
 }
 
 function answerJson(response: ServerResponse, status: number, body: unknown): void {
@@ -187,12 +190,13 @@ async function scale(client: Client, mayChange: boolean, request: IncomingMessag
 ): Promise<void> {
   const { replicas, service } = await readObject(request)
   if (!mayChange) {
-    throw new ForbiddenError('TM_READ_ONLY', 'this page only shows; to change things start it with: tapmesh ui --token')
+    throw new ForbiddenError('TM_READ_ONLY', 'the web UI is read-only; to allow changes, run `tapmesh ui --token`')
   }
   if (typeof service !== 'string' || !Number.isInteger(replicas) || (replicas as number) < 0) {
-    throw new UsageError('service and replicas are needed')
+    throw new UsageError('service and replicas are required')
   }
-  if ((replicas as number) > REPLICAS_MAX) throw new LimitError(`a service has ${REPLICAS_MAX} tasks at most here`)
+  if ((replicas as number) > REPLICAS_MAX) throw new LimitError(`the web UI can scale a service to at most `
+    + `${REPLICAS_MAX} replicas`)
   const { pending } = await client.updateService(service, { replicas: replicas as number })
   answerJson(response, 200, { pending })
 }
@@ -200,21 +204,22 @@ async function scale(client: Client, mayChange: boolean, request: IncomingMessag
 /** Only as JSON, which no form of another page can send. */
 async function readObject(request: IncomingMessage): Promise<Record<string, unknown>> {
   if (!/^application\/json\b/i.test(request.headers['content-type'] ?? '')) {
-    throw new UsageError('the body is to be application/json')
+    throw new UsageError('content-type must be application/json')
   }
   const parts: Buffer[] = []
   let lengthOctets = 0
   for await (const part of request as AsyncIterable<Buffer>) {
     lengthOctets += part.length
-    if (lengthOctets > BODY_OCTETS_MAX) throw new UsageError(`the body is longer than ${BODY_OCTETS_MAX} octets`)
+    if (lengthOctets > BODY_OCTETS_MAX) throw new UsageError(`request body exceeds ${BODY_OCTETS_MAX} bytes`)
     parts.push(part)
   }
   let value: unknown
   try {
     value = JSON.parse(Buffer.concat(parts).toString('utf8'))
   } catch {
-    throw new UsageError('the body is no JSON')
+    throw new UsageError('request body is not valid JSON')
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new UsageError('the body is no object')
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new UsageError('request body must be '
+    + 'a JSON object')
   return value as Record<string, unknown>
 }

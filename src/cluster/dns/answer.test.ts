@@ -137,8 +137,8 @@ test('an answer says step by step where it comes from', t => {
   answerName({ networks: [DEMO_NAMES, BACK_NAMES], others: () => ALL },
     { name: 'both', type: TYPE_A }, makeRandom(1), step => steps.push(step))
   t.deepEqual(steps, [
-    'network demo: "both" is service both, which has no task',
-    'network Back.Net: "both" is service both by its VIP',
-    'its address is 10.0.5.2',
+    'network demo: "both" matches service both, which has no tasks',
+    'network Back.Net: "both" matches service both (VIP)',
+    'resolved to 10.0.5.2',
   ])
 })

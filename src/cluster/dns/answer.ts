@@ -58,14 +58,14 @@ export function answerName(asker: Asker, question: Question, random: Random32,
   for (const [network, part] of placesOf(asker.networks, name)) {
     const found = lookUp(network, part, asker.service)
     if (found === null) {
-      note?.(`network ${network.name}: nothing is called "${part}"`)
+      note?.(`network ${network.name}: no match for "${part}"`)
       continue
     }
-    note?.(`network ${network.name}: "${part}" is ${found.because}`)
+    note?.(`network ${network.name}: "${part}" matches ${found.because}`)
     isOurs = true
     if (found.addresses.length > 0) return addresses(found.addresses, type, random, note)
   }
-  return isOurs ? nobody('it is a name of ours, without an address', note, true)
+  return isOurs ? nobody('the name exists but has no address', note, true)
     : unknown(asker, question, note)
 }
 
@@ -83,22 +83,22 @@ function placesOf(networks: readonly NetworkNames[], name: string): [NetworkName
 function unknown({ networks, others }: Asker, { name, type }: Question, note?: Note): Verdict {
   for (const [network, part] of placesOf(others(), name)) {
     if (networks.includes(network) || lookUp(network, part) === null) continue
-    return nobody(`"${part}" is a name of network ${network.name}, which the task is not on`, note,
+    return nobody(`"${part}" belongs to network ${network.name}, which the task is not connected to`, note,
       true)
   }
   const bare = name.replace(/^(_[^.]*\.)+/, '')
   const isSingle = name !== '' && !bare.includes('.')
   if (isSingle && !INFRASTRUCTURE_TYPES.includes(type)) {
-    return nobody('a name without a dot is not sent to the host\'s name servers', note)
+    return nobody("single-label names are not forwarded to the host's name servers", note)
   }
   if (TASK_NAME.test(name) || (name.startsWith(TASKS_PREFIX) && name.split('.').length === 2)) {
-    return nobody('it looks like a name of ours, and is not sent to the host\'s name servers', note)
+    return nobody("names in the form of a task name are not forwarded to the host's name servers", note)
   }
   const network = networks.find(({ label }) => name.endsWith(`.${label}`))
   const below = network === undefined ? null : network.label.slice(
     network.label.lastIndexOf('.') + 1)
-  note?.(`not a name of ours: it is left to the host's name servers${below === null ? ''
-    : `, if there is a domain "${below}" outside, too`}`)
+  note?.('not a cluster name: '
+    + `forwarding to the host's name servers${below === null ? '' : ` if the domain "${below}" exists upstream`}`)
   return { kind: 'forward', below }
 }
 
@@ -106,11 +106,11 @@ function addresses(found: readonly string[], type: number, random: Random32,
   note?: Note): Verdict {
   // There is one family: that a name has no IPv6 address is an answer, and no reason to go on.
   if (type !== TYPE_A && type !== TYPE_ANY) {
-    note?.('the name has addresses (A), and no record of the type that is asked for')
+    note?.('the name has A records, but no record of the requested type')
     return yes([])
   }
-  note?.(found.length === 1 ? `its address is ${found[0]}`
-    : `its ${found.length} addresses are given in random order`)
+  note?.(found.length === 1 ? `resolved to ${found[0]}`
+    : `resolved to ${found.length} addresses, returned in random order`)
   return yes(shuffled(found, random).map((data): NameRecord => ({ type: 'A', data })))
 }
 
@@ -126,7 +126,7 @@ function nobody(why: string, note?: Note, isKnown = false): Verdict {
 /** RFC 6761 section 6.3: the answer is known, and is nobody's business. */
 function loopback(name: string, type: number, note?: Note): Verdict | null {
   if (name !== 'localhost' && !name.endsWith('.localhost')) return null
-  note?.('it is the task itself: RFC 6761')
+  note?.("localhost resolves to the task's loopback address (RFC 6761)")
   const records: NameRecord[] = type === TYPE_A ? [{ type: 'A', data: '127.0.0.1' }]
     : type === TYPE_AAAA ? [{ type: 'AAAA', data: '::1' }] : []
   return yes(records)
@@ -148,8 +148,9 @@ function reverse({ networks, others }: Asker, name: string, type: number,
   const isOurs = text.startsWith('127.') || [...networks, ...others()].some(({ subnet }) =>
     cidrHas(subnet, address))
   if (!isOurs) return null
-  return nobody(`${text} is ${network === undefined ? 'the task\'s own, or of a network that it is '
-    + 'not on' : `no task's address in network ${network.name}`}`, note)
+  const why = network === undefined ? 'is a loopback address or belongs to a network that the task is not connected to'
+    : `is not assigned to a task in network ${network.name}`
+  return nobody(`${text} ${why}`, note)
 }
 
 /** "_80._tcp.web": the tasks of a service, with the port that was asked for. */

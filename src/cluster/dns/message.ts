@@ -20,7 +20,7 @@ export const QUERY_OCTETS_MAX = 4096
 /** RFC 1035 section 2.3.4, with the octets of lengths. */
 const NAME_OCTETS_MAX = 255
 /** RFC 1035 section 4.2.1: what fits into a datagram when nothing was said. */
-const DATAGRAM_OCTETS = 512
+export const DATAGRAM_OCTETS = 512
 export const MESSAGE_OCTETS_MAX = 65_535
 /** Docker's, and the addresses of services and their slots stay. */
 export const TTL_SECONDS = 600

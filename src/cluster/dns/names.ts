@@ -72,7 +72,7 @@ export function lookUp({ hosts, services, tasks }: NetworkNames, name: string, o
   // While an update replaces a task, the new one has the name already.
   const taking = all.filter(task => task.isTaking)
   const called = taking.length === 0 ? all : taking
-  return { addresses: addressesOf(called), because: `the host name of task ${namesText(called)}` }
+  return { addresses: addressesOf(called), because: `the hostname of task ${namesText(called)}` }
 }
 
 /** What a task is called backwards: by its host name, if that leads to it and to nobody else. */
@@ -90,12 +90,12 @@ function foundServices(services: readonly DirectoryService[], own: string | unde
   const parts = services.map(service => {
     const { name, endpointMode, vip } = service
     const taking = takingOf([service], own)
-    if (taking.length === 0) return { addresses: [], because: `service ${name}, which has no task` }
+    if (taking.length === 0) return { addresses: [], because: `service ${name}, which has no tasks` }
     if (vip !== null && service.tasks.some(task => task.isTaking)) {
-      return { addresses: [vip], because: `service ${name} by its VIP` }
+      return { addresses: [vip], because: `service ${name} (VIP)` }
     }
-    const why = endpointMode === 'dnsrr' ? 'by its tasks (dnsrr)'
-      : `by its tasks, because ${vip === null ? 'it has no VIP yet' : 'all of them are still starting'}`
+    const why = endpointMode === 'dnsrr' ? '(task addresses: endpoint mode dnsrr)'
+      : `(task addresses: ${vip === null ? 'no VIP allocated yet' : 'all tasks are still starting'})`
     return { addresses: addressesOf(taking), because: `service ${name} ${why}` }
   })
   return { addresses: [...new Set(parts.flatMap(part => part.addresses))],
@@ -106,7 +106,7 @@ function foundTasks(services: readonly DirectoryService[], own: string | undefin
   const taking = takingOf(services, own)
   const named = services.map(({ name }) => name).join(', ')
   return { addresses: addressesOf(taking), because: taking.length === 0
-    ? `service ${named}, which has no task` : `the tasks of service ${named}` }
+    ? `service ${named}, which has no tasks` : `the tasks of service ${named}` }
 }
 
 /** The tasks that take connections, and those of the asker's own service that are starting. */

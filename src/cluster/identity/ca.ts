@@ -16,12 +16,12 @@ export const BACKDATE_MS = 3_600_000
 export async function makeAuthority(
   clusterId: string, keys: Readonly<{ publicKey: KeyObject; privateKey: KeyObject }>, nowMs: number,
 ): Promise<AuthorityCertificate> {
-  assert(OBJECT_ID.test(clusterId), 'a cluster id has 25 digits of base 36')
+  assert(OBJECT_ID.test(clusterId), 'a cluster ID has 25 base-36 digits')
   const { writeAuthority } = await import('./certificate-writer.ts')
   const term = termOf(nowMs, AUTHORITY_LIFE_MS)
   const octets = writeAuthority(clusterId, keys.publicKey, keys.privateKey, term)
   const authority = readAuthority(octets)
-  assert(authority !== null, 'an authority that was made can be read')
+  assert(authority !== null, 'a newly created CA certificate can be parsed')
   return authority
 }
 
@@ -34,13 +34,13 @@ export async function certify(
   authority: AuthorityCertificate, authorityKey: KeyObject, member: Member, publicKey: KeyObject,
   nowMs: number,
 ): Promise<NodeCertificate> {
-  assert(isMember(member), 'what is certified has been checked')
+  assert(isMember(member), 'the member was validated before signing')
   const { writeMember } = await import('./certificate-writer.ts')
   const { notBeforeMs, notAfterMs } = termOf(nowMs, MEMBER_LIFE_MS)
   const term = { notBeforeMs, notAfterMs: Math.min(notAfterMs, authority.notAfterMs) }
   const octets = writeMember(authority.clusterId, member, publicKey, authorityKey, term)
   const certificate = readNodeCertificate(authority, octets)
-  assert(typeof certificate !== 'string', 'a certificate that was made can be read')
+  assert(typeof certificate !== 'string', 'a newly issued certificate can be parsed')
   return certificate
 }
 

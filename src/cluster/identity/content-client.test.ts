@@ -38,7 +38,7 @@ test('the longest config comes whole', async t => {
 test('who is not entitled is refused, counted, and told of', async t => {
   const member = await other(t)
   const error = await t.throwsAsync(fetching(worker, [member], 'long', 'secret'),
-    { instanceOf: JoinError, message: /node-2 has no task of a service that uses the secret long/ })
+    { instanceOf: JoinError, message: /node-2 runs no task of a service that uses secret long/ })
   t.is(error?.reason, 'not-entitled')
   t.is(member.joinAuthority.counters['not-entitled'], 1)
   t.like(member.events, [{ type: 'refused', reason: 'not-entitled' }])
@@ -51,7 +51,8 @@ test('a manager that has none, or another content, is passed over', async t => {
   const content = await fetching(worker, [without, stale, member], 'long', 'config', one => one.length > 3)
   t.is(content.length, LONGEST.length)
   t.deepEqual(without.events, [])
-  await t.throwsAsync(fetching(worker, [without, without], 'long'), { message: /does not have the config long/ })
+  await t.throwsAsync(fetching(worker, [without, without], 'long'),
+    { message: /config long not found on this manager/ })
 })
 
 test('a worker hands out nothing, and a stranger gets nothing', async t => {

@@ -21,6 +21,6 @@ export function fetchContent(call: MemberCall, kind: ContentKind, name: string,
     if (answer.type !== 'content') throw line.unclear()
     const content = Buffer.from(answer.octets, 'base64')
     if (isRight(content)) return content
-    throw new JoinError('no-content', `${nodeName} has another content of the ${kind} ${name}`)
+    throw new JoinError('no-content', `${nodeName} returned different content for ${kind} ${name}`)
   })
 }

@@ -27,29 +27,28 @@ export class DialFaults {
   }
 
   late(): JoinError {
-    return this.of('no-answer', `${this.#at} does not answer within ${this.#timeoutMs / 1000} s; `
-      + 'check the address, and that no firewall drops TCP to that port')
+    return this.of('no-answer', `connection to ${this.#at} timed out after ${this.#timeoutMs / 1000} s; `
+      + 'check the address, and that no firewall drops TCP traffic to that port')
   }
 
   cancelled(): JoinError {
-    return this.of('cancelled', `the call to ${this.#at} was cancelled`)
+    return this.of('cancelled', `connection to ${this.#at} was cancelled`)
   }
 
   stranger(what: string): JoinError {
-    return this.of('not-a-tapmesh', `${this.#at} answers, but is no member of a tapmesh cluster `
-      + `(${what}); check address and port`)
+    return this.of('not-a-tapmesh',
+      `${this.#at} did not respond as a tapmesh cluster node (${what}); check the address and port`)
   }
 
   /** The connection ended while something was expected of `member`. */
   silent(member: string): JoinError {
     if (this.#first instanceof JoinError) return this.#first
     return this.of('no-answer',
-      `${member} ended the connection without an answer; its log says why`)
+      `${member} closed the connection without a response; check that node's log`)
   }
 
   unclear(member: string): JoinError {
-    return this.of('bad-answer', `${member} says what this tapmesh does not understand; run the `
-      + 'same version everywhere')
+    return this.of('bad-answer', `invalid response from ${member}; run the same tapmesh version on all nodes`)
   }
 
   /** There never was a TLS connection. */
@@ -57,20 +56,19 @@ export class DialFaults {
     if (error instanceof JoinError) return error
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown'
     if (code === 'ECONNREFUSED') {
-      return this.of('unreachable', `${this.#at} refuses connections: no member of a cluster `
-        + 'listens there, or a firewall rejects it; check address and port')
+      return this.of('unreachable', `connection to ${this.#at} refused: no cluster node is listening there, `
+        + 'or a firewall rejects the connection; check the address and port')
     }
     if (code === 'ETIMEDOUT') return this.late()
     if (NO_WAY.includes(code)) {
-      return this.of('unreachable', `there is no way to ${this.#at} (${code}); check the address `
-        + 'and the routes of this machine')
+      return this.of('unreachable',
+        `no route to ${this.#at} (${code}); check the address and this host's routing table`)
     }
     if (NO_NAME.includes(code)) {
-      return this.of('unreachable', `no address is known for "${this.#host}" (${code}); give an IP `
-        + 'address')
+      return this.of('unreachable', `cannot resolve host "${this.#host}" (${code}); specify an IP address`)
     }
     if (code === 'ECONNRESET' || code === 'EPIPE') {
-      return this.stranger('it ended the connection; a member that is too busy does so, too')
+      return this.stranger('connection closed by peer, which can also mean that the node is overloaded')
     }
     return this.stranger(code)
   }

@@ -52,9 +52,9 @@ test('a new cluster has a manager that can let others in', t => {
 })
 
 for (const [change, message] of [
-  [{ clusterName: '' }, /"" cannot be the name of a cluster/],
-  [{ nodeName: 'a b' }, /"a b" cannot be the name of a node/],
-  [{ address: '::1' }, /"::1" cannot be the address of a node/],
+  [{ clusterName: '' }, /invalid cluster name ""/],
+  [{ nodeName: 'a b' }, /invalid node name "a b"/],
+  [{ address: '::1' }, /invalid node address "::1"/],
 ] as const) {
   test(`no cluster with ${JSON.stringify(change)}`, async t => {
     const made = createCluster({ ...facts, ...change }, NOW_MS)
@@ -98,7 +98,7 @@ test('who is a member cannot become one again, and nothing is changed', t => {
   const state = stateDirectory()
   createIdentity(state, manager)
   t.throws(() => createIdentity(state, worker), {
-    code: 'TM_CONFLICT', message: /already part of a cluster; leave it first with tapmesh leave/,
+    code: 'TM_CONFLICT', message: /already part of a cluster; run `tapmesh leave` first/,
   })
   same(t, loadIdentity(state)!, manager)
   t.deepEqual(readdirSync(state), ['identity'])
@@ -182,10 +182,10 @@ const files = ['ca.crt', 'ca.key', 'node.crt', 'node.key', 'keyring', 'cluster.j
 type Damage = [name: string, change: (text: string) => string | null, what: RegExp]
 const damages: Damage[] = [
   ['missing', () => null, /is missing/],
-  ['empty', () => '', /is damaged/],
-  ['cut off', text => text.slice(0, text.length / 2), /is damaged/],
-  ['garbage', text => text.replaceAll(/[A-Za-z]/g, 'x'), /is damaged/],
-  ['too large', text => text + ' '.repeat(65_536), /is damaged/],
+  ['empty', () => '', /is corrupt/],
+  ['cut off', text => text.slice(0, text.length / 2), /is corrupt/],
+  ['garbage', text => text.replaceAll(/[A-Za-z]/g, 'x'), /is corrupt/],
+  ['too large', text => text + ' '.repeat(65_536), /is corrupt/],
 ]
 for (const file of files) {
   for (const [name, change, what] of damages) {
@@ -199,7 +199,7 @@ for (const file of files) {
       else writeFileSync(path, changed)
       const error = t.throws(() => loadIdentity(state), { code: 'TM_CONFIG', message: what })!
       t.true(error.message.includes(`${path} `), error.message)
-      t.regex(error.message, /put it back from a backup, or move .*identity away and join .* token/)
+      t.regex(error.message, /restore it from a backup, or move .*identity aside and rejoin .* token/)
       t.is(error.cause, undefined, 'a cause could quote a secret')
       t.is(existsSync(path), changed !== null, 'and the file is left as it was')
     })
@@ -213,7 +213,7 @@ for (const file of ['ca.crt', 'ca.key', 'node.crt', 'node.key']) {
     createIdentity(other, stranger)
     const path = `${identityDirectory(state)}/${file}`
     writeFileSync(path, readFileSync(`${identityDirectory(other)}/${file}`))
-    t.throws(() => loadIdentity(state), { code: 'TM_CONFIG', message: /is damaged/ })
+    t.throws(() => loadIdentity(state), { code: 'TM_CONFIG', message: /is corrupt/ })
   })
 }
 
@@ -224,7 +224,7 @@ for (const file of ['ca.key', 'node.key', 'keyring', 'cluster.json']) {
     const path = `${identityDirectory(state)}/${file}`
     chmodSync(path, 0o640)
     t.throws(() => loadIdentity(state), {
-      code: 'TM_CONFIG', message: /holds secrets and other users may .* run: chmod 600 .*identity/,
+      code: 'TM_CONFIG', message: /contains secrets but is accessible by other users.* run `chmod 600 .*identity/,
     })
   })
 }

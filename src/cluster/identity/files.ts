@@ -86,8 +86,7 @@ export function createIdentity(stateDirectory: string, identity: Identity): void
     makeDirectoryWith(directory, files)
   } catch (error) {
     if (!isThere(directory)) throw unwritable(directory, error)
-    throw new ConflictError('this node is already part of a cluster; leave it first with '
-      + 'tapmesh leave', { directory })
+    throw new ConflictError('this node is already part of a cluster; run `tapmesh leave` first', { directory })
   }
 }
 
@@ -177,10 +176,10 @@ function parsed<T>(directory: string, name: string, parse: (text: string) => T |
   throw damaged(directory, name)
 }
 
-function damaged(directory: string, name: string, what = 'is damaged'): ConfigError {
+function damaged(directory: string, name: string, what = 'is corrupt'): ConfigError {
   const path = `${directory}/${name}`
-  return new ConfigError(`${path} ${what}; put it back from a backup, or move ${directory} away `
-    + 'and join the cluster again with a token', { path })
+  return new ConfigError(`${path} ${what}; `
+    + `restore it from a backup, or move ${directory} aside and rejoin the cluster with a join token`, { path })
 }
 
 function unwritable(path: string, error: unknown): ConfigError {
@@ -193,8 +192,8 @@ function checkMode(directory: string, name: string): void {
   const path = `${directory}/${name}`
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0
   if ((mode & 0o077) === 0) return
-  throw new ConfigError(`${path} holds secrets and other users may read or write it; once you know `
-    + `that nobody has, run: chmod 600 ${path}`, { path })
+  throw new ConfigError(`${path} contains secrets but is accessible by other users; `
+    + `check that it has not been compromised, then run \`chmod 600 ${path}\``, { path })
 }
 
 function privateKeysIn(text: string): KeyObject[] {

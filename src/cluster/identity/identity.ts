@@ -77,13 +77,13 @@ export function joinToken({ authority, secrets }: Identity, role: Role): string 
 export function checkMember(member: Member): void {
   checkName('node', member.nodeName)
   if (!isMember(member)) {
-    throw new UsageError(`"${member.address}" cannot be the address of a node: it takes an IPv4 `
-      + 'address such as 192.168.56.11', { address: member.address })
+    throw new UsageError(`invalid node address "${member.address}": expected an IPv4 address such as 192.168.56.11`,
+      { address: member.address })
   }
 }
 
 function checkName(kind: string, name: string): void {
   if (NODE_NAME.test(name)) return
-  throw new UsageError(`"${name}" cannot be the name of a ${kind}: a letter or digit, then up to `
-    + '62 letters, digits, "_", "." and "-"', { name })
+  throw new UsageError(`invalid ${kind} name "${name}": must be a letter or digit followed by up to 62 letters, `
+    + 'digits, "_", "." or "-"', { name })
 }

@@ -144,7 +144,7 @@ export class JoinAuthority {
     try {
       answer = await this.#answer(line, caller)
     } catch (error) {
-      answer = refuse('failed', 'this manager failed to answer; its log says why')
+      answer = refuse('failed', 'internal error on the remote node; check its log')
       text = reasonText(error)
     }
     if (answer.type !== 'refused') {
@@ -163,17 +163,17 @@ export class JoinAuthority {
   async #answer(line: string, caller: Caller): Promise<Answer> {
     const protocol = protocolOf(line)
     if (protocol !== null && protocol !== JOIN_PROTOCOL) {
-      return refuse('other-protocol', `this member speaks join protocol ${JOIN_PROTOCOL} (tapmesh `
-        + `${this.#options.version}), not ${protocol}; run the same version everywhere`)
+      return refuse('other-protocol', `the remote node uses join protocol ${JOIN_PROTOCOL} `
+        + `(tapmesh ${this.#options.version}), not ${protocol}; run the same tapmesh version on all nodes`)
     }
     const request = readRequest(line)
-    if (request === null) return refuse('bad-request', 'that is no request that a tapmesh makes')
+    if (request === null) return refuse('bad-request', 'malformed request')
     if (request.type === 'log') return this.#log(request, caller)
     if (request.type === 'program') return this.#program(request, caller)
     if (request.type === 'observe') return await this.#observe(request, caller)
     const { authorityKey, secrets } = this.#options.identity()
     if (authorityKey === null || secrets === null) {
-      return refuse('not-a-manager', 'this member is a worker; ask a manager')
+      return refuse('not-a-manager', 'the remote node is a worker; send the request to a manager')
     }
     if (request.type === 'reach') return await this.#reach(request, caller, secrets)
     if (request.type === 'join') return await this.#join(request, caller, authorityKey, secrets)
@@ -189,43 +189,43 @@ export class JoinAuthority {
     const found = await this.#options.readContent?.(kind, name, member) ?? 'no-content'
     const current = this.#memberOf(caller) // it may have been removed meanwhile
     if ('type' in current) return current
-    if (found === 'no-content') return refuse(found, `this manager does not have the ${kind} ${name}`)
+    if (found === 'no-content') return refuse(found, `${kind} ${name} not found on this manager`)
     if (found === 'not-entitled') {
-      return refuse(found, `${member.nodeName} has no task of a service that uses the ${kind} ${name}`)
+      return refuse(found, `${member.nodeName} runs no task of a service that uses ${kind} ${name}`)
     }
     return { type: 'content', octets: base64(found) }
   }
 
   #networkKey(network: string, member: NodeCertificate): Answer {
     const key = this.#options.readNetworkKey?.(network, member) ?? 'no-content'
-    if (key === 'no-content') return refuse(key, `this manager knows no sealed network ${network}`)
-    if (key === 'not-entitled') return refuse(key, `${member.nodeName} has no task in the sealed network ${network}`)
+    if (key === 'no-content') return refuse(key, `encrypted network ${network} not found on this manager`)
+    if (key === 'not-entitled') return refuse(key, `${member.nodeName} has no task on encrypted network ${network}`)
     return { type: 'network-key', key }
   }
 
   /** Any member answers that, but only to managers: what tasks say may be secret. */
   async #log({ asStored = false, container, from, tail }: LogRequest, caller: Caller): Promise<Answer> {
-    const refusal = this.#notManaging(caller, 'read the output of tasks of other nodes')
+    const refusal = this.#notManaging(caller, 'read task logs from other nodes')
     if (refusal !== null) return refusal
     const part = await this.#options.readLog?.(container, from, tail, asStored) ?? null
-    if (part === null) return refuse('no-log', 'there is no such task here any more')
+    if (part === null) return refuse('no-log', 'the task no longer exists on this node')
     return { type: 'log', ...part, octets: base64(part.octets) }
   }
 
   #program({ path, program, rootfs, workdir }: ProgramRequest, caller: Caller): Answer {
-    const refusal = this.#notManaging(caller, 'ask for programs of other nodes')
+    const refusal = this.#notManaging(caller, 'look up executables on other nodes')
     if (refusal !== null) return refusal
     const { hasProgram } = this.#options
-    if (hasProgram === undefined) return refuse('bad-request', 'this member looks for no programs')
+    if (hasProgram === undefined) return refuse('bad-request', 'the remote node does not support executable lookups')
     return { type: 'program', isThere: hasProgram({ path, program, rootfs, workdir }) }
   }
 
   async #observe({ body, subject }: ObserveRequest, caller: Caller): Promise<Answer> {
-    const refusal = this.#notManaging(caller, `ask other nodes for ${subject}`)
+    const refusal = this.#notManaging(caller, `query other nodes for ${subject}`)
     if (refusal !== null) return refusal
     try {
       const observed = await this.#options.observe?.(subject, body)
-      if (observed === undefined) return refuse('bad-request', `this member knows nothing of ${subject}`)
+      if (observed === undefined) return refuse('bad-request', `the remote node does not support ${subject} queries`)
       return { type: 'observe', body: observed }
     } catch (error) {
       // Not for the log: the asker is told what was wrong with its question.
@@ -237,7 +237,7 @@ export class JoinAuthority {
   #notManaging(caller: Caller, what: string): AnswerOf<'refused'> | null {
     const member = this.#memberOf(caller)
     if ('type' in member) return member
-    return member.role === 'manager' ? null : refuse('not-a-manager', `only managers ${what}`)
+    return member.role === 'manager' ? null : refuse('not-a-manager', `only managers can ${what}`)
   }
 
   /** Only who may join can have this node call somebody. */
@@ -245,7 +245,7 @@ export class JoinAuthority {
     const role = this.#roleOf(request.secret, caller, secrets)
     if (typeof role !== 'string') return role
     const { reach } = this.#options
-    if (reach === undefined) return refuse('bad-request', 'this member calls nobody back')
+    if (reach === undefined) return refuse('bad-request', 'the remote node does not support reachability checks')
     return { type: 'reach', ...await reach(request) }
   }
 
@@ -274,14 +274,14 @@ export class JoinAuthority {
     const nowMs = this.#options.clock.nowMs()
     const waitMs = this.#failures.waitMs(caller.source, nowMs)
     if (waitMs > 0) {
-      return refuse('too-many-failures', `too many wrong tokens came from ${caller.source}; try `
-        + `again in ${Math.ceil(waitMs / 1000)} s`, waitMs)
+      return refuse('too-many-failures',
+        `too many invalid join tokens from ${caller.source}; try again in ${Math.ceil(waitMs / 1000)} s`, waitMs)
     }
     const role = roleOfSecret(secrets, tryBase36(secret, SECRET_OCTETS) ?? new Uint8Array())
     if (role !== null) return role
     this.#failures.record(caller.source, nowMs)
-    return refuse('wrong-token', 'the join token is wrong: its secret was mistyped, or rotated '
-      + 'since; tapmesh join-token worker on a manager prints the right one')
+    return refuse('wrong-token', 'invalid join token: it was mistyped or has been rotated; '
+      + 'run `tapmesh join-token worker` on a manager to get the current token')
   }
 
   #renew(
@@ -294,7 +294,7 @@ export class JoinAuthority {
     request: JoinRequest | RenewRequest, member: Member, caller: Caller, authorityKey: KeyObject,
   ): Promise<AnswerOf<'renewed' | 'refused'>> {
     const publicKey = provenKey(request, caller.exporter)
-    if (publicKey === null) return refuse('bad-proof', 'the request does not belong to its key')
+    if (publicKey === null) return refuse('bad-proof', 'the request signature does not match its public key')
     const { nodeId, nodeName, role, address } = member
     const { port, version, type } = request
     const isRenewal = type === 'renew'
@@ -343,25 +343,25 @@ export class JoinAuthority {
   /** Who called, by its certificate; or why it is none of us. */
   #memberOf({ certificate }: Caller): NodeCertificate | AnswerOf<'refused'> {
     if (certificate === null) {
-      return refuse('no-certificate', 'only members may ask for that; join with a token first')
+      return refuse('no-certificate', 'this request requires a node certificate; join the cluster with a token first')
     }
     const { clock, identity, isRemoved } = this.#options
     const { authority, cluster } = identity()
     const member = readNodeCertificate(authority, certificate)
     if (typeof member === 'string') {
-      return refuse('wrong-cluster', `that certificate is not of the cluster ${cluster.name}`)
+      return refuse('wrong-cluster', `the certificate was not issued by cluster ${cluster.name}`)
     }
     const { nodeName, notAfterMs } = member
     if (isRemoved(member.nodeId)) {
       return refuse('removed-member',
-        `${nodeName} was removed from the cluster; join again with a token`)
+        `${nodeName} was removed from the cluster; rejoin with a join token`)
     }
     const fault = validityFault(member, clock.wallMs())
     if (fault === null) return member
     const why = fault === 'expired-certificate'
-      ? `expired at ${new Date(notAfterMs).toISOString()}` : 'is not valid yet'
+      ? `expired at ${new Date(notAfterMs).toISOString()}` : 'is not yet valid'
     return refuse('expired-certificate',
-      `the certificate of ${nodeName} ${why}; join again with a token`)
+      `the certificate of ${nodeName} ${why}; rejoin with a join token`)
   }
 
   /** What every member knows, and the join secrets, which managers know besides. */

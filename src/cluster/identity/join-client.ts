@@ -67,7 +67,7 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
     if (!isWorthIt || clock.nowMs() + retryMs > untilMs) throw refusalError(answer)
     onWait?.(answer.text)
     await sleep(retryMs, undefined, { signal }).catch(() => {
-      throw new JoinError('cancelled', 'joining was cancelled')
+      throw new JoinError('cancelled', 'the join was cancelled')
     })
   }
 }
@@ -90,11 +90,11 @@ async function askForEntry(
       failures.push(reasonText(error))
     }
   }
-  const why = failures.length === 0 ? 'it knows no manager that is alive'
-    : `none of the managers that it names lets this node in: ${failures.join('; ')}`
+  const why = failures.length === 0 ? 'it knows of no reachable manager'
+    : `none of its managers admitted this node: ${failures.join('; ')}`
   const place = formatMeshAddress(target)
-  throw new JoinError('no-manager', `${worker} (${place}) is a worker, and ${why}; `
-    + 'give the address of a manager', { target: place })
+  throw new JoinError('no-manager',
+    `${worker} (${place}) is a worker, and ${why}; specify the address of a manager`, { target: place })
 }
 
 /** Whom a worker sends joiners to. */

@@ -88,7 +88,7 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
     throw faults.ofConnection(error)
   }
   const at = formatMeshAddress(target)
-  if (socket.alpnProtocol !== JOIN_ALPN) throw faults.stranger('it speaks TLS for something else')
+  if (socket.alpnProtocol !== JOIN_ALPN) throw faults.stranger('TLS handshake did not negotiate the join protocol')
   const lines = new LineReader(socket, answerOctetsMax)
   const { authority, peer } = memberAt(socket, at, authorityDigest, faults)
   const calledMs = clock.wallMs()
@@ -97,8 +97,8 @@ async function greet(socket: TLSSocket, options: DialOptions, faults: DialFaults
   if (text === null) throw faults.silent(name)
   const protocol = protocolOf(text)
   if (protocol !== null && protocol !== JOIN_PROTOCOL) {
-    throw faults.of('other-protocol', `${name} speaks join protocol ${protocol}, this tapmesh `
-      + `${JOIN_PROTOCOL}; run the same version everywhere`)
+    throw faults.of('other-protocol', `${name} uses join protocol ${protocol}, but this node uses ${JOIN_PROTOCOL}; `
+      + 'run the same tapmesh version on all nodes')
   }
   const hello = readHello(text)
   if (hello === null) throw faults.unclear(name)
@@ -126,12 +126,12 @@ function memberAt(
   const shown = socket.getPeerX509Certificate()
   const authority = readAuthority(shown?.issuerCertificate?.raw ?? new Uint8Array())
   if (authority === null || Buffer.compare(authority.digest, authorityDigest) !== 0) {
-    throw faults.of('wrong-cluster', `${at} is a member of another cluster; check the address, and `
-      + 'that the token is of this cluster')
+    throw faults.of('wrong-cluster',
+      `${at} belongs to a different cluster than the join token; check the address and the token`)
   }
   const peer = readNodeCertificate(authority, shown?.raw ?? new Uint8Array())
   if (typeof peer === 'string') {
-    throw faults.of('wrong-cluster', `${at} shows no certificate of this cluster (${peer})`)
+    throw faults.of('wrong-cluster', `${at} did not present a valid certificate for this cluster (${peer})`)
   }
   return { authority, peer }
 }
@@ -143,9 +143,8 @@ function clockFault(hello: Hello, peer: NodeCertificate, fromMs: number, toMs: n
   const aheadMs = fromMs - hello.timeMs
   const byMs = Math.max(behindMs, aheadMs)
   if (byMs <= CLOCK_TOLERANCE_MS) return null
-  return `the clock of this machine is ${formatSpan(byMs)} `
-    + `${behindMs > aheadMs ? 'behind' : 'ahead of'} that of ${peer.nodeName}, and `
-    + `${CLOCK_TOLERANCE_MS / 1000} s are allowed; set it right, best by NTP`
+  return `this host's clock is ${formatSpan(byMs)} ${behindMs > aheadMs ? 'behind' : 'ahead of'} the clock of `
+    + `${peer.nodeName} (maximum skew: ${CLOCK_TOLERANCE_MS / 1000} s); synchronize the clocks, for example with NTP`
 }
 
 function peerFault(peer: NodeCertificate, name: string, nowMs: number): string | null {
@@ -153,8 +152,8 @@ function peerFault(peer: NodeCertificate, name: string, nowMs: number): string |
   if (fault === null) return null
   const why = fault === 'expired-certificate'
     ? `expired at ${new Date(peer.notAfterMs).toISOString()}`
-    : `is valid only from ${new Date(peer.notBeforeMs).toISOString()}`
-  return `the certificate of ${name} ${why}; call another member, and renew that one`
+    : `is not valid until ${new Date(peer.notBeforeMs).toISOString()}`
+  return `the certificate of ${name} ${why}; use another node, and renew that certificate`
 }
 
 /** "3 min 12 s", "5 h 0 min", "2 d 3 h": the two greatest parts. */

@@ -40,7 +40,7 @@ const base64 = (octetsMax: number) => z.base64().max(4 * Math.ceil(octetsMax / 3
 const port = z.int().min(1).max(65_535)
 const version = text(64)
 const address = z.strictObject({
-  host: z.string().max(45).refine(host => isIP(host) !== 0, 'not an address'), port,
+  host: z.string().max(45).refine(host => isIP(host) !== 0, 'invalid IP address'), port,
 })
 const addresses = z.array(address).max(ADDRESSES_MAX)
 const protocol = z.int().min(0).max(65_535)

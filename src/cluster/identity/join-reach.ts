@@ -64,16 +64,16 @@ async function untilHeard({ isTunnelHeard }: ReachOptions): Promise<boolean> {
 function faultOf({ datagram, stream }: Reached, isHeard: boolean, isTunnelHeard: boolean,
   { address, port }: Newcomer, { tunnelPort }: ReachOptions, peer: string): string | null {
   const at = `${address}:${port}`
-  if (stream === 'taken') return `at ${at} ${peer} finds another machine than this one`
+  if (stream === 'taken') return `${peer} reaches a different host at ${at}`
   if (!datagram && isHeard) {
-    return `${peer} reaches ${at}/udp, but the answers of this node do not get back to ${peer}`
+    return `${peer} can reach ${at}/udp, but this node's replies do not reach ${peer}`
   }
   const why = stream === 'refused' ? ' (refused)' : ''
-  if (!datagram && stream !== 'reached') return `${peer} cannot reach ${at}, neither by UDP nor TCP${why}`
-  if (!datagram) return `${peer} cannot reach ${at}/udp, only by TCP`
-  if (stream !== 'reached') return `${peer} cannot reach ${at}/tcp${why}, only by UDP`
+  if (!datagram && stream !== 'reached') return `${peer} cannot reach ${at} over UDP or TCP${why}`
+  if (!datagram) return `${peer} cannot reach ${at}/udp, although TCP works`
+  if (stream !== 'reached') return `${peer} cannot reach ${at}/tcp${why}, although UDP works`
   if (!isTunnelHeard) {
-    return `${peer} cannot reach ${address}:${tunnelPort}/udp, where frames are to arrive`
+    return `${peer} cannot reach ${address}:${tunnelPort}/udp, the VXLAN port`
   }
   return null
 }

@@ -110,9 +110,9 @@ test('a worker sends joiners on to managers, and never sees the secret', async t
 test('a worker that knows no manager', async t => {
   const middle = await startedFor(t, worker)
   await refused(t, joinCluster(options(middle)), 'no-manager',
-    /^node-2 \(127.0.0.1:\d+\) is a worker, and it knows no manager .* address of a manager$/)
+    /^node-2 \(127.0.0.1:\d+\) is a worker, and it knows of no reachable manager; .* address of a manager$/)
   const other = await startedFor(t, worker, { managers: () => [middle.target] })
-  await refused(t, joinCluster(options(other)), 'no-manager', /names lets this node in: .*worker/)
+  await refused(t, joinCluster(options(other)), 'no-manager', /none of its managers admitted this node: .*worker/)
 })
 
 test('a wrong token is refused, and after five from one source all are, for a minute', async t => {
@@ -121,13 +121,13 @@ test('a wrong token is refused, and after five from one source all are, for a mi
   const wrong = formatToken({ authorityDigest: authority.digest, secret: new Uint8Array(16) })
   const wrongToken = () => joinCluster(options(member, { token: wrong }))
   for (let i = 0; i < FAILURES_MAX; i += 1) {
-    await refused(t, wrongToken(), 'wrong-token', /^the join token is wrong: .* mistyped, or rot/)
+    await refused(t, wrongToken(), 'wrong-token', /^invalid join token: .* mistyped or has been rot/)
     member.clock.advance(1000)
   }
   const right = () =>
     joinCluster(options(member, { clock: new FakeClock(member.clock.wallMs()) }))
   await refused(t, right(), 'too-many-failures',
-    /^too many wrong tokens came from 127.0.0.1; try again in 55 s$/)
+    /^too many invalid join tokens from 127.0.0.1; try again in 55 s$/)
   t.is(member.joinAuthority.counters['wrong-token'], FAILURES_MAX)
   t.is(member.joinAuthority.counters['too-many-failures'], 1)
   member.clock.advance(FAILURE_WINDOW_MS - FAILURES_MAX * 1000)
@@ -137,7 +137,7 @@ test('a wrong token is refused, and after five from one source all are, for a mi
 test('a token is worth nothing once it was rotated, and the other role keeps its own', async t => {
   const member = await startedFor(t, manager)
   member.identity = { ...manager, secrets: rotateSecret(manager.secrets!, 'worker') }
-  await refused(t, joinCluster(options(member)), 'wrong-token', /rotated since/)
+  await refused(t, joinCluster(options(member)), 'wrong-token', /has been rotated/)
   const token = joinToken(manager, 'manager')!
   t.is((await joinCluster(options(member, { token }))).identity.certificate.role, 'manager')
   const now = joinToken(member.identity, 'worker')!
@@ -147,7 +147,7 @@ test('a token is worth nothing once it was rotated, and the other role keeps its
 test('the token of another cluster is not shown to this one', async t => {
   const member = await startedFor(t, await makeCluster())
   await refused(t, joinCluster(options(member)), 'wrong-cluster',
-    /^127.0.0.1:\d+ is a member of another cluster; check the address, and that the token is/)
+    /^127.0.0.1:\d+ belongs to a different cluster than the join token; check the address and the token/)
   t.is(member.joinAuthority.counters['wrong-token'], 0)
   t.is(member.server.counters.answered, 0)
 })
@@ -157,12 +157,12 @@ test('who shows the chain of a member without its key gets nowhere', async t => 
   const member = await startedFor(t, { ...thief, authority: manager.authority })
   // Its certificate was signed by another authority than the one that it shows.
   await refused(t, joinCluster(options(member)), 'wrong-cluster',
-    /^127.0.0.1:\d+ shows no certificate of this cluster/)
+    /^127.0.0.1:\d+ did not present a valid certificate for this cluster/)
 })
 
 for (const [name, token, message] of [
-  ['cut off', joinToken(manager, 'worker')!.slice(0, 40), /is cut off/],
-  ['none', 'hello', /does not begin with TMTKN-/],
+  ['cut off', joinToken(manager, 'worker')!.slice(0, 40), /is truncated/],
+  ['none', 'hello', /must start with TMTKN-/],
 ] as const) {
   test(`a token that is ${name} is refused before anybody is called`, async t => {
     const nowhere = { target: { host: '127.0.0.1', port: 1 } }
@@ -173,10 +173,10 @@ for (const [name, token, message] of [
 const skews: [name: string, byMs: number, message: RegExp | null][] = [
   ['59 s ahead', 59_000, null],
   ['59 s behind', -59_000, null],
-  ['61 s ahead', 61_000, /^the clock of this machine is 1 min 1 s ahead of that of node-1, and/],
-  ['two hours behind', -7_200_000, /machine is 2 h 0 min behind that of node-1, .*; set it right/],
-  ['a year ahead', 365 * 86_400_000, /machine is 365 d 0 h ahead of that of node-1/],
-  ['at 1970', -NOW_MS, /d \d+ h behind that of node-1/],
+  ['61 s ahead', 61_000, /^this host's clock is 1 min 1 s ahead of the clock of node-1 \(maximum/],
+  ['two hours behind', -7_200_000, /clock is 2 h 0 min behind the clock of node-1 .*; synchronize/],
+  ['a year ahead', 365 * 86_400_000, /clock is 365 d 0 h ahead of the clock of node-1/],
+  ['at 1970', -NOW_MS, /d \d+ h behind the clock of node-1/],
 ]
 for (const [name, byMs, message] of skews) {
   test(`a clock that is ${name}: ${message === null ? 'let in' : 'refused'}`, async t => {
@@ -200,7 +200,7 @@ test('a member whose certificate has expired lets nobody in', async t => {
   member.clock.advance(MEMBER_LIFE_MS + 120_000)
   const clock = new FakeClock(member.clock.wallMs())
   await refused(t, joinCluster(options(member, { clock })), 'expired-certificate',
-    /^the certificate of node-1 \(127.0.0.1:\d+\) expired at 2027-02-19T12:00:00.000Z; call/)
+    /^the certificate of node-1 \(127.0.0.1:\d+\) expired at 2027-02-19T12:00:00.000Z; use another/)
 })
 
 const names: [name: string, objection: Objection, reason: string, message: RegExp][] = [
@@ -282,7 +282,7 @@ for (const [name, objection] of [
 ] as const) {
   test(`a member that fails (${name}) says so, and its log why`, async t => {
     const member = await startedFor(t, manager, { objection })
-    await refused(t, joinCluster(options(member)), 'failed', /^this manager failed to answer; its/)
+    await refused(t, joinCluster(options(member)), 'failed', /^internal error on the remote node; check its/)
     t.like(member.events[0], { type: 'refused', reason: 'failed', text: 'the store is gone' })
   })
 }
@@ -322,24 +322,24 @@ const hello = {
 const lines = (first: unknown): Server => tls([JOIN_ALPN], `${JSON.stringify(first)}\n`, manager)
 const strangers: [name: string, server: () => Server, reason: string, message: RegExp][] = [
   ['speaks first, as ssh does', () => tcp(socket => socket.write('SSH-2.0-x\r\n')),
-    'not-a-tapmesh', /answers, but is no member of a tapmesh cluster \(.+\); check address/],
+    'not-a-tapmesh', /did not respond as a tapmesh cluster node \(.+\); check the address/],
   ['speaks HTTP', () => tcp(socket => socket.once('data', () => socket.end('HTTP/1.1 400 \r\n'))),
-    'not-a-tapmesh', /is no member of a tapmesh cluster/],
-  ['hangs up', () => tcp(socket => socket.end()), 'not-a-tapmesh', /it ended the connection/],
+    'not-a-tapmesh', /did not respond as a tapmesh cluster node/],
+  ['hangs up', () => tcp(socket => socket.end()), 'not-a-tapmesh', /connection closed by peer/],
   ['resets', () => tcp(socket => socket.once('data', () => socket.resetAndDestroy())),
-    'not-a-tapmesh', /it ended the connection/],
+    'not-a-tapmesh', /connection closed by peer/],
   ['says nothing', () => tcp(() => {}), 'no-answer',
-    /^127.0.0.1:\d+ does not answer within 0.3 s; check the address, and that no firewall drops/],
-  ['speaks TLS for something else', () => tls(['h2'], '', manager), 'not-a-tapmesh', /no member/],
+    /^connection to 127.0.0.1:\d+ timed out after 0.3 s; check the address, and that no firewall drops/],
+  ['speaks TLS for something else', () => tls(['h2'], '', manager), 'not-a-tapmesh', /did not respond as/],
   ['hangs up after the handshake', () => tls([JOIN_ALPN], '', manager), 'no-answer',
-    /^node-1 \(127.0.0.1:\d+\) ended the connection without an answer/],
+    /^node-1 \(127.0.0.1:\d+\) closed the connection without a response/],
   ['greets in no words', () => tls([JOIN_ALPN], 'hello\n', manager), 'bad-answer',
-    /^node-1 \(127.0.0.1:\d+\) says what this tapmesh does not understand/],
+    /^invalid response from node-1 \(127.0.0.1:\d+\)/],
   ['greets at length', () => tls([JOIN_ALPN], 'x'.repeat(100_000), manager), 'no-answer',
-    /ended the connection/],
-  ['answers nothing', () => lines(hello), 'no-answer', /ended the connection without an answer/],
+    /closed the connection/],
+  ['answers nothing', () => lines(hello), 'no-answer', /closed the connection without a response/],
   ['is of a later version', () => lines({ type: 'hello', protocol: 2, words: 'new' }),
-    'other-protocol', /^node-1 \(.*\) speaks join protocol 2, this tapmesh 1; run the same/],
+    'other-protocol', /^node-1 \(.*\) uses join protocol 2, but this node uses 1; run the same/],
 ]
 for (const [name, server, reason, message] of strangers) {
   test(`what listens there ${name}: ${reason}`, async t => {
@@ -354,13 +354,13 @@ test('nothing listens there', async t => {
   const target = await listenOnLoopback(server)
   await closeListener(server)
   await refused(t, joinCluster(options({ target })), 'unreachable',
-    /^127.0.0.1:\d+ refuses connections: no member of a cluster listens there, or a firewall/)
+    /^connection to 127.0.0.1:\d+ refused: no cluster node is listening there, or a firewall/)
 })
 
 test('a name that nobody knows', async t => {
   const target = { host: 'nobody.invalid', port: 7946 }
   await refused(t, joinCluster(options({ target })), 'unreachable',
-    /^no address is known for "nobody.invalid" \(.*\); give an IP address$/)
+    /^cannot resolve host "nobody.invalid" \(.*\); specify an IP address$/)
 })
 
 const lies: [name: string, change: (answer: any) => void][] = [
@@ -385,7 +385,7 @@ for (const [name, change] of lies) {
       change(changed)
       return changed
     }
-    await refused(t, joinCluster(options(member)), 'bad-answer', /does not understand/)
+    await refused(t, joinCluster(options(member)), 'bad-answer', /invalid response/)
   })
 }
 

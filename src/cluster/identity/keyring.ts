@@ -47,7 +47,7 @@ export function makeRing(keys: readonly Uint8Array[], nowMs: number): KeyRing {
 export function rotate(
   ring: KeyRing, randomKey: Uint8Array, lamport: number, nowMs: number,
 ): KeyRing {
-  assert(randomKey.length === KEY_OCTETS, 'a gossip key has KEY_OCTETS octets')
+  assert(randomKey.length === KEY_OCTETS, 'a gossip key has KEY_OCTETS bytes')
   assert(lamport > newest(ring).lamport && lamport < LAMPORT_MAX, 'Lamport time goes forward')
   const [oldest, ...rest] = ring.current
   return {
@@ -232,7 +232,7 @@ function parseJson<T>(text: string, schema: z.ZodType<T>): T | null {
 
 function numbered(keys: readonly Uint8Array[], firstLamport: number): GossipKey[] {
   assert(keys.length === CURRENT_KEYS, 'a ring has CURRENT_KEYS keys')
-  assert(keys.every(key => key.length === KEY_OCTETS), 'a gossip key has KEY_OCTETS octets')
+  assert(keys.every(key => key.length === KEY_OCTETS), 'a gossip key has KEY_OCTETS bytes')
   return keys.map((octets, i) => ({ octets: Uint8Array.from(octets), lamport: firstLamport + i }))
 }
 

@@ -49,7 +49,7 @@ test('a task that is not there is said so, and is no event', async t => {
   const member = await withLog(t)
   const error = await t.throwsAsync(
     asking(manager, member, ask => ask('cd'.repeat(32), null, null)),
-    { instanceOf: JoinError, message: /no such task/ })
+    { instanceOf: JoinError, message: /task no longer exists/ })
   t.is(error?.reason, 'no-log')
   t.deepEqual(member.events, [])
 })
@@ -76,6 +76,6 @@ test('who is removed, and who is of another cluster, is shown nothing', async t 
 test('another node at that address is not asked', async t => {
   const member = await withLog(t)
   await t.throwsAsync(asking(manager, member, ask => ask(TASK, null, null), 'x'.repeat(25)),
-    { instanceOf: JoinError, message: /is node-2 now/ })
+    { instanceOf: JoinError, message: /now belongs to node node-2/ })
   t.is(member.server.counters.answered, 0)
 })

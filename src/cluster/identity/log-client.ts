@@ -47,6 +47,6 @@ export function callMember<T>({ identity, target, nodeId, clock, answerOctetsMax
   const authorityDigest = identity.authority.digest
   return dial({ target, authorityDigest, own: identity, clock, answerOctetsMax, signal }, line => {
     if (line.peer.nodeId === nodeId) return talk(line)
-    throw new JoinError('no-answer', `${formatMeshAddress(target)} is ${line.peer.nodeName} now`)
+    throw new JoinError('no-answer', `${formatMeshAddress(target)} now belongs to node ${line.peer.nodeName}`)
   })
 }

@@ -96,7 +96,7 @@ test('who was removed gets neither certificate nor the keys that came after', as
   const isRemoved = (nodeId: string) => nodeId === worker.certificate.nodeId
   const member = await startedFor(t, manager, { isRemoved })
   member.identity = { ...manager, ring: replaceKeys(manager.ring, makeGossipKeys(), 1, NOW_MS) }
-  const message = /^node-2 was removed from the cluster; join again with a token$/
+  const message = /^node-2 was removed from the cluster; rejoin with a join token$/
   await refused(t, fetchKeys(call(worker, [member])), 'removed-member', message)
   await refused(t, renewCertificate(call(worker, [member]), own), 'removed-member', message)
 })
@@ -105,8 +105,8 @@ test('that it was removed a node hears from the first manager that knows it, and
   const isRemoved = (nodeId: string) => nodeId === worker.certificate.nodeId
   const stranger = await startedFor(t, await makeCluster(), { isRemoved })
   const aWorker = await startedFor(t, await makeMember(manager, { nodeId: 'v'.repeat(25) }), { isRemoved })
-  await refused(t, fetchKeys(call(worker, [stranger, aWorker])), 'no-manager', /no manager .* helps/)
-  await refused(t, fetchKeys(call(worker, [stranger])), 'wrong-cluster', /of another cluster/)
+  await refused(t, fetchKeys(call(worker, [stranger, aWorker])), 'no-manager', /no manager could handle/)
+  await refused(t, fetchKeys(call(worker, [stranger])), 'wrong-cluster', /a different cluster/)
   const [knowing, unheard] = [await startedFor(t, second, { isRemoved }), await startedFor(t, manager)]
   const error = await t.throwsAsync<JoinError>(
     fetchKeys(call(worker, [stranger, aWorker, knowing, unheard])))
@@ -123,7 +123,7 @@ test('who was away for longer than its certificate lasts has to join anew', asyn
   member.server.renew(fresh)
   const clock = new FakeClock(member.clock.wallMs())
   await refused(t, fetchKeys(call(worker, [member], { clock })), 'expired-certificate',
-    /^the certificate of node-2 expired at 2027-02-19T12:00:00.000Z; join again with a token$/)
+    /^the certificate of node-2 expired at 2027-02-19T12:00:00.000Z; rejoin with a join token$/)
 })
 
 test('a server that was given a new certificate shows it, to workers and managers', async t => {
@@ -137,11 +137,11 @@ test('members of another cluster get nothing, and give nothing', async t => {
   const member = await startedFor(t, manager)
   const other = await makeCluster()
   await refused(t, fetchKeys(call(other, [member])), 'wrong-cluster',
-    /is a member of another cluster/)
+    /belongs to a different cluster/)
   // Somebody who pins the right cluster, and shows what is not of it.
   const mixed = { ...other, authority: manager.authority }
   await refused(t, fetchKeys(call(mixed, [member])), 'wrong-cluster',
-    /^that certificate is not of the cluster lab$/)
+    /^the certificate was not issued by cluster lab$/)
   t.is(member.joinAuthority.counters['wrong-cluster'], 1)
   t.is(member.joinAuthority.counters.keys, 0)
 })
@@ -163,8 +163,8 @@ test('managers are tried in turn; workers, those removed and oneself are passed 
   const asked = call(second, [self, aWorker, gone, third], { isRemoved })
   t.is((await fetchKeys(asked)).from, 'node-1')
   await refused(t, fetchKeys({ ...asked, managers: asked.managers.slice(0, 3) }), 'no-manager',
-    /is this node itself; node-2 \(.*\) is a worker; node-9 \(.*\) was removed from the cluster$/)
-  await refused(t, fetchKeys({ ...asked, managers: [] }), 'no-manager', /no manager is known$/)
+    /is this node's own address; node-2 \(.*\) is a worker; node-9 \(.*\) was removed from the cluster$/)
+  await refused(t, fetchKeys({ ...asked, managers: [] }), 'no-manager', /no known managers$/)
   t.is(gone.server.counters.answered, 0)
 })
 
@@ -180,7 +180,7 @@ test('a manager with old keys is not the last one asked', async t => {
   t.is((await fetchKeys(call(worker, [late, fresh]), areEnough)).from, 'node-3')
   t.deepEqual(seen, ['node-1', 'node-3'])
   await refused(t, fetchKeys(call(worker, [late]), areEnough), 'no-manager',
-    /^node-1 has no newer keys itself, so far$/)
+    /^node-1 has no newer keys yet$/)
 })
 
 test('asking can be cancelled', async t => {

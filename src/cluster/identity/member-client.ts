@@ -76,7 +76,7 @@ export function fetchKeys(
     const from = line.peer.nodeName
     const keys = { ring: ringIn(answer, line), secrets: secretsIn(answer, line), from }
     if (areEnough(keys)) return keys
-    throw new JoinError('no-manager', `${from} has no newer keys itself, so far`)
+    throw new JoinError('no-manager', `${from} has no newer keys yet`)
   })
 }
 
@@ -96,7 +96,7 @@ export async function callManagers<T>(
       return await dial(options, line => {
         const { nodeName, nodeId, role } = line.peer
         if (nodeId === identity.certificate.nodeId) {
-          throw new JoinError('no-manager', `${formatMeshAddress(target)} is this node itself`)
+          throw new JoinError('no-manager', `${formatMeshAddress(target)} is this node's own address`)
         }
         if (role === 'manager' && !isRemoved(nodeId)) return talk(line)
         const why = role === 'manager' ? 'was removed from the cluster' : 'is a worker'
@@ -110,6 +110,6 @@ export async function callManagers<T>(
       failures.push(reasonText(error))
     }
   }
-  const why = failures.length === 0 ? 'no manager is known' : failures.join('; ')
-  throw new JoinError('no-manager', `no manager of the cluster helps: ${why}`)
+  const why = failures.length === 0 ? 'no known managers' : failures.join('; ')
+  throw new JoinError('no-manager', `no manager could handle the request: ${why}`)
 }

@@ -28,7 +28,7 @@ test('only managers are answered', async t => {
   const member = await startedFor(t, worker, { observe: async () => t.fail() })
   const other = await makeMember(manager, { nodeId: 'o'.repeat(25), nodeName: 'node-9' })
   const error = await t.throwsAsync(asking(other, member, ask => ask('traffic', null)),
-    { instanceOf: JoinError, message: /only managers ask other nodes for traffic/ })
+    { instanceOf: JoinError, message: /only managers can query other nodes for traffic/ })
   t.is(error?.reason, 'not-a-manager')
 })
 
@@ -36,7 +36,7 @@ test('a member that does not know the subject is named with its release', async 
   for (const options of [{}, { observe: async () => undefined }]) {
     const member = await startedFor(t, worker, options)
     await t.throwsAsync(asking(manager, member, ask => ask('traffic', null)),
-      { instanceOf: JoinError, message: 'node-2 runs tapmesh 0.1.0, which cannot be asked for traffic' })
+      { instanceOf: JoinError, message: 'node-2 runs tapmesh 0.1.0, which does not support traffic queries' })
   }
 })
 

@@ -18,7 +18,7 @@ export function askObserved<T>(call: MemberCall, talk: (ask: AskObserved) => Pro
     if (answer.type === 'observe') return answer.body
     if (answer.type !== 'refused') throw line.unclear()
     if (answer.reason !== 'bad-request') throw refusalError(answer)
-    throw new JoinError('bad-request', `${line.peer.nodeName} runs tapmesh ${line.hello.version}, `
-      + `which cannot be asked for ${subject}`)
+    throw new JoinError('bad-request',
+      `${line.peer.nodeName} runs tapmesh ${line.hello.version}, which does not support ${subject} queries`)
   }))
 }

@@ -29,6 +29,6 @@ test('a member says whether it has a program', async t => {
 test('it says so to managers alone, and one that does not know says nothing', async t => {
   const member = await startedFor(t, worker, { hasProgram: () => t.fail() })
   const other = await makeMember(manager, { nodeId: 'o'.repeat(25), nodeName: 'node-9' })
-  await t.throwsAsync(ask(other, member), { instanceOf: JoinError, message: /only managers ask for/ })
+  await t.throwsAsync(ask(other, member), { instanceOf: JoinError, message: /only managers can look up/ })
   await t.throwsAsync(ask(manager, await startedFor(t, worker, {})), { instanceOf: JoinError })
 })

@@ -85,15 +85,15 @@ test('datagrams of the mesh are not taken for answers', async t => {
 const ways: [name: string, reached: Reached, isTunnelHeard: boolean, says: RegExp | null][] = [
   ['all ways are open', { stream: 'reached', datagram: true }, true, null],
   ['no way in', { stream: 'silent', datagram: false }, false,
-    /^node-1 cannot reach 127[.\d]+:\d+, neither by UDP nor TCP; open the ports$/],
+    /^node-1 cannot reach 127[.\d]+:\d+ over UDP or TCP; open the ports$/],
   ['UDP is shut', { stream: 'reached', datagram: false }, false,
-    /^node-1 cannot reach 127[.\d]+:\d+\/udp, only by TCP; /],
+    /^node-1 cannot reach 127[.\d]+:\d+\/udp, although TCP works; /],
   ['TCP is shut', { stream: 'refused', datagram: true }, true,
-    /^node-1 cannot reach 127[.\d]+:\d+\/tcp \(refused\), only by UDP; /],
+    /^node-1 cannot reach 127[.\d]+:\d+\/tcp \(refused\), although UDP works; /],
   ['the tunnels are shut', { stream: 'reached', datagram: true }, false,
-    /^node-1 cannot reach 127[.\d]+:4789\/udp, where frames are to arrive; /],
+    /^node-1 cannot reach 127[.\d]+:4789\/udp, the VXLAN port; /],
   ['the address is that of another machine', { stream: 'taken', datagram: false }, false,
-    /^at 127[.\d]+:\d+ node-1 finds another machine than this one; /],
+    /^node-1 reaches a different host at 127[.\d]+:\d+; /],
 ]
 for (const [name, reached, isTunnelHeard, says] of ways) {
   test(`who joins is let in, or told which way is shut: ${name}`, async t => {

@@ -23,16 +23,16 @@ export function sealingKey(stateDirectory: string): Uint8Array {
   if (text === null) return makeKey(directory)
   const key = Buffer.from(text, 'base64')
   if (key.length === SEALING_KEY_OCTETS) return key
-  throw new ConfigError(`${path} is damaged; put it back from a backup, or take it away: then this `
-    + 'manager gets its secrets and configs from the others again', { path })
+  throw new ConfigError(`${path} is corrupt; restore it from a backup, `
+    + 'or delete it so that this manager fetches its secrets and configs from the other managers', { path })
 }
 
 /** Null: there is none. @throws ConfigError it is open to others, or cannot be read */
 export function readKeyFile(path: string): string | null {
   try {
     if ((statSync(path).mode & 0o077) !== 0) {
-      throw new ConfigError(`${path} is a key and other users may read or write it; once you know `
-        + `that nobody has, run: chmod 600 ${path}`, { path })
+      throw new ConfigError(`${path} contains a key but is accessible by other users; `
+        + `check that it has not been compromised, then run \`chmod 600 ${path}\``, { path })
     }
     return readFileSync(path, 'utf8')
   } catch (error) {

@@ -32,21 +32,21 @@ test('octets of any value come back from base 36', t => {
 const part = (index: number, change: (text: string) => string): string =>
   TOKEN.split('-').map((text, i) => i === index ? change(text) : text).join('-')
 const refusals: [name: string, token: string, message: RegExp][] = [
-  ['nothing', '', /does not begin with TMTKN-/],
-  ['another word', 'hello', /does not begin with TMTKN-/],
-  ['a token of Swarm', TOKEN.replace('TMTKN', 'SWMTKN'), /one of Docker Swarm/],
-  ['small letters', TOKEN.toLowerCase(), /does not begin with TMTKN-/],
-  ['a later version', part(1, () => '2'), /is of version 2, .* only version 1; run the same/],
-  ['no version', part(1, () => ''), /does not name its version/],
-  ['only the prefix', 'TMTKN', /does not name its version/],
-  ['cut off', TOKEN.slice(0, -3), /is cut off: it has 81 of 84 characters/],
-  ['without its secret', TOKEN.slice(0, 58), /is cut off: it has 58 of 84 characters/],
-  ['too long', `${TOKEN}0`, /84 characters are right, this has 85/],
+  ['nothing', '', /must start with TMTKN-/],
+  ['another word', 'hello', /must start with TMTKN-/],
+  ['a token of Swarm', TOKEN.replace('TMTKN', 'SWMTKN'), /a Docker Swarm token/],
+  ['small letters', TOKEN.toLowerCase(), /must start with TMTKN-/],
+  ['a later version', part(1, () => '2'), /version 2 is not supported \(expected 1\), .* run the same/],
+  ['no version', part(1, () => ''), /version field is missing/],
+  ['only the prefix', 'TMTKN', /version field is missing/],
+  ['cut off', TOKEN.slice(0, -3), /is truncated \(81 of 84 characters\)/],
+  ['without its secret', TOKEN.slice(0, 58), /is truncated \(58 of 84 characters\)/],
+  ['too long', `${TOKEN}0`, /85 characters in total, expected 84/],
   ['one part more', `${TOKEN}-x`, /wrong length/],
   ['a part that lends from the next', part(2, text => `${text}00`).slice(0, 84), /wrong length/],
-  ['large letters', part(3, text => text.toUpperCase()), /has characters that no token has/],
-  ['a digest that is too great', part(2, () => 'z'.repeat(50)), /has characters that no token/],
-  ['a space inside', part(3, text => `${text.slice(0, 5)} ${text.slice(6)}`), /has characters/],
+  ['large letters', part(3, text => text.toUpperCase()), /only digits and lowercase letters/],
+  ['a digest that is too great', part(2, () => 'z'.repeat(50)), /only digits and lowercase letters/],
+  ['a space inside', part(3, text => `${text.slice(0, 5)} ${text.slice(6)}`), /only digits and lowercase letters/],
 ]
 for (const [name, token, message] of refusals) {
   test(`refused: ${name}`, t => {

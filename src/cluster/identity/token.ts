@@ -37,26 +37,24 @@ export function parseToken(text: string): JoinToken {
   const trimmed = text.trim()
   const [prefix, version, digest = '', secret = '', ...more] = trimmed.split('-')
   if (prefix === 'SWMTKN') {
-    throw refusal('is one of Docker Swarm; get one with tapmesh join-token worker')
+    throw refusal('this is a Docker Swarm token')
   }
-  if (prefix !== TOKEN_PREFIX) throw refusal(`does not begin with ${TOKEN_PREFIX}-`)
+  if (prefix !== TOKEN_PREFIX) throw refusal(`it must start with ${TOKEN_PREFIX}-`)
   if (version !== undefined && version !== TOKEN_VERSION && /^\d+$/.test(version)) {
-    throw refusal(`is of version ${version.slice(0, 4)}, and this tapmesh knows only version `
-      + `${TOKEN_VERSION}; run the same version everywhere`)
+    throw refusal(`version ${version.slice(0, 4)} is not supported (expected ${TOKEN_VERSION}), `
+      + 'so check that all nodes run the same tapmesh version')
   }
-  if (version !== TOKEN_VERSION) throw refusal('does not name its version')
+  if (version !== TOKEN_VERSION) throw refusal('the version field is missing or malformed')
   if (trimmed.length < TOKEN_LENGTH) {
-    throw refusal(`is cut off: it has ${trimmed.length} of ${TOKEN_LENGTH} characters`)
+    throw refusal(`it is truncated (${trimmed.length} of ${TOKEN_LENGTH} characters)`)
   }
   if (more.length > 0 || digest.length !== DIGEST_DIGITS || secret.length !== SECRET_DIGITS) {
-    throw refusal(`has parts of the wrong length: ${TOKEN_LENGTH} characters are right, `
-      + `this has ${trimmed.length}`)
+    throw refusal(`a field has the wrong length (${trimmed.length} characters in total, expected ${TOKEN_LENGTH})`)
   }
   const authorityDigest = tryBase36(digest, DIGEST_OCTETS)
   const secretOctets = tryBase36(secret, SECRET_OCTETS)
   if (authorityDigest === null || secretOctets === null) {
-    throw refusal('has characters that no token has: after its prefix there are only digits and '
-      + 'small letters')
+    throw refusal('only digits and lowercase letters may follow the prefix')
   }
   return { authorityDigest, secret: secretOctets }
 }
@@ -82,5 +80,6 @@ export function digestOfSecrets(secrets: JoinSecrets): string {
 }
 
 function refusal(why: string): UsageError {
-  return new UsageError(`the join token ${why}; copy the whole line that tapmesh join-token prints`)
+  return new UsageError(
+    `invalid join token: ${why}; run \`tapmesh join-token worker\` on a manager and copy the whole line`)
 }

@@ -123,15 +123,15 @@ test('an address that was named', t => {
   const inUse = [{ address: '10.0.1.77', node: 'n1', stamp: 1n }]
   t.deepEqual(givenBy(named('10.0.1.77', { inUse })), { a: '10.0.1.77' }, 'its own')
   const others = [{ ...inUse[0]!, node: 'n2' }]
-  t.regex(named('10.0.1.77', { inUse: others }).lacks.get('a')!, /10\.0\.1\.77 is taken; choose/)
+  t.regex(named('10.0.1.77', { inUse: others }).lacks.get('a')!, /10\.0\.1\.77 is already in use; choose/)
   const leases = [lease('b', '10.0.1.77')]
   const wants = [want('b'), want('a', { named: '10.0.1.77', node: 'n1' })]
-  t.regex(step({ leases, wants }).lacks.get('a')!, /10\.0\.1\.77 is taken/)
+  t.regex(step({ leases, wants }).lacks.get('a')!, /10\.0\.1\.77 is already in use/)
   t.regex(named('10.0.1.1').lacks.get('a')!, /is the gateway/)
-  t.regex(named('10.0.9.1').lacks.get('a')!, /is not in 10\.0\.1\.0\/24/)
+  t.regex(named('10.0.9.1').lacks.get('a')!, /is not in subnet 10\.0\.1\.0\/24/)
   const share = (address: number): boolean => address % 2 === 0
   t.deepEqual(givenBy(named('10.0.1.76', { share })), { a: '10.0.1.76' })
-  t.regex(named('10.0.1.77', { share }).lacks.get('a')!, /77 may not be given while a manager is m/)
+  t.regex(named('10.0.1.77', { share }).lacks.get('a')!, /77: it belongs to the range of an unreachable m/)
   t.deepEqual(givenBy(named('10.0.1.77', { share, inUse })), { a: '10.0.1.77' }, 'its own')
 })
 
@@ -140,11 +140,11 @@ test('a full subnet says so, and has room again after the rest', t => {
   const leases = keys.map((key, i) => lease(key, `10.0.1.${i + 2}`, { turn: i + 1 }))
   const wants = [...keys, 'f'].map(key => want(key))
   const full = step({ network: SMALL, leases, wants })
-  t.deepEqual([...full.lacks], [['f', 'no address of 10.0.1.0/29 is free: of 5, 5 are used '
-    + 'and 0 rest for 60 s after their use']])
+  t.deepEqual([...full.lacks], [['f', 'no available addresses in 10.0.1.0/29: of 5 addresses, 5 in use and 0 waiting '
+    + 'out the 60 s reuse delay']])
   const freed = [lease('a', '10.0.1.2', { freed: true }), ...leases.slice(1)]
   const resting = step({ network: SMALL, leases: freed, wants: wants.slice(1) })
-  t.regex(resting.lacks.get('f')!, /4 are used and 1 rest/)
+  t.regex(resting.lacks.get('f')!, /4 in use and 1 waiting/)
   t.is(resting.nextMs, NOW_MS + REST_MS)
   t.deepEqual(givenBy(step({ network: SMALL, leases: freed, wants: wants.slice(1) }, new Map(),
     resting.nextMs)), { a: null, f: '10.0.1.2' })
@@ -201,7 +201,7 @@ test('while a manager is missing it is said that only a part may be given', t =>
   const { lacks, writes } = step({ network: SMALL, wants: keys.map(key => want(key)), share })
   t.deepEqual(writes.map(({ value }) => value!.address), ['10.0.1.6', '10.0.1.2', '10.0.1.4'])
   t.true(writes.every(({ value }) => value!.apart))
-  t.regex(lacks.get('d')!, /3 are used .* while a manager is missing, only a part/)
+  t.regex(lacks.get('d')!, /3 in use .* only part of the subnet .* while a manager is unreachable/)
 })
 
 const manager = (id: string, isAlive = true): NodeFact =>

@@ -86,8 +86,8 @@ export class LeaseSpace {
   #checkShare(named: string): void {
     const { share } = this.#parts
     if (share === null || share(parseIpv4(named))) return
-    throw new ConflictError(`address ${named} may not be given while a manager is missing: it `
-      + 'belongs to those that the missing one gives; choose another, or see: tapmesh node ls',
+    throw new ConflictError(`cannot allocate address ${named}: it belongs to the range of an unreachable manager; `
+      + 'choose another address, or check the managers with `tapmesh node ls`',
     { address: named })
   }
 
@@ -99,8 +99,8 @@ export class LeaseSpace {
       address = pool.allocate(nowMs, share ?? undefined)
     } catch (error) {
       if (!(error instanceof LimitError) || share === null) throw error
-      throw new LimitError(`${error.message}; and while a manager is missing, only a part of the `
-        + 'others may be given', error.facts)
+      throw new LimitError(
+        `${error.message}; only part of the subnet can be allocated while a manager is unreachable`, error.facts)
     }
     this.#turn += 1
     return { address: formatIpv4(address), apart: share !== null, turn: this.#turn, freed: false }

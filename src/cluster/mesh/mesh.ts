@@ -171,7 +171,7 @@ export class Mesh {
     this.#swim({
       type: 'exchanged', id: whose.swimId,
       message: read !== null && 'message' in read ? read.message : null,
-      reason: fault === null ? reason : `its answer is refused: ${fault}`,
+      reason: fault === null ? reason : `response rejected: ${fault}`,
     })
   }
 
@@ -199,7 +199,7 @@ export class Mesh {
       this.counters.userOut += 1
       return this.#userDatagram(member, octets)
     }
-    if (isReliable) this.#effects.push({ type: 'undelivered', to, reason: 'it is no live member' })
+    if (isReliable) this.#effects.push({ type: 'undelivered', to, reason: 'not a live member' })
   }
 
   #userDatagram({ address, versions }: MemberView, octets: Uint8Array): void {
@@ -210,7 +210,7 @@ export class Mesh {
   #deliver(member: MemberView, octets: Uint8Array): void {
     if (this.#deliveries >= DELIVERIES_MAX) {
       this.counters.deliveriesFull += 1
-      const reason = 'too many messages are on their way'
+      const reason = 'too many messages in flight'
       return void this.#effects.push({ type: 'undelivered', to: member.name, reason })
     }
     this.counters.deliveries += 1

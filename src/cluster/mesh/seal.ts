@@ -35,7 +35,7 @@ export function seal(
   random: RandomOctets,
 ): Uint8Array {
   const nonce = random(NONCE_OCTETS)
-  assert(nonce.length === NONCE_OCTETS, 'a nonce has 12 octets')
+  assert(nonce.length === NONCE_OCTETS, 'a nonce has 12 bytes')
   const cipher = createCipheriv(cipherOf(key), key, nonce, { authTagLength: TAG_OCTETS })
   cipher.setAAD(bound)
   const text = cipher.update(version === 0 ? padded(octets) : octets)
@@ -61,7 +61,7 @@ export function unseal(
 }
 
 function cipherOf(key: Uint8Array): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gcm' {
-  assert(KEY_OCTETS.includes(key.length), 'a key has 16, 24 or 32 octets')
+  assert(KEY_OCTETS.includes(key.length), 'a key has 16, 24 or 32 bytes')
   if (key.length === 16) return 'aes-128-gcm'
   return key.length === 24 ? 'aes-192-gcm' : 'aes-256-gcm'
 }

@@ -72,9 +72,9 @@ export class NodeStreams {
       handlers.exchanged(id, read, reason)
       socket.destroy()
     }
-    this.#watch(socket, timeoutMs, () => done(null, `no answer within ${Math.round(timeoutMs)} ms`))
+    this.#watch(socket, timeoutMs, () => done(null, `no response within ${Math.round(timeoutMs)} ms`))
     socket.on('error', error => done(null, error.message))
-    socket.on('close', () => done(null, 'the stream was closed without an answer'))
+    socket.on('close', () => done(null, 'connection closed without a response'))
     if (awaitsAnswer) {
       socket.write(octets)
       this.#read(socket, handlers.reader('answerer'), read => done(read, ''))

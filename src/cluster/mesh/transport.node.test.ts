@@ -91,7 +91,7 @@ test('an exchange that gets nowhere ends in time and says why', async t => {
   const octets = stream(1, 'caller')
   a.transport.exchange({ id: 1, to, octets, awaitsAnswer: true, timeoutMs: 50 })
   t.true(await until(() => a.heard.exchanged.length === 1))
-  t.is(a.heard.exchanged[0]?.reason, 'no answer within 50 ms')
+  t.is(a.heard.exchanged[0]?.reason, 'no response within 50 ms')
   // On a busy machine the first one ends before it has said anything.
   a.transport.exchange({ id: 2, to, octets: stream(2, 'caller'), awaitsAnswer: true,
     timeoutMs: DEADLINE_MS })
@@ -115,7 +115,7 @@ test('beyond a cut nothing is heard, and who asks waits for nothing', async t =>
   t.teardown(() => layCables(null))
   a.transport.exchange({ id: 1, to: far, octets: stream(1, 'caller'), awaitsAnswer: true, timeoutMs: 50 })
   t.true(await until(() => a.heard.exchanged.length === 1))
-  t.is(a.heard.exchanged[0]?.reason, 'no answer within 50 ms')
+  t.is(a.heard.exchanged[0]?.reason, 'no response within 50 ms')
   a.transport.exchange({ id: 2, to: far, octets: stream(1, 'caller'), awaitsAnswer: true, timeoutMs: DEADLINE_MS })
   const udp = createSocket('udp4')
   t.teardown(() => udp.close())

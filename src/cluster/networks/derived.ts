@@ -24,7 +24,7 @@ export function deriveVni(name: string, isTaken: (vni: number) => boolean): numb
     const vni = VNI_INGRESS + 1 + stableHash(`vni ${name} ${i}`) % span
     if (!isTaken(vni)) return vni
   }
-  throw new LimitError(`no VNI of ${TRIES_MAX} tried for network ${name} is free; use --vni`)
+  throw new LimitError(`no free VNI found for network ${name} after ${TRIES_MAX} attempts; specify one with --vni`)
 }
 
 /** The first free /24 in the sequence that belongs to `name`, and what was passed over. */
@@ -40,8 +40,8 @@ export function deriveSubnet(name: string, taken: readonly Taken[]): ChosenSubne
     const { reason } = obstacle
     if (skipped.length < SKIPPED_MAX) skipped.push({ subnet: formatCidr(cidr), reason })
   }
-  throw new LimitError(`no subnet of ${TRIES_MAX} tried for network ${name} is free; `
-    + 'name one with --subnet')
+  throw new LimitError(
+    `no free subnet found for network ${name} after ${TRIES_MAX} attempts; specify one with --subnet`)
 }
 
 type NetworkClaim = Readonly<{

@@ -29,10 +29,10 @@ test('a freed address comes again when the order has gone round and it has reste
   t.deepEqual(give(p, 3, 0), ['10.0.1.4', '10.0.1.5', '10.0.1.6'], 'not the lowest free one')
   t.throws(() => p.allocate(REST_MS - 1), {
     code: 'TM_LIMIT',
-    message: /of 10\.0\.1\.0\/29 is free: of 5, 4 are used and 1 rest for 60 s after their use$/,
+    message: /in 10\.0\.1\.0\/29: of 5 addresses, 4 in use and 1 waiting out the 60 s reuse delay$/,
   })
   t.deepEqual(give(p, 1, REST_MS), ['10.0.1.2'])
-  t.throws(() => p.allocate(REST_MS), { message: /of 5, 5 are used and 0 rest/ })
+  t.throws(() => p.allocate(REST_MS), { message: /of 5 addresses, 5 in use and 0 waiting/ })
 })
 
 test('an address that is named may be resting, and does not move the order', t => {
@@ -47,11 +47,11 @@ test('an address that is named may be resting, and does not move the order', t =
 })
 
 const refusals: [address: string, code: string, message: RegExp][] = [
-  ['10.0.2.1', 'TM_USAGE', /address 10\.0\.2\.1 is not in .*; use 10\.0\.1\.1 to 10\.0\.1\.254/],
+  ['10.0.2.1', 'TM_USAGE', /address 10\.0\.2\.1 is not in .*; use an address from 10\.0\.1\.1 to 10\.0\.1\.254/],
   ['10.0.1.0', 'TM_USAGE', /address 10\.0\.1\.0 is the network address of 10\.0\.1\.0\/24/],
   ['10.0.1.255', 'TM_USAGE', /address 10\.0\.1\.255 is the broadcast address/],
   ['10.0.1.1', 'TM_USAGE', /address 10\.0\.1\.1 is the gateway/],
-  ['10.0.1.2', 'TM_CONFLICT', /address 10\.0\.1\.2 is taken/],
+  ['10.0.1.2', 'TM_CONFLICT', /address 10\.0\.1\.2 is already in use/],
 ]
 for (const [address, code, message] of refusals) {
   test(`${address} cannot be claimed`, t => {
@@ -66,7 +66,7 @@ for (const [cidr, message] of [
   ['10.0.1.0/31', /subnet 10\.0\.1\.0\/31 is too small/],
   ['10.0.1.4/32', /too small; use a prefix length from 8 to 30/],
   ['8.0.0.0/7', /subnet 8\.0\.0\.0\/7 is too large/],
-  ['10.0.1.8/24', /10\.0\.1\.8\/24 does not begin at its first address; write 10\.0\.1\.0\/24/],
+  ['10.0.1.8/24', /invalid subnet 10\.0\.1\.8\/24: it should be 10\.0\.1\.0\/24/],
 ] as const) {
   test(`no pool in ${cidr}`, t => {
     t.throws(() => pool(cidr), { code: 'TM_USAGE', message })
@@ -95,7 +95,7 @@ test('the top of the address space is no trap', t => {
 test('a large subnet gives as many as the limit says', t => {
   const p = pool('10.0.0.0/8')
   t.is(give(p, POOL_TAKEN_MAX).at(-1), '10.1.0.1')
-  t.throws(() => p.allocate(0), { code: 'TM_LIMIT', message: /of 65536, 65536 are used/ })
+  t.throws(() => p.allocate(0), { code: 'TM_LIMIT', message: /of 65536 addresses, 65536 in use/ })
   t.throws(() => p.claim(parseIpv4('10.99.0.1')), { code: 'TM_LIMIT', message: /65536/ })
 })
 
@@ -124,7 +124,7 @@ test('a state that cannot be is refused', t => {
   const restore = (state: PoolState) => () => new AddressPool(subnet, undefined, state)
   t.throws(restore({ last, taken: [last + 2, last + 2] }), { code: 'TM_CONFLICT' })
   t.throws(restore({ last, taken: [last + 256] }), { code: 'TM_USAGE' })
-  const message = /^last address 0\.0\.0\.7 is not in 10\.0\.1\.0\/24/
+  const message = /^last address 0\.0\.0\.7 is not in subnet 10\.0\.1\.0\/24/
   t.throws(restore({ last: 7, taken: [] }), { code: 'TM_USAGE', message })
 })
 

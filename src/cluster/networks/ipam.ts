@@ -9,9 +9,9 @@ import { cidrHas, formatCidr, formatIpv4 } from '../../base/text.ts'
 /** How long a freed address is not given again. */
 export const REST_MS = 60_000
 /** Larger subnets are refused: they would overlap the routes of nearly every host. */
-const POOL_PREFIX_MIN = 8
+export const POOL_PREFIX_MIN = 8
 /** Longer ones have no address left beside network, gateway and broadcast. */
-const POOL_PREFIX_MAX = 30
+export const POOL_PREFIX_MAX = 30
 /** Addresses in use at one time. */
 export const POOL_TAKEN_MAX = 65_536
 
@@ -30,7 +30,7 @@ export function checkPoolSubnet(subnet: Cidr): void {
   const text = formatCidr(subnet)
   if (subnet.address !== subnet.network) {
     const given = `${formatIpv4(subnet.address)}/${subnet.prefix}`
-    throw new UsageError(`subnet ${given} does not begin at its first address; write ${text}`)
+    throw new UsageError(`invalid subnet ${given}: it should be ${text}`)
   }
   if (subnet.prefix < POOL_PREFIX_MIN || subnet.prefix > POOL_PREFIX_MAX) {
     const fault = subnet.prefix < POOL_PREFIX_MIN ? 'large' : 'small'
@@ -111,11 +111,11 @@ export class AddressPool {
       throw new UsageError(`address ${text} is the gateway of ${this.#text}; choose another`)
     }
     if (this.#taken.has(address)) {
-      const hint = 'choose another, or name none and get a free one'
-      throw new ConflictError(`address ${text} is taken; ${hint}`, { address: text })
+      const hint = 'choose another, or omit the address to have one allocated'
+      throw new ConflictError(`address ${text} is already in use; ${hint}`, { address: text })
     }
     if (this.#taken.size >= POOL_TAKEN_MAX) {
-      throw new LimitError(`${this.#text} has its ${POOL_TAKEN_MAX} addresses in use`)
+      throw new LimitError(`subnet ${this.#text} has reached the limit of ${POOL_TAKEN_MAX} allocated addresses`)
     }
     this.#resting.delete(address)
     this.#taken.add(address)
@@ -148,9 +148,9 @@ export class AddressPool {
 
   #full(usage: PoolUsage): LimitError {
     const { used, resting, capacity } = usage
-    const rest = `${resting} rest for ${this.#restMs / 1000} s after their use`
-    return new LimitError(`no address of ${this.#text} is free: of ${capacity}, ${used} are used `
-      + `and ${rest}`, usage)
+    const rest = `${resting} waiting out the ${this.#restMs / 1000} s reuse delay`
+    return new LimitError(
+      `no available addresses in ${this.#text}: of ${capacity} addresses, ${used} in use and ${rest}`, usage)
   }
 
   #isFree(address: number): boolean {
@@ -174,6 +174,6 @@ export class AddressPool {
   #outside(address: number, what: string): UsageError {
     const { network, last } = this.subnet
     const range = `${formatIpv4(network + 1)} to ${formatIpv4(last - 1)}`
-    return new UsageError(`${what} ${formatIpv4(address)} is not in ${this.#text}; use ${range}`)
+    return new UsageError(`${what} ${formatIpv4(address)} is not in subnet ${this.#text}; use an address from ${range}`)
   }
 }

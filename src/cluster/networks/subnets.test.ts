@@ -48,7 +48,7 @@ test('routes that mean all the rest take nothing', t => {
 test('when all is taken, the last obstacle is told', t => {
   const taken = [takenByRoute('10.0.0.0/9', 'wg0'), takenByRoute('10.128.0.0/9', 'wg1')]
   t.throws(() => chooseSubnet(taken), {
-    code: 'TM_LIMIT', message: /10\.0\.1\.0\/24 to 10\.255\.255\.0\/24 is free.*dev wg1; name one/,
+    code: 'TM_LIMIT', message: /10\.0\.1\.0\/24 to 10\.255\.255\.0\/24 .*dev wg1\); specify one/,
   })
   t.throws(() => chooseSubnet([takenByRoute('10.0.0.0/8', 'wg0')]), { code: 'TM_LIMIT' })
 })
@@ -58,12 +58,12 @@ const subnets: [subnet: string, code: string, message: RegExp][] = [
   ['10.0.0.0/16', 'TM_CONFLICT', /overlaps route/],
   ['172.20.0.0/24', 'TM_CONFLICT', /overlaps network web; choose another/],
   ['192.168.56.0/30', 'TM_CONFLICT', /overlaps address 192\.168\.56\.11\/24 of eth1/],
-  ['127.5.0.0/24', 'TM_USAGE', /overlaps 127\.0\.0\.0\/8 \(loopback\)/],
+  ['127.5.0.0/24', 'TM_USAGE', /overlaps the reserved range 127\.0\.0\.0\/8 \(loopback\)/],
   ['224.0.0.0/8', 'TM_USAGE', /multicast/],
   ['169.254.0.0/15', 'TM_USAGE', /link-local/],
-  ['10.4.0.9/24', 'TM_USAGE', /does not begin .*; write 10\.4\.0\.0\/24/],
+  ['10.4.0.9/24', 'TM_USAGE', /invalid subnet .*: it should be 10\.4\.0\.0\/24/],
   ['10.3.0.0/31', 'TM_USAGE', /too small/],
-  ['10.3.0.0', 'TM_USAGE', /"10\.3\.0\.0" is not/],
+  ['10.3.0.0', 'TM_USAGE', /invalid subnet "10\.3\.0\.0"/],
 ]
 for (const [subnet, code, message] of subnets) {
   test(`subnet ${subnet} is refused`, t => {
@@ -102,12 +102,12 @@ test('VNIs begin behind the one of ingress', t => {
 })
 
 const vnis: [vni: number, code: string, message: RegExp][] = [
-  [0, 'TM_USAGE', /VNI 0 is not a number from 1 to 16777215/],
+  [0, 'TM_USAGE', /invalid VNI 0: must be an integer from 1 to 16777215/],
   [16777216, 'TM_USAGE', /16777216/],
   [1.5, 'TM_USAGE', /1\.5/],
   [Number.NaN, 'TM_USAGE', /NaN/],
   [4096, 'TM_CONFLICT', /ingress/],
-  [4100, 'TM_CONFLICT', /VNI 4100 belongs to network web/],
+  [4100, 'TM_CONFLICT', /VNI 4100 is already in use by network web/],
 ]
 for (const [vni, code, message] of vnis) {
   test(`VNI ${vni} is refused`, t => {

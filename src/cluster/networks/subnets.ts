@@ -13,8 +13,8 @@ export type SkippedSubnet = Readonly<{ subnet: string; reason: string }>
 export type ChosenSubnet = Readonly<{ subnet: string; skipped: readonly SkippedSubnet[] }>
 
 /** 10.0.0.0/24 comes before it and is the ingress network's. */
-const FIRST_SUBNET = parseCidr('10.0.1.0/24')
-const LAST_SUBNET = parseCidr('10.255.255.0/24')
+export const FIRST_SUBNET = parseCidr('10.0.1.0/24')
+export const LAST_SUBNET = parseCidr('10.255.255.0/24')
 /**
  * A route wider than this means "all the rest", as 0.0.0.0/0 does, or its two halves 0.0.0.0/1 and
  * 128.0.0.0/1 that some VPNs set instead. It takes nothing.
@@ -76,8 +76,8 @@ export function chooseSubnet(taken: readonly Taken[]): ChosenSubnet {
   }
   const range = `${formatCidr(FIRST_SUBNET)} to ${formatCidr(LAST_SUBNET)}`
   const reason = skipped.at(-1)?.reason
-  const text = `no subnet from ${range} is free, the last because of ${reason}`
-  throw new LimitError(`${text}; name one with --subnet`, { reason })
+  const text = `no available subnet from ${range} (the last candidate overlaps ${reason})`
+  throw new LimitError(`${text}; specify one with --subnet`, { reason })
 }
 
 /**
@@ -91,7 +91,7 @@ export function checkSubnet(subnet: string, taken: readonly Taken[]): void {
   checkPoolSubnet(wanted)
   for (const [cidr, what] of UNUSABLE) {
     if (!cidrsOverlap(parseCidr(cidr), wanted)) continue
-    throw new UsageError(`subnet ${subnet} overlaps ${cidr} (${what}), where no host can be`)
+    throw new UsageError(`subnet ${subnet} overlaps the reserved range ${cidr} (${what})`)
   }
   const obstacle = obstaclesOf(taken).find(({ cidr }) => cidrsOverlap(cidr, wanted))
   if (obstacle === undefined) return
@@ -112,7 +112,7 @@ export function chooseIngressSubnet(taken: readonly Taken[]): ChosenSubnet {
 export function nextVni(taken: readonly number[]): number {
   const used = new Set(taken)
   for (let vni = VNI_FIRST; vni <= VNI_MAX; vni += 1) if (!used.has(vni)) return vni
-  throw new LimitError(`no VNI from ${VNI_FIRST} upwards is free; name a lower one with --vni`)
+  throw new LimitError(`no VNI from ${VNI_FIRST} upward is available; specify a lower one with --vni`)
 }
 
 /**
@@ -123,15 +123,15 @@ export function checkVni(
   vni: number, taken: readonly Readonly<{ vni: number; network: string }>[],
 ): void {
   if (!Number.isInteger(vni) || vni < 1 || vni > VNI_MAX) {
-    throw new UsageError(`VNI ${vni} is not a number from 1 to ${VNI_MAX}`)
+    throw new UsageError(`invalid VNI ${vni}: must be an integer from 1 to ${VNI_MAX}`)
   }
   if (vni === VNI_INGRESS) {
-    throw new ConflictError(`VNI ${vni} is kept for the ingress network; choose another`, { vni })
+    throw new ConflictError(`VNI ${vni} is reserved for the ingress network; choose another`, { vni })
   }
   const other = taken.find(one => one.vni === vni)
   if (other === undefined) return
   const { network } = other
-  const text = `VNI ${vni} belongs to network ${network}; choose another`
+  const text = `VNI ${vni} is already in use by network ${network}; choose another`
   throw new ConflictError(text, { vni, network })
 }
 

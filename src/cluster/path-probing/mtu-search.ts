@@ -69,7 +69,7 @@ export class MtuSearch {
 
   /** See whether the path carries more by now: the most first, then one octet more. */
   rise(): void {
-    assert(this.mayRise, 'a search upwards has somewhere to go')
+    assert(this.mayRise, 'a larger MTU remains to be probed')
     this.#begin(this.#found!, this.#deviceMtu + 1, this.#deviceMtu)
   }
 

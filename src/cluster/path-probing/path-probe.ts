@@ -60,7 +60,7 @@ export class PathProbe {
   #counts = { probes: 0, delayed: 0, membersOverLimit: 0, unknownAnswers: 0 }
 
   constructor(options: PathProbeOptions) {
-    assert(options.probesPerSecondMax > 0, 'probes have a rate')
+    assert(options.probesPerSecondMax > 0, 'the probe rate is positive')
     this.#options = options
     this.#tokens = new TokenBucket(options.probesPerSecondMax, PROBE_BURST)
   }

@@ -15,6 +15,6 @@ export function fetchNetworkKey(call: MemberCall, network: string, take: (key: N
     const answer = await line.ask({ type: 'network-key', protocol: JOIN_PROTOCOL, version: call.version, network })
     if (answer.type === 'refused') throw refusalError(answer, nodeName)
     if (answer.type !== 'network-key' || answer.key.network !== network) throw line.unclear()
-    if (!take(answer.key)) throw new JoinError('no-manager', `${nodeName} has no newer key itself, so far`)
+    if (!take(answer.key)) throw new JoinError('no-manager', `${nodeName} has no newer key yet`)
   })
 }

@@ -21,8 +21,8 @@ export function loadNetworkKeys(path: string): NetworkKey[] {
     return text === null ? [] : file.parse(JSON.parse(text.trim())).keys
   } catch {
     // Without its cause: JSON's errors quote the text.
-    throw new ConfigError(`${path} is damaged; take it away: then this node gets the keys of its sealed networks `
-      + 'from a manager again', { path })
+    throw new ConfigError(`${path} is corrupt; `
+      + 'delete it so that this node fetches the keys of its encrypted networks from a manager', { path })
   }
 }
 

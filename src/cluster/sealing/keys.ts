@@ -1,5 +1,5 @@
 // From the mesh's key ring to the key of a network, and from that to the key of one way between two nodes:
-// docs/SEALED.md.
+// docs/explanation/security.md.
 import { createHash, hkdfSync, type KeyObject } from 'node:crypto'
 import { z } from 'zod'
 import { KEY_OCTETS } from '../../wire/sealed.ts'

@@ -32,11 +32,12 @@ export type ContentRow = z.output<typeof contentRow>
  */
 export const contentFile = z.object({
   name,
-  target: z.string().min(1).max(255).refine(path => !/\p{Cc}/u.test(path), 'no path of a file').optional()
-    .describe('Absent: as it is called; a secret below /run/secrets, a config below /'),
-  uid: id.optional().describe('Absent: 0'),
-  gid: id.optional().describe('Absent: 0'),
-  mode: z.int().min(0).max(0o777).optional().describe('Absent: 0444, which is 292'),
+  target: z.string().min(1).max(255)
+    .refine(path => !/\p{Cc}/u.test(path), 'must not contain control characters').optional()
+    .describe('File path in the task. Default: /run/secrets/NAME for a secret, /NAME for a config'),
+  uid: id.optional().describe('User ID that owns the file. Default: 0'),
+  gid: id.optional().describe('Group ID that owns the file. Default: 0'),
+  mode: z.int().min(0).max(0o777).optional().describe('File mode. Default: 292 (octal 0444)'),
 })
 export type ContentFile = z.output<typeof contentFile>
 

@@ -98,7 +98,7 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
   }
 }
 
-/** What is said of a task that stops because another one has its slot. */
+/** What is said of a task that stops because another one has its slot. Nodes of all releases compare this text. */
 export const SLOT_TAKEN = 'another task has its slot'
 
 /** How it begins what is said of a task that its health check has found ill. */

@@ -10,7 +10,7 @@ type Constraint = Readonly<{
 }>
 
 const SHAPE = /^\s*node\.(hostname|id|role|labels\.[\w./-]+)\s*(==|!=)\s*(\S(?:.*\S)?)\s*$/
-const HINT = 'write node.hostname==NAME, node.id==ID, node.role==manager or '
+const HINT = 'use node.hostname==NAME, node.id==ID, node.role==manager or '
   + 'node.labels.KEY==VALUE, with == or !='
 
 /**
@@ -26,7 +26,7 @@ export function storedConstraint(text: string): string {
 export function parseConstraint(text: string): Constraint {
   const found = read(text)
   if (found === null) {
-    throw new UsageError(`the constraint "${text}" is not understood; ${HINT}`, { text })
+    throw new UsageError(`invalid constraint "${text}"; ${HINT}`, { text })
   }
   return found
 }

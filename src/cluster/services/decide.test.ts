@@ -257,7 +257,7 @@ for (const [text, isMet] of constraints) {
 for (const text of ['', 'node.hostname', 'node.hostname=n1', 'hostname==n1', 'node.os==linux',
   'node.labels.==x', 'node.role==boss', 'node.hostname==']) {
   test(`no constraint: "${text}"`, t => {
-    t.throws(() => parseConstraint(text), { message: /is not understood; write node\.hostname/ })
+    t.throws(() => parseConstraint(text), { message: /^invalid constraint ".*"; use node\.hostname/ })
     t.false(meetsAll([text], nodeOf('n1')))
   })
 }
@@ -314,7 +314,7 @@ const volumes: [name: string, tasks: TaskFact[], nodes: NodeFact[], constraints:
   ['it is there', [ran('failed')], NODES, [], 'n1', /^$/],
   ['that has failed often', Array.from({ length: 9 }, (_, n) => ran('failed', { id: `${n}` })), NODES, [], 'n1', /^$/],
   ['it is down', [ran('running', { isHidden: true })], DOWN, [], null,
-    /^volume "data-1" is on n1, which is down; .*--constraint-add node.hostname!=n1 db, or tapmesh node rm n1$/],
+    /^volume "data-1" is on n1, which is down; .*--constraint-add node.hostname!=n1 db` or `tapmesh node rm n1`$/],
   ['it is drained', [ran('shutdown')], [nodeOf('n1', { availability: 'drain' }), ...NODES.slice(1)], [], null,
     /"data-1" is on n1, whose availability is "drain"/],
   ['it is forgotten', [ran('running', { isHidden: true })], NODES.slice(1), [], 'n2', /^$/],

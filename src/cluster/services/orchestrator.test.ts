@@ -23,5 +23,5 @@ test('a task says that it lacks an address 5 s after the last one that was claim
   t.is(errorAt(4000, ['1']), '')
   t.is(errorAt(8000, ['1', '2']), '')
   t.is(errorAt(12_999, ['1', '2']), '')
-  t.is(errorAt(13_000, ['1', '2']), 'no address on the network mynet has been given yet')
+  t.is(errorAt(13_000, ['1', '2']), 'waiting for an IP address on network mynet')
 })

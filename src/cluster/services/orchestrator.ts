@@ -32,9 +32,9 @@ const START_PATIENCE_MS = 5000
 /** A slot that its node does not take by then is taken by any other. */
 const OTHERS_WAIT_MS = 10_000
 /** For so long a task on a drained node waits for one that is to take over: older versions start none. */
-const SUCCESSOR_WAIT_MS = OTHERS_WAIT_MS + 5000
+export const SUCCESSOR_WAIT_MS = OTHERS_WAIT_MS + 5000
 /** And so long, beside its start period, until that one is in service. */
-const MOVE_MS = 120_000
+export const MOVE_MS = 120_000
 /** How often it looks whether it has heard that. */
 const CAUGHT_UP_LOOK_MS = 100
 
@@ -140,7 +140,7 @@ export class Orchestrator {
       if (!own.isLive || own.row.desired === 'shutdown') continue
       const plan = planOf(own.row)
       if (plan === undefined) {
-        own.leave(nowMs, wallMs, 'its service is gone', true)
+        own.leave(nowMs, wallMs, 'service was removed', true)
         continue
       }
       // It will be started with the spec as it is now.
@@ -173,7 +173,7 @@ export class Orchestrator {
     // New constraints reach a task through the rollout, like any other change. Its own apply at once.
     const started = [service, facts.rows.get(previousKey(service.id))].find(row => row && isCurrent(own.row, row))
     return started === undefined || meetsAll(started.spec.task.constraints, self) ? null
-      : 'the node does not meet the constraints any more'
+      : 'assigned node no longer meets constraints'
   }
 
   /** This node is drained: whether the task stays until another one is in service in its place. */
@@ -272,9 +272,9 @@ export class Orchestrator {
       const lateMs = (own.sinceMs === this.#served.sinceMs ? this.#served.atMs : own.sinceMs) + LEASE_WAIT_MS
       if (lateMs > this.#now.nowMs) this.#wake(lateMs)
       else {
-        own.row.error = known === undefined ? `its network ${network} is gone`
+        own.row.error = known === undefined ? `network ${network} not found`
           : facts.lackOf?.(network, key)
-            ?? `no address on the network ${known.name} has been given yet`
+            ?? `waiting for an IP address on network ${known.name}`
       }
       return null
     }

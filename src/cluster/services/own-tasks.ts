@@ -132,7 +132,7 @@ export class OwnTasks {
     if (local !== 'starting') own.row.container ??= container
     if (local === 'ended') return this.hear({ type: 'ended', task: id, exitCode, error }, now)
     if (local === 'none') {
-      return own.enter('failed', wallMs, 'it was lost while its daemon was not running')
+      return own.enter('failed', wallMs, 'task was lost while the daemon was not running')
     }
     // Nobody may have heard of it before the daemon ended.
     if (own.row.desired === 'shutdown') own.stopWhenKnown(nowMs)

@@ -12,9 +12,10 @@ test('known placeholders are filled in, and other braces are text', t => {
 
 for (const [spec, message] of [
   [{ task: { ...task, env: ['A={{if eq .Task.Slot "1"}}x{{end}}'] } },
-    /^environment variable A: {{if eq .* is not known/],
-  [{ task: { ...task, hostname: '{{index .Service.Labels "k"}}' } }, /^host name: .*use one of {{\.Service\.ID}}/],
-  [{ task, mounts: [{ type: 'volume', source: 'a{{.Slot}}', target: '/d' }] }, /^mount at \/d: {{\.Slot}}/],
+    /^environment variable A: unknown placeholder {{if eq /],
+  [{ task: { ...task, hostname: '{{index .Service.Labels "k"}}' } }, /^hostname: .*use one of {{\.Service\.ID}}/],
+  [{ task, mounts: [{ type: 'volume', source: 'a{{.Slot}}', target: '/d' }] },
+    /^mount at \/d: unknown placeholder {{\.Slot}}/],
   [{ task, mounts: [{ type: 'volume', target: '/e', labels: { a: '{{constructor}}' } }] }, /^mount at \/e: /],
 ] as const) {
   test(`refused: ${message.source}`, t => void t.throws(() => checkPlaceholders(spec), { code: 'TM_USAGE', message }))

@@ -22,7 +22,7 @@ export function fillTemplate(text: string, values: TemplateValues): string {
     const isKnown = Object.hasOwn(values, name)
     // Braces that span lines are text, such as nested JSON.
     if (!isKnown && !name.includes('\n')) {
-      throw new UsageError(`${printableLine(place)} is not known here; use one of ${
+      throw new UsageError(`unknown placeholder ${printableLine(place)}; use one of ${
         Object.keys(values).map(known => `{{${known}}}`).join(', ')}`, { place })
     }
     filled += text.slice(at, open) + (isKnown ? values[name]! : place)
@@ -45,7 +45,7 @@ export function checkPlaceholders({ mounts = [], task: { env, hostname } }: Temp
     }
   }
   for (const entry of env) check(`environment variable ${entry.slice(0, entry.indexOf('='))}`, entry)
-  check('host name', hostname ?? '')
+  check('hostname', hostname ?? '')
   for (const { labels = {}, source = '', target } of mounts) {
     for (const text of [source, target, ...Object.values(labels)]) check(`mount at ${target}`, text)
   }

@@ -10,7 +10,7 @@ import { isLive } from './slots.ts'
 import { isOfGeneration } from './templates.ts'
 
 /** With so many failed tasks of a service in its history a node comes after all others. */
-const TIRED_FAILURES = 5
+export const TIRED_FAILURES = 5
 
 type Candidates = Readonly<{ nodes: readonly string[]; reasons: readonly string[] }>
 type Counts = Map<string, number>
@@ -69,12 +69,12 @@ export class Placement {
     if (node === undefined || !meetsAll(service.spec.task.constraints, node)) return null
     const { availability, isAlive, name } = node
     const why = !isAlive ? 'which is down' : availability !== 'active' ? `whose availability is "${availability}"`
-      : !this.#hasPorts(service.id, home) ? 'where another service has its host-mode port'
-        : this.#hasRoom(service.id, home) ? '' : 'which has too little left of what the service reserves'
+      : !this.#hasPorts(service.id, home) ? 'where its host-mode port is already in use'
+        : this.#hasRoom(service.id, home) ? '' : 'which has insufficient resources'
     if (why !== '') {
-      return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; to begin without its files elsewhere: `
-        + `tapmesh service update --constraint-add node.hostname!=${name} ${service.spec.name}`
-        + `${isAlive ? '' : `, or tapmesh node rm ${name}`}` }
+      return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; to start elsewhere without its data, `
+        + `run \`tapmesh service update --constraint-add node.hostname!=${name} ${service.spec.name}\``
+        + (isAlive ? '' : ` or \`tapmesh node rm ${name}\``) }
     }
     this.#count(service.id, home)
     return { node: home, reason: '' }

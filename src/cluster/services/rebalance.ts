@@ -38,9 +38,9 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   const { generation, id, spec } = service
   const refuse = (why: string) => new ConflictError(`service "${spec.name}" cannot be rebalanced: ${why}`,
     { service: spec.name })
-  if (spec.mode === 'global') throw refuse('it is global, so it already has one task on each node')
+  if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
   const volume = volumeOf(spec, '{{.Task.Slot}}')
-  if (volume !== null) throw refuse(`its tasks stay on the nodes that have their volume "${volume}"`)
+  if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
   const older = facts.nodes.find(node => node.isAlive && !knowsStandby(node.labels))
   if (older !== undefined) throw refuse(`${older.name} runs an older release; upgrade it first`)
   const slots = decide(facts).get(id)!
@@ -48,7 +48,7 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   const isOpen = rollout?.generation !== generation ? generation > 1
     : rollout.cause !== 'rebalance' && rollout.finishedAt === null
   if (isOpen || slots.some(({ holder }) => holder !== null && !isCurrent(holder, service))) {
-    throw refuse(`its last update has not completed; wait for it, or run: tapmesh service rollback ${spec.name}`)
+    throw refuse(`its last update has not completed; wait for it, or run \`tapmesh service rollback ${spec.name}\``)
   }
   const moves = slotsToMove(facts, service, slots).length
   const isUnderWay = rollout?.cause === 'rebalance' && rollout.state === 'updating'

@@ -18,12 +18,12 @@ for (const [name, change, after] of changes) {
 }
 
 const refused: [change: ResourcesChange, line: RegExp][] = [
-  [{ limitMemoryOctets: 2 ** 20 }, /a memory limit of 1 MiB is too little for any task; the least is 6 MiB/],
-  [{ limitNanoCpus: 1e6 }, /0\.001 processors is too little; the least is 0\.01/],
-  [{ limitMemoryOctets: MEMORY, reserveMemoryOctets: MEMORY + 1 }, /more reserved than its limit/],
-  [{ limitNanoCpus: 1e9, reserveNanoCpus: 2e9 }, /more reserved/],
-  [{ ulimits: [files(3, 2)] }, /soft limit 3 is above the hard limit 2/],
-  [{ ulimits: [files(-1, 2)] }, /above the hard limit/],
+  [{ limitMemoryOctets: 2 ** 20 }, /invalid memory limit 1 MiB: the minimum allowed is 6 MiB/],
+  [{ limitNanoCpus: 1e6 }, /invalid CPU limit 0\.001: the minimum allowed is 0\.01/],
+  [{ limitMemoryOctets: MEMORY, reserveMemoryOctets: MEMORY + 1 }, /reservation cannot exceed its limit/],
+  [{ limitNanoCpus: 1e9, reserveNanoCpus: 2e9 }, /reservation cannot exceed/],
+  [{ ulimits: [files(3, 2)] }, /soft limit 3 must be less than or equal to hard limit 2/],
+  [{ ulimits: [files(-1, 2)] }, /less than or equal to hard limit/],
 ]
 for (const [change, line] of refused) {
   test(`limits that cannot be: ${JSON.stringify(change)}`, t => {

@@ -12,7 +12,7 @@ const NANO_CPUS_MIN = 1e7
 
 /** Of the kernel, in its own units: getrlimit(2). -1: none. */
 export const ulimit = z.object({
-  name: z.enum(ULIMITS, { error: `a ulimit is one of ${ULIMITS.join(', ')}` }),
+  name: z.enum(ULIMITS, { error: `invalid ulimit type; must be one of ${ULIMITS.join(', ')}` }),
   soft: z.int().min(-1),
   hard: z.int().min(-1),
 })
@@ -63,18 +63,18 @@ export function changeResources(before: TaskResources | undefined, change: Resou
 
 function check({ limitMemoryOctets, limitNanoCpus, reserveMemoryOctets, reserveNanoCpus, ulimits = [] }: TaskResources): void {
   if (limitMemoryOctets !== undefined && limitMemoryOctets < MEMORY_MIN_OCTETS) {
-    throw new UsageError(`a memory limit of ${octetsText(limitMemoryOctets)} is too little for any task; the least is `
+    throw new UsageError(`invalid memory limit ${octetsText(limitMemoryOctets)}: the minimum allowed is `
       + octetsText(MEMORY_MIN_OCTETS))
   }
   if (limitNanoCpus !== undefined && limitNanoCpus < NANO_CPUS_MIN) {
-    throw new UsageError(`a limit of ${limitNanoCpus / 1e9} processors is too little; the least is ${NANO_CPUS_MIN / 1e9}`)
+    throw new UsageError(`invalid CPU limit ${limitNanoCpus / 1e9}: the minimum allowed is ${NANO_CPUS_MIN / 1e9}`)
   }
   if ((reserveMemoryOctets ?? 0) > (limitMemoryOctets ?? Infinity) || (reserveNanoCpus ?? 0) > (limitNanoCpus ?? Infinity)) {
-    throw new UsageError('a task cannot have more reserved than its limit lets it use')
+    throw new UsageError('a memory or CPU reservation cannot exceed its limit; lower it or raise the limit')
   }
   for (const { name, soft, hard } of ulimits) {
     if (hard === -1 || soft !== -1 && soft <= hard) continue
-    throw new UsageError(`ulimit ${name}: the soft limit ${soft} is above the hard limit ${hard}`)
+    throw new UsageError(`ulimit ${name}: soft limit ${soft} must be less than or equal to hard limit ${hard}`)
   }
 }
 

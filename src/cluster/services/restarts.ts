@@ -6,7 +6,7 @@ import { isOfGeneration } from './templates.ts'
 /** Of one slot so many ended tasks are kept, to be looked at. */
 export const HISTORY_TASKS = 5
 /** A command that cannot even be started is tried less and less often, down to this. */
-const REFUSED_DELAY_MAX_MS = 60_000
+export const REFUSED_DELAY_MAX_MS = 60_000
 
 type Restart =
   /** So long after the end of the last one. */
@@ -25,12 +25,12 @@ export function restartAfter(service: Pick<ServiceFact, 'generation' | 'spec'>,
     return AT_ONCE
   }
   const { condition, delayMs, maxAttempts } = service.spec.task.restart
-  if (condition === 'none') return { delayMs: null, reason: 'it is not to be restarted' }
+  if (condition === 'none') return { delayMs: null, reason: 'restart condition is "none"' }
   if (condition === 'on-failure' && last.state === 'complete') {
-    return { delayMs: null, reason: 'it has done its work' }
+    return { delayMs: null, reason: 'task completed successfully' }
   }
   if (maxAttempts !== null && last.attempt >= maxAttempts) {
-    return { delayMs: null, reason: `it was restarted ${plural(maxAttempts, 'time')} already` }
+    return { delayMs: null, reason: `restart limit of ${plural(maxAttempts, 'attempt')} reached` }
   }
   if (last.state !== 'rejected') return { delayMs, reason: '' }
   const backedOffMs = delayMs * 2 ** Math.min(last.attempt, DOUBLINGS_MAX)

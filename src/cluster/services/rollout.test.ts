@@ -1,5 +1,6 @@
 // How a rollout goes on and ends, one step of its driver at a time.
 import test from 'ava'
+import { redact } from '../../base/redact.ts'
 import { decide } from './decide.ts'
 import type { TaskFact } from './facts.ts'
 import { RolloutDriver } from './rollout.ts'
@@ -65,7 +66,7 @@ test('start-first, continue: a command that always fails ends the rollout beside
     t.is(rollout.step(both).state, 'updating')
     const trying = [...both, rollout.task('web.1@n2', 'starting', { createdAt: 9, attempt: 1 })]
     t.like(rollout.step(trying, MONITOR_MS), { state: 'completed', slots: ['1', '2'],
-      message: 'update completed, but in 2 slots the new task fails and the old one runs on' })
+      message: 'update completed, but in 2 slots the new task failed and the old task is still running' })
     t.is(rollout.step(both, MONITOR_MS).state, 'completed', 'it is not begun again for these')
     // It is tried on, and where it succeeds the old one goes.
     const [slot] = decide({ nodes: NODES, services: [rollout.web], tasks: both,
@@ -115,6 +116,35 @@ for (const [condition, state] of [['any', 'paused'], ['on-failure', 'updating'],
       { state, slots: state === 'paused' ? [] : ['2'] })
   })
 }
+
+const failures: [name: string, state: TaskFact['state'], task: Partial<TaskFact>, detail: string][] = [
+  ['its error', 'failed', { error: 'task: non-zero exit (3)', exitCode: 3 }, ': task: non-zero exit (3)'],
+  ['its exit code if it has no error', 'complete', { exitCode: 0 }, ': exit code 0'],
+  ['nothing more if it has neither', 'failed', { exitCode: null }, ''],
+  ['its error on one line', 'rejected', { error: 'first\nsecond\n' }, ': first second'],
+  ['the start of a long error, in whole characters', 'failed', { error: `x${'😀'.repeat(500)}` },
+    `: x${'😀'.repeat(63)}…`],
+]
+for (const [name, state, more, detail] of failures) {
+  for (const [failureAction, outcome] of [['pause', 'paused'], ['rollback', 'rolled back']] as const) {
+    test(`an update that is ${outcome} reports the failed task and ${name}`, t => {
+      const rollout = new Rollout({ failureAction })
+      rollout.rows.set('web', rollout.web).set('web/previous', firstVersion(specOf('web', 2), 0))
+      rollout.step(OLD)
+      const failed = rollout.task('web.1@n1', state, more)
+      t.is(rollout.step([failed, OLD[1]!]).message,
+        `update ${outcome} due to failure or early termination of task ${failed.id}${detail}`)
+    })
+  }
+}
+
+test('health check output in the message of a paused update is redacted in reports', t => {
+  const rollout = new Rollout({})
+  rollout.step(OLD)
+  const { message } = rollout.step([rollout.task('web.1@n1', 'failed', { error: 'unhealthy: password=x' }), OLD[1]!])
+  t.regex(message, /: unhealthy: password=x$/)
+  t.regex(String(redact(message)), /: unhealthy: …$/)
+})
 
 test('the first new task must last for the monitor period before the next slot is named', t => {
   const rollout = new Rollout({})

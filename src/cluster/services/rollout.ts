@@ -1,7 +1,7 @@
 // Updates and rollbacks, some slots at a time. Of all managers that are here one drives those of a
 // service: it writes which slots are to be replaced now, and everybody else does it.
 import { rendezvousFirst } from '../../base/rendezvous.ts'
-import { plural } from '../../base/text.ts'
+import { plural, printableLine } from '../../base/text.ts'
 import type { Write } from '../tables/events.ts'
 import { reversal, rolloutWrite } from './changes.ts'
 import { UNHEALTHY } from './claims.ts'
@@ -22,6 +22,8 @@ import { isCurrent, isOutdated, templateOf } from './templates.ts'
 const AHEAD_WAIT_MS = 2000
 /** Follows the message of a rollout while a slot without a node holds it up. */
 const WAITING = '; waiting for slot '
+/** How much of a task's error a message quotes. The row must also hold the slots, within the size limit of rows. */
+const QUOTED_ERROR_BYTES_MAX = 256
 const STARTING_STATES: readonly ServiceTaskState[] = ['assigned', 'preparing', 'starting']
 
 /** What is known of a rollout besides its row; forgotten when another node drives it. */
@@ -135,7 +137,7 @@ export class RolloutDriver {
     this.#writeRow(service.id, { ...row, state: row.state === 'updating' ? 'completed' : 'rollback_completed',
       ...drive.failed.size > 0 && !drive.isProven ? { hasFailed: true } : {},
       finishedAt: now.wallMs, message: kept === 0 ? what
-        : `${what}, but in ${plural(kept, 'slot')} the new task fails and the old one runs on` })
+        : `${what}, but in ${plural(kept, 'slot')} the new task failed and the old task is still running` })
   }
 
   #begin({ nowMs, wallMs }: Now, service: ServiceFact, row: RolloutRow | undefined,
@@ -166,13 +168,13 @@ export class RolloutDriver {
     const isUpdate = row.state === 'updating'
     const previous = facts.rows.get(previousKey(service.id))
     const current = facts.rows.get(service.id)
-    const why = `due to failure or early termination of task ${failed.id}`
+    const why = `due to failure or early termination of task ${failed.id}${failureDetail(failed)}`
     const isWanted = nameOf(row) === 'update' && policy.failureAction === 'rollback'
     // Behind a split tasks may fail because others are missing; most of the cluster is not undone
     // for that.
     const mayDecide = new Majority(facts.nodes, this.#node, now.nowMs).isAllThereCanBe
     if (!isWanted || !mayDecide || previous === undefined || current === undefined) {
-      const hint = isWanted && !mayDecide ? '; not rolled back, for most nodes are missing' : ''
+      const hint = isWanted && !mayDecide ? '; not rolled back because most nodes are unreachable' : ''
       return this.#writeRow(service.id, { ...row, slots: [],
         state: isUpdate ? 'paused' : 'rollback_paused',
         message: `${nameOf(row)} paused ${why}${hint}` })
@@ -194,6 +196,14 @@ function begun(generation: number, state: 'updating' | 'rollback_started',
   wallMs: number): RolloutRow {
   return { generation, state, slots: [], startedAt: wallMs, finishedAt: null,
     message: state === 'updating' ? 'update in progress' : 'rollback in progress' }
+}
+
+/** ": task: non-zero exit (1)"; empty if the task has neither an error nor an exit code. */
+function failureDetail({ error, exitCode }: TaskFact): string {
+  const line = printableLine(error).trim()
+  if (line === '') return exitCode === null ? '' : `: exit code ${exitCode}`
+  const { read } = new TextEncoder().encodeInto(line, new Uint8Array(QUOTED_ERROR_BYTES_MAX))
+  return `: ${line.slice(0, read)}${read < line.length ? '…' : ''}`
 }
 
 function nameOf({ cause, state }: RolloutRow): string {

@@ -250,7 +250,7 @@ test('slots with a named volume are moved neither by a forced update nor by a re
   cluster.boot(2)
   cluster.update({ force: 1 })
   t.deepEqual(cluster.perNode, [2, 2, 0])
-  t.throws(() => cluster.rebalance(), { instanceOf: ConflictError, message: /nodes that have their volume "data"/ })
+  t.throws(() => cluster.rebalance(), { instanceOf: ConflictError, message: /nodes that hold volume "data"/ })
 })
 
 test('a rebalance that fails is paused and rolls nothing back, and an open update refuses one', t => {

@@ -25,7 +25,7 @@ export class Exchanges {
   start(to: MeshAddress, message: StreamMessage, timeoutMs: number, done: ExchangeDone): void {
     if (this.#open.size >= EXCHANGES_MAX) {
       this.#context.counters.exchangesFull += 1
-      return done(null, 'too many streams are open')
+      return done(null, 'too many open connections')
     }
     this.#id += 1
     this.#open.set(this.#id, done)

@@ -6,7 +6,7 @@ import type { NodeState, ProtocolVersions } from '../../wire/memberlist/messages
 import { formatMeshAddress, type MeshAddress } from '../mesh/address.ts'
 
 /** Names kept, the dead and those who left included. */
-const MEMBERS_MAX = 4096
+export const MEMBERS_MAX = 4096
 
 export type Member = {
   readonly name: string
@@ -103,7 +103,7 @@ export class MemberTable {
 
   /** There has to be room. */
   add(member: Member): void {
-    assert(!this.isFull, 'room for a member')
+    assert(!this.isFull, 'the member list is not full')
     this.#members.set(member.name, member)
     // At a random place, as memberlist does: at the end, detection would be slow for all new ones.
     const place = pick(this.#random, this.#ring.length + 1)

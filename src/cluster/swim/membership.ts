@@ -70,12 +70,12 @@ export class Membership {
     if (known === undefined) return
     const hasLeft = message.from === message.node
     if (isGone(known)) {
-      if (known.state === 'dead' && hasLeft) this.#bury(known, message, from, 'it said so')
+      if (known.state === 'dead' && hasLeft) this.#bury(known, message, from, 'announced by the node')
     } else if (!hasLeft && this.#isHeard(known)) {
       counters.deathsDoubted += 1
       this.suspect({ ...message, type: 'suspect' }, from)
     } else {
-      this.#bury(known, message, from, hasLeft ? 'it said so' : `${message.from} said so`)
+      this.#bury(known, message, from, hasLeft ? 'announced by the node' : `reported by ${message.from}`)
     }
   }
 
@@ -111,9 +111,9 @@ export class Membership {
       known.stateSinceMs = nowMs
     }
     this.#post.broadcast(known.name, claimOf(known))
-    if (before === 'dead' || before === 'left') return this.#tell('joined', known, 'it said so')
-    if (before === 'suspect') this.#tell('recovered', known, 'it said so')
-    if (isChanged) this.#tell('updated', known, 'it said so')
+    if (before === 'dead' || before === 'left') return this.#tell('joined', known, 'announced by the node')
+    if (before === 'suspect') this.#tell('recovered', known, 'announced by the node')
+    if (isChanged) this.#tell('updated', known, 'announced by the node')
   }
 
   /** Drops a member that is gone. */
@@ -143,7 +143,7 @@ export class Membership {
     const { members, nowMs, timings } = this.#context
     const isOld = (member: Member) => member.state === 'left'
       && nowMs - member.stateSinceMs > timings.leftKeepMs
-    for (const member of members.others(isOld)) this.forget(member, 'left long ago')
+    for (const member of members.others(isOld)) this.forget(member, 'expired after leaving')
   }
 
   #meet(claim: AliveMessage): void {
@@ -152,7 +152,7 @@ export class Membership {
     if (members.isFull) {
       const oldest = members.oldestGone()
       if (oldest === undefined) return void (counters.membersFull += 1)
-      this.forget(oldest, 'room was needed')
+      this.forget(oldest, 'evicted from a full member list')
     }
     const member: Member = {
       name: claim.node, address: addressOfClaim(claim), addressOctets: claim.address,
@@ -218,7 +218,7 @@ export class Membership {
     this.#post.broadcast(known.name, message)
     this.#post.sendAlone(known.address, [message], known)
     const isOurs = message.from === self.name
-    this.#tell('suspected', known, isOurs ? 'it does not answer' : `${message.from} said so`)
+    this.#tell('suspected', known, isOurs ? 'no ack received' : `reported by ${message.from}`)
   }
 
   #bury(known: Member, message: DeadMessage, from: MeshAddress | null, reason: string): void {

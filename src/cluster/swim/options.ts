@@ -37,8 +37,8 @@ export type SwimOptions = Readonly<{
 export function makeContext(options: SwimOptions): SwimContext {
   const { address, incarnation, meta, name, nowMs, random } = options
   const addressOctets = octetsOfText(address.host)
-  assert(addressOctets !== null, 'the address of a member is an address')
-  assert(meta.length <= META_OCTETS_MAX, 'metadata that memberlist can carry')
+  assert(addressOctets !== null, 'the member address is valid')
+  assert(meta.length <= META_OCTETS_MAX, 'metadata fits the memberlist limit')
   const timings = options.timings ?? LAN_TIMINGS
   const self: Member = {
     name, address, addressOctets, meta,

@@ -73,7 +73,7 @@ export class OwnName {
     self.incarnation += 1
     if (phase !== 'member') return
     this.announce()
-    tellChange(this.#context, 'updated', self, 'we said so')
+    tellChange(this.#context, 'updated', self, 'announced by this node')
   }
 
   /** Others may still take us for where we were: they ask both places, and only one answers. */
@@ -81,7 +81,7 @@ export class OwnName {
     const { members, phase, self } = this.#context
     if (sameAddress(self.address, address)) return
     const octets = addressOctets(address.host)
-    assert(octets !== null, 'the address of a member is an address')
+    assert(octets !== null, 'the member address is valid')
     members.unindex(self)
     self.address = address
     self.addressOctets = octets
@@ -90,7 +90,7 @@ export class OwnName {
     if (phase !== 'member') return
     this.announce()
     this.#post.flush(HEARERS)
-    tellChange(this.#context, 'updated', self, 'we said so')
+    tellChange(this.#context, 'updated', self, 'announced by this node')
   }
 
   /** Says goodbye; we pass on what we hear for a while, so that it is heard too. */
@@ -104,7 +104,7 @@ export class OwnName {
       timers.clear()
       this.#context.phase = 'gone'
       this.#context.effects.push({ type: 'gone' })
-      tellChange(this.#context, 'left', self, 'we said so')
+      tellChange(this.#context, 'left', self, 'announced by this node')
       this.onGone()
     })
   }

@@ -77,7 +77,7 @@ export class Suspicions {
       if (!isRead && isHeard) return this.#endWhenRead(name, suspicion)
       const lastedMs = Math.round(this.#context.nowMs - suspicion.startMs)
       const others = suspicion.accusers.size - 1
-      suspicion.onEnd(`suspected for ${lastedMs} ms, confirmed by ${others} others`)
+      suspicion.onEnd(`suspected for ${lastedMs} ms, peer confirmations: ${others}`)
     })
   }
 }

@@ -106,11 +106,11 @@ export class Swim {
   }
 
   #connect(): void {
-    this.#own.onGone = () => this.#membership.forgetAll('we left')
+    this.#own.onGone = () => this.#membership.forgetAll('this node left')
     this.#own.onElsewhere = claim => this.#contests.openOwn(claim)
     this.#membership.onElsewhere = (claim, held) => this.#contests.open(claim, held)
     this.#contests.onWait = holder => {
-      this.#membership.forgetAll('another node has our name')
+      this.#membership.forgetAll("another node has this node's name")
       this.#sync.addSeed(holder)
     }
     this.#contests.onFree = () => {
@@ -171,7 +171,7 @@ export class Swim {
 
   #forget(name: string): void {
     const member = this.#context.members.get(name)
-    if (member !== undefined && isGone(member)) this.#membership.forget(member, 'asked to')
+    if (member !== undefined && isGone(member)) this.#membership.forget(member, 'removed on request')
   }
 
   #heard(member: Member | undefined): void {

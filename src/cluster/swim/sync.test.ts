@@ -92,8 +92,8 @@ test('a join that fails says why, and the seeds are called again, less and less 
 
 test('an error or a state of others that we cannot understand is no join', t => {
   const words: [StreamMessage, RegExp][] = [
-    [{ type: 'error', text: 'go away' }, /it says: go away/],
-    [{ type: 'ack', sequenceNumber: 1, payload: null }, /answered with ack/],
+    [{ type: 'error', text: 'go away' }, /remote error: go away/],
+    [{ type: 'ack', sequenceNumber: 1, payload: null }, /unexpected response type ack/],
   ]
   for (const [message, reason] of words) {
     const bench = new Bench()
@@ -112,7 +112,7 @@ test('an error or a state of others that we cannot understand is no join', t => 
   t.is(bench.state('a'), undefined)
   t.is(bench.swim.counters.protocolMismatches, 1)
   const failed = bench.effects.find(({ type }) => type === 'join-failed')
-  t.regex(failed?.type === 'join-failed' ? failed.reason : '', /node self speaks version 0|node a/)
+  t.regex(failed?.type === 'join-failed' ? failed.reason : '', /node self uses delegate protocol version 0|node a/)
 })
 
 test('states are exchanged every 30 s with one member', t => {
@@ -208,8 +208,8 @@ const speaker = (name: string, from: number, to: number, current: number, delega
 const mismatches: [name: string, speakers: ReturnType<typeof speaker>[], why: RegExp | null][] = [
   ['alike', [speaker('a', 1, 5, 2), speaker('b', 1, 5, 2)], null],
   ['one speaks more than the other understands', [speaker('a', 1, 2, 2), speaker('b', 1, 5, 4)],
-    /node b speaks protocol 4, and all understand only 1 to 2/],
-  ['programs differ', [speaker('a', 1, 5, 2, 0), speaker('b', 1, 5, 2, 3)], /program of node b/],
+    /node b uses protocol version 4, but the cluster supports only 1 to 2/],
+  ['programs differ', [speaker('a', 1, 5, 2, 0), speaker('b', 1, 5, 2, 3)], /node b uses delegate/],
 ]
 for (const [name, speakers, why] of mismatches) {
   test(`protocols: ${name}`, t => {

@@ -222,7 +222,7 @@ export class Sync {
 
 function failureOf(answer: StreamMessage | null, reason: string): string {
   if (answer === null) return reason
-  return answer.type === 'error' ? `it says: ${answer.text}` : `it answered with ${answer.type}`
+  return answer.type === 'error' ? `remote error: ${answer.text}` : `unexpected response type ${answer.type}`
 }
 
 type Speaker = Readonly<{ name: string; state: NodeState; versions: ProtocolVersions }>
@@ -247,12 +247,12 @@ export function protocolMismatch(speakers: readonly Speaker[]): string | null {
   for (const { name, versions } of speakers) {
     const { protocol, delegate } = versions
     if (protocol < protocolFrom || protocol > protocolTo) {
-      return `node ${name} speaks protocol ${protocol}, and all understand only `
-        + `${protocolFrom} to ${protocolTo}`
+      return `node ${name} uses protocol version ${protocol}, `
+        + `but the cluster supports only ${protocolFrom} to ${protocolTo}`
     }
     if (delegate < delegateFrom || delegate > delegateTo) {
-      return `the program of node ${name} speaks version ${delegate}, and all understand only `
-        + `${delegateFrom} to ${delegateTo}`
+      return `node ${name} uses delegate protocol version ${delegate}, `
+        + `but the cluster supports only ${delegateFrom} to ${delegateTo}`
     }
   }
   return null

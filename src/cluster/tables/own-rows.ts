@@ -75,7 +75,7 @@ export class OwnRows {
    *         ConflictError after this node has left
    */
   write(writes: readonly Write[]): void {
-    if (this.#hasLeft) throw new ConflictError('this node has left the cluster; join it first')
+    if (this.#hasLeft) throw new ConflictError('this node has left the cluster; run `tapmesh join` first')
     for (const write of writes) this.#check(write)
     this.#checkRoom(writes)
     for (const { table, key, value } of writes) {
@@ -93,7 +93,7 @@ export class OwnRows {
 
   /** @throws UsageError when it is this node itself */
   remove(node: string, epoch: number): void {
-    if (node === this.#parts.node) throw new UsageError('a node cannot remove itself; let it leave')
+    if (node === this.#parts.node) throw new UsageError('a node cannot remove itself; run `tapmesh leave` instead')
     this.#put(EPOCHS_TABLE, epochKey(node), encodeOwnerEpoch({ epoch, isActive: false }))
   }
 
@@ -184,7 +184,7 @@ export class OwnRows {
     const bare = { table, key, value: octets, proof: NO_OCTETS, stamp }
     const proof = options.prove?.(bare) ?? NO_OCTETS
     if (proof.length > PROOF_OCTETS_MAX) {
-      throw new LimitError(`a proof has ${proof.length} octets; at most ${PROOF_OCTETS_MAX} fit`)
+      throw new LimitError(`proof is too large: ${proof.length} bytes (maximum ${PROOF_OCTETS_MAX})`)
     }
     const row = { ...bare, proof }
     const before = table === EPOCHS_TABLE ? this.#membership.epochOf(row) : null
@@ -197,19 +197,18 @@ export class OwnRows {
     const { node, replica } = this.#parts
     const spec = replica.table(table)
     if (spec === undefined || table === EPOCHS_TABLE) {
-      throw new UsageError(`there is no table "${table}" to write to`, { table })
+      throw new UsageError(`table "${table}" does not exist or is not writable`, { table })
     }
     if (!isKey(key)) {
-      throw new UsageError(`"${key}" cannot be a key: it is empty, longer than 255 octets, `
-        + 'or has control characters', { table, key })
+      throw new UsageError(`invalid key "${key}": must be 1 to 255 bytes without control characters`, { table, key })
     }
     if (spec.owned && ownerOfKey(key) !== node) {
-      throw new UsageError(`keys of table "${table}" begin with "${node}/" on this node`,
+      throw new UsageError(`keys that this node writes to table "${table}" must start with "${node}/"`,
         { table, key })
     }
     if (value !== null && value.length > VALUE_OCTETS_MAX) {
-      throw new LimitError(`the value of ${key} in table "${table}" has ${value.length} octets; `
-        + `at most ${VALUE_OCTETS_MAX} fit`, { table, key })
+      throw new LimitError(`value of ${key} in table "${table}" is too large: `
+        + `${value.length} bytes (maximum ${VALUE_OCTETS_MAX})`, { table, key })
     }
   }
 
@@ -218,11 +217,11 @@ export class OwnRows {
     const fresh = writes.filter(w => w.value !== null && replica.get(w.table, w.key) === undefined)
     const owned = fresh.filter(w => replica.table(w.table)!.owned).length
     if (replica.rows + fresh.length > ROWS_MAX) {
-      throw new LimitError(`the tables have ${replica.rows} rows; at most ${ROWS_MAX} fit`)
+      throw new LimitError(`the cluster tables are full: ${replica.rows} rows (maximum ${ROWS_MAX})`)
     }
     const mine = replica.owners.get(node)?.entries.size ?? 0
     if (mine + owned > OWNER_ROWS_MAX) {
-      throw new LimitError(`this node has ${mine} rows of its own; at most ${OWNER_ROWS_MAX} fit`)
+      throw new LimitError(`this node owns too many rows: ${mine} (maximum ${OWNER_ROWS_MAX})`)
     }
   }
 }

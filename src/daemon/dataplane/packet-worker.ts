@@ -112,7 +112,7 @@ export class PacketWorker {
       worker.once('error', error => reject(error))
       worker.once('exit', code => {
         if (this.#stopping) return
-        reject(new TapmeshError('TM_PLANE', `a packet worker ended by itself (exit ${code})`))
+        reject(new TapmeshError('TM_PLANE', `a packet worker exited unexpectedly (exit code ${code})`))
       })
     })
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
@@ -188,7 +188,7 @@ export class PacketWorker {
     return new Promise((resolve, reject) => {
       const late = setTimeout(() => {
         this.#asks.delete(ask)
-        reject(new TapmeshError('TM_PLANE', 'the packet worker did not answer in time'))
+        reject(new TapmeshError('TM_PLANE', 'timed out waiting for a packet worker'))
       }, timeoutMs)
       this.#asks.set(ask, rows => {
         clearTimeout(late)

@@ -135,7 +135,7 @@ export class Publisher {
     if (facts === this.#leftOut) return
     this.#leftOut = facts
     if (leftOut.members + leftOut.remotes + leftOut.damaged + leftOut.services > 0) {
-      this.#published.log.warn({ leftOut }, 'rows of the cluster do not fit into the tables')
+      this.#published.log.warn({ leftOut }, 'forwarding tables are full; some cluster entries were omitted')
     }
   }
 }

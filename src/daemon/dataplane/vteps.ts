@@ -26,21 +26,21 @@ export class Vteps {
     const { address, port } = parseHostPort(spec.address, config.underlay.port)
     const text = formatIpv4(address)
     if (text === underlay.address) {
-      throw new ConflictError(`${text} is this node's own underlay address; name the other nodes`,
+      throw new ConflictError(`${text} is this node's own underlay address; specify the address of a remote VTEP`,
         { address: text })
     }
     if (address >= 0xe0000000 || address < 0x01000000 || (address >>> 24) === 127) {
-      throw new UsageError(`${text} is not the address of another host; `
-        + 'a VTEP is named by its unicast underlay address', { address: text })
+      throw new UsageError(
+        `invalid VTEP address ${text}: must be the unicast underlay address of another host`, { address: text })
     }
     if (spec.remoteChecksum === true && !config.underlay.udpChecksum) {
-      throw new ConflictError('remote checksums need real outer ones, or damage would go unseen; '
-        + 'set underlay.udpChecksum: true')
+      throw new ConflictError(
+        'remote checksum offload requires outer UDP checksums to detect corruption; set underlay.udpChecksum: true')
     }
     const named = spec.network === undefined ? null : findNamed('network', state.networks, spec.network)
     if (named?.encrypted === true) {
-      throw new ConflictError(`network "${named.name}" is encrypted, and only nodes of the cluster get its keys; `
-        + `let ${text} join the cluster, or use a plain network`, { address: text, network: named.name })
+      throw new ConflictError(`network "${named.name}" is encrypted, and only cluster nodes receive its keys; `
+        + `join ${text} to the cluster, or use an unencrypted network`, { address: text, network: named.name })
     }
     const network = named?.id ?? null
     const remoteChecksum = spec.remoteChecksum ?? false
@@ -48,7 +48,7 @@ export class Vteps {
     const before = state.vteps
     const at = before.findIndex(vtep => vtep.address === text && vtep.network === network)
     if (at < 0 && before.length >= VTEPS_MAX) {
-      throw new LimitError(`this node has ${VTEPS_MAX} VTEPs, which is the most it can serve`)
+      throw new LimitError(`this node has reached the limit of ${VTEPS_MAX} VTEPs`)
     }
     state.vteps = at < 0 ? [...before, record] : before.with(at, record)
     try {
@@ -70,7 +70,7 @@ export class Vteps {
     const at = state.vteps.findIndex(vtep => vtep.address === text && vtep.network === network)
     if (at < 0) {
       const where = spec.network === undefined ? 'for all networks' : `for network ${spec.network}`
-      throw new NotFoundError(`there is no VTEP ${text} ${where}; see: tapmesh vtep ls`,
+      throw new NotFoundError(`VTEP ${text} not found ${where}; run \`tapmesh vtep ls\` to list VTEPs`,
         { address: text })
     }
     state.vteps.splice(at, 1)
@@ -89,6 +89,6 @@ export class Vteps {
 export function checkMembers({ networks, vteps }: Pick<State, 'networks' | 'vteps'>): void {
   const shared = vteps.filter(vtep => vtep.network === null).length
   if (shared * networks.length + vteps.length - shared <= MEMBERS_MAX) return
-  throw new LimitError(`VTEPs times networks would be more than ${MEMBERS_MAX}; `
-    + 'give VTEPs for single networks with --network')
+  throw new LimitError(`the number of VTEP and network pairs would exceed the limit of ${MEMBERS_MAX}; `
+    + 'add VTEPs to individual networks with --network')
 }

@@ -42,7 +42,7 @@ test('more filters than there are is a limit that is said, and none is kept', t 
   let begun = 0
   watches.onFirst = () => { begun += 1 }
   const end = watches.watch(Array.from({ length: FILTERS_MAX }, () => ({ kind: 'trace' as const })), () => {})
-  t.throws(() => watches.watch([{ kind: 'trace' }], () => {}), { instanceOf: LimitError, message: /that many are looked for already/ })
+  t.throws(() => watches.watch([{ kind: 'trace' }], () => {}), { instanceOf: LimitError, message: /limit of 32 packet filters is reached/ })
   end()
   end()
   watches.watch([{ kind: 'trace', from: '10.0.1.2' }], () => {})()

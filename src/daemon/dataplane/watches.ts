@@ -53,8 +53,7 @@ export class Watches {
    */
   watch(filters: readonly PacketFilter[], take: TakeRecords): () => void {
     if (filters.length > this.#filters.free) {
-      throw new LimitError(`this node looks for ${FILTERS_MAX} kinds of packets at one time, and that many are `
-        + 'looked for already; end another trace or capture first')
+      throw new LimitError(`this node's limit of ${FILTERS_MAX} packet filters is reached; stop another trace or capture first`)
     }
     if (this.#watches.size === 0) this.#begin()
     const rows = filters.map(filter => this.#filters.add(filter))

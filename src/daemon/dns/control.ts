@@ -53,8 +53,8 @@ function queryOf(name: string, type: NonNullable<DnsWhySpec['type']>): Query {
     questions: [{ name, type: type as 'A' }] })
   const reading = readQuery(octets)
   if (reading.kind === 'query') return reading.query
-  throw new UsageError(`"${name}" cannot be a name: its parts have 1 to 63 octets, and all `
-    + 'together at most 253', { name })
+  throw new UsageError(
+    `invalid DNS name "${name}": each label must be 1 to 63 bytes, and the whole name at most 253`, { name })
 }
 
 function dataText(answer: Answer): string {

@@ -106,7 +106,7 @@ test.serial('a silent server costs its time once, and is the first again when it
     timers.advance(silenceMs)
     t.deepEqual((await answer).data, ['192.0.2.2'])
   }
-  const late = (ms: number) => `${upstreams[0]!.server.address}: no answer within ${ms} ms`
+  const late = (ms: number) => `${upstreams[0]!.server.address}: no response within ${ms} ms`
   t.deepEqual(steps.filter(step => step.includes('within')),
     [late(2 * SUSPECT_SILENCE_MS), late(SUSPECT_SILENCE_MS)])
   t.is(counts.upstream_late, 2)

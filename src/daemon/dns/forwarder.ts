@@ -69,7 +69,7 @@ export class Forwarder {
     const { counts } = this.#parts
     if (this.#waiting >= FORWARDS_MAX) {
       counts.forwards_full += 1
-      note?.(`${FORWARDS_MAX} questions wait for the host's name servers already: REFUSED`)
+      note?.(`${FORWARDS_MAX} queries to the host's name servers are already pending: REFUSED`)
       return writeReply(query, 'REFUSED', [], way.limitOctets)
     }
     counts.forwarded += 1
@@ -78,7 +78,7 @@ export class Forwarder {
       const asked = below === null ? query : ceilingOf(query, below)
       let answer = await this.#answerOf(asked, way.isTcp, note)
       if (below !== null && answer?.reply.rcode === RCODES.NXDOMAIN) {
-        note?.(`outside there is nothing called "${below}", so nothing below it: NXDOMAIN`)
+        note?.(`the domain "${below}" does not exist upstream, so neither do its subdomains: NXDOMAIN`)
         return writeReply(query, 'NXDOMAIN', [], way.limitOctets)
       }
       if (below !== null && answer !== null) answer = await this.#answerOf(query, way.isTcp, note)
@@ -106,8 +106,8 @@ export class Forwarder {
     const cached = this.#cache.get(key, clock.nowMs())
     if (cached !== null) {
       counts.cached += 1
-      note?.(`the host's name servers were asked ${cached.ageSeconds} s ago: ${
-        rcodeText(cached.reply.rcode)}`)
+      note?.(
+        `cached response from the host's name servers, ${cached.ageSeconds} s old: ${rcodeText(cached.reply.rcode)}`)
       return cached
     }
     const underWay = `${isTcp ? 'tcp' : 'udp'} ${key}`
@@ -143,7 +143,7 @@ export class Forwarder {
   #askInOrder(listed: readonly NameServer[], query: Query, isTcp: boolean, note?: Note,
   ): Promise<Outcome | null> {
     if (listed.length === 0 || this.#isClosed) {
-      note?.('the host\'s resolv.conf names nobody who could be asked: SERVFAIL')
+      note?.("the host's resolv.conf lists no usable name server: SERVFAIL")
       return Promise.resolve(null)
     }
     const { counts, options, timeoutMs = FORWARD_TIMEOUT_MS } = this.#parts
@@ -185,7 +185,7 @@ export class Forwarder {
       silence = setTimeout(() => {
         isAwaited = false
         counts.upstream_late += 1
-        note?.(`${server.address}: no answer within ${patienceMs} ms`)
+        note?.(`${server.address}: no response within ${patienceMs} ms`)
         if (patienceMs === usualMs) this.#patience.silent(server, heardBefore)
         if (next < servers.length) askNext()
       }, patienceMs)
@@ -207,7 +207,7 @@ export class Forwarder {
     }
     const late = setTimeout(() => {
       if (isAwaited) counts.upstream_late += 1
-      note?.(`no good answer within ${timeoutMs} ms: SERVFAIL`)
+      note?.(`no usable response within ${timeoutMs} ms: SERVFAIL`)
       finish(null)
     }, timeoutMs)
     askNext()

@@ -116,13 +116,13 @@ export class DnsServers {
   #lacks(error: Error): void {
     if (!this.#once.isNew('port 53')) return
     this.#log.info({ err: error },
-      'the kernel rewrites no ports: tasks cannot take port 53 of all addresses; try modprobe nf_tables')
+      'kernel NAT is not available, so tasks cannot bind 0.0.0.0:53; try modprobe nf_tables')
   }
 
   #failed(task: TaskRecord, error: unknown): void {
     this.#counts.socket_failed += 1
     if (!this.#once.isNew(task.id)) return
-    this.#log.warn({ task: task.name, err: error }, 'the names of a task are not served yet')
+    this.#log.warn({ task: task.name, err: error }, 'failed to start the DNS resolver for a task; will retry')
   }
 
   #upstreams(): readonly NameServer[] {

@@ -64,7 +64,7 @@ export class TaskNames {
   reply(query: Query, way: Way, note?: Note): Buffer | Promise<Buffer> {
     const { counts } = this.#parts
     if (query.class !== CLASS_IN) {
-      note?.('only names of the internet (class IN) are known: REFUSED')
+      note?.('only class IN is supported: REFUSED')
       return writeReply(query, 'REFUSED', [], way.limitOctets)
     }
     const verdict = this.#verdict(query, note)
@@ -74,7 +74,7 @@ export class TaskNames {
     const reply = writeReply(query, verdict.rcode, verdict.records, way.limitOctets)
     if ((reply[2]! & 0x02) !== 0) {
       counts.truncated += 1
-      note?.(`they do not fit into ${way.limitOctets} octets: the asker is told to use TCP`)
+      note?.(`the response exceeds ${way.limitOctets} bytes: truncated, so that the client retries over TCP`)
     }
     return reply
   }
@@ -84,7 +84,7 @@ export class TaskNames {
     const nowMs = clock.nowMs()
     const origin = this.#memory.origin(query.name, host.search, nowMs)
     if (origin !== null) {
-      note?.(`it is "${origin}", which was just asked for, with a search domain: NXDOMAIN`)
+      note?.(`the name is the recently queried "${origin}" with a search domain appended: NXDOMAIN`)
       return { kind: 'ours', rcode: 'NXDOMAIN', records: [], isKnown: false }
     }
     const verdict = answerName(directory.askerOf(this.#task), query, random, note)
@@ -98,13 +98,13 @@ export class TaskNames {
     const { counts, directory, forwarder } = this.#parts
     if (!directory.mayAskOutside(this.#task)) {
       counts.internal += 1
-      note?.('all networks of the task are internal, so nothing is asked outside: NXDOMAIN')
+      note?.('all networks of the task are internal, so the query is not forwarded: NXDOMAIN')
       // Not REFUSED: musl takes that for no answer, and waits for another one for five seconds.
       return writeReply(query, 'NXDOMAIN', [], way.limitOctets)
     }
     if (this.#forwarding >= TASK_FORWARDS_MAX) {
       counts.task_forwards_full += 1
-      note?.(`${TASK_FORWARDS_MAX} questions of the task wait already: REFUSED`)
+      note?.(`the task already has ${TASK_FORWARDS_MAX} pending queries: REFUSED`)
       return writeReply(query, 'REFUSED', [], way.limitOctets)
     }
     this.#forwarding += 1

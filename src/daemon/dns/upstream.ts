@@ -32,7 +32,7 @@ export function askByUdp({ address, port }: NameServer, asking: UpstreamQuestion
     isOpen = false
     clearInterval(resend)
     socket.close()
-    reject(new Error('not waited for'))
+    reject(new Error('query cancelled'))
   }
   const send = (): void => socket.send(asking.octets)
   socket.on('error', error => {
@@ -59,7 +59,7 @@ export function askByTcp({ address, port }: NameServer, asking: UpstreamQuestion
   const socket = connect({ host: address, port })
   const cancel = (): void => {
     socket.destroy()
-    reject(new Error('not waited for'))
+    reject(new Error('query cancelled'))
   }
   let heard = Buffer.alloc(0)
   socket.on('error', reject)

@@ -16,8 +16,8 @@ export const whyShape = z.strictObject({
   name: z.string(),
   type: z.string(),
   task: z.string().nullable(),
-  networks: z.array(z.string()).describe('Names of the networks that are asked, in this order'),
-  steps: z.array(z.string()).describe('What was looked at, one after the other'),
+  networks: z.array(z.string()).describe('Names of the networks searched, in order'),
+  steps: z.array(z.string()).describe('Resolution steps, in order'),
   rcode: z.string().describe('"NOERROR", "NXDOMAIN", …'),
   answers: z.array(z.strictObject({
     type: z.string(), data: z.string(), ttlSeconds: z.number(),

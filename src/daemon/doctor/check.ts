@@ -7,6 +7,8 @@ import type { Ingress } from '../ingress/ingress.ts'
 import type { ClusterControl } from '../membership/views.ts'
 import type { ServiceControl } from '../services/views.ts'
 import type { StatusView } from '../views.ts'
+import { type CheckId, definitionOf, type Severity } from './definitions.ts'
+import { withSeverity } from './findings.ts'
 import type { History } from './history.ts'
 import type { Finding } from './views.ts'
 
@@ -28,12 +30,15 @@ export type DoctorParts = Readonly<{
   version: string
 }>
 
+/** What a check found. `node` defaults to this node, `severity` to that of the check. */
+export type Problem = Readonly<{ text: string; mend: string; node?: string; severity?: Severity }>
+
 export type CheckResult = readonly Finding[] | Readonly<{ notTested: string }>
 
 export type Check = Readonly<{
   /** Short, and the same for ever: "forwarding" */
   name: string
-  /** What it looks at, to be read after its name: "firewalls let through what tapmesh needs" */
+  /** What it looks at, to be read after its name: "IP forwarding is enabled" */
   about: string
   /** Of the whole cluster, not of one node: only the node that a person has asked runs it. */
   isOfCluster?: boolean
@@ -48,17 +53,22 @@ export const SUBJECTS = { findings: 'doctor', report: 'report' } as const
 export const CHECK_MS_MAX = 8000
 
 /** What a check needs that looks at growth. */
-export const TOO_YOUNG = { notTested: 'the daemon has run for some seconds only: ask again' } as const
+export const TOO_YOUNG = { notTested: 'the daemon has just started; try again in a few seconds' } as const
 /** What a check needs that looks at other nodes. */
-export const IN_NO_CLUSTER = { notTested: 'this node is in no cluster' } as const
+export const IN_NO_CLUSTER = { notTested: 'this node is not part of a cluster' } as const
 
 /** A setting, as people are told to change it. */
 export function settingText(setting: string): string {
-  return `say ${setting} in the configuration file, then: systemctl restart tapmesh`
+  return `set ${setting} in the configuration file, then run: systemctl restart tapmesh`
+}
+
+/** The fields of a check that come from its definition. */
+export function described(id: CheckId): Omit<Check, 'run'> {
+  const { scope, title } = definitionOf(id)
+  return { name: id, about: title, isOfCluster: scope === 'cluster' }
 }
 
 /** Findings of one check on this node. */
-export function findingsOf(check: string, { core }: Pick<DoctorParts, 'core'>,
-  found: readonly Readonly<{ text: string; mend: string; node?: string }>[]): Finding[] {
-  return found.map(one => ({ check, node: core.config.node.name, ...one }))
+export function findingsOf(check: CheckId, { core }: Pick<DoctorParts, 'core'>, found: readonly Problem[]): Finding[] {
+  return found.map(one => withSeverity({ check, node: core.config.node.name, ...one }))
 }

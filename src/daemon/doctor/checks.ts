@@ -1,5 +1,4 @@
-// All checks of the doctor, in the order in which they are told: what hinders most comes first, and before all
-// what the daemon itself complains of, for that may be why the others find something.
+// The checks that the daemon runs, in the order of definitions.ts.
 import type { Check } from './check.ts'
 import { arrival } from './checks/arrival.ts'
 import { buffers } from './checks/buffers.ts'

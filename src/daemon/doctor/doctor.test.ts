@@ -11,7 +11,7 @@ function check(name: string, run: (signal: AbortSignal) => Promise<CheckResult>)
 }
 
 test('what hangs, fails or has nothing to look at was not tested, and says why', async t => {
-  const finding = { check: 'b', node: 'node1', text: 'it is broken', mend: 'mend it' }
+  const finding = { check: 'b', node: 'node1', text: 'it is broken', mend: 'fix it', severity: 'error' } as const
   let isTold = false
   const checks = await runChecks([
     check('a', signal => new Promise(() => signal.addEventListener('abort', () => (isTold = true)))),
@@ -21,7 +21,7 @@ test('what hangs, fails or has nothing to look at was not tested, and says why',
     check('e', async () => []),
   ], parts, new AbortController().signal, 20)
   t.deepEqual(checks.map(one => [one.name, one.findings, one.notTested.map(({ reason }) => reason)]), [
-    ['a', [], ['it took longer than 0.02 s']], ['b', [finding], []], ['c', [], ['no nft']],
+    ['a', [], ['timed out after 0.02 s']], ['b', [finding], []], ['c', [], ['no nft']],
     ['d', [], ['it is alone']], ['e', [], []],
   ])
   t.true(isTold)

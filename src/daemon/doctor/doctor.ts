@@ -52,7 +52,7 @@ function others({ cluster, core }: Parts): NodeView[] {
 
 function notesOf({ cluster, core }: Parts): string[] {
   if (core.link === null || core.link.isManager || cluster.nodes().length === 1) return []
-  return ['this node is a worker, so only it was looked at; say tapmesh doctor on a manager for all']
+  return ['only this worker node was checked; run `tapmesh doctor` on a manager to check all nodes']
 }
 
 async function examineOther({ clock, core, version }: Parts, { id, name }: NodeView, signal: AbortSignal,
@@ -80,12 +80,14 @@ export function runChecks(checks: readonly Check[], parts: DoctorParts, signal: 
 async function resultOf(check: Check, parts: DoctorParts, signal: AbortSignal, limitMs: number,
 ): Promise<CheckResult> {
   const late = new AbortController()
-  let result: CheckResult = { notTested: `it took longer than ${limitMs / 1000} s` }
+  let result: CheckResult = { notTested: `timed out after ${limitMs / 1000} s` }
   const run = async (): Promise<void> => {
     try {
       result = await check.run(parts, AbortSignal.any([signal, late.signal]))
     } catch (error) {
-      if (!(error instanceof TapmeshError)) parts.core.log.error({ check: check.name, err: error }, 'a check of the doctor failed')
+      if (!(error instanceof TapmeshError)) {
+        parts.core.log.error({ check: check.name, err: error }, 'doctor check failed')
+      }
       result = { notTested: error instanceof Error ? error.message : String(error) }
     }
   }

@@ -51,7 +51,7 @@ export async function removeLeftovers(core: Cleaned): Promise<string[]> {
       rmSync(name, { recursive: true, force: true })
       new TaskCgroups(core.log).remove({ id: basename(name), resources: null })
     }
-    core.log.info({ name }, 'left-over of a task removed')
+    core.log.info({ name }, 'removed orphaned task resource')
   }
   return removable.map(({ name }) => name)
 }

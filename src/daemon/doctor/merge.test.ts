@@ -3,7 +3,8 @@ import test from 'ava'
 import { merge, readExamined } from './merge.ts'
 
 test('same checks of all nodes are one, the same finding is told once, and who is missing is named', t => {
-  const finding = { check: 'gossip', node: 'node1 → node2', text: 'closed', mend: 'open it' }
+  const finding = { check: 'gossip', node: 'node1 → node2', text: 'closed', mend: 'open it',
+    severity: 'error' } as const
   const check = (name: string, findings = [finding]) => ({ name, about: name, findings, notTested: [] })
   const found = merge([
     { node: 'node2', checks: [check('gossip'), check('clocks', [])] },
@@ -11,8 +12,17 @@ test('same checks of all nodes are one, the same finding is told once, and who i
     { node: 'node3', fault: 'it runs an older release' },
   ], ['a note'])
   t.deepEqual(found.nodes, ['node1', 'node2'])
-  t.deepEqual(found.notes, ['a note', 'node3 was not looked at: it runs an older release'])
+  t.deepEqual(found.notes, ['a note', 'node3 was not checked: it runs an older release'])
   t.deepEqual(found.checks.map(({ findings, name }) => [name, findings.length]), [['gossip', 1], ['clocks', 0], ['newer', 1]])
+})
+
+test('a finding without a known severity takes the default of its check', t => {
+  const finding = (check: string, severity?: string) => ({ check, node: 'node2', text: '', mend: '', severity })
+  const findings = [finding('tunnels'), finding('leftovers'), finding('certificate', 'warning'),
+    finding('versions', 'notice'), finding('newer')]
+  const sent = JSON.stringify({ checks: [{ name: '', about: '', notTested: [], findings }] })
+  const [read] = readExamined(JSON.parse(sent))
+  t.deepEqual(read!.findings.map(({ severity }) => severity), ['error', 'warning', 'warning', 'warning', 'error'])
 })
 
 test('what another node answers is looked at', t => {

@@ -1,11 +1,15 @@
 // What several nodes have found, as one. Nodes of another release may know other checks. Pure.
 import { z } from 'zod'
+import { SEVERITIES } from './definitions.ts'
+import { withSeverities } from './findings.ts'
 import type { Checked, Diagnosis, Finding } from './views.ts'
 
 const text = z.string().max(10_000)
+/** Older releases send none, and newer ones may send an unknown one. */
+const severity = z.enum(SEVERITIES).optional().catch(undefined)
 const examined = z.object({ checks: z.array(z.object({
   name: text, about: text,
-  findings: z.array(z.object({ check: text, node: text, text, mend: text })),
+  findings: z.array(z.object({ check: text, node: text, text, mend: text, severity })),
   notTested: z.array(z.object({ node: text, reason: text })),
 })).max(1000) })
 
@@ -14,7 +18,7 @@ export type Examined = Readonly<{ node: string; checks: readonly Checked[] } | {
 
 /** @throws ZodError it is nothing that a doctor says */
 export function readExamined(answer: unknown): Checked[] {
-  return examined.parse(answer).checks
+  return withSeverities(examined.parse(answer).checks)
 }
 
 /** The first is of the node that was asked: by its order the checks are told. */
@@ -23,7 +27,7 @@ export function merge(all: readonly Examined[], notes: readonly string[]): Diagn
   const checks = Map.groupBy(looked.flatMap(one => one.checks), ({ name }) => name)
   return {
     nodes: looked.map(({ node }) => node).sort(),
-    notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not looked at: ${one.fault}`] : [])],
+    notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not checked: ${one.fault}`] : [])],
     checks: [...checks.values()].map(same => ({
       name: same[0]!.name, about: same[0]!.about, findings: once(same.flatMap(({ findings }) => findings)),
       notTested: same.flatMap(({ notTested }) => notTested),

@@ -8,6 +8,7 @@ import type { ClusterControl } from '../membership/views.ts'
 import { observeNode } from '../records/observers.ts'
 import type { StatusView, TaskView } from '../views.ts'
 import { SUBJECTS } from './check.ts'
+import { findingText, summaryText } from './findings.ts'
 import { nodeFiles, tableFiles } from './report-files.ts'
 import type { Diagnosis, DoctorControl } from './views.ts'
 
@@ -55,10 +56,11 @@ async function allFiles(parts: ReportParts, signal: AbortSignal): Promise<Report
   const takeTurns = async (): Promise<void> => {
     for (let node = waiting.shift(); node !== undefined; node = waiting.shift()) {
       try {
-        if (node.status === 'Down') throw new Error('it is down')
+        if (node.status === 'Down') throw new Error('the node is down')
         keep(node.name, filesShape.parse(await observeNode(link!, node.id, SUBJECTS.report, {}, { clock, version, signal })))
       } catch (error) {
-        keep(node.name, { 'missing.txt': `${node.name} was not asked: ${error instanceof Error ? error.message : String(error)}\n` })
+        const reason = error instanceof Error ? error.message : String(error)
+        keep(node.name, { 'missing.txt': `no data from ${node.name}: ${reason}\n` })
       }
     }
   }
@@ -70,7 +72,6 @@ async function allFiles(parts: ReportParts, signal: AbortSignal): Promise<Report
 /** Each text is redacted by itself: the output of a health check is hidden up to the end of its text. */
 export function findingsText(diagnosis: Diagnosis): string {
   const { checks, notes } = redact(diagnosis) as Diagnosis
-  const findings = checks.flatMap(one => one.findings)
-    .map(({ mend, node, text }) => `${node}: ${text}\n  ${mend.replaceAll('\n', '\n  ')}\n`)
-  return [`${findings.length} findings of ${checks.length} checks\n`, ...findings, ...notes].join('\n')
+  const findings = checks.flatMap(one => one.findings).map(finding => `${findingText(finding)}\n`)
+  return [`${summaryText({ checks })}\n`, ...findings, ...notes].join('\n')
 }

@@ -1,26 +1,28 @@
 // What the doctor answers: which checks found something, on which nodes, and what mends it.
 import { z } from 'zod'
+import { SEVERITIES } from './definitions.ts'
 
 export const findingShape = z.strictObject({
-  check: z.string().describe('Name of the check'),
-  node: z.string().describe('Where it is so; "node1 → node3" for the way between two'),
-  text: z.string().describe('What is wrong, and with which thing'),
-  mend: z.string().describe('The setting that mends it, or commands for a shell of root there, a line each'),
+  check: z.string().describe('ID of the check'),
+  severity: z.enum(SEVERITIES).describe('error: something does not work; warning: it is degraded or at risk'),
+  node: z.string().describe('The affected node, or "node1 → node3" for the path between two nodes'),
+  text: z.string().describe('The problem'),
+  mend: z.string().describe('The fix: instructions, or commands to run as root on that node, one per line'),
 }).meta({ id: 'Finding' })
 export interface Finding extends z.output<typeof findingShape> {}
 
 export const checkedShape = z.strictObject({
   name: z.string(),
-  about: z.string().describe('What it looks at'),
+  about: z.string().describe('The condition that the check verifies'),
   findings: z.array(findingShape),
   notTested: z.array(z.strictObject({ node: z.string(), reason: z.string() }))
-    .describe('Nodes where it could not be tested, and why'),
+    .describe('Nodes on which the check could not run, with the reason'),
 }).meta({ id: 'Checked' })
 export interface Checked extends z.output<typeof checkedShape> {}
 
 export const diagnosisShape = z.strictObject({
-  nodes: z.array(z.string()).describe('Names of the nodes that were looked at'),
-  notes: z.array(z.string()).describe('Nodes that were not, and why'),
+  nodes: z.array(z.string()).describe('Names of the nodes that were checked'),
+  notes: z.array(z.string()).describe('Nodes that were not checked, with the reason'),
   checks: z.array(checkedShape),
 }).meta({ id: 'Diagnosis' })
 export interface Diagnosis extends z.output<typeof diagnosisShape> {}

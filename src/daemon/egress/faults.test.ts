@@ -22,8 +22,8 @@ test('a reason is said when it comes, when it changes, and when it goes', t => {
   faults.heal('filter')
   faults.heal('filter')
   t.is(faults.reason, null)
-  t.deepEqual(said, ['tasks have no way out: no nft', 'tasks have no way out: no nat',
-    'tasks have a way out again'])
+  t.deepEqual(said, ['egress is unavailable for tasks: no nft', 'egress is unavailable for tasks: no nat',
+    'egress restored'])
 })
 
 test('what is tried anew for each task is said once in the rounds that follow one another', t => {
@@ -35,7 +35,7 @@ test('what is tried anew for each task is said once in the rounds that follow on
   }
   faults.retry('devices')
   t.is(faults.reason, null)
-  t.deepEqual(said, ['tasks have no way out: no veth', 'tasks have no way out: no veth'])
+  t.deepEqual(said, ['egress is unavailable for tasks: no veth', 'egress is unavailable for tasks: no veth'])
 })
 
 test('of several reasons the first is shown', t => {

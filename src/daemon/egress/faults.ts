@@ -26,12 +26,12 @@ export class WayOutFaults {
   tell(part: FaultPart, error: unknown): void {
     const reason = error instanceof Error ? error.message : String(error)
     this.#now.set(part, reason)
-    if (this.#once.isNew(part, reason)) this.#log.warn({ reason }, 'tasks have no way out')
+    if (this.#once.isNew(part, reason)) this.#log.warn({ reason }, 'egress is unavailable for tasks')
   }
 
   heal(part: FaultPart): void {
     this.#now.delete(part)
-    if (this.#once.forget(part)) this.#log.info('tasks have a way out again')
+    if (this.#once.forget(part)) this.#log.info('egress restored')
   }
 
   /** What is tried anew for each task is forgotten first; what was said of it stays said. */

@@ -85,14 +85,14 @@ export function gatewayNetwork(core: Core, which: string): NetworkView | undefin
 /** @throws ConflictError when a network of people would have this name */
 export function checkNetworkName(name: string): void {
   if (name !== GATEWAY_NETWORK) return
-  throw new ConflictError(`"${name}" is the network by which tasks of a node get out; `
-    + 'choose another name', { name })
+  throw new ConflictError(
+    `the network name "${name}" is reserved for the egress network; choose another name`, { name })
 }
 
 /** @throws ConflictError for the one network that belongs to the node itself */
 export function checkNotGateway(core: Core, which: string): void {
   const network = gatewayNetwork(core, which)
   if (network === undefined) return
-  throw new ConflictError(`network "${network.name}" belongs to the node; to be without it, say `
-    + 'wayOut: {enabled: false} in the configuration file', { network: network.name })
+  throw new ConflictError(`"${network.name}" is a pre-defined network and cannot be removed; `
+    + 'to disable it, set egress.enabled: false in the configuration file', { network: network.name })
 }

@@ -21,13 +21,12 @@ for (const [name, taken, wanted, subnet] of rows) {
 
 test('one that was set and is in use is refused, with who uses it', t => {
   t.throws(() => chooseWayOutSubnet([docker], '172.18.4.0/24'), { code: 'TM_CONFLICT',
-    message: 'wayOut.subnet 172.18.4.0/24 overlaps address 172.18.0.1/16 of docker_gwbridge; '
-      + 'set another' })
+    message: 'egress.subnet 172.18.4.0/24 overlaps address 172.18.0.1/16 of docker_gwbridge; choose another subnet' })
 })
 
 test('none is free', t => {
   const taken = [takenByRoute('172.16.0.0/12', 'vpn'), takenByRoute('192.168.0.0/16', 'vpn')]
-  t.throws(() => chooseWayOutSubnet(taken, undefined), { code: 'TM_LIMIT', message: /set wayOut/ })
+  t.throws(() => chooseWayOutSubnet(taken, undefined), { code: 'TM_LIMIT', message: /set egress/ })
 })
 
 for (const text of ['172.18.0.0/16', '10.0.0.0/8', '192.168.7.0/29']) {

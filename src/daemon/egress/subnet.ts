@@ -8,7 +8,7 @@ import { obstaclesOf, type Taken } from '../../cluster/networks/subnets.ts'
 /** A gateway, one address that is kept, and at least one for a task. */
 export const WAY_OUT_PREFIX_MAX = 29
 /** 172.18.0.0/16 to 172.31.0.0/16, and then 192.168.0.0/16 in sixteen parts. */
-const CANDIDATES: readonly string[] = [
+export const CANDIDATES: readonly string[] = [
   ...Array.from({ length: 14 }, (_, n) => `172.${18 + n}.0.0/16`),
   ...Array.from({ length: 16 }, (_, n) => `192.168.${16 * n}.0/20`),
 ]
@@ -26,13 +26,13 @@ export function chooseWayOutSubnet(taken: readonly Taken[], wanted: string | und
   if (wanted !== undefined) {
     const obstacle = obstacleOf(wanted)
     if (obstacle === undefined) return wanted
-    throw new ConflictError(`wayOut.subnet ${wanted} overlaps ${obstacle.reason}; set another`,
+    throw new ConflictError(`egress.subnet ${wanted} overlaps ${obstacle.reason}; choose another subnet`,
       { subnet: wanted })
   }
   const free = CANDIDATES.find(candidate => obstacleOf(candidate) === undefined)
   if (free !== undefined) return free
-  throw new LimitError(`no subnet from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)} is free on this `
-    + 'machine; set wayOut.subnet to one that is')
+  throw new LimitError(`no subnet from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)} is available on this host; `
+    + 'set egress.subnet to an unused subnet')
 }
 
 /** Whether a gateway network can have this subnet at all. */

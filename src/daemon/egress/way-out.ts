@@ -1,5 +1,5 @@
 // The way of tasks out of the cluster: a gateway network between each of them and its host, which
-// no other node knows of. docs/decisions/0023 says why it is made of veth pairs.
+// no other node knows of. docs/explanation/load-balancing.md says why it is made of veth pairs.
 //
 // What it changes on the host stands in the state file before it is changed. The host's side is
 // there while a daemon runs, and stays without one as long as a task has a plug in it.

@@ -13,5 +13,5 @@ test('a network that is replaced by a non-attachable one meanwhile gives no addr
       return change(wanted)
     } },
   } as unknown as EngineEndpointsParts)
-  await t.throwsAsync(engines.hold('mynet', undefined, false), { message: /^network "mynet" is not attachable/ })
+  await t.throwsAsync(engines.hold('mynet', undefined, false), { message: /^network "mynet" is not manually attachable/ })
 })

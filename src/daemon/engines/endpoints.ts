@@ -88,7 +88,7 @@ export class EngineEndpoints {
         handedOver !== undefined && one?.address === address && one.engineId === undefined)
       const endpoint = held?.endpoints[0]
       if (known !== undefined || held?.handedOver === undefined || endpoint === undefined) {
-        throw new ConflictError(`tapmesh has not given the address ${address} to this container`, { address })
+        throw new ConflictError(`address ${address} was not allocated to this container by tapmesh`, { address })
       }
       held.handedOver.isReserved = false
       endpoint.engineId = engineId
@@ -106,10 +106,10 @@ export class EngineEndpoints {
     return this.#parts.changes.run(async () => {
       const { core } = this.#parts
       const found = this.#find(engineId)
-      if (found === undefined) throw new NotFoundError(`tapmesh does not know the endpoint ${engineId}`, { engineId })
+      if (found === undefined) throw new NotFoundError(`endpoint ${engineId} not found`, { engineId })
       const { endpoint, task } = found
       if (task.handedOver === undefined) {
-        throw new ConflictError(`the endpoint ${engineId} is in container "${task.name}" already`, { engineId })
+        throw new ConflictError(`endpoint ${engineId} is already attached to container "${task.name}"`, { engineId })
       }
       const device = deviceOf(engineId)
       task.name = this.#nameFor(task, name, engineId)
@@ -166,7 +166,7 @@ export class EngineEndpoints {
       if (found?.task.handedOver !== undefined) continue
       if (found !== undefined) await this.#letGo(found.task, found.endpoint)
       await deleteLink(host, device)
-      core.log.info({ device, task: found?.task.name }, 'device of a container that has left removed')
+      core.log.info({ device, task: found?.task.name }, 'removed stale container interface')
     }
   }
 
@@ -189,7 +189,7 @@ export class EngineEndpoints {
         if (typeof fd === 'number') closeSync(fd)
       }
     } else if (!isLate || handedOver.isReserved) return true
-    core.log.warn({ task: task.name, address: endpoint?.address }, 'container never began, its endpoint is removed')
+    core.log.warn({ task: task.name, address: endpoint?.address }, 'container never started; removing its endpoint')
     if (endpoint === undefined) await this.#parts.tasks.discard(task)
     else await this.#letGo(task, endpoint)
     return true
@@ -261,7 +261,7 @@ export class EngineEndpoints {
     const { changes, core } = this.#parts
     this.#looking.add(task.id)
     changes.run(async () => core.state.tasks.includes(task) && this.look(task))
-      .catch(err => core.log.warn({ task: task.name, err }, 'container not connected yet'))
+      .catch(err => core.log.warn({ task: task.name, err }, 'failed to connect container; retrying'))
       .finally(() => this.#looking.delete(task.id))
   }
 

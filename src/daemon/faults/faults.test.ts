@@ -52,13 +52,13 @@ test.serial('workers are told where those are that were named, also when they mo
 
 test.serial('who is not there cannot be named, nor this node itself, and there is a limit', t => {
   const { faults } = faultsOf(t)
-  t.throws(() => faults.add({ to: ['node9'], lossPercent: 5 }), { message: /no node .*"node9"/ })
+  t.throws(() => faults.add({ to: ['node9'], lossPercent: 5 }), { message: /node "node9" not found/ })
   t.throws(() => faults.add({ to: ['10.1.1.1'], lossPercent: 5 }), { message: /"10\.1\.1\.1"/ })
-  t.throws(() => faults.add({ to: ['node1'], lossPercent: 5 }), { message: /this node itself/ })
-  t.throws(() => faults.add({ network: 'none', lossPercent: 5 }), { message: /no network "none"/ })
+  t.throws(() => faults.add({ to: ['node1'], lossPercent: 5 }), { message: /it is the local node/ })
+  t.throws(() => faults.add({ network: 'none', lossPercent: 5 }), { message: /network "none" not found/ })
   t.is(faults.count, 0)
   for (let n = 0; n < FAULTS_MAX; n++) faults.add({ delayMs: 1 })
-  t.throws(() => faults.add({ delayMs: 1 }), { message: /there are 16 faults, which is the most/ })
+  t.throws(() => faults.add({ delayMs: 1 }), { message: /too many injected faults \(limit 16\)/ })
 })
 
 test.serial('they end in time, by id, or all together', t => {
@@ -70,7 +70,7 @@ test.serial('they end in time, by id, or all together', t => {
   t.is(faults.count, 3)
   clock.advance(200)
   t.deepEqual(faults.list().map(({ id }) => id), ['2', '3'])
-  t.throws(() => faults.remove('1'), { message: /no fault "1"/ })
+  t.throws(() => faults.remove('1'), { message: /fault "1" not found/ })
   faults.remove('2')
   t.deepEqual(faults.removeAll(), ['3'])
   t.deepEqual(told.at(-1), [])

@@ -67,8 +67,7 @@ export class Faults implements FaultControl {
   add(spec: FaultSpec): FaultView {
     const { clock, core, log } = this.#parts
     if (this.#held.length >= FAULTS_MAX) {
-      throw new LimitError(`there are ${FAULTS_MAX} faults, which is the most; `
-        + 'remove some with: tapmesh fault rm')
+      throw new LimitError(`too many injected faults (limit ${FAULTS_MAX}); run \`tapmesh fault rm\` to remove one`)
     }
     const network = spec.network === undefined ? null
       : findNamed('network', core.state.networks, spec.network)
@@ -78,13 +77,13 @@ export class Faults implements FaultControl {
       createdMs: clock.wallMs(), endMs: clock.nowMs() + (spec.forMs ?? Infinity),
       memory: makeFaultMemory(core.datapath.workers + 1) }
     this.#change([...this.#held, held])
-    log.warn({ fault: held.id, ...spec, seed: held.seed }, 'a fault was made on purpose')
+    log.warn({ fault: held.id, ...spec, seed: held.seed }, 'fault injected')
     return this.#view(held)
   }
 
   remove(id: string): void {
     const held = this.#held.find(one => one.id === id)
-    if (held === undefined) throw new NotFoundError(`there is no fault "${id}"; see tapmesh fault ls`, { id })
+    if (held === undefined) throw new NotFoundError(`fault "${id}" not found; run \`tapmesh fault ls\``, { id })
     this.#end([held])
   }
 
@@ -103,7 +102,7 @@ export class Faults implements FaultControl {
   #end(over: readonly Held[]): void {
     this.#change(this.#held.filter(held => !over.includes(held)))
     for (const { id, memory } of over) {
-      this.#parts.log.warn({ fault: id, ...faultCounts(memory) }, 'a fault on purpose is over')
+      this.#parts.log.warn({ fault: id, ...faultCounts(memory) }, 'injected fault ended')
     }
   }
 
@@ -147,11 +146,12 @@ export class Faults implements FaultControl {
     const node = nodes.find(({ address }) => address === which)
       ?? (nodes.length === 0 ? undefined : findNamed('node', nodes, which))
     if (node === undefined) {
-      throw new NotFoundError(`there is no node or VTEP "${which}"; see tapmesh node ls and tapmesh vtep ls`,
+      throw new NotFoundError(`node or VTEP "${which}" not found; run \`tapmesh node ls\` or \`tapmesh vtep ls\``,
         { which })
     }
     if (node.id !== link?.nodeId) return node.id
-    throw new NotFoundError(`${which} is this node itself, and nothing lies between; name another one`, { which })
+    throw new NotFoundError(`cannot inject a fault toward ${which}: it is the local node; specify another node`,
+      { which })
   }
 
   #rule({ memory, network, seed, spec, to }: Held): FaultRule {

@@ -4,28 +4,28 @@ import { z } from 'zod'
 import { count, time } from '../view-parts.ts'
 
 export const faultShape = z.strictObject({
-  id: z.string().describe('"1", "2", …; none is used again'),
-  to: z.array(z.string()).nullable().describe('Nodes and VTEPs as they were named; null: all others'),
-  network: z.string().nullable().describe('Its frames alone; null: those of all networks'),
-  partition: z.boolean().describe('Nothing comes and nothing goes, gossip neither'),
-  mesh: z.boolean().describe('Datagrams of gossip suffer it, too'),
+  id: z.string().describe('Sequential ID ("1", "2", …), not reused while the daemon runs'),
+  to: z.array(z.string()).nullable().describe('Target nodes and VTEPs as specified; null for all'),
+  network: z.string().nullable().describe('The affected network; null for all'),
+  partition: z.boolean().describe('Whether all traffic, including gossip, is blocked in both directions'),
+  mesh: z.boolean().describe('Whether gossip datagrams are also affected'),
   lossPercent: z.number(),
   delayMs: z.number(),
-  jitterMs: z.number().describe('Each waits up to so much less or more'),
+  jitterMs: z.number().describe('Maximum random deviation from the delay'),
   duplicatePercent: z.number(),
   reorderPercent: z.number(),
-  rateBits: z.number().describe('A second, with all headers; 0: as much as there is'),
-  seed: z.int().describe('The same seed does the same to the same traffic'),
+  rateBits: z.number().describe('Rate limit in bits per second, including headers; 0 for unlimited'),
+  seed: z.int().describe('Random seed; the same seed and traffic give the same result'),
   createdAt: time,
-  endsAt: time.nullable().describe('null: it lasts until it is removed, or the daemon stops'),
+  endsAt: time.nullable().describe('Expiry time; null if it lasts until removed or until the daemon stops'),
   counts: z.strictObject({
     passed: count,
     lost: count,
     delayed: count,
     doubled: count,
     reordered: count,
-    full: count.describe('Dropped, for the queue of the rate or the memory of the delay was full'),
-  }).describe('Datagrams that it has met'),
+    full: count.describe('Dropped because the rate limit queue or the delay queue was full'),
+  }).describe('Datagram counts by outcome'),
 }).meta({ id: 'Fault' })
 export interface FaultView extends z.output<typeof faultShape> {}
 

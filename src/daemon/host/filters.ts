@@ -79,7 +79,7 @@ export function filteredOut(filters: readonly HostFilter[], needs: readonly Need
     })
     return [...Map.groupBy(dropped, ({ hinders }) => hinders)].map(([hinders, group]) => ({
       hinders,
-      reason: `${title} drops ${group.map(({ words }) => words.what).join(', and ')}`,
+      reason: `${title} drops ${group.map(({ words }) => words.what).join(' and ')}`,
       help: group.map(({ words }) => helpFor(words)),
     }))
   })
@@ -104,7 +104,7 @@ export async function whatDrops(filters: readonly HostFilter[], packet: Packet, 
 function filtersOf(name: string, entries: readonly NftCommand[]): HostFilter[] {
   const table = nftTable(entries)
   return table.bases.map(base => ({
-    table, base, name, title: `chain ${base.name} of the table ${name} of nftables`,
+    table, base, name, title: `chain ${base.name} of nftables table ${name}`,
     helpFor: ({ nft }) => `nft insert rule ${name} ${base.name} ${nft}`,
   }))
 }

@@ -25,7 +25,7 @@ test('ports that are closed are named, and no others', t => {
     '-A FORWARD -o tm-ingress -p tcp -m tcp --dport 80 -j ACCEPT']
   t.deepEqual(filteredOut(filters(...rules), needs), [{
     hinders: 'published ports',
-    reason: 'FORWARD drops what comes for 8080/tcp, 8081/tcp, and what comes for 53/udp',
+    reason: 'FORWARD drops inbound traffic to 8080/tcp, 8081/tcp and inbound traffic to 53/udp',
     help: ['-o tm-ingress -p tcp -m multiport --dports 8080,8081 -j ACCEPT',
       '-o tm-ingress -p udp --dport 53 -j ACCEPT'],
   }])
@@ -48,9 +48,9 @@ test('one device that is open is enough, as where only the inner network may ask
 test('other nodes are to be let in', t => {
   const needs = needsOf({ ...NOTHING, underlay: { device: 'eth1', tunnels: 4789, gossip: 7946 } })
   t.deepEqual(filteredOut(filters('-A INPUT -p tcp -m tcp --dport 7946 -j ACCEPT'), needs), [
-    { hinders: 'tunnels', reason: 'INPUT drops what other nodes send to 4789/udp',
+    { hinders: 'tunnels', reason: 'INPUT drops traffic from other nodes to 4789/udp',
       help: ['-i eth1 -p udp --dport 4789 -j ACCEPT'] },
-    { hinders: 'cluster', reason: 'INPUT drops what other nodes send to 7946/udp',
+    { hinders: 'cluster', reason: 'INPUT drops traffic from other nodes to 7946/udp',
       help: ['-i eth1 -p udp --dport 7946 -j ACCEPT'] },
   ])
 })

@@ -36,12 +36,12 @@ function wayOutNeeds(uplinks: readonly string[], address: string): Need[] {
   const packet = { ...ANYTHING, protocol: 'tcp' } as const
   return [need('way out', 'forward', uplinks.map(output =>
     ({ ...packet, input: end, output, source: address })), {
-    what: 'what tasks send out',
+    what: 'outbound traffic from tasks',
     nft: `iifname "${HOST_END_PREFIX}*" accept`,
     iptables: `-i ${HOST_END_PREFIX}+ -j ACCEPT`,
   }), need('way out', 'forward', uplinks.map(input =>
     ({ ...packet, input, output: end, destination: address, state: 'established' })), {
-    what: 'the answers to tasks',
+    what: 'return traffic to tasks',
     nft: `oifname "${HOST_END_PREFIX}*" ct state established,related accept`,
     iptables: `-o ${HOST_END_PREFIX}+ -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT`,
   })]
@@ -59,12 +59,12 @@ function publishedNeeds(uplinks: readonly string[], published: readonly Steered[
       ({ ...ANYTHING, input, output: INGRESS_DEVICE, protocol, port })) })),
     wordsFor: dropped => publishedWords(protocol, dropped),
   })), need('published ports', 'forward', (looked.length === 0 ? [] : uplinks).flatMap(output =>
-    answers.map(answer => ({ ...answer, output }))), { what: 'the answers to clients', ...answered }),
-  need('published ports', 'input', answers, { what: 'the answers to this host', ...answered })]
+    answers.map(answer => ({ ...answer, output }))), { what: 'replies to clients', ...answered }),
+  need('published ports', 'input', answers, { what: 'replies to this host', ...answered })]
 }
 
 function publishedWords(protocol: Steered['protocol'], ports: readonly number[]): NeedWords {
-  const what = `what comes for ${ports.map(port => `${port}/${protocol}`).join(', ')}`
+  const what = `inbound traffic to ${ports.map(port => `${port}/${protocol}`).join(', ')}`
   const device = { nft: `oifname ${INGRESS_DEVICE}`, iptables: `-o ${INGRESS_DEVICE}` }
   if (ports.length > NAMED_PORTS_MAX) {
     return { what, nft: `${device.nft} accept`, iptables: `${device.iptables} -j ACCEPT` }
@@ -78,7 +78,7 @@ function publishedWords(protocol: Steered['protocol'], ports: readonly number[])
 /** What is to get in from other nodes. */
 export function fromNodes(device: string, protocol: 'udp' | 'tcp', port: number): NeedWords {
   return {
-    what: `what other nodes send to ${port}/${protocol}`,
+    what: `traffic from other nodes to ${port}/${protocol}`,
     nft: `iifname ${device} ${protocol} dport ${port} accept`,
     iptables: `-i ${device} -p ${protocol} --dport ${port} -j ACCEPT`,
   }

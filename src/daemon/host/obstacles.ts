@@ -113,10 +113,10 @@ export class Obstacles {
     for (const one of found) {
       if (before!.has(keyOf(one))) continue
       this.#parts.log.warn({ hinders: one.hinders, reason: one.reason,
-        help: one.help.join(' && ') }, 'a setting of this host stands in the way')
+        help: one.help.join(' && ') }, 'a host setting blocks traffic')
     }
     for (const { hinders, reason } of this.#found.filter(one => !now!.has(keyOf(one)))) {
-      this.#parts.log.info({ hinders, reason }, 'it stands in the way no more')
+      this.#parts.log.info({ hinders, reason }, 'a host setting no longer blocks traffic')
     }
     this.#found = found
   }
@@ -125,7 +125,7 @@ export class Obstacles {
   #complain(complaint: string): void {
     if (complaint === '') this.#once.forget('complaint')
     else if (this.#once.isNew('complaint', complaint)) {
-      this.#parts.log.info({ complaint }, 'firewalls of this host cannot be looked at in full')
+      this.#parts.log.info({ complaint }, 'cannot fully inspect the host firewall')
     }
   }
 }

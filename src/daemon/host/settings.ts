@@ -20,7 +20,7 @@ function closedDevices(uplinks: readonly string[]): Omit<ObstacleView, 'hinders'
   if (forwardingOf('all') !== 1) return []
   return uplinks.filter(device => forwardingOf(device) === 0).map(device => {
     const name = `net.ipv4.conf.${device.replaceAll('.', '/')}.forwarding`
-    return { reason: `${name} is 0: what comes by ${device} is not passed on`,
+    return { reason: `${name} is 0: packets received on ${device} are not forwarded`,
       help: [`sysctl -w ${name}=1`] }
   })
 }
@@ -29,7 +29,7 @@ function fullConntrack(): Omit<ObstacleView, 'hinders'>[] {
   const table = readConntrack()
   if (table === null || table.count < table.max * CONNTRACK_FULL_PART) return []
   const name = 'net.netfilter.nf_conntrack_max'
-  return [{ reason: `the table of connections is full: ${table.count} of ${table.max} (${name})`,
+  return [{ reason: `the conntrack table is full: ${table.count} of ${table.max} entries (${name})`,
     help: [`sysctl -w ${name}=${table.max * 2}`] }]
 }
 

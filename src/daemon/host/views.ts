@@ -3,8 +3,8 @@ import { z } from 'zod'
 
 export const obstacleShape = z.strictObject({
   hinders: z.enum(['way out', 'published ports', 'tunnels', 'cluster']),
-  reason: z.string().describe('The setting, and what it does'),
-  help: z.array(z.string()).describe('Commands that help, for a shell of root'),
+  reason: z.string().describe('The host setting and its effect'),
+  help: z.array(z.string()).describe('Commands that fix the problem, to be run as root'),
 }).meta({ id: 'Obstacle' })
 /** `hinders`: what of tapmesh does not work, or not for everybody. */
 export interface ObstacleView extends z.output<typeof obstacleShape> {}

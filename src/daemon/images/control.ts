@@ -61,7 +61,7 @@ export function makeImageControl(images: Images): ImageControl {
       }
     },
     load: async path => {
-      if (!path.startsWith('/')) throw new UsageError(`"${path}" is no absolute path of an archive`)
+      if (!path.startsWith('/')) throw new UsageError(`invalid archive path "${path}": must be absolute`)
       const output = await podman.run(['load', '-q', '-i', path])
       return [...output.matchAll(/^Loaded image(?:\(s\))?: (.+)$/gm)].flatMap(([, names = '']) => names.split(','))
     },
@@ -72,10 +72,10 @@ export function makeImageControl(images: Images): ImageControl {
       const isWhole = names.length >= image.names.length
       if (isWhole && images.isUsed(image.id)) {
         throw new ConflictError(`image ${which} is in use by ${image.tasks.map(name => `"${name}"`).join(', ')
-          || 'a task that begins'}; a task has it until it is removed`, { image: which })
+          || 'a starting task'}; remove the tasks that use it first, including stopped ones`, { image: which })
       }
       if (isId && names.length > 1 && !force) {
-        throw new ConflictError(`image ${which} has ${names.length} names; remove them by name, or all with --force`)
+        throw new ConflictError(`image ${which} has ${names.length} tags; remove each tag, or specify --force`)
       }
       return remove(image, names)
     },

@@ -7,20 +7,22 @@ const rows: [what: string, name: string, output: string, says: string][] = [
     + 'reading manifest 1 in registry:5000/app: manifest unknown: manifest unknown', 'No such image: app:1'],
   ['a password is missing', 'registry:5000/app:1', 'Error: initializing source docker://registry:5000/app:1: reading manifest 1 in '
     + 'registry:5000/app: unauthorized: authentication required',
-  'No such image: registry:5000/app:1 (access denied; log in here or on a manager with: tapmesh login registry:5000)'],
+  'No such image: registry:5000/app:1 (pull access denied; run `tapmesh login registry:5000` on this node or on a '
+    + 'manager)'],
   ['a full disk', 'app:1', 'Copying blob sha256:12\nError: writing blob: adding layer with blob "sha256:12": Error processing tar '
     + 'file(exit status 1): write /ballast: no space left on device', 'No such image: app:1 (no space left on device)'],
   ['device files in it', 'app:1', 'Error: writing blob: adding layer with blob "sha256:12": Error processing tar '
-    + 'file(exit status 1): operation not permitted', 'No such image: app:1 (it holds device files, which the unit of the daemon '
-    + 'may not make; docs/OPERATING.md, "What the unit allows", says how it may)'],
+    + 'file(exit status 1): operation not permitted', 'No such image: app:1 (the image contains device files, '
+    + 'which the tapmesh systemd unit is not permitted to create; see docs/how-to/install.md)'],
   ['nobody listens', 'registry:1/app:1', 'Error: initializing source docker://registry:1/app:1: pinging container registry registry:1: '
     + 'Get "https://registry:1/v2/": dial tcp 192.0.2.1:1: connect: connection refused',
   'No such image: registry:1/app:1 (pinging container registry registry:1: Get "https://registry:1/v2/": dial tcp 192.0.2.1:1: '
     + 'connect: connection refused)'],
   ['no registry for short names', 'app:1', 'Error: short-name "app:1" did not resolve to an alias and no unqualified-search registries '
-    + 'are defined in "/etc/containers/registries.conf"', 'No such image: app:1 (no registry is named; say docker.io/library/app:1, '
-    + 'or in /etc/containers/registries.conf: unqualified-search-registries = ["docker.io"])'],
-  ['it was ended', 'app:1', 'no answer for 30 seconds', 'No such image: app:1 (no answer for 30 seconds)'],
+    + 'are defined in "/etc/containers/registries.conf"', 'No such image: app:1 (the name has no registry; specify '
+    + 'docker.io/library/app:1, or set unqualified-search-registries = ["docker.io"] in '
+    + '/etc/containers/registries.conf)'],
+  ['it was ended', 'app:1', 'no response for 30 seconds', 'No such image: app:1 (no response for 30 seconds)'],
 ]
 for (const [what, name, output, says] of rows) {
   test(`no image: ${what}`, t => t.is(noSuchImage(name, output).message, says))

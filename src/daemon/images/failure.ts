@@ -19,15 +19,16 @@ export function pullFailure(name: string, output: string): string {
   const [registry = ''] = name.split('/')
   if (/unauthorized|authentication required|denied/i.test(text)) {
     const shown = /[.:]/.test(registry) ? registry : 'REGISTRY'
-    return `access denied; log in here or on a manager with: tapmesh login ${shown}`
+    return `pull access denied; run \`tapmesh login ${shown}\` on this node or on a manager`
   }
   if (/processing tar file.*operation not permitted/i.test(text)) {
-    return 'it holds device files, which the unit of the daemon may not make; docs/OPERATING.md, "What the unit allows", says how it may'
+    return 'the image contains device files, which the tapmesh systemd unit is not permitted to create; '
+      + 'see docs/how-to/install.md'
   }
   if (/no space left on device/i.test(text)) return 'no space left on device'
   if (/did not resolve to an alias|no unqualified-search registries/i.test(text)) {
-    return `no registry is named; say docker.io/library/${name}, or in /etc/containers/registries.conf: `
-      + 'unqualified-search-registries = ["docker.io"]'
+    return `the name has no registry; specify docker.io/library/${name}, or set `
+      + 'unqualified-search-registries = ["docker.io"] in /etc/containers/registries.conf'
   }
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"

@@ -32,7 +32,8 @@ test('all else is as the image says, unless somebody says otherwise', t => {
 })
 
 test('an image without a command needs one', t => {
-  t.throws(() => inImage(spec({ imageName: 'app:1' }), facts(null), '/mnt'), { message: /app:1 has no command: name one/ })
+  t.throws(() => inImage(spec({ imageName: 'app:1' }), facts(null), '/mnt'),
+    { message: /app:1 has no default command/ })
 })
 
 test('its health check counts, unless there is another one or none is wanted', t => {

@@ -35,8 +35,8 @@ const NS_PER_MS = 1_000_000
 /** Checks are not to keep a host busy. */
 const INTERVAL_MIN_MS = 100
 /** Seven days, as in requests. A timer cannot wait longer than 24 days. */
-const HEALTH_TIME_MS_MAX = 604_800_000
-const IMAGE_VOLUMES_MAX = 256
+export const HEALTH_TIME_MS_MAX = 604_800_000
+export const IMAGE_VOLUMES_MAX = 256
 
 /**
  * The task with all that the image says and nobody has said otherwise.
@@ -52,7 +52,8 @@ export function inImage(spec: TaskSpec, image: ImageFacts, rootfs: string): Task
   const args = spec.command.length > 0 || spec.entrypoint !== undefined ? spec.command : Cmd ?? []
   const command = [...entrypoint, ...args]
   if (command.length === 0) {
-    throw new UsageError(`the image ${spec.imageName ?? spec.image} has no command: name one behind it`)
+    throw new UsageError(`no command specified: image ${spec.imageName ?? spec.image} has no default command; `
+      + 'specify one after the image name')
   }
   const taken = new Set((spec.mounts ?? []).map(({ target }) => target))
   const volumes = Object.keys(Volumes ?? {}).map(target => target.replace(/(?<=.)\/+$/, ''))
@@ -123,7 +124,7 @@ const EMULATORS: Readonly<Record<string, string>> = {
 }
 /** Names of Go by those of Node. */
 const HOSTS: Readonly<Record<string, string>> = { x64: 'amd64', ia32: '386', ppc64: 'ppc64le' }
-/** Programs of these need no emulator, but the daemon's unit must allow their system calls: docs/OPERATING.md. */
+/** These need no emulator, but the daemon's unit must allow their system calls: docs/how-to/install.md. */
 const ALSO: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' }
 
 /**

@@ -17,9 +17,9 @@ import { pulledDigest, storedConfig } from './stored-documents.ts'
 import type { PullView } from './views.ts'
 
 /** More wait for their turn. */
-const PULLS_AT_ONCE = 3
+export const PULLS_AT_ONCE = 3
 /** Of a pull that has begun and breaks off, and what lies between. */
-const PULL_TRIES_MAX = 5
+export const PULL_TRIES_MAX = 5
 const PULL_PAUSE_MS = 3000
 
 /** What a service says of an image. */
@@ -52,7 +52,7 @@ export class Images {
     this.podman = new Podman(state, run)
     this.logins = new Logins(this.podman)
     sweepLayers(state, new Set(core.state.tasks.map(({ id }) => id)))
-      .catch(error => core.log.warn({ err: error }, 'files of tasks that are gone are left'))
+      .catch(error => core.log.warn({ err: error }, 'failed to delete layers of removed tasks'))
   }
 
   /** What is being pulled. */
@@ -122,7 +122,7 @@ export class Images {
     const done = this.#turns.run(async () => {
       let source = name
       const { log } = this.#core
-      log.info({ image: name }, 'image is pulled')
+      log.info({ image: name }, 'pulling image')
       const onLine = (line: string): void => {
         const [, tried] = /^Trying to pull (\S+?)\.{3}$/.exec(line) ?? []
         if (tried !== undefined) source = tried
@@ -135,11 +135,11 @@ export class Images {
         } catch (error) {
           // What has begun was there, and may be again soon. Layers that are whole are not pulled anew.
           if (view.layers === 0 || tries === PULL_TRIES_MAX || !isBrokenOff(error)) throw error
-          log.warn({ image: name, reason: pullFailure(name, error.message) }, 'pull of an image broke off; trying again')
+          log.warn({ image: name, reason: pullFailure(name, error.message) }, 'image pull interrupted; retrying')
           await delay(PULL_PAUSE_MS)
         }
       }
-      log.info({ image: name }, 'image is here')
+      log.info({ image: name }, 'image pulled')
       this.#forgetTags()
       return source
     }).finally(() => this.#pulls.delete(name))
@@ -229,7 +229,8 @@ export const guardOf = (id: string): string => `tapmesh-${id.slice(0, 12)}`
 /** @throws UsageError */
 export function checkImageName(name: string): void {
   if (isImageName(name)) return
-  throw new UsageError(`"${name}" is no name of an image, such as nginx:latest or registry.example:5000/app:2`)
+  throw new UsageError(`invalid reference format: "${name}"; specify an image such as nginx:latest or `
+    + 'registry.example:5000/app:2')
 }
 
 /** Not where there is no room, or nobody knows us. */

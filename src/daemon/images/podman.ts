@@ -11,10 +11,10 @@ import { HOST_ROOT, resolveProgram } from '../tasks/rootfs.ts'
 /** A question is quick, but another podman may hold the store while it unpacks a layer. */
 const QUERY_MS_MAX = 300_000
 /** A pull takes this long at most. */
-const PULL_MS_MAX = 3_600_000
+export const PULL_MS_MAX = 3_600_000
 /** For so long a pull may neither read nor write anything; where others work, it may wait for them. */
-const SILENT_MS_MAX = 30_000
-const SILENT_BESIDE_MS_MAX = 300_000
+export const SILENT_MS_MAX = 30_000
+export const SILENT_BESIDE_MS_MAX = 300_000
 const LOOK_MS = 1000
 /** Its own threads always say some octets to each other. */
 const SIGN_OCTETS = 4096
@@ -100,8 +100,8 @@ export class Podman {
         },
       })
       if (exitCode === 0) return output
-      throw new PodmanError(watch.hasEnded ? `no answer for ${SILENT_MS_MAX / 1000} seconds`
-        : exitCode === null ? 'it took too long' : output.trim(), words)
+      throw new PodmanError(watch.hasEnded ? `no response for ${SILENT_MS_MAX / 1000} seconds`
+        : exitCode === null ? 'podman timed out' : output.trim(), words)
     } finally {
       watch.end()
       if (handed !== undefined) closeDescriptor(handed)
@@ -177,7 +177,7 @@ function podmanPath(): string {
   try {
     return programPath('podman')
   } catch {
-    throw new AbsentError('images need podman, which is not installed on this node; install it with: '
-      + 'apt install podman crun')
+    throw new AbsentError('images require podman, which is not installed on this node; '
+      + 'run `apt install podman crun`')
   }
 }

@@ -5,7 +5,7 @@ import { readFile, stat } from 'node:fs/promises'
 import { z } from 'zod'
 
 /** containers/image accepts no larger manifest or configuration. */
-const DOCUMENT_BYTES_MAX = 4 << 20
+export const DOCUMENT_BYTES_MAX = 4 << 20
 
 type Stored = Readonly<{ content: unknown; writtenAtMs: number }>
 

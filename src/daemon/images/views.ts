@@ -4,31 +4,32 @@ import { count, time } from '../view-parts.ts'
 
 export const pullShape = z.strictObject({
   name: z.string(),
-  layers: count.describe('Layers that were begun'),
+  layers: count.describe('Number of layers whose download has started'),
   since: time,
 }).meta({ id: 'Pull' })
 /** An image that is on its way to this node. */
 export interface PullView extends z.output<typeof pullShape> {}
 
 export const imageShape = z.strictObject({
-  id: z.string().describe('64 hex digits'),
-  names: z.array(z.string()).describe('"docker.io/library/nginx:latest"; none when another image has it now'),
-  digests: z.array(z.string()).describe('"docker.io/library/nginx@sha256:…"'),
+  id: z.string().describe('Image ID (64 hex digits)'),
+  names: z.array(z.string()).describe('Tags, such as "docker.io/library/nginx:latest"; empty for a dangling image'),
+  digests: z.array(z.string()).describe('Repository digests, such as "docker.io/library/nginx@sha256:…"'),
   createdAt: time,
-  octets: count.describe('Size of its files; images share layers'),
-  tasks: z.array(z.string()).describe('Names of the tasks of this node that run in it, ended ones too'),
+  octets: count.describe('Size in bytes, including layers shared with other images'),
+  tasks: z.array(z.string()).describe('Names of the tasks on this node that use the image, including stopped ones'),
 }).meta({ id: 'Image' })
 export interface ImageView extends z.output<typeof imageShape> {}
 
 export const removedShape = z.strictObject({
-  untagged: z.array(z.string()).describe('Names that are gone'),
-  deleted: z.array(z.string()).describe('Ids of images that are gone'),
-  octets: count.describe('What that has freed'),
+  untagged: z.array(z.string()).describe('Tags that were removed'),
+  deleted: z.array(z.string()).describe('IDs of the deleted images'),
+  octets: count.describe('Disk space reclaimed, in bytes'),
 }).meta({ id: 'ImagesRemoved' })
 export interface ImagesRemoved extends z.output<typeof removedShape> {}
 
 export const sharedLoginShape = z.strictObject({
-  registry: z.string().nullable().describe('Whose login is shared; null: this manager has none for the image'),
+  registry: z.string().nullable()
+    .describe('The registry whose login was shared; null if this manager has no login for the image'),
 }).meta({ id: 'SharedLogin' })
 export interface SharedLoginView extends z.output<typeof sharedLoginShape> {}
 

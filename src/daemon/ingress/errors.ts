@@ -45,7 +45,7 @@ export class IngressErrors {
     try {
       this.#close = hearNarrowPaths(packet => this.#hear(packet))
     } catch (error) {
-      this.#log.warn({ err: error }, 'tasks do not hear of narrow paths to their clients')
+      this.#log.warn({ err: error }, 'cannot receive ICMP errors; path MTU discovery will not work on published ports')
     }
   }
 
@@ -61,7 +61,7 @@ export class IngressErrors {
     if (nowMs - this.#toldMs < TELL_EVERY_MS) return
     this.#toldMs = nowMs
     this.#log.warn({ leftOut: this.#leftOut, perSecond: NARROW_PER_SECOND },
-      'tasks are not told of all narrow paths: too many errors come')
+      'rate limit reached; some ICMP fragmentation-needed errors are not forwarded to tasks')
   }
 }
 

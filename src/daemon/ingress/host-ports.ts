@@ -36,9 +36,9 @@ export function unservedAddresses(records: ClusterRecords, ports: readonly Steer
   const old = [...records.nodes.values()].filter(({ labels }) => !knowsStandby(labels)).map(({ name }) => name)
   return [
     ...[...named].filter(address => !known.has(address)).map(address =>
-      `no node advertises ${address}: ports published on it answer only while an interface of a node has that address`),
+      `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
     ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
-      : [`ports with a host address do not answer on nodes of an older release (${old.join(', ')}); upgrade them`],
+      : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
   ]
 }
 
@@ -81,7 +81,7 @@ export class HostPorts {
 function ownPorts(held: ReturnType<typeof heldPorts>): PortsRow['ports'] {
   const programs = programsOf(new Set(held.map(({ inode }) => inode)))
   const rows = new Map(held.flatMap(({ inode, port, protocol }) => {
-    const program = programs.get(inode) ?? 'a program'
+    const program = programs.get(inode) ?? 'another program'
     return program.endsWith(`(pid ${process.pid})`) ? []
       : [[`${port}/${protocol}`,
         { protocol, port, program: program.slice(0, PROGRAM_LETTERS_MAX) }] as const]

@@ -147,7 +147,7 @@ export class Ingress {
     if (JSON.stringify(core.host) !== before) core.publish()
     if (!isForwarding()) {
       beginForwarding()
-      log.warn('this host passes packets on from now: published ports need net.ipv4.ip_forward')
+      log.warn('enabled net.ipv4.ip_forward, which published ports require')
     }
     const taken = this.ports.take(ports)
     await steer(host, core.host, network, taken)
@@ -178,14 +178,14 @@ export class Ingress {
     if (!this.#once.isNew('ports', JSON.stringify([names, refused]))) return
     log.info({ ports: names.join(' ') }, 'published ports')
     if (this.ports.refused.size > 0) {
-      log.warn({ refused }, 'programs of this host have ports that are published')
+      log.warn({ refused }, 'published ports are in use by other programs on this host')
     }
   }
 
   #failed(error: unknown): void {
     if (this.#isStopped) return
     this.#done = ''
-    this.#parts.log.error({ err: error }, 'published ports are not served yet')
+    this.#parts.log.error({ err: error }, 'failed to set up published ports; retrying')
     clearTimeout(this.#retry)
     this.#retry = setTimeout(() => this.look(), RETRY_MS)
     this.#retry.unref()

@@ -63,8 +63,8 @@ function flowsOf(core: Core, which: string | undefined, most: number): FlowsView
   const wanted = all.filter(({ service }) => which === undefined || service.name === which
     || service.id === which)
   if (which !== undefined && wanted.length === 0) {
-    throw new NotFoundError(`no service named ${which} is balanced on this node; `
-      + 'see tapmesh lb ls', { service: which })
+    throw new NotFoundError(`service "${which}" not found in the load balancer of this node; `
+      + 'run `tapmesh lb ls`', { service: which })
   }
   const byMark = new Map(wanted.map(one => [one.row.mark, one]))
   const rows = makeFlowRows(core.datapath.flows, mark => byMark.has(mark), most)

@@ -6,7 +6,7 @@ export const backendShape = z.strictObject({
   task: z.string().describe('"web.1.<25 digits>"'),
   node: z.string(),
   address: z.string(),
-  weight: z.number().describe('0: it keeps what it has, and takes nothing new'),
+  weight: z.number().describe('0 means draining: existing flows continue, new flows go to other backends'),
   active: count.describe('Open connections from this node'),
   inactive: count.describe('All other flows from this node'),
 }).meta({ id: 'Backend' })
@@ -14,21 +14,21 @@ export const backendShape = z.strictObject({
 export interface BackendView extends z.output<typeof backendShape> {}
 
 export const balancedShape = z.strictObject({
-  mark: z.int().describe('256 is the first: what a rule sets, and what names the service'),
+  mark: z.int().describe('Identifies the service in rules and flows; starts at 256'),
   service: z.string(),
   network: z.string(),
-  vip: z.string().describe('Empty: only ports of mode "host" lead to it'),
+  vip: z.string().describe('Empty for an entry that serves only host-mode ports'),
   scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']),
   backends: z.array(backendShape),
 }).meta({ id: 'Balanced' })
 export interface BalancedView extends z.output<typeof balancedShape> {}
 
 export const ruleShape = z.strictObject({
-  kind: z.enum(['vip', 'published']).describe('"published": ports of the host lead to it'),
+  kind: z.enum(['vip', 'published']).describe('Whether the rule matches a VIP or a published port'),
   network: z.string(),
   address: z.string(),
-  protocols: z.string().describe('"tcp,udp", or one of them'),
-  ports: z.string().describe('"all", or a published one: "8080"'),
+  protocols: z.string().describe('"tcp", "udp" or "tcp,udp"'),
+  ports: z.string().describe('"all", or a published port or range, such as "8080"'),
   mark: z.int(),
   service: z.string(),
 }).meta({ id: 'LbRule' })
@@ -49,8 +49,8 @@ export interface FlowView extends z.output<typeof flowShape> {}
 
 export const flowsShape = z.strictObject({
   flows: z.array(flowShape),
-  used: count.describe('Flows in the tables of this node'),
-  capacity: count.describe('How many there may be'),
+  used: count.describe('Number of flows in the flow table of this node'),
+  capacity: count.describe('Maximum number of flows'),
 }).meta({ id: 'Flows' })
 export interface FlowsView extends z.output<typeof flowsShape> {}
 

@@ -161,7 +161,7 @@ export class AddressClient {
       for (const [task, endpoint, address] of this.#moved()) {
         await renumber(this.#core, this.#networks, task, endpoint, address)
       }
-    }).catch(error => log.error({ err: error }, 'an address that was given twice is kept'))
+    }).catch(error => log.error({ err: error }, 'failed to replace a duplicate address'))
       .finally(() => { this.#isSettling = false })
   }
 
@@ -181,7 +181,7 @@ function lateError({ records }: ClusterLink, networkId: string, name: string, wa
 ): ConflictError {
   const allocator = allocatorOf(networkId, leaseBook(records).nodes)
   const node = records.nodes.get(allocator ?? '')?.name ?? 'the allocator'
-  return new ConflictError(`node ${node} gives the addresses of network "${name}" and has not `
-    + `answered for ${waitMs / 1000} s; see tapmesh peers, and try again`,
+  return new ConflictError(`timed out after ${waitMs / 1000} s waiting for node ${node} to allocate an address on `
+    + `network "${name}"; check \`tapmesh peers\` and try again`,
   { network: name, allocator: node })
 }

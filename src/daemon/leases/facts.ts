@@ -73,7 +73,7 @@ export function lacksOf(book: LeaseBook, networkId: string, wallMs: number, rest
   const without = (book.wants.get(networkId) ?? []).filter(({ key }) =>
     !isHeld(records.leases.get(key)))
   return new Map(without.map(({ key }) =>
-    [key, `no manager is here to give an address of network ${name}; see: tapmesh node ls`]))
+    [key, `no manager is reachable to allocate an address on network ${name}; check \`tapmesh node ls\``]))
 }
 
 /** The allocator is about to free the leases that nobody wants, so they are no reason to refuse an address. */

@@ -140,7 +140,7 @@ test('an address that is named is given, or it is said why not', async t => {
   const node = world.nodes.get('w')!
   t.is(await node.run('10.0.1.77'), '10.0.1.77')
   await t.throwsAsync(world.nodes.get('m')!.run('10.0.1.77'),
-    { code: 'TM_CONFLICT', message: /address 10\.0\.1\.77 is taken; choose another/ })
+    { code: 'TM_CONFLICT', message: /address 10\.0\.1\.77 is already in use; choose another/ })
   t.is(await node.run(), '10.0.1.2')
 })
 
@@ -161,11 +161,11 @@ test('a full network says so on every node, and has room again after the rest', 
   const node = world.nodes.get('o')!
   for (let n = 0; n < 5; n += 1) await node.run()
   await t.throwsAsync(world.nodes.get('w')!.run(),
-    { message: /^no address of 10\.0\.1\.0\/29 is free: of 5, 5 are used and 0 rest/ })
+    { message: /^no available addresses in 10\.0\.1\.0\/29: of 5 addresses, 5 in use and 0 waiting/ })
   node.tasks.pop()
   await world.pass(0)
   await world.pass(FREE_DELAY_MS)
-  await t.throwsAsync(node.run(), { message: /4 are used and 1 rest/ })
+  await t.throwsAsync(node.run(), { message: /4 in use and 1 waiting/ })
   await world.pass(REST_SECONDS * 1000)
   t.is(await node.run(), '10.0.1.6')
 })
@@ -174,11 +174,11 @@ test('who gives addresses and does not answer is named, and so is that nobody do
   const world = new World(t, '10.0.1.0/24', { m: 'manager', w: 'worker' })
   world.nodes.get('m')!.isCaughtUp = false
   await t.throwsAsync(world.nodes.get('w')!.run(),
-    { message: /^node node-m gives the addresses of network "mynet" and has not answered/ })
+    { message: /^timed out after .* waiting for node node-m to allocate an address on network "mynet"/ })
   const { nodes } = world.records
   nodes.set('m', { ...nodes.get('m')!, hidden: true })
   await t.throwsAsync(world.nodes.get('w')!.run(),
-    { message: /^no manager is here to give an address of network mynet/ })
+    { message: /^no manager is reachable to allocate an address on network mynet/ })
 })
 
 test('a node that starts again asks for what it has', async t => {

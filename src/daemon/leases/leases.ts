@@ -148,11 +148,11 @@ class AddressAllocator {
       const step = leaseStep(leaseFacts(book, id, self), this.#unwanted, nowMs, restMs)
       for (const { address, before, key } of step.moved) {
         log.warn({ lease: key, before, address },
-          'two had this address; the later one has another now')
+          'duplicate address; the newer lease was reassigned')
       }
       return step
     } catch (error) {
-      log.error({ network: id, err: error }, 'addresses of a network are not given')
+      log.error({ network: id, err: error }, 'address allocation failed for a network')
       return null
     }
   }

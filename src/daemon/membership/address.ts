@@ -22,8 +22,8 @@ export async function addressForInit(host: ClusterHost, wanted?: string): Promis
   if (!isOpen(host) || core.state.advertise !== null) return present(host)
   const found = await host.addresses()
   if (found.length > 1) {
-    throw new ConflictError(`this machine has several addresses, ${addressesText(found)}, and perhaps `
-      + 'the other nodes can reach only one of them; say which with: --advertise-addr ADDRESS')
+    throw new ConflictError('could not choose an IP address to advertise since this host has multiple addresses: '
+      + `${addressesText(found)}; specify one with --advertise-addr`)
   }
   const [only] = found
   return only === undefined || only.address === core.underlay.address ? present(host)
@@ -51,10 +51,10 @@ export async function addressForJoin(host: ClusterHost, targets: readonly Target
 export function reachHint({ core }: Pick<ClusterHost, 'core'>, found: readonly HostAddress[]): string {
   const { config, underlay } = core
   const others = found.filter(({ address }) => address !== underlay.address)
-  const ports = `let UDP and TCP port ${config.mesh.port}, and UDP port ${config.underlay.port}, in`
+  const ports = `allow inbound TCP and UDP port ${config.mesh.port} and UDP port ${config.underlay.port}`
   if (others.length === 0) return ports
   const how = isOpen({ core }) ? '--advertise-addr' : 'underlay.address in the configuration file'
-  return `${ports}, or name another address of this machine with ${how}: ${addressesText(others)}`
+  return `${ports}, or specify another address of this host with ${how}: ${addressesText(others)}`
 }
 
 /** The configuration leaves the choice. */
@@ -69,7 +69,7 @@ function advertise({ advertise, changes }: ClusterHost, wanted: string): Promise
 
 function present({ core }: ClusterHost): WayBack {
   if (core.underlayFault === null) return NOTHING_DONE
-  throw new ConflictError(`this node has no address for a cluster: ${core.underlayFault}`)
+  throw new ConflictError(`this node has no address to advertise: ${core.underlayFault}`)
 }
 
 /** As the kernel chooses it; nothing is sent. Null: there is no way, or no such name. */

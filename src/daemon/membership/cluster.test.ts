@@ -22,7 +22,7 @@ function nodeBench(isManager = true) {
     records,
     checkDisk: () => {},
     checkManager: (what: string) => {
-      if (!isManager) throw new ConflictError(`only managers ${what}`)
+      if (!isManager) throw new ConflictError(`only managers can ${what}`)
     },
     write: (writes: readonly Write[]) => {
       for (const write of writes) {
@@ -50,7 +50,8 @@ test('what managers say of a node stands beside what it says itself', t => {
 test('who is out of the cluster is no peer, also while the mesh hears it', t => {
   const member = { name: 'node3', id: 'n3', state: 'alive', reason: '' } as SeenMember
   t.is(withoutReturn(member, () => false), member)
-  t.like(withoutReturn(member, id => id === 'n3'), { state: 'left', reason: 'it is out of the cluster, and is being told so' })
+  t.like(withoutReturn(member, id => id === 'n3'), { state: 'left', reason: 'no longer in the cluster; being '
+    + 'notified' })
   t.is(withoutReturn({ ...member, state: 'dead' }, () => true).state, 'dead')
   t.is(withoutReturn({ ...member, id: null }, () => true).state, 'alive')
 })
@@ -58,7 +59,7 @@ test('who is out of the cluster is no peer, also while the mesh hears it', t => 
 test('another role, or a worker that decides, is refused before anything is written', t => {
   const { records, update } = nodeBench()
   t.throws(() => update({ role: 'manager', availability: 'drain' }), {
-    instanceOf: ConflictError, message: /node2 stands in its certificate .* join-token manager/,
+    instanceOf: ConflictError, message: /role of node node2 in place, because its certificate .* join-token manager/,
   })
   t.throws(() => nodeBench(false).update({ availability: 'drain' }), { message: /only managers/ })
   t.false(records.nodeSpecs.has('n2'))

@@ -139,7 +139,7 @@ export class Cluster implements ClusterControl {
       const last = await sayGoodbye(life, this.#host.clock.wallMs())
       if (last !== null) {
         this.#host.log.warn({ id: last.nodeId, until: last.certificateUntil },
-          'no manager has heard that this node leaves: its certificate counts on')
+          'no manager acknowledged that this node left; its certificate remains valid')
       }
       await this.#end(last)
     })
@@ -226,7 +226,7 @@ export class Cluster implements ClusterControl {
   async ping(which: string, count: number, signal: AbortSignal): Promise<PingView> {
     const life = this.#needed()
     const node = this.node(which)
-    if (node.self) throw new UsageError(`"${which}" is this node itself; name another one`)
+    if (node.self) throw new UsageError(`"${which}" is this node; specify another node`)
     const [view] = await Promise.all([life.paths.ping(node, count, signal), life.tunnels.look(node.name)])
     const tunnel = life.tunnels.view(node.name)
     return tunnel === null ? view : { ...view, tunnel, notes: [...view.notes, ...tunnel.faults] }
@@ -243,8 +243,8 @@ export class Cluster implements ClusterControl {
 
   #checkAlone(): void {
     if (this.#life === null) return
-    throw new ConflictError(`this node is in the cluster "${this.#life.identity.cluster.name}" `
-      + 'already; leave it first with: tapmesh leave')
+    throw new ConflictError(
+      `this node is already part of cluster "${this.#life.identity.cluster.name}"; run \`tapmesh leave\` first`)
   }
 
   /** Who is in no cluster in the end has the address that it had before. */
@@ -252,7 +252,7 @@ export class Cluster implements ClusterControl {
     try {
       return await become()
     } catch (error) {
-      await goBack().catch(err => this.#host.log.error({ err }, 'the tunnels are not moved back'))
+      await goBack().catch(err => this.#host.log.error({ err }, 'failed to restore the previous underlay address'))
       throw error
     }
   }
@@ -263,8 +263,8 @@ export class Cluster implements ClusterControl {
     } catch (error) {
       await this.#end()
       const { port } = this.#host.core.config.mesh
-      throw new ConflictError('the cluster admitted this node, but its gossip on UDP and TCP '
-        + `port ${port} does not get through: ${(error as Error).message}`)
+      throw new ConflictError(
+        `the cluster admitted this node, but gossip on TCP and UDP port ${port} failed: ${(error as Error).message}`)
     }
   }
 
@@ -297,7 +297,7 @@ export class Cluster implements ClusterControl {
     }
     const { cluster, certificate } = identity
     this.#host.log.info({ cluster: cluster.name, id: cluster.id, role: certificate.role },
-      'in a cluster')
+      'cluster membership active')
     return life
   }
 
@@ -315,7 +315,7 @@ export class Cluster implements ClusterControl {
     removeVault(this.#stateDirectory)
     this.#host.shared.release()
     await this.#forgetPaths()
-    this.#host.log.info('in no cluster')
+    this.#host.log.info('not part of a cluster')
   }
 
   /** Nobody measures the paths to the other nodes any more. */
@@ -340,9 +340,9 @@ export class Cluster implements ClusterControl {
       if (this.#life?.nodeId !== nodeId) return
       const last = lastCluster(this.#life, 'removed', by, clock.wallMs())
       log.error({ by: last.by, again: last.again },
-        'a manager has removed this node; it leaves the cluster')
+        'this node was removed by a manager; leaving the cluster')
       await this.#end(last)
-    }).catch(error => log.error({ err: error }, 'leaving the cluster failed'))
+    }).catch(error => log.error({ err: error }, 'failed to leave the cluster'))
   }
 }
 
@@ -359,16 +359,15 @@ function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: State)
     && state.tasks.some(task => task.service === null
       && task.endpoints.some(endpoint => endpoint.network === network.id)))
   if (used.length > 0) {
-    throw new ConflictError('tasks here are on networks of the cluster '
-      + `(${used.map(({ name }) => name).join(', ')}); remove them first with: tapmesh rm, `
-      + 'or use --force')
+    throw new ConflictError('tasks on this node are connected to cluster networks '
+      + `(${used.map(({ name }) => name).join(', ')}); remove the tasks with \`tapmesh rm\`, or use --force`)
   }
   const managers = nodes.filter(node => node.role === 'manager' && node.status === 'Ready')
   const isLast = life.identity.certificate.role === 'manager' && managers.length === 1
   if (!isLast) return
-  const rest = nodes.length > 1 ? ', and the other nodes can then admit nobody' : ''
-  throw new ConflictError('this is the last manager: what the cluster knows is lost with it'
-    + `${rest}; use --force to leave all the same`)
+  const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
+  throw new ConflictError(
+    `this node is the last manager: leaving erases the cluster state${rest}; use --force to leave anyway`)
 }
 
 /**
@@ -417,20 +416,20 @@ function removeStore(stateDirectory: string): void {
 
 /** @throws ConflictError on a worker, or for another role */
 export function updateNode(life: ClusterLife, node: NodeView, change: NodeChange): void {
-  life.checkManager('change nodes')
+  life.checkManager('update nodes')
   life.checkDisk()
   const { availability, labelsAdd = {}, labelsRemove = [], role } = change
   if (role !== undefined && role !== node.role) {
-    throw new ConflictError(`the role of node ${node.name} stands in its certificate and in the `
-      + `secrets that it holds, so it changes only by joining anew: on ${node.name} say tapmesh `
-      + `leave, then tapmesh join with the token of tapmesh join-token ${role}`,
+    throw new ConflictError(`cannot change the role of node ${node.name} in place, because its certificate and keys `
+      + `depend on the role; on ${node.name}, run \`tapmesh leave\`, `
+      + `then \`tapmesh join\` with the token from \`tapmesh join-token ${role}\``,
     { node: node.name })
   }
   const before = life.records.nodeSpecs.get(node.id)
   const version = specVersionOf(before)
   if (change.specVersion !== undefined && change.specVersion !== version) {
-    throw new ConflictError(`node ${node.name} is at spec version ${version}, not ${change.specVersion}; read it again `
-      + 'and repeat the change', { node: node.name, version })
+    throw new ConflictError(`update out of sequence: node ${node.name} is at spec version ${version}, `
+      + `not ${change.specVersion}; inspect the node again and retry`, { node: node.name, version })
   }
   const labels = { ...before?.labels, ...labelsAdd }
   for (const key of labelsRemove) delete labels[key]
@@ -456,20 +455,20 @@ function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: str
       ?? (OBJECT_ID.test(which) ? { id: which, name: which, role: null } : null)
     if (gone === null) throw error
     if (force) return gone
-    throw new NotFoundError(`${error.message} any more; to end its certificate, and to replace the `
-      + 'keys that it may have, use --force', { which })
+    throw new NotFoundError(`node "${which}" is no longer in the cluster; `
+      + 'use --force to revoke its certificate and rotate any keys it holds', { which })
   }
 }
 
 /** @throws ConflictError for a node that is alive unless `force` is true */
 function removeNode(life: ClusterLife, node: NodeView, force: boolean): void {
   if (node.self) {
-    throw new ConflictError('this node cannot remove itself; use: tapmesh leave',
+    throw new ConflictError('a node cannot remove itself; run `tapmesh leave` instead',
       { node: node.name })
   }
   if (node.status === 'Ready' && !force) {
-    throw new ConflictError(`node ${node.name} is alive; let it leave with: tapmesh leave, `
-      + 'or shut it out with --force', { node: node.name })
+    throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
+      + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
   }
   life.checkDisk() // new keys must come there, which nobody else has yet
   if (life.records.nodeSpecs.has(node.id)) {

@@ -49,7 +49,7 @@ export function tableSums({ node }: ClusterLife): ReturnType<ClusterControl['tab
 export function tableRows(life: ClusterLife, table: string): TableRowView[] {
   const { tables } = life.node
   if (!tables.tableNames().includes(table)) {
-    throw new NotFoundError(`there is no table "${table}"; there are: `
+    throw new NotFoundError(`table "${table}" not found; available tables: `
       + tables.tableNames().join(', '), { table })
   }
   return [...tables.allRows(table)].map(({ row, isShown }) => rowView(life, row, isShown))

@@ -14,7 +14,7 @@ import type { JoinSpec } from './views.ts'
 /** Of Docker Swarm's managers: who comes from there names it by habit. */
 const SWARM_PORT = 2377
 /** A node of the same name that has just died is given up by the others within this time. */
-const NAME_WAIT_MS = 20_000
+export const NAME_WAIT_MS = 20_000
 /** After these the next of the named nodes may still help. */
 const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
 
@@ -31,10 +31,10 @@ export async function joinCluster(host: ClusterHost, spec: JoinSpec,
     } catch (error) {
       const isLast = n === targets.length - 1
       if (isLast || !(error instanceof JoinError) || !NOBODY_THERE.has(error.reason)) throw error
-      host.log.warn({ err: error }, 'the next of the named nodes is asked')
+      host.log.warn({ err: error }, 'join failed; trying the next address')
     }
   }
-  throw new UsageError('name at least one node of the cluster')
+  throw new UsageError('specify the address of at least one cluster node')
 }
 
 async function joinOne(host: ClusterHost, spec: JoinSpec, target: Target): Promise<Joined> {
@@ -52,7 +52,7 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, target: Target): Promi
       hint: reachHint(host, await host.addresses()),
       explain: error => listenError(error, { host: address, port: mesh.port }),
     },
-    onWait: text => log.warn({ reason: text }, 'joining waits'),
+    onWait: text => log.warn({ reason: text }, 'waiting to join'),
   })
 }
 
@@ -68,7 +68,7 @@ function targetOf(text: string): Target {
   const port = Number(found?.[3] ?? MESH_PORT)
   const host = found?.[1] ?? found?.[2]
   if (host === undefined || port < 1 || port > 65_535) {
-    throw new UsageError(`"${text}" is not HOST or HOST:PORT`)
+    throw new UsageError(`invalid address "${text}": expected HOST or HOST:PORT`)
   }
   return { host, port }
 }

@@ -64,8 +64,8 @@ test('a manager that is leaving refuses changes, which it could no longer publis
   t.plan(2)
   const life = lifeOf(t)
   await life.node.leave(0, async () => {
-    for (const change of [() => life.checkManager('change nodes'), () => life.trust.rotateToken('worker')]) {
-      t.throws(change, { instanceOf: ConflictError, message: /^this node is leaving its cluster/ })
+    for (const change of [() => life.checkManager('update nodes'), () => life.trust.rotateToken('worker')]) {
+      t.throws(change, { instanceOf: ConflictError, message: /^this node is leaving the cluster/ })
     }
   })
 })

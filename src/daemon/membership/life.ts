@@ -199,13 +199,14 @@ export class ClusterLife implements ClusterLink {
   /** @throws ConflictError on a worker, and once this node has announced that it leaves: its writes are dropped */
   checkManager(what: string): void {
     if (this.node.tables.hasLeft) {
-      throw new ConflictError(`this node is leaving its cluster, and only managers ${what}; run it on another manager`)
+      throw new ConflictError(
+        `this node is leaving the cluster, and only managers can ${what}; run this command on another manager`)
     }
     if (this.isManager) return
     const managers = [...this.records.nodes.values()]
       .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
-    throw new ConflictError(`this node is a worker, and only managers ${what}; `
-      + `run it on a manager${managers.length > 0 ? `: ${managers.join(', ')}` : ''}`)
+    throw new ConflictError(`this node is a worker, and only managers can ${what}; `
+      + `run this command on a manager${managers.length > 0 ? `: ${managers.join(', ')}` : ''}`)
   }
 
   checkDisk(): void {

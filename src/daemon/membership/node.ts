@@ -80,7 +80,7 @@ export class ClusterNode {
   readonly #conflicts: RateLimitedLog
   readonly #twins: RateLimitedLog
   #isBusy = false
-  #joinFailure = 'nobody answered'
+  #joinFailure = 'no node responded'
   #epoch: number
   #isClosed = false
 
@@ -98,8 +98,8 @@ export class ClusterNode {
       ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
     })
     const limited = (sentence: string) => new RateLimitedLog(parts.log, clock, sentence)
-    this.#crowded = limited('all streams of gossip are taken, most of them by one address')
-    this.#conflicts = limited('two nodes have one name; the newer waits')
+    this.#crowded = limited('gossip connection limit reached, mostly by one source address')
+    this.#conflicts = limited('node name conflict; the newer node must wait')
     this.#twins = limited(NOTICES.twin)
     this.transport = new NodeTransport({ address: isAddressAbsent ? null : address, onTls,
       ...parts.onOther === undefined ? {} : { onOther: parts.onOther },
@@ -220,7 +220,7 @@ export class ClusterNode {
         if (isHere) this.#reasons.delete(member.name)
         else this.#reasons.set(member.name, reason)
         log.info({ member: member.name, change, reason, mesh: formatMeshAddress(member.address) },
-          'member changed')
+          'member state changed')
         this.#step({ type: 'peers', peers: tablePeers(this.mesh, this.#parts.name) })
         onEvent('member', member.name, { change, reason })
         return onMembers(change === 'left' ? member.name : null)
@@ -229,19 +229,19 @@ export class ClusterNode {
         if (news.reason === null) this.#doubts.delete(news.name)
         else this.#doubts.set(news.name, news.reason)
         log.info({ member: news.name, doubt: news.reason, silentMs: news.silentMs },
-          news.reason === null ? 'tunnel trusted again' : 'tunnel doubtful')
+          news.reason === null ? 'tunnel keepalives restored' : 'tunnel keepalives missed')
         return onEvent('tunnel', news.name, { doubt: news.reason })
       case 'joined':
-        log.info({ by: formatMeshAddress(news.by), members: news.members }, 'mesh joined')
+        log.info({ by: formatMeshAddress(news.by), members: news.members }, 'joined the gossip cluster')
         return this.#joined.resolve()
       case 'join-failed':
         this.#joinFailure = `${formatMeshAddress(news.by)}: ${news.reason}`
-        return log.warn({ by: formatMeshAddress(news.by), reason: news.reason }, 'mesh not joined')
+        return log.warn({ by: formatMeshAddress(news.by), reason: news.reason }, 'failed to join the gossip cluster')
       case 'conflict':
         return this.#conflicts.warn(news.there.host, { member: news.name, role: news.role,
           here: formatMeshAddress(news.here), there: formatMeshAddress(news.there) })
       case 'refusal':
-        return log.warn({ ...news }, 'gossip refused')
+        return log.warn({ ...news }, 'gossip message rejected')
       case 'undelivered':
         return log.debug({ to: news.to, reason: news.reason }, 'message not delivered')
       case 'gone': return this.#gone.resolve()
@@ -277,7 +277,7 @@ export class ClusterNode {
         return this.#driver.handle({ type: 'meta',
           meta: encodeMeta({ id: nodeId, epoch: effect.epoch }) })
       case 'notice': return this.#notice(effect.notice)
-      default: return log.warn({ effect }, 'unknown effect of the tables')
+      default: return log.warn({ effect }, 'unknown table effect')
     }
   }
 
@@ -292,19 +292,19 @@ export class ClusterNode {
 
 /** What of the tables is said in the log. */
 const NOTICES: Readonly<Record<Notice['what'], string>> = {
-  stale: 'away for too long: the tables of others are fetched anew',
+  stale: 'this node was offline too long; resynchronizing the cluster tables',
   removed: 'a manager has removed this node from the cluster',
-  twin: 'another node runs with the id of this one',
-  'epoch-raised': 'the clock went back: this node calls itself newer than it',
+  twin: "another node is running with this node's ID",
+  'epoch-raised': 'system clock moved backwards; boot epoch raised past the previous one',
 }
 
 /** What to say when the mesh's port cannot be had. */
 export function listenError(error: NodeJS.ErrnoException, address: MeshAddress): ConflictError {
   const place = formatMeshAddress(address)
   const hint = error.code === 'EADDRINUSE'
-    ? 'another program has it; stop that one, or set mesh.port on all nodes' : 'see mesh.port'
-  return new ConflictError(`gossip cannot listen on ${place} (UDP and TCP): `
-    + `${error.code ?? error.message}; ${hint}`, { address: place })
+    ? 'another process is using the port; stop it, or change mesh.port on all nodes' : 'check mesh.port'
+  return new ConflictError(
+    `cannot listen for gossip on ${place} (UDP and TCP): ${error.code ?? error.message}; ${hint}`, { address: place })
 }
 
 /** Members that keep tables, as these want to know them. @param self left out */

@@ -72,7 +72,7 @@ export class ClusterPaths {
     notes: string[]): Promise<PingLine | null> {
     const { absent } = this.#prober.view()
     if (absent !== null) {
-      notes.push(`the underlay is not measured: ${absent}`)
+      notes.push(`underlay latency not measured: ${absent}`)
       return null
     }
     const times: number[] = []
@@ -82,10 +82,10 @@ export class ClusterPaths {
       nowMs: () => this.#host.clock.nowMs(),
       onAnswer: answer => {
         if (answer.type === 'reply') times.push(answer.rttMs)
-        else notes.push(`the underlay answered: ${answer.type}`)
+        else notes.push(`underlay probe failed: ${answer.type}`)
         if (times.length === count) all.resolve()
       },
-      onError: error => notes.push(`the underlay cannot be measured: ${error.message}`),
+      onError: error => notes.push(`cannot measure underlay latency: ${error.message}`),
     })
     try {
       for (let sequence = 0; sequence < count && !signal.aborted; sequence++) {
@@ -104,7 +104,7 @@ export class ClusterPaths {
     notes: string[]): Promise<PingLine | null> {
     const tunnel = () => this.#node.mesh.tunnel(node.name)
     if (tunnel() === undefined) {
-      notes.push('the mesh sends this node no keep-alives: it is not here, or there are many nodes')
+      notes.push('no keepalives are sent to that node: it is down, or the cluster is too large to probe every node')
       return null
     }
     const times: number[] = []
@@ -123,6 +123,6 @@ function makeProber({ changes, clock, core, log }: ClusterHost): PathProber {
     clock, random: makeRandom(randomInt(2 ** 32)), log: log.child({ room: 'paths' }),
     underlay: core.underlay, beforeOctets: core.state.pathMtu,
     onPathMtu: octets => void changes.runSurely(() => setPathMtu(core, octets))
-      .catch(error => log.warn({ err: error }, 'path MTU not used')),
+      .catch(error => log.warn({ err: error }, 'failed to apply the path MTU')),
   })
 }

@@ -56,7 +56,7 @@ function leaderOf({ records, nodeId, members }: Whole): string | null {
  */
 export function withoutReturn(member: SeenMember, isRemoved: (nodeId: string) => boolean): SeenMember {
   if (member.id === null || !isPresent(member) || !isRemoved(member.id)) return member
-  return { ...member, state: 'left', reason: 'it is out of the cluster, and is being told so' }
+  return { ...member, state: 'left', reason: 'no longer in the cluster; being notified' }
 }
 
 export function peerViews(members: readonly SeenMember[]): PeerView[] {

@@ -62,7 +62,7 @@ const SWEEP_EVERY_MS = 60_000
 const RENEW_EVERY_MS = 10_000
 /** A timer may end a little before the clock says so. */
 const TIMER_SLACK_MS = 20
-const JOIN_CROWD = 'all connections of joiners are taken, most of them by one address'
+const JOIN_CROWD = 'join connection limit reached, mostly by one source address'
 
 /** What it needs to know of the cluster, and to do in it: ClusterLife has it. */
 interface ClusterAccess {
@@ -123,7 +123,7 @@ export class ClusterTrust {
       unsaved: core.unsaved, write: () => this.#save() })
     this.#rollover = new KeyRollover(host.clock)
     this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId))
-    this.#refused = new RateLimitedLog(host.log, host.clock, 'nobody was let in')
+    this.#refused = new RateLimitedLog(host.log, host.clock, 'join request rejected')
     this.#crowded = new RateLimitedLog(host.log, host.clock, JOIN_CROWD)
     this.joinAuthority = new JoinAuthority(
       joinOptions(host, cluster, () => this.#identity, this.#isOut, this.#refused, () => this.#untilSwitched()))
@@ -186,7 +186,7 @@ export class ClusterTrust {
 
   /** @throws ConflictError on a worker */
   token(role: NodeRole): TokenView {
-    this.#cluster.checkManager('know the join tokens')
+    this.#cluster.checkManager('view join tokens')
     const token = joinToken(this.#identity, role)!
     const place = formatMeshAddress(this.#cluster.address)
     return { role, token, command: `tapmesh join --token ${token} ${place}` }
@@ -206,12 +206,12 @@ export class ClusterTrust {
   rotateKeys(): void {
     this.#cluster.checkManager('rotate keys')
     const { cluster, ring } = this.#identity
-    if (cluster.insecure) throw new ConflictError('this cluster has no keys: it is insecure')
+    if (cluster.insecure) throw new ConflictError('this cluster was created with --insecure and has no keys to rotate')
     const wallMs = this.#host.clock.wallMs()
     const waitMs = rotationWaitMs(ring, wallMs, this.#rotationGapMs())
     if (waitMs > 0) {
-      throw new ConflictError('the keys were rotated a moment ago, and every node must have them '
-        + `before the next; try again in ${Math.ceil(waitMs / 1000)} s`, { waitMs })
+      throw new ConflictError('the previous key rotation is still propagating to all nodes; '
+        + `try again in ${Math.ceil(waitMs / 1000)} s`, { waitMs })
     }
     this.#beginRing(rotate(ring, makeGossipKey(), nextLamport(ring), wallMs))
     this.#announceRing()
@@ -329,11 +329,11 @@ export class ClusterTrust {
     const { clock, log } = this.#host
     const { certificate } = this.#identity
     if (clock.wallMs() < renewalDueMs(certificate) || !this.#once.isNew('renewal', error.message)) {
-      log.debug({ err: error }, 'keys are fetched later')
+      log.debug({ err: error }, 'failed to fetch keys; will retry')
       return
     }
     log.warn({ err: error, until: new Date(certificate.notAfterMs).toISOString() },
-      'the certificate of this node is not renewed')
+      'failed to renew the node certificate')
   }
 
   #removed(by: string): void {
@@ -356,7 +356,7 @@ export class ClusterTrust {
       const { node } = this.#cluster
       node.write([...node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
     } catch (error) {
-      this.#host.log.debug({ err: error }, 'who has left is written down later')
+      this.#host.log.debug({ err: error }, 'failed to record departed nodes; will retry')
     }
   }
 
@@ -381,8 +381,8 @@ export class ClusterTrust {
     const { cut } = this.revocations
     this.#cluster.node.write(this.revocations.writeEnds(wallMs))
     if (this.revocations.cut === cut) return
-    this.#host.log.warn({ nodes: this.revocations.cut - cut }, 'certificates of nodes that are gone '
-      + 'count again, because too many nodes have left; rotate the keys')
+    this.#host.log.warn({ nodes: this.revocations.cut - cut },
+      'revocation list is full, so certificates of some departed nodes are valid again; rotate the keys')
   }
 
   async #attend(): Promise<void> {
@@ -504,11 +504,11 @@ function objectionTo(candidate: Candidate, { address: own, node }: ClusterAccess
     if (id === candidate.nodeId) continue
     if (name === candidate.nodeName) {
       return { reason: 'name-in-use', retryAfterMs: NAME_RETRY_MS,
-        text: `a live node of the cluster has the name ${name}; set node.name of one of them` }
+        text: `the name ${name} is already in use by a live node; change node.name on one of the two nodes` }
     }
     if (address === candidate.address) {
       return { reason: 'not-admitted', retryAfterMs: NAME_RETRY_MS,
-        text: `the live node ${name} has the address ${address}` }
+        text: `the address ${address} is already in use by live node ${name}` }
     }
   }
   return null

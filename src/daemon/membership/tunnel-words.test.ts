@@ -13,12 +13,14 @@ const rows: [name: string, view: Partial<TunnelView>, says: string[]][] = [
   ['all well', {}, []],
   ['nobody knows', { out: 'unknown', in: 'unknown', seenFrom: OTHER }, []],
   ['closed there', { out: 'closed' },
-    ['node1 -> node3: UDP 4790 is closed, 7946 is open. Their tasks cannot speak. Open it on node3.']],
+    ['node1 -> node3: UDP 4790 is blocked, although port 7946 is open. Tasks on these nodes cannot communicate. Open '
+      + 'the port on node3.']],
   ['closed here', { in: 'closed' },
-    ['node3 -> node1: UDP 4789 is closed, 7946 is open. Their tasks cannot speak. Open it on node1.']],
+    ['node3 -> node1: UDP 4789 is blocked, although port 7946 is open. Tasks on these nodes cannot communicate. Open '
+      + 'the port on node1.']],
   ['translated on the way here', { heardFrom: OTHER },
-    ['node3 -> node1: UDP 4789 gets there from 10.0.2.15, not from 192.168.56.13, and frames are dropped there. '
-      + 'Let no rule on node3 or on the way translate what leaves for UDP 4789.']],
+    ['node3 -> node1: UDP 4789 arrives from 10.0.2.15 instead of 192.168.56.13, so the frames are dropped. Disable '
+      + 'source NAT for UDP 4789 on node3 and along the path.']],
 ]
 for (const [name, view, says] of rows) {
   test(name, t => t.deepEqual(tunnelFaults(end(1), end(3, 4790), { ...OPEN, ...view }).map(tunnelSentence), says))

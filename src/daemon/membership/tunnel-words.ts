@@ -31,9 +31,10 @@ export function tunnelFaults(own: TunnelEnd, other: TunnelEnd, view: TunnelView)
 export function tunnelSentence({ from, source, to }: TunnelFault): string {
   const title = `${from.name} -> ${to.name}: UDP ${to.port}`
   return source === null
-    ? `${title} is closed, ${to.meshPort} is open. Their tasks cannot speak. Open it on ${to.name}.`
-    : `${title} gets there from ${source}, not from ${formatIpv4(from.address)}, and frames are dropped there. `
-      + `Let no rule on ${from.name} or on the way translate what leaves for UDP ${to.port}.`
+    ? `${title} is blocked, although port ${to.meshPort} is open. Tasks on these nodes cannot communicate. `
+      + `Open the port on ${to.name}.`
+    : `${title} arrives from ${source} instead of ${formatIpv4(from.address)}, so the frames are dropped. `
+      + `Disable source NAT for UDP ${to.port} on ${from.name} and along the path.`
 }
 
 function faultsOf(from: TunnelEnd, to: TunnelEnd, way: TunnelView['out'], source: number): TunnelFault[] {

@@ -226,10 +226,10 @@ export class ClusterTunnels {
     if (now === before || (now === '' && [view?.in, view?.out].includes('unknown'))) return
     if (now === '') {
       this.#told.delete(name)
-      log.info({ member: name }, 'frames get through between two nodes again')
+      log.info({ member: name }, 'tunnel connectivity restored')
     } else {
       this.#told.set(name, now)
-      log.warn({ member: name, reason: now }, 'frames do not get through between two nodes')
+      log.warn({ member: name, reason: now }, 'tunnel connectivity lost')
     }
   }
 }

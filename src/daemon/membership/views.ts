@@ -10,39 +10,39 @@ export const role = z.enum(['manager', 'worker'])
 export type NodeRole = z.output<typeof role>
 
 export const clusterShape = z.strictObject({
-  id: z.string().describe('25 digits of base 36'),
+  id: z.string().describe('Cluster ID: 25 base-36 digits'),
   name: z.string(),
-  nodeId: z.string().describe('Of this node'),
+  nodeId: z.string().describe('ID of this node'),
   nodeName: z.string(),
-  role: role.describe('Of this node'),
-  insecure: z.boolean().describe('Gossip goes in the clear'),
-  address: z.string().describe('Where gossip of this node arrives: "192.168.56.11:7946"'),
-  members: count.describe('Nodes that are here, this one included'),
+  role: role.describe('Role of this node'),
+  insecure: z.boolean().describe('Whether gossip is unencrypted'),
+  address: z.string().describe('Gossip address of this node, such as "192.168.56.11:7946"'),
+  members: count.describe('Number of live nodes, including this one'),
   keys: z.strictObject({ generation: count, rotatedAt: time }).nullable()
-    .describe('How often the key ring was rotated, and when last; null when insecure'),
+    .describe('Key ring generation and time of the last rotation; null in an insecure cluster'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
-    .describe('Other nodes with which no frames can be exchanged, and what mends it; absent: none'),
-  counters: counters.describe('Of the mesh, by name'),
+    .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),
+  counters: counters.describe('Gossip counters, by name'),
 }).meta({ id: 'Cluster' })
 export interface ClusterView extends z.output<typeof clusterShape> {}
 
 export const lastClusterShape = z.strictObject({
   name: z.string(),
-  nodeId: z.string().describe('Of this node there'),
+  nodeId: z.string().describe('ID that this node had in that cluster'),
   role,
   end: z.enum(['removed', 'left'])
-    .describe('"left": it went, and no manager has said that its certificate counts no more'),
-  by: z.string().nullable().describe('The manager that removed it'),
+    .describe('"left": the node left, but no manager confirmed that its certificate was revoked'),
+  by: z.string().nullable().describe('Manager that removed the node'),
   at: time,
-  again: z.string().describe('The command by which it joins again, with TOKEN in it'),
+  again: z.string().describe('Command to rejoin the cluster, with TOKEN as a placeholder'),
   certificateUntil: time,
 }).meta({ id: 'LastCluster' })
 /** Why this node is in no cluster any more, when nobody here wanted that. */
 export interface LastClusterView extends z.output<typeof lastClusterShape> {}
 
 export const joinedShape = clusterShape.extend({
-  through: z.string().describe('Which of the nodes that were named has answered'),
+  through: z.string().describe('The specified node address that responded'),
 }).meta({ id: 'Joined' })
 export interface JoinedView extends z.output<typeof joinedShape> {}
 
@@ -53,18 +53,19 @@ export const nodeShape = z.strictObject({
   role,
   status: z.enum(['Ready', 'Down']),
   availability: z.enum(['Active', 'Pause', 'Drain'])
-    .describe('Whether it gets tasks of services, keeps them, or loses them'),
+    .describe('Whether the node accepts new service tasks (Active), only keeps its tasks (Pause), '
+      + 'or has them moved away (Drain)'),
   managerStatus: z.enum(['Leader', 'Reachable', 'Unreachable', ''])
-    .describe('"Leader": the manager to which derived work falls; nobody was elected'),
+    .describe('"Leader" is a label computed from the list of live managers; there is no election'),
   version: z.string(),
-  address: z.string().describe('Underlay address of its VTEP'),
-  mesh: z.string().describe('Where its gossip arrives'),
+  address: z.string().describe("Underlay address of the node's VTEP"),
+  mesh: z.string().describe('Gossip address of the node'),
   joinedAt: time,
-  epoch: count.describe('Unix seconds of its last start'),
+  epoch: count.describe("Time of the node's last start, in Unix seconds"),
   labels,
-  resources: z.strictObject({ memoryOctets: count, nanoCpus: count.describe('1000000000: one processor') })
-    .nullable().describe('What it has for tasks; null: its release does not tell'),
-  specVersion: count.describe('Counts changes of its availability and labels'),
+  resources: z.strictObject({ memoryOctets: count, nanoCpus: count.describe('CPU capacity; 1000000000 is one CPU') })
+    .nullable().describe("Resources available to tasks; null if the node's version does not report them"),
+  specVersion: count.describe("Incremented when the node's availability or labels change"),
 }).meta({ id: 'Node' })
 export interface NodeView extends z.output<typeof nodeShape> {}
 
@@ -80,28 +81,28 @@ export type NodeChange = {
 
 const tunnelWay = z.enum(['open', 'closed', 'unknown'])
 const tunnelShape = z.strictObject({
-  out: tunnelWay.describe('From this node to that one'),
+  out: tunnelWay.describe('State of the direction from this node to the peer'),
   in: tunnelWay,
-  faults: z.array(z.string()).describe('What is wrong with them, and what mends it'),
-}).describe('Whether frames get through, by UDP 4789; absent: it is not probed')
+  faults: z.array(z.string()).describe('Tunnel problems and their fixes'),
+}).describe('VXLAN connectivity (UDP 4789 by default); absent if the peer is not probed')
 
 export const peerShape = z.strictObject({
   name: z.string(),
   id: z.string().nullable(),
   mesh: z.string(),
   state: z.enum(['alive', 'suspect', 'dead', 'left']),
-  reason: z.string().describe('Why it is in this state; empty: nothing to say'),
-  doubtful: z.boolean().describe('It was not heard for a moment'),
+  reason: z.string().describe('Reason for the current state; may be empty'),
+  doubtful: z.boolean().describe('Whether recent keepalives to or from the peer were lost'),
   rttMs: z.number().nullable(),
   tables: z.enum(['equal', 'differ', 'unknown'])
-    .describe('Whether its tables had the digest of ours when they were last compared'),
+    .describe("Whether the peer's table digest matched this node's at the last comparison"),
   lastSeenMsAgo: z.number().nullable(),
   pathMtuOctets: z.int().nullable(),
   clockAheadMs: z.int().nullable().optional()
-    .describe('How far its clock is ahead of that of this node; null: it was not heard for a minute'),
+    .describe("How far the peer's clock is ahead of this node's; null if the peer has been silent for a minute"),
   tunnel: tunnelShape.optional(),
   sealed: z.array(peerSealingShape).optional()
-    .describe('Sealed networks that both serve, or in which it cannot take part; absent: the cluster has none'),
+    .describe('Encrypted networks that both nodes serve, or that the peer cannot join; absent if the cluster has none'),
 }).meta({ id: 'Peer' })
 /** `rttMs`: the round trip of the mesh's own probes. */
 export interface PeerView extends z.output<typeof peerShape> {}
@@ -109,7 +110,7 @@ export interface PeerView extends z.output<typeof peerShape> {}
 export const tokenShape = z.strictObject({
   role,
   token: z.string(),
-  command: z.string().describe('What another node is to say'),
+  command: z.string().describe('Command to run on the joining node'),
 }).meta({ id: 'Token' })
 export interface TokenView extends z.output<typeof tokenShape> {}
 
@@ -121,10 +122,10 @@ export interface TableView extends z.output<typeof tableShape> {}
 export const rowShape = z.strictObject({
   table: z.string(),
   key: z.string(),
-  value: z.unknown().describe('As it was written; null for a row that was deleted'),
+  value: z.unknown().describe('Stored value; null for a deleted row'),
   deleted: z.boolean(),
-  hidden: z.boolean().describe('Deleted, or of a node that is not there: without effect'),
-  node: z.string().describe('Name of the node that wrote it, or its id'),
+  hidden: z.boolean().describe('Whether the row is inactive because it was deleted or its node is absent'),
+  node: z.string().describe('Name or ID of the node that wrote the row'),
   writtenAt: time,
   stamp: z.string(),
 }).meta({ id: 'TableRow' })
@@ -134,7 +135,7 @@ export const changeShape = z.strictObject({
   at: time,
   what: z.enum(['member', 'row']),
   change: z.string()
-    .describe('Of a member its new state; of a row "set", "delete", "hide" or "show"'),
+    .describe('For a member, its new state; for a row, "set", "delete", "hide" or "show"'),
   name: z.string(),
   detail: z.unknown(),
 }).meta({ id: 'ClusterChange' })
@@ -151,7 +152,7 @@ export const pingShape = z.strictObject({
   mesh: pingLineShape.nullable(),
   pathMtuOctets: z.int().nullable(),
   tunnel: tunnelShape.optional(),
-  notes: z.array(z.string()).describe('What is wrong, or could not be measured, and why'),
+  notes: z.array(z.string()).describe('Problems found, and reasons for missing measurements'),
 }).meta({ id: 'Ping' })
 export interface PingView extends z.output<typeof pingShape> {}
 

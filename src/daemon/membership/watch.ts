@@ -5,7 +5,7 @@ import type { ClusterEvent } from './host.ts'
 import type { ClusterChangeView } from './views.ts'
 
 /** Changes that a watcher may be behind. */
-const WATCH_BEHIND_MAX = 4096
+export const WATCH_BEHIND_MAX = 4096
 
 type Watcher = { push(change: ClusterChangeView): void }
 

@@ -41,16 +41,17 @@ export class Attachments {
     this.checkAttachable(network.id)
     const task = this.#livingTask(name)
     if (task.endpoints.some(endpoint => endpoint.network === network.id)) {
-      throw new ConflictError(`task "${task.name}" is in network "${network.name}" already`,
+      throw new ConflictError(`task "${task.name}" is already connected to network "${network.name}"`,
         { task: task.name, network: network.name })
     }
     if (task.endpoints.length >= NETWORKS_PER_TASK_MAX) {
-      throw new LimitError(`task "${task.name}" is in ${NETWORKS_PER_TASK_MAX} networks, which is `
-        + 'the most it can have', { task: task.name })
+      throw new LimitError(
+        `task "${task.name}" has reached the limit of ${NETWORKS_PER_TASK_MAX} networks`, { task: task.name })
     }
     const device = wanted.interface ?? freeInterface(task)
     if (interfacesOf(task).has(device)) {
-      throw new ConflictError(`task "${task.name}" has an interface "${device}" already`, { task: task.name, device })
+      throw new ConflictError(
+        `task "${task.name}" already has an interface named "${device}"`, { task: task.name, device })
     }
     if (task.givenNetns !== null) await checkNoDevice(netnsOf(task), [device])
     const endpoint = this.#plan(network, wanted, device)
@@ -76,27 +77,28 @@ export class Attachments {
     const task = this.#livingTask(name)
     const endpoint = task.endpoints.find(one => one.network === network.id)
     if (endpoint === undefined) {
-      throw new NotFoundError(`task "${task.name}" is not in network "${network.name}"`,
+      throw new NotFoundError(`task "${task.name}" is not connected to network "${network.name}"`,
         { task: task.name, network: network.name })
     }
     await this.#letGo(task, endpoint)
     await routeMulticast(this.#core, task)
-    this.#core.log.info({ task: task.name, network: network.name }, 'task left a network')
+    this.#core.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
     return this.#tasks.view(task.id)
   }
 
   #livingTask(name: string): TaskRecord {
     const task = this.#tasks.find(name)
     if (task.service !== null) {
-      throw new ConflictError(`task "${task.name}" belongs to a service; change the networks of `
-        + 'the service with: tapmesh service update --network-add, --network-rm',
+      throw new ConflictError(`task "${task.name}" belongs to a service; `
+        + 'run `tapmesh service update` with --network-add or --network-rm instead',
       { task: task.name })
     }
     if (task.handedOver !== undefined) {
-      throw new ConflictError(`task "${task.name}" is a container that has not begun yet; try again`, { task: task.name })
+      throw new ConflictError(
+        `the container of task "${task.name}" has not started yet; try again`, { task: task.name })
     }
     if (task.state === 'exited' || task.state === 'failed') {
-      throw new ConflictError(`task "${task.name}" has ended and has no network any more`,
+      throw new ConflictError(`task "${task.name}" has exited and is no longer connected to any network`,
         { task: task.name })
     }
     return task
@@ -136,8 +138,8 @@ export class Attachments {
 export function checkAttachable(networks: Networks, which: string): void {
   const network = networks.find(which)
   if (network.attachable && !networks.view(network).ingress) return
-  throw new ConflictError(`network "${network.name}" is not attachable: only tasks of services `
-    + 'may join it', { network: network.name })
+  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it`,
+    { network: network.name })
 }
 
 /** The first of eth0, eth1, … that the task does not have. */

@@ -44,7 +44,7 @@ test('a network that another manager creates meanwhile is not overwritten', asyn
   const { arrive, networks, written } = bench()
   const creating = networks.create({ ...SPEC, name: 'private' })
   arrive('private', true)
-  await t.throwsAsync(creating, { instanceOf: ConflictError, message: 'there is a network "private" already' })
+  await t.throwsAsync(creating, { instanceOf: ConflictError, message: 'network with name "private" already exists' })
   t.deepEqual(written, [])
 })
 
@@ -59,7 +59,7 @@ test('an encrypted network does not become a local, unencrypted one when the nod
   const { core, networks } = bench()
   const creating = networks.create({ ...SPEC, name: 'private', encrypted: true })
   core.link = null
-  await t.throwsAsync(creating, { message: /gets its keys from a cluster/ })
+  await t.throwsAsync(creating, { message: /encrypted networks require a cluster/ })
   t.deepEqual(core.state.networks, [])
 })
 
@@ -84,7 +84,7 @@ for (const name of ['host', 'bridge', 'none']) {
       message: new RegExp(`^the network name "${name}" is reserved: tapmesh has no .*; choose another name$`) })
     arrive(name)
     t.like(networks.view(networks.find(name)), { name, subnet: ROW.subnet })
-    await t.throwsAsync(networks.create({ ...SPEC, name }), { message: `there is a network "${name}" already` })
+    await t.throwsAsync(networks.create({ ...SPEC, name }), { message: `network with name "${name}" already exists` })
     networks.remove(name)
     t.deepEqual(networks.list(), [])
   })

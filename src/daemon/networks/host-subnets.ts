@@ -97,7 +97,7 @@ export class HostSubnets {
       this.#tell(link)
       this.#compare(link)
     } catch (error) {
-      this.#core.log.error({ err: error }, 'routes of this machine are not known')
+      this.#core.log.error({ err: error }, "failed to read the host's routes")
     } finally {
       this.#isLooking = false
     }
@@ -105,7 +105,7 @@ export class HostSubnets {
 
   #tell(link: ClusterLink): void {
     const left = this.#own.length - SUBNETS_TOLD_MAX
-    if (left > 0) this.#say(`${left} routes of this machine are not told to other nodes`)
+    if (left > 0) this.#say(`too many host routes: ${left} are not advertised to other nodes`)
     const value = encodeRow({ subnets: this.#own.slice(0, SUBNETS_TOLD_MAX) })
     const known = link.records.subnets.get(link.nodeId)
     if (known !== undefined && encodeRow({ subnets: known.subnets }).join() === value.join()) return
@@ -116,8 +116,8 @@ export class HostSubnets {
   #compare({ nodeId, records }: ClusterLink): void {
     const taken = [...this.#own, ...subnetsElsewhere(records, nodeId)]
     for (const { name, reason, subnet } of overlapsWith(taken, this.#core.state.networks)) {
-      this.#say(`network ${name} (${subnet}) overlaps ${reason}: where that is, its `
-        + 'addresses mean something else; make the network anew, with another --subnet')
+      this.#say(`network ${name} (${subnet}) overlaps ${reason}, so its addresses are ambiguous on that host; `
+        + 'recreate the network with a different --subnet')
     }
   }
 

@@ -61,8 +61,7 @@ test('services and tasks that use a network, those of services but once', t => {
   t.deepEqual(usersOf(core, network('a')), ['service web', 'db', 'job on node2'])
   t.deepEqual(usersOf(core, network('b')), [])
   t.throws(() => checkUnused(core, network('a')), { instanceOf: ConflictError, message:
-    'network "net-a" is used by service web, db, job on node2; remove them first with: '
-    + 'tapmesh service rm' })
+    'network "net-a" is in use by service web, db, job on node2; remove them first with `tapmesh service rm`' })
 })
 
 test('a network knows its services with tasks of all nodes, and the other tasks', t => {

@@ -64,15 +64,15 @@ export class Networks {
     const isIngress = spec.name === INGRESS_NETWORK
     if (spec.encrypted === true) checkSealable(this.#core.link)
     else if (isIngress) {
-      throw new ConflictError(`"${spec.name}" is the network of published ports; it is made with `
-        + 'the first of them, so choose another name', { name: spec.name })
+      throw new ConflictError(
+        `the network name "${spec.name}" is reserved for the routing mesh; choose another name`, { name: spec.name })
     }
     if (state.networks.some(network => network.name === spec.name)) {
-      throw new ConflictError(`there is a network "${spec.name}" already`, { name: spec.name })
+      throw new ConflictError(`network with name "${spec.name}" already exists`, { name: spec.name })
     }
     checkNotReserved(spec.name)
     if (state.networks.length >= NETWORKS_MAX) {
-      throw new LimitError(`this node has ${NETWORKS_MAX} networks, which is the most it can serve`)
+      throw new LimitError(`this node has reached the limit of ${NETWORKS_MAX} networks`)
     }
     const network = this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
     const { link: cluster } = this.#core
@@ -109,7 +109,7 @@ export class Networks {
     const network = this.#plan(spec, ofHost)
     cluster.write([{ table: TABLE_NETWORK, key: network.id,
       value: encodeRow(sharedRow(network, spec)) }])
-    log.info({ network: network.name, subnet: network.subnet }, 'network of published ports made')
+    log.info({ network: network.name, subnet: network.subnet }, 'ingress network created')
   }
 
   remove(which: string): void {
@@ -170,8 +170,8 @@ export class Networks {
     const pool = this.#pools.get(network.id)
     if (pool === undefined) {
       if (named !== undefined && lease !== undefined) return { address: named, lease }
-      throw new ConflictError(`network "${network.name}" has just become one of the cluster; `
-        + 'try again', { network: network.name })
+      throw new ConflictError(
+        `network "${network.name}" has just become a cluster network; try again`, { network: network.name })
     }
     if (named !== undefined) {
       pool.claim(parseIpv4(named))
@@ -216,9 +216,9 @@ export class Networks {
     const mtuMax = underlay.mtu - overheadOctets
     const mtu = spec.mtu ?? mtuMax
     if (mtu < MTU_MIN_OCTETS || mtu > mtuMax) {
-      throw new UsageError(`--mtu ${mtu}: it is ${MTU_MIN_OCTETS} to ${mtuMax} here, `
-        + `for the underlay ${underlay.device} carries ${underlay.mtu} `
-        + `and ${spec.encrypted === true ? 'sealed ' : ''}VXLAN takes ${overheadOctets}`, { mtu })
+      throw new UsageError(`invalid --mtu ${mtu}: must be from ${MTU_MIN_OCTETS} to ${mtuMax}, because underlay `
+        + `interface ${underlay.device} has MTU ${underlay.mtu} and `
+        + `${spec.encrypted === true ? 'encrypted ' : ''}VXLAN adds ${overheadOctets} bytes`, { mtu })
     }
     if (spec.vni !== undefined) {
       checkVni(spec.vni, state.networks.map(({ vni, name }) => ({ vni, network: name })))
@@ -276,7 +276,7 @@ function gatewayOf(subnet: string, wanted: string | undefined): string {
   const cidr = parseCidr(subnet)
   const address = wanted === undefined ? cidr.network + 1 : parseIpv4(wanted)
   if (!cidrHas(cidr, address) || address === cidr.network || address === cidr.last) {
-    throw new UsageError(`gateway ${formatIpv4(address)} is no host address of ${subnet}`)
+    throw new UsageError(`gateway ${formatIpv4(address)} is not a host address in subnet ${subnet}`)
   }
   return formatIpv4(address)
 }
@@ -301,17 +301,17 @@ function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { se
 /** @throws ConflictError that says why there can be no sealed network here */
 function checkSealable(cluster: ClusterLink | null): void {
   if (cluster === null) {
-    throw new ConflictError('an encrypted network gets its keys from a cluster, and this node is in none; '
-      + 'begin one with: tapmesh init')
+    throw new ConflictError(
+      'encrypted networks require a cluster, and this node is not part of one; run `tapmesh init` first')
   }
   if (cluster.identity.cluster.insecure) {
-    throw new ConflictError('an encrypted network gets its keys from those of the cluster, and this one has none; '
-      + 'begin one without --insecure')
+    throw new ConflictError(
+      'encrypted networks require cluster keys, and this cluster has none; create a cluster without --insecure')
   }
   const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !canSeal(labels))
   if (old.length === 0) return
-  throw new ConflictError('managers give keys and addresses of an encrypted network, and the release of '
-    + `${old.map(({ name }) => name).join(', ')} cannot; upgrade all managers first, and run none in FIPS mode`)
+  throw new ConflictError('encrypted networks are not supported by these managers: '
+    + `${old.map(({ name }) => name).join(', ')}; upgrade all managers first, and run none in FIPS mode`)
 }
 
 // ---- who uses a network, on this node and on all others ----
@@ -352,8 +352,8 @@ export function checkUnused(core: Core, network: NetworkRecord): void {
   const more = users.length - NAMES_SHOWN_MAX
   const names = users.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
   const isService = users[0]!.startsWith('service ')
-  throw new ConflictError(`network "${network.name}" is used by ${names}; remove them first with: `
-    + `tapmesh ${isService ? 'service rm' : 'rm'}`, { network: network.name })
+  throw new ConflictError(`network "${network.name}" is in use by ${names}; `
+    + `remove them first with \`tapmesh ${isService ? 'service rm' : 'rm'}\``, { network: network.name })
 }
 
 /** Services and tasks of a network on all nodes, those that belong to no service at the end. */
@@ -421,7 +421,7 @@ function holderName({ nodes, services }: ClusterRecords, holder: Holder): string
   const serviceName = (id: string): string => services.get(id)?.spec.name ?? id
   switch (holder.kind) {
     case 'node': return nodeName(holder.node)
-    case 'ask': return `a task of ${nodeName(holder.node)}`
+    case 'ask': return `a task on ${nodeName(holder.node)}`
     case 'vip': return serviceName(holder.service)
     case 'slot': return `${serviceName(holder.service)}.${holder.slot}`
   }

@@ -24,5 +24,5 @@ export async function renumber(core: Core, networks: Networks, task: TaskRecord,
   }
   core.publish()
   core.log.warn({ task: task.name, network: network.name, before, address },
-    'another holder had this address before; the task has a new one')
+    'duplicate address; the task was assigned a new one')
 }

@@ -28,5 +28,5 @@ test('none is made while a manager could not serve it', async t => {
   const nodes = new Map([['id', { name: 'elder', role: 'manager', labels: {} }]])
   const core = { state: emptyState(), link: { identity: { cluster: { insecure: false } }, records: { nodes } } }
   await t.throwsAsync(new Networks(core, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
-    { message: /elder cannot; upgrade all managers/ })
+    { message: /these managers: elder; upgrade all managers/ })
 })

@@ -37,14 +37,14 @@ export class SharedNetworks {
       kept.add(claim.id)
       if (claim.overlaps !== null) {
         this.#tell(claim.id, `network ${claim.name} overlaps ${claim.overlaps}, `
-          + 'made on the other side of a split; their tasks cannot be on one host')
+          + 'which was created on the other side of a partition; their tasks cannot share a host')
       }
       isChanged = this.#networks.adopt(this.#recordOf(claim)) || isChanged
     }
     for (const network of state.networks.slice()) {
       if (network.scope === 'local' || kept.has(network.id)) continue
       if (this.#hasTasks(network.id)) {
-        this.#tell(network.id, `network ${network.name} was removed, but tasks here still have it`)
+        this.#tell(network.id, `network ${network.name} was removed, but tasks on this node are still connected to it`)
       } else {
         this.#networks.drop(network)
         log.info({ network: network.name }, 'network removed from the cluster')
@@ -88,8 +88,8 @@ export class SharedNetworks {
       if (own.scope === 'swarm' || own.id === id) continue
       const what = own.name === name ? 'name' : own.vni === vni ? 'VNI' : null
       if (what === null) continue
-      return `network ${name} of the cluster cannot be used here: the local network ${own.name} `
-        + `has its ${what}; remove that one with: tapmesh network rm ${own.name}`
+      return `cluster network ${name} is unavailable on this node: local network ${own.name} has the same ${what}; `
+        + `run \`tapmesh network rm ${own.name}\``
     }
     return null
   }

@@ -15,7 +15,7 @@ export function makePackets(core: Core, records: ClusterRecordsParts): PacketCon
   return {
     watch: ({ filters, network, nodes, ...choice }, signal) => {
       const fault = choice.program === undefined ? null : bpfFault(choice.program)
-      if (fault !== null) throw new UsageError(`the program ${fault}`)
+      if (fault !== null) throw new UsageError(`the BPF program ${fault}`)
       const watch = { ...choice, nodes, filters: ofNetwork(core, filters, network) }
       return linesOf(core, watchCluster(records, watch, signal))
     },

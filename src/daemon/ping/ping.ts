@@ -33,8 +33,8 @@ export function makeEcho(parts: Parts): EchoControl {
     const { target, task } = wayTo(parts, spec, targets)
     const answers = await echoesFrom(task, parseIpv4(target.address), { count: spec.count, clock: parts.clock, signal })
     const notes = target.kind === 'service' && answers.times.length > 0
-      ? ['The address of a service is answered on this node, while a task takes connections: '
-        + 'ping a task to see the way there'] : []
+      ? ['This node replies for a service VIP while the service has a backend; '
+        + 'ping a task to test the path to it'] : []
     return { to: spec.to, ...target, from: task.name, ...pingLineOf(answers.sent, answers.times),
       notes: [...answers.notes, ...notes] }
   } }
@@ -46,7 +46,8 @@ function targetsOf({ core, names }: Parts, { from, to }: EchoSpec): Target[] {
   if (number >= 0) {
     const inside = core.state.networks.filter(({ subnet }) => isIn(subnet, number))
     if (inside.length === 0 && from === undefined) {
-      throw new NotFoundError(`${to} is in no network; to send it there by the way out of a task, name that one`, { to })
+      throw new NotFoundError(`${to} is outside the overlay networks; specify --from TASK to ping it through egress`,
+        { to })
     }
     const vips = new Set(core.balancing.all.map(({ row }) => row.address))
     return inside.length === 0 ? [{ kind: 'address', address: to, network: null }] : inside.map(({ name }) =>
@@ -55,7 +56,7 @@ function targetsOf({ core, names }: Parts, { from, to }: EchoSpec): Target[] {
   const found = names().filter(name => isCalled(name, to.toLowerCase())).flatMap(({ addresses, kind, network }) =>
     addresses.map((address): Target => ({ kind: kind === 'task' ? 'task' : 'service', address, network })))
   if (found.length > 0) return found
-  throw new NotFoundError(`nothing in a network is called "${to}"; see tapmesh dns ls`, { to })
+  throw new NotFoundError(`task or service "${to}" not found; run \`tapmesh dns ls\` to list names`, { to })
 }
 
 /** A task of this node that is where the target is. */
@@ -76,8 +77,9 @@ function wayTo({ core, findTask }: Parts, { from, to }: EchoSpec, targets: reado
   }
   const networks = [...new Set(targets.map(({ network }) => network))].join(', ')
   throw new ConflictError(from === undefined
-    ? `no task of this node is in the network of "${to}": ${networks}`
-    : `task "${from}" is not in the network of "${to}": ${networks}`, { to, network: targets[0]!.network })
+    ? `no task on this node is connected to a network of "${to}" (${networks})`
+    : `task "${from}" is not connected to a network of "${to}" (${networks})`,
+  { to, network: targets[0]!.network })
 }
 
 async function echoesFrom(task: TaskRecord, address: number,
@@ -92,7 +94,7 @@ async function echoesFrom(task: TaskRecord, address: number,
     nowMs: () => clock.nowMs(),
     onAnswer: answer => {
       if (answer.type === 'reply') times.push(answer.rttMs)
-      else notes.add('from' in answer ? `${formatIpv4(answer.from)} says: ${answer.type}`
+      else notes.add('from' in answer ? `From ${formatIpv4(answer.from)}: ${answer.type}`
         : 'reason' in answer ? answer.reason : answer.type)
       heard += 1
       if (heard === count) all.resolve()

@@ -3,12 +3,12 @@ import { z } from 'zod'
 import { pingLineShape } from '../membership/views.ts'
 
 export const echoShape = pingLineShape.extend({
-  to: z.string().describe('As it was asked for'),
+  to: z.string().describe('The target as requested'),
   kind: z.enum(['service', 'task', 'address']),
   address: z.string(),
-  network: z.string().nullable().describe('null: the address is in none'),
-  from: z.string().describe('The task of this node whose way was taken'),
-  notes: z.array(z.string()).describe('What else was heard, and what answers there'),
+  network: z.string().nullable().describe('Network name; null for an address outside the overlay networks'),
+  from: z.string().describe('The local task that sent the pings'),
+  notes: z.array(z.string()).describe('Errors received, and remarks about the target'),
 }).meta({ id: 'Echo' })
 export interface EchoView extends z.output<typeof echoShape> {}
 

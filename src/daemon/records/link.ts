@@ -63,6 +63,6 @@ export interface ClusterLink {
 }
 
 export function notInCluster(): ConflictError {
-  return new ConflictError('this node is in no cluster; begin one with: tapmesh init, '
-    + 'or join one with: tapmesh join')
+  return new ConflictError(
+    'this node is not part of a cluster; run `tapmesh init` to create one, or `tapmesh join` to join one')
 }

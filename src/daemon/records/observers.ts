@@ -26,7 +26,7 @@ export function observeNode(link: ClusterLink, nodeId: string, subject: string, 
 export async function observeNodeOften<T>(link: ClusterLink, nodeId: string, options: ObserveOptions,
   talk: (ask: AskObserved) => Promise<T>): Promise<T> {
   const node = link.records.nodes.get(nodeId)
-  if (node === undefined) throw new NotFoundError(`no node with the id ${nodeId}; see tapmesh node ls`)
+  if (node === undefined) throw new NotFoundError(`node ${nodeId} not found; run \`tapmesh node ls\` to list nodes`)
   // Loaded when somebody asks: most nodes never do.
   const { askObserved } = await import('../../cluster/identity/observe-client.ts')
   const target = { host: node.address, port: node.meshPort }

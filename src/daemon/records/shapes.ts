@@ -46,7 +46,7 @@ export const SHARED_TABLES: readonly TableSpec[] = [
 export const HOSTNAME_MAX = 64
 
 const name = z.string().min(1).max(63)
-const ipv4 = z.string().refine(text => tryIpv4(text) >= 0, 'not an IPv4 address')
+const ipv4 = z.string().refine(text => tryIpv4(text) >= 0, 'invalid IPv4 address')
 const port = z.int().min(1).max(65_535)
 
 /** Key "NODE/self": written by the node itself. */
@@ -107,7 +107,7 @@ export const endpointRow = z.object({
 /** Key "NODE/self". */
 export const subnetsRow = z.object({
   subnets: z.array(z.object({
-    cidr: z.string().refine(isCidr, 'not a subnet'),
+    cidr: z.string().refine(isCidr, 'invalid subnet'),
     reason: z.string().max(REASON_LETTERS_MAX),
   })).max(SUBNETS_TOLD_MAX),
 })

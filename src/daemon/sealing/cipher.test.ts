@@ -29,7 +29,7 @@ test('without the cipher the label is withdrawn, and the others stay', t => {
   const labels = ownLabels({ ...OWN_LABELS, zone: 'a' }, false)
   t.deepEqual([canSeal(labels), takesMarks(labels), labels['zone']], [false, true, 'a'])
   t.deepEqual([OWN_LABELS, labels, {}].map(sealingObstacle),
-    [null, NO_CIPHER, 'its release knows no sealed networks; upgrade it'])
+    [null, NO_CIPHER, 'its tapmesh version does not support encrypted networks; upgrade it'])
 })
 
 test('without the cipher a node holds no key, not even a saved one, and refuses tasks with the reason', async t => {
@@ -53,5 +53,6 @@ test('without the cipher a node holds no key, not even a saved one, and refuses 
   const { keys, row } = start(false)
   t.like(row, { keys: [], fault: NO_CIPHER })
   t.is(keys.view('id').state, 'no-key')
-  await t.throwsAsync(keys.awaitKey('id'), { message: /^node-1 has no key of .*"private": its OpenSSL has no AES-OCB/ })
+  await t.throwsAsync(keys.awaitKey('id'),
+    { message: /^node-1 has no key for .*"private": its OpenSSL does not provide AES-OCB/ })
 })

@@ -6,7 +6,7 @@ import { KEY_OCTETS, TAG_OCTETS } from '../../wire/sealed.ts'
 const NONCE_BYTES = 12
 const SEALING_LABEL = Object.keys(OWN_LABELS).find(key => canSeal({ [key]: OWN_LABELS[key]! }))!
 
-export const NO_CIPHER = 'its OpenSSL has no AES-OCB; run the daemon outside FIPS mode'
+export const NO_CIPHER = 'its OpenSSL does not provide AES-OCB; run the daemon outside FIPS mode'
 
 type Labels = Readonly<Record<string, string>>
 
@@ -31,5 +31,5 @@ export function ownLabels(before: Labels | undefined, hasCipher: boolean): Label
 /** Why a node with these labels cannot take part in encrypted networks; null: it can. */
 export function sealingObstacle(labels: Labels): string | null {
   if (canSeal(labels)) return null
-  return SEALING_LABEL in labels ? NO_CIPHER : 'its release knows no sealed networks; upgrade it'
+  return SEALING_LABEL in labels ? NO_CIPHER : 'its tapmesh version does not support encrypted networks; upgrade it'
 }

@@ -112,8 +112,8 @@ export class NetworkKeys implements SealingLink {
     if (this.hasCipher && await this.#keyArrives(network)) return
     const { identity, records } = this.#link
     const name = records.networks.get(network)?.name ?? network
-    throw new ConflictError(`${identity.certificate.nodeName} has no key of the sealed network "${name}": `
-      + `${this.#faultOf(network) ?? 'no manager has answered'}; see: tapmesh doctor`, { network: name })
+    throw new ConflictError(`${identity.certificate.nodeName} has no key for encrypted network "${name}": `
+      + `${this.#faultOf(network) ?? 'no manager has responded'}; run \`tapmesh doctor\``, { network: name })
   }
 
   view(id: string): SealingView {
@@ -214,7 +214,7 @@ export class NetworkKeys implements SealingLink {
       if (!signal.aborted && lack.gapMs > AGAIN_MS.first && fault !== lack.fault) {
         lack.fault = fault
         core.log.warn({ network: link.records.networks.get(network.id)?.name, reason: fault },
-          'no manager gives the key of a sealed network; trying again')
+          'failed to fetch the key of an encrypted network from a manager; will retry')
         core.publish()
       }
     }

@@ -11,7 +11,7 @@ type Own = Readonly<{ name: string; keys: readonly NetworkKey[]; file: string; f
 export function sealingView(network: SealedFact | undefined, own: Own, { nodes }: ClusterRecords): SealingView {
   if (network === undefined) {
     return { state: 'no-key', key: null, peers: [], faults: [{ node: own.name,
-      reason: 'the network was removed, or made again without encryption; remove its tasks here' }] }
+      reason: 'the network was removed, or recreated without encryption; remove its tasks on this node' }] }
   }
   const [newest] = own.keys
   const isServed = network.use === 'served'

@@ -4,19 +4,21 @@ import { time } from '../view-parts.ts'
 
 export const sealingShape = z.strictObject({
   state: z.enum(['sealed', 'idle', 'no-key'])
-    .describe('"idle": this node has no endpoint in it; "no-key": it has, and sends nothing to other nodes'),
+    .describe('"idle": this node has no endpoint on the network; '
+      + '"no-key": it has an endpoint but no key, and sends nothing to other nodes'),
   key: z.strictObject({ id: z.string(), madeAt: time, file: z.string() }).nullable()
-    .describe('The newest that this node has, and where root finds it'),
+    .describe('Newest key on this node, and the root-only file that holds it'),
   peers: z.array(z.strictObject({ node: z.string(), keyId: z.string(), keyMadeAt: time }))
-    .describe('Nodes for which this one seals, and by which key'),
+    .describe('Nodes to which this node sends encrypted traffic, and the key used for each'),
   faults: z.array(z.strictObject({ node: z.string(), reason: z.string() }))
-    .describe('Who cannot take part, or does not get the newest key; this node perhaps among them'),
+    .describe('Nodes that cannot join the network or lack the newest key, possibly including this node'),
 }).meta({ id: 'Sealing' })
 export interface SealingView extends z.output<typeof sealingShape> {}
 
 export const peerSealingShape = z.strictObject({
   network: z.string(),
-  keyMadeAt: time.nullable().describe('Of the key that seals for it; null: nothing is sent to it'),
+  keyMadeAt: time.nullable().describe(
+    'Creation time of the key that encrypts traffic to the peer; null if nothing is sent to it'),
   fault: z.string().nullable(),
 })
 export type PeerSealingView = z.output<typeof peerSealingShape>

@@ -87,10 +87,10 @@ test('a worker gets it when it has a task that uses it', async t => {
 test('what cannot be had is named', async t => {
   const { managers, records } = await bench(t)
   const node = nodeOf(t, worker, records, managers)
-  await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'there is no config "key" any more' })
+  await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'config "key" no longer exists' })
   managers.length = 0
   await t.throwsAsync(node.keeper.content(node.link, 'secret', 'key'),
-    { message: /^secret key is on no manager that answers: .*no manager is known/ })
+    { message: /^cannot fetch secret "key" from any manager: .*no known managers/ })
 })
 
 test('a secret that is removed while its copy is being fetched is not written to disk', async t => {

@@ -26,7 +26,7 @@ const AGAIN_MS = 5000
  * A content without a row is kept for so long: a node that was away for long drops its rows, and has
  * them again a moment later.
  */
-const SURPLUS_MS = 30_000
+export const SURPLUS_MS = 30_000
 /** Connections to managers at one time: they have few, and somebody else wants some, too. */
 const CALLS_AT_ONCE = 4
 /** The row of a task may come to a manager after the node that asks for it. */
@@ -103,7 +103,7 @@ export class SecretKeeper {
   /** @throws NotFoundError there is no such one any more; ConflictError no manager that answers has it */
   async content(link: ClusterLink, kind: ContentKind, name: string): Promise<Uint8Array> {
     const row = link.records.contents[kind].get(contentId(kind, name))
-    if (row === undefined) throw new NotFoundError(`there is no ${kind} "${name}" any more`, { name })
+    if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
     const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest) }
     const kept = link.isManager ? this.#vaultOf(link).read(wanted.entry) : null
     if (kept !== null) return kept
@@ -112,7 +112,7 @@ export class SecretKeeper {
       return await this.#fetch(link, wanted)
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error
-      throw new ConflictError(`${kind} ${name} is on no manager that answers: ${error.message}`, { name })
+      throw new ConflictError(`cannot fetch ${kind} "${name}" from any manager: ${error.message}`, { name })
     }
   }
 
@@ -188,7 +188,7 @@ export class SecretKeeper {
       const lacking = wanted.filter(({ entry }) => !vault.entries.has(entry))
       if (lacking.length > 0 && !this.#isFetching) void this.#copy(link, lacking)
     } catch (error) {
-      if (this.#once.isNew('look', String(error))) log.error({ err: error }, 'secrets are not kept')
+      if (this.#once.isNew('look', String(error))) log.error({ err: error }, 'failed to sync secret store; retrying')
       this.#looks.callIn(AGAIN_MS)
     }
   }
@@ -228,7 +228,7 @@ export class SecretKeeper {
       } catch (error) {
         failures += 1
         if (!this.#once.isNew(entry, String(error))) continue
-        core.log.warn({ kind, name, err: error }, 'this manager has no copy yet; trying again')
+        core.log.warn({ kind, name, err: error }, 'failed to replicate secret or config to this manager; retrying')
       }
     }
     this.#isFetching = false

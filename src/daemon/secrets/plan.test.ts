@@ -25,7 +25,7 @@ test('one takes the place of another', t => {
 test('two in one place, the root, and too many are refused', t => {
   checkFiles({ secrets: [{ name: 'a' }], configs: [{ name: 'a' }] })
   t.throws(() => checkFiles({ secrets: [{ name: 'a' }], configs: [{ name: 'b', target: '/run/secrets/a' }] }),
-    { instanceOf: ConflictError, message: /the secret "a" and the config "b" have one target/ })
+    { instanceOf: ConflictError, message: /secret "a" and config "b" have a conflicting target/ })
   t.throws(() => checkFiles({ configs: [{ name: 'a', target: '..' }] }), { instanceOf: UsageError })
   const many = Array.from({ length: CONTENTS_PER_TASK_MAX + 1 }, (_, n) => ({ name: `s${n}` }))
   t.throws(() => checkFiles({ secrets: many }), { instanceOf: LimitError })

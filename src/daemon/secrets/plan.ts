@@ -36,16 +36,16 @@ export function changedFiles(service: string, kind: ContentKind, { add = [], bef
 export function checkFiles(files: ContentFiles): void {
   const placed = filesOf(files)
   if (placed.length > CONTENTS_PER_TASK_MAX) {
-    throw new LimitError(`a task has up to ${CONTENTS_PER_TASK_MAX} secrets and configs, not ${placed.length}`)
+    throw new LimitError(`too many secrets and configs: ${placed.length} (maximum ${CONTENTS_PER_TASK_MAX} per task)`)
   }
   const targets = new Map<string, string>()
   for (const { kind, name, target } of placed) {
     const other = targets.get(target)
-    if (target === '/') throw new UsageError(`the ${kind} "${name}" cannot be the root: name a file as its target`)
+    if (target === '/') throw new UsageError(`invalid target "/" for ${kind} "${name}"; specify a file path`)
     if (other !== undefined) {
-      throw new ConflictError(`${other} and the ${kind} "${name}" have one target, ${target}; choose another one with: `
-        + 'source=NAME,target=FILE', { target })
+      throw new ConflictError(`${other} and ${kind} "${name}" have a conflicting target: ${target}; `
+        + 'specify another with source=NAME,target=FILE', { target })
     }
-    targets.set(target, `the ${kind} "${name}"`)
+    targets.set(target, `${kind} "${name}"`)
   }
 }

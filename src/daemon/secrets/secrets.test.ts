@@ -68,11 +68,12 @@ test('a config is shown with its content', async t => {
 })
 
 const refused: [name: string, input: ReturnType<typeof input>, error: typeof UsageError, message: RegExp][] = [
-  ['a name with a slash', input('a/b'), UsageError, /is no name of a secret/],
+  ['a name with a slash', input('a/b'), UsageError, /invalid secret name/],
   ['nothing', input('key', Buffer.alloc(0)), UsageError, /is empty/],
-  ['an octet too much', input('key', Buffer.alloc(CONTENT_OCTETS_MAX.secret + 1)), LimitError, /512001 octets, and 512000/],
+  ['an octet too much', input('key', Buffer.alloc(CONTENT_OCTETS_MAX.secret + 1)), LimitError,
+    /512001 bytes \(maximum 512000/],
   ['long labels', input('key', Buffer.from('a'), { a: 'b'.repeat(4096) }), LimitError, /shorten its labels/],
-  ['a name that is taken', input('taken'), ConflictError, /there is a secret "taken" already/],
+  ['a name that is taken', input('taken'), ConflictError, /secret "taken" already exists/],
 ]
 for (const [name, one, instanceOf, message] of refused) {
   test(`refused: ${name}`, async t => {
@@ -109,7 +110,7 @@ test('on a worker nothing is changed, nor any content shown', async t => {
   const { secrets } = bench(false)
   await t.throwsAsync(secrets.create('secret', input()), { message: /only managers create secrets/ })
   await t.throwsAsync(secrets.remove('config', 'key'), { message: /only managers remove configs/ })
-  await t.throwsAsync(secrets.config('key'), { message: /only managers show/ })
+  await t.throwsAsync(secrets.config('key'), { message: /only managers read/ })
 })
 
 test('create succeeds although the secret is removed while it waits for a copy', async t => {

@@ -17,7 +17,7 @@ import type { SecretKeeper } from './keeper.ts'
 import type { ConfigView, SecretControl, SecretInput, SecretView } from './views.ts'
 
 /** For so long `create` waits until a second manager has a copy. */
-const COPY_WAIT_MS = 3000
+export const COPY_WAIT_MS = 3000
 
 type Parts = Readonly<{
   core: Pick<Core, 'link' | 'log'>
@@ -45,7 +45,7 @@ export class Secrets implements SecretControl {
   }
 
   async config(which: string): Promise<ConfigView> {
-    const link = this.#managing('show the content of configs')
+    const link = this.#managing('read config data')
     const view = this.get('config', which)
     const content = await this.#parts.keeper.content(link, 'config', view.name)
     return { ...view, data: Buffer.from(content).toString('base64') }
@@ -60,12 +60,11 @@ export class Secrets implements SecretControl {
     const before = known.find(one => one.name === name)
     if (keep && before?.digest === keeper.digestOf(link, kind, name, content)) return this.get(kind, before.id)
     if (before !== undefined && !replace) {
-      throw new ConflictError(`there is a ${kind} "${name}" already; its content stays as it is: create one `
-        + 'of another name, and let services use that', { name })
+      throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
+        + 'with another name and update the services to use it', { name })
     }
     if (before === undefined && known.length >= CONTENTS_MAX) {
-      throw new LimitError(`there are ${CONTENTS_MAX} ${kind}s, which is the most; remove some with: tapmesh `
-        + `${kind} rm`)
+      throw new LimitError(`limit of ${CONTENTS_MAX} ${kind}s reached; run \`tapmesh ${kind} rm\` to remove some`)
     }
     link.checkDisk()
     const row = { name, octets: content.length, labels, createdAt: clock.wallMs() }
@@ -78,7 +77,7 @@ export class Secrets implements SecretControl {
     core.log.info({ kind, name, id }, 'secret or config created')
     const view = this.get(kind, id) // it may be removed during the wait
     if (copied !== null && !await copied) {
-      core.log.warn({ kind, name }, 'no other manager has a copy yet: it is on this one alone')
+      core.log.warn({ kind, name }, 'secret or config not yet replicated to another manager')
     }
     return view
   }
@@ -89,7 +88,7 @@ export class Secrets implements SecretControl {
     if (services.length > 0) {
       const [first] = services
       throw new ConflictError(`${kind} "${name}" is in use by ${services.length === 1 ? 'service' : 'services'} `
-        + `${services.join(', ')}; take it away first with: tapmesh service update --${kind}-rm ${name} ${first}`,
+        + `${services.join(', ')}; run \`tapmesh service update --${kind}-rm ${name} ${first}\` first`,
       { name })
     }
     link.write([{ table: kind, key: id, value: null }])
@@ -132,13 +131,13 @@ function usersOf({ records }: ClusterLink, kind: ContentKind, name: string): str
 
 function checkInput(kind: ContentKind, name: string, content: Uint8Array): void {
   if (!CONTENT_NAME.test(name)) {
-    throw new UsageError(`"${name}" is no name of a ${kind}: it is 1 to ${CONTENT_NAME_MAX} letters, digits, "-", `
-      + '"_" and ".", with a letter or digit first and last', { name })
+    throw new UsageError(`invalid ${kind} name "${name}": use 1 to ${CONTENT_NAME_MAX} letters, digits, "-", `
+      + '"_" and ".", starting and ending with a letter or digit', { name })
   }
   const most = CONTENT_OCTETS_MAX[kind]
-  if (content.length === 0) throw new UsageError(`the ${kind} "${name}" is empty`, { name })
+  if (content.length === 0) throw new UsageError(`${kind} "${name}" is empty`, { name })
   if (content.length > most) {
-    throw new LimitError(`the ${kind} "${name}" has ${content.length} octets, and ${most} are the most`, { name })
+    throw new LimitError(`${kind} "${name}" is too large: ${content.length} bytes (maximum ${most})`, { name })
   }
 }
 
@@ -146,6 +145,6 @@ function checkInput(kind: ContentKind, name: string, content: Uint8Array): void 
 function checkRow(kind: ContentKind, row: Omit<ContentRow, 'digest'>): void {
   const { length } = encodeRow({ ...row, digest: '0'.repeat(64) })
   if (length <= VALUE_OCTETS_MAX) return
-  throw new LimitError(`what is said of the ${kind} "${row.name}" takes ${length} octets, and ${VALUE_OCTETS_MAX} `
-    + 'fit; shorten its labels', { name: row.name })
+  throw new LimitError(`metadata of ${kind} "${row.name}" is too large: ${length} bytes `
+    + `(maximum ${VALUE_OCTETS_MAX}); shorten its labels`, { name: row.name })
 }

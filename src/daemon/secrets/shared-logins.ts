@@ -53,7 +53,7 @@ export class SharedLogins implements ClusterLogins {
         auths[scope] = { auth: Buffer.from(await keeper.content(link, 'secret', loginSecretName(scope))).toString() }
       } catch (error) {
         if (!(error instanceof TapmeshError)) throw error
-        log.warn({ registry: scope, err: error }, 'no manager gave the shared registry login; pulling without it')
+        log.warn({ registry: scope, err: error }, 'failed to fetch shared registry login; pulling without it')
       }
     }))
     return auths

@@ -49,10 +49,10 @@ test('a key that is damaged, or open to others, is named', t => {
   const state = stateOf(t)
   new Vault(state).save(ENTRY, CONTENT)
   chmodSync(`${state}/identity/sealing.key`, 0o644)
-  t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key is a key .* chmod 600/ })
+  t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key contains a key .*chmod 600/ })
   chmodSync(`${state}/identity/sealing.key`, 0o600)
   writeFileSync(`${state}/identity/sealing.key`, 'abc')
-  t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key is damaged/ })
+  t.throws(() => new Vault(state).read(ENTRY), { message: /sealing\.key is corrupt/ })
 })
 
 test('who leaves has none of it', t => {

@@ -5,18 +5,18 @@ import type { ContentKind } from '../../cluster/secrets/limits.ts'
 import { count, labels, time } from '../view-parts.ts'
 
 export const secretShape = z.strictObject({
-  id: z.string().describe('25 digits of base 36, which follow from the name'),
+  id: z.string().describe('25 base-36 characters, derived from the name'),
   name: z.string(),
   labels,
-  octets: count.describe('Length of its content'),
+  octets: count.describe('Size of the data in bytes'),
   createdAt: time,
-  services: z.array(z.string()).describe('Names of those that use it: it cannot be removed'),
+  services: z.array(z.string()).describe('Names of the services that use it. It cannot be removed while in use'),
 }).meta({ id: 'Secret' })
 /** A secret or config, without its content. */
 export interface SecretView extends z.output<typeof secretShape> {}
 
 export const configShape = secretShape.extend({
-  data: z.base64().describe('Its content'),
+  data: z.base64().describe('Config data, base64-encoded'),
 }).meta({ id: 'Config' })
 export interface ConfigView extends z.output<typeof configShape> {}
 

@@ -20,7 +20,7 @@ for (const [text, filled] of rows) {
 for (const text of ['{{.Task.Other}}', '{{}}', '{{toString}}', '{{.Task.Slot}}{{x}}']) {
   test(`refused: "${text}"`, t => {
     t.throws(() => fillTemplate(text, VALUES), {
-      message: /is not known here; use one of \{\{\.Task\.Slot\}\}, \{\{\.Node\.Hostname\}\}/,
+      message: /unknown placeholder .*; use one of \{\{\.Task\.Slot\}\}, \{\{\.Node\.Hostname\}\}/,
     })
   })
 }

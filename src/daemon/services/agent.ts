@@ -128,7 +128,7 @@ export class ServiceAgent {
       drainCounters: link.drainCounters }, this.#now())
     for (const [id, task] of local) {
       if (!link.restoredTasks.has(id)) {
-        log.warn({ task: task.name }, 'nothing is known of this task of a service; it is removed')
+        log.warn({ task: task.name }, 'removing service task that has no cluster record')
         void this.#remove(task.id)
       } else {
         this.#local.set(id, task.id)
@@ -162,12 +162,12 @@ export class ServiceAgent {
       this.#release([...this.#standby.keys()].filter(id => !machine.isLive(id) || machine.isReleased(id)))
       for (const id of orders.stops) void this.#stop(id)
       for (const [task, nodes] of orders.unheard) {
-        log.warn({ task, nodes }, 'a task stops of which not all nodes have said that they know')
+        log.warn({ task, nodes }, 'stopping task before all nodes acknowledged the drain')
       }
       for (const id of orders.forgets) this.#forget(id)
       this.#steps.callIn(orders.wakeAtMs - clock.nowMs())
     } catch (error) {
-      log.error({ err: error }, 'services are not followed; trying again')
+      log.error({ err: error }, 'failed to reconcile services; retrying')
       machine.doubt()
       this.#steps.rest(FAILED_GAP_MS)
       this.#steps.callIn(0)
@@ -210,7 +210,7 @@ export class ServiceAgent {
         : this.#followHealth(order.task, task.id))
     } catch (error) {
       log.warn({ service: order.service.spec.name, slot: order.slot, err: error },
-        'task of a service not started')
+        'failed to start service task')
       this.#tell(link, { type: 'refused', task: order.task,
         error: String((error as Error).message).slice(0, ERROR_LETTERS_MAX),
         isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
@@ -241,8 +241,8 @@ export class ServiceAgent {
     for (;;) {
       try {
         return await changes.runSurely(() => {
-          if (link !== this.#link) throw new NotFoundError('this node has left its cluster')
-          if (this.#machine?.isLive(id) !== true) throw new NotFoundError('it is not wanted any more')
+          if (link !== this.#link) throw new NotFoundError('this node has left the cluster')
+          if (this.#machine?.isLive(id) !== true) throw new NotFoundError('task was shut down before it started')
           return tasks.run(spec)
         })
       } catch (error) {
@@ -307,7 +307,7 @@ export class ServiceAgent {
     }
     if (status !== 'unhealthy') return
     const said = this.#saidOf(container)
-    log.warn({ task: id, said }, 'task of a service unhealthy')
+    log.warn({ task: id, said }, 'service task is unhealthy')
     this.#tell(link, { type: 'unhealthy', task: id,
       error: `${UNHEALTHY}${colon(said)}`.slice(0, ERROR_LETTERS_MAX) })
   }
@@ -317,7 +317,7 @@ export class ServiceAgent {
     const link = this.#link
     void tasks.ended(container).then(({ error, exitCode }) => {
       if (!this.#isStopped) this.#tell(link, { type: 'ended', task: id, exitCode, error })
-    }).catch(error => log.error({ task: id, err: error }, 'the end of a task is not known'))
+    }).catch(error => log.error({ task: id, err: error }, 'failed to wait for task exit'))
   }
 
   async #stop(id: string): Promise<void> {
@@ -328,7 +328,7 @@ export class ServiceAgent {
       if (container !== undefined) await tasks.stop(container)
     } catch (error) {
       if (!(error instanceof NotFoundError)) {
-        log.error({ task: id, err: error }, 'task of a service not stopped')
+        log.error({ task: id, err: error }, 'failed to stop service task')
       }
       this.#tell(link, { type: 'ended', task: id, exitCode: null })
     }
@@ -347,7 +347,7 @@ export class ServiceAgent {
       await tasks.remove(container, true, true, true)
     } catch (error) {
       if (error instanceof NotFoundError || this.#isStopped) return
-      log.error({ task: container, err: error }, 'task of a service not removed')
+      log.error({ task: container, err: error }, 'failed to remove service task')
     }
   }
 

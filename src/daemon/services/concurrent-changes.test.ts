@@ -53,7 +53,7 @@ test('a service that is removed during a pull stays removed', async t => {
   const slow = services.update('web', { image: 'slow:2' })
   await services.remove('web')
   finish()
-  await t.throwsAsync(slow, { code: 'TM_CONFLICT', message: /was removed while this update waited/ })
+  await t.throwsAsync(slow, { code: 'TM_CONFLICT', message: /was removed while this update was pending/ })
   t.deepEqual(services.list(), [])
 })
 
@@ -135,7 +135,7 @@ test('a dry run plans services in order, with the objects that will exist, and w
     ],
   })
   t.deepEqual(problems.map(({ service }) => service), ['b', 'c', 'd', 'web'])
-  const reasons = [/published by service "a"/, /in use on node1 by sshd/, /4096 fit/, /is replicated and stays so/]
+  const reasons = [/published by service "a"/, /in use on node1 by sshd/, /limit 4096/, /cannot change mode from replicated/]
   for (const [n, reason] of reasons.entries()) t.regex(problems[n].message, reason)
   t.is(writes.length, count)
 })

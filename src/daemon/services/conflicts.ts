@@ -8,8 +8,8 @@ import type { NamedService } from './show.ts'
 /** Compare-and-set. @param expected undefined: any version @throws ConflictError with the fact `version` */
 export function checkVersion({ name, version }: NamedService, expected: number | undefined): void {
   if (expected === undefined || expected === version) return
-  throw new ConflictError(`service "${name}" is at version ${version}, not ${expected}; read it again and repeat `
-    + 'the change', { service: name, version })
+  throw new ConflictError(`update out of sequence: service "${name}" is at version ${version}, not ${expected}; `
+    + 'inspect it again and retry', { service: name, version })
 }
 
 /**
@@ -22,7 +22,7 @@ export function checkUndoesNothing(base: ServiceSpec, current: ServiceSpec, next
   const both = changedFields(base, current).filter(field => ours.has(field))
   if (both.length === 0) return
   throw new ConflictError(`service "${base.name}" was not updated: another command changed ${both.join(', ')} while `
-    + `this update waited; check it with: tapmesh service inspect ${base.name}, and repeat the update`,
+    + `this update was pending; run \`tapmesh service inspect ${base.name}\`, then retry`,
   { service: base.name })
 }
 

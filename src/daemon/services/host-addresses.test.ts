@@ -15,7 +15,7 @@ test('a port with an address is stored where older releases do not publish it', 
 test('one port can have several addresses, but only one target', async t => {
   const { services } = bench()
   const { pending } = await services.create(input({ ports: [port(9001, 80, LOOPBACK), port(9001, 80, { hostIp: '192.168.56.12' })] }))
-  t.deepEqual(pending, ['ports with a host address do not answer on nodes of an older release (node1, node2, node3); upgrade them'])
+  t.deepEqual(pending, ['ports with a host address are not served by nodes running an older release (node1, node2, node3); upgrade them'])
   for (const added of [port(9001, 80), port(9001, 81, { hostIp: '192.168.56.13' })]) {
     await t.throwsAsync(services.update('web', { portsAdd: [added] }), { message: /9001\/tcp is published twice/ })
   }

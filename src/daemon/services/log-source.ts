@@ -53,7 +53,7 @@ export class LogSource {
       this.hasFailed = false
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error
-      if (!this.hasFailed) this.#note(`the output of tasks on ${this.task.node!.name} is missing: ${error.message}`)
+      if (!this.hasFailed) this.#note(`logs from node ${this.task.node!.name} are unavailable: ${error.message}`)
       this.hasFailed = true
       this.hasMore = false
       this.isOver = isLast

@@ -75,7 +75,7 @@ test('of a node that is down the output is missing, which is said once', async t
   output.set('1', 'one\n')
   const away = task('2', { isAway: true, node: { id: 'n3', name: 'node3' } })
   t.deepEqual(await all(serviceLogs(reader, () => [away, task('1')])),
-    ['node3 is down: the output of web.2 is missing', 'web.1@node1 one'])
+    ['node3 is down: logs of web.2 are unavailable', 'web.1@node1 one'])
 })
 
 test('followed output comes as it is written, also of later tasks, until the end', async t => {
@@ -157,6 +157,6 @@ test('a node that does not answer is reported once, and followed again when it d
     return [task('1'), task('2')]
   })
   t.like([await reading.next(), await reading.next()],
-    [{ value: { note: 'the output of tasks on node1 is missing: no answer' } }, { value: { line: 'back' } }])
+    [{ value: { note: 'logs from node node1 are unavailable: no answer' } }, { value: { line: 'back' } }])
   await reading.return(null)
 })

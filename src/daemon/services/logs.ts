@@ -17,7 +17,7 @@ import type { ServiceLogLine, ServiceLogsSpec, ServiceTaskView } from './views.t
 /** How often followed output is polled. */
 const POLL_MS = 300
 /** While following, a slow node holds the output of the others back for so long. */
-const LOG_ORDER_WAIT_MS = 2000
+export const LOG_ORDER_WAIT_MS = 2000
 /** A node that did not answer is called again after this. */
 const CALL_AGAIN_MS = 2000
 
@@ -104,7 +104,7 @@ class LogMerge {
         this.#sources.push(new LogSource(task, read, this.#reader.spec, note => this.#notes.add(note)))
       } else if (!this.#missed.has(id)) {
         this.#missed.add(id)
-        this.#notes.add(`${node!.name} is down: the output of ${name} is missing`)
+        this.#notes.add(`${node!.name} is down: logs of ${name} are unavailable`)
       }
     }
   }

@@ -39,7 +39,7 @@ export class LostChanges {
     const lost: LostRow = { createdAt: own.createdAt, version: own.version, at: own.updatedAt,
       node: nameOf(link.nodeId), winner: nameOf(winner.writer), fields }
     this.#log.warn({ service: own.spec.name, id, version: own.version, winner: lost.winner, fields },
-      'a concurrent change on another manager replaced the change of this node; repeat it if it is still wanted')
+      'service update overwritten by a concurrent update on another manager; repeat it if still needed')
     link.write([{ table: TABLE_CLUSTER, key: lostKey(id), value: encodeRow(lost) }])
   }
 }

@@ -23,5 +23,5 @@ export function makeServiceName(taken: ReadonlySet<string>): string {
     const name = n < TRIES_MAX ? words : `${words}${randomInt(DIGITS)}`
     if (!taken.has(name)) return name
   }
-  throw new LimitError('no name could be made up that is free; give one with --name')
+  throw new LimitError('cannot generate an unused service name; specify --name')
 }

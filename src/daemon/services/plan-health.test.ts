@@ -21,7 +21,7 @@ test('times alone are stored as given, in a service with an image', t => {
 })
 
 test('times alone are refused without an image', t => {
-  t.throws(() => plan({ health: { retries: 5 } }), { code: 'TM_USAGE', message: /--health-cmd or --health-tcp is missing/ })
+  t.throws(() => plan({ health: { retries: 5 } }), { code: 'TM_USAGE', message: /specify --health-cmd or --health-tcp/ })
 })
 
 test('deploying the check that an older release stored replaces no task', t => {

@@ -22,7 +22,7 @@ import { changedFiles, checkFiles, type KnownContents, plannedFiles } from '../s
 import type { AttachmentInput, ImageInput, PortInput, ServiceChange, ServiceInput } from './views.ts'
 
 /** Of a task: the kernel's devices are eth0 to eth7. */
-const SERVICE_NETWORKS_MAX = 8
+export const SERVICE_NETWORKS_MAX = 8
 /** A label of a host name: RFC 1035 section 2.3.1, with "_" as Docker allows it. */
 const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 
@@ -42,8 +42,8 @@ type WithImage<T> = Omit<T, 'image' | 'orImage'> & { image?: ServiceImage | unde
 export function planService(name: string, input: WithImage<ServiceInput>, facts: PlanFacts): ServiceSpec {
   checkName(name)
   if (facts.services.some(({ spec }) => spec.name === name)) {
-    throw new ConflictError(`there is a service "${name}" already; choose another --name, or `
-      + `change it with: tapmesh service update ${name}`, { name })
+    throw new ConflictError(`service "${name}" already exists; choose another --name, or `
+      + `run \`tapmesh service update ${name}\``, { name })
   }
   const { command, env, workdir, user, hostname, runtime, rootfs, stopGraceMs, restart,
     constraints, name: _, networks, ports, health, resources, secrets, configs, mounts, readOnly, tty,
@@ -74,8 +74,8 @@ export function changeService(
   before: ServiceSpec, change: WithImage<ServiceChange>, facts: PlanFacts,
 ): ServiceSpec {
   if (change.replicas !== undefined && before.mode === 'global') {
-    throw new UsageError(`service "${before.name}" is global: it has a task on each node, and no `
-      + 'number of replicas', { name: before.name })
+    throw new UsageError(`service "${before.name}" is global and runs one task on each node; `
+      + 'replicas can only be used with replicated mode', { name: before.name })
   }
   const task = changedTemplate(before, change, facts)
   const parts: Pick<ServiceSpec, typeof TASK_PARTS[number]> = {
@@ -113,8 +113,8 @@ export function inPlaceOf(before: ServiceSpec, planned: ServiceSpec): ServiceSpe
   const health = keptHealth(before.health, planned.health)
   const next = health === undefined ? planned : { ...planned, health }
   if (next.mode !== before.mode) {
-    throw new ConflictError(`service "${before.name}" is ${before.mode} and stays so; remove it first to have it ${next.mode}`,
-      { name: before.name })
+    throw new ConflictError(`service "${before.name}" cannot change mode from ${before.mode} to ${next.mode}; `
+      + 'remove it first', { name: before.name })
   }
   const isSame = TASK_PARTS.every(part => isDeepStrictEqual(next[part], before[part]))
   return { ...next, task: { ...next.task, force: before.task.force + (isSame ? 0 : 1) } }
@@ -133,7 +133,7 @@ function changedImage({ image: before, name }: ServiceSpec,
     return imageOf({ reference }, { entrypoint: entrypoint ?? before?.entrypoint, noHealthcheck: isUnchecked })
   }
   if (entrypoint === undefined) return undefined
-  throw new UsageError(`service "${name}" runs in no image that could have an entrypoint; say --image, too`, { name })
+  throw new UsageError(`service "${name}" has no image, so it cannot have an entrypoint; also specify --image`, { name })
 }
 
 /** Of a service with an image the first word is its name. */
@@ -152,8 +152,8 @@ function terminalOf(tty: boolean | undefined): Pick<ServiceSpec, 'tty'> {
 function checkedHealth(name: string, health: ServiceHealth, isStartAlone: boolean): ServiceHealth {
   // A start period alone is the time that tasks have to listen on their ports.
   if (health.given !== undefined || isChecked(health) || isStartAlone) return health
-  throw new UsageError(`service "${name}" has no health check that could use these options: `
-    + '--health-cmd or --health-tcp is missing', { name })
+  throw new UsageError(`service "${name}" has no health check for these options to apply to; `
+    + 'specify --health-cmd or --health-tcp', { name })
 }
 
 function plannedHealth(name: string, parts: Partial<HealthCheck>, hasImage: boolean): ServiceHealth {
@@ -181,7 +181,7 @@ function changedMounts({ mounts = [], name }: ServiceSpec, { mountsAdd = [], mou
   const gone = mountsRemove.map(cleanPath)
   const missing = gone.find(target => !mounts.some(one => one.target === target))
   if (missing !== undefined) {
-    throw new ConflictError(`service "${name}" mounts nothing at ${missing}`, { target: missing })
+    throw new ConflictError(`service "${name}" has no mount at ${missing}`, { target: missing })
   }
   const added = new Set(mountsAdd.map(({ target }) => target))
   return someOf([...mounts.filter(({ target }) => !gone.includes(target) && !added.has(target)), ...mountsAdd])
@@ -206,7 +206,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
   const gone = new Set((change.networksRemove ?? []).map(which => {
     const { id } = findNamed('network', facts.networks, which)
     if (task.networks.some(one => one.id === id)) return id
-    throw new ConflictError(`service "${name}" is not in network "${which}"`, { network: which })
+    throw new ConflictError(`service "${name}" is not attached to network "${which}"`, { network: which })
   }))
   const removed = new Set(change.envRemove)
   const env = task.env.filter(entry => !removed.has(nameOf(entry)))
@@ -231,7 +231,7 @@ function changedPorts({ name, ports }: ServiceSpec, change: Pick<ServiceChange, 
     const found = ports.filter(one => one.target === target && one.protocol === protocol
       && (hostIp === undefined || (one.hostIp ?? '0.0.0.0') === hostIp))
     if (found.length > 0) return found
-    throw new ConflictError(`service "${name}" publishes no port that leads to ${target}/${protocol}`
+    throw new ConflictError(`service "${name}" has no published port with target ${target}/${protocol}`
       + (hostIp === undefined ? '' : ` on ${hostIp}`), { target, protocol })
   })
   const kept = ports.filter(port => !removed.includes(port))
@@ -246,32 +246,30 @@ type Draft = Omit<ServiceSpec, 'ports'> & { ports: PortInput[] }
 function checked(draft: Draft, facts: PlanFacts): ServiceSpec {
   const { name, mode, replicas, endpointMode, task } = draft
   if (mode === 'global' && replicas !== null) {
-    throw new UsageError('--replicas is for --mode replicated: a global service has a task on each '
-      + 'node')
+    throw new UsageError('--replicas requires --mode replicated: a global service runs one task on each node')
   }
   if (replicas !== null && (replicas < 0 || replicas > REPLICAS_MAX)) {
-    throw new LimitError(`a service has 0 to ${REPLICAS_MAX} replicas, not ${replicas}`,
+    throw new LimitError(`replicas must be between 0 and ${REPLICAS_MAX}, got ${replicas}`,
       { replicas })
   }
   for (const constraint of task.constraints) checkConstraint(constraint)
   if (task.command.length === 0) throw new UsageError('a service needs a command or an image')
   if (draft.image !== undefined && task.rootfs !== null) {
-    throw new UsageError('a task has the files of an image, or those of --rootfs: choose one')
+    throw new UsageError('an image and --rootfs cannot be used together; specify only one')
   }
   checkFiles(draft)
   checkPlaceholders(draft)
   const networks = withIngress(task, draft.ports)
   checkNetworks(name, networks)
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
-    throw new ConflictError('a port that every node publishes leads to the VIP, and with '
-      + '--endpoint-mode dnsrr there is none; publish it as host,PORT:TARGET', { name })
+    throw new ConflictError('a port published in ingress mode requires a VIP and cannot be used with '
+      + '--endpoint-mode dnsrr; publish it as host,PORT:TARGET', { name })
   }
   if (task.runtime === 'crun' && task.rootfs === null) {
-    throw new UsageError('--runtime crun needs --rootfs: the folder in which the command runs')
+    throw new UsageError('--runtime crun requires --rootfs, the root directory of the container')
   }
   if (task.runtime === 'process' && task.rootfs !== null) {
-    throw new UsageError('--rootfs is for --runtime crun: a plain process has the files of the '
-      + 'host')
+    throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
   }
   const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
   return specOf({ ...draft, task: { ...task, networks, constraints: withAbilities(draft, task.constraints, isSealed) },
@@ -293,7 +291,7 @@ function specOf(draft: ServiceSpec): ServiceSpec {
   const { message, path } = result.error.issues[0]!
   const [part, at] = path[0] === 'task' ? path.slice(1) : path
   const what = typeof at === 'number' ? `${String(part)}, entry ${at + 1}` : path.join('.')
-  throw new LimitError(`service "${draft.name}" cannot be kept: ${what}: ${message}`,
+  throw new LimitError(`service "${draft.name}" cannot be stored: ${what}: ${message}`,
     { service: draft.name })
 }
 
@@ -307,11 +305,11 @@ function withIngress({ networks }: TaskTemplate, ports: readonly PortInput[],
 
 function checkNetworks(name: string, networks: TaskTemplate['networks']): void {
   if (networks.length > SERVICE_NETWORKS_MAX) {
-    throw new LimitError(`service "${name}" is in ${networks.length} networks; `
-      + `${SERVICE_NETWORKS_MAX} are possible`, { name })
+    throw new LimitError(`service "${name}" is attached to ${networks.length} networks; `
+      + `the limit is ${SERVICE_NETWORKS_MAX}`, { name })
   }
   if (new Set(networks.map(({ id }) => id)).size < networks.length) {
-    throw new UsageError(`a network is given twice for service "${name}"`, { name })
+    throw new UsageError(`a network is specified more than once for service "${name}"`, { name })
   }
 }
 
@@ -327,22 +325,22 @@ function checkConstraint(text: string): void {
 /** @throws LimitError when the row of a service would be longer than a row can be */
 export function checkLength(name: string, value: Uint8Array): void {
   if (value.length <= VALUE_OCTETS_MAX) return
-  throw new LimitError(`service "${name}" takes ${value.length} octets, and ${VALUE_OCTETS_MAX} `
-    + 'fit; shorten its command, environment or labels', { service: name })
+  throw new LimitError(`service "${name}" is too large (${value.length} bytes, limit ${VALUE_OCTETS_MAX}); `
+    + 'shorten its command, environment or labels', { service: name })
 }
 
 function checkName(name: string): void {
   if (name.length <= SERVICE_NAME_MAX && SERVICE_NAME.test(name)) return
-  throw new UsageError(`"${name}" is no name of a service: it is 1 to ${SERVICE_NAME_MAX} letters, `
-    + 'digits, "-" and "_", with a letter or digit first and last, for it is found by DNS',
+  throw new UsageError(`invalid service name "${name}": must be a DNS label of 1 to ${SERVICE_NAME_MAX} letters, `
+    + 'digits, "-" and "_" that starts and ends with a letter or digit',
   { name })
 }
 
 function attachmentOf({ network, aliases }: AttachmentInput, { networks }: PlanFacts) {
   const { id } = findNamed('network', networks, network)
   if (id === networkIdOf(INGRESS_NETWORK)) {
-    throw new UsageError(`network "${network}" is that of published ports; a service comes into it `
-      + 'with --publish', { network })
+    throw new UsageError(`network "${network}" is reserved for the routing mesh; `
+      + 'use --publish to attach a service to it', { network })
   }
   return { id, aliases }
 }
@@ -369,8 +367,8 @@ function given<K extends keyof WithImage<ServiceChange>>(change: WithImage<Servi
 // ---- published ports: each belongs to one service, and one that nobody named is chosen ----
 
 /** Ports that are chosen, first and last: the range of Swarm. */
-const PORT_CHOSEN_MIN = 30_000
-const PORT_CHOSEN_MAX = 32_767
+export const PORT_CHOSEN_MIN = 30_000
+export const PORT_CHOSEN_MAX = 32_767
 
 const SPAN = PORT_CHOSEN_MAX - PORT_CHOSEN_MIN + 1
 
@@ -389,7 +387,7 @@ function planPorts(
 ): PublishedPort[] {
   if (wanted.length > PUBLISHED_PORTS_MAX) {
     throw new LimitError(`service "${name}" publishes ${wanted.length} ports; `
-      + `${PUBLISHED_PORTS_MAX} fit`)
+      + `the limit is ${PUBLISHED_PORTS_MAX}`)
   }
   const others = services.filter(({ id }) => id !== self)
     .flatMap(({ spec }) => spec.ports.map(port => ({ ...port, owner: spec.name })))
@@ -402,8 +400,8 @@ function planPorts(
     if (port.published === undefined) continue
     const key = keyOf(port as PublishedPort)
     if (reserved.includes(key)) {
-      throw new ConflictError(`port ${key} is one by which the nodes of the cluster speak; `
-        + 'choose another one', { port: key })
+      throw new ConflictError(`port ${key} is reserved for cluster traffic; `
+        + 'choose another port', { port: key })
     }
     const same = own.get(key) ?? []
     const owner = same.length > 0 ? undefined : (port.mode === 'host' ? everywhere : owners).get(key)
@@ -412,7 +410,7 @@ function planPorts(
         + 'target, mode and source', { port: key })
     }
     if (owner !== undefined) {
-      throw new ConflictError(`port ${key} is published by service "${owner}" already; choose another one`
+      throw new ConflictError(`port ${key} is already published by service "${owner}"; choose another port`
         + (port.hostIp === undefined ? '' : ': services cannot share a port, even on different addresses'),
       { port: key, service: owner })
     }
@@ -443,8 +441,8 @@ function choose(name: string, { protocol, target }: PortInput,
     const published = PORT_CHOSEN_MIN + (first + n) % SPAN
     if (!owners.has(keyOf({ protocol, published }))) return published
   }
-  throw new LimitError(`no ${protocol} port from ${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX} is free; `
-    + 'name a published one')
+  throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
+    + 'specify a published port')
 }
 
 /** "8080/tcp" */

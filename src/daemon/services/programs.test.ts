@@ -31,18 +31,19 @@ const folder = mkdtempSync(join(tmpdir(), 'tapmesh-programs-'))
 symlinkSync('/bin/sleep', join(folder, 'nginx'))
 test.after.always(() => rmSync(folder, { recursive: true }))
 
-const HINT = '; an image is named without "--" before it, or by --image'
+const HINT = '; to run an image, omit the "--" before its name or specify --image'
 const rows: [what: string, asked: Parameters<typeof said>, answer: string | null][] = [
   ['a program', [['sleep', '9']], null],
   ['a path', [['/bin/sh']], null],
-  ['an image with a tag', [['nginx:latest']], `no node has a program "nginx:latest"${HINT}`],
-  ['what may be an image', [['no-such-mongo']], `no node has a program "no-such-mongo"${HINT}`],
+  ['an image with a tag', [['nginx:latest']], `executable "nginx:latest" not found on any node${HINT}`],
+  ['what may be an image', [['no-such-mongo']], `executable "no-such-mongo" not found on any node${HINT}`],
   ['the same, where another node cannot say', [['no-such-mongo'], {}, [1, 2]], null],
-  ['what can be no image', [['/no/such'], { workdir: '/srv' }], 'no node has a program "/no/such"'],
+  ['what can be no image', [['/no/such'], { workdir: '/srv' }], 'executable "/no/such" not found on any node'],
   ['a file system without it', [['sh'], { runtime: 'crun', rootfs: '/no/root' }],
-    'no node has a program "sh" in /no/root'],
+    'executable "sh" not found in /no/root on any node'],
   ['a PATH that leads to it', [['nginx'], { env: [`PATH=${folder}`] }], null],
-  ['a PATH that does not lead to it', [['sleep'], { env: ['PATH=/no/such'] }], `no node has a program "sleep"${HINT}`],
+  ['a PATH that does not lead to it', [['sleep'], { env: ['PATH=/no/such'] }],
+    `executable "sleep" not found on any node${HINT}`],
   ['a PATH that is another one for each task', [['sleep'], { env: ['PATH=/{{.Task.Slot}}'] }], null],
   ['no node that fits', [['no-such-mongo'], { constraints: ['node.role==worker'] }], null],
 ]

@@ -51,8 +51,8 @@ export async function missingProgram(spec: Pick<ServiceSpec, 'task' | 'mounts' |
   if ([...spec.mounts ?? [], ...filesOf(spec)].some(({ target }) => isBelow(path, target))) return null
   if (await isProgramThere(spec, asking) !== false) return null
   const { command: [program = ''], rootfs } = spec.task
-  if (rootfs !== null) return `no node has a program "${program}" in ${rootfs}`
-  return `no node has a program "${program}"${isImageName(program) ? `; ${IMAGE_HINT}` : ''}`
+  if (rootfs !== null) return `executable "${program}" not found in ${rootfs} on any node`
+  return `executable "${program}" not found on any node${isImageName(program) ? `; ${IMAGE_HINT}` : ''}`
 }
 
 /** Whether any of them has it; null: some could not say. */

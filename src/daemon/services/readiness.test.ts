@@ -32,12 +32,12 @@ for (const [name, awaited, open, ms] of rows) {
 }
 
 const lacks: [open: string[], awaited: Partial<Awaited>, text: string][] = [
-  [[], {}, 'it does not listen yet'],
-  [[], WEB, 'it does not listen on 80/tcp yet'],
-  [[], { published: ['1/tcp', '2/tcp', '3/tcp', '4/udp'] }, 'it does not listen on 1/tcp, 2/tcp, 3/tcp, … yet'],
-  [['80/tcp'], { ...WEB, before: 2 }, 'it listens on 1 port yet, and tasks before it did on 2'],
+  [[], {}, 'not listening yet'],
+  [[], WEB, 'not listening on 80/tcp yet'],
+  [[], { published: ['1/tcp', '2/tcp', '3/tcp', '4/udp'] }, 'not listening on 1/tcp, 2/tcp, 3/tcp, … yet'],
+  [['80/tcp'], { ...WEB, before: 2 }, 'listening on only 1 port so far; previous tasks listened on 2'],
   [['1/tcp'], { published: ['1/tcp', '2/tcp', '3/tcp', '4/udp', '5/tcp'] },
-    'it does not listen on 2/tcp, 3/tcp, 5/tcp yet'],
+    'not listening on 2/tcp, 3/tcp, 5/tcp yet'],
 ]
 for (const [open, awaited, text] of lacks) {
   test(`what a late task lacks: ${text}`, t => t.is(lackText(new Set(open), { ...NOTHING, ...awaited }), text))

@@ -7,11 +7,11 @@ import { plural } from '../../base/text.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 
 /** Without a start period: one that does not listen as it is to is in service after this all the same. */
-const READY_WAIT_MS = 60_000
+export const READY_WAIT_MS = 60_000
 /** One that lacks published ports alone: a range of them may be opened one by one, when they are needed. */
-const READY_REST_MS = 10_000
+export const READY_REST_MS = 10_000
 /** For so long it is found out on how many ports a task listens that is in service already. */
-const LEARN_MS = 600_000
+export const LEARN_MS = 600_000
 /** A program opens its ports one after the other. */
 const SETTLED_MS = 2000
 const LOOK_MIN_MS = 50
@@ -50,10 +50,10 @@ const isSure = (port: string): boolean => port.endsWith('/tcp')
 export function lackText(open: ReadonlySet<string>, { published, before }: Awaited): string {
   const missing = published.filter(port => !open.has(port) && (open.size === 0 || isSure(port)))
   if (missing.length === 0 && open.size > 0) {
-    return `it listens on ${plural(open.size, 'port')} yet, and tasks before it did on ${before ?? 1}`
+    return `listening on only ${plural(open.size, 'port')} so far; previous tasks listened on ${before ?? 1}`
   }
   const ports = missing.slice(0, PORTS_NAMED_MAX).join(', ')
-  return `it does not listen${ports === '' ? '' : ` on ${ports}${missing.length > PORTS_NAMED_MAX ? ', …' : ''}`} yet`
+  return `not listening${ports === '' ? '' : ` on ${ports}${missing.length > PORTS_NAMED_MAX ? ', …' : ''}`} yet`
 }
 
 export function awaitedOf({ health, ports }: Pick<ServiceSpec, 'health' | 'ports'>, before: number | null): Awaited {

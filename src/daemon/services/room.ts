@@ -10,8 +10,8 @@ export function lackOfRoom({ name, resources, task }: ServiceSpec, nodes: readon
   const most = (of: 'memoryOctets' | 'nanoCpus') => Math.max(0, ...fitting.map(node => node.resources?.[of] ?? 0))
   const { reserveMemoryOctets: octets = 0, reserveNanoCpus: nanoCpus = 0 } = resources ?? {}
   const lacks = [
-    ...octets > most('memoryOctets') ? [`${octetsText(octets)} free`] : [],
-    ...nanoCpus > most('nanoCpus') ? [`${nanoCpus / 1e9} processors free`] : [],
+    ...octets > most('memoryOctets') ? [`${octetsText(octets)} of memory`] : [],
+    ...nanoCpus > most('nanoCpus') ? [`${nanoCpus / 1e9} CPUs`] : [],
   ]
-  return lacks.map(what => `no node has ${what}: tasks of ${name} wait until one has`)
+  return lacks.map(what => `no node has ${what} available: tasks of ${name} stay pending until one does`)
 }

@@ -43,7 +43,7 @@ test('what is reserved beyond every node is said at once', async t => {
       meshPort: 7946, joinedAt: '', remoteChecksum: false, labels: { ...OWN_LABELS }, resources: { memoryOctets: 2 ** 33, nanoCpus: 2e9 } })
   }
   const { pending, service } = await services.create(input({ resources: { reserveMemoryOctets: 2 ** 36, limitPids: 0 } }))
-  t.deepEqual(pending, ['no node has 64 GiB free: tasks of web wait until one has'])
+  t.deepEqual(pending, ['no node has 64 GiB of memory available: tasks of web stay pending until one does'])
   t.deepEqual(service.spec.resources, { reserveMemoryOctets: 2 ** 36 })
   t.regex(services.tasks('web')[0]!.error, /^no suitable node \(.*insufficient resources on 2 nodes\)$/)
   const after = await services.update('web', { resources: { reserveMemoryOctets: 0, limitMemoryOctets: 2 ** 29 } })
@@ -60,12 +60,12 @@ test('without a name two words are made up, and without a number there is one ta
 
 const refused: [name: string, change: Partial<ServiceInput>, error: Function, line: RegExp][] = [
   ['unknown network', { networks: [{ network: 'none', aliases: [] }] }, NotFoundError,
-    /there is no network "none"/],
-  ['name taken', { name: 'db' }, ConflictError, /there is a service "db" already/],
-  ['no name', { name: 'a.b' }, UsageError, /"a\.b" is no name of a service/],
+    /network "none" not found/],
+  ['name taken', { name: 'db' }, ConflictError, /service "db" already exists/],
+  ['no name', { name: 'a.b' }, UsageError, /invalid service name "a\.b"/],
   ['name too long', { name: 'a'.repeat(64) }, UsageError, /1 to 63 letters/],
   ['port taken', { ports: [port(5432, 80)] }, ConflictError,
-    /port 5432\/tcp is published by service "db" already/],
+    /port 5432\/tcp is already published by service "db"/],
   ['port taken by a host\'s', { ports: [port(5432, 80, { mode: 'host' })] }, ConflictError, /"db"/],
   ['port of a program of the host', { ports: [port(22, 80)] }, ConflictError,
     /port 22\/tcp is in use on node1 by sshd \(pid 1\)/],
@@ -74,29 +74,29 @@ const refused: [name: string, change: Partial<ServiceInput>, error: Function, li
   ['port twice', { ports: [port(80, 80), port(80, 81)] }, ConflictError,
     /port 80\/tcp is published twice/],
   ['the port of the mesh', { ports: [port(7946, 80)] }, ConflictError,
-    /port 7946\/tcp is one by which the nodes of the cluster speak/],
+    /port 7946\/tcp is reserved for cluster traffic/],
   ['too many ports', { ports: Array.from({ length: 1025 }, (_, n) => port(n + 1, 80)) }, LimitError,
-    /publishes 1025 ports; 1024 fit/],
-  ['below zero', { replicas: -1 }, LimitError, /has 0 to 1024 replicas, not -1/],
-  ['too many', { replicas: 1025 }, LimitError, /not 1025/],
+    /publishes 1025 ports; the limit is 1024/],
+  ['below zero', { replicas: -1 }, LimitError, /between 0 and 1024, got -1/],
+  ['too many', { replicas: 1025 }, LimitError, /got 1025/],
   ['number of a global one', { mode: 'global', replicas: 2 }, UsageError,
-    /--replicas is for --mode replicated/],
+    /--replicas requires --mode replicated/],
   ['unknown constraint', { constraints: ['node.colour==red'] }, NotFoundError,
-    /the constraint "node\.colour==red" is not understood/],
+    /invalid constraint "node\.colour==red"/],
   ['network twice', { networks: ['mynet', 'net1'].map(network => ({ network, aliases: [] })) },
-    UsageError, /a network is given twice/],
+    UsageError, /a network is specified more than once/],
   ['port without VIP', { endpointMode: 'dnsrr', ports: [port(80, 80)] }, ConflictError,
-    /with --endpoint-mode dnsrr there is none/],
-  ['runtime without files', { runtime: 'crun' }, UsageError, /needs --rootfs/],
-  ['files without runtime', { rootfs: '/srv' }, UsageError, /--rootfs is for --runtime crun/],
+    /cannot be used with --endpoint-mode dnsrr/],
+  ['runtime without files', { runtime: 'crun' }, UsageError, /requires --rootfs/],
+  ['files without runtime', { rootfs: '/srv' }, UsageError, /--rootfs requires --runtime crun/],
   ['too large', { env: [`A=${'x'.repeat(4000)}`] }, LimitError,
-    /service "web" takes \d+ octets, and 4096 fit/],
+    /service "web" is too large \(\d+ bytes, limit 4096\)/],
   ['a word longer than all', { command: ['echo', 'x'.repeat(10_000)] }, LimitError,
-    /service "web" takes 1\d{4} octets, and 4096 fit; shorten its command/],
+    /service "web" is too large \(1\d{4} bytes, limit 4096\); shorten its command/],
   ['a value longer than all', { env: [`A=${'x'.repeat(10_000)}`] }, LimitError,
-    /service "web" takes 1\d{4} octets, and 4096 fit/],
+    /service "web" is too large \(1\d{4} bytes, limit 4096\)/],
   ['an alias longer than a name', { networks: [{ network: 'mynet', aliases: ['x'.repeat(64)] }] },
-    LimitError, /service "web" cannot be kept: networks, entry 1: /],
+    LimitError, /service "web" cannot be stored: networks, entry 1: /],
 ]
 for (const [name, change, error, line] of refused) {
   test(`refused, and nothing is written: ${name}`, async t => {
@@ -138,7 +138,7 @@ test('workers and nodes without a cluster are told so', async t => {
   t.deepEqual(worker.services.list(), [])
   const { core, parts } = bench()
   const alone = new Services({ ...parts, core: { ...core, link: null } })
-  t.throws(() => alone.list(), { instanceOf: ConflictError, message: /in no cluster/ })
+  t.throws(() => alone.list(), { instanceOf: ConflictError, message: /not part of a cluster/ })
 })
 
 const completed = (generation: number) =>
@@ -231,12 +231,12 @@ test('a start period is changed with a check and without one', async t => {
 
 const refusedChanges: [name: string, change: object, error: Function, line: RegExp][] = [
   ['a network that it is not in', { networksRemove: ['other'] }, ConflictError,
-    /service "web" is not in network "other"/],
+    /service "web" is not attached to network "other"/],
   ['a port that it does not have', { portsRemove: [{ target: 81, protocol: 'tcp' }] },
-    ConflictError, /publishes no port that leads to 81\/tcp/],
-  ['a port of another one', { portsAdd: [port(5432, 80)] }, ConflictError, /"db" already/],
-  ['an interval of no check', { health: { intervalMs: 1000 } }, UsageError, /no health check that could/],
-  ['below zero', { replicas: -3 }, LimitError, /not -3/],
+    ConflictError, /has no published port with target 81\/tcp/],
+  ['a port of another one', { portsAdd: [port(5432, 80)] }, ConflictError, /already published by service "db"/],
+  ['an interval of no check', { health: { intervalMs: 1000 } }, UsageError, /no health check for these options/],
+  ['below zero', { replicas: -3 }, LimitError, /got -3/],
 ]
 for (const [name, change, error, line] of refusedChanges) {
   test(`an update that is refused: ${name}`, async t => {
@@ -259,7 +259,7 @@ test('unknown names', async t => {
   const { services } = bench()
   for (const ask of [services.update('none', {}), services.rollback('none'),
     services.remove('none')]) {
-    await t.throwsAsync(ask, { instanceOf: NotFoundError, message: 'there is no service "none"' })
+    await t.throwsAsync(ask, { instanceOf: NotFoundError, message: 'service "none" not found' })
   }
   await services.create(input())
   await t.throwsAsync(services.rollback('web'), { instanceOf: ConflictError,
@@ -282,11 +282,11 @@ test('nodes that are down are told as pending', async t => {
   const { services, put, task } = bench()
   putNode(put, 3, false)
   t.deepEqual((await services.create(input({ mode: 'global' }))).pending,
-    ['node3 is down: its task of web starts when it is back'])
+    ['node3 is down: its web task will start when the node returns'])
   task('n3', 'n3', 'a', {}, true)
   task('n1', 'n1', 'b')
   t.deepEqual((await services.remove('web')).pending,
-    ['node3 is down: what it has of web (web.n3) follows when it is back'])
+    ['node3 is down: its tasks of web (web.n3) will be reconciled when the node returns'])
 })
 
 test('tasks: newest first in each slot, and what is not here is given up', async t => {
@@ -370,5 +370,5 @@ test('mounts replace the tasks, by their targets', async t => {
   const { service } = await services.update('web', { mountsRemove: ['/data/', '/tmp'], readOnly: false })
   t.like(service, { generation: 3 })
   t.false('mounts' in service.spec || 'readOnly' in service.spec)
-  await t.throwsAsync(services.update('web', { mountsRemove: ['/data'] }), { message: /"web" mounts nothing at \/data/ })
+  await t.throwsAsync(services.update('web', { mountsRemove: ['/data'] }), { message: /"web" has no mount at \/data/ })
 })

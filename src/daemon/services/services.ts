@@ -103,13 +103,13 @@ export class Services implements ServiceControl {
     this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
     this.#core.log.info({ service: name, id }, 'service created')
     const pending = spec.mode === 'replicated' ? [] : awayNodes(link.records, spec)
-      .map(node => `${node} is down: its task of ${name} starts when it is back`)
+      .map(node => `${node} is down: its ${name} task will start when the node returns`)
     return { service: this.get(id), pending: [...note, ...pending, ...warningsOf(link, spec)],
       ...missing === null ? {} : { missing } }
   }
 
   check(check: ServicesCheck): Promise<ServiceProblem[]> {
-    const link = this.#managing('change services')
+    const link = this.#managing('update services')
     link.checkDisk()
     return dryRun(check, this.#facts(link), this.#clock.wallMs(), async (spec, before) => {
       this.#checkPorts(spec, before)
@@ -137,8 +137,8 @@ export class Services implements ServiceControl {
     isForced?: boolean | undefined
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
-    const facts = (): PlanFacts => this.#facts(this.#managing('change services'))
-    this.#managing('change services')
+    const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
+    this.#managing('update services')
     const base = this.#find(which)
     checkVersion(base, version)
     const first = planned(base, provisional(name), facts())
@@ -151,7 +151,7 @@ export class Services implements ServiceControl {
     const link = this.#needed()
     const service = namedServices(link.records).find(({ id }) => id === base.id)
     if (service?.createdAt !== base.createdAt) {
-      throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update waited`,
+      throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
         { service: base.name })
     }
     checkVersion(service, version)
@@ -167,13 +167,13 @@ export class Services implements ServiceControl {
   }
 
   async rollback(which: string, version?: number): Promise<ServiceChanged> {
-    const link = this.#managing('roll services back')
+    const link = this.#managing('roll back services')
     const service = this.#find(which)
     checkVersion(service, version)
     const previous = link.records.services.get(previousKey(service.id))
     if (previous === undefined) {
-      throw new ConflictError(`service "${service.name}" does not have a previous spec: it was not `
-        + 'updated yet', { service: service.name })
+      throw new ConflictError(`service "${service.name}" does not have a previous spec: it has never `
+        + 'been updated', { service: service.name })
     }
     const spec = restoreService(previous.spec, this.#facts(link))
     const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
@@ -210,7 +210,7 @@ export class Services implements ServiceControl {
   }
 
   logs(which: string, spec: ServiceLogsSpec, signal: AbortSignal): AsyncIterable<ServiceLogLine> {
-    const link = this.#managing('read the output of services')
+    const link = this.#managing('read service logs')
     const { clock, readLog, version } = this.#parts
     return serviceLogs({ link, readLog, clock, version, spec, signal }, this.#tasksFor(which))
   }
@@ -277,7 +277,8 @@ export class Services implements ServiceControl {
       return { image: { name: image.name, reference: recorded }, note: [`image ${image.name} could not be accessed on `
         + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
     }
-    return { image, note: fault === null ? [] : [`${isGuess ? `no node has a program "${name}", and ` : ''}image ${image.name} could not be accessed on a registry to record its digest`
+    return { image, note: fault === null ? [] : [(isGuess ? `executable "${name}" not found on any node, and ` : '')
+      + `image ${image.name} could not be accessed on a registry to record its digest`
       + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `
       + 'nodes running different versions of the image'] }
   }
@@ -346,6 +347,6 @@ function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
-  return awayTasks(records, id).map(({ node, slots }) => `${node} is down: what it has of ${name} `
-    + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) follows when it is back`)
+  return awayTasks(records, id).map(({ node, slots }) => `${node} is down: its tasks of ${name} `
+    + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) will be reconciled when the node returns`)
 }

@@ -16,7 +16,7 @@ export const portShape = publishedPort.meta({ id: 'PublishedPort' })
 const specShape = serviceSpec.meta({ id: 'ServiceSpec' })
 
 export const updateShape = z.strictObject({
-  generation: count.describe('The one that tasks are brought to'),
+  generation: count.describe('The generation that tasks are being updated to'),
   state: rolloutRow.shape.state,
   startedAt: time,
   finishedAt: time.nullable(),
@@ -25,21 +25,21 @@ export const updateShape = z.strictObject({
 export interface ServiceUpdateView extends z.output<typeof updateShape> {}
 
 export const serviceShape = z.strictObject({
-  id: z.string().describe('25 digits of base 36, which follow from the name'),
+  id: z.string().describe('25 base-36 characters, derived from the name'),
   name: z.string(),
-  version: count.describe('Counts every change of it'),
-  generation: count.describe('Counts changes that replace its tasks'),
+  version: count.describe('Incremented on every change to the service'),
+  generation: count.describe('Incremented on every change that replaces the tasks'),
   createdAt: time,
   updatedAt: time,
   spec: specShape,
-  previous: specShape.nullable().describe('From before the last update: what `rollback` goes to'),
+  previous: specShape.nullable().describe('The previous spec, which `rollback` restores'),
   networks: z.array(z.strictObject({ id: z.string(), name: z.string() }))
-    .describe("In the order of its tasks' interfaces"),
+    .describe('Attached networks, in the order of the task interfaces'),
   vips: z.array(z.strictObject({ network: z.string(), address: z.string() }))
-    .describe('"10.0.1.2/24", by network id'),
+    .describe('Virtual IPs: the network ID and an address such as "10.0.1.2/24"'),
   running: count,
   wanted: count,
-  completed: count.describe('Tasks that have done their work'),
+  completed: count.describe('Number of tasks that completed successfully'),
   update: updateShape.nullable(),
   lostChange: z.strictObject({
     version: count, at: time,
@@ -52,27 +52,27 @@ export const serviceShape = z.strictObject({
 export interface ServiceView extends z.output<typeof serviceShape> {}
 
 export const serviceTaskShape = z.strictObject({
-  id: z.string().describe('25 digits; empty for a slot that waits for a node or an address'),
+  id: z.string().describe('25 characters; empty for a slot that is waiting for a node or an address'),
   service: z.string(),
-  slot: z.string().describe('"1", "2", …; of a global service the id of the node'),
-  name: z.string().describe('"web.1"'),
+  slot: z.string().describe('Slot number ("1", "2", …), or the node ID for a global service'),
+  name: z.string().describe('Service name and slot, such as "web.1"'),
   node: z.strictObject({ id: z.string(), name: z.string() }).nullable(),
   generation: count,
   command: z.array(z.string()),
-  image: z.string().nullable().describe('With its digest; null: it runs in none'),
+  image: z.string().nullable().describe('Image reference with digest; null if the task has no image'),
   desired: z.enum(['running', 'shutdown']),
   state: z.enum([...TASK_STATES, 'pending']),
-  error: z.string().describe('Why it failed, was refused or waits; empty: nothing to say'),
+  error: z.string().describe('Why the task failed, was rejected or is pending; otherwise empty'),
   exitCode: z.int().nullable(),
-  container: z.string().nullable().describe('Id of the local task on its node, 64 hex digits'),
+  container: z.string().nullable().describe('ID of the local task on its node (64 hex digits)'),
   createdAt: time,
-  stateAt: time.describe('When it came into `state`'),
-  ports: z.array(portShape).describe('Ports of its node that lead to it alone'),
+  stateAt: time.describe('When the task entered `state`'),
+  ports: z.array(portShape).describe('Ports published in host mode for this task'),
   addresses: z.array(z.strictObject({ network: z.string(), address: z.string() }))
-    .describe('While it lives: "10.0.1.8/24", by the name of the network'),
-  isAway: z.boolean().describe('Its node is not here; the state is the last that was heard'),
+    .describe('Addresses of a live task: the network name and an address such as "10.0.1.8/24"'),
+  isAway: z.boolean().describe('Whether the node of the task is down; if so, `state` is the last known state'),
   flows: z.number().nullable()
-    .describe('While it is draining: open connections to it through this node'),
+    .describe('Open connections to a draining task through this node; otherwise null'),
 }).meta({ id: 'ServiceTask' })
 /**
  * `node`: null when it has none yet. `command`: what it is started with, as far as that is still
@@ -158,13 +158,14 @@ export type ServiceChange = Partial<Pick<PlainTemplate,
 export const changedShape = z.strictObject({
   service: serviceShape,
   pending: z.array(z.string())
-    .describe('What must wait for nodes that are down, one sentence each'),
+    .describe('Warnings, such as changes that are deferred because a node is down'),
   missing: z.string().optional()
-    .describe('No node has the program of the new service: what to say of that. It is tried again and again'),
+    .describe('Warning that no node has the executable of the new service. The service is still created'),
 }).meta({ id: 'ServiceChanged' })
 export interface ServiceChanged extends z.output<typeof changedShape> {}
 
-export const rebalancedShape = z.strictObject({ service: serviceShape, moves: count.describe('Tasks that will move') })
+export const rebalancedShape = z.strictObject({ service: serviceShape,
+  moves: count.describe('Number of tasks to move') })
 export interface ServiceRebalanced extends z.output<typeof rebalancedShape> {}
 
 /** Services to create or replace, after the other objects were created and those in `remove` were removed. */
@@ -190,10 +191,10 @@ export type ServiceLogsSpec = {
 
 export const outputShape = z.strictObject({
   task: z.string(), name: z.string(), node: z.string(), line: z.string(),
-  time: z.string().optional().describe('UTC, with nine decimals; absent if the log has no timestamps'),
+  time: z.string().optional().describe('UTC, with nanosecond precision; absent if the log has no timestamps'),
   stream: z.enum(['stdout', 'stderr']).optional().describe('Absent if the log has no timestamps'),
   base64: z.string().optional().describe('The exact bytes of a line that is not valid UTF-8'),
-  isPartial: z.boolean().optional().describe('The line is very long, and continues in the next one of its stream'),
+  isPartial: z.boolean().optional().describe('Whether a long line continues in the next entry of the same stream'),
 })
 export const noteShape = z.strictObject({ note: z.string().describe('Why output is missing') })
 export const logLineShape = z.union([outputShape, noteShape]).meta({ id: 'ServiceLogLine' })

@@ -49,7 +49,7 @@ export class Saver {
     }
     if (!unsaved.delete(path)) return
     this.#alarm.clear()
-    this.#parts.log.info({ path }, 'saved again')
+    this.#parts.log.info({ path }, 'state saved after earlier failure')
   }
 
   /** Save what has happened already: now, or when the disk takes it. */
@@ -64,7 +64,7 @@ export class Saver {
     this.#alarm.clear()
     const { log, path, unsaved } = this.#parts
     const left = unsaved.get(path)
-    if (left !== undefined) log.error({ path, reason: left.error }, 'not saved, and forgotten now')
+    if (left !== undefined) log.error({ path, reason: left.error }, 'failed to save state; changes are lost')
     unsaved.delete(path)
   }
 
@@ -81,7 +81,7 @@ export class Saver {
     const before = unsaved.get(path)
     unsaved.set(path, { path, error: error.message, sinceMs: before?.sinceMs ?? clock.wallMs() })
     if (before?.error !== error.message) {
-      log.error({ path, err: error }, 'cannot save; it is tried again each second')
+      log.error({ path, err: error }, 'failed to save state; retrying every second')
     }
     this.#alarm.set(SAVE_AGAIN_MS, () => this.#try())
   }

@@ -66,7 +66,7 @@ test('what is saved is what is loaded', t => inFolder(at => {
 
 test('a damaged file is named, and left as it is', t => inFolder(at => {
   writeFileSync(join(at, 'state.json'), '{"format":1,"tasks":[{}]}')
-  t.throws(() => loadState(at), { code: 'TM_CONFIG', message: /is damaged .*networks: / })
+  t.throws(() => loadState(at), { code: 'TM_CONFIG', message: /is corrupt .*networks: / })
   t.is(readFileSync(join(at, 'state.json'), 'utf8'), '{"format":1,"tasks":[{}]}')
 }))
 

@@ -16,7 +16,7 @@ import { keepDamagedState } from './damaged-states.ts'
 
 const FILE = 'state.json'
 const FORMAT = 1
-const STATE_OCTETS_MAX = 64 << 20
+export const STATE_OCTETS_MAX = 64 << 20
 
 const network = z.object({
   id: z.string(),
@@ -252,18 +252,18 @@ export function loadState(directory: string, log?: Pick<Log, 'error'>): State {
     if (errno === 'ENOENT') return emptyState()
     throw new ConfigError(storageText('cannot read', path, errno), { path, errno }, error)
   }
-  const hint = 'move it away to start empty'
+  const hint = 'move it aside to start with an empty state'
   if (text.length > STATE_OCTETS_MAX) {
     throw new ConfigError(`${path} is too large; ${hint}`, { path })
   }
   try {
     const { skipped, state } = readRecords(JSON.parse(text))
     const keptIn = skipped.length === 0 ? null : keepDamagedState(directory, path, text)
-    for (const one of skipped) log?.error({ ...one, keptIn }, 'a record of the state file is invalid and was skipped')
+    for (const one of skipped) log?.error({ ...one, keptIn }, 'skipped invalid record in state file')
     return state
   } catch (error) {
     const what = error instanceof z.ZodError ? issuesOf(error) : String(error)
-    throw new ConfigError(`${path} is damaged (${what}); ${hint}`, { path }, error)
+    throw new ConfigError(`${path} is corrupt (${what}); ${hint}`, { path }, error)
   }
 }
 
@@ -317,7 +317,7 @@ function textOf(state: State): string {
     if (validTexts.get(record) === text) return
     const { error } = shape.safeParse(JSON.parse(text))
     if (error !== undefined) {
-      throw new ConfigError(`the state is not saved, because ${labelOf(key, record)} is invalid `
+      throw new ConfigError(`cannot save state: ${labelOf(key, record)} is invalid `
         + `(${issuesOf(error)}); remove it`)
     }
     validTexts.set(record, text)
@@ -328,7 +328,8 @@ function textOf(state: State): string {
   check('a setting', outline, { ...state, networks: [], vteps: [], tasks: [] })
   const text = JSON.stringify(state)
   if (text.length <= STATE_OCTETS_MAX) return text
-  throw new LimitError(`the state of this node would exceed ${STATE_OCTETS_MAX} bytes; remove tasks with: tapmesh rm`)
+  throw new LimitError(`the state of this node would exceed ${STATE_OCTETS_MAX} bytes; `
+    + 'run `tapmesh rm` to remove tasks')
 }
 
 /**

@@ -8,7 +8,7 @@ import { Saver, type SaverParts } from './saver.ts'
 import type { Store } from './store.ts'
 
 /** Commands that change the cluster leave this much to what must be written without being asked. */
-const ROOM_MIN_OCTETS = 262_144
+export const ROOM_MIN_OCTETS = 262_144
 
 type Saved = Pick<Store, 'epoch' | 'restored' | 'save'>
 type Removed = Persist['removed'][number]

@@ -135,14 +135,14 @@ test('a write that fails is an error, and undoes itself', t => {
 })
 
 const damages: [name: string, damage: (path: string) => void, message: RegExp][] = [
-  ['an empty file', path => writeFileSync(path, ''), /no store of tapmesh/],
+  ['an empty file', path => writeFileSync(path, ''), /not a tapmesh database/],
   ['garbage', path => writeFileSync(path, 'garbage'.repeat(2000)), /not a database/],
-  ['half of it', path => truncateSync(path, 4096), /damaged/],
+  ['half of it', path => truncateSync(path, 4096), /is corrupt/],
   ['one octet of a row', path => flip(path, readFileSync(path).indexOf('the-value')), /"a"/],
   ['another program\'s', path => {
     rmSync(path)
     new DatabaseSync(path).exec('CREATE TABLE other (a)')
-  }, /no store of tapmesh/],
+  }, /not a tapmesh database/],
   ['one from the future', path => {
     const database = new DatabaseSync(path)
     database.exec('PRAGMA user_version = 99')
@@ -151,7 +151,7 @@ const damages: [name: string, damage: (path: string) => void, message: RegExp][]
   ['only its log is there', path => {
     rmSync(path)
     writeFileSync(`${path}-wal`, '')
-  }, /it is gone/],
+  }, /the file is missing/],
 ]
 for (const [name, damage, message] of damages) {
   test(`a damaged store is refused by name and left alone: ${name}`, t => {

@@ -40,7 +40,7 @@ const utf8 = new TextEncoder()
 export function openStore(path: string, wallMs: number): Store {
   if (!isThere(path)) {
     makeDirectory(dirname(path), 0o700)
-    if (isThere(`${path}-wal`)) throw damaged(path, `it is gone, but ${path}-wal is there`)
+    if (isThere(`${path}-wal`)) throw damaged(path, `the file is missing, but ${path}-wal exists`)
     createDatabase(path)
   }
   const database = openDatabase(path)
@@ -99,7 +99,7 @@ export class Store {
     if (found === undefined) return null
     const octets = found['octets'] as Uint8Array
     if (found['checksum'] !== checksum(name, octets)) {
-      throw damaged(this.#path, `the checksum of "${name}" is wrong`)
+      throw damaged(this.#path, `checksum mismatch in "${name}"`)
     }
     return octets
   }
@@ -139,7 +139,7 @@ export class Store {
     const octets = this.piece(REPLICA_PIECE)
     if (octets === null) return null
     const result = replicaMeta.safeParse(JSON.parse(new TextDecoder().decode(octets)))
-    if (!result.success) throw damaged(this.#path, 'the state of its replica is unreadable')
+    if (!result.success) throw damaged(this.#path, 'invalid replica state')
     return result.data
   }
 
@@ -152,7 +152,7 @@ export class Store {
       }
       const row = parseRow(name, octets)
       if (row?.key !== key || sum !== rowChecksum(name, key, octets, bornRunMs)) {
-        throw damaged(this.#path, `row "${key}" of table "${name}" is wrong`)
+        throw damaged(this.#path, `invalid row "${key}" in table "${name}"`)
       }
       rows.push({ row, bornRunMs })
     }
@@ -163,13 +163,13 @@ export class Store {
   #nextEpoch(wallMs: number, meta: ReplicaMeta | null): number {
     const stored = this.piece(EPOCH_PIECE)
     const before = stored === null ? 0 : Number(new TextDecoder().decode(stored))
-    if (!Number.isInteger(before)) throw damaged(this.#path, 'its boot epoch is unreadable')
+    if (!Number.isInteger(before)) throw damaged(this.#path, 'invalid boot epoch')
     const last = Math.max(before, meta?.epoch ?? 0)
     const seconds = Math.min(Math.max(Math.floor(wallMs / 1000), 1), EPOCH_MAX)
     const epoch = Math.max(last + 1, seconds)
     if (epoch > EPOCH_MAX) {
-      throw new ConfigError(`${this.#path}: boot epochs are used up, because the clock was once `
-        + 'set to a year after 2105; move the store away and join the cluster again')
+      throw new ConfigError(`${this.#path}: boot epochs are exhausted because the system clock was once `
+        + 'set to a year after 2105; move the store aside and rejoin the cluster')
     }
     try {
       this.savePieces({ [EPOCH_PIECE]: utf8.encode(String(epoch)) })
@@ -263,7 +263,7 @@ function openDatabase(path: string): DatabaseSync {
     database.exec('PRAGMA cell_size_check = ON')
     checkFormat(path, database)
     const mode = database.prepare('PRAGMA journal_mode = WAL').get()?.['journal_mode']
-    if (mode !== 'wal') throw damaged(path, `its journal mode is ${String(mode)}`)
+    if (mode !== 'wal') throw damaged(path, `unexpected journal mode ${String(mode)}`)
     database.exec('PRAGMA synchronous = FULL')
     // The first write takes the lock, which is kept from then on.
     database.exec('BEGIN IMMEDIATE; COMMIT')
@@ -288,7 +288,7 @@ function storeError(path: string, error: unknown,
   const { errcode = 0, message } = error as Error & { errcode?: number }
   const code = errcode & 0xff
   if (code === SQLITE_BUSY) {
-    return new ConfigError(`the store ${path} is in use by another process; is a daemon running?`,
+    return new ConfigError(`the store ${path} is in use by another process; is another daemon running?`,
       { path }, error)
   }
   if (DAMAGED.includes(code) || errcode === SQLITE_IOERR_SHORT_READ) {
@@ -313,16 +313,16 @@ function refusalOf(path: string): string | null {
 
 function checkFormat(path: string, database: DatabaseSync): void {
   const id = database.prepare('PRAGMA application_id').get()?.['application_id']
-  if (id !== APPLICATION_ID) throw damaged(path, 'it is no store of tapmesh')
+  if (id !== APPLICATION_ID) throw damaged(path, 'not a tapmesh database')
   const format = Number(database.prepare('PRAGMA user_version').get()?.['user_version'])
   if (format === FORMAT) return
-  throw new ConfigError(`the store ${path} has format ${format}, this version knows ${FORMAT}; use `
+  throw new ConfigError(`the store ${path} has format ${format}, but this version supports format ${FORMAT}; use `
     + 'the version of tapmesh that wrote it', { path, format })
 }
 
 /** What to throw when the store cannot be used: it says which file, why, and what to do. */
 function damaged(path: string, what: string, cause?: unknown): ConfigError {
-  return new ConfigError(`the store ${path} is damaged (${what}); put a copy of it back, or move `
-    + `it and ${path}-wal away and join the cluster again: other members have what is shared`,
+  return new ConfigError(`the store ${path} is corrupt (${what}); restore it from a backup, or move `
+    + `it and ${path}-wal aside and rejoin the cluster to fetch the shared state from other nodes`,
   { path }, cause)
 }

@@ -8,20 +8,20 @@ import { stopTime } from '../../base/virtual-time.test-kit.ts'
 import { backgroundReason, backgroundText } from './background.ts'
 
 const rows: [command: string[], left: string[], way: string | null][] = [
-  [['nginx'], ['nginx', 'nginx'], "nginx went to the background; run it with: nginx -g 'daemon off;'"],
+  [['nginx'], ['nginx', 'nginx'], "nginx daemonized; run it in the foreground with: nginx -g 'daemon off;'"],
   [['/usr/sbin/nginx', '-c', '/a b'], ['nginx'], "/usr/sbin/nginx -c '/a b' -g 'daemon off;'"],
-  [['service', 'nginx', 'start'], ['nginx'], "run it with: nginx -g 'daemon off;'"],
+  [['service', 'nginx', 'start'], ['nginx'], "run it in the foreground with: nginx -g 'daemon off;'"],
   [['redis-server', '--appendonly', 'yes', '--daemonize', 'yes'], ['redis-server'],
-    'run it with: redis-server --appendonly yes --daemonize no'],
-  [['apache2ctl', 'start'], ['apache2'], 'run it with: apache2ctl -D FOREGROUND'],
-  [['sh', '-c', 'apache2ctl start'], ['apache2'], 'run it with: apache2ctl -D FOREGROUND'],
-  [['mysqld_safe', '--user=mysql'], ['mysqld_safe', 'mysqld'], 'run it with: mysqld'],
-  [['/usr/sbin/sshd'], ['sshd'], 'run it with: /usr/sbin/sshd -D'],
-  [['haproxy', '-D', '-f', '/etc/a.cfg'], ['haproxy'], 'run it with: haproxy -f /etc/a.cfg -db'],
-  [['nginx', '-c', 'x'.repeat(300)], ['nginx'], "run it with: nginx -g 'daemon off;'"],
-  [['constructor'], ['x'], 'it went to the background; run it in the foreground'],
-  [['own-daemon'], ['own-daemon'], 'it went to the background; run it in the foreground'],
-  [['nginx'], [], "run it with: nginx -g 'daemon off;'"],
+    'run it in the foreground with: redis-server --appendonly yes --daemonize no'],
+  [['apache2ctl', 'start'], ['apache2'], 'run it in the foreground with: apache2ctl -D FOREGROUND'],
+  [['sh', '-c', 'apache2ctl start'], ['apache2'], 'run it in the foreground with: apache2ctl -D FOREGROUND'],
+  [['mysqld_safe', '--user=mysql'], ['mysqld_safe', 'mysqld'], 'run it in the foreground with: mysqld'],
+  [['/usr/sbin/sshd'], ['sshd'], 'run it in the foreground with: /usr/sbin/sshd -D'],
+  [['haproxy', '-D', '-f', '/etc/a.cfg'], ['haproxy'], 'run it in the foreground with: haproxy -f /etc/a.cfg -db'],
+  [['nginx', '-c', 'x'.repeat(300)], ['nginx'], "run it in the foreground with: nginx -g 'daemon off;'"],
+  [['constructor'], ['x'], 'the process daemonized; run it in the foreground'],
+  [['own-daemon'], ['own-daemon'], 'the process daemonized; run it in the foreground'],
+  [['nginx'], [], "run it in the foreground with: nginx -g 'daemon off;'"],
   [['true'], [], null],
 ]
 for (const [command, left, way] of rows) {
@@ -47,7 +47,7 @@ test.serial('who lives on in the control group is seen, and who ends with the co
   await new Promise(resolve => child.once('spawn', resolve))
   t.is(readFileSync(`/proc/${child.pid}/comm`, 'utf8'), 'nginx\n')
   writeFileSync(join(folder, 'cgroup.procs'), `${child.pid}\n`)
-  t.regex(await backgroundReason(task, folder) ?? '', /^nginx went to the background/)
+  t.regex(await backgroundReason(task, folder) ?? '', /^nginx daemonized/)
   for (const [what, change] of Object.entries({
     'it failed': { exitCode: 1 }, 'it was stopped': { state: 'stopping' as const },
     'it has worked': { finishedAt: '2026-01-02T03:05:00.000Z' } })) {
@@ -63,7 +63,7 @@ test.serial('who lives on in the control group is seen, and who ends with the co
 
 test('of a container nobody is left to be seen: a known daemon without options has gone', async t => {
   const inside = { ...task, runtime: 'crun' } as const
-  t.regex(await backgroundReason({ ...inside, command: ['nginx'] }, null) ?? '', /^nginx went to/)
+  t.regex(await backgroundReason({ ...inside, command: ['nginx'] }, null) ?? '', /^nginx daemonized/)
   t.is(await backgroundReason({ ...inside, command: ['nginx', '-t'] }, null), null)
   t.is(await backgroundReason({ ...inside, command: ['true'] }, null), null)
 })

@@ -62,13 +62,13 @@ const WAYS: Readonly<Record<string, Way>> = {
 
 /**
  * @param left names of the processes that live on, as the kernel has them: 15 letters
- * @returns "nginx went to the background; run it with: nginx -g 'daemon off;'"; null: nobody has
+ * @returns "nginx daemonized; run it in the foreground with: nginx -g 'daemon off;'"; null: nobody has
  */
 export function backgroundText(command: readonly string[], left: readonly string[]): string | null {
   const typed = command[0]?.split('/').at(-1) ?? ''
   const known = [typed, ...left].find(name => Object.hasOwn(WAYS, name))
   if (known === undefined) {
-    return left.length === 0 ? null : 'it went to the background; run it in the foreground'
+    return left.length === 0 ? null : 'the process daemonized; run it in the foreground'
   }
   const { program = known, add = [], drop = [] } = WAYS[known]!
   // Options of a shell, or of who began it, are none of the program.
@@ -76,7 +76,7 @@ export function backgroundText(command: readonly string[], left: readonly string
   const own = isTyped ? drop.reduce(without, command) : [program]
   const whole = shellText([...own, ...add])
   const way = whole.length <= COMMAND_LENGTH_MAX ? whole : shellText([program, ...add])
-  return `${known} went to the background; run it with: ${way}`
+  return `${known} daemonized; run it in the foreground with: ${way}`
 }
 
 /** Without the words of `gone`, where they follow one another. */

@@ -61,7 +61,7 @@ export class TaskCgroups {
       const found = this.#found()[name]
       if (typeof found === 'string') {
         if (name === 'memory' && limits.memoryOctets === undefined) continue // what is reserved is a matter of placement
-        throw new AbsentError(`this host cannot limit ${NOUNS[name]} of a task: ${found}; or leave the limit out`,
+        throw new AbsentError(`cannot set a ${NOUNS[name]} limit on this host: ${found}; or omit the limit`,
           { controller: name })
       }
       const { mount, version } = found
@@ -91,7 +91,7 @@ export class TaskCgroups {
     try {
       moveCgroup(`${dirname(this.#root)}/${task.id}`, `${this.#root}/${task.id}`)
     } catch (error) {
-      this.#log.warn({ task: task.id, err: error }, 'a task stays in a control group of its own')
+      this.#log.warn({ task: task.id, err: error }, 'failed to move task cgroup into the systemd unit')
     }
   }
 
@@ -100,7 +100,7 @@ export class TaskCgroups {
   }
 }
 
-const NOUNS: Readonly<Record<Controller, string>> = { cpu: 'the processor time', memory: 'the memory', pids: 'the processes' }
+const NOUNS: Readonly<Record<Controller, string>> = { cpu: 'CPU', memory: 'memory', pids: 'PID' }
 
 function groupLimitsOf(resources: TaskResources | null): GroupLimits {
   return {

@@ -133,7 +133,7 @@ export async function checkNoDevice(netns: string | number, names: readonly stri
   await withRtnetlink(netns, async rt => {
     const there = (await links(rt)).find(({ name }) => names.includes(name))
     if (there === undefined) return
-    throw new ConflictError(`the network namespace has a device "${there.name}" already; ask for another name`,
+    throw new ConflictError(`interface "${there.name}" already exists in the network namespace; specify another name`,
       { device: there.name })
   })
 }

@@ -82,7 +82,7 @@ export class LogCopier {
         this.#sources.set(path, { fds, shim })
       } catch (error) {
         fds.forEach(closeDescriptor)
-        if (processStart(shim) !== null) this.#parts.log.error({ path, err: error }, 'cannot open the pipes of a task')
+        if (processStart(shim) !== null) this.#parts.log.error({ path, err: error }, 'failed to open task pipes')
       }
     }
     const isNeeded = this.#sources.size > 0 || this.#livingCopiers().length > 0
@@ -153,7 +153,7 @@ export class LogCopier {
     if (this.#running === null) this.#restart()
     else this.#send({ end: [{ id, path }] })
     if (!await settlesWithin(promise, LOG_DRAIN_MS_MAX)) {
-      this.#parts.log.warn({ path }, 'the log copier did not answer; the last output of a task may be missing')
+      this.#parts.log.warn({ path }, 'log copier did not respond; the end of the task log may be missing')
     }
     this.#unanswered.delete(id)
   }
@@ -207,7 +207,7 @@ export class LogCopier {
         if (this.#running !== running) return
         running.requests.destroy()
         this.#running = null
-        if (this.#once.isNew('exit', String(exitCode))) log.warn({ exitCode }, 'the log copier ended and is restarted')
+        if (this.#once.isNew('exit', String(exitCode))) log.warn({ exitCode }, 'log copier exited; restarting it')
         this.#restartLater()
       })
     } finally {
@@ -221,7 +221,7 @@ export class LogCopier {
     if (/^\d+$/.test(line)) {
       this.#unanswered.get(Number(line))?.resolve()
       this.#once.clear()
-    } else if (this.#once.isNew(line)) this.#parts.log.warn({ output: line }, 'the log copier reports a fault')
+    } else if (this.#once.isNew(line)) this.#parts.log.warn({ output: line }, 'log copier reported an error')
   }
 
   /** The delay keeps a copier that fails at once from using the CPU. */
@@ -234,7 +234,7 @@ export class LogCopier {
     try {
       this.#start()
     } catch (err) {
-      if (this.#once.isNew('start', String(err))) this.#parts.log.error({ err }, 'cannot start the log copier')
+      if (this.#once.isNew('start', String(err))) this.#parts.log.error({ err }, 'failed to start log copier')
       this.#restartLater()
     }
   }

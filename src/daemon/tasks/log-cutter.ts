@@ -40,11 +40,11 @@ export class LogCutter {
       try {
         const octets = await cutLog(logPath(taskDirectory(this.#core, task)),
           config.tasks.logOctetsMax)
-        if (octets > 0) log.info({ task: task.name, octets }, 'task log cut')
+        if (octets > 0) log.info({ task: task.name, octets }, 'task log rotated')
       } catch (error) {
         const isGone = errnoName(error) === 'ENOENT' // with its task, this moment
         if (!isGone && this.#once.isNew(task.id, String(error))) {
-          log.warn({ task: task.name, err: error }, 'task log not cut')
+          log.warn({ task: task.name, err: error }, 'failed to rotate task log')
         }
       }
     }

@@ -61,7 +61,7 @@ export function isInRange(time: string | null, { since, until }: TimeRange): boo
 }
 
 export const skippedNote = (bytes: number, task: string): string =>
-  `${bytes} bytes of the log of ${task} were rotated out before they were read; raise tasks.logOctetsMax`
+  `${bytes} bytes of the log of ${task} were rotated out before they were read; raise tasks.logMaxBytes`
 
 export const untimedNote = (task: string): string =>
   `the log of ${task} has no timestamps, so all of it is shown without them`

@@ -10,8 +10,8 @@ import type { OutputName } from '../views.ts'
 import { HEADER_BYTES, NEWLINE, parseRecords, RECORD_BYTES_MAX } from './log-records.ts'
 
 /** A rotation waits for the end of the line, but not for more than this. */
-const OVERRUN_BYTES_MAX = 131_072
-const TEXT_BYTES_MAX = RECORD_BYTES_MAX - HEADER_BYTES - 1
+export const OVERRUN_BYTES_MAX = 131_072
+export const TEXT_BYTES_MAX = RECORD_BYTES_MAX - HEADER_BYTES - 1
 
 export class LogWriter {
   readonly #path: string

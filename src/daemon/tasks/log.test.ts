@@ -152,6 +152,6 @@ test('a reader that is overtaken by rotation is told', async t => {
   await rm(`${path}-0000000000000000`)
   writeLogFile(path, 1044, recordOf(2, 'two\n'))
   t.like((await log.next()).value,
-    { note: '1000 bytes of the log of this task were rotated out before they were read; raise tasks.logOctetsMax' })
+    { note: '1000 bytes of the log of this task were rotated out before they were read; raise tasks.logMaxBytes' })
   await log.return()
 })

@@ -35,17 +35,17 @@ test('what is not there, or of another kind, is named with its node', async t =>
     t.throwsAsync(start(mounts, rootfs), { code: 'TM_USAGE', message })
   const target = `${at}/target`
   await refused([{ type: 'bind', source: `${at}/none`, target }], /source path does not exist on node1: .*\/none$/)
-  await refused([{ type: 'bind', source: `${at}/file`, target }], /file is a file, and .*target is none/)
-  await refused([{ type: 'tmpfs', target: `${at}/file` }], /a tmpfs is a folder, and .*file is none/)
-  await refused([{ type: 'tmpfs', target: `${at}/file/none` }], /no folder .*\/none on node1 to mount upon/)
-  await refused([{ type: 'tmpfs', target: '/dev/none' }], /no folder \/dev\/none on node1 to mount upon/)
+  await refused([{ type: 'bind', source: `${at}/file`, target }], /file is a file, but .*target is not/)
+  await refused([{ type: 'tmpfs', target: `${at}/file` }], /a tmpfs is a directory, but .*file is not/)
+  await refused([{ type: 'tmpfs', target: `${at}/file/none` }], /directory .*\/none does not exist on node1/)
+  await refused([{ type: 'tmpfs', target: '/dev/none' }], /directory \/dev\/none does not exist on node1/)
   await t.notThrowsAsync(start([{ type: 'tmpfs', target: `${at}/none` }]))
-  await refused([{ type: 'volume', source: 'a/b', target }], /no name of a volume/)
+  await refused([{ type: 'volume', source: 'a/b', target }], /invalid volume name/)
   await refused([{ type: 'bind', source: `${at}/folder`, target }, { type: 'tmpfs', target: `${target}/none` }],
-    /no folder .*target\/none/)
+    /directory .*target\/none does not exist/)
   await refused([{ type: 'bind', source: `${at}/folder`, target }, { type: 'tmpfs', target: `${target}/away/a` }],
-    /leads over a link in another mount/)
-  await refused([{ type: 'tmpfs', target: '/sys/fs' }], /without --rootfs nothing can be mounted at \/sys\/fs/)
+    /traverses a symlink in another mount/)
+  await refused([{ type: 'tmpfs', target: '/sys/fs' }], /cannot mount at \/sys\/fs without an image or --rootfs/)
   t.false(existsSync(`${at}/none`))
 })
 

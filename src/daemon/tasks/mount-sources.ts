@@ -14,7 +14,7 @@ import { HOST_ROOT, inRoot, isBelow, isDirectory, withoutLinks } from './rootfs.
 /** Of a plain command; the second is a place to work in while its mounts are made (task-mounts.sh). */
 const KERNEL_FOLDERS = ['/proc', '/sys']
 /** Each entry of a mirrored directory is one mount: task-mounts.sh. */
-const MIRRORED_ENTRIES_MAX = 1024
+export const MIRRORED_ENTRIES_MAX = 1024
 /** As Docker makes a source that is missing. */
 const SOURCE_MODE = 0o755
 
@@ -56,7 +56,7 @@ function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
 }
 
 function checkSource({ createSource = false, source = '' }: TaskMount, node: string): void {
-  if (!source.startsWith('/')) throw new UsageError(`invalid mount: the source "${source}" is no absolute path`)
+  if (!source.startsWith('/')) throw new UsageError(`invalid mount: source path "${source}" must be absolute`)
   if (existsSync(source)) return
   if (!createSource) {
     throw new UsageError(`invalid mount: bind source path does not exist on ${node}: ${source}`, { source })
@@ -68,13 +68,13 @@ function checkSource({ createSource = false, source = '' }: TaskMount, node: str
 function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string, node: string): void {
   const { source, target } = mount
   if (root === HOST_ROOT && KERNEL_FOLDERS.some(folder => isBelow(target, folder))) {
-    throw new UsageError(`invalid mount: without --rootfs nothing can be mounted at ${target}: ${
-      KERNEL_FOLDERS.join(' and ')} are the kernel's`, { target })
+    throw new UsageError(`invalid mount: cannot mount at ${target} without an image or --rootfs: ${
+      KERNEL_FOLDERS.join(' and ')} are kernel file systems`, { target })
   }
   const others = mounts.filter(one => !isBelow(one.target, target))
-  const kind = isFile(source) ? 'file' : 'folder'
+  const kind = isFile(source) ? 'file' : 'directory'
   if (withoutLinks(root, target, others) !== target) {
-    throw new UsageError(`invalid mount: the way to ${target} leads over a link in another mount`, { target })
+    throw new UsageError(`invalid mount: target ${target} traverses a symlink in another mount`, { target })
   }
   const at = inRoot(root, target, others)
   const found = at === null ? undefined : statSync(at, { throwIfNoEntry: false })
@@ -82,11 +82,11 @@ function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string,
     if (root !== HOST_ROOT || mountAbove(target, mounts)?.takesFolders === true) return
     const mirrored = mirroredFor(target, mounts)
     if (mirrored !== null && canMirror(mirrored)) return
-    throw new UsageError(`invalid mount: there is no ${kind} ${target} on ${node} to mount upon; make it, choose `
+    throw new UsageError(`invalid mount: target ${kind} ${target} does not exist on ${node}; create it, choose `
       + 'another target, or mount a volume or tmpfs above it', { target })
   }
-  if (found.isDirectory() === (kind === 'folder')) return
-  throw new UsageError(`invalid mount: ${source ?? 'a tmpfs'} is a ${kind}, and ${target} is none`, { target })
+  if (found.isDirectory() === (kind === 'directory')) return
+  throw new UsageError(`invalid mount: ${source ?? 'a tmpfs'} is a ${kind}, but ${target} is not`, { target })
 }
 
 /** Not /dev: terminals cannot be opened through a bind mount of /dev/ptmx. */
@@ -115,7 +115,7 @@ async function firstFiles(volumes: Volumes, { noCopy = false, source = '', targe
   try {
     return await volumes.store.copy(at!)
   } catch (error) {
-    throw new StorageError(`cannot fill the new volume "${source}" with the files of ${at}: ${
+    throw new StorageError(`cannot populate volume "${source}" from ${at}: ${
       (error as Error).message}`, at!, null, error)
   }
 }

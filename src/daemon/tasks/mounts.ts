@@ -99,20 +99,20 @@ export class TaskMounts {
     const thread = new Worker(new URL('./mounts-thread.ts', import.meta.url), { workerData })
     return new Promise<MountsHealed>((answer, fail) => {
       thread.once('message', answer).once('error', fail)
-        .once('exit', code => fail(new Error(`the thread that mounts ended with ${code}`)))
+        .once('exit', code => fail(new Error(`mount thread exited with code ${code}`)))
     })
   }
 
   #tell({ faults, tasks }: MountsHealed): void {
     if (tasks.length > 0) {
       this.#core.log.info({ tasks: tasks.length, first: tasks[0] },
-        'files of the host were replaced: tasks have their own again')
+        'host files were replaced; restored the bind mounts of tasks')
     }
     const [fault] = faults
     if (fault === undefined) this.#once.forget('fault')
     else if (this.#once.isNew('fault', fault)) {
       this.#core.log.warn({ faults: faults.length, first: fault },
-        'tasks see files of the host in place of their own')
+        'failed to restore bind mounts; tasks see host files instead of their own')
     }
   }
 

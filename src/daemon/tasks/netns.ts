@@ -63,13 +63,13 @@ export function restoreNetns(core: Core, task: TaskRecord): boolean {
 export function findGivenNetns(core: Core, path: string): GivenNetns {
   const inode = inodeAt(path)
   if (inode === null) {
-    throw new UsageError(`${path} is no network namespace; make one with: ip netns add NAME`, { path })
+    throw new UsageError(`${path} is not a network namespace; run \`ip netns add NAME\` to create one`, { path })
   }
   checkNotHost(path, inode)
   const other = core.state.tasks.find(task => netnsInode(pathOf(netnsOf(task))) === inode)
   if (other === undefined) return { path, inode }
-  throw new ConflictError(`${path} is the network namespace of task "${other.name}" already; give that one `
-    + `another network with: tapmesh network connect NETWORK ${other.name}`, { path, task: other.name })
+  throw new ConflictError(`${path} is already the network namespace of task "${other.name}"; to add a network, `
+    + `run \`tapmesh network connect NETWORK ${other.name}\``, { path, task: other.name })
 }
 
 /**
@@ -140,8 +140,8 @@ function checkNotHost(path: string, inode: number): void {
   const hosts = HOST_NETNS.map(inodeAt)
   if (hosts.every(host => host !== null && host !== inode)) return
   throw new ConflictError(hosts.includes(inode)
-    ? `${path} is the network namespace of the host, which no task can have`
-    : `it cannot be told whether ${path} is the network namespace of the host; the daemon needs CAP_SYS_PTRACE`,
+    ? `${path} is the host network namespace, which a task cannot use`
+    : `cannot determine whether ${path} is the host network namespace; the daemon needs CAP_SYS_PTRACE`,
   { path })
 }
 
@@ -156,7 +156,7 @@ function inodeAt(path: string): number | null {
 }
 
 const goneError = ({ path }: GivenNetns): AbsentError =>
-  new AbsentError(`the network namespace ${path} is gone`, { path })
+  new AbsentError(`network namespace ${path} no longer exists`, { path })
 
 function nameAgain(core: Core, task: TaskRecord, living: string): boolean {
   const netns = netnsOf(task)
@@ -168,7 +168,7 @@ function nameAgain(core: Core, task: TaskRecord, living: string): boolean {
   if (inode === netnsInode(pathOf(netns))) return true
   deleteNetns(netns)
   nameNetns(netns, living)
-  core.log.warn({ task: task.name, netns }, 'the name of a network namespace was lost, made again')
+  core.log.warn({ task: task.name, netns }, 'restored missing network namespace name')
   return true
 }
 

@@ -20,7 +20,7 @@ import { HOST_ROOT, isBelow, isDirectory, resolveProgram } from './rootfs.ts'
 import { missingPlaces } from './secret-files.ts'
 import { resolveUser } from './user.ts'
 
-const TASKS_MAX = 1024
+export const TASKS_MAX = 1024
 const WAY_OUT_INTERFACE = 'eth1'
 /** Where engines count eth0, eth1 and so on by themselves. */
 export const WAY_OUT_APART = 'tm-out'
@@ -38,19 +38,19 @@ export function planTask(
 ): TaskRecord {
   const { tasks } = core.state
   if (tasks.length >= TASKS_MAX) {
-    throw new LimitError(`this node has ${TASKS_MAX} tasks, which is the most it can serve`)
+    throw new LimitError(`limit of ${TASKS_MAX} tasks on this node reached; run \`tapmesh rm\` to remove some`)
   }
   const { contents = [], mounts = [] } = spec
   const id = makeTaskId()
   const name = spec.name ?? `task-${id.slice(0, 6)}`
   if (tasks.some(task => task.name === name)) {
-    throw new ConflictError(`there is a task "${name}" already; remove it with: tapmesh rm ${name}`,
+    throw new ConflictError(`task name "${name}" is already in use; run \`tapmesh rm ${name}\` to reuse it`,
       { name })
   }
   const netns = netnsOf({ name })
   if (listNetns().includes(netns)) {
-    throw new ConflictError(`there is a network namespace "${netns}" already that is not ours; `
-      + `remove it with: ip netns del ${netns}`, { netns })
+    throw new ConflictError(`network namespace "${netns}" already exists and is not managed by tapmesh; `
+      + `run \`ip netns del ${netns}\` to remove it`, { netns })
   }
   checkTask(spec)
   const resources = changeResources(undefined, spec.resources ?? {}) ?? null
@@ -106,16 +106,16 @@ function healthOf({ health, image, imageName = image, service }: TaskSpec): Heal
   const complete = { ...HEALTH_DEFAULTS, ...health }
   if (isChecked(complete)) return complete
   if (health === undefined || service != null) return null
-  throw new UsageError(`--health-cmd or --health-tcp is missing: ${
-    image === undefined ? 'there is nothing to check' : `the image ${imageName} has no health check`}`)
+  throw new UsageError(`health options require --health-cmd or --health-tcp${
+    image === undefined ? '' : `: image ${imageName} has no health check`}`)
 }
 
 /** What a task is made of must be there: its file system, user, program, and who runs it. */
 function checkParts(spec: TaskSpec): void {
   const { command, contents, env, prepared, rootfs, runtime, unpacked, user, workdir = '/' } = spec
   if (rootfs !== undefined && !isDirectory(rootfs)) {
-    throw new UsageError(`the root file system ${rootfs} is no directory; `
-      + 'unpack an image into one', { rootfs })
+    throw new UsageError(`root file system ${rootfs} is not a directory; `
+      + 'specify a directory that contains an unpacked image', { rootfs })
   }
   if (runtime === 'crun') checkCrun()
   const root = rootfs ?? HOST_ROOT
@@ -137,8 +137,8 @@ function checkHost(resources: TaskResources | null, isOfService: boolean): void 
   const files = resources?.ulimits?.find(({ name }) => name === 'nofile')?.hard ?? 0
   const most = Number(readFileSync(OPEN_FILES_MAX, 'utf8'))
   if (files >= 0 && files <= most) return
-  throw new UsageError(`ulimit nofile: a process of this host has ${most} open files at most; raise the sysctl `
-    + 'fs.nr_open, or ask for less')
+  throw new UsageError(`ulimit nofile: this host allows at most ${most} open files per process; raise the sysctl `
+    + 'fs.nr_open, or specify a lower limit')
 }
 
 function checkCrun(): void {
@@ -146,7 +146,7 @@ function checkCrun(): void {
     crunWords('')
   } catch {
     throw new AbsentError('the runtime "crun" is not installed on this node; '
-      + 'install it with: apt install crun')
+      + 'run `apt install crun`')
   }
 }
 
@@ -164,11 +164,11 @@ function planEndpoints(core: Core, networks: Networks, wayOut: WayOut, id: strin
     for (const [n, wanted] of spec.networks.entries()) {
       const network = networks.find(wanted.network)
       if (endpoints.some(endpoint => endpoint.network === network.id)) {
-        throw new UsageError(`--network ${network.name} is given twice`)
+        throw new UsageError(`network "${network.name}" is specified multiple times`)
       }
       const device = wanted.interface ?? `eth${hasWayOut && n > 0 ? n + 1 : n}`
       if (endpoints.some(endpoint => endpoint.interface === device)) {
-        throw new UsageError(`two interfaces of the task would be called "${device}"; name the others, too`)
+        throw new UsageError(`duplicate interface name "${device}"; specify a distinct name for each interface`)
       }
       const { address, lease } = networks.takeAddress(network, { ...wanted,
         lease: wanted.lease ?? slotLease(core, network.id, wanted.address, spec) })

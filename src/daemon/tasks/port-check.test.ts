@@ -28,10 +28,10 @@ test('a port is served while somebody listens there who is not stopped', async t
   for (const endMs = Date.now() + DEADLINE_MS; !isStopped(child.pid!) && Date.now() < endMs;) {
     await new Promise(resolve => setTimeout(resolve, 5))
   }
-  t.deepEqual(check(), { isWell: false, output: `the process that listens on ${port}/tcp is stopped` })
+  t.deepEqual(check(), { isWell: false, output: `the process listening on ${port}/tcp is stopped` })
   t.true(checkPort(process.pid, null, port).isWell, 'without a group that is not seen')
   child.kill('SIGCONT')
   child.kill('SIGKILL')
   await once(child, 'exit')
-  t.deepEqual(check(), { isWell: false, output: `it does not listen on ${port}/tcp` })
+  t.deepEqual(check(), { isWell: false, output: `not listening on ${port}/tcp` })
 })

@@ -11,10 +11,10 @@ import type { Verdict } from './health.ts'
  */
 export function checkPort(pid: number, cgroup: string | null, port: number): Verdict {
   const sockets = listeners(pid, port)
-  if (sockets.size === 0) return { isWell: false, output: `it does not listen on ${port}/tcp` }
+  if (sockets.size === 0) return { isWell: false, output: `not listening on ${port}/tcp` }
   const pids = cgroup === null ? [] : pidsInCgroup(cgroup)
   const running = pids.filter(one => !isStopped(one))
   const isServed = running.length === pids.length || running.some(one => hasSocket(one, sockets))
   return isServed ? { isWell: true, output: '' }
-    : { isWell: false, output: `the process that listens on ${port}/tcp is stopped` }
+    : { isWell: false, output: `the process listening on ${port}/tcp is stopped` }
 }

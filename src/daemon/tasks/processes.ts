@@ -30,7 +30,7 @@ import { hostnameOf } from './view.ts'
 const SHIM = fileURLToPath(new URL('./task-shim.sh', import.meta.url))
 export const ROOT_USER: TaskUser = { uid: 0, gid: 0, groups: [0], home: '/root' }
 /** How long a killed process may take to be gone; the kernel decides, not the process. */
-const KILL_TIMEOUT_MS = 5000
+export const KILL_TIMEOUT_MS = 5000
 
 export type Started = { pid: number; pidStart: string; ended: Promise<unknown> }
 
@@ -107,7 +107,7 @@ export function joinWords(groups: readonly string[]): string[] {
 const JOIN = 'while [ -n "$1" ]; do echo $$ >"$1/cgroup.procs" || exit 125; shift; done; shift; exec "$@"'
 
 /** Of what a command beside a task writes: as much as Docker keeps. */
-const BESIDE_OUTPUT_OCTETS_MAX = 4096
+export const BESIDE_OUTPUT_OCTETS_MAX = 4096
 
 /**
  * Run a command beside a task that runs, as its user, in its place and with its environment. All that

@@ -9,11 +9,11 @@ import { readUntrusted } from './untrusted-files.ts'
 export const HOST_ROOT = '/'
 export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** As many links as the kernel follows: MAXSYMLINKS of linux/namei.h. */
-const LINKS_MAX = 40
-const FILE_OCTETS_MAX = 4 << 20
+export const LINKS_MAX = 40
+export const FILE_OCTETS_MAX = 4 << 20
 /** An image chooses its links and its PATH, and they are resolved on the main thread. */
-const PATH_COMPONENTS_MAX = 256
-const SEARCHED_DIRECTORIES_MAX = 256
+export const PATH_COMPONENTS_MAX = 256
+export const SEARCHED_DIRECTORIES_MAX = 256
 
 /** `source`, a path of the host, lies upon `target`; null: something that the host does not see. */
 export type Covering = Readonly<{ source: string | null; target: string }>
@@ -118,7 +118,7 @@ export function resolveProgram(program: string,
     || (makesWorkdir && !existsSync(inRoot(root, workdir, mounts) ?? HOST_ROOT))
   if (!isMade && !isDirectory(inRoot(root, workdir, mounts))) {
     throw new UsageError(`cannot run "${program}" in ${workdir}: `
-      + `there is no such directory${inside}`, { workdir })
+      + `no such directory${inside}`, { workdir })
   }
   const folders = program.includes('/') ? [''] : path.split(':', SEARCHED_DIRECTORIES_MAX)
   const modes = new Map(files.map(({ mode, target }) => [withoutLinks(root, target, mounts) ?? target, mode]))
@@ -131,13 +131,12 @@ export function resolveProgram(program: string,
         { program })
     }
   }
-  const where = program.includes('/') ? 'there is no such executable file'
-    : 'PATH has no such program'
+  const where = program.includes('/') ? 'no such executable file' : 'executable file not found in $PATH'
   const hint = isSurelyImage(program) ? `; ${IMAGE_HINT}` : ''
   throw new UsageError(`cannot run "${program}": ${where}${inside}${hint}`, { program })
 }
 
-export const IMAGE_HINT = 'an image is named without "--" before it, or by --image'
+export const IMAGE_HINT = 'to run an image, omit the "--" before its name or specify --image'
 
 export const isExecutableMode = (mode: number): boolean => (mode & 0o111) !== 0
 

@@ -63,5 +63,5 @@ test('what is there already, or has become something, stays', t => {
   leavePlaces(task, [])
   t.true(existsSync(`${folder}/made`))
   mkdirSync(`${folder}/folder`)
-  t.throws(() => missingPlaces([configAt(`${folder}/folder`)]), { message: /is a folder on this node/ })
+  t.throws(() => missingPlaces([configAt(`${folder}/folder`)]), { message: /is a directory on this node/ })
 })

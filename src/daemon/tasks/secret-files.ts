@@ -69,7 +69,7 @@ export function missingPlaces(files: readonly PlacedFile[]): string[] {
     const found = statSync(target, { throwIfNoEntry: false })
     const isFolder = source.endsWith(`/${RUN}`)
     if (found !== undefined && found.isDirectory() !== isFolder) {
-      throw new UsageError(`${target} is a ${isFolder ? 'file' : 'folder'} on this node; choose another target`,
+      throw new UsageError(`${target} is a ${isFolder ? 'file' : 'directory'} on this node; choose another target`,
         { target })
     }
     if (found !== undefined) continue

@@ -82,8 +82,8 @@ export class StreamsOfTasks {
         new TaskStreams({ ends: takeUpEnds(task.keepers), sink, log: this.#logOf(task), awaitsClient: false }))
     } catch (error) {
       sink?.close()
-      this.#log.error({ task: task.name, err: error }, 'the terminal or pipes of a task are not taken up: it may wait '
-        + 'when it has written more than they hold')
+      this.#log.error({ task: task.name, err: error }, 'failed to reattach to task terminal or pipes; '
+        + 'the task may block when their buffers fill')
     }
   }
 
@@ -96,9 +96,9 @@ export class StreamsOfTasks {
     const streams = this.#tasks.get(task.id)
     if (streams === undefined) {
       throw new ConflictError(hasStreams(task)
-        ? `task "${task.name}" ${task.pid === null ? 'does not run' : 'is out of reach: the log of the daemon says why'}`
-        : `task "${task.name}" has neither a terminal nor an open stdin; read its output with: `
-          + `tapmesh logs -f ${task.name}`, { task: task.name })
+        ? `task "${task.name}" ${task.pid === null ? 'is not running' : 'cannot be attached to; see the daemon log'}`
+        : `task "${task.name}" has neither a terminal nor an open stdin; `
+          + `run \`tapmesh logs -f ${task.name}\` to read its output`, { task: task.name })
     }
     const { endInput, ...stdio } = streams.attach(client)
     const resize = (window: WindowSize): void => {

@@ -89,7 +89,7 @@ is_below() { case ${point%/}/ in "${1%/}"/*) ;; *) return 1 ;; esac; }
 remount() { mount -n -o remount,bind,ro -- "$point" 2>/dev/null || :; }
 check() {
   [ -w "$point" ] || return 0
-  echo "tapmesh: $point cannot be made read-only" >&2
+  echo "tapmesh: cannot remount $point read-only" >&2
   exit 1
 }
 

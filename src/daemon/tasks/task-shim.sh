@@ -17,7 +17,7 @@ if [ -d "$2/secrets" ]; then
   { mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m,noswap tmpfs "$2/secrets" 2>/dev/null ||
     mount -n -t tmpfs -o mode=700,nosuid,nodev,noexec,size=64m tmpfs "$2/secrets"; } &&
     env -u TAR_OPTIONS tar -xmpf - -C "$2/secrets" <&5 3>&- ||
-    { echo 'tapmesh: the secrets of this task cannot be unpacked' >&2; echo 125 1<> "$2/status"; exit 125; }
+    { echo 'tapmesh: cannot unpack the secrets of this task' >&2; echo 125 1<> "$2/status"; exit 125; }
   exec 5<&-
 fi
 if [ -e "$2/mounts" ]; then

@@ -106,7 +106,7 @@ test('who lets go of a task loses nothing of what it has read', async t => {
 test('no more than so many', async t => {
   const { over, streams } = streamsOf(t)
   for (let n = 0; n < ATTACHED_MAX; n += 1) streams.attach(clientOf().client)
-  t.throws(() => streams.attach(clientOf().client), { code: 'TM_LIMIT', message: /^16 are attached/ })
+  t.throws(() => streams.attach(clientOf().client), { code: 'TM_LIMIT', message: /^limit of 16 clients/ })
   over()
   await streams.close()
   t.throws(() => streams.attach(clientOf().client), { code: 'TM_CONFLICT' })

@@ -17,7 +17,7 @@ import { closeEnds, type StreamEnds } from './stream-ends.ts'
 /** Of one task at one time. */
 export const ATTACHED_MAX = 16
 /** Who starts a task to be attached to it is not waited for any longer. */
-const FIRST_CLIENT_MS = 10_000
+export const FIRST_CLIENT_MS = 10_000
 /** What is left in pipes is read at once when nobody writes any more. */
 const REST_MS = 2000
 /** The log takes what has been read by then, unless its copier hangs. */
@@ -70,9 +70,9 @@ export class TaskStreams {
 
   /** @throws LimitError */
   attach(client: AttachedClient): TaskStdio {
-    if (this.#isClosed) throw new ConflictError('the task has ended')
+    if (this.#isClosed) throw new ConflictError('cannot attach to a stopped task')
     if (this.#clients.size >= ATTACHED_MAX) {
-      throw new LimitError(`${ATTACHED_MAX} are attached to this task already, which is the most`)
+      throw new LimitError(`limit of ${ATTACHED_MAX} clients attached to this task reached; detach one first`)
     }
     this.#clients.add(client)
     this.#met.resolve()
@@ -90,7 +90,7 @@ export class TaskStreams {
   async end(how: WaitView): Promise<void> {
     this.#met.resolve()
     this.#ending.resolve()
-    if (!await settlesWithin(this.#isRead, REST_MS)) this.#log.warn('output of a task is not read to its end')
+    if (!await settlesWithin(this.#isRead, REST_MS)) this.#log.warn('timed out reading remaining task output')
     for (const client of this.#clients) client.ended(how)
     await this.close()
   }
@@ -109,7 +109,7 @@ export class TaskStreams {
       if (octets !== null) void this.#keep(from, octets)
     }
     closeEnds(this.#ends)
-    if (!await settlesWithin(this.#kept, SINK_MS_MAX)) this.#log.warn('output of a task is missing in its log')
+    if (!await settlesWithin(this.#kept, SINK_MS_MAX)) this.#log.warn('timed out writing task output to log')
     this.#sink.close()
   }
 
@@ -166,7 +166,7 @@ export class TaskStreams {
   /** Who is attached sees all, also when the disk takes nothing. */
   #complain(error: unknown): void {
     if (!this.#isClosed && this.#once.isNew('log', String(error))) {
-      this.#log.warn({ err: error }, 'output of a task is missing in its log')
+      this.#log.warn({ err: error }, 'failed to write task output to log')
     }
   }
 }

@@ -239,7 +239,7 @@ export class Tasks {
     const { count, steering } = this.#core.tapKind
     if (tap.isMultiQueue || count === 1 || steering < 0) return
     this.#core.log.info({ task: task.name, device: endpoint.interface },
-      'device of one queue from before: one worker reads it until the task is made anew')
+      'existing TAP device is single-queue; one packet worker serves it until the task is recreated')
   }
 
   /**
@@ -262,13 +262,13 @@ export class Tasks {
    */
   async endAbandoned(task: TaskRecord): Promise<boolean> {
     if (!isAbandoned(this.#core, task)) return false
-    task.error = `the network namespace ${task.givenNetns?.path} is gone`
+    task.error = `network namespace ${task.givenNetns?.path} no longer exists`
     task.exitCode = 0
     task.finishedAt = new Date(this.#clock.wallMs()).toISOString()
     task.state = 'exited'
     await this.#detach(task)
     this.#core.saveSurely()
-    this.#core.log.info({ task: task.name, path: task.givenNetns?.path }, 'task ended with its network namespace')
+    this.#core.log.info({ task: task.name, path: task.givenNetns?.path }, 'task exited: network namespace removed')
     if (task.remove) await this.discard(task)
     return true
   }
@@ -283,7 +283,7 @@ export class Tasks {
   signal(which: string, signal: NodeJS.Signals): void {
     const task = this.find(which)
     if (task.pid === null || task.pidStart === null) {
-      throw new ConflictError(`task "${task.name}" has no running process`, { task: task.name })
+      throw new ConflictError(`task "${task.name}" is not running`, { task: task.name })
     }
     this.#signal(task, signal)
   }
@@ -344,7 +344,7 @@ export class Tasks {
     rmSync(taskDirectory(this.#core, task), { recursive: true, force: true })
     if (task.image !== null) {
       removeLayer(this.#core.config.paths.state, task.id)
-        .catch(error => this.#core.log.warn({ task: task.name, err: error }, 'files of a task that is gone are left'))
+        .catch(error => this.#core.log.warn({ task: task.name, err: error }, 'failed to delete layer of removed task'))
     }
     const { state } = this.#core
     state.tasks = state.tasks.filter(other => other.id !== task.id)
@@ -382,7 +382,7 @@ export class Tasks {
     try {
       const { exitCode, output } = await runBeside(task, this.#homeOf(task), command, timeoutMs)
       return exitCode === null
-        ? { isWell: false, output: `the check took longer than ${timeoutMs / 1000} s` }
+        ? { isWell: false, output: `health check exceeded timeout (${timeoutMs / 1000}s)` }
         : { isWell: exitCode === 0, output: output === '' && exitCode !== 0 ? `exit code ${exitCode}` : output }
     } catch (error) {
       return { isWell: false, output: error instanceof Error ? error.message : String(error) }
@@ -410,7 +410,7 @@ export class Tasks {
     await this.#streams.end(task, this.#homeOf(task))
     this.#core.saveSurely()
     const { error, exitCode, name } = task
-    this.#core.log.info({ task: name, exitCode, ...error === null ? {} : { error } }, 'task ended')
+    this.#core.log.info({ task: name, exitCode, ...error === null ? {} : { error } }, 'task exited')
     if (task.remove && task.complete) await this.discard(task)
   }
 
@@ -453,7 +453,7 @@ export class Tasks {
 }
 
 function runningError(task: TaskRecord): ConflictError {
-  return new ConflictError(`task "${task.name}" is running; stop it first, or use: tapmesh rm -f`,
+  return new ConflictError(`task "${task.name}" is running; stop it before removing, or run \`tapmesh rm -f\``,
     { task: task.name })
 }
 
@@ -489,7 +489,7 @@ export class ExitWatcher {
       return finished
     }).catch(error => {
       if (!this.#changes.isClosed) {
-        this.#log.error({ task: task.name, err: error }, 'task not wound up')
+        this.#log.error({ task: task.name, err: error }, 'failed to clean up exited task')
       }
     }).finally(() => {
       this.#settled.delete(task.id)

@@ -26,9 +26,9 @@ for (const [user, expected] of rows) {
 }
 
 const refused: [user: string, message: RegExp][] = [
-  ['nobody', /no user "nobody" in .*\/etc\/passwd/],
-  ['web:none', /no group "none" in .*\/etc\/group/],
-  ['-1', /no user "-1"/], ['4294967295', /no user "4294967295"/], ['huge', /no user "huge"/],
+  ['nobody', /find user "nobody": no matching entries in .*\/etc\/passwd/],
+  ['web:none', /find group "none": no matching entries in .*\/etc\/group/],
+  ['-1', /find user "-1"/], ['4294967295', /find user "4294967295"/], ['huge', /find user "huge"/],
 ]
 for (const [user, message] of refused) {
   test(`no user ${user}`, t => withRootfs(TREE, root => {
@@ -38,5 +38,5 @@ for (const [user, message] of refused) {
 
 test('without any file there are only numbers', t => withRootfs({}, root => {
   t.is(resolveUser('33:33', root).gid, 33)
-  t.throws(() => resolveUser('root', root), { message: /no user "root"/ })
+  t.throws(() => resolveUser('root', root), { message: /find user "root"/ })
 }))

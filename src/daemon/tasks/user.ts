@@ -47,5 +47,5 @@ function numberOf(text: string): number | null {
 
 function nobody(kind: string, name: string, root: string, file: string): UsageError {
   const path = `${root === HOST_ROOT ? '' : root}/etc/${file}`
-  return new UsageError(`there is no ${kind} "${name}" in ${path}`, { [kind]: name })
+  return new UsageError(`unable to find ${kind} "${name}": no matching entries in ${path}`, { [kind]: name })
 }

@@ -172,7 +172,7 @@ test('a node that stays silent does not keep the others from marking', async t =
   const { filters, stream } = traceWithSlowNode(new Promise(() => {}))
   const all = await read(stream, batches => filters().join() === '1,1,0' && batches.at(-1)!.awaited.length === 1)
   t.deepEqual(all.at(-1)!.awaited, ['node3'])
-  t.deepEqual(all.flatMap(({ notes }) => notes), ['node3 has not answered in 3 s: its hops are missing until it does'])
+  t.deepEqual(all.flatMap(({ notes }) => notes), ['node3 has not responded in 3 s: its hops are missing until it does'])
 })
 
 test('nodes that are down or cannot be asked are named, once, and the others are seen', async t => {
@@ -183,14 +183,14 @@ test('nodes that are down or cannot be asked are named, once, and the others are
     return batches.some(({ records }) => records.length > 0)
   })
   t.deepEqual(all.flatMap(({ notes }) => notes).toSorted(), ['node3 is down: its packets are missing',
-    'packets of node2 are missing: node2 runs tapmesh 0.0.9, which cannot be asked for packets'])
+    'packets from node2 are missing: node2 runs tapmesh 0.0.9, which cannot be asked for packets'])
 })
 
 test('a worker sees its own packets, says so, and does not ask others', async t => {
   const { parts } = makeCluster({ isManager: false })
   const { signal } = new AbortController()
   const [first] = await read(watchCluster(parts, CAPTURE, signal), () => true)
-  t.deepEqual(first!.notes, ['this node is a worker: only its own packets are seen; managers see those of all nodes'])
+  t.deepEqual(first!.notes, ['this node is a worker: only its own packets are shown; run the command on a manager to see all nodes'])
   t.deepEqual(first!.awaited, [])
   t.throws(() => watchCluster(parts, { ...CAPTURE, nodes: ['node2'] }, signal), { instanceOf: ConflictError })
   t.throws(() => watchCluster(parts, { ...CAPTURE, nodes: ['node9'] }, signal), { instanceOf: NotFoundError })

@@ -193,7 +193,7 @@ class Watcher {
     if (this.#awaited.size > 0 && this.#parts.clock.monotonicMs() < this.#listenUntilMs) return
     this.#listenUntilMs = null
     for (const [id, name] of this.#awaited) {
-      this.#say(id, `${name} has not answered in ${LISTEN_WAIT_MS / 1000} s: its hops are missing until it does`)
+      this.#say(id, `${name} has not responded in ${LISTEN_WAIT_MS / 1000} s: its hops are missing until it does`)
     }
     this.#question = { ...this.#question, filters: [...this.#watch.filters] }
     for (const [id, name] of this.#heard) if (this.#asked.has(id)) this.#awaited.set(id, name)
@@ -207,11 +207,12 @@ class Watcher {
     const all = link === null ? [own] : [...link.records.nodes].map(([id, { name }]) => ({ id, name }))
     if (nodes === 'all') {
       if (link === null || link.isManager) return this.#present(all)
-      this.#say(own.id, 'this node is a worker: only its own packets are seen; managers see those of all nodes')
+      this.#say(own.id, 'this node is a worker: only its own packets are shown; '
+        + 'run the command on a manager to see all nodes')
       return [[own.id, own.name]]
     }
     const named = nodes.map(which => which === 'self' ? own : findNamed('node', all, which))
-    if (named.some(({ id }) => id !== own.id)) link?.checkManager('look at packets of other nodes')
+    if (named.some(({ id }) => id !== own.id)) link?.checkManager('capture or trace packets on other nodes')
     return this.#present(named)
   }
 
@@ -267,7 +268,7 @@ class Watcher {
         if (!(error instanceof TapmeshError)) throw error
         // It was forgotten: that is no failure of this watch.
         if (error instanceof NotFoundError && this.#watch.nodes === 'all') return
-        this.#say(nodeId, `packets of ${node} are missing: ${error.message}`)
+        this.#say(nodeId, `packets from ${node} are missing: ${error.message}`)
         this.#awaited.delete(nodeId)
         this.#gathering.stopWaitingFor(nodeId)
         if (this.#watch.past === true) return

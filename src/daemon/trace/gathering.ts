@@ -17,9 +17,9 @@ export type NodeRecord = PacketRecord & Readonly<{
 export type NodeClock = Readonly<{ node: string; boundMicros: number | null }>
 
 /** Records that wait for whoever reads them; more are counted as missed, so that nobody falls far behind. */
-const GATHERED_MAX = 32_768
+export const GATHERED_MAX = 32_768
 /** The same of flight recorders, which come in one go. */
-const GATHERED_PAST_MAX = 262_144
+export const GATHERED_PAST_MAX = 262_144
 /** How long records wait for a stalled node; less than the silence after which a trace reports a lost packet. */
 const STALL_MS = 1500
 /** A larger change of the wall clock's offset means that the clock was set. */

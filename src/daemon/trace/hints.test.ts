@@ -5,13 +5,13 @@ import { BOOK } from './trace.test-kit.ts'
 import type { TraceSpec } from './views.ts'
 
 const rows: [spec: Partial<TraceSpec>, hint: RegExp][] = [
-  [{ from: 'a', to: 'web', protocol: 'tcp' }, /begin a new one, as tapmesh exec a curl web$/],
-  [{ from: 'a', to: 'b' }, /begin a new one, as tapmesh exec a ping -c 1 b$/],
-  [{ to: '8.8.8.8' }, /^8\.8\.8\.8 is in no network: tasks reach it by the way out/],
-  [{ to: '10.0.1.99' }, /^nobody has 10\.0\.1\.99/],
-  [{ to: '10.0.1.100' }, /begin a new one/],
-  [{ to: '192.168.56.11' }, /begin a new one/],
-  [{ isDropped: true }, /^nothing of it was dropped/],
+  [{ from: 'a', to: 'web', protocol: 'tcp' }, /open a new connection, for example: tapmesh exec a curl web$/],
+  [{ from: 'a', to: 'b' }, /open a new connection, for example: tapmesh exec a ping -c 1 b$/],
+  [{ to: '8.8.8.8' }, /^8\.8\.8\.8 is outside the overlay networks: tasks reach it through egress/],
+  [{ to: '10.0.1.99' }, /^no task or service has address 10\.0\.1\.99/],
+  [{ to: '10.0.1.100' }, /open a new connection/],
+  [{ to: '192.168.56.11' }, /open a new connection/],
+  [{ isDropped: true }, /^no matching packet was dropped/],
 ]
 for (const [spec, hint] of rows) {
   test(`hint for ${JSON.stringify(spec)}`, t => {

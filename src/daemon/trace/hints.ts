@@ -6,24 +6,24 @@ import type { TraceSpec } from './views.ts'
 export function hintsOf(spec: TraceSpec, book: NameBook): string[] {
   const { names } = book
   const { from, isDropped, protocol, to } = spec
-  if (isDropped) return ['nothing of it was dropped; to see the way of packets that pass: tapmesh trace']
+  if (isDropped) return ['no matching packet was dropped; omit --dropped to trace forwarded packets']
   const address = tryIpv4(to ?? '')
   const vni = [...names.subnets].find(([, subnet]) => address >= 0 && cidrHas(parseCidr(subnet), address))?.[0]
   if (names.isWhole && vni !== undefined && book.who(vni, to!) === to) {
-    return [`nobody has ${to}: its sender asks who has it, and sends nothing to it; `
-      + 'see it with: tapmesh trace --dropped']
+    return [`no task or service has address ${to}, so ARP fails and no packet is sent; `
+      + 'run `tapmesh trace --dropped` to see the ARP request']
   }
   const isOutside = address >= 0 && vni === undefined && ![...names.nodes.values()].includes(to!)
   if (isOutside) {
-    return [`${to} is in no network: tasks reach it by the way out of their node, past the tunnel; `
-      + 'see tapmesh info']
+    return [`${to} is outside the overlay networks: tasks reach it through egress, which is not traced; `
+      + 'run `tapmesh status` to check egress']
   }
   const task = names.tasks.find(({ name }) => name === from)?.name ?? 'TASK'
   const target = to ?? 'NAME'
   return [
-    'only the first packet of a connection is followed, not one that is open already: begin a new one, as '
+    'only the first packet of a connection is traced; open a new connection, for example: '
       + `${protocol === undefined || protocol === 'icmp' ? `tapmesh exec ${task} ping -c 1 ${target}`
         : `tapmesh exec ${task} curl ${target}`}`,
-    'a packet that is dropped as it leaves its task is seen with: tapmesh trace --dropped',
+    'run `tapmesh trace --dropped` to see packets that are dropped as they leave the task',
   ]
 }

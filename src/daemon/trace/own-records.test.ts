@@ -69,7 +69,7 @@ test('only wanted hops, and what a compiled filter lets through', t => {
 test('more watches than are allowed are refused', t => {
   const { own } = makeOwnRecords()
   for (let n = 0; n < WATCHES_MAX; n++) own.ask({ ...asked, watch: `w${n}` })
-  t.throws(() => own.ask(asked), { instanceOf: LimitError, message: /watched by 16 already/ })
+  t.throws(() => own.ask(asked), { instanceOf: LimitError, message: /limit of 16 concurrent traces/ })
   own.ask({ ...asked, watch: 'w0', isLast: true })
   t.notThrows(() => own.ask(asked))
 })

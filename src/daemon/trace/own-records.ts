@@ -127,8 +127,7 @@ export class OwnRecords {
     if (known?.filters.length === 0 && asked.filters.length > 0) listen(this.#parts.source, asked, known)
     if (known !== undefined) return known
     if (this.#watches.size >= WATCHES_MAX) {
-      throw new LimitError(`packets of this node are watched by ${WATCHES_MAX} already, the most that it serves; `
-        + 'end one of them')
+      throw new LimitError(`this node's limit of ${WATCHES_MAX} concurrent traces and captures is reached; stop one first`)
     }
     const { source } = this.#parts
     const watch: Watch = { end: () => {}, filters: asked.filters, waiting: [], missed: 0, askedMs: nowMs,
@@ -197,9 +196,9 @@ export function isWanted({ hops, program }: Pick<RecordQuestion, 'hops' | 'progr
 function parseQuestion(body: unknown): RecordQuestion {
   const parsed = question.safeParse(body)
   if (!parsed.success) {
-    throw new UsageError(`this release does not know such a question: ${parsed.error.issues[0]?.message}`)
+    throw new UsageError(`unsupported packet request: ${parsed.error.issues[0]?.message}; upgrade this node`)
   }
   const fault = parsed.data.program === undefined ? null : bpfFault(parsed.data.program)
-  if (fault !== null) throw new UsageError(`the filter's program ${fault}`)
+  if (fault !== null) throw new UsageError(`the filter program ${fault}`)
   return parsed.data
 }

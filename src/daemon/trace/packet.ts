@@ -45,7 +45,7 @@ export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
     toMac: formatMac(frame.destinationHigh, frame.destinationLow),
     isGroup: (frame.destinationHigh & GROUP_BIT) !== 0,
   } as const
-  if (!whole) return { ...base, protocol: 'broken frame' }
+  if (!whole) return { ...base, protocol: 'malformed frame' }
   const { etherType, l3At, l4At } = frame
   if (etherType === ETHERTYPE_ARP) {
     return { ...base, protocol: 'arp', from: formatIpv4(arpSenderAddress(view, l3At)),

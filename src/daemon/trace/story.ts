@@ -20,8 +20,8 @@ export type StoryParts = Readonly<{
 
 /** How a backend was chosen. */
 const CHOSEN: Readonly<Record<Scheduler, string>> = {
-  rr: 'its turn', wrr: 'its turn by weight', lc: 'fewest connections',
-  sh: "by the client's address", maglev: 'by addresses and ports',
+  rr: 'round robin', wrr: 'weighted round robin', lc: 'least connections',
+  sh: 'source hash', maglev: 'Maglev hash',
 }
 const PROTOCOL_TCP = 'tcp'
 const PROTOCOL_UDP = 'udp'
@@ -109,13 +109,13 @@ function textOf(step: Step, before: Step | undefined, drop: Step | undefined,
   const who = (address: string): string => book.who(seen.vni, address)
   if (drop !== undefined) {
     return seen.hop === 'dropped' ? dropText(seen)
-      : `${who(drop.packet.from)} is told: ${toldOf(seen.reason)}`
+      : `${who(drop.packet.from)} is notified: ${toldOf(seen.reason)}`
   }
   switch (seen.hop) {
     case 'from-task': return seen.isAnswer ? answerText(packet, who) : sendText(packet, telling)
     case 'from-tunnel': return `arrives from ${book.node(seen.vtep) ?? seen.vtep}`
     case 'dropped': return dropText(seen)
-    case 'answered': return `${seen.node} answers for ${who(telling.first.to)}`
+    case 'answered': return `${seen.node} replies on behalf of ${who(telling.first.to)}`
     default: return wayText(step, before, telling)
   }
 }
@@ -126,15 +126,15 @@ function dropText({ reason }: Seen): string {
 
 function answerText({ from, fromPort, kind, protocol }: Packet, who: (address: string) => string,
 ): string {
-  if (kind !== 'resets' || protocol !== PROTOCOL_TCP) return `${who(from)} answers`
-  return `${who(from)} refuses: nothing listens on port ${fromPort}`
+  if (kind !== 'resets' || protocol !== PROTOCOL_TCP) return `${who(from)} replies`
+  return `${who(from)} refuses the connection: no listener on port ${fromPort}`
 }
 
 function sendText(packet: Packet, telling: Telling): string {
   const { isPublished, parts: { book }, service, vni } = telling
-  if (packet.kind === 'asks') return `${book.who(vni, packet.from)} asks who has ${packet.to}`
+  if (packet.kind === 'asks') return `${book.who(vni, packet.from)} sends an ARP request for ${packet.to}`
   if (isPublished) {
-    return `${packet.from} asks port ${packet.toPort}, published for service ${service!.name}`
+    return `${packet.from} sends to port ${packet.toPort}, published by service ${service!.name}`
   }
   const to = packet.to === '' ? packet.toMac : book.who(vni, packet.to)
   return `${book.who(vni, packet.from) || packet.fromMac} sends to `
@@ -151,19 +151,19 @@ function wayText({ packet, seen }: Step, before: Step | undefined, telling: Tell
     const target = `${book.who(seen.vni, packet.to)} (${withPort(packet.to, packet.toPort)})`
     const flow = packet.protocol === PROTOCOL_UDP ? 'flow' : 'connection'
     words.push(seen.isNewFlow ? `new ${flow}, ${CHOSEN[service?.scheduler ?? 'rr']}: ${target}`
-      : `known ${flow}: ${target}`)
+      : `existing ${flow}: ${target}`)
   }
   const isBack = seen.isAnswer && isPublished && seen.hop === 'to-task'
-  if (isBack) words.push(`shown as ${withPort(packet.from, packet.fromPort)} again`)
+  if (isBack) words.push(`source rewritten to ${withPort(packet.from, packet.fromPort)}`)
   if (seen.hop === 'to-task') {
     words.push(isBack ? 'back to the client'
-      : seen.copies > 1 ? `to ${seen.copies} tasks: nobody knows whose it is`
+      : seen.copies > 1 ? `flooded to ${seen.copies} tasks${packet.isGroup ? '' : ': unknown destination MAC'}`
       : `into ${packet.isGroup ? 'a task' : book.who(seen.vni, packet.to)}`)
   } else if (seen.vtep === '') {
     words.push(`through the tunnel to ${seen.copies === 1 ? 'the other node' : `${seen.copies} nodes`}`
-      + `${packet.isGroup ? '' : ': nobody knows whose it is'}`)
+      + `${packet.isGroup ? '' : ': unknown destination MAC'}`)
   } else {
-    words.push(`${seen.isLearned ? 'as learned, ' : ''}through the tunnel to `
+    words.push(`${seen.isLearned ? 'learned FDB entry, ' : ''}through the tunnel to `
       + (book.node(seen.vtep) ?? seen.vtep))
   }
   return words.join(', ')
@@ -197,7 +197,7 @@ function endOf(steps: readonly Step[], telling: Telling): End {
     const facts = { sender: book.command('inspect', vni, first.from) ?? 'tapmesh status',
       to: book.who(vni, first.to), service: service?.name ?? null, network: book.network(vni) }
     return { verdict: 'dropped', lookAt: dropReason(reason).lookAt(facts),
-      outcome: isAnswer ? 'its answer was dropped' : 'dropped' }
+      outcome: isAnswer ? 'reply dropped' : 'dropped' }
   }
   const { packet, seen: last } = steps.at(-1)!
   const answer = steps.find(({ seen }) => seen.isAnswer && seen.hop === 'from-task')
@@ -207,25 +207,25 @@ function endOf(steps: readonly Step[], telling: Telling): End {
       ? { verdict: 'refused', outcome: 'refused',
         lookAt: book.command('exec', vni, targetOf(steps, telling), ' ss -ltn') }
       : { verdict: 'answered', lookAt: null,
-        outcome: isThought === true ? 'would be answered' : 'answered' }
+        outcome: isThought === true ? 'would get a reply' : 'answered' }
   }
   const lost = lostAt(steps, telling)
   if (lost !== undefined) {
     return { verdict: 'lost', lookAt: 'tapmesh doctor',
-      outcome: `${lost.isAnswer ? 'its answer was ' : ''}lost between ${lost.from} and ${lost.to}` }
+      outcome: `${lost.isAnswer ? 'reply ' : ''}lost between ${lost.from} and ${lost.to}` }
   }
   if (last.hop === 'to-task' && answer === undefined) {
     const task = book.who(last.vni, packet.to)
     if (isThought === true) return { verdict: 'delivered', outcome: `would reach ${task}`, lookAt: null }
     const isAnswered = first.protocol === PROTOCOL_TCP || first.kind === 'ping'
-    return { verdict: 'delivered', outcome: `reached ${task}, no answer was seen`,
+    return { verdict: 'delivered', outcome: `reached ${task}, no reply seen`,
       lookAt: isAnswered ? book.command('inspect', last.vni, packet.to) : null }
   }
   const there = last.hop === 'to-tunnel' ? book.node(last.vtep) ?? last.vtep : ''
-  const outcome = there === '' ? isThought === true ? 'would go to all who may have the address'
-    : `not followed behind ${last.node}`
-    : isThought === true ? `would go on to ${there}, where this node cannot look`
-    : `went to ${there}, where nobody looked`
+  const outcome = there === '' ? isThought === true ? 'would be flooded'
+    : `not traced beyond ${last.node}`
+    : isThought === true ? `would be forwarded to ${there}, which this node cannot query`
+    : `forwarded to ${there}, which is not being traced`
   return { verdict: 'left', lookAt: null, outcome }
 }
 

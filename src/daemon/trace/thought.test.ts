@@ -26,16 +26,17 @@ for (const [text, words] of rows) {
 }
 
 const refused: [text: string, message: RegExp][] = [
-  ['', /"" is not a packet such as/],
-  ['tcp a > web', /is not a packet such as/],
-  ['sctp a > web:80', /is not a packet such as/],
-  ['tcp a:99999 > web:80', /99999 is not a port from 1 to 65535/],
-  ['tcp a:0 > web:80', /0 is not a port/],
+  ['', /invalid packet "": use a form such as/],
+  ['tcp a > web', /invalid packet/],
+  ['sctp a > web:80', /invalid packet/],
+  ['tcp a:99999 > web:80', /invalid port 99999: must be from 1 to 65535/],
+  ['tcp a:0 > web:80', /invalid port 0/],
   ['icmp a > b:80', /ICMP has no ports/],
-  ['tcp nobody > web:80', /^no task, service or node nobody; tasks: a, b/],
-  ['tcp a > nobody:80', /^no task, service or node nobody; tasks: a, b/],
-  ['icmp a > 10.0.1.2', /a has 10\.0\.1\.2 itself: such a packet never leaves it/],
-  ['tcp 192.168.56.1 > web:80', /reaches published ports of nodes only; nodes: node1, node2, node3/],
+  ['tcp nobody > web:80', /^task, service or node "nobody" not found; tasks: a, b/],
+  ['tcp a > nobody:80', /^task, service or node "nobody" not found; tasks: a, b/],
+  ['icmp a > 10.0.1.2', /10\.0\.1\.2 is the address of a itself, so the packet never leaves the task/],
+  ['tcp 192.168.56.1 > web:80',
+    /can only reach published ports; specify a node as the destination: node1, node2, node3/],
 ]
 for (const [text, message] of refused) {
   test(`refused: ${text}`, t => void t.throws(() => thoughtOf(text, BOOK), { message }))

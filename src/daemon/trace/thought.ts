@@ -29,7 +29,7 @@ export function thoughtOf(text: string, book: NameBook, network?: string): Thoug
   const [, word = '', from = '', fromPort, to = '', toPort] = SHAPE.exec(text.trim()) ?? []
   const protocol = word.toLowerCase() === 'ping' ? 'icmp' : word.toLowerCase() as ThoughtPacket['protocol']
   if (word === '' || (protocol !== 'icmp' && toPort === undefined)) {
-    throw new UsageError(`"${text}" is not a packet such as "tcp a:5000 > web:80" or "icmp a > b"`)
+    throw new UsageError(`invalid packet "${text}": use a form such as "tcp a:5000 > web:80" or "icmp a > b"`)
   }
   if (protocol === 'icmp' && (fromPort ?? toPort) !== undefined) throw new UsageError('ICMP has no ports')
   const ports = { fromPort: protocol === 'icmp' ? 0 : portOf(fromPort ?? String(CLIENT_PORT)),
@@ -46,7 +46,7 @@ export function thoughtOf(text: string, book: NameBook, network?: string): Thoug
     const known = names.tasks.some(task => isNamed(task, to)) || names.services.some(({ name }) => name === to)
     if (!known) throw unknownName(to, names)
     const shared = senders.map(sender => book.network(sender.vni)).join(', ')
-    throw new ConflictError(`${to} is in no network of ${from}: ${shared}`, { from, to })
+    throw new ConflictError(`${to} shares no network with ${from}, which is on: ${shared}`, { from, to })
   }
   const outside = tryIpv4(to) >= 0 ? to : names.nodes.get(to)!
   return { ...thought(senders[0]!, outside, { protocol, ...ports }), isOutside: true }
@@ -55,7 +55,8 @@ export function thoughtOf(text: string, book: NameBook, network?: string): Thoug
 function thought(sender: NamedTask, to: string,
   rest: Pick<ThoughtPacket, 'protocol' | 'fromPort' | 'toPort'>): Thought {
   if (sender.address === to) {
-    throw new ConflictError(`${sender.name} has ${to} itself: such a packet never leaves it`, { address: to })
+    throw new ConflictError(`${to} is the address of ${sender.name} itself, so the packet never leaves the task`,
+      { address: to })
   }
   return { vni: sender.vni, node: sender.node, isFromHost: false, isOutside: false,
     packet: { ...rest, from: parseIpv4(sender.address), to: parseIpv4(to) } }
@@ -64,7 +65,7 @@ function thought(sender: NamedTask, to: string,
 function portOf(text: string): number {
   const port = Number(text)
   if (port >= 1 && port <= PORT_MAX) return port
-  throw new UsageError(`${text} is not a port from 1 to ${PORT_MAX}`)
+  throw new UsageError(`invalid port ${text}: must be from 1 to ${PORT_MAX}`)
 }
 
 function isNamed({ fullName, id, name }: NamedTask, word: string): boolean {
@@ -102,8 +103,8 @@ function fromOutside(from: string, to: string, rest: Pick<ThoughtPacket, 'protoc
   if (tryIpv4(client) < 0) throw unknownName(from, names)
   const node = names.nodes.has(to) ? to : [...names.nodes].find(([, address]) => address === to)?.[0]
   if (node === undefined) {
-    throw new NotFoundError(`no task has ${from}, and whoever is outside reaches published ports of nodes `
-      + `only; nodes: ${[...names.nodes.keys()].sort().join(', ')}`, { from, to })
+    throw new NotFoundError(`${from} is not a task address, and external clients can only reach published ports; `
+      + `specify a node as the destination: ${[...names.nodes.keys()].sort().join(', ')}`, { from, to })
   }
   return { vni: VNI_INGRESS, node, isFromHost: true, isOutside: false,
     packet: { ...rest, from: parseIpv4(client), to: parseIpv4(names.nodes.get(node)!) } }

@@ -85,11 +85,12 @@ test('drops are told with their reason, greetings of kernels are not', async t =
 
 test('unknown words are refused at once, and so is one trace too many', async t => {
   const { made } = traces()
-  t.throws(() => made.follow({ ...SPEC, to: 'nobody' }, signal()), { message: /no task, service or node nobody/ })
+  t.throws(() => made.follow({ ...SPEC, to: 'nobody' }, signal()),
+    { message: /task, service or node "nobody" not found/ })
   const over = new AbortController()
   const running = Array.from({ length: 4 }, () => made.follow({ ...SPEC, timeoutMs: 1e9 }, over.signal))
   for (const one of running) await one.next()
-  t.throws(() => made.follow(SPEC, signal()), { message: /4 traces are running on this node/ })
+  t.throws(() => made.follow(SPEC, signal()), { message: /too many traces on this node \(limit 4\)/ })
   await Promise.all(running.map(one => one.return(undefined)))
   t.notThrows(() => made.follow(SPEC, signal()))
 })

@@ -14,7 +14,7 @@ import type { TraceLineView, TraceSpec } from './views.ts'
 import { type Wanted, type WantedFilter, wantedOf } from './wanted.ts'
 
 /** Each has some of the filters of every node. */
-const TRACES_MAX = 4
+export const TRACES_MAX = 4
 /** How often it is looked whether a packet has been silent for long enough. */
 const LOOK_MS = 50
 /** Packets besides those that are wanted, for some may not be told. */
@@ -54,8 +54,7 @@ export class Traces {
     const book = new NameBook(this.#parts.names())
     const wanted = wantedOf(spec, book)
     if (this.#running >= TRACES_MAX) {
-      throw new LimitError(`${TRACES_MAX} traces are running on this node, which is the most; `
-        + 'wait until one has ended')
+      throw new LimitError(`too many traces on this node (limit ${TRACES_MAX}); wait for one to finish`)
     }
     return this.#follow({ spec, wanted, book, signal })
   }
@@ -118,7 +117,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
       }
     }
     missed += join.overflown
-    if (missed > 0) yield { note: `${plural(missed, 'record')} of packets came too fast to be read: some are missing` }
+    if (missed > 0) yield { note: `${plural(missed, 'packet record')} overwritten; traces may be incomplete` }
     yield { ended: 'timeout', seen, hints: seen > 0 ? [] : hintsOf(spec, book) }
   } finally {
     over.abort()

@@ -78,10 +78,10 @@ test('a question for an address is a drop of who asks', t => {
 
 test('what nothing has is named, with what there is', t => {
   t.throws(() => wanted({ from: 'nobody' }), { message:
-    'no task, service or node nobody; tasks: a, b, web.1, web.2; services: db, web; '
+    'task, service or node "nobody" not found; tasks: a, b, web.1, web.2; services: db, web; '
     + 'nodes: node1, node2, node3' })
   t.throws(() => wanted({ network: 'yournet' }),
-    { message: 'no network yournet; networks: ingress, mynet' })
+    { message: 'network "yournet" not found; networks: ingress, mynet' })
   t.throws(() => wanted({ from: 'a', network: 'ingress' }),
     { message: 'a has no address in this network; its networks: mynet' })
   t.throws(() => wanted({ protocol: 'icmp', port: 80 }), { message: /ICMP has no ports/ })

@@ -51,7 +51,7 @@ type Side = Readonly<{
 export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: NameBook): Wanted {
   const { from, isDropped, network, port, protocol, to } = spec
   if (port !== undefined && protocol === 'icmp') {
-    throw new UsageError('ICMP has no ports: leave the port out, or say tcp or udp')
+    throw new UsageError('ICMP has no ports: omit the port, or specify tcp or udp')
   }
   const { names } = book
   const vni = network === undefined ? undefined : vniOf(network, names)
@@ -76,7 +76,7 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
         || ((protocol ?? packet.protocol) === packet.protocol && fitsPort(packet, packetVni)))
       && (source === undefined || source.addresses.includes(packet.from))
       && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)),
-    text: [isDropped ? `drops${protocol === undefined ? '' : ` of ${protocol}`}` : BEGINNINGS[protocol ?? 'all'],
+    text: [isDropped ? `${protocol === undefined ? '' : `${protocol} `}drops` : BEGINNINGS[protocol ?? 'all'],
       ...where, ...port === undefined ? [] : [`for port ${port}`],
       network === undefined ? 'in all networks' : `in network ${network}`].join(' '),
   }
@@ -91,7 +91,7 @@ function isFor(ports: readonly HostPort[], { protocol, to, toPort }: Packet, vni
 export function vniOf(network: string, { networks }: Names): number {
   const vni = networks.get(network)
   if (vni !== undefined) return vni
-  throw new NotFoundError(`no network ${network}; ${listed('networks', networks.keys())}`, { network })
+  throw new NotFoundError(`network "${network}" not found; ${listed('networks', networks.keys())}`, { network })
 }
 
 function sideOf(word: string, names: Names, vni: number | undefined): Side {
@@ -131,7 +131,7 @@ export function unknownName(word: string, { nodes, services, tasks }: Names): No
     listed('services', services.map(({ name }) => name)),
     listed('nodes', nodes.keys()),
   ]
-  return new NotFoundError(`no task, service or node ${word}; ${things.join('; ')}`, { name: word })
+  return new NotFoundError(`task, service or node "${word}" not found; ${things.join('; ')}`, { name: word })
 }
 
 /** "tasks: a, b" */

@@ -59,7 +59,7 @@ export function makeWhatIf(parts: WhatIfParts): (text: string, network?: string)
   const { core } = parts
   core.observers.set(SUBJECT, async body => {
     const asked = question.safeParse(body)
-    if (!asked.success) throw new UsageError('this release does not know such a question')
+    if (!asked.success) throw new UsageError('this version does not support the what-if request')
     return answerHere(core, asked.data)
   })
   return (text, network) => whatIf(parts, text, network)
@@ -97,7 +97,7 @@ async function answerOf({ clock, core, version }: WhatIfParts, name: string, ask
   if (name === config.node.name || link === null) return answerHere(core, asked)
   const id = [...link.records.nodes].find(([, node]) => node.name === name)?.[0]
   if (isOptional && (!link.isManager || id === undefined)) return null
-  link.checkManager(`think packets of tasks through that are on other nodes, as of ${name}`)
+  link.checkManager(`simulate packets that start on another node (${name})`)
   try {
     return answer.parse(await observeNode(link, id ?? '', SUBJECT, asked, { clock, version }))
   } catch (error) {
@@ -118,9 +118,10 @@ function endOutside({ balancing }: Core, { isFromHost, isOutside, node, packet, 
   const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
     reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
     head: frame }], { book, watched: new Set(), isThought: true })
-  const outcome = isOutside ? `would leave by the way out of ${node}, past the tunnel`
-    : `would stay with the kernel of ${node}: no service has this port`
-  return { ...view, title: `${view.about}: ${outcome}`, outcome, lookAt: isOutside ? 'tapmesh info' : 'tapmesh lb rules' }
+  const outcome = isOutside ? `would leave through egress on ${node}, bypassing the tunnel`
+    : `would be handled by the host ${node}: no service publishes this port`
+  return { ...view, title: `${view.about}: ${outcome}`, outcome,
+    lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
 }
 
 async function answerHere(core: Core, asked: Question): Promise<Answer> {
@@ -150,8 +151,8 @@ async function fromPort(core: Core, { isFromHost, packet, vni }: Exclude<Questio
     .find(one => one.address === address && networks.get(one.network) === vni)
   const tap = endpoint == null ? undefined : core.taps.get(endpoint.portId)
   if (endpoint == null || tap === undefined) {
-    throw new NotFoundError(isFromHost ? `${core.config.node.name} publishes nothing just now`
-      : `no task of ${core.config.node.name} has ${address} any more`, { address })
+    throw new NotFoundError(isFromHost ? `${core.config.node.name} currently has no published ports`
+      : `no task on ${core.config.node.name} has address ${address}`, { address })
   }
   const mac = parseMac(endpoint.mac)
   const worker = tap.isMultiQueue ? steeredTo(core, makeFrame(packet, mac, NO_MAC))

@@ -27,7 +27,7 @@ export function makeTraffic({ clock, core, version }: Parts): TrafficControl & {
       if (which === 'all') return link === null ? { nodes: [nodeTraffic(core)], notes: [] } : allTraffic(core, link, lines)
       if (link === null) throw notInCluster()
       const node = findNamed('node', namedNodes(link.records), which)
-      link.checkManager('ask other nodes for their traffic')
+      link.checkManager('query the traffic of other nodes')
       const { nodes, notes } = await trafficOf(link, lines, node)
       if (nodes.length === 0) throw new ConflictError(notes.join('; '))
       return { nodes, notes }
@@ -38,7 +38,7 @@ export function makeTraffic({ clock, core, version }: Parts): TrafficControl & {
 async function allTraffic(core: Core, link: ClusterLink, lines: NodeLines): Promise<TrafficView> {
   const own = nodeTraffic(core)
   if (!link.isManager) {
-    return { nodes: [own], notes: ['this node is a worker, and only managers ask the others: run it on a manager'] }
+    return { nodes: [own], notes: ['only this worker node is shown; run the command on a manager to see all nodes'] }
   }
   const others = namedNodes(link.records).filter(({ id }) => id !== link.nodeId)
     .sort((a, b) => a.name < b.name ? -1 : 1)
@@ -52,12 +52,12 @@ function namedNodes(records: ClusterRecords): NamedNode[] {
 
 /** Of one other node; why it is missing where it cannot be asked. */
 async function trafficOf(link: ClusterLink, lines: NodeLines, { id, isHere, name }: NamedNode): Promise<TrafficView> {
-  if (!isHere) return { nodes: [], notes: [`${name} is missing: it is down`] }
+  if (!isHere) return { nodes: [], notes: [`no data from ${name}: the node is down`] }
   try {
     const answer = await lines.ask(link, id, SUBJECT, {})
     return { nodes: [{ ...await readAnswer(answer), node: name }], notes: [] }
   } catch (error) {
-    return { nodes: [], notes: [`${name} is missing: ${(error as Error).message}`] }
+    return { nodes: [], notes: [`no data from ${name}: ${(error as Error).message}`] }
   }
 }
 
@@ -65,5 +65,5 @@ async function readAnswer(answer: unknown): Promise<NodeTrafficView> {
   const { nodeTrafficShape } = await import('./shapes.ts')
   const { data, success } = nodeTrafficShape.safeParse(answer)
   if (success) return data
-  throw new Error('its answer cannot be understood')
+  throw new Error('invalid response')
 }

@@ -60,7 +60,7 @@ test('after a failure the next question begins anew', async t => {
 test('a silent node is given up on', async t => {
   const { lines, seen } = nodes(() => new Promise(() => {}))
   const beganMs = performance.now()
-  await t.throwsAsync(lines.ask(LINK, 'a', 'traffic', {}), { message: 'it did not answer within 3 s' })
+  await t.throwsAsync(lines.ask(LINK, 'a', 'traffic', {}), { message: 'no response within 3 s' })
   t.true(performance.now() - beganMs >= ANSWER_MS - 5)
   await new Promise(setImmediate)
   t.is(seen.open, 0)

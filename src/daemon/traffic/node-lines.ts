@@ -38,7 +38,7 @@ export class NodeLines {
     line.turn = answer.then(() => {}, () => line.cut())
     const late = Promise.withResolvers<never>()
     const timer = setTimeout(() => {
-      late.reject(new Error(`it did not answer within ${ANSWER_MS / 1000} s`))
+      late.reject(new Error(`no response within ${ANSWER_MS / 1000} s`))
       line.cut()
     }, ANSWER_MS)
     try {

@@ -6,24 +6,24 @@ const count = z.int().min(0)
 const sums = { inFrames: count, inOctets: count, outFrames: count, outOctets: count }
 
 export const linkShape = z.object({
-  network: z.string().describe('Its name'),
-  peer: z.string().describe('Name of the node; of another VTEP its address'),
+  network: z.string().describe('Network name'),
+  peer: z.string().describe('Node name, or the address of a static VTEP'),
   ...sums,
-}).meta({ id: 'Link', description: 'Frames of tasks as they cross the underlay, without what the tunnel adds' })
+}).meta({ id: 'Link', description: 'Task frames exchanged with a peer, excluding encapsulation overhead' })
 
 export const taskTrafficShape = z.object({
-  task: z.string().describe('Its name'),
-  service: z.string().nullable().describe('Name of its service; null: it was started by hand'),
+  task: z.string().describe('Task name'),
+  service: z.string().nullable().describe('Service name; null for a standalone task'),
   network: z.string(),
   ...sums,
-}).meta({ id: 'TaskTraffic', description: 'By its own device: a super-frame is one frame' })
+}).meta({ id: 'TaskTraffic', description: 'Traffic on the task\'s interface; a GSO packet counts as one frame' })
 
 export const nodeTrafficShape = z.object({
   node: z.string(),
-  monotonicMs: z.number().describe('When it was read, by a clock of that node that never steps: for rates '
-    + 'take the differences of two readings. A sum below the one before has begun anew'),
-  generation: count.describe('Of the tables that its packet workers have'),
-  links: z.array(linkShape).describe('Where anything has passed'),
-  tasks: z.array(taskTrafficShape).describe('Where anything has passed'),
-  drops: z.record(z.string(), z.number()).describe('Dropped frames by reason, without those that never came'),
+  monotonicMs: z.number().describe('Time of the reading on the node\'s monotonic clock. Compute rates from '
+    + 'the difference between two readings; a counter that decreased was reset'),
+  generation: count.describe('Generation of the forwarding tables in use'),
+  links: z.array(linkShape).describe('Links that have carried traffic'),
+  tasks: z.array(taskTrafficShape).describe('Tasks that have sent or received traffic'),
+  drops: z.record(z.string(), z.number()).describe('Dropped frames by reason, omitting reasons with no drops'),
 }).meta({ id: 'NodeTraffic' })

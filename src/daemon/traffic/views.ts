@@ -10,8 +10,8 @@ export interface TaskTrafficView extends z.output<typeof taskTrafficShape> {}
 export interface NodeTrafficView extends z.output<typeof nodeTrafficShape> {}
 
 export const trafficShape = z.strictObject({
-  nodes: z.array(nodeTrafficShape).describe('The asked node first, if it is among them'),
-  notes: z.array(z.string()).describe('Which nodes are missing, and why'),
+  nodes: z.array(nodeTrafficShape).describe('The queried node comes first, if included'),
+  notes: z.array(z.string()).describe('Nodes that are missing, with the reason'),
 }).meta({ id: 'Traffic' })
 export interface TrafficView extends z.output<typeof trafficShape> {}
 

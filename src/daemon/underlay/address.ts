@@ -45,32 +45,31 @@ export async function findUnderlay(rt: Rtnetlink, named: Named,
     ?? deviceOfAddress(there, advertised.address ?? '')
   if (known !== null) return underlayFrom(known)
   const used = advertised.device ?? current?.device
-  if (used !== undefined) return underlayOf(used, `${used}, where the tunnels begin,`, there)
+  if (used !== undefined) return underlayOf(used, `underlay interface ${used}`, there)
   if (advertised.address !== null) {
-    throw absent(`the address that this node advertises, ${advertised.address}, is on no device of `
-      + 'this machine', there)
+    throw absent(`the advertised address ${advertised.address} is not assigned to any interface on this host`, there)
   }
   const device = await defaultRouteDevice(rt)
-  if (device !== null) return underlayOf(device, `${device}, the device of the default route,`, there)
-  throw absent('there is no default route to find the underlay by', there)
+  if (device !== null) return underlayOf(device, `default route interface ${device}`, there)
+  throw absent('cannot detect the underlay interface without a default route', there)
 }
 
 function underlayAt(address: string, device: string | undefined,
   there: readonly AddressedDevice[]): UnderlayAddress {
   const found = deviceOfAddress(there, address)
   if (found === null) {
-    throw absent(`underlay.address ${address} is on no device of this machine`, there)
+    throw absent(`underlay.address ${address} is not assigned to any interface on this host`, there)
   }
   if (device === undefined || device === found.device) return underlayFrom(found)
-  throw new ConfigError(`underlay.address ${address} is on ${found.device}, not on `
-    + `underlay.device ${device}; leave one of the two out`, { address })
+  throw new ConfigError(`underlay.address ${address} is on ${found.device}, not on underlay.device ${device}; `
+    + 'remove one of the two settings', { address })
 }
 
 function underlayOf(device: string, what: string, there: readonly AddressedDevice[],
   current: UnderlayAddress | null = null): UnderlayAddress {
   const own = there.filter(one => one.device === device)
   const found = own.find(({ address }) => address === current?.address) ?? own[0]
-  if (found === undefined) throw absent(`${what} is not there or has no IPv4 address`, there)
+  if (found === undefined) throw absent(`${what} does not exist or has no IPv4 address`, there)
   return underlayFrom(found)
 }
 
@@ -80,7 +79,7 @@ function underlayFrom({ address, device, mtu }: AddressedDevice): UnderlayAddres
 
 function absent(what: string, there: readonly AddressedDevice[]): AbsentError {
   const found = hostAddresses(there)
-  const candidates = found.length === 0 ? 'this machine has no other address'
-    : `there is ${addressesText(found)}`
+  const candidates = found.length === 0 ? 'this host has no other address'
+    : `this host has ${addressesText(found)}`
   return new AbsentError(`${what}; ${candidates}; set underlay.address or underlay.device`)
 }

@@ -23,14 +23,14 @@ export async function advertise(core: Core, tasks: Tasks, host: Rtnetlink, wante
   const isConfigured = underlay.address !== undefined || underlay.device !== undefined
   if (isConfigured && (wanted === address || wanted === device)) return async () => {}
   if (isConfigured) {
-    throw new ConflictError(`the tunnels of this daemon begin at ${address} (${device}), not at `
-      + `${wanted}, because the configuration file says so; change underlay: {device: …} or `
-      + '{address: …} there, restart the daemon, and say it again', { wanted, address })
+    throw new ConflictError(`cannot advertise ${wanted}: the configuration file sets the underlay address to `
+      + `${address} (${device}); `
+      + 'change underlay.device or underlay.address, restart the daemon, and try again', { wanted, address })
   }
   const named = tryIpv4(wanted) >= 0 ? { address: wanted } : { device: wanted }
   const found = await findUnderlay(host, named).catch(() => {
-    throw new UsageError(`--advertise-addr ${wanted}: this machine has no such IPv4 address, and `
-      + 'no such device with one; see: ip -br address', { wanted })
+    throw new UsageError(`invalid --advertise-addr ${wanted}: must be an IPv4 address of this host, `
+      + 'or an interface that has one; check `ip -br address`', { wanted })
   })
   if (found.address !== address) await moveTunnels(core, tasks, found)
   core.underlayFault = null
@@ -58,8 +58,9 @@ export async function moveTunnels(core: Core, tasks: Tasks, to: UnderlayAddress)
   for (const task of core.state.tasks) {
     if (!task.complete || task.endpoints.length === 0) continue
     await tasks.attach(task).catch(error =>
-      core.log.warn({ task: task.name, err: error }, 'task not attached to the moved tunnels yet'))
+      core.log.warn({ task: task.name, err: error },
+        'failed to reattach a task after the underlay address changed; will retry'))
   }
   core.log.info({ underlay: to.address, device: to.device, before },
-    'the tunnels begin at another address now')
+    'underlay address changed')
 }

@@ -38,7 +38,7 @@ export async function firstUnderlay(host: Rtnetlink, named: Named, state: State,
     return { underlay: await findUnderlay(host, named, advertisedOf(state)), fault: null }
   } catch (error) {
     if (!(error instanceof AbsentError)) throw error
-    log.warn({ reason: error.message }, 'waiting for the address of the underlay')
+    log.warn({ reason: error.message }, 'waiting for the underlay address')
     return { underlay: NO_UNDERLAY, fault: error.message }
   }
 }
@@ -85,7 +85,7 @@ export class UnderlayFollower {
     } catch (error) {
       if (this.#once.isNew('fault', String(error)) && !changes.isClosed) {
         log.error({ err: error, underlay: core.underlay.address },
-          'the underlay has another address, and is not followed there yet')
+          'failed to switch to the new underlay address; will retry')
       }
     } finally {
       this.#isLooking = false
@@ -106,7 +106,7 @@ export class UnderlayFollower {
     } catch (error) {
       if (!(error instanceof AbsentError || error instanceof ConfigError)) throw error
       if (core.underlayFault !== error.message) {
-        log.warn({ reason: error.message }, 'waiting for the address of the underlay')
+        log.warn({ reason: error.message }, 'waiting for the underlay address')
       }
       core.underlayFault = error.message
       return null

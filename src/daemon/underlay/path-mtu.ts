@@ -25,7 +25,7 @@ export async function setPathMtu(core: Core, octets: number | null): Promise<voi
       const network = networks.get(endpoint.network)
       if (network === undefined) continue
       await setEndpointMtu(netnsOf(task), endpoint, network).catch(error =>
-        core.log.warn({ task: task.name, err: error }, 'MTU not set yet'))
+        core.log.warn({ task: task.name, err: error }, 'failed to set the MTU of a task; will retry'))
     }
   }
 }

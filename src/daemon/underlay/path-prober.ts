@@ -78,7 +78,7 @@ export class PathProber {
       return
     }
     this.#absent = null
-    log.info({ members: members.length }, 'probing the paths of the underlay')
+    log.info({ members: members.length }, 'probing underlay paths')
     this.setMembers(members)
   }
 
@@ -160,8 +160,8 @@ export class PathProber {
     const { log } = this.#parts
     this.close()
     this.#absent = error instanceof Error ? error.message : String(error)
-    if (error instanceof AbsentError) log.info({ reason: this.#absent }, 'paths are not probed')
-    else log.warn({ err: error }, 'paths are not probed any more')
+    if (error instanceof AbsentError) log.info({ reason: this.#absent }, 'path probing is unavailable')
+    else log.warn({ err: error }, 'path probing stopped')
     this.#tellOnce(null)
   }
 }

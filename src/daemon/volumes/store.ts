@@ -101,7 +101,7 @@ export class VolumeStore {
     }, COPY_MS_MAX, COPY_OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'))
     if (exitCode === 0) return at
     void this.drop(at)
-    throw new Error(exitCode === null ? `copying took longer than ${COPY_MS_MAX / 60_000} minutes` : output.trim())
+    throw new Error(exitCode === null ? `copy timed out after ${COPY_MS_MAX / 60_000} minutes` : output.trim())
   }
 
   /**
@@ -120,8 +120,8 @@ export class VolumeStore {
       return
     }
     if (this.names().length >= VOLUMES_MAX) {
-      throw new LimitError(`this node has ${VOLUMES_MAX} volumes, which is the most it keeps; `
-        + 'remove some with: tapmesh volume prune --all', { name })
+      throw new LimitError(`limit of ${VOLUMES_MAX} volumes on this node reached; `
+        + 'run `tapmesh volume prune --all` to remove unused volumes', { name })
     }
     replaceFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
     renameSync(prepared, `${this.#folder}/${name}`)

@@ -5,10 +5,10 @@ import { labels, time } from '../view-parts.ts'
 export const volumeShape = z.strictObject({
   name: z.string(),
   createdAt: time,
-  mountpoint: z.string().describe('The folder of this node that holds its files'),
+  mountpoint: z.string().describe('Directory on this node that holds the volume data'),
   labels,
-  isOwn: z.boolean().describe('Nobody has named it: it was made for one task'),
-  tasks: z.array(z.string()).describe('Names of the tasks of this node that use it, ended ones too'),
+  isOwn: z.boolean().describe('Whether this is an anonymous volume, created for one task'),
+  tasks: z.array(z.string()).describe('Names of the tasks on this node that use the volume, including stopped ones'),
 }).meta({ id: 'Volume' })
 /** A folder that outlives tasks, on this node. */
 export interface VolumeView extends z.output<typeof volumeShape> {}

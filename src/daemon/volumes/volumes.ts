@@ -30,7 +30,7 @@ export class Volumes {
 
   get(name: string): VolumeView {
     const view = this.#viewOf(name)
-    if (view === null) throw new NotFoundError(`there is no volume "${name}" on this node`, { name })
+    if (view === null) throw new NotFoundError(`no such volume on this node: ${name}`, { name })
     return view
   }
 
@@ -94,8 +94,8 @@ export class Volumes {
   remove(name: string): void {
     const { tasks } = this.get(name)
     if (tasks.length > 0) {
-      throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; a task has it until it is `
-        + 'removed, also when it has ended', { name })
+      throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; remove the tasks that use it first, `
+        + 'including stopped ones', { name })
     }
     if (this.#isReserved(name)) {
       throw new ConflictError(`volume "${name}" is in use by a task that is starting; remove that task first`, { name })
@@ -131,15 +131,15 @@ export class Volumes {
 
   /** Files that have no name any more: the next daemon tries again. */
   #clear(going: Promise<void>): void {
-    going.catch(error => this.#core.log.warn({ err: error }, 'files of a volume that is gone are left'))
+    going.catch(error => this.#core.log.warn({ err: error }, 'failed to delete data of removed volume'))
   }
 }
 
 /** @throws UsageError */
 export function checkVolumeName(name: string): void {
   if (VOLUME_NAME.test(name)) return
-  throw new UsageError(`"${name}" is no name of a volume: it is 1 to ${VOLUME_NAME_MAX} letters, digits, "_", "." `
-    + 'and "-", with a letter or digit first; a path begins with "/"', { name })
+  throw new UsageError(`invalid volume name "${name}": use 1 to ${VOLUME_NAME_MAX} letters, digits, "_", "." `
+    + 'and "-", starting with a letter or digit; for a host directory, use an absolute path', { name })
 }
 
 export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: () => number): VolumeControl {

@@ -39,6 +39,6 @@ export function loadPacketProgram(program: Uint8Array): number {
   for (let tries = 0; result === -EAGAIN && tries < LOAD_TRIES_MAX; tries++) {
     result = bpf(BPF_PROG_LOAD, memory, ATTRIBUTE_OCTETS)
   }
-  const hint = result === -EPERM ? 'it needs CAP_BPF and CAP_NET_ADMIN, or root' : ''
+  const hint = result === -EPERM ? 'requires root, or CAP_BPF and CAP_NET_ADMIN' : ''
   return checkResult('bpf', result, {}, hint)
 }

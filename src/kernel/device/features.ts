@@ -42,7 +42,8 @@ export function probeUringReads(onLack: OnLack): boolean {
     const fd = makeTap({ name: PROBE_DEVICE, offload: 0, count: 1, steering: -1 }).fds[0]!
     const result = readWith(fd, new Uint8Array(PROBE_OCTETS), RWF_NOWAIT)
     close(fd)
-    if (result < 0 && result !== -EAGAIN) throw new KernelError('preadv2 RWF_NOWAIT', -result, {}, 'TAPs have it since Linux 6.4')
+    if (result < 0 && result !== -EAGAIN) throw new KernelError('preadv2 RWF_NOWAIT', -result, {},
+      'TAP devices require Linux 6.4 or later for this flag')
   })
 }
 
@@ -61,7 +62,7 @@ export function probeSteering(program: Uint8Array, onLack: OnLack): number {
   const isThere = has('multiQueue', onLack, () => {
     steering = loadPacketProgram(program)
     const { isMultiQueue } = tryTap({ count: 2, steering })
-    if (!isMultiQueue) throw new AbsentError('a TAP of this kernel has one queue')
+    if (!isMultiQueue) throw new AbsentError('this kernel does not support multiqueue TAP devices')
   })
   if (isThere || steering < 0) return steering
   close(steering)

@@ -11,7 +11,7 @@ const foreign = [
 ]
 for (const path of foreign) {
   test(`net.${path.join('.')} is not ours`, t => {
-    const message = new RegExp(`${path.join('\\.')} is not a setting`)
+    const message = new RegExp(`${path.join('\\.')} is not a sysctl`)
     t.throws(() => readSysctl(path as unknown as SysctlPath), { code: 'TM_USAGE', message })
     t.throws(() => writeSysctl(path as unknown as SysctlPath, 1), { code: 'TM_USAGE', message })
   })

@@ -77,10 +77,10 @@ function fileOf(path: SysctlPath): string {
   const known = kind === 'conf' && Object.hasOwn(DEVICE_KNOBS, family)
     && (DEVICE_KNOBS[family] as readonly string[]).includes(knob)
   if (!known || path.length !== 4) {
-    throw new UsageError(`net.${path.join('.')} is not a setting that tapmesh changes`)
+    throw new UsageError(`net.${path.join('.')} is not a sysctl that tapmesh manages`)
   }
   if (device === '' || device === '.' || device === '..' || /[/\0]/.test(device)) {
-    throw new UsageError(`"${device}" cannot name a network device`)
+    throw new UsageError(`invalid interface name "${device}"`)
   }
   return `/proc/sys/net/${path.join('/')}`
 }

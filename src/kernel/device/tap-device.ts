@@ -112,9 +112,9 @@ function steer(fd: number, program: number, name: string): void {
 function check(call: string, result: number, device: string): number {
   if (result >= 0) return result
   const errno = -result
-  const hint = errno === ENOENT ? `${TUN_DEVICE} is missing; load the driver with: modprobe tun`
-    : errno === EPERM ? 'creating a TAP needs root or CAP_NET_ADMIN'
-      : errno === EBUSY ? 'another process holds this TAP; is a second daemon running?'
-        : errno === EINVAL && call === 'TUNSETIFF' ? 'a device of this name that is no TAP of ours stands in the way' : ''
+  const hint = errno === ENOENT ? `${TUN_DEVICE} is missing; run \`modprobe tun\` to load the driver`
+    : errno === EPERM ? 'creating a TAP device requires root or CAP_NET_ADMIN'
+      : errno === EBUSY ? 'the TAP device is in use by another process; check for a second daemon'
+        : errno === EINVAL && call === 'TUNSETIFF' ? 'an incompatible device with this name already exists' : ''
   throw new KernelError(call, errno, { device }, hint)
 }

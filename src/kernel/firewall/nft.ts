@@ -17,11 +17,11 @@ export type NftCommand = Readonly<Record<string, unknown>>
 
 /** Not by PATH: one of npm's programs has the same name. */
 const NFT_PATHS = ['/usr/sbin/nft', '/sbin/nft', '/usr/local/sbin/nft', '/usr/bin/nft']
-const NFT_TIMEOUT_MS = 10_000
+export const NFT_TIMEOUT_MS = 10_000
 /** What an empty pipe holds (pipe(7)), so that a transaction is written before anybody reads. */
 const NFT_OCTETS_MAX = 65_536
 /** A host of Kubernetes with ten thousand services has some megabytes. */
-const NFT_LIST_OCTETS_MAX = 32 << 20
+export const NFT_LIST_OCTETS_MAX = 32 << 20
 const COMPLAINT_LETTERS_MAX = 200
 
 // linux/netfilter/nfnetlink.h, nf_tables.h: a message's type is subsystem and kind.
@@ -35,7 +35,7 @@ const NFGENMSG_OCTETS = 4
 function findNft(): string {
   const path = NFT_PATHS.find(isProgram)
   if (path !== undefined) return path
-  throw new AbsentError('the command nft is not installed; install it with: apt install nftables')
+  throw new AbsentError('nft is not installed; run `apt install nftables`')
 }
 
 /**
@@ -63,8 +63,8 @@ export async function changeNft(commands: readonly NftCommand[]): Promise<void> 
     child.once('close', (exitCode, signal) => resolve(exitCode ?? signal))
   })
   if (code === 0) return
-  const said = complaint.trim().split('\n')[0] || `it ended with ${code}`
-  throw new TapmeshError('TM_NFT', `nft refuses: ${said}`, { code })
+  const said = complaint.trim().split('\n')[0] || `exit status ${code}`
+  throw new TapmeshError('TM_NFT', `nft failed: ${said}`, { code })
 }
 
 /**
@@ -76,7 +76,7 @@ export async function changeNft(commands: readonly NftCommand[]): Promise<void> 
 export async function listNft(...words: string[]): Promise<NftCommand[]> {
   const text = await readProgram([findNft(), '-j', 'list', ...words],
     { timeoutMs: NFT_TIMEOUT_MS, octetsMax: NFT_LIST_OCTETS_MAX })
-  if (text === '') throw new TapmeshError('TM_NFT', `nft does not list ${words.join(' ')}`)
+  if (text === '') throw new TapmeshError('TM_NFT', `nft list ${words.join(' ')} returned no output`)
   return (JSON.parse(text) as { nftables: NftCommand[] }).nftables
 }
 
@@ -99,7 +99,7 @@ export async function nftRule(table: string, chain: string, handle: number): Pro
 function pipeWith(text: string): number {
   const octets = Buffer.from(text)
   if (octets.length > NFT_OCTETS_MAX) {
-    throw new LimitError(`a transaction of nftables is longer than ${NFT_OCTETS_MAX} octets`)
+    throw new LimitError(`the nftables transaction exceeds ${NFT_OCTETS_MAX} bytes`)
   }
   const ends = new Int32Array(2)
   checkResult('pipe2', sys.pipe2(ends, O_CLOEXEC), {})
@@ -125,6 +125,6 @@ export async function nftGeneration(nftables: Rtnetlink): Promise<number> {
   const type = NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETGEN
   const answer = await nftables.get(type, Buffer.alloc(NFGENMSG_OCTETS), {})
   const id = parseAttributes(answer.subarray(NFGENMSG_OCTETS)).get(NFTA_GEN_ID)
-  if (id === undefined) throw new TapmeshError('TM_NETLINK', 'nftables tells no generation')
+  if (id === undefined) throw new TapmeshError('TM_NETLINK', 'nftables did not report a ruleset generation')
   return id.readUInt32BE(0)
 }

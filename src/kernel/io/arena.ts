@@ -30,6 +30,6 @@ export function makeArena(pages = ARENA_PAGES): Ring {
     preferHugePages(memory.buffer, Math.min(DENSE_OCTETS, memory.buffer.byteLength))
     return makeRing(memory, base)
   }
-  throw new RangeError('no memory below one 4 GiB line for the packet path; '
-    + 'start the daemon again: the kernel gives another place then')
+  throw new RangeError(
+    'cannot allocate packet memory that does not cross a 4 GiB boundary; restart the daemon to get a different address')
 }

@@ -70,7 +70,7 @@ export function makeRing(source: WebAssembly.Memory, base: number): Ring {
 export function makeRoom(ring: Ring, octets: number): number {
   const at = ring.reserved[0] ?? 0
   const end = (at + octets + 63) & ~63
-  if (end > ring.octets.length) throw new RangeError('the ring is too small for its parts')
+  if (end > ring.octets.length) throw new RangeError('the ring is too small for its regions')
   ring.reserved[0] = end
   return at
 }

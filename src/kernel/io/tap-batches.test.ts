@@ -145,5 +145,5 @@ test('what the kernel will not begin is refused with its reason, and not begun l
 test('a request that never ends is not waited for for ever', t => {
   const { kernel, write } = writer(1)
   kernel.wait = () => {}
-  t.throws(() => write(5), { message: /does not end; set plane.uringReads/ })
+  t.throws(() => write(5), { message: /did not complete; set plane.uringReads/ })
 })

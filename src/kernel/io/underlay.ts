@@ -21,7 +21,7 @@ const SOURCE_PORT_FIRST = 49_153
 const SOURCE_PORTS = 16_383
 /** Sending sockets at most; there is always a power of two of them. */
 export const SENDERS_MAX = 16
-const SOCKET_BUFFER_OCTETS = 8 << 20
+export const SOCKET_BUFFER_OCTETS = 8 << 20
 const SK_MEMINFO_DROPS = 8 // linux/sock_diag.h
 
 export type UnderlaySpec = Readonly<{
@@ -147,11 +147,11 @@ function openReceiver(spec: UnderlaySpec, isFirst: boolean, opened: number[]): n
 function bindError(errno: number, spec: UnderlaySpec): Error {
   const where = `${formatIpv4(spec.address)}:${spec.port}`
   if (errno === EADDRINUSE) {
-    return new ConflictError(`UDP ${where} is in use by ${holderOf(spec.port)}; `
-      + 'stop it, or choose another underlay.port', { address: where })
+    return new ConflictError(
+      `UDP ${where} is already in use by ${holderOf(spec.port)}; stop it, or change underlay.port`, { address: where })
   }
   const hint = errno === EADDRNOTAVAIL
-    ? 'this machine does not have the address; set underlay.address' : ''
+    ? 'the address is not assigned to this host; set underlay.address' : ''
   return new KernelError('bind', errno, { address: where }, hint)
 }
 
@@ -160,8 +160,8 @@ function holderOf(port: number): string {
   const inodes = new Set(heldPorts().filter(one => one.protocol === 'udp' && one.port === port).map(({ inode }) => inode))
   const programs = new Set(programsOf(inodes).values())
   if (programs.size > 0) return [...programs].join(' and ')
-  return inodes.size === 0 ? 'another program (see: ss -ulpn)'
-    : 'a VXLAN device of the kernel (see: ip -d link show type vxlan; Docker hides those of its networks)'
+  return inodes.size === 0 ? 'another process (check `ss -ulpn`)'
+    : 'a kernel VXLAN device (check `ip -d link show type vxlan`; Docker keeps its own in other namespaces)'
 }
 
 /** The i-th part of the source port range, from its first free port on. */

@@ -22,10 +22,10 @@ const GETEVENTS_ARG_OCTETS = 24
 const WAIT_SECONDS = 1n
 
 const HINTS: Readonly<Record<number, string>> = {
-  [EPERM]: 'the setting kernel.io_uring_disabled or a seccomp filter forbids it',
-  [ENOSYS]: 'this kernel has no io_uring, or a seccomp filter hides it',
+  [EPERM]: 'blocked by sysctl kernel.io_uring_disabled or a seccomp filter',
+  [ENOSYS]: 'this kernel does not support io_uring, or a seccomp filter blocks it',
   [EINVAL]: 'this kernel is older than Linux 6.1',
-  [ENOMEM]: 'too little memory may be locked; raise LimitMEMLOCK= or ulimit -l',
+  [ENOMEM]: 'the locked memory limit is too low; raise LimitMEMLOCK= or ulimit -l',
 }
 
 /** Heads and tails are one word each, and count on for ever. Both lengths are powers of two. */

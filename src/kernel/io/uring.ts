@@ -105,6 +105,6 @@ export class Uring {
 
   #makeFailure(): never {
     throw new KernelError('io_uring_enter', ETIMEDOUT, {},
-      'a read or write of a TAP does not end; set plane.uringReads and plane.uringWrites to false')
+      'a TAP read or write did not complete; set plane.uringReads and plane.uringWrites to false')
   }
 }

@@ -8,7 +8,7 @@ import { checkResult, kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
 
 export const NETNS_DIRECTORY = '/run/netns'
-export const ROOT_HINT = 'this needs root (CAP_SYS_ADMIN)'
+export const ROOT_HINT = 'requires root (CAP_SYS_ADMIN)'
 
 const LOCK_TRIES_MAX = 40
 const LOCK_PAUSE_MS = 25
@@ -79,7 +79,7 @@ export function removeLeftover(path: string): void {
   const stat = lstatSync(path, { throwIfNoEntry: false })
   if (stat === undefined) return
   if (!stat.isFile() || stat.size > 0) {
-    throw new ConflictError(`${path} is no network namespace but stands in the way; remove it`)
+    throw new ConflictError(`${path} exists but is not a network namespace; remove it`)
   }
   unlinkIfThere(path)
 }

@@ -31,7 +31,7 @@ let primed = false
 export class StrandedError extends TapmeshError {
   constructor(errno: number) {
     const cause = new KernelError('setns', errno, { namespace: 'home' })
-    const text = `cannot return to the daemon's network namespace, so it ends: ${cause.message}`
+    const text = `cannot return to the daemon's network namespace, exiting: ${cause.message}`
     super('TM_STRANDED', text, { errno: cause.errnoName }, cause)
   }
 }
@@ -39,8 +39,8 @@ export class StrandedError extends TapmeshError {
 /** @throws UsageError when `name` cannot name a network namespace */
 export function checkNetnsName(name: string): void {
   if (/^[a-zA-Z0-9_][a-zA-Z0-9_.-]*$/.test(name) && name.length <= NETNS_NAME_OCTETS_MAX) return
-  const rule = `use 1 to ${NETNS_NAME_OCTETS_MAX} of a-z A-Z 0-9 _ . - and none of . - at the start`
-  throw new UsageError(`"${name}" cannot name a network namespace: ${rule}`, { name })
+  const rule = `use 1 to ${NETNS_NAME_OCTETS_MAX} characters from a-z A-Z 0-9 _ . - and do not start with . or -`
+  throw new UsageError(`invalid network namespace name "${name}": ${rule}`, { name })
 }
 
 /**
@@ -54,7 +54,7 @@ export async function primeThreadPool(): Promise<void> {
   const pool = await readlink(HERE)
   const here = readlinkSync(HERE)
   if (pool !== here) {
-    const text = `the thread pool lives in ${pool}, not ${here}: it was started inside a namespace`
+    const text = `the thread pool runs in ${pool}, not ${here}: it was started inside a namespace`
     throw new TapmeshError('TM_NETNS', text, { pool, here })
   }
   primed = true
@@ -139,7 +139,7 @@ export function openNetns(name: string): number {
   checkNetnsName(name)
   const path = pathOf(name)
   if (!isNamespace(path)) {
-    throw new NotFoundError(`no network namespace ${name}; see ip netns list`, { name })
+    throw new NotFoundError(`network namespace ${name} not found; check \`ip netns list\``, { name })
   }
   return checkResult('open', sys.open(path, O_RDONLY | O_CLOEXEC), { path })
 }
@@ -184,7 +184,7 @@ function excursion<T>(leave: () => unknown, fn: () => T): T {
   } finally {
     comeHome(home)
   }
-  assert(!(result instanceof Promise), 'what runs inside a network namespace is synchronous')
+  assert(!(result instanceof Promise), 'code that runs inside a network namespace is synchronous')
   return result
 }
 
@@ -204,5 +204,5 @@ function pathOf(name: string): string {
 }
 
 function inUse(name: string): ConflictError {
-  return new ConflictError(`network namespace ${name} exists already; see ip netns list`, { name })
+  return new ConflictError(`network namespace ${name} already exists; check \`ip netns list\``, { name })
 }

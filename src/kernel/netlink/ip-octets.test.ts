@@ -23,8 +23,8 @@ for (const [text, octets, canonical = text] of rows) {
 
 for (const text of ['', 'fe80::1%eth0', '10.0.1', '1:2:3', 'fe80::1::2', 'node2']) {
   test(`"${text}" is no address`, t => {
-    t.throws(() => octetsOfIp(text), { message: `"${text}" is not an IP address such as `
-      + '10.0.1.8 or fe80::1' })
+    t.throws(() => octetsOfIp(text), { message: `invalid IP address "${text}": expected an address such as 10.0.1.8 `
+      + 'or fe80::1' })
   })
 }
 
@@ -43,6 +43,6 @@ test('a prefix length follows the address', t => {
   const octets = Buffer.from('fe800000000000000000000000000001', 'hex')
   t.deepEqual(parseIpPrefix('fe80::1/64'), { octets, prefix: 64 })
   for (const bad of ['fe80::1', 'fe80::1/129', 'fe80::1/', '/64:', '10.0.1.8', '10.0.1.8/33']) {
-    t.throws(() => parseIpPrefix(bad), { message: new RegExp(`^"${bad}" is not`) })
+    t.throws(() => parseIpPrefix(bad), { message: new RegExp(`^invalid (address|IP address|subnet) "${bad}"`) })
   }
 })

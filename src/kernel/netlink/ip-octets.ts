@@ -15,7 +15,7 @@ export function octetsOfIp(text: string): Buffer {
   const address = tryIpv4(text)
   if (address >= 0) return octetsOfIpv4(address)
   if (isIPv6(text) && !text.includes('%')) return octetsOfIpv6(text)
-  throw new UsageError(`"${text}" is not an IP address such as 10.0.1.8 or fe80::1`)
+  throw new UsageError(`invalid IP address "${text}": expected an address such as 10.0.1.8 or fe80::1`)
 }
 
 export function octetsOfIpv4(address: number): Buffer {
@@ -40,7 +40,7 @@ export function parseIpPrefix(text: string): { octets: Buffer; prefix: number } 
   const parts = /^([^/]+)\/(\d{1,3})$/.exec(text)
   const prefix = Number(parts?.[2] ?? -1)
   if (parts?.[1] === undefined || prefix < 0 || prefix > 128) {
-    throw new UsageError(`"${text}" is not an address with a prefix length such as fe80::1/64`)
+    throw new UsageError(`invalid address "${text}": expected CIDR notation such as fe80::1/64`)
   }
   return { octets: octetsOfIp(parts[1]), prefix }
 }

@@ -49,8 +49,8 @@ export function checkLinkName(name: string): void {
   const octets = Buffer.byteLength(name)
   const fits = octets > 0 && octets <= LINK_NAME_OCTETS_MAX && name !== '.' && name !== '..'
   if (fits && !/[/:\s\0]/.test(name)) return
-  const rule = `use 1 to ${LINK_NAME_OCTETS_MAX} octets without / : and blanks`
-  throw new UsageError(`"${name}" cannot name a network device: ${rule}`, { name })
+  const rule = `use 1 to ${LINK_NAME_OCTETS_MAX} bytes without "/", ":" or whitespace`
+  throw new UsageError(`invalid interface name "${name}": ${rule}`, { name })
 }
 
 /** In order of their index. */
@@ -89,7 +89,7 @@ async function getLink(rt: Rtnetlink, body: Buffer, device: string | number): Pr
  */
 export async function setLink(rt: Rtnetlink, name: string, change: LinkChange): Promise<void> {
   const link = await linkByName(rt, name)
-  if (link === null) throw new NotFoundError(`no network device ${name}; see ip link`, { name })
+  if (link === null) throw new NotFoundError(`interface ${name} not found; check \`ip link\``, { name })
   const { up = link.up, mtu = link.mtu, mac = link.mac, name: newName = name } = change
   const attributes: Attribute[] = []
   if (mtu !== link.mtu) attributes.push([IFLA_MTU, u32(mtu)])
@@ -134,7 +134,7 @@ async function sendChange(
     await rt.change(SETLINK, 0, body, facts)
   } catch (error) {
     if (!(error instanceof KernelError && error.errno === EBUSY)) throw error
-    throw new KernelError(error.syscall, EBUSY, facts, 'set it down first')
+    throw new KernelError(error.syscall, EBUSY, facts, 'bring the interface down first')
   }
 }
 

@@ -73,7 +73,7 @@ function openWithDescriptor(protocol: number): { fd: number; socket: RawNetlinkS
     }
     socket.close()
   }
-  throw new TapmeshError('TM_NETLINK', 'the descriptor of a new netlink socket is not found')
+  throw new TapmeshError('TM_NETLINK', 'cannot find the file descriptor of a new netlink socket')
 }
 
 function openSocket(protocol: number): RawNetlinkSocket {

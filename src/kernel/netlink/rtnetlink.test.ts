@@ -109,7 +109,7 @@ test('a refusal carries its number and what it was about, and the next request g
     socket.receive([{ type: ERROR, flags: 0, seq, data }])
   })
   const first = rt.change(GETLINK, 0, EMPTY, { device: 'tap0' })
-  await refused(t, first, 'TM_KERNEL', /RTM_GETLINK \(tap0\): EPERM; this needs root/)
+  await refused(t, first, 'TM_KERNEL', /RTM_GETLINK \(tap0\): EPERM; requires root/)
   await t.notThrowsAsync(rt.change(GETLINK, 0, EMPTY, {}))
 })
 
@@ -126,7 +126,7 @@ test('garbage rejects the request and throws into nobody', async t => {
   const { rt } = open((_, socket) => {
     socket.emit('message', Buffer.from('ffffffffffff', 'hex'), { port: KERNEL_PORT, groups: 0 })
   })
-  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_NETLINK', /not understood/)
+  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_NETLINK', /malformed response/)
 })
 
 test('no answer is a time-out, and the late one is not taken for the next', async t => {
@@ -135,7 +135,7 @@ test('no answer is a time-out, and the late one is not taken for the next', asyn
     if (seq === 1) late.push(part(seq, 'late'), done(seq))
     else socket.receive([...late, part(seq, 'in time'), done(seq)])
   }, 20)
-  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_TIMEOUT', /RTM_GETLINK: no answer in 20 ms/)
+  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_TIMEOUT', /RTM_GETLINK: no response within 20 ms/)
   t.deepEqual(textsOf(await rt.dump(GETLINK, EMPTY)), ['in time'])
 })
 
@@ -179,7 +179,7 @@ test('a list that was given up is read to its end before another one begins', as
     }
     if (seq > 1) finish()
   }, 100)
-  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_TIMEOUT', /no answer in 100 ms/)
+  await refused(t, rt.dump(GETLINK, EMPTY), 'TM_TIMEOUT', /no response within 100 ms/)
   const next = rt.dump(GETLINK, EMPTY)
   setImmediate(finish)
   t.deepEqual(textsOf(await next), ['2'])

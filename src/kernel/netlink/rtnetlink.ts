@@ -74,7 +74,7 @@ export class Rtnetlink {
   /** Ask for one thing. @throws KernelError as the kernel refuses, for example ENODEV */
   async get(type: number, body: Buffer, facts: Facts): Promise<Buffer> {
     const [message] = await this.#request(type, REQUEST, body, facts)
-    if (message === undefined) throw new TapmeshError('TM_NETLINK', `${nameOf(type)}: empty answer`)
+    if (message === undefined) throw new TapmeshError('TM_NETLINK', `${nameOf(type)}: empty response`)
     return message
   }
 
@@ -99,7 +99,7 @@ export class Rtnetlink {
 
   async #request(type: number, flags: number, body: Buffer, facts: Facts): Promise<Buffer[]> {
     if (this.#waiting >= REQUESTS_WAITING_MAX) {
-      throw new LimitError(`${REQUESTS_WAITING_MAX} rtnetlink requests wait already`)
+      throw new LimitError(`${REQUESTS_WAITING_MAX} rtnetlink requests are already pending`)
     }
     this.#waiting += 1
     const answer = this.#turn.then(() => this.#untilWhole(type, flags, body, facts))
@@ -117,7 +117,7 @@ export class Rtnetlink {
       const answer = await this.#exchange(type, flags, body, facts)
       if (answer !== ANSWER_INTERRUPTED) return answer
     }
-    const hint = `the table changed during each of ${DUMP_TRIES_MAX} readings; try again`
+    const hint = `the table changed during each of ${DUMP_TRIES_MAX} dumps; try again`
     throw new KernelError(nameOf(type), EINTR, facts, hint)
   }
 
@@ -176,7 +176,7 @@ export class Rtnetlink {
     try {
       for (const message of netlink.parseMessages(datagram)) this.#take(message)
     } catch (error) {
-      const text = `${this.#pending?.name ?? 'rtnetlink'}: the answer is not understood`
+      const text = `${this.#pending?.name ?? 'rtnetlink'}: malformed response`
       this.#pending?.settle(new TapmeshError('TM_NETLINK', text, {}, error))
     }
   }
@@ -226,11 +226,11 @@ function nameOf(type: number): string {
 }
 
 function hintOf(errno: number): string {
-  return errno === EPERM ? 'this needs root (CAP_NET_ADMIN)' : ''
+  return errno === EPERM ? 'requires root (CAP_NET_ADMIN)' : ''
 }
 
 function lateError(name: string, timeoutMs: number): TapmeshError {
-  return new TapmeshError('TM_TIMEOUT', `${name}: no answer in ${timeoutMs} ms`)
+  return new TapmeshError('TM_TIMEOUT', `${name}: no response within ${timeoutMs} ms`)
 }
 
 function closedError(name: string): TapmeshError {

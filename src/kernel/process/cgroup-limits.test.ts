@@ -69,10 +69,11 @@ const found: [name: string, mounts: string[], own: string, unified: string, memo
   ['version 1, a group above the unit', [v1('memory')], `4:memory:/system.slice\n${UNIT}`, '', MEMORY],
   ['version 1, no group', [v1('memory')], '4:memory:/\n0::/', '', MEMORY],
   ['in a container', [v1('memory', '/docker/1')], '4:memory:/docker/1\n1:name=systemd:/docker/1', '', MEMORY],
-  ['a group of somebody else', [v1('memory')], '4:memory:/sandbox/7\n1:name=systemd:/\n0::/', '', /keeps tapmesh in the memory group \/sandbox\/7/],
+  ['a group of somebody else', [v1('memory')], '4:memory:/sandbox/7\n1:name=systemd:/\n0::/', '',
+    /tapmesh runs in the memory cgroup \/sandbox\/7/],
   ['a name that begins alike', [v1('memory')], '4:memory:/sys\n1:name=systemd:/system.slice', '', /group \/sys,/],
   ['a namespace that hides where we are', [v1('memory', '/../..')], '4:memory:/\n0::/', '', /must not leave/],
-  ['none', [v1('cpu,cpuacct')], '4:cpu,cpuacct:/', '', /no controller "memory"/],
+  ['none', [v1('cpu,cpuacct')], '4:cpu,cpuacct:/', '', /controller "memory" is not available/],
 ]
 for (const [name, mounts, own, unified, memory] of found) {
   test(`where memory is limited: ${name}`, t => {

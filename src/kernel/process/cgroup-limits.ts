@@ -70,7 +70,7 @@ export function writeSettings(group: string, settings: readonly Setting[]): void
       writeFileSync(`${group}/${file}`, value, { flag: 'r+' })
     } catch (error) {
       if (mayLack === true && nodeErrorCode(error) === 'ENOENT') continue
-      throw kernelErrorOf(error, `the limit ${value} is not taken`, `${group}/${file}`)
+      throw kernelErrorOf(error, `cannot set the limit to ${value}`, `${group}/${file}`)
     }
   }
 }
@@ -96,7 +96,7 @@ export function findHierarchies(): Hierarchies {
 
 function visible(found: Hierarchy | string): Hierarchy | string {
   if (typeof found === 'string' || existsSync(`${found.mount}/cgroup.procs`)) return found
-  return `another file system lies over ${found.mount}`
+  return `another file system is mounted over ${found.mount}`
 }
 
 /** Another file system may lie over the mount. */
@@ -131,7 +131,7 @@ function singleHierarchy(name: Controller, mountinfo: string, own: string): Hier
     return type === 'cgroup' && options.split(',').includes(name)
   })
   if (line === undefined) {
-    return `its control groups have no controller "${name}"; see cgroup_disable= of the kernel's command line`
+    return `the cgroup controller "${name}" is not available; check cgroup_disable= on the kernel command line`
   }
   const [, , , root = '', mount = ''] = line.split(' ')
   const groupIn = (hierarchy: string): string | undefined => own.split('\n').map(one => one.split(':'))
@@ -140,8 +140,8 @@ function singleHierarchy(name: Controller, mountinfo: string, own: string): Hier
   const unit = groupIn('name=systemd') ?? groupIn('') ?? '/'
   const isKnown = group === '/' || `${unit}/`.startsWith(`${group}/`)
   if (isKnown && !root.startsWith('/..')) return { version: 1, mount: unescaped(mount) }
-  return `something other than systemd keeps tapmesh in the ${name} group ${group}, which tasks must not leave; `
-    + 'run it as a unit of systemd'
+  return `tapmesh runs in the ${name} cgroup ${group}, which systemd does not manage and tasks must not leave; `
+    + 'run tapmesh as a systemd unit'
 }
 
 /**
@@ -167,8 +167,8 @@ export function enableControllers(mount: string, path: string, names: readonly C
         enable()
       }
     } catch (error) {
-      throw new AbsentError(`limits cannot be kept on this host: ${group} does not pass on ${words} `
-        + `(${nodeErrorCode(error)}); its unit needs Delegate=yes`, { group }, error)
+      throw new AbsentError(`cannot enforce resource limits on this host: cannot enable ${words} in ${group} `
+        + `(${nodeErrorCode(error)}); set Delegate=yes in the systemd unit`, { group }, error)
     }
   }
 }

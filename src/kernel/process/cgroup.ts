@@ -56,7 +56,7 @@ export function makeCgroup(path: string): void {
     makeWithParents(path)
   } catch (error) {
     throw kernelErrorOf(error, nodeErrorCode(error) === 'EAGAIN'
-      ? 'no group may be made there now: the unit that holds it is being stopped' : '')
+      ? 'cannot create the cgroup while its systemd unit is stopping' : '')
   }
 }
 
@@ -64,7 +64,7 @@ export function makeCgroup(path: string): void {
 function makeWithParents(path: string): void {
   if (makeOne(path)) return
   makeWithParents(dirname(path))
-  if (!makeOne(path)) throw new NotFoundError(`${path} cannot be made: it is not below control groups`)
+  if (!makeOne(path)) throw new NotFoundError(`cannot create ${path}: not on a cgroup file system`)
 }
 
 /** @returns false when the folder that it is to stand in is not there */

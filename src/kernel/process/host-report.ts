@@ -41,14 +41,15 @@ function hostText(version: string): string {
   return [
     `tapmesh ${version}`, `Node ${process.version}`, `Linux ${release()} ${arch()}`,
     ...readOr('/etc/os-release').split('\n').filter(line => line.startsWith('PRETTY_NAME=')),
-    `${availableParallelism()} processors, ${octetsText(freemem())} of ${octetsText(totalmem())} free, up ${Math.round(uptime())} s`,
+    `${availableParallelism()} CPUs, ${octetsText(freemem())} of ${octetsText(totalmem())} free, `
+      + `up ${Math.round(uptime())} s`,
     ...SETTINGS.map(name => `${name.replaceAll('/', '.')} = ${readOr(`/proc/sys/${name}`).trim() || 'none'}`), '',
   ].join('\n')
 }
 
 async function outputOf(command: readonly string[]): Promise<string> {
   try {
-    return await readProgram(command, COMMAND_LIMITS) || `${command.join(' ')}: says nothing, or is not installed\n`
+    return await readProgram(command, COMMAND_LIMITS) || `${command.join(' ')}: no output, or not installed\n`
   } catch (error) {
     return `${String(error)}\n`
   }

@@ -49,7 +49,7 @@ test('the watchdog of another process is not ours', t => {
 test('nobody asks, nobody listens, a name that is too long', t => {
   t.is(NotifySocket.find({}), null)
   t.throws(() => NotifySocket.find({ NOTIFY_SOCKET: '/nowhere/notify' }),
-    { message: /^connect \(\/nowhere\/notify\): ENOENT; NOTIFY_SOCKET names no service manager$/ })
+    { message: /^connect \(\/nowhere\/notify\): ENOENT; no service manager is listening on NOTIFY_SOCKET$/ })
   t.throws(() => NotifySocket.find({ NOTIFY_SOCKET: `/${'n'.repeat(108)}` }),
     { message: /ENAMETOOLONG/ })
 })

@@ -42,7 +42,7 @@ export class NotifySocket {
    */
   tell(...lines: string[]): void {
     checkResult('send', send(this.#fd, Buffer.from(lines.join('\n')), MSG_NOSIGNAL), {},
-      'the service manager does not take what we tell it')
+      'the service manager did not accept the notification')
   }
 
   close(): void {
@@ -62,5 +62,5 @@ function open(path: string): number {
   const result = connect(fd, address)
   if (result >= 0) return fd
   close(fd)
-  throw new KernelError('connect', -result, { path }, 'NOTIFY_SOCKET names no service manager')
+  throw new KernelError('connect', -result, { path }, 'no service manager is listening on NOTIFY_SOCKET')
 }

@@ -4,7 +4,7 @@ import { isProcess, processStart, signalProcess } from './processes.ts'
 
 test('no signal goes to our own group, to everybody, or to the first process', t => {
   for (const pid of [0, -0, 1, -1, null as unknown as number, NaN]) {
-    t.throws(() => signalProcess(pid, 'SIGCONT'), { message: /not for our own/ }, String(pid))
+    t.throws(() => signalProcess(pid, 'SIGCONT'), { message: /other than the caller's own/ }, String(pid))
   }
 })
 

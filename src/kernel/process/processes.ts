@@ -75,7 +75,7 @@ export function namespaceOf(pid: number, kind: 'net' | 'uts' | 'mnt'): string | 
  * kill(2), 0 is the group of the daemon itself, -1 is everybody, and 1 is nobody's task.
  */
 export function signalProcess(pid: number, signal: NodeJS.Signals | number): void {
-  assert(Math.abs(pid) > 1, 'a signal is for one process or group, and not for our own')
+  assert(Math.abs(pid) > 1, "a signal targets one process or group other than the caller's own")
   try {
     process.kill(pid, signal)
   } catch (error) {

@@ -27,11 +27,11 @@ test('who says too much, or takes too long, is stopped', async t => {
   try {
     const endless = shell(`echo $$ >${file}; while echo word; do :; done`)
     await t.throwsAsync(readProgram(endless, { ...LIMITS, octetsMax: 10_000 }),
-      { code: 'TM_LIMIT', message: /prints more than 10000 octets/ })
+      { code: 'TM_LIMIT', message: /exceeds 10000 bytes/ })
     t.true(await stopped())
     const silent = shell(`echo $$ >${file}; exec sleep 600`)
     await t.throwsAsync(readProgram(silent, { ...LIMITS, timeoutMs: 1000 }),
-      { code: 'TM_TIMEOUT', message: /not done within 1000 ms/ })
+      { code: 'TM_TIMEOUT', message: /timed out after 1000 ms/ })
     t.true(await stopped())
   } finally {
     rmSync(file, { force: true })

@@ -38,13 +38,13 @@ export async function readProgram(argv: readonly string[], { octetsMax, timeoutM
   const [name = ''] = argv
   const pipe = new Socket({ fd: output, readable: true, writable: false })
   const timer = setTimeout(() => pipe.destroy(new TapmeshError('TM_TIMEOUT',
-    `${name}: not done within ${timeoutMs} ms`)), timeoutMs)
+    `${name}: timed out after ${timeoutMs} ms`)), timeoutMs)
   const parts: Buffer[] = []
   let octets = 0
   try {
     for await (const part of pipe as AsyncIterable<Buffer>) {
       octets += part.length
-      if (octets > octetsMax) throw new LimitError(`${name} prints more than ${octetsMax} octets`)
+      if (octets > octetsMax) throw new LimitError(`the output of ${name} exceeds ${octetsMax} bytes`)
       parts.push(part)
     }
     return Buffer.concat(parts).toString()

@@ -37,13 +37,13 @@ const frame = new DataView(packet.buffer)
 export function watchArrivals(device: string, filter: string,
   onFrame: (frame: DataView, lengthOctets: number) => void): () => void {
   assert(isMainThread, 'arrivals are watched on the main thread')
-  const { Cap } = loadNativePackage('cap', 'looking at what arrives') as { Cap: new () => Cap }
+  const { Cap } = loadNativePackage('cap', 'capturing underlay packets') as { Cap: new () => Cap }
   const cap = new Cap()
   kept.push(cap)
   try {
     cap.open(device, filter, KERNEL_BUFFER_OCTETS, packet)
   } catch (error) {
-    throw new AbsentError(`cannot look at what arrives at ${device}: ${(error as Error).message}`, { device }, error)
+    throw new AbsentError(`cannot capture on ${device}: ${(error as Error).message}`, { device }, error)
   }
   cap.on('packet', lengthOctets => onFrame(frame, lengthOctets))
   return () => {

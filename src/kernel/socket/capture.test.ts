@@ -7,6 +7,6 @@ test('a device that is not there is named, or else the library that is missing',
   const error = t.throws(() => openWitness({
     device: 'tm-nosuch', filter: '', onFrame: () => {}, onError: () => {},
   }))
-  if (error instanceof AbsentError) t.regex(error.message, /needs libpcap; run: apt install libpcap0\.8|needs root/)
-  else t.regex(error?.message ?? '', /^no device tm-nosuch .* are: .*\blo\b/)
+  if (error instanceof AbsentError) t.regex(error.message, /run `apt install libpcap0\.8`|requires root/)
+  else t.regex(error?.message ?? '', /^device tm-nosuch not found .* devices: .*\blo\b/)
 })

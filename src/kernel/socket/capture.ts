@@ -7,7 +7,7 @@ import { withProgram } from './pcap-filter.ts'
 /** Of a packet so much is kept, which is all of it but for some super-frames. */
 export const WITNESS_SNAP_OCTETS = 65_535
 /** Packets wait here, in the kernel, while others are being handled. */
-const KERNEL_BUFFER_OCTETS = 16 << 20
+export const KERNEL_BUFFER_OCTETS = 16 << 20
 /** How long the kernel gathers packets, and how often we look for them. Their times do not depend on it. */
 const LOOK_MS = 20
 /** Packets that are handled before others, a signal perhaps, have their turn. */
@@ -58,11 +58,11 @@ export function openWitness({ device, filter, isBehind = () => false, onFrame, o
   try {
     const link = pcap.linkType(handle)
     if (link !== LINK_ETHERNET) {
-      throw new UsageError(`device ${device} carries no Ethernet frames (${pcap.linkName(link)})`, { device })
+      throw new UsageError(`device ${device} is not an Ethernet device (${pcap.linkName(link)})`, { device })
     }
     const fault = withProgram(pcap, handle, filter, program =>
       pcap.setFilter(handle, program) === 0 ? null : pcap.getError(handle))
-    if (fault !== null) throw new UsageError(`the filter "${filter}" is wrong: ${fault}; see pcap-filter(7)`, { filter })
+    if (fault !== null) throw new UsageError(`invalid filter "${filter}": ${fault}; see pcap-filter(7)`, { filter })
     if (pcap.setNonBlocking(handle, 1, new Uint8Array(ERROR_OCTETS)) !== 0) throw failed(pcap, handle, device)
   } catch (error) {
     pcap.close(handle)
@@ -115,10 +115,10 @@ function openDevice(pcap: Pcap, device: string): number {
 function faultOf(pcap: Pcap, handle: number, device: string, status: number): Error {
   if (status === NO_SUCH_DEVICE) return unknownDevice(device, pcap.devices())
   if (status === PERMISSION_DENIED || status === PROMISCUOUS_DENIED) {
-    return new AbsentError('capturing needs root or CAP_NET_RAW', { device })
+    return new AbsentError('packet capture requires root or CAP_NET_RAW', { device })
   }
   if (status === NOT_UP) {
-    return new KernelError('capture', constants.errno.ENETDOWN, { device }, `bring it up: ip link set ${device} up`)
+    return new KernelError('capture', constants.errno.ENETDOWN, { device }, `run \`ip link set ${device} up\``)
   }
   return new AbsentError(`cannot capture on ${device}: ${pcap.getError(handle) || pcap.statusText(status)}`, { device })
 }
@@ -146,7 +146,7 @@ function makeReader(pcap: Pcap, handle: number): () => WitnessedFrame | null {
 }
 
 function failed(pcap: Pcap, handle: number, device: string): Error {
-  return new AbsentError(`the capture ended: ${pcap.getError(handle)}`, { device })
+  return new AbsentError(`capture stopped: ${pcap.getError(handle)}`, { device })
 }
 
 function textOf(octets: Uint8Array): string {
@@ -156,5 +156,6 @@ function textOf(octets: Uint8Array): string {
 function unknownDevice(device: string, known: string[]): Error {
   // libpcap also lists what is not a device of the network, such as "any" and "nflog".
   const names = known.filter(name => !/^(any|nf|bluetooth|usb|dbus)/.test(name)).join(', ')
-  return new NotFoundError(`no device ${device} in this network namespace; there are: ${names}`, { device })
+  return new NotFoundError(
+    `device ${device} not found in this network namespace; available devices: ${names}`, { device })
 }

@@ -70,7 +70,7 @@ export class EchoLedger {
    * @param sequence   0 to 65535; an older request with it is forgotten
    */
   request(destination: number, sizeOctets: number, sequence: number, nowMs: number): Buffer {
-    assert(sizeOctets >= ECHO_OCTETS_MIN && sizeOctets <= ECHO_OCTETS_MAX, 'an echo has its size')
+    assert(sizeOctets >= ECHO_OCTETS_MIN && sizeOctets <= ECHO_OCTETS_MAX, 'the echo size is within limits')
     const cookie = this.#randomOctets(COOKIE_OCTETS)
     const request = { destination, sizeOctets, cookie, sentMs: nowMs }
     if (putLast(this.#outstanding, sequence, request, ECHO_OUTSTANDING_MAX)) this.#forgotten += 1

@@ -40,7 +40,7 @@ export type EchoOptions = Readonly<{
  */
 export function openEcho(options: EchoOptions): Echo {
   const ledger = new EchoLedger(randomBytes)
-  const { socket, fd } = openRawIcmp('probing the paths of the underlay')
+  const { socket, fd } = openRawIcmp('probing underlay paths')
   try {
     attachFilter(fd, echoAnswers(ledger.identifier))
     if (options.address !== null) bindTo(fd, options.address)
@@ -87,7 +87,7 @@ export class Echo {
     if (this.#closed) return
     if (this.#waiting >= ECHO_WAITING_MAX) {
       this.#counts.refused += 1
-      const reason = `${ECHO_WAITING_MAX} requests wait already`
+      const reason = `${ECHO_WAITING_MAX} requests are already pending`
       setImmediate(() => this.#tell({ type: 'refused', sequence, reason }))
       return
     }
@@ -148,8 +148,8 @@ export class Echo {
   #break(): void {
     if (this.#closed) return
     this.#closed = true
-    const cause = this.#lastError?.message ?? 'closed by itself'
-    this.#options.onError(new TapmeshError('TM_ECHO', `the raw socket is broken: ${cause}`))
+    const cause = this.#lastError?.message ?? 'closed unexpectedly'
+    this.#options.onError(new TapmeshError('TM_ECHO', `the raw socket failed: ${cause}`))
   }
 }
 

@@ -10,7 +10,7 @@ import { openRawIcmp } from './raw.ts'
  * @throws AbsentError  no package `raw-socket`, or no right to use raw sockets
  */
 export function hearNarrowPaths(onPacket: (packet: Uint8Array) => void): () => void {
-  const { socket, fd } = openRawIcmp('hearing of narrow paths to clients of published ports')
+  const { socket, fd } = openRawIcmp('path MTU discovery for clients of published ports')
   let isOpen = true
   const close = (): void => {
     if (isOpen) socket.close()

@@ -106,7 +106,7 @@ export function programsOf(inodes: ReadonlySet<string>): Map<string, string> {
     for (const fd of listed(`/proc/${pid}/fd`)) {
       const inode = /^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1]
       if (inode === undefined || !inodes.has(inode) || found.has(inode)) continue
-      found.set(inode, `${readTable(`/proc/${pid}/comm`).trim() || 'a program'} (pid ${pid})`)
+      found.set(inode, `${readTable(`/proc/${pid}/comm`).trim() || 'a process'} (pid ${pid})`)
     }
   }
   return found

@@ -28,20 +28,20 @@ type RawSocketPackage = { createSocket(options: object): RawSocket; Protocol: { 
  * @throws AbsentError  no package `raw-socket`, or no right to use raw sockets
  */
 export function openRawIcmp(what: string): { socket: RawSocket; fd: number } {
-  assert(isMainThread, 'raw sockets are those of the main thread')
+  assert(isMainThread, 'raw sockets are opened on the main thread')
   const before = new Set(rawDescriptors())
   const socket = openSocket(loadNativePackage('raw-socket', what) as RawSocketPackage, what)
   const fd = rawDescriptors().find(other => !before.has(other))
   if (fd !== undefined) return { socket, fd }
   socket.close()
-  throw new TapmeshError('TM_ECHO', 'the descriptor of a new raw socket is not found')
+  throw new TapmeshError('TM_ECHO', 'cannot find the file descriptor of a new raw socket')
 }
 
 function openSocket(raw: RawSocketPackage, what: string): RawSocket {
   try {
     return raw.createSocket({ protocol: raw.Protocol.ICMP, bufferSize: RECEIVE_OCTETS })
   } catch (error) {
-    throw new AbsentError(`${what} needs root or CAP_NET_RAW: ${(error as Error).message}`, {},
+    throw new AbsentError(`${what} requires root or CAP_NET_RAW: ${(error as Error).message}`, {},
       error)
   }
 }

@@ -5,9 +5,9 @@
 import { hash3 } from '../hash.ts'
 
 /** Datagrams in parts that are known at one time, a power of two. */
-const FRAGMENTS_MAX = 1024
+export const FRAGMENTS_MAX = 1024
 /** How long the parts of a datagram may take: net.ipv4.ipfrag_time of the kernel. */
-const FRAGMENT_SECONDS = 30
+export const FRAGMENT_SECONDS = 30
 
 export type Fragments = Readonly<{
   kind: Int32Array

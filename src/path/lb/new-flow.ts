@@ -27,7 +27,7 @@ import { followsFromFlow, pickBackend, takesFlows } from './scheduler.ts'
 import { answerReset, answerUnreachable } from './vip-replies.ts'
 
 /** Source ports that are tried when the client's own is in use on the way to the backend. */
-const PORT_TRIES_MAX = 64
+export const PORT_TRIES_MAX = 64
 const FIRST_PORT = 1024
 const NO_STATE = -1
 /** In the place of a published port. */

@@ -2,7 +2,7 @@
 //
 // The kernel routes what is for a published port into a device of ours: the way to the host. Its
 // station in the ingress network is this node, with an address that backends see as the client's
-// (docs/decisions/0022). So the way there is that of a virtual address (vip.ts), and the way
+// (docs/explanation/load-balancing.md). So the way there is that of a virtual address (vip.ts), and the way
 // back that of its answers (reverse-nat.ts). Here stands what is different: who may speak with
 // whom in that network, and how a client is answered whose own address the backend sees.
 import { VNET_HEADER_OCTETS } from '../../kernel/io/ring.ts'

@@ -1,4 +1,4 @@
-"""The format of docs/SEALED.md once more, by Python's cryptography. Reads cases as JSON, writes their datagrams."""
+"""The format of docs/reference/wire-formats.md once more, by Python's cryptography. Reads cases as JSON, writes their datagrams."""
 import json
 import struct
 import sys

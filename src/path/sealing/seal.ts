@@ -17,7 +17,7 @@ import { type Sealing, STAGE_OCTETS } from './associations.ts'
 
 /**
  * A super-frame of fewer datagrams is cut and sealed frame by frame. One lost piece loses a whole record, and TCP
- * makes large super-frames only while it loses little: docs/decisions/0036.
+ * makes large super-frames only while it loses little: docs/explanation/security.md.
  */
 const WHOLE_PIECES_MIN = 16
 const HEADER_ROOM_OCTETS = 32

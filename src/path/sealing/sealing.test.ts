@@ -70,7 +70,7 @@ function sealedLab(inbound = association(...ENDS)) {
   }
 }
 
-test('datagrams are those that another implementation makes by docs/SEALED.md, and its open', t => {
+test('datagrams are those that another implementation makes by docs/reference/wire-formats.md, and its open', t => {
   const { a, arrive, b, large, near, small, wire } = sealedLab()
   const eachTail = Array.from({ length: 16 }, (_, n) => [{ octets: udpFrame(a, b, payloadOf(100 + n)) }, n])
   const cases = [...eachTail, [small(7), 2 ** 32 - 1], [large(), 2 ** 32], [large(20, { last: 1 }), 2 ** 48 - 1]]

@@ -138,7 +138,7 @@ export function makeTraceControl(): SharedArrayBuffer {
 
 /** @param records a power of two */
 export function makeTraceRing(records = RECORDS_LEAST): SharedArrayBuffer {
-  assert((records & (records - 1)) === 0, 'the ring has a power of two of records')
+  assert((records & (records - 1)) === 0, 'the ring size is a power of two')
   return new SharedArrayBuffer((RING_HEAD_WORDS + records * RECORD_WORDS) * 4)
 }
 

@@ -100,7 +100,7 @@ function nodeFields(node: PushedNode): Field[] {
 }
 
 function addressOctets(address: Uint8Array): Uint8Array {
-  assert(address.length === 4 || address.length === 16, 'an address has 4 or 16 octets')
+  assert(address.length === 4 || address.length === 16, 'an address has 4 or 16 bytes')
   return address
 }
 

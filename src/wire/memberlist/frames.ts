@@ -54,7 +54,7 @@ function encodeParts(parts: readonly Uint8Array[]): Uint8Array {
   head[0] = TYPE.compound
   head[1] = parts.length
   for (const [i, part] of parts.entries()) {
-    assert(part.length < 0x1_0000, 'a part of a compound has 65,535 octets at most')
+    assert(part.length < 0x1_0000, 'a part of a compound has at most 65,535 bytes')
     head[2 + i * 2] = part.length >>> 8
     head[3 + i * 2] = part.length
   }
@@ -90,7 +90,7 @@ export function withChecksum(octets: Uint8Array): Uint8Array {
 
 /** What stands in front of a packet or stream of the mesh `label`; nothing for ''. */
 export function labelHeader(label: Uint8Array): Uint8Array {
-  assert(label.length <= LABEL_OCTETS_MAX, 'a label has 255 octets at most')
+  assert(label.length <= LABEL_OCTETS_MAX, 'a label has at most 255 bytes')
   if (label.length === 0) return label
   return joinOctets([Uint8Array.of(TYPE.label, label.length), label])
 }

@@ -19,6 +19,23 @@ test('init says what the others are to say, once', async t => {
   })
 })
 
+for (const flag of ['--encrypt-ingress', '--seal-ingress']) {
+  test(`init ${flag} creates an encrypted ingress network, and conflicts with --insecure`, async t => {
+    const { run, asked } = await lab(t)
+    const refused = await run('init', flag, '--insecure')
+    t.is(refused.code, 2)
+    t.regex(refused.stderr, new RegExp(`'${flag}' cannot be used with option '--insecure'`))
+    t.is((await run('init', flag)).code, 0)
+    t.regex(asked.at(-1), /^create \{"name":"ingress",.*"encrypted":true/)
+  })
+}
+
+test('the help of init shows --encrypt-ingress and hides its alias', async t => {
+  const { stdout } = await cli(['init', '--help'])
+  t.regex(stdout, /--encrypt-ingress/)
+  t.notRegex(stdout, /--seal-ingress/)
+})
+
 test('join takes its token from a word or a file, from one of them', async t => {
   const folder = await mkdtemp(join(tmpdir(), 'tapmesh-join-'))
   t.teardown(() => rm(folder, { recursive: true }))
@@ -28,11 +45,11 @@ test('join takes its token from a word or a file, from one of them', async t => 
   t.is(stdout, 'This node joined the cluster "lab" as a worker.\n')
   t.is(asked.at(-1), 'join {"token":"TMTKN-1-file","seeds":["10.1.1.1","h:79"]}')
   t.like(await run('join', '--token', 'T', '10.1.1.1:2377'), {
-    code: 0, stderr: 'tapmesh: 2377 is the port of Docker Swarm; 10.1.1.1:7946 was asked\n',
+    code: 0, stderr: 'tapmesh: port 2377 belongs to Docker Swarm; joined through 10.1.1.1:7946 instead\n',
   })
   const neither = await cli(['join', 'h'])
   t.is(neither.code, 2)
-  t.regex(neither.stderr, /say either --token or --token-file/)
+  t.regex(neither.stderr, /specify either --token or --token-file/)
 })
 
 test('join-token prints the command, or only the token', async t => {
@@ -85,7 +102,7 @@ test('peers, tables, watch, ping, keys, leave', async t => {
   t.is((await run('cluster', 'watch')).stdout, '2026-01-02T03:04:05.000Z member alive node2 null\n')
   const ping = (await run('ping', '-c', '4', 'node2')).stdout
   t.regex(ping, /\nunderlay +25 % +0\.10 ms +0\.20 ms +0\.30 ms\nmesh +- /)
-  t.regex(ping, /\nPath MTU: 1500 octets\nthe mesh was not asked\n$/)
+  t.regex(ping, /\nPath MTU: 1500 bytes\nthe mesh was not asked\n$/)
   t.is((await run('cluster', 'rotate-keys')).stdout, 'Gossip keys rotated: generation 4.\n')
   t.like(await run('leave'), { code: 1 })
   t.is((await run('leave', '--force')).stdout, 'Node left the cluster.\n')

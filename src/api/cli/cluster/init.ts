@@ -5,19 +5,30 @@ import { clientOf, addSocketOption } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
-type Options = { advertiseAddr?: string; cluster?: string; insecure?: boolean; sealIngress?: boolean }
+type Options = {
+  advertiseAddr?: string
+  cluster?: string
+  insecure?: boolean
+  encryptIngress?: boolean
+  sealIngress?: boolean
+}
 
 export function define(command: Command): void {
   command
-    .option('--advertise-addr <ip|dev>',
-      'where the others find this node (default: the underlay address)')
-    .option('--cluster <name>', 'name of the cluster (default: "tapmesh")')
-    .option('--insecure', 'gossip in the clear, to look at it; never on a network of others')
-    .addOption(new Option('--seal-ingress', 'seal what published ports send between nodes').conflicts('insecure'))
-    .action(async ({ advertiseAddr, cluster: name, insecure, sealIngress }: Options) => {
+    .description('Initialize a cluster with this node as its first manager.')
+    .option('--advertise-addr <ip|dev>', 'underlay address or interface to advertise to other nodes and use for '
+      + "tunnels (default: the configured underlay, or the host's only address)")
+    .option('--cluster <name>', 'cluster name (default: "tapmesh")')
+    .option('--insecure', 'disable gossip encryption, for debugging on a trusted network only')
+    .addOption(new Option('--encrypt-ingress', 'encrypt routing mesh traffic between nodes').conflicts('insecure'))
+    // The released name of --encrypt-ingress.
+    .addOption(new Option('--seal-ingress').hideHelp().conflicts('insecure'))
+    .action(async ({ advertiseAddr, cluster: name, insecure, encryptIngress, sealIngress }: Options) => {
       const { cluster, worker } = await clientOf(command)
         .initCluster({ advertise: advertiseAddr, name, insecure })
-      if (sealIngress === true) await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })
+      if (encryptIngress === true || sealIngress === true) {
+        await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })
+      }
       print(`Cluster initialized: current node (${cluster.nodeId}) is now a manager.\n\n`
         + 'To add a worker to this cluster, run the following command:\n\n'
         + `    ${worker.command}\n\n`

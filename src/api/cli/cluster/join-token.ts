@@ -11,10 +11,10 @@ export function define(command: Command): void {
   command
     .argument('<role>', '"worker" or "manager"')
     .option('-q, --quiet', 'print only the token')
-    .option('--rotate', 'make a new token; the old one admits nobody any more')
+    .option('--rotate', 'generate a new token and invalidate the old one')
     .action(async (role: string, { quiet, rotate }: Options) => {
       if (role !== 'worker' && role !== 'manager') {
-        throw new UsageError(`"${role}" is not a role: say worker or manager`)
+        throw new UsageError(`unknown role "${role}"; specify worker or manager`)
       }
       const client = clientOf(command)
       const view = rotate === true

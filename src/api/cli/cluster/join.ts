@@ -11,19 +11,20 @@ type Options = { token?: string; tokenFile?: string; advertiseAddr?: string }
 
 export function define(command: Command): void {
   command
-    .argument('<host[:port]...>', 'nodes of the cluster; one that answers is enough')
-    .option('--token <token>', 'what `tapmesh join-token` prints there')
-    .option('--token-file <path>', 'the token from a file, or "-" for the standard input: '
-      + 'others on this machine do not see it then')
-    .option('--advertise-addr <ip|dev>',
-      'where the others find this node (default: the underlay address)')
+    .description('Join a cluster. The token determines whether this node becomes a worker or a manager. If the cluster '
+      + 'cannot reach the advertised address, the join fails and changes nothing.')
+    .argument('<host[:port]...>', 'addresses of cluster nodes; one reachable node is enough')
+    .option('--token <token>', 'join token, as printed by `tapmesh join-token` on a manager')
+    .option('--token-file <path>', 'read the token from a file, or "-" for stdin, to keep it out of the process list')
+    .option('--advertise-addr <ip|dev>', 'underlay address or interface to advertise to other nodes and use for '
+      + 'tunnels (default: the configured underlay, or the source address of the route to the host)')
     .action(async (seeds: string[], { token, tokenFile, advertiseAddr }: Options) => {
       const cluster = await clientOf(command)
         .joinCluster({ token: tokenOf(token, tokenFile), seeds, advertise: advertiseAddr })
       print(`This node joined the cluster "${cluster.name}" as a ${cluster.role}.`)
       // Docker Swarm's managers listen there, and who comes from there names it by habit.
       if (seeds.some(seed => seed.endsWith(':2377')) && !cluster.through.endsWith(':2377')) {
-        complain(`2377 is the port of Docker Swarm; ${cluster.through} was asked`)
+        complain(`port 2377 belongs to Docker Swarm; joined through ${cluster.through} instead`)
       }
     })
   addSocketOption(command)
@@ -32,8 +33,8 @@ export function define(command: Command): void {
 
 function tokenOf(token: string | undefined, path: string | undefined): string {
   if ((token === undefined) === (path === undefined)) {
-    throw new UsageError('say either --token or --token-file; '
-      + 'a manager prints the token with: tapmesh join-token worker')
+    throw new UsageError('specify either --token or --token-file; to get a token, run `tapmesh join-token worker` on a '
+      + 'manager')
   }
   return token ?? readFileSync(path === '-' ? 0 : path!, 'utf8').trim()
 }

@@ -7,16 +7,16 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .option('-f, --force', 'also the last manager, and with tasks on networks of the cluster')
+    .description("Leave the cluster and discard this node's identity.")
+    .option('-f, --force', 'leave even if this is the last manager or tasks are attached to cluster networks')
     .action(async ({ force }: { force?: boolean }) => {
       const client = clientOf(command)
       await client.leaveCluster(force)
       print('Node left the cluster.')
       const last = (await client.status().catch(() => null))?.lastCluster
       if (last?.end !== 'left') return
-      complain('no manager has heard it: who has a copy of the identity of this node can come back '
-        + `with it until ${last.certificateUntil.slice(0, 10)}; to end that, say on a manager: `
-        + `tapmesh node rm -f ${last.nodeId}`)
+      complain("no manager acknowledged the departure, so a copy of this node's identity can rejoin until "
+        + `${last.certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${last.nodeId}`)
     })
   addSocketOption(command)
   addExample(command, 'tapmesh leave')

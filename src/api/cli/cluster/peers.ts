@@ -61,6 +61,9 @@ function withSealed({ table, terminal, ...rest }: Listing<PeerView>): Listing<Pe
 }
 
 export function define(command: Command): void {
+  command.description('List the gossip peers of this node: state, round-trip time, path MTU, whether their tables '
+    + 'match, and the key age for each encrypted network. On a terminal, also show whether each tunnel carries traffic '
+    + 'and how to fix it if not.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) => {
     const client = clientOf(command)
@@ -68,7 +71,8 @@ export function define(command: Command): void {
     const peers = await client.peers(true).catch(() => client.peers())
     printList(peers.some(({ sealed }) => sealed !== undefined) ? withSealed(LISTING) : LISTING, peers, options)
     const faults = peers.flatMap(({ name, sealed = [], tunnel }) => [...tunnel?.faults ?? [],
-      ...sealed.flatMap(({ fault, network }) => fault === null ? [] : [`${name} in the sealed network ${network}: ${fault}`])])
+      ...sealed.flatMap(({ fault, network }) =>
+        fault === null ? [] : [`${name} in encrypted network ${network}: ${fault}`])])
     const isForPeople = process.stdout.isTTY === true && options.json !== true && options.format === undefined
     if (isForPeople && faults.length > 0) print(`\n${faults.join('\n')}`)
   })

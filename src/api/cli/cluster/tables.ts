@@ -31,7 +31,8 @@ const ROWS: Listing<TableRowView> = {
 }
 
 export function define(command: Command): void {
-  command.argument('[table]', 'the rows of this table (default: the names of all)')
+  command.argument('[table]', 'table whose rows to list; the filters and template fields below apply to rows (default: '
+    + 'list all tables)')
   addListOptions(command, ROWS)
   command.action(async (table: string | undefined, options: ListOptions) => {
     const client = clientOf(command)

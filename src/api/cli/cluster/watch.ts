@@ -8,8 +8,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .option('--format <format>', `"json" (one object a line), or a template such as '{{.name}}'`)
-    .option('--json', 'the same as --format json')
+    .option('--format <format>', '"json" (one object per line), or a Go template such as \'{{.name}}\'')
+    .option('--json', 'same as --format json')
     .action(async ({ format, json }: ViewOptions) => {
       const show = viewPrinter({ format: json === true ? 'json' : format }, eventText)
       for await (const { at, what, change, name, detail } of clientOf(command).watchCluster()) {

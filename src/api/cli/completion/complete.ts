@@ -8,7 +8,7 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('[words...]', 'what stands after "tapmesh", the last one being written')
+    .argument('[words...]', 'arguments after "tapmesh"; the last one is completed')
     .action(async (words: string[]) => {
       const found = await completionsOf(await makeWholeProgram(), words)
       print(found.map(({ value, says }) => `${value}\t${says}`).join('\n'))
@@ -19,7 +19,7 @@ export function define(command: Command): void {
 type Candidate = Readonly<{ value: string; says: string }>
 
 /** Whoever presses the Tab key does not wait for longer. */
-const NAMES_TIMEOUT_MS = 1000
+export const NAMES_TIMEOUT_MS = 1000
 /** More names would help nobody, and a shell asks before it shows so many. */
 const CANDIDATES_MAX = 512
 

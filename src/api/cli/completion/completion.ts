@@ -3,20 +3,24 @@
 // it means.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
+import { addHelpSection } from '../help.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .description('Print what a shell is to read, so that the Tab key completes commands, options, '
-      + 'and the names of networks, nodes, services and tasks.')
+    .description('Generate a script that completes commands, options and object names.')
     .argument('<shell>', '"bash", "zsh" or "fish"')
     .action((shell: string) => {
       if (!Object.hasOwn(COMPLETION_SCRIPTS, shell)) {
-        throw new UsageError(`"${shell}" is not one of: ${
-          Object.keys(COMPLETION_SCRIPTS).join(', ')}`)
+        throw new UsageError(`unsupported shell "${shell}"; specify one of: `
+          + `${Object.keys(COMPLETION_SCRIPTS).join(', ')}`)
       }
       process.stdout.write(COMPLETION_SCRIPTS[shell]!)
     })
+  addHelpSection(command, 'Load into the current shell', `
+bash  source <(tapmesh completion bash)
+zsh   source <(tapmesh completion zsh)
+fish  tapmesh completion fish | source`)
   addExample(command, 'tapmesh completion bash >/etc/bash_completion.d/tapmesh',
     'tapmesh completion fish >~/.config/fish/completions/tapmesh.fish')
 }

@@ -7,7 +7,7 @@ test('dns why tells the steps and the answer', async t => {
   const { code, stdout } = await run('dns', 'why', '--task', 'db', 'web')
   t.is(code, 0)
   t.is(stdout, [
-    'web A, asked by task db: demo, back',
+    'web A, queried by task db: demo, back',
     '  1. network demo: "web" is service web by its VIP',
     '  2. its address is 10.0.4.2',
     'NOERROR in 0.3 ms',
@@ -15,7 +15,7 @@ test('dns why tells the steps and the answer', async t => {
     '',
   ].join('\n'))
   const none = await run('dns', 'why', '--type', 'AAAA', 'nobody')
-  t.regex(none.stdout, /^nobody AAAA, asked by a task on all networks: .*\nNXDOMAIN in 0\.3 ms/s)
+  t.regex(none.stdout, /^nobody AAAA, queried by a task on all networks: .*\nNXDOMAIN in 0\.3 ms/s)
   t.like(JSON.parse((await run('dns', 'why', '--json', 'web')).stdout), { rcode: 'NOERROR' })
 })
 

@@ -23,7 +23,7 @@ const LISTING: Listing<DnsNameView> = {
 }
 
 export function define(command: Command): void {
-  command.option('--task <task>', 'only those of the networks of this task')
+  command.option('--task <task>', "list only the names in this task's networks")
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions & { task?: string }) =>
     printList(LISTING, await clientOf(command).dnsNames(options.task), options))

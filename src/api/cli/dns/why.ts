@@ -10,9 +10,9 @@ type Options = ViewOptions & { task?: string; type?: typeof DNS_TYPES[number] }
 
 export function define(command: Command): void {
   command
-    .argument('<name>', 'a name, or an IPv4 address to ask whose it is')
-    .option('--task <task>', 'as this task of the node hears it; else as one on all networks would')
-    .addOption(new Option('--type <type>', 'what to ask for (default: A, of an address PTR)')
+    .argument('<name>', 'name to resolve, or IPv4 address for a reverse lookup')
+    .option('--task <task>', 'resolve as this local task (default: a task attached to all networks)')
+    .addOption(new Option('--type <type>', 'record type (default: A, or PTR for an address)')
       .choices(DNS_TYPES))
     .action(async (name: string, { task, type, ...options }: Options) => {
       const show = viewPrinter(options, whyText)
@@ -30,8 +30,8 @@ function whyText(view: DnsWhyView): string {
   const data = answers.map(answer =>
     `\n  ${answer.type} ${answer.data} (TTL ${answer.ttlSeconds} s)`)
   return [
-    `${name} ${type}, asked by ${whose}: ${networks.join(', ') || 'no network with names'}`,
+    `${name} ${type}, queried by ${whose}: ${networks.join(', ') || 'no networks with DNS records'}`,
     ...steps.map((step, n) => `  ${n + 1}. ${step}`),
-    `${rcode} in ${tookMs.toFixed(1)} ms${data.length === 0 ? ', no record' : ''}${data.join('')}`,
+    `${rcode} in ${tookMs.toFixed(1)} ms${data.length === 0 ? ', no records' : ''}${data.join('')}`,
   ].join('\n')
 }

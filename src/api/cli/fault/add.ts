@@ -23,19 +23,23 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .option('--to <node,...>', 'only on the way to these: nodes, or addresses of VTEPs (default: all others)',
+    .description('Inject a fault into the traffic that this node sends, and print its ID. The options follow '
+      + 'tc-netem(8). To affect both directions, add the fault on both nodes. Faults on the same path accumulate, and '
+      + 'last until removed or until the daemon stops.')
+    .option('--to <node,...>', 'affect only traffic to these nodes or VTEP addresses (default: all)',
       namesOf)
-    .option('--loss <percent>', 'lose so many, such as 5%', percentOf('--loss'))
-    .option('--delay <time...>', 'hold all back, such as 20ms, or 20ms±5ms: each up to 5ms less or more')
-    .option('--duplicate <percent>', 'send so many twice', percentOf('--duplicate'))
-    .option('--reorder <percent>', 'so many do not wait for the delay, and pass the others; without --delay '
-      + 'they wait 1ms, and are passed', percentOf('--reorder'))
-    .option('--rate <rate>', 'let so much through, such as 10mbit', rateOf)
-    .option('--partition', 'let nothing through, either way, and no gossip, as if a cable were pulled')
-    .option('--network <network>', 'only frames of this network')
-    .option('--mesh', 'gossip between the nodes suffers it, too')
-    .option('--for <time>', 'end by itself, after 30s for example', lastingOf)
-    .option('--seed <n>', 'repeat the chance of another fault: fault ls shows its seed',
+    .option('--loss <percent>', 'drop this percentage of packets, such as 5%', percentOf('--loss'))
+    .option('--delay <time...>', 'delay packets, with optional jitter: 20ms, 20ms±5ms or 20ms 5ms (units: us, ms, s)')
+    .option('--duplicate <percent>', 'duplicate this percentage of packets', percentOf('--duplicate'))
+    .option('--reorder <percent>', 'send this percentage of packets without the --delay; if there is no delay, hold '
+      + 'them for 1ms', percentOf('--reorder'))
+    .option('--rate <rate>', 'limit bandwidth, including headers, such as 10mbit (units: bit, kbit, mbit, gbit); '
+      + 'queues up to 200ms of traffic and drops the rest', rateOf)
+    .option('--partition', 'block tunnel and gossip traffic in both directions; other host traffic is not affected')
+    .option('--network <network>', 'affect only this network')
+    .option('--mesh', 'also affect gossip traffic')
+    .option('--for <duration>', 'remove the fault after this duration, such as 30s', lastingOf)
+    .option('--seed <n>', "reuse another fault's random seed, as shown by `tapmesh fault ls`",
       wholeNumber('--seed', 0, 2 ** 31 - 1))
     .action(async (options: Options) => {
       const { delay, duplicate, for: forMs, loss, mesh, network, partition, rate, reorder, seed, to } = options
@@ -46,8 +50,6 @@ export function define(command: Command): void {
       print(fault.id)
     })
   addSocketOption(command)
-  command.addHelpText('after', '\nIt is for what this node sends: for both ways make it on both nodes. Restarting '
-    + 'the daemon ends it.')
   addExample(command, 'tapmesh fault add --to node2 --loss 5% --delay 20ms±5ms',
     'tapmesh fault add --rate 10mbit --for 1m', 'tapmesh fault add --partition --to node2,node3')
 }
@@ -55,12 +57,12 @@ export function define(command: Command): void {
 /** "node2,node3", and perhaps once more. */
 function namesOf(text: string, before?: string[]): string[] {
   const names = text.split(',')
-  if (names.includes('')) throw new UsageError(`--to "${text}" has an empty name; write NODE or NODE,NODE`)
+  if (names.includes('')) throw new UsageError(`--to "${text}" contains an empty name; expected NODE or NODE,NODE`)
   return [...before ?? [], ...names]
 }
 
 function lastingOf(text: string): number {
   const ms = duration('--for', DURATION_MS_MAX)(text)
   if (ms > 0) return ms
-  throw new UsageError(`--for "${text}" would end it at once; leave it out for a fault that lasts`)
+  throw new UsageError(`--for "${text}" must be greater than zero; omit it to keep the fault until it is removed`)
 }

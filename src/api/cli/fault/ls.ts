@@ -29,6 +29,8 @@ const LISTING: Listing<FaultView> = {
 }
 
 export function define(command: Command): void {
+  command.description('List the faults injected on this node and their packet counts. DOUBLED counts duplicated '
+    + 'packets; FULL counts packets dropped because the delay queue was full.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) =>
     printList(LISTING, await clientOf(command).faults(), options))

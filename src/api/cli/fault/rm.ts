@@ -7,10 +7,10 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('[id...]', 'as fault ls shows them')
-    .option('--all', 'all of this node')
+    .argument('[id...]', 'fault IDs, as shown by `tapmesh fault ls`')
+    .option('--all', 'remove all faults on this node')
     .action(async (ids: string[], { all }: { all?: boolean }) => {
-      if ((all === true) === (ids.length > 0)) throw new UsageError('say which: ids as fault ls shows them, or --all')
+      if ((all === true) === (ids.length > 0)) throw new UsageError('specify either fault IDs or --all')
       const client = clientOf(command)
       if (all === true) return print((await client.removeFaults()).join('\n'))
       await forEachName(ids, async id => {

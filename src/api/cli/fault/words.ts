@@ -8,7 +8,7 @@ export function percentOf(option: string): (text: string) => number {
   return text => {
     const percent = /^\d{1,3}(?:\.\d{1,6})?%$/.test(text) ? Number(text.slice(0, -1)) : NaN
     if (percent <= 100) return percent
-    throw new UsageError(`${option} "${text}" is not a share such as 5% or 0.1%, of 100% at most`)
+    throw new UsageError(`${option} "${text}" is not a percentage from 0% to 100%, such as 5% or 0.1%`)
   }
 }
 
@@ -20,13 +20,13 @@ export function delayOf(words: readonly string[]): { delayMs: number; jitterMs: 
   const [delay = '', jitter = '0ms', ...more] = text.trim().split(/\s*(?:±|\+\/?-)\s*|\s+/)
   const [delayMs, jitterMs] = [timeOf(delay), timeOf(jitter)]
   if (more.length > 0 || Number.isNaN(delayMs + jitterMs)) {
-    throw new UsageError(`--delay "${text}" is not a time such as 20ms, or 20ms±5ms; the units are us, ms and s`)
+    throw new UsageError(`--delay "${text}" is not a duration such as 20ms or 20ms±5ms; valid units are us, ms and s`)
   }
   if (delayMs > FAULT_DELAY_MS_MAX) {
-    throw new UsageError(`--delay "${text}" is longer than ${FAULT_DELAY_MS_MAX / 1000}s, which is the most`)
+    throw new UsageError(`--delay "${text}" exceeds the maximum of ${FAULT_DELAY_MS_MAX / 1000}s`)
   }
   if (jitterMs > delayMs) {
-    throw new UsageError(`--delay "${text}": the jitter is longer than the delay, and nothing can arrive before it is sent`)
+    throw new UsageError(`--delay "${text}": the jitter must not exceed the delay`)
   }
   return { delayMs, jitterMs }
 }
@@ -43,13 +43,13 @@ export function rateOf(text: string): number {
   const [, number = '', unit = ''] = /^(\d{1,12}(?:\.\d{1,6})?)([a-z]*)$/i.exec(text) ?? []
   const factor = UNITS_BITS[unit.toLowerCase()]
   if (/^[kmg]?bps$/i.test(unit)) {
-    throw new UsageError(`--rate "${text}": for tc(8) "${unit}" are octets a second, for others bits; `
-      + `write ${number}${unit.slice(0, -3).toLowerCase()}bit for bits`)
+    throw new UsageError(`--rate "${text}": "${unit}" is ambiguous, because tc(8) reads it as bytes per second; use `
+      + `${number}${unit.slice(0, -3).toLowerCase()}bit for bits`)
   }
   const bits = Number(number) * (factor ?? NaN)
   if (number !== '' && bits >= FAULT_RATE_BITS_MIN && bits <= FAULT_RATE_BITS_MAX) return bits
   throw new UsageError(`--rate "${text}" is not a rate such as 10mbit, from ${rateText(FAULT_RATE_BITS_MIN)} to ${
-    rateText(FAULT_RATE_BITS_MAX)}; the units are bit, kbit, mbit and gbit`)
+    rateText(FAULT_RATE_BITS_MAX)}; valid units are bit, kbit, mbit and gbit`)
 }
 
 /** As `fault add` takes it: "loss 5% delay 20ms±5ms". */

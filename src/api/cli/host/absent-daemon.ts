@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { ApiError } from '../../../base/errors.ts'
 import { reportArchive } from '../../../base/report-archive.ts'
+import { definitionOf } from '../../../daemon/doctor/definitions.ts'
 import { hostFiles } from '../../../kernel/process/host-report.ts'
 import type { Diagnosis } from '../../client.ts'
 
@@ -16,15 +17,19 @@ export function isAbsence(error: unknown): boolean {
 }
 
 export function absenceDiagnosis(socketPath: string): Diagnosis {
-  const mend = existsSync(SYSTEMD) ? 'systemctl start tapmesh\njournalctl -u tapmesh -n 20   # says why it has ended' : 'tapmesh daemon'
-  return { nodes: [], notes: ['the daemon makes all other checks'], checks: [{ name: 'daemon', about: 'the daemon runs',
-    notTested: [], findings: [{ check: 'daemon', node: hostname(), text: `its daemon does not run: nobody answers on ${socketPath}`, mend }] }] }
+  const mend = existsSync(SYSTEMD)
+    ? 'systemctl start tapmesh\njournalctl -u tapmesh -n 20   # shows why it stopped' : 'tapmesh daemon'
+  const { id, severity, title } = definitionOf('daemon')
+  const text = `the daemon is not running: cannot connect to ${socketPath}`
+  const findings = [{ check: id, node: hostname(), text, mend, severity }]
+  return { nodes: [], notes: ['all other checks require a running daemon'],
+    checks: [{ name: id, about: title, notTested: [], findings }] }
 }
 
 /** Of this machine alone. */
 export async function absenceReport(): Promise<Buffer> {
   const files = { ...await hostFiles(version),
     ...existsSync(CONFIGURATION) ? { 'tapmesh.yaml': readFileSync(CONFIGURATION, 'utf8') } : {} }
-  return reportArchive({ 'findings.txt': 'no daemon answers\n',
+  return reportArchive({ 'findings.txt': 'error: the daemon is not running\n',
     ...Object.fromEntries(Object.entries(files).map(([name, text]) => [`${hostname()}/${name}`, text])) })
 }

@@ -15,7 +15,7 @@ test('a line a packet, in order of time, with what is missing', async t => {
     `804972 node2 from-tunnel 192.168.56.11: ${FRAME}`,
     `805100 node2 to-task web: ${FRAME}`, ''])
   t.deepEqual(stderr.split('\n'), ['capturing on node2, all hops', 'note: node3 is down: its packets are missing',
-    '3 packets captured', '2 more came too quickly to be read; a filter, --network or fewer hops help', ''])
+    '3 packets captured', '2 packets missed by the capture; narrow it with a filter, --network or --hop', ''])
   t.deepEqual(JSON.parse(asked.at(-1)!.replace('packets ', '')),
     { filters: [{ kind: 'capture' }], network: 'mynet', nodes: ['node1', 'node2', 'node3'] })
 })
@@ -43,19 +43,19 @@ test('the past says how far back it reaches, and where it is not kept', async t 
   const { run } = await lab(t)
   const { code, stderr } = await run('capture', '--past', '--node', 'all')
   t.is(code, 0)
-  t.regex(stderr, /^node1: the last 12\.3 s\nnode2: the flight recorder is off; set plane\.recorderOctets/m)
+  t.regex(stderr, /^node1: the last 12\.3 s\nnode2: the flight recorder is off; set plane\.recorderBytes/m)
 })
 
 test('a daemon that stops is no end that was asked for', async t => {
   const { run } = await lab(t)
   const { code, stderr } = await run('capture', '--hop')
   t.is(code, 1)
-  t.regex(stderr, /^3 packets captured\n(.*\n)*tapmesh: the daemon has stopped, and the capture with it$/m)
+  t.regex(stderr, /^3 packets captured\n(.*\n)*tapmesh: capture interrupted: the daemon stopped$/m)
 })
 
 const wrong: [words: string[], code: number, stderr: RegExp][] = [
-  [['--hop', 'tcp'], 2, /--hop "tcp" is neither "all" nor a list of from-task, .*behind "--"/],
-  [['--hop', '-i', 'eth1'], 2, /-i names a device of the underlay/],
+  [['--hop', 'tcp'], 2, /invalid --hop "tcp": must be "all" or a list of from-task, .*after "--"/],
+  [['--hop', '-i', 'eth1'], 2, /-i cannot be used with --hop/],
   [['--network', 'none'], 1, /there is no network "none"/],
 ]
 for (const [words, code, stderr] of wrong) {

@@ -14,17 +14,21 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Show VXLAN packets of the underlay as they pass: outer addresses, VNI, inner frame. Needs root. '
-      + 'With --hop, --node, --network or --past: frames of tasks, at each hop of their way, as the daemons have noted '
-      + 'them. Ctrl-C ends it.')
-    .argument('[filter...]', 'pcap-filter(7) expression (default: "udp port 4789", of hops all)')
-    .option('-i, --interface <device>', 'device (default: the underlay of the daemon)')
-    .option('-w, --write <file>', 'write packets to a pcap file, or with "-" to stdout; of hops pcapng')
-    .option('-c, --count <n>', 'end after this many packets', wholeNumber('--count', 1, COUNT_MAX))
-    .option('--hop [hops]', '"all", or some of from-task, to-tunnel, from-tunnel, to-task, dropped, answered, with commas')
-    .option('--node <nodes>', 'on managers "all", or names with commas (default: this node)', collect)
-    .option('--network <network>', 'only frames of this network')
-    .option('--past', 'what the flight recorder has of the last seconds')
+    .description('Capture packets until interrupted. By default, libpcap captures VXLAN packets on the underlay, '
+      + 'which requires root. Printed packets are decrypted if this node\'s keys are readable; -w saves them as sent. '
+      + 'With --hop, --node, --network or --past, the daemons record task frames at each overlay hop instead. They '
+      + 'keep and filter the first 80 bytes of each frame, and timestamps use this node\'s clock. Recording every '
+      + 'frame reduces throughput.')
+    .argument('[filter...]', 'pcap-filter(7) expression (default: the VXLAN port on the underlay, all frames at hops)')
+    .option('-i, --interface <device>', 'interface to capture on (default: the daemon\'s underlay interface)')
+    .option('-w, --write <file>', 'write a pcap file (pcapng for hops), or "-" for stdout')
+    .option('-c, --count <n>', 'exit after this many packets', wholeNumber('--count', 1, COUNT_MAX))
+    .option('--hop [hops]', 'hops to capture: "all", or a comma-separated list of from-task, to-tunnel, from-tunnel, '
+      + 'to-task, dropped, answered')
+    .option('--node <nodes>', '"all", or comma-separated node names; other nodes require a manager '
+      + '(default: this node)', collect)
+    .option('--network <network>', 'capture only frames of this network')
+    .option('--past', 'show recent incoming frames from the flight recorder (requires plane.recorderBytes)')
     .action(async (words: string[], options: Options) => {
       const packetsMax = options.count ?? Infinity
       if (asksForHops(options)) return captureInside(command, words, { ...options, packetsMax })
@@ -50,7 +54,7 @@ function asksForHops({ hop, network, node, past }: Options): boolean {
 async function captureInside(command: Command, words: string[], options: Options & { packetsMax: number }): Promise<void> {
   const { hop = true, network, node = ['self'], packetsMax, past = false, write } = options
   if (options.interface !== undefined) {
-    throw new UsageError('-i names a device of the underlay, and --hop, --node, --network and --past look inside; leave one out')
+    throw new UsageError('conflicting options: -i cannot be used with --hop, --node, --network or --past')
   }
   const { captureHops, hopsOf } = await import('./capture-hops.ts')
   const nodes = node.flatMap(names => names.split(',')).filter(name => name !== '')
@@ -68,6 +72,6 @@ async function underlayOf(command: Command, named: string | undefined) {
   } catch (error) {
     if (!(error instanceof ApiError)) throw error
     if (named !== undefined) return { device: named, port: VXLAN_PORT }
-    throw new ApiError(`${error.message}, or name the device with -i`, error.facts, error)
+    throw new ApiError(`${error.message}, or specify the interface with -i`, error.facts, error)
   }
 }

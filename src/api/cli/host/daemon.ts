@@ -6,8 +6,9 @@ import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
 export function define(command: Command): void {
   command
-    .description('Run the daemon of this host until SIGTERM. SIGHUP reads the configuration again.')
-    .option('--config <file>', 'configuration, in YAML')
+    .description('Run the daemon in the foreground until SIGTERM. SIGHUP reloads log.level, tasks and metrics from '
+      + 'the configuration file, and logs which other changes require a restart.')
+    .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .action(async ({ config }: { config?: string }) => {
       nameProcess()
       resolveOwnModulesAtOnce()

@@ -6,25 +6,35 @@ import { cli, lab } from '../cli.test-kit.ts'
 
 test('nothing is wrong: one line, exit code 0', async t => {
   const { run } = await lab(t)
-  t.deepEqual(await run('doctor'), { code: 0, stderr: '', stdout: 'none of 2 checks found anything\n' })
+  t.deepEqual(await run('doctor'), { code: 0, stderr: '', stdout: '2 checks found no problems\n' })
 })
 
 test('what is wrong stands with its node and what mends it, exit code 1', async t => {
   const { findings, run } = await lab(t)
-  findings.push({ check: 'firewall', node: 'node2', text: 'port 8080 is closed', mend: 'nft add rule …' })
+  findings.push({ check: 'firewall', node: 'node2', text: 'port 8080 is closed',
+    mend: 'nft add rule …', severity: 'error' })
   t.deepEqual(await run('doctor'), { code: 1, stderr: '',
-    stdout: '1 of 2 checks found something\n\nnode2: port 8080 is closed\n  nft add rule …\n' })
+    stdout: '1 of 2 checks found problems: 1 error\n\nerror: node2: port 8080 is closed\n  nft add rule …\n' })
   const { stdout } = await run('doctor', '-v')
-  t.regex(stdout, /\n\nfound +firewall: nothing is dropped\n- +clock: clocks agree\n +not tested on node1, because it is/)
+  t.regex(stdout, /\n\nfound +firewall: nothing is dropped\n- +clock: clocks agree\n +not tested on node1: it is/)
   const json = await run('doctor', '--json')
   t.is(json.code, 1)
   t.like(JSON.parse(json.stdout), { checks: [{ findings }] })
 })
 
+test('findings of an older daemon get the default severity, and a warning also exits with 1', async t => {
+  const { findings, run } = await lab(t)
+  findings.push({ check: 'leftovers', node: 'node2', text: 'tm-old remains', mend: 'tapmesh doctor --clean' } as never)
+  t.deepEqual(await run('doctor'), { code: 1, stderr: '',
+    stdout: '1 of 2 checks found problems: 1 warning\n\nwarning: node2: tm-old remains\n  tapmesh doctor --clean\n' })
+  t.is(JSON.parse((await run('doctor', '--json')).stdout).checks[0].findings[0].severity, 'warning')
+})
+
 test('no daemon is what is wrong', async t => {
   const { code, stderr, stdout } = await cli(['doctor'], { TAPMESH_SOCKET: '/tmp/no-such.sock' })
   t.deepEqual([code, stderr], [1, ''])
-  t.regex(stdout, /^1 of 1 check found something\n\n\S+: its daemon does not run: nobody answers on \/tmp\/no-such.sock\n {2}\S/)
+  t.regex(stdout,
+    /^1 of 1 check found problems: 1 error\n\nerror: \S+: the daemon is not running: cannot connect to \/tmp\/no-such.sock\n {2}\S/)
 })
 
 test('--clean prints what is gone', async t => {
@@ -37,10 +47,10 @@ test('a report is a file of its own, for its owner alone', async t => {
   const path = join(folder, 'report.tar.gz')
   const { code, stdout } = await run('report', '-o', path)
   t.is(code, 0)
-  t.true(stdout.startsWith(`${path} (7 B) has status, `), stdout)
+  t.true(stdout.startsWith(`${path} (7 B) contains status, `), stdout)
   t.is(readFileSync(path, 'utf8'), 'archive')
   t.is(statSync(path).mode & 0o777, 0o600)
   t.is((await run('report', '-o', '-')).stdout, 'archive')
   t.deepEqual(await run('report', '-o', '/none/x'), { code: 1, stdout: '', stderr: 'tapmesh: cannot write /none/x: '
-    + "ENOENT: no such file or directory, open '/none/x'; name another file with -o\n" })
+    + "ENOENT: no such file or directory, open '/none/x'; specify another file with -o\n" })
 })

@@ -39,5 +39,5 @@ test('what is nowhere is named', async t => {
   const { run } = await lab(t)
   const { code, stderr } = await run('ping', 'none')
   t.is(code, 1)
-  t.regex(stderr, /^tapmesh: there is no node "none"; nothing in a network is called "none"\n$/)
+  t.regex(stderr, /^tapmesh: node "none" not found; nothing in a network is called "none"\n$/)
 })

@@ -17,13 +17,14 @@ type Options = ViewOptions & { count?: number; from?: string }
 
 export function define(command: Command): void {
   command
-    .description('Measure the way to a node, below the overlay and in the mesh; or to a task or service, '
-      + 'through the overlay. Then the echoes leave as those of a task of this node do: one that is in the '
-      + 'same network, or else one that is made for it and removed again.')
-    .argument('<target>', 'a node, by name or id; or a service, a task of any node, or an address in a network')
-    .option('-c, --count <n>', `how many probes of each kind (default: ${PING_COUNT})`,
+    .description('Measure loss and round-trip time. A node is pinged by ICMP (underlay) and on its gossip port '
+      + '(mesh), and the path MTU and blocked tunnels are reported. A task, service or address is pinged through the '
+      + 'overlay from a local task on the same network, or from a temporary task if there is none; the command then '
+      + 'exits with 1 if no reply arrives.')
+    .argument('<target>', 'node name or ID, service, task on any node, or overlay address')
+    .option('-c, --count <n>', `number of probes per path (default: ${PING_COUNT})`,
       wholeNumber('--count', 1, PING_COUNT_MAX))
-    .option('--from <task>', 'the task of this node that echoes to a task or service leave from')
+    .option('--from <task>', 'local task to send overlay pings from')
     .action(async (target: string, { count = PING_COUNT, from, ...options }: Options) => {
       const client = clientOf(command)
       const showNode = viewPrinter(options, pingText)
@@ -34,7 +35,7 @@ export function define(command: Command): void {
         if (!(error instanceof NotFoundError) || from !== undefined) throw error
         // In no cluster, or an ambiguous id: there is more to say than that nothing is called so.
         throw stranger instanceof ConflictError ? stranger
-          : new NotFoundError(`there is no node "${target}"; ${error.message}`)
+          : new NotFoundError(`node "${target}" not found; ${error.message}`)
       })
       showEcho(echo)
       if (echo.received === 0) throw new ExitError(EXIT_FAILED)
@@ -88,6 +89,6 @@ function addLine(sum: PingLine | null, next: PingLine | null): PingLine | null {
 function pingText({ underlay, mesh, pathMtuOctets, notes }: PingView): string {
   const rows = [['underlay', underlay] as const, ['mesh', mesh] as const].map(([name, line]) => lineCells(name, line))
   const table = tableText(PING_HEADING, rows)
-  const mtu = pathMtuOctets === null ? 'unknown' : `${pathMtuOctets} octets`
+  const mtu = pathMtuOctets === null ? 'unknown' : `${pathMtuOctets} bytes`
   return [table, `\nPath MTU: ${mtu}`, ...notes].join('\n')
 }

@@ -23,7 +23,7 @@ async function readInput(): Promise<string> {
   let lengthOctets = 0
   for await (const part of process.stdin as AsyncIterable<Buffer>) {
     lengthOctets += part.length
-    if (lengthOctets > INPUT_OCTETS_MAX) throw new LimitError(`more than ${INPUT_OCTETS_MAX} octets came on stdin`)
+    if (lengthOctets > INPUT_OCTETS_MAX) throw new LimitError(`input on stdin exceeds ${INPUT_OCTETS_MAX} bytes`)
     parts.push(part)
   }
   return Buffer.concat(parts).toString('utf8')

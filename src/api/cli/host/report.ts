@@ -13,11 +13,15 @@ const MODE = 0o600
 
 export function define(command: Command): void {
   command
-    .option('-o, --output <file>', 'where to write it, "-" for stdout (default: tapmesh-report-DATE.tar.gz, here)')
+    .description('Collect diagnostics for a bug report: doctor findings, cluster tables, and the status, counters, '
+      + 'recent log, settings, routes and firewall rules of each node (on a worker, only its own). The archive names '
+      + 'hosts, addresses, services and programs. It omits keys, tokens, secrets, configs, environment and label '
+      + 'values, command arguments and task output.')
+    .option('-o, --output <file>', 'output file, or "-" for stdout (default: ./tapmesh-report-DATE.tar.gz)')
     .action(async ({ output }: { output?: string }) => {
       const client = clientOf(command)
       let isAlone = false
-      const octets = await working('asking the nodes', wholeOf(client.report()).catch(async error => {
+      const octets = await working('collecting diagnostics', wholeOf(client.report()).catch(async error => {
         const { absenceReport, isAbsence } = await import('./absent-daemon.ts')
         if (!isAbsence(error)) throw error
         isAlone = true
@@ -26,9 +30,11 @@ export function define(command: Command): void {
       if (output === '-') return void process.stdout.write(octets)
       const path = output ?? `tapmesh-report-${dateText(new Date())}.tar.gz`
       await write(path, octets, output === undefined ? 'wx' : 'w')
-      print(`${path} (${octetsText(octets.length)}) has ${isAlone ? 'what this machine says: no daemon answers'
-        : 'status, tables, counters, log, routes and firewall, and what tapmesh doctor finds'}.\nLook through it before you send it: it names hosts, addresses, services and programs. `
-        + `Keys, tokens, secrets,\nenvironments and output of tasks are not in it.`)
+      print(`${path} (${octetsText(octets.length)}) contains ${isAlone
+        ? 'host information only, because the daemon is not running'
+        : 'status, tables, counters, logs, routes, firewall rules and doctor findings'}.\n`
+        + 'Review it before sharing: it names hosts, addresses, services and programs.\n'
+        + 'It omits keys, tokens, secrets, environment values and task output.')
     })
   addSocketOption(command)
   addExample(command, 'tapmesh report', 'tapmesh report -o /tmp/report.tar.gz', 'tapmesh report -o - | tar tz')
@@ -39,7 +45,8 @@ async function write(path: string, octets: Buffer, flags: string): Promise<void>
     await using file = await open(path, flags, MODE)
     await file.writeFile(octets)
   } catch (error) {
-    throw new AbsentError(`cannot write ${path}: ${(error as Error).message}; name another file with -o`, { path }, error)
+    throw new AbsentError(`cannot write ${path}: ${(error as Error).message}; specify another file with -o`,
+      { path }, error)
   }
 }
 

@@ -9,8 +9,8 @@ const HELP = ['iptables-nft -I FORWARD -i tmg+ -j ACCEPT', 'sysctl -w a=1']
 test('what is in the way, and each command that helps on a line of its own', async t => {
   const status = await makeFake('').control.status()
   const text = statusText({ ...status, obstacles: [{ hinders: 'way out', reason: REASON, help: HELP }] }, 0)
-  t.true(text.includes(`\n\nHindered   way out: ${REASON}. What helps:\n  ${HELP.join('\n  ')}\n\n`))
-  t.false(statusText(status, 0).includes('Hindered'))
-  t.false(statusText({ ...status, obstacles: undefined as never }, 0).includes('Hindered'),
+  t.true(text.includes(`\n\nBlocked    egress: ${REASON}. To fix:\n  ${HELP.join('\n  ')}\n\n`))
+  t.false(statusText(status, 0).includes('Blocked'))
+  t.false(statusText({ ...status, obstacles: undefined as never }, 0).includes('Blocked'),
     'a daemon from before an upgrade')
 })

@@ -10,6 +10,9 @@ import { addExample } from '../words.ts'
 export function define(command: Command): void {
   addViewOptions(command, '{{.node}}')
   command
+    .description('Show this node\'s cluster, underlay, data plane, egress, networks, endpoints and VTEPs, any host '
+      + 'settings that block traffic, and the nonzero counters (--json has all). '
+      + 'Counters reset when the daemon starts.')
     .action(async (options: ViewOptions) => {
       const show = viewPrinter(options, (status: StatusView) => statusText(status, Date.now()))
       show(await clientOf(command).status())
@@ -35,17 +38,16 @@ function factsText(status: StatusView, nowMs: number): string {
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),
     ['Underlay', underlayText(underlay)],
-    ['Plane', `generation ${plane.generation}, ${counted(plane.networks, 'network')}, `
+    ['Data plane', `generation ${plane.generation}, ${counted(plane.networks, 'network')}, `
       + `${counted(plane.ports, 'port')}, ${plane.learned} learned${workersText(plane)}`],
     ['Features', featuresText(plane.features)],
-    ['Names', `for ${counted(dns.servers, 'task')}, others from ${
-      dns.upstreams.join(', ') || 'nobody'}`],
-    ['Way out', wayOutText(wayOut)],
+    ['DNS', `serving ${counted(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
+    ['Egress', wayOutText(wayOut)],
     ...sealedRows(status, nowMs),
     ...faultRows(status),
     ...metricsRows(status),
     ...unsaved.map(({ error, since }): [string, string] =>
-      ['Not saved', `${error}; tried again each second, for ${elapsedText(since, nowMs).toLowerCase()}`]),
+      ['Not saved', `${error}; retrying every second, failing for ${elapsedText(since, nowMs).toLowerCase()}`]),
   ]
   return rows.map(([name, value]) => `${name.padEnd(11)}${value}`).join('\n')
 }
@@ -54,28 +56,28 @@ function sealedRows({ networks }: StatusView, nowMs: number): [string, string][]
   return networks.flatMap(({ name, sealing }) => {
     if (sealing === undefined) return []
     const { faults, key, peers, state } = sealing
-    const text = state === 'idle' ? 'no endpoint here' : key === null ? 'no key, so nothing is sent'
+    const text = state === 'idle' ? 'no local endpoints' : key === null ? 'no key, so nothing is sent'
       : `with ${counted(peers.length, 'node')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
     return [text, ...faults.map(({ node, reason }) => `${node}: ${reason}`)]
-      .map((line): [string, string] => ['Sealed', `${name}: ${line}`])
+      .map((line): [string, string] => ['Encrypted', `${name}: ${line}`])
   })
 }
 
 /** Nobody is to hunt for a fault that somebody has made on purpose. */
 function faultRows({ faults = 0 }: StatusView): [string, string][] {
-  return faults === 0 ? [] : [['Faults', `${faults} on purpose; see: tapmesh fault ls`]]
+  return faults === 0 ? [] : [['Faults', `${faults} injected; run \`tapmesh fault ls\``]]
 }
 
 /** What of this host stands in the way, with each command that helps on a line of its own. */
 function obstaclesText({ obstacles }: Partial<StatusView>): string {
   // A daemon from before an upgrade does not tell of any.
   return (obstacles ?? []).map(({ help, hinders, reason }) =>
-    [`Hindered   ${hinders}: ${reason}. What helps:`, ...help.map(one => `  ${one}`)]
+    [`Blocked    ${hinders === 'way out' ? 'egress' : hinders}: ${reason}. To fix:`, ...help.map(one => `  ${one}`)]
       .join('\n')).join('\n')
 }
 
 function underlayText(underlay: StatusView['underlay']): string {
-  if (typeof underlay.fault === 'string') return `waits for its address: ${underlay.fault}`
+  if (typeof underlay.fault === 'string') return `waiting for an address: ${underlay.fault}`
   const { address, device, mtu, port, udpChecksum } = underlay
   return `${device} ${address}, UDP port ${port}, MTU ${mtu}, checksum ${udpChecksum ? 'on' : 'off'}`
 }
@@ -84,7 +86,7 @@ function wayOutText(wayOut: StatusView['wayOut']): string {
   const { device, opened, reason, state, subnet, tasks } = wayOut
   if (state === 'closed') return `closed: ${reason}`
   if (state !== 'open') return state
-  return `${subnet} by ${device}, ${counted(tasks, 'task')}`
+  return `${subnet} via ${device}, ${counted(tasks, 'task')}`
     + (opened.length > 0 ? `, forwarding on ${opened.join(', ')}` : '')
 }
 
@@ -92,20 +94,20 @@ function wayOutText(wayOut: StatusView['wayOut']): string {
 function workersText({ workers, ports, multiQueuePorts }: StatusView['plane']): string {
   if (workers === 1) return ''
   const single = ports - multiQueuePorts
-  return `, ${workers} workers${single === 0 ? '' : ` (${counted(single, 'port')} with one)`}`
+  return `, ${workers} workers${single === 0 ? '' : ` (${counted(single, 'single-queue port')})`}`
 }
 
 function clusterText(cluster: StatusView['cluster']): string {
   if (cluster === null) return 'inactive'
   const { name, role, members, address, insecure } = cluster
   return `${name}, ${role}, ${counted(members, 'member')}, gossip on ${address}`
-    + (insecure ? ', in the clear' : '')
+    + (insecure ? ', unencrypted' : '')
 }
 
 function metricsRows({ metrics }: StatusView): [string, string][] {
   if (metrics === null || metrics === undefined) return []
   const { fault, listen } = metrics
-  return [['Metrics', fault === null ? `for Prometheus on ${listen}` : `wait for ${listen}: ${fault}`]]
+  return [['Metrics', fault === null ? `listening on ${listen}` : `cannot listen on ${listen}: ${fault}`]]
 }
 
 /** What somebody has to know who wonders why this node is in no cluster. */
@@ -114,11 +116,11 @@ function lastClusterRows({ lastCluster }: StatusView, nowMs: number): [string, s
   const { again, at, by, certificateUntil, end, name, nodeId, role } = lastCluster
   const ago = `${elapsedText(at, nowMs).toLowerCase()} ago`
   if (end === 'removed') {
-    return [['Removed', `from cluster "${name}" by ${by ?? 'a manager'}, ${ago}; to join again: `
-      + `${again} (tapmesh join-token ${role} prints the token there)`]]
+    return [['Removed', `from cluster "${name}" by ${by ?? 'a manager'}, ${ago}; to rejoin, run: `
+      + `${again} (get the token with \`tapmesh join-token ${role}\` on a manager)`]]
   }
-  return [['Left', `cluster "${name}" ${ago}, unheard: its certificate counts until `
-    + `${certificateUntil.slice(0, 10)}; end it on a manager: tapmesh node rm -f ${nodeId}`]]
+  return [['Left', `cluster "${name}" ${ago} without reaching a manager; the certificate is valid until `
+    + `${certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${nodeId}`]]
 }
 
 /** What the packet path uses, and what this kernel lacks or the configuration turns off. */

@@ -5,9 +5,11 @@ import test from 'ava'
 import { lab, start } from '../cli.test-kit.ts'
 
 const refusals: [name: string, words: string[], why: RegExp][] = [
-  ['no port', ['--listen', '127.0.0.1'], /--listen "127.0.0.1" is not an address and port such as 127.0.0.1:4780/],
-  ['a port that is none', ['--listen', ':70000'], /is not an address and port/],
-  ['a token that could be guessed', ['--token-file', 'short'], /is to have 16 characters at least.*openssl rand -hex 24/],
+  ['no port', ['--listen', '127.0.0.1'],
+    /invalid --listen "127.0.0.1": must be an address and port, such as 127.0.0.1:4780/],
+  ['a port that is none', ['--listen', ':70000'], /must be an address and port/],
+  ['a token that could be guessed', ['--token-file', 'short'],
+    /must be at least 16 printable ASCII characters.*openssl rand -hex 24/],
 ]
 test('wrong words are named', async t => {
   const { folder, run } = await lab(t)

@@ -17,12 +17,15 @@ type Options = { listen: string; token?: boolean; tokenFile?: string; host: stri
 
 export function define(command: Command): void {
   command
-    .description('Show the cluster as a live page: nodes and what flows between them, services, drops, and the way '
-      + 'of a packet. It runs until Ctrl-C.')
-    .option('--listen <address:port>', 'where it answers; beyond this machine only with a token', LISTEN)
-    .option('--token', 'make a token and print it as a link: who has it may also scale services')
-    .option('--token-file <path>', 'the token from a file, or "-" for the standard input')
-    .option('--host <name>', 'what a proxy in front is called; may be repeated',
+    .description('Serve the web UI until interrupted. It shows nodes, traffic, services, drops, packet traces and '
+      + 'doctor findings, in English or Chinese. On a worker it shows only that node\'s traffic. A trace sends one '
+      + 'ping or opens one connection from a local task where possible. Scaling services requires a token. '
+      + 'Cross-origin requests and unknown host names get status 403, and a wrong token gets 401.')
+    .option('--listen <address:port>', 'address to listen on; a non-loopback address implies --token', LISTEN)
+    .option('--token', 'generate an access token and print it once, in the URL')
+    .option('--token-file <path>',
+      `read the token (at least ${TOKEN_LENGTH_MIN} characters) from a file, or "-" for stdin`)
+    .option('--host <name>', 'host name of a reverse proxy to accept (repeatable)',
       (name: string, names: string[]) => [...names, name], [])
     .action(async ({ host: proxies, listen, token: isWanted, tokenFile }: Options) => {
       const { host, port } = placeOf(listen)
@@ -55,10 +58,11 @@ function notesOf({ hasToken, isLocal, port }: { isLocal: boolean; port: number; 
   const here = SSH_CONNECTION.split(' ')[2]
   return [
     ...isLocal && here !== undefined
-      ? [`From your own machine: ssh -L ${port}:127.0.0.1:${port} ${here}, then open the same address there.`] : [],
-    ...isLocal ? [] : ['It goes over the network in the clear: use a network that you trust, or a proxy with TLS.'],
-    ...hasToken ? [] : ['It shows and changes nothing. To scale services from it: tapmesh ui --token'],
-    'Ctrl-C ends it.',
+      ? [`For remote access, run \`ssh -L ${port}:127.0.0.1:${port} ${here}\` on your machine `
+        + `and open the same URL.`] : [],
+    ...isLocal ? [] : ['The connection is not encrypted: use a trusted network or a TLS proxy.'],
+    ...hasToken ? [] : ['The web UI is read-only. To scale services from it, run `tapmesh ui --token`.'],
+    'Press Ctrl-C to stop.',
   ]
 }
 
@@ -67,7 +71,7 @@ function placeOf(listen: string): { host: string; port: number } {
   const [, bracketed, plain, digits] = /^(?:\[([\da-f:.]+)\]|([\w.-]*)):(\d{1,5})$/i.exec(listen) ?? []
   const port = Number(digits ?? -1)
   if (port < 0 || port > 65_535) {
-    throw new UsageError(`--listen "${listen}" is not an address and port such as ${LISTEN}`)
+    throw new UsageError(`invalid --listen "${listen}": must be an address and port, such as ${LISTEN}`)
   }
   return { host: bracketed ?? (plain === '' ? '0.0.0.0' : plain!), port }
 }
@@ -79,6 +83,6 @@ function isLoopback(host: string): boolean {
 function tokenOf(path: string): string {
   const token = readFileSync(path === '-' ? 0 : path, 'utf8').trim()
   if (token.length >= TOKEN_LENGTH_MIN && /^[\x21-\x7e]+$/.test(token)) return token
-  throw new UsageError(`the token in ${path} is to have ${TOKEN_LENGTH_MIN} characters at least, and no spaces; `
-    + 'to make one: openssl rand -hex 24')
+  throw new UsageError(`invalid token in ${path}: must be at least ${TOKEN_LENGTH_MIN} printable ASCII characters `
+    + 'without spaces; run `openssl rand -hex 24` to generate one')
 }

@@ -8,11 +8,11 @@ import { AbsentError, ConflictError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { createServer } from '../../node-http.ts'
 
-const CONNECTIONS_MAX = 1024
+export const CONNECTIONS_MAX = 1024
 const HEADERS_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 30_000
 /** How long open connections may take at shutdown: less than a task's default grace period. */
-const DRAIN_MS_MAX = 5000
+export const DRAIN_MS_MAX = 5000
 /** Of Node's listeners. */
 const BACKLOG = 511
 const LOOPBACKS = ['127.0.0.1', '::1']
@@ -63,7 +63,7 @@ async function listen(server: Server, port: number): Promise<void> {
       throw new ConflictError(`port ${port} is in use; choose another with --port`, { port })
     }
     if (code === 'EACCES') {
-      throw new AbsentError(`port ${port} needs root; choose one from 1024 with --port`, { port })
+      throw new AbsentError(`port ${port} requires root; specify 1024 or higher with --port`, { port })
     }
     // A kernel that was started without IPv6.
     if (code !== 'EAFNOSUPPORT' && code !== 'EADDRNOTAVAIL') throw error

@@ -8,15 +8,14 @@ const PORT_MAX = 65_535
 
 export function define(command: Command): void {
   command
-    .description('Run a small web server that answers with its host name, its addresses, the '
-      + 'address of who asks, and the request. /health answers 200. It runs until SIGTERM, and then finishes '
-      + 'its open connections.')
-    .option('--port <n>', 'TCP port on all addresses', wholeNumber('--port', 0, PORT_MAX), PORT)
+    .description('Run a small web server that responds with its host name, its addresses, the client\'s address '
+      + 'and the request headers. /health returns 200. On SIGTERM it drains open connections and exits.')
+    .option('--port <n>', 'TCP port to listen on, on all addresses', wholeNumber('--port', 0, PORT_MAX), PORT)
     .action(async ({ port }: { port: number }) => {
       const stop = Promise.withResolvers<unknown>()
       process.once('SIGTERM', stop.resolve).once('SIGINT', stop.resolve)
       const server = await startWhoami(port)
-      process.stderr.write(`whoami answers on port ${server.port}\n`)
+      process.stderr.write(`whoami listening on port ${server.port}\n`)
       await stop.promise
       await server.close()
     })

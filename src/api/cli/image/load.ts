@@ -13,8 +13,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .description('Take images in from an archive that `docker save` or `podman save` has written.')
-    .option('-i, --input <file>', 'archive on this node (default: the standard input)')
+    .description('Load images from an archive created by `docker save` or `podman save`.')
+    .option('-i, --input <file>', 'read from this archive (default: stdin)')
     .action(async ({ input }: { input?: string }) => {
       const client = clientOf(command)
       const names = await (input === undefined ? loadInput(client) : client.loadImages(resolve(input)))
@@ -26,7 +26,7 @@ export function define(command: Command): void {
 
 /** The daemon reads files, and of no size that would fit a request. */
 async function loadInput(client: Client): Promise<string[]> {
-  if (process.stdin.isTTY) throw new UsageError('the standard input is a terminal; name an archive with --input')
+  if (process.stdin.isTTY) throw new UsageError('stdin is a terminal; specify an archive with --input or pipe one in')
   const folder = await mkdtemp(join(tmpdir(), 'tapmesh-load-'))
   try {
     const path = join(folder, 'images.tar')

@@ -16,14 +16,14 @@ type Options = { username?: string; passwordStdin?: boolean; local?: boolean }
 
 export function define(command: Command): void {
   const isLogin = command.name() === 'login'
-  command.argument('[registry]', `such as registry.example:5000 (default: ${REGISTRY})`)
+  command.argument('[registry]', `registry, such as registry.example:5000 (default: ${REGISTRY})`)
   if (isLogin) {
     command
       .description('Log in to a registry. A manager shares the login, encrypted, with the nodes that run services '
         + 'from that registry.')
-      .option('-u, --username <name>', 'who')
-      .option('--password-stdin', 'read the password from the standard input')
-      .option('--local', 'keep the login on this node')
+      .option('-u, --username <name>', 'username')
+      .option('--password-stdin', 'read the password from stdin')
+      .option('--local', 'keep the login on this node (always the case on a worker)')
   }
   command.action(async (registry: string | undefined, options: Options) => {
     const client = clientOf(command)
@@ -33,12 +33,12 @@ export function define(command: Command): void {
       return print(`Removed login credentials for ${name}`)
     }
     if (options.passwordStdin === true && options.username === undefined) {
-      throw new UsageError('--password-stdin goes with --username')
+      throw new UsageError('--password-stdin requires --username')
     }
     const username = options.username ?? await ask('Username: ', false)
     const password = options.passwordStdin === true ? (await textOf(process.stdin)).replace(/\r?\n$/, '')
       : await ask('Password: ', true)
-    if (username === '' || password === '') throw new UsageError('a username and a password are needed')
+    if (username === '' || password === '') throw new UsageError('username and password are required')
     await client.logIn({ registry: name, username, password, local: options.local })
     print('Login Succeeded')
   })
@@ -50,7 +50,8 @@ export function define(command: Command): void {
 
 /** @param isHidden what is typed is not shown */
 async function ask(question: string, isHidden: boolean): Promise<string> {
-  if (!process.stdin.isTTY) throw new UsageError('the standard input is no terminal; say --username and --password-stdin')
+  if (!process.stdin.isTTY) throw new UsageError('cannot prompt for credentials: stdin is not a terminal; specify '
+    + '--username and --password-stdin')
   const output = new Writable({ write: (octets, _, done) => {
     if (!isHidden) process.stderr.write(octets as Buffer)
     done()

@@ -10,12 +10,12 @@ import { removedText } from './rm.ts'
 
 export function define(command: Command): void {
   command
-    .option('-a, --all', 'also those with a name')
-    .option('-f, --force', 'do not ask')
+    .option('-a, --all', 'remove all unused images, not just dangling ones')
+    .option('-f, --force', 'do not prompt for confirmation')
     .action(async ({ all = false, force }: { all?: boolean; force?: boolean }) => {
-      const which = all ? 'images' : 'images without a name'
-      if (force !== true && !await confirm(`WARNING! This will remove all ${which} that no task of this node has.`)) {
-        throw new ConflictError('nothing was removed; without a question: tapmesh image prune --force')
+      const which = all ? 'images' : 'dangling images'
+      if (force !== true && !await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)) {
+        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
       }
       const removed = await clientOf(command).pruneImages(all)
       const text = removedText(removed)

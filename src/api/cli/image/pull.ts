@@ -7,9 +7,10 @@ import { showingPulls } from './progress.ts'
 
 export function define(command: Command): void {
   command
-    .description('Pull an image to this node. Tasks pull theirs by themselves.')
-    .argument('<image>', 'its name, perhaps with registry, tag or digest')
-    .option('-q, --quiet', 'show no progress')
+    .description('Download an image to this node. Tasks pull their images automatically. Short names, mirrors and '
+      + 'registries without TLS are configured in /etc/containers/registries.conf.')
+    .argument('<image>', '[REGISTRY/]NAME[:TAG|@DIGEST]')
+    .option('-q, --quiet', 'suppress progress output')
     .action(async (name: string, { quiet }: { quiet?: boolean }) => {
       const client = clientOf(command)
       const pulling = client.pullImage(name)

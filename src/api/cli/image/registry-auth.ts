@@ -14,10 +14,10 @@ export async function shareRegistryAuth(client: Client, images: readonly (string
     }
     try {
       const { registry } = await client.shareLogin(image)
-      if (registry === null) complain(`ignored: --with-registry-auth: no login for ${image}; see tapmesh login`)
+      if (registry === null) complain(`ignored: --with-registry-auth: no login for ${image}; run \`tapmesh login\``)
     } catch (error) {
       if (!(error instanceof NotFoundError)) throw error
-      complain('ignored: --with-registry-auth: the daemon is of an older release; run tapmesh login on each node')
+      complain('ignored: --with-registry-auth: the daemon is too old; run `tapmesh login` on each node')
       return
     }
   }

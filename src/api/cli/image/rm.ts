@@ -7,8 +7,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'images of this node, by name or id')
-    .option('-f, --force', 'also by an id that has several names')
+    .argument('<name...>', 'image names or IDs')
+    .option('-f, --force', 'remove an image by ID even if it has several tags')
     .action(async (names: string[], { force }: { force?: boolean }) => {
       const client = clientOf(command)
       await forEachName(names, async name => removedText(await client.removeImage(name, force)))

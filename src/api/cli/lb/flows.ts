@@ -31,8 +31,8 @@ type Options = ListOptions & { service?: string; limit?: number }
 
 export function define(command: Command): void {
   command
-    .option('--service <service>', 'only those of this service, by name or id')
-    .option('--limit <number>', `flows that are listed at most (default: ${FLOWS_LISTED})`,
+    .option('--service <service>', 'list only the flows of this service (name or ID)')
+    .option('--limit <number>', `maximum number of flows to list (default: ${FLOWS_LISTED})`,
       wholeNumber('--limit', 1, FLOWS_LISTED_MAX))
   addListOptions(command, LISTING)
   command.action(async (options: Options) => {

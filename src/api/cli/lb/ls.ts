@@ -26,6 +26,9 @@ const LISTING: Listing<BalancedView> = {
 }
 
 export function define(command: Command): void {
+  command.description('List virtual services and their backends in ipvsadm format. Each service is identified by a '
+    + 'mark (FWM); see `tapmesh lb rules`. The counts cover connections from this node. Established TCP connections '
+    + 'are active; UDP flows and TCP connections that are opening or closing are inactive.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) => {
     const client = clientOf(command)

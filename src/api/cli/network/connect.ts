@@ -5,11 +5,11 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .description('Give a task that lives an interface in one more network: the first of eth0, '
-      + 'eth1, … that it does not have. Tasks of services have the networks of their service.')
-    .argument('<network>', 'network, by name or id')
-    .argument('<task>', 'task of this host, by name or id')
-    .option('--ip <address>', 'address in the network (default: the next one)')
+    .description('Connect a running task to a network. The new interface gets the first free name of eth0, eth1, … For '
+      + 'the tasks of a service, use `tapmesh service update --network-add`.')
+    .argument('<network>', 'network name or ID')
+    .argument('<task>', 'name or ID of a task on this node')
+    .option('--ip <address>', 'IPv4 address (default: the next free address)')
     .action(async (network: string, task: string, { ip: address }: { ip?: string }) => {
       await clientOf(command).connectTask(network, { task, address })
     })

@@ -23,20 +23,24 @@ const NUMBER_MAX = 2 ** 32 - 1
 
 export function define(command: Command): void {
   command
-    .argument('<name>', 'name of the network')
-    .option('-d, --driver <driver>', 'the only driver is "overlay"', 'overlay')
-    .option('--subnet <cidr>', 'addresses (default: the next /24 from 10.0.1.0/24 that is free)')
-    .option('--gateway <ip>', 'gateway address (default: the first of the subnet)')
-    .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next from 4097)',
+    .description('Create a network and print its ID. In a cluster, run this on a manager; the network spans all nodes. '
+      + 'Outside a cluster it is local: create it with the same --subnet and --vni on each host, and connect the hosts '
+      + 'with `tapmesh vtep add`.')
+    .argument('<name>', 'network name; host, bridge and none are reserved')
+    .option('-d, --driver <driver>', 'network driver; only "overlay" is supported', 'overlay')
+    .option('--subnet <cidr>', 'subnet in CIDR format (default: the first /24 from 10.0.1.0/24 that overlaps no '
+      + 'network, and no route or address of a node)')
+    .option('--gateway <ip>', 'gateway address (default: the first address of the subnet)')
+    .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next free one from 4097)',
       wholeNumber('--vni', 0, NUMBER_MAX))
-    .option('--mtu <n>', 'MTU of the tasks (default: that of the underlay less 50, encrypted less 84)',
+    .option('--mtu <n>', 'MTU of task interfaces (default: the underlay MTU minus 50, or minus 84 if encrypted)',
       wholeNumber('--mtu', 0, NUMBER_MAX))
-    .option('-o, --opt <option>', '"encrypted": seal frames between nodes', collect)
-    .option('--label <key=value>', 'label, any number of times', collect)
-    .option('--attachable', 'tasks of `tapmesh run` may join it (this is so by default)')
+    .option('-o, --opt <option>', 'driver option; "encrypted" encrypts traffic between nodes', collect)
+    .option('--label <key=value>', 'set a label (repeatable)', collect)
+    .option('--attachable', 'allow tasks started by `tapmesh run` to attach (default)')
     // An option with a value that may be left out would take the name of the network for it.
-    .option('--attachable=false', 'only tasks of services may join it')
-    .option('--internal', 'its tasks get no way out of the cluster')
+    .option('--attachable=false', 'allow only service tasks to attach')
+    .option('--internal', 'give tasks no egress through this network')
     .action(async (name: string, options: Options) => {
       const { driver, subnet, gateway, vni, mtu, label, internal = false } = options
       const attachable = options['attachable=false'] !== true

@@ -5,8 +5,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<network>', 'network, by name or id')
-    .argument('<task>', 'task of this host, by name or id')
+    .argument('<network>', 'network name or ID')
+    .argument('<task>', 'name or ID of a task on this node')
     .action(async (network: string, task: string) => {
       await clientOf(command).disconnectTask(network, task)
     })

@@ -7,8 +7,10 @@ import { networkInspection, servicesInspection } from './text.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'networks, by name or id')
-    .option('-v, --verbose', 'also services, and their tasks on all nodes')
+    .description('Display detailed information on one or more networks. Skipped lists the subnets that automatic '
+      + 'allocation passed over; Lacks lists tasks and services still waiting for an address.')
+    .argument('<name...>', 'network names or IDs')
+    .option('-v, --verbose', 'include services and their tasks on all nodes')
     .action(async (names: string[], options: InspectOptions & { verbose?: boolean }) => {
       const client = clientOf(command)
       await printInspections(names, async name => {

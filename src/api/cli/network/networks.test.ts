@@ -60,7 +60,7 @@ test('network prune: with --force there is no question', async t => {
     + '"labels":["team=blue"],"labelsNot":["keep"]}')
   const wrong = await run('network', 'prune', '-f', '--filter', 'name=a')
   t.is(wrong.code, 2)
-  t.regex(wrong.stderr, /--filter "name=a": write until=TIME, label=KEY or label!=KEY/)
+  t.regex(wrong.stderr, /--filter "name=a": expected until=TIME, label=KEY or label!=KEY/)
 })
 
 for (const [answer, code] of [['y\n', 0], ['n\n', 1], ['', 1]] as const) {

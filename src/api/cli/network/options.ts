@@ -15,6 +15,6 @@ export function asksForSealing(words: readonly string[]): boolean {
     const match = /^encrypted(?:=(.*))?$/.exec(word)
     const isWanted = match === null ? null : encryptedOf(match[1] ?? '')
     if (isWanted !== null) return isWanted
-    throw new UsageError(`--opt ${JSON.stringify(word)}: allowed are encrypted, encrypted=true and encrypted=false`)
+    throw new UsageError(`--opt ${JSON.stringify(word)}: expected encrypted, encrypted=true or encrypted=false`)
   }).at(-1) ?? false
 }

@@ -6,20 +6,19 @@ import { clientOf, addSocketOption } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, momentMs } from '../words.ts'
 
-const WARNING = 'WARNING! This will remove all networks that no task and no service uses.'
+const WARNING = 'WARNING! This will remove all networks not used by at least one task or service.'
 
 type Options = { force?: boolean; filter?: string[] }
 
 export function define(command: Command): void {
   command
-    .option('-f, --force', 'do not ask')
-    .option('--filter <key=value>', 'only those with: until=TIME or until=AGE (created before), '
-      + 'label=KEY[=VALUE], label!=KEY[=VALUE]', collect)
+    .option('-f, --force', 'do not prompt for confirmation')
+    .option('--filter <key=value>', 'remove only matching networks (repeatable): until=TIMESTAMP or until=DURATION '
+      + '(created before then), label=KEY[=VALUE], label!=KEY[=VALUE]', collect)
     .action(async ({ force, filter }: Options) => {
       const body = pruneOf(filter ?? [], Date.now())
       if (force !== true && !await confirm(WARNING)) {
-        throw new ConflictError('nothing was removed; without a question: '
-          + 'tapmesh network prune --force')
+        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
       }
       const names = await clientOf(command).pruneNetworks(body)
       if (names.length > 0) print(`Deleted Networks:\n${names.join('\n')}`)
@@ -37,7 +36,7 @@ function pruneOf(words: readonly string[], nowMs: number) {
     if (key === 'label') labels.push(value)
     else if (key === 'label!') labelsNot.push(value)
     else if (key === 'until') untilMs = Math.min(untilMs ?? Infinity, momentMs(value, nowMs))
-    else throw new UsageError(`--filter "${word}": write until=TIME, label=KEY or label!=KEY`)
+    else throw new UsageError(`--filter "${word}": expected until=TIME, label=KEY or label!=KEY`)
   }
   return { untilMs, labels, labelsNot }
 }

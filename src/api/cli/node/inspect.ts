@@ -9,12 +9,12 @@ import { nodeInspection, nodeText } from './text.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'nodes, by name or id, or "self"')
-    .option('--pretty', 'as text for people')
+    .argument('<name...>', 'node names or IDs, or "self"')
+    .option('--pretty', 'print in a human-readable format')
     .action(async (names: string[], options: InspectOptions & { pretty?: boolean }) => {
       const client = clientOf(command)
       if (options.pretty === true) {
-        if (options.format !== undefined) throw new UsageError('say either --pretty or --format')
+        if (options.format !== undefined) throw new UsageError('--pretty and --format cannot be used together')
         return forEachName(names, async name => nodeText(await client.node(name)))
       }
       await printInspections(names, async name => nodeInspection(await client.node(name)), options)

@@ -14,10 +14,10 @@ test('node update says what is to be different, and prints the node', async t =>
 })
 
 const wrong: [words: string[], line: RegExp][] = [
-  [['update', 'node2'], /say what to change: --availability, /],
-  [['update', '--availability', 'lazy', 'node2'], /an availability is "active", "pause" or /],
-  [['update', '--role', 'king', 'node2'], /a role is "worker" or "manager"/],
-  [['inspect', '--pretty', '-f', '{{.ID}}', 'node2'], /say either --pretty or --format/],
+  [['update', 'node2'], /nothing to update; specify --availability, /],
+  [['update', '--availability', 'lazy', 'node2'], /availability: must be "active", "pause" or /],
+  [['update', '--role', 'king', 'node2'], /role: must be "worker" or "manager"/],
+  [['inspect', '--pretty', '-f', '{{.ID}}', 'node2'], /--pretty and --format cannot be used together/],
 ]
 for (const [words, line] of wrong) {
   test(`exit 2 and one line: node ${words.join(' ')}`, async t => {

@@ -7,9 +7,9 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .description('List the tasks of services on nodes. Older tasks of a slot stand below its '
-      + 'newest one, marked by \\_.')
-    .argument('[node...]', 'nodes, by name or id (default: "self", the one that is asked)')
+    .description("List the service tasks on one or more nodes. A slot's earlier tasks appear below its newest task, "
+      + 'marked with \\_.')
+    .argument('[node...]', 'node names or IDs (default: "self")')
   addListOptions(command, SERVICE_TASKS)
   command.action(async (names: string[], options: ListOptions) => {
     const client = clientOf(command)

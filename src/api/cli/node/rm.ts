@@ -6,9 +6,9 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'nodes, by name or id')
-    .option('-f, --force', 'also a node that is alive: it is shut out; and by its whole id one that '
-      + 'is in no list any more: its certificate ends')
+    .argument('<name...>', 'node names or IDs')
+    .option('-f, --force', 'remove a node even if it is up; with the full ID of a node that is no longer listed, '
+      + 'revoke its certificate')
     .action(async (names: string[], { force }: { force?: boolean }) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

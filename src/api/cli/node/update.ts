@@ -15,14 +15,13 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Change what managers have decided about a node. An active node gets tasks of '
-      + 'services; one that pauses keeps those that it has; one that is drained loses them.')
-    .argument('<node>', 'node, by name or id, or "self"')
-    .option('--availability <word>', '"active", "pause" or "drain"')
-    .option('--label-add <key=value>', 'label to set, any number of times', collect)
-    .option('--label-rm <key>', 'label to take away, any number of times', collect)
-    .option('--role <role>', '"worker" or "manager": another role than its own is refused, for '
-      + 'it stands in the certificate that it joined with')
+    .description('Update the availability or labels of a node. An active node accepts new service tasks, a paused node '
+      + 'only keeps its current tasks, and a drained node has its tasks stopped and rescheduled.')
+    .argument('<node>', 'node name or ID, or "self"')
+    .option('--availability <availability>', '"active", "pause" or "drain"')
+    .option('--label-add <key=value>', 'add or update a label (repeatable)', collect)
+    .option('--label-rm <key>', 'remove a label (repeatable)', collect)
+    .option('--role <role>', '"worker" or "manager"; must match the current role, which the join token determines')
     .action(async (node: string, options: Options) => {
       await clientOf(command).updateNode(node, changeOf(options))
       print(node)
@@ -35,7 +34,7 @@ export function define(command: Command): void {
 /** What the words of an availability or role may be, the daemon says. */
 function changeOf({ availability, labelAdd, labelRm, role }: Options): NodeUpdate {
   if ([availability, labelAdd, labelRm, role].every(option => option === undefined)) {
-    throw new UsageError('say what to change: --availability, --label-add, --label-rm')
+    throw new UsageError('nothing to update; specify --availability, --label-add or --label-rm')
   }
   return {
     availability: availability as NodeUpdate['availability'], role: role as NodeUpdate['role'],

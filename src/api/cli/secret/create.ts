@@ -16,12 +16,14 @@ export function define(command: Command): void {
   const kind = kindOf(command)
   const octetsMax = CONTENT_OCTETS_MAX[kind]
   command
-    .argument('<name>', `name of the ${kind}`)
-    .argument('[file]', `what it holds, up to ${octetsMax / 1024} KiB; "-" for the standard input`)
-    .option('-l, --label <key=value>', 'label, any number of times', collect)
+    .description(`Create a ${kind} from a file or stdin. Its content cannot be changed: to rotate it, create a new `
+      + `${kind} and run \`tapmesh service update\` with --${kind}-rm and --${kind}-add.`)
+    .argument('<name>', `${kind} name`)
+    .argument('[file]', `file to read, up to ${octetsMax / 1024} KiB, or "-" for stdin`)
+    .option('-l, --label <key=value>', 'set a label (repeatable)', collect)
     .action(async (name: string, file: string | undefined, { label = [] }: Options) => {
       if (file === undefined) {
-        throw new UsageError(`what is the ${kind} to hold? Name a file, or "-" for the standard input`)
+        throw new UsageError(`no content for the ${kind}; specify a file, or "-" for stdin`)
       }
       const content = await contentOf(file, octetsMax)
       const body = { name, labels: labelsOf(label), data: content.toString('base64') }
@@ -42,12 +44,12 @@ async function contentOf(file: string, octetsMax: number): Promise<Buffer> {
     for await (const part of file === '-' ? process.stdin : createReadStream(file)) {
       parts.push(part as Buffer)
       octets += (part as Buffer).length
-      if (octets > octetsMax) throw new LimitError(`${file} has more than ${octetsMax} octets, which are the most`)
+      if (octets > octetsMax) throw new LimitError(`${file} is larger than the limit of ${octetsMax} bytes`)
     }
   } catch (error) {
     const errno = errnoName(error)
     if (errno === null) throw error
-    throw new UsageError(errno === 'ENOENT' ? `there is no file ${file}` : storageText('cannot read', file, errno))
+    throw new UsageError(errno === 'ENOENT' ? `no such file: ${file}` : storageText('cannot read', file, errno))
   }
   return Buffer.concat(parts)
 }

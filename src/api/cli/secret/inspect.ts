@@ -11,15 +11,15 @@ import { configInspection, configPretty, kindOf, secretInspection, secretPretty 
 export function define(command: Command): void {
   const kind = kindOf(command)
   command
-    .argument('<name...>', `${kind}s, by name or id`)
-    .option('--pretty', 'lines for people')
+    .argument('<name...>', `${kind} names or IDs`)
+    .option('--pretty', 'print in a human-readable format')
     .action(async (names: string[], options: InspectOptions & { pretty?: boolean }) => {
       const client = clientOf(command)
       if (options.pretty !== true) {
         return printInspections(names, async name => kind === 'secret'
           ? secretInspection(await client.secret(name)) : configInspection(await client.config(name)), options)
       }
-      if (options.format !== undefined) throw new UsageError('say either --pretty or --format, not both')
+      if (options.format !== undefined) throw new UsageError('--pretty and --format cannot be used together')
       await forEachName(names, async name => kind === 'secret'
         ? secretPretty(await client.secret(name)) : configPretty(await client.config(name)))
     })

@@ -8,7 +8,7 @@ import { kindOf } from './text.ts'
 export function define(command: Command): void {
   const kind = kindOf(command)
   command
-    .argument('<name...>', `${kind}s, by name or id`)
+    .argument('<name...>', `${kind} names or IDs`)
     .action(async (names: string[]) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

@@ -32,12 +32,12 @@ test('a config comes from the standard input, and is shown whole', async t => {
 test('a file that is not there, too long, or not said', async t => {
   const { folder, run } = await lab(t)
   t.like(await run('secret', 'create', 'key', '/none'), { code: 2,
-    stderr: "tapmesh: there is no file /none; see 'tapmesh secret create --help'\n" })
+    stderr: "tapmesh: no such file: /none; see 'tapmesh secret create --help'\n" })
   const file = join(folder, 'long')
   writeFileSync(file, Buffer.alloc(512_001))
   t.like(await run('secret', 'create', 'key', file), { code: 1,
-    stderr: `tapmesh: ${file} has more than 512000 octets, which are the most\n` })
-  t.regex((await run('secret', 'create', 'key')).stderr, /Name a file, or "-"/)
+    stderr: `tapmesh: ${file} is larger than the limit of 512000 bytes\n` })
+  t.regex((await run('secret', 'create', 'key')).stderr, /specify a file, or "-"/)
 })
 
 const files: [words: string, file: object][] = [
@@ -49,11 +49,11 @@ const files: [words: string, file: object][] = [
 for (const [words, file] of files) test(`--secret ${words}`, t => t.deepEqual(contentOf('--secret', words), file))
 
 const wrong: [words: string, says: RegExp][] = [
-  ['target=/a', /names none; add source=NAME/],
-  ['source=key,path=/a', /"path=\/a" is none of source=, /],
-  ['source=key,uid=nobody', /uid is a number/],
-  ['source=key,mode=0x40', /mode is three octal digits/],
-  ['source=key,mode=0888', /mode is three octal digits/],
+  ['target=/a', /has no source; add source=NAME/],
+  ['source=key,path=/a', /invalid field "path=\/a"; expected source=, /],
+  ['source=key,uid=nobody', /uid must be a number/],
+  ['source=key,mode=0x40', /mode must be three octal digits/],
+  ['source=key,mode=0888', /mode must be three octal digits/],
 ]
 for (const [words, message] of wrong) {
   test(`refused: --secret ${words}`, t => t.throws(() => contentOf('--secret', words), { instanceOf: UsageError, message }))

@@ -3,34 +3,35 @@ import type { Command } from 'commander'
 import { NotFoundError } from '../../../base/errors.ts'
 import { clientOf, addSocketOption } from '../connect.ts'
 import { complain } from '../failure.ts'
+import { addHelpTopics } from '../help-topics.ts'
 import { showingPulls } from '../image/progress.ts'
 import { shareRegistryAuth } from '../image/registry-auth.ts'
 import { imageWords } from '../image-words.ts'
 import { addMountOptions } from '../mounts.ts'
 import { print } from '../output.ts'
 import { addUlimitOption } from '../resource-words.ts'
-import { addExample, collect, CONTENT_WORDS } from '../words.ts'
+import { addExample, collect } from '../words.ts'
 import { addSharedOptions, type CreateOptions, createOf } from './options.ts'
 import { waitConverged } from './wait.ts'
 
 export function define(command: Command): void {
   command
-    .description('Run an image or a program as tasks on the nodes of the cluster. Without -d it waits '
-      + 'until all of them run; Ctrl-C ends the wait, not the service.')
-    .argument('[command...]', 'image or program, and its arguments; after "--" it is a program of the nodes')
-    .option('--name <name>', 'name of the service (default: one is made up)')
-    .option('--network <network>', 'network to join, in the order of eth0, eth2, …; or '
-      + 'name=NETWORK,alias=NAME', collect)
-    .option('--mode <mode>', 'replicated, or global: a task on each node (default: replicated)')
-    .option('-p, --publish <[mode,][ip:]published:target[/udp]>', 'port that leads to the tasks, on '
-      + 'every node (ingress, the default) or where a task runs (host)', collect)
-    .option('-e, --env <key=value>', 'environment, any number of times', collect)
-    .option('--env-file <file>', 'read variables from a file, one per line; --env overrides them', collect)
-    .option(`--secret ${CONTENT_WORDS}`, 'secret that the tasks see as a file (default: /run/secrets/NAME)', collect)
-    .option(`--config ${CONTENT_WORDS}`, 'config that they see as a file (default: /NAME)', collect)
-    .option('--constraint <constraint>', 'only nodes such as node.hostname==node1 or '
-      + 'node.labels.zone!=b', collect)
-    .option('-l, --label <key=value>', 'label of the service, any number of times', collect)
+    .description('Create a service that runs an image or a program as tasks on the nodes of the cluster. Prints the '
+      + 'service ID and, without -d, waits for the service to converge. Ctrl-C stops waiting but leaves the service '
+      + 'running.')
+    .argument('[command...]', 'image or program, followed by its arguments')
+    .option('--name <name>', 'service name, a valid DNS label (default: generated)')
+    .option('--network <network>', 'attach to a network: NETWORK or name=NETWORK,alias=NAME (repeatable; the '
+      + 'interfaces are eth0, eth2, …)', collect)
+    .option('--mode <mode>', 'replicated, or global for one task per node (default: replicated)')
+    .option('-p, --publish <port>', 'publish a port (repeatable)', collect)
+    .option('-e, --env <key=value>', 'set an environment variable; KEY alone takes the value from the current '
+      + 'environment (repeatable)', collect)
+    .option('--env-file <file>', 'read environment variables from a file, one per line; --env overrides them', collect)
+    .option('--secret <secret>', 'mount a secret as a file (repeatable)', collect)
+    .option('--config <config>', 'mount a config as a file (repeatable)', collect)
+    .option('--constraint <constraint>', 'placement constraint, such as node.labels.zone!=b (repeatable)', collect)
+    .option('-l, --label <key=value>', 'set a service label (repeatable)', collect)
   addUlimitOption(command)
   addMountOptions(command)
   addSharedOptions(command)
@@ -49,12 +50,15 @@ export function define(command: Command): void {
       }
       print(service.id)
       if (missing !== undefined) {
-        complain(`${missing}. The service waits for one; to end it: tapmesh service rm ${service.name}`)
+        complain(`${missing}. The service stays pending until a node has it; to remove the service, run \`tapmesh `
+          + `service rm ${service.name}\``)
       }
       for (const line of pending) complain(line)
       await waitConverged(client, service, options)
     })
   addSocketOption(command)
+  addHelpTopics(command, 'Image or program', 'Published ports', 'Constraints', 'Load balancing schedulers', 'Mounts',
+    'Secrets and configs', 'Placeholders', 'Units')
   addExample(command,
     'tapmesh service create --name proxy --network mynet -p 8081:80 nginx:1.27',
     'tapmesh service create --name web --network mynet -p 8080:80 --replicas 2 -- '

@@ -11,8 +11,8 @@ type Options = InspectOptions & { pretty?: boolean }
 
 export function define(command: Command): void {
   command
-    .argument('<service...>', 'services, by name or id')
-    .option('--pretty', 'lines for people')
+    .argument('<service...>', 'service names or IDs')
+    .option('--pretty', 'print in a human-readable format')
   addInspectOptions(command, '{{json .Spec.Labels}}')
   command.action(async (names: string[], options: Options) => {
     const client = clientOf(command)
@@ -21,7 +21,7 @@ export function define(command: Command): void {
         options)
     }
     if (options.format !== undefined) {
-      throw new UsageError('say either --pretty or --format, not both')
+      throw new UsageError('--pretty and --format cannot be used together')
     }
     await forEachName(names, async name => servicePretty(await client.service(name), Date.now()))
   })

@@ -14,15 +14,15 @@ type Line = Exclude<ServiceLogLine, { note: string }>
 
 export function define(command: Command): void {
   command
-    .description('Show the output of the tasks of a service, on all nodes, or of one task, in time order. '
-      + 'Each line starts with its task and node.')
-    .argument('<service|task>', 'service by name or id, or task by id')
-    .option('-f, --follow', 'go on, also with tasks that begin later')
-    .option('-n, --tail <n>', 'only the last lines of each task (default: all)',
+    .description('Fetch the logs of a service from all nodes, or of one task, in time order. Each line starts with its '
+      + 'task and node. Run this on a manager.')
+    .argument('<service|task>', 'service name or ID, or task ID')
+    .option('-f, --follow', 'follow log output, including tasks that start later')
+    .option('-n, --tail <n>', "number of lines to show from the end of each task's log (default: all)",
       wholeNumber('--tail', 0, TAIL_LINES_MAX))
-    .option('--raw', 'only the lines, without task and node')
-    .option('--no-trunc', 'do not cut the ids of tasks')
-    .option('--no-task-ids', 'leave the ids of tasks out')
+    .option('--raw', 'omit the task and node prefix')
+    .option('--no-trunc', 'do not truncate task IDs')
+    .option('--no-task-ids', 'omit task IDs')
     .action(async (name: string, options: Options) => {
       const untimed = new Set<string>()
       for await (const one of clientOf(command).serviceLogs(name, options)) {

@@ -93,23 +93,23 @@ const NUMBER_MAX = 2 ** 31 - 1
 
 export function addSharedOptions(command: Command): void {
   command
-    .option('--replicas <n>', 'number of tasks', numberOf)
-    .option('-w, --workdir <folder>', 'working directory of the tasks')
-    .option('-u, --user <name|uid[:group|gid]>', 'user of the tasks')
-    .option('-t, --tty', 'give the tasks a terminal')
-    .option('--tty=false', 'give them none (default)')
-    .option('--hostname <template>', 'host name of the tasks, such as {{.Service.Name}}-'
-      + '{{.Task.Slot}} (default: the first 12 digits of the id)')
-    .option('--endpoint-mode <mode>', 'vip or dnsrr (default: vip)')
-    .option('--restart-condition <condition>', 'any, on-failure or none (default: any)')
-    .option('--restart-delay <time>', 'between two tasks of a slot (default: 5s)',
+    .option('--replicas <n>', 'number of tasks (default: 1)', numberOf)
+    .option('-w, --workdir <directory>', 'working directory of the tasks')
+    .option('-u, --user <name|uid[:group|gid]>', 'user and group, by name or ID')
+    .option('-t, --tty', 'allocate a pseudo-TTY')
+    .option('--tty=false', 'do not allocate a pseudo-TTY (default)')
+    .option('--hostname <template>', 'task hostname, such as web-{{.Task.Slot}} (default: the first 12 characters of '
+      + 'the task ID)')
+    .option('--endpoint-mode <mode>', 'vip for a virtual IP, or dnsrr for DNS round robin (default: vip)')
+    .option('--restart-condition <condition>', 'when to restart a task: any, on-failure or none (default: any)')
+    .option('--restart-delay <duration>', 'delay between restart attempts (default: 5s)',
       duration('--restart-delay', DURATION_MS_MAX))
-    .option('--restart-max-attempts <n>', 'how often a slot is given a new task (default: 0, '
-      + 'without end)', wholeNumber('--restart-max-attempts', 0, NUMBER_MAX))
-    .option('--stop-grace-period <time>', 'from SIGTERM to SIGKILL (default: 10s)',
+    .option('--restart-max-attempts <n>', 'maximum number of restarts per slot (default: 0, '
+      + 'unlimited)', wholeNumber('--restart-max-attempts', 0, NUMBER_MAX))
+    .option('--stop-grace-period <duration>', 'time between SIGTERM and SIGKILL (default: 10s)',
       duration('--stop-grace-period', GRACE_MS_MAX))
-    .option('--runtime <runtime>', 'process, or crun: inside --rootfs (default: process)')
-    .option('--rootfs <folder>', 'root file system of the tasks, the same folder on each node')
+    .option('--runtime <runtime>', 'process for a host process, or crun to run inside --rootfs (default: process)')
+    .option('--rootfs <directory>', 'root filesystem for --runtime crun, at the same path on every node')
   addImageOptions(command)
   command.option('--with-registry-auth', REGISTRY_AUTH_HELP)
   addServiceResourceOptions(command)
@@ -117,26 +117,27 @@ export function addSharedOptions(command: Command): void {
   addPolicyOptions(command, 'update')
   addPolicyOptions(command, 'rollback')
   command
-    .option('--lb-scheduler <name>', 'rr, wrr, lc, sh or maglev (default: rr)')
-    .option('--lb-weight <slot=weight>', 'weight of a slot, for wrr (default: 1)', collect)
-    .option('-d, --detach', 'do not wait until the service has converged')
-    .option('-q, --quiet', 'wait, but show no progress')
+    .option('--lb-scheduler <name>', 'load balancing scheduler: rr, wrr, lc, sh or maglev (default: rr)')
+    .option('--lb-weight <slot=weight>', 'weight of a slot for wrr and lc (default: 1; repeatable)', collect)
+    .option('-d, --detach', 'exit immediately instead of waiting for the service to converge')
+    .option('-q, --quiet', 'suppress progress output')
 }
 
 function addPolicyOptions(command: Command, kind: 'update' | 'rollback'): void {
   const option = (name: string): string => `--${kind}-${name}`
   command
-    .option(`${option('parallelism')} <n>`, `tasks replaced at once, 0 for all (default: 1)`,
+    .option(`${option('parallelism')} <n>`, 'maximum number of tasks replaced at once, or 0 for all (default: 1)',
       wholeNumber(option('parallelism'), 0, NUMBER_MAX))
-    .option(`${option('delay')} <time>`, 'between two rounds (default: 0s)',
+    .option(`${option('delay')} <duration>`, 'delay between batches of tasks (default: 0s)',
       duration(option('delay'), DURATION_MS_MAX))
-    .option(`${option('order')} <order>`, 'stop-first or start-first (default: stop-first)')
+    .option(`${option('order')} <order>`, `${kind} order: stop-first or start-first (default: stop-first)`)
     .option(`${option('failure-action')} <action>`, kind === 'update'
-      ? 'pause, continue or rollback (default: pause)' : 'pause or continue (default: pause)')
-    .option(`${option('monitor')} <time>`, 'for so long a new task is watched (default: 5s)',
+      ? 'action on failure: pause, continue or rollback (default: pause)'
+      : 'action on failure: pause or continue (default: pause)')
+    .option(`${option('monitor')} <duration>`, 'time to monitor each new task for failure (default: 5s)',
       duration(option('monitor'), DURATION_MS_MAX))
-    .option(`${option('max-failure-ratio')} <ratio>`, 'share of the tasks that may fail meanwhile, 0 to 1 '
-      + '(default: 0)', ratio(option('max-failure-ratio')))
+    .option(`${option('max-failure-ratio')} <ratio>`, 'fraction of tasks that may fail, 0 to 1 (default: '
+      + '0)', ratio(option('max-failure-ratio')))
 }
 
 /** "0.25", ".5", "1" */
@@ -246,8 +247,8 @@ export function portsOf(words: string): Publish[] {
   const [, mode = 'ingress', address, published = '', target = '', protocol = 'tcp'] = SHORT.exec(words)
     ?? []
   if (target === '') {
-    throw new UsageError(`--publish "${words}" has no target port; write PUBLISHED:TARGET, as in `
-      + '8080:80 or host,8080:80/udp')
+    throw new UsageError(`--publish "${words}" has no target port; expected PUBLISHED:TARGET, such as 8080:80 or `
+      + 'host,8080:80/udp')
   }
   const targets = rangeOf(words, target)
   const publisheds = published === '' ? [] : rangeOf(words, published)
@@ -270,7 +271,7 @@ export function attachmentOf(words: string): Attachment {
   const pairs = pairsOf('--network', words, ['name', 'alias'])
   const network = pairs.find(([key]) => key === 'name')?.[1]
   if (network === undefined) {
-    throw new UsageError(`--network "${words}": write NETWORK or name=NETWORK,alias=NAME`)
+    throw new UsageError(`--network "${words}": expected NETWORK or name=NETWORK,alias=NAME`)
   }
   return { network, aliases: pairs.filter(([key]) => key === 'alias').map(([, name]) => name) }
 }
@@ -280,7 +281,7 @@ export function weightsOf(words: string[]): Record<string, number> {
   return Object.fromEntries(words.map(word => {
     const [, slot, weight] = /^([1-9]\d{0,3})=(\d{1,5})$/.exec(word) ?? []
     if (slot === undefined || Number(weight) > PORT_MAX) {
-      throw new UsageError(`--lb-weight "${word}": write SLOT=WEIGHT, a weight from 0 to 65535`)
+      throw new UsageError(`--lb-weight "${word}": expected SLOT=WEIGHT, with a weight from 0 to 65535`)
     }
     return [slot, Number(weight)]
   }))
@@ -294,7 +295,7 @@ function longPort(words: string): Publish {
     throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
   }
   if (source !== undefined && source !== 'node' && source !== 'preserve') {
-    throw new UsageError(`--publish "${words}": a source is "node" or "preserve"`)
+    throw new UsageError(`--publish "${words}": source must be "node" or "preserve"`)
   }
   return { target: portOf(words, target), mode: modeOf(words, mode), source,
     published: published === undefined ? undefined : portOf(words, published),
@@ -304,8 +305,8 @@ function longPort(words: string): Publish {
 function hostIpOf(words: string, address: string | undefined): Pick<Publish, 'hostIp'> {
   if (address === undefined) return {}
   if (tryIpv4(address) >= 0) return { hostIp: address }
-  throw new UsageError(`--publish "${words}": "${address}" is not an IPv4 address; write IP:PUBLISHED:TARGET, as in `
-    + '127.0.0.1:8080:80')
+  throw new UsageError(`--publish "${words}": "${address}" is not an IPv4 address; expected IP:PUBLISHED:TARGET, such `
+    + 'as 127.0.0.1:8080:80')
 }
 
 function pairsOf(option: string, words: string, keys: string[]): [string, string][] {
@@ -313,7 +314,7 @@ function pairsOf(option: string, words: string, keys: string[]): [string, string
     const at = word.indexOf('=')
     const key = word.slice(0, Math.max(0, at))
     if (!keys.includes(key)) {
-      throw new UsageError(`${option} "${words}": "${word}" is none of ${keys.join('=, ')}=`)
+      throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${keys.join('=, ')}=`)
     }
     return [key, word.slice(at + 1)]
   })
@@ -325,7 +326,7 @@ function rangeOf(words: string, text: string): number[] {
   const from = portOf(words, first)
   const length = portOf(words, last) - from + 1
   if (rest.length > 0 || length < 1 || length > RANGE_MAX) {
-    throw new UsageError(`--publish "${words}": "${text}" is no range of 1 to ${RANGE_MAX} ports`)
+    throw new UsageError(`--publish "${words}": "${text}" is not a range of 1 to ${RANGE_MAX} ports`)
   }
   return Array.from({ length }, (_, n) => from + n)
 }
@@ -333,15 +334,15 @@ function rangeOf(words: string, text: string): number[] {
 function portOf(words: string, text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0
   if (port >= 1 && port <= PORT_MAX) return port
-  throw new UsageError(`--publish "${words}": "${text}" is no port from 1 to ${PORT_MAX}`)
+  throw new UsageError(`--publish "${words}": "${text}" is not a port from 1 to ${PORT_MAX}`)
 }
 
 function modeOf(words: string, text: string): 'ingress' | 'host' {
   if (text === 'ingress' || text === 'host') return text
-  throw new UsageError(`--publish "${words}": "${text}" is no mode; it is "ingress" or "host"`)
+  throw new UsageError(`--publish "${words}": invalid mode "${text}"; expected "ingress" or "host"`)
 }
 
 function protocolOf(words: string, text: string): 'tcp' | 'udp' {
   if (text === 'tcp' || text === 'udp') return text
-  throw new UsageError(`--publish "${words}": "${text}" is no protocol; it is "tcp" or "udp"`)
+  throw new UsageError(`--publish "${words}": invalid protocol "${text}"; expected "tcp" or "udp"`)
 }

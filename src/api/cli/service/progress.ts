@@ -22,7 +22,7 @@ export type Bar = Readonly<{ label: string; text: string; step: number | null }>
 /** Bars that are shown, as Docker has it; for more tasks there is the sum alone. */
 export const BARS_MAX = 20
 /** New tasks of one slot that may fail; then it is said that the service does not converge. */
-const FAILURES_MAX = 3
+export const FAILURES_MAX = 3
 
 const STEP_OF_STATE: Readonly<Record<string, number>> = {
   pending: 3, assigned: 4, preparing: 6, starting: 8, running: 9,

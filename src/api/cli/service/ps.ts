@@ -7,9 +7,9 @@ import { SERVICE_TASKS, taskRows } from './tasks.ts'
 
 export function define(command: Command): void {
   command
-    .description('List the tasks of services, on all nodes. Older tasks of a slot stand below its '
-      + 'newest one, marked by \\_.')
-    .argument('<service...>', 'services, by name or id')
+    .description("List the tasks of one or more services on all nodes. A slot's earlier tasks appear below its newest "
+      + 'task, marked with \\_. A slot without a task is shown as Pending, with the reason.')
+    .argument('<service...>', 'service names or IDs')
   addListOptions(command, SERVICE_TASKS)
   command.action(async (names: string[], options: ListOptions) => {
     const client = clientOf(command)

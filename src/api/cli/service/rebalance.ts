@@ -8,11 +8,11 @@ import { failedTasks, type WaitOptions, waitConverged } from './wait.ts'
 
 export function define(command: Command): void {
   command
-    .description('Spread a service evenly, for example after a node has returned. Only the tasks that must move '
-      + 'are replaced, under the update policy of the service.')
-    .argument('<service>', 'service, by name or id')
-    .option('-d, --detach', 'do not wait until the tasks have moved')
-    .option('-q, --quiet', 'wait, but show no progress')
+    .description('Spread the tasks of a service evenly across the nodes, for example after a node returns. Replaces as '
+      + "few tasks as possible, following the service's update policy.")
+    .argument('<service>', 'service name or ID')
+    .option('-d, --detach', 'exit immediately instead of waiting for the tasks to move')
+    .option('-q, --quiet', 'suppress progress output')
     .action(async (name: string, options: WaitOptions) => {
       const client = clientOf(command)
       const known = await failedTasks(client, name)

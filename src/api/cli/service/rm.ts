@@ -7,7 +7,7 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<service...>', 'services, by name or id')
+    .argument('<service...>', 'service names or IDs')
     .action(async (names: string[]) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

@@ -8,9 +8,10 @@ import { failedTasks, type WaitOptions, waitConverged } from './wait.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<service>', 'service, by name or id')
-    .option('-d, --detach', 'do not wait until the service has converged')
-    .option('-q, --quiet', 'wait, but show no progress')
+    .description('Revert the last change to a service. A second rollback undoes the first.')
+    .argument('<service>', 'service name or ID')
+    .option('-d, --detach', 'exit immediately instead of waiting for the service to converge')
+    .option('-q, --quiet', 'suppress progress output')
     .action(async (name: string, options: WaitOptions) => {
       const client = clientOf(command)
       const known = await failedTasks(client, name)

@@ -12,9 +12,9 @@ type Scaled = { service: ServiceView; known: Set<string> }
 
 export function define(command: Command): void {
   command
-    .argument('<service=replicas...>', 'how many tasks which service is to have')
-    .option('-d, --detach', 'do not wait until the services have converged')
-    .option('-q, --quiet', 'wait, but show no progress')
+    .argument('<service=replicas...>', 'service and its number of replicas')
+    .option('-d, --detach', 'exit immediately instead of waiting for the services to converge')
+    .option('-q, --quiet', 'suppress progress output')
     .action(async (words: string[], options: WaitOptions) => {
       const client = clientOf(command)
       const wanted = new Map(words.map(scaleOf)) // when one word is wrong, nothing is done
@@ -39,7 +39,7 @@ export function define(command: Command): void {
 export function scaleOf(word: string): [service: string, replicas: number] {
   const [, service, replicas] = /^([^=]+)=(-?\d{1,9})$/.exec(word) ?? []
   if (service === undefined) {
-    throw new UsageError(`"${word}" is no scale; write SERVICE=REPLICAS, as in web=3`)
+    throw new UsageError(`invalid scale "${word}"; expected SERVICE=REPLICAS, such as web=3`)
   }
   return [service, Number(replicas)]
 }

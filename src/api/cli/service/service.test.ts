@@ -77,8 +77,8 @@ test('health checks are asked for in the words of Docker', async t => {
     { Retries: 5 })
   for (const [words, line] of [
     [['--health-cmd', ''], /--health-cmd is empty/],
-    [['--health-cmd', 'x', '--health-tcp', '80'], /two ways: choose one/],
-    [['--no-healthcheck', '--health-cmd', 'x'], /goes with no other/],
+    [['--health-cmd', 'x', '--health-tcp', '80'], /cannot be used together/],
+    [['--no-healthcheck', '--health-cmd', 'x'], /conflicts with --health-/],
     [['--health-interval', '1ms', '--health-cmd', 'x'], /100/],
   ] as const) {
     const { code, stderr } = await run(...create, ...words, 'x')
@@ -104,7 +104,7 @@ test('a service whose program no node has is refused, or waits with -d', async t
   t.deepEqual(services.services, [])
   t.deepEqual(await run('service', 'create', '-d', '--name', 'db', 'mongo'), {
     code: 0, stdout: `${'db'.padEnd(25, '0')}\n`, stderr: 'tapmesh: no node has a program "mongo". '
-      + 'The service waits for one; to end it: tapmesh service rm db\n',
+      + 'The service stays pending until a node has it; to remove the service, run `tapmesh service rm db`\n',
   })
 })
 
@@ -310,7 +310,7 @@ test('a service whose tasks fail is a failure that says why', async t => {
   const { code, stderr } = await ended
   t.is(code, 1)
   t.is(stderr, 'tapmesh: service bad did not converge: bad.1 failed: there is no program '
-    + '"no-such"; see: tapmesh service ps --no-trunc bad; to end it: tapmesh service rm bad\n')
+    + '"no-such"; for details, run: tapmesh service ps --no-trunc bad; to remove it: tapmesh service rm bad\n')
 })
 
 test('Ctrl-C ends the wait and leaves the service', async t => {

@@ -28,10 +28,10 @@ for (const [words, ports] of publish) {
 
 const refused: [words: string, line: RegExp][] = [
   ['8080:', /has no target port/], ['', /has no target port/], ['published=8080', /no target port/],
-  ['0:80', /"0" is no port/], ['65536:80', /"65536" is no port/], ['80-90:80', /different lengths/],
-  ['90-80', /is no range/], ['1-1025', /is no range of 1 to 1024 ports/], ['80/sctp', /no protocol/],
-  ['both,80:80', /"both" is no mode/], ['target=80,colour=red', /"colour=red" is none of/],
-  ['a:b:c', /has no target port/], ['target=80,source=moon', /a source is/],
+  ['0:80', /"0" is not a port/], ['65536:80', /"65536" is not a port/], ['80-90:80', /different lengths/],
+  ['90-80', /is not a range/], ['1-1025', /is not a range of 1 to 1024 ports/], ['80/sctp', /invalid protocol/],
+  ['both,80:80', /invalid mode "both"/], ['target=80,colour=red', /invalid field "colour=red"/],
+  ['a:b:c', /has no target port/], ['target=80,source=moon', /source must be/],
 ]
 for (const [words, line] of refused) {
   test(`no port to publish: "${words}"`, t => t.throws(() => portsOf(words), { message: line }))
@@ -46,7 +46,7 @@ test('words with values', t => {
   t.deepEqual(weightsOf(['1=5', '2=0']), { 1: 5, 2: 0 })
   t.throws(() => weightsOf(['1=65536']), { message: /0 to 65535/ })
   t.deepEqual(scaleOf('web=3'), ['web', 3])
-  t.throws(() => scaleOf('web=x'), { message: /is no scale/ })
+  t.throws(() => scaleOf('web=x'), { message: /invalid scale/ })
 })
 
 const commands: [text: string, words: string[]][] = [

@@ -7,7 +7,7 @@ import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
 import { shareRegistryAuth } from '../image/registry-auth.ts'
 import { print } from '../output.ts'
-import { addExample, collect, CONTENT_WORDS } from '../words.ts'
+import { addExample, collect } from '../words.ts'
 import { addSharedOptions, type UpdateOptions, updateOf } from './options.ts'
 import { failedTasks, waitConverged } from './wait.ts'
 
@@ -16,32 +16,34 @@ const WAITING = ['detach', 'quiet', 'rollback', 'socket']
 
 export function define(command: Command): void {
   command
-    .description('Change a service. A change of what its tasks are started with replaces them, as '
-      + '--update-parallelism, --update-delay and --update-order say.')
-    .argument('<service>', 'service, by name or id')
-    .option('--args <command>', 'program and arguments, in one word; of an image what it is given')
-    .option('--env-add <key=value>', 'set an environment variable', collect)
-    .option('--env-rm <key>', 'remove one', collect)
-    .option(`--secret-add ${CONTENT_WORDS}`, 'give the tasks a secret', collect)
-    .option('--secret-rm <name>', 'take one away', collect)
-    .option(`--config-add ${CONTENT_WORDS}`, 'give the tasks a config', collect)
-    .option('--config-rm <name>', 'take one away', collect)
-    .option('--publish-add <[mode,][ip:]published:target[/udp]>', 'publish a port', collect)
-    .option('--publish-rm <target[/udp]>', 'publish a target port no longer', collect)
-    .option('--network-add <network>', 'join a network', collect)
-    .option('--network-rm <network>', 'leave a network', collect)
-    .option('--constraint-add <constraint>', 'one more constraint', collect)
-    .option('--constraint-rm <constraint>', 'one less', collect)
-    .option('--label-add <key=value>', 'set a label', collect)
+    .description('Update a service. Changing how its tasks run starts a rolling update, controlled by the --update-* '
+      + 'options. Options that you omit keep their current values, and 0 removes a resource limit. For the syntax of '
+      + 'values, run `tapmesh service create --help`.')
+    .argument('<service>', 'service name or ID')
+    .option('--args <command>', "new command line, quoted as one argument; for an image, the entrypoint's arguments")
+    .option('--env-add <key=value>', 'add or update an environment variable', collect)
+    .option('--env-rm <key>', 'remove an environment variable', collect)
+    .option('--secret-add <secret>', 'add a secret', collect)
+    .option('--secret-rm <name>', 'remove a secret', collect)
+    .option('--config-add <config>', 'add a config', collect)
+    .option('--config-rm <name>', 'remove a config', collect)
+    .option('--publish-add <port>', 'add a published port', collect)
+    .option('--publish-rm <target[/udp]>', 'remove a published port by its target port; IP::TARGET removes it from one '
+      + 'address', collect)
+    .option('--network-add <network>', 'add a network', collect)
+    .option('--network-rm <network>', 'remove a network', collect)
+    .option('--constraint-add <constraint>', 'add a placement constraint', collect)
+    .option('--constraint-rm <constraint>', 'remove a placement constraint', collect)
+    .option('--label-add <key=value>', 'add or update a label', collect)
     .option('--label-rm <key>', 'remove a label', collect)
-    .option('--ulimit-add <name=soft[:hard]>', 'set a ulimit, as nofile=1024:2048', collect)
-    .option('--ulimit-rm <name>', 'remove one', collect)
-    .option('--mount-add <type=…,source=…,target=…>', 'one more mount, in place of another with this target', collect)
-    .option('--mount-rm <target>', 'one less', collect)
-    .option('--read-only', 'let the tasks write to nothing but their mounts')
-    .option('--read-only=false', 'let them write to all')
-    .option('--force', 'replace all tasks although nothing has changed')
-    .option('--rollback', 'go back to what stood before the last update')
+    .option('--ulimit-add <name=soft[:hard]>', 'add or update a ulimit, such as nofile=1024:2048', collect)
+    .option('--ulimit-rm <name>', 'remove a ulimit', collect)
+    .option('--mount-add <mount>', 'add a mount, replacing any with the same target', collect)
+    .option('--mount-rm <target>', 'remove a mount by its target path', collect)
+    .option('--read-only', 'mount the root filesystem read-only')
+    .option('--read-only=false', 'make the root filesystem writable')
+    .option('--force', 'replace all tasks even if nothing changed')
+    .option('--rollback', 'roll back to the previous specification')
   addSharedOptions(command)
   refuseCreateOptions(command)
   command.action(async (name: string, options: UpdateOptions) => {
@@ -49,7 +51,7 @@ export function define(command: Command): void {
     const others = Object.keys(options).filter(key =>
       command.getOptionValueSource(key) === 'cli' && !WAITING.includes(key))
     if (options.rollback === true && others.length > 0) {
-      throw new UsageError('--rollback changes everything back; say nothing else with it')
+      throw new UsageError('--rollback cannot be combined with other changes')
     }
     if (options.withRegistryAuth === true) {
       await shareRegistryAuth(client, [options.image ?? (await client.service(name)).spec.image?.reference])

@@ -8,7 +8,7 @@ import { type Bar, isFailed, progressOf, STEPS, type Progress } from './progress
 
 const LOOK_MS = 200
 /** For so long nothing may change while a slot waits for something. */
-const STALLED_MS = 60_000
+export const STALLED_MS = 60_000
 /** From this width on a bar has its full length, as Docker draws it. */
 const WIDE_COLUMNS = 110
 const BAR_LENGTH = 50
@@ -33,9 +33,9 @@ export async function waitConverged(client: Client, service: ServiceView,
     const failure = await follow(client, service, known, screen, left.signal)
     if (failure === null) return
     complain(`service ${service.name} did not converge: ${failure}; `
-      + `see: tapmesh service ps --no-trunc ${service.name}`
+      + `for details, run: tapmesh service ps --no-trunc ${service.name}`
       // It was made just now, and holds its name.
-      + (service.version === 1 ? `; to end it: tapmesh service rm ${service.name}` : ''))
+      + (service.version === 1 ? `; to remove it: tapmesh service rm ${service.name}` : ''))
     throw new ExitError(EXIT_FAILED)
   } catch (error) {
     if (!left.signal.aborted) throw error

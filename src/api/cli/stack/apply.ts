@@ -11,7 +11,7 @@ import type { NamedService } from './file/plan.ts'
 import { type Changes, withReplicas } from './prepare.ts'
 
 /** Of an update that other changes of the same service overtake. */
-const ATTEMPTS_MAX = 5
+export const ATTEMPTS_MAX = 5
 const TAKE_BACK_MS = 30_000
 const LOOK_MS = 200
 
@@ -59,7 +59,8 @@ export async function apply(client: Client, { before, contents, networks, remove
     const { kind } = version.planned
     for (const { id, name } of obsoleteOf(version, [...before.values()])) {
       print(`Removing ${kind} ${name}`)
-      await removeContent(client, kind, id).catch((error: Error) => complain(`not removed: ${error.message}`))
+      await removeContent(client, kind, id).catch((error: Error) =>
+        complain(`failed to remove ${kind} ${name}: ${error.message}`))
     }
   }
   return deployed
@@ -111,7 +112,7 @@ async function untilDone(step: () => Promise<unknown>): Promise<void> {
       return
     } catch (error) {
       if (!(error instanceof TapmeshError) || performance.now() > untilMs) {
-        return complain(`not taken back: ${(error as Error).message}`)
+        return complain(`failed to clean up after the failed deployment: ${(error as Error).message}`)
       }
       await delay(LOOK_MS)
     }

@@ -9,10 +9,11 @@ import { readStack } from './file/read.ts'
 
 export function define(command: Command): void {
   command
-    .description('Print the stack that files make together, with variables filled in. Nothing is deployed.')
-    .option('-c, --compose-file <file>', 'stack file, "-" for the standard input; of several the later counts more', collect)
+    .description('Print the final stack file, after merging and variable interpolation. Nothing is deployed.')
+    .option('-c, --compose-file <file>', 'path to a Compose file, or "-" for stdin; later files override earlier ones',
+      collect)
     .action(({ composeFile = [] }: { composeFile?: string[] }) => {
-      if (composeFile.length === 0) throw new UsageError('name a stack file: --compose-file FILE')
+      if (composeFile.length === 0) throw new UsageError('specify a Compose file with --compose-file')
       const { stack, warnings } = readStack(composeFile, process.env)
       for (const line of warnings) complain(line)
       print(stringify(stack, { sortMapEntries: true, aliasDuplicateObjects: false }).trimEnd())

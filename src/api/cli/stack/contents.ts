@@ -43,8 +43,8 @@ export async function versionOf(client: Client, stack: string, planned: PlannedC
   }
   if (versions.length === 0) return { planned, body, existing: null, older: [] }
   if (versions.some(({ labels }) => labels[STACK_LABEL] !== stack)) {
-    throw new ConflictError(`${place}: a ${kind} "${body.name}" with other content exists and is not of the stack `
-      + `"${stack}"; choose another name, or declare it external`)
+    throw new ConflictError(`${place}: ${kind} "${body.name}" already exists with different content and is not part `
+      + `of stack "${stack}"; choose another name, or declare it external`)
   }
   const taken = new Set(all[kind].map(({ name }) => name))
   let number = Math.max(...versions.map(({ name }) => name === body.name ? 1 : Number(/\d{1,9}$/.exec(name)?.[0] ?? 1)))

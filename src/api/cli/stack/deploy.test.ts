@@ -72,7 +72,8 @@ test('a config of that name that is not of the stack gets no new version', async
   write('key', 'two')
   const { code, stderr } = await deploy('services: {a: {image: x}}\nconfigs: {key: {file: key, name: shared}}')
   t.is(code, 1)
-  t.regex(stderr, /:2: configs\.key: a config "shared" with other content exists and is not of the stack/)
+  t.regex(stderr,
+    /:2: configs\.key: config "shared" already exists with different content and is not part of stack/)
 })
 
 test('a port is given up before another service takes it, and an exchange is refused', async t => {
@@ -83,7 +84,7 @@ test('a port is given up before another service takes it, and an exchange is ref
   t.regex((await deploy(stack(81, 82))).stdout, /^Updating service s_b .*\nUpdating service s_a /)
   const { code, stderr, stdout } = await deploy(stack(82, 81))
   t.deepEqual([code, stdout], [1, ''])
-  t.regex(stderr, /services\.b: it exchanges published ports with service "s_a"; deploy once without port 81\/tcp/)
+  t.regex(stderr, /services\.b: cannot swap published ports with service "s_a"; deploy once without port 81\/tcp/)
 })
 
 test('a late failure removes a new stack, and reports what it changed of an existing one', async t => {

@@ -22,18 +22,19 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Make the services of stack files, with their networks, secrets and configs, or change what is '
-      + 'there already.')
+    .description('Deploy a new stack or update an existing one, with its services, networks, secrets and configs.')
     .argument('<stack>', 'name of the stack')
-    .option('-c, --compose-file <file>', 'stack file, "-" for the standard input; of several the later counts more', collect)
-    .option('-d, --detach [yes]', 'do not wait until the services have converged (default: true)', isDetached)
-    .option('--prune', 'remove services of the stack that the files do not name')
-    .option('-q, --quiet', 'wait, but show no progress')
+    .option('-c, --compose-file <file>', 'path to a Compose file, or "-" for stdin; later files override earlier ones',
+      collect)
+    .option('-d, --detach [yes]', 'exit immediately instead of waiting for the services to converge (default: true)',
+      isDetached)
+    .option('--prune', 'remove services that are no longer referenced')
+    .option('-q, --quiet', 'suppress progress output')
     .option('--with-registry-auth', REGISTRY_AUTH_HELP)
     .action(async (name: string, options: Options) => {
       const { composeFile = [], detach = true, prune = false, quiet, withRegistryAuth } = options
       checkStackName(name)
-      if (composeFile.length === 0) throw new UsageError('name a stack file: --compose-file FILE')
+      if (composeFile.length === 0) throw new UsageError('specify a Compose file with --compose-file')
       const read = readStack(composeFile, process.env)
       for (const line of read.warnings) complain(line)
       const plan = planStack(name, read)
@@ -55,5 +56,5 @@ export function define(command: Command): void {
 function isDetached(word: string): boolean {
   if (/^=?(?:true|t|yes|on|1)$/i.test(word)) return true
   if (/^=?(?:false|f|no|off|0)$/i.test(word)) return false
-  throw new UsageError(`--detach "${word}" is not true or false`)
+  throw new UsageError(`invalid value "${word}" for --detach: must be true or false`)
 }

@@ -7,7 +7,7 @@ import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './
 /** Docker's predefined networks. */
 const PREDEFINED: Readonly<Record<string, string>> = {
   host: 'publish its ports with "mode: host" instead',
-  bridge: 'remove it: tasks reach the outside through their egress interface',
+  bridge: 'remove it: tasks reach external networks through their egress interface',
   none: 'use a network with "internal: true" instead',
 }
 const PROBLEMS_SHOWN_MAX = 8
@@ -40,7 +40,7 @@ export async function prepare(client: Client, stack: string, plan: StackPlan, pr
     contents.push(await versionOf(client, stack, planned, { secret, config }))
   }
   for (const { planned: { kind, place } } of contents.filter(hasOtherLabels)) {
-    warnings.push(`${place}: ignored: labels; those of an existing ${kind} do not change`)
+    warnings.push(`${place}: ignored: labels; the labels of an existing ${kind} cannot be changed`)
   }
   const wanted = new Set(plan.services.map(({ body }) => body.name))
   const changes: Changes = {
@@ -69,8 +69,8 @@ function checkNames(stack: string, plan: StackPlan, before: Changes['before']): 
   for (const { body: { name }, place } of plan.services) {
     const other = before.get(name)
     if (other === undefined || other.spec.labels[STACK_LABEL] === stack) continue
-    throw new ConflictError(`${place}: there is a service "${name}" already that is not of the stack "${stack}"; `
-      + `choose another name for the stack, or remove it with: tapmesh service rm ${name}`)
+    throw new ConflictError(`${place}: service "${name}" already exists and is not part of stack "${stack}"; `
+      + `choose another stack name, or run \`tapmesh service rm ${name}\``)
   }
 }
 
@@ -82,15 +82,15 @@ function checkExternal({ external }: StackPlan, existing: Contents & { network: 
   if (missing.length === 0) return
   throw new NotFoundError(missing.map(one => `${one.place}: ${isPredefined(one)
     ? `tapmesh has no ${one.name} network; ${PREDEFINED[one.name]!}`
-    : `the external ${one.kind} "${one.name}" does not exist; create it first`}`).join('\n'))
+    : `${one.kind} "${one.name}" is declared as external, but could not be found; create it first`}`).join('\n'))
 }
 
 /** A network cannot be changed. @throws ConflictError if it would not be encrypted although the file asks for it */
 function differencesOf({ body, place }: Planned<NetworkCreate>, existing: NetworkView | undefined): string[] {
   if (existing === undefined) return []
   if (body.encrypted === true && existing.encrypted !== true) {
-    throw new ConflictError(`${place}: network "${body.name}" is there already and is not encrypted, which cannot be `
-      + 'changed; give the encrypted one another name, or remove the stack first')
+    throw new ConflictError(`${place}: network "${body.name}" already exists unencrypted, and encryption cannot be `
+      + 'enabled later; give the encrypted network another name, or remove the stack first')
   }
   const isOwn = existing.labels[STACK_LABEL] === body.labels?.[STACK_LABEL]
   const keys = [
@@ -116,7 +116,7 @@ function inPortOrder(services: Changes['services'], before: Changes['before']): 
       const holder = released.get(port)
       if (holder === undefined || ordered.has(holder)) continue
       if (waiting.includes(holder)) {
-        throw new ConflictError(`${service.place}: it exchanges published ports with service "${holder.body.name}"; `
+        throw new ConflictError(`${service.place}: cannot swap published ports with service "${holder.body.name}"; `
           + `deploy once without port ${port}, then with it`)
       }
       visit(holder, [...waiting, service])

@@ -16,8 +16,8 @@ const LOOK_MS = 200
 
 export function define(command: Command): void {
   command
-    .description('Remove services, networks, secrets and configs of stacks. Volumes stay.')
-    .argument('<stack...>', 'names of stacks')
+    .description('Remove one or more stacks, with their services, networks, secrets and configs. Volumes are kept.')
+    .argument('<stack...>', 'names of the stacks')
     .action(async (names: string[]) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

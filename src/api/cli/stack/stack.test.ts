@@ -60,13 +60,13 @@ test('what cannot be is refused before anything is made', async t => {
   const path = join(folder, 'stack.yml')
   for (const [text, why] of [
     ['services: {web: {image: a, networks: [b]}}',
-      /stack\.yml:1: services\.web\.networks: there is no "b" among the networks/],
+      /stack\.yml:1: services\.web\.networks: undefined network "b"/],
     ['services: {web: {image: a}}\nnetworks: {default: {external: true, name: outer}}',
-      /:2: networks\.default: the external network "outer" does not exist; create it first/],
+      /:2: networks\.default: network "outer" is declared as external, but could not be found; create it first/],
     ['services: {web: {image: a, networks: [host]}}\nnetworks: {host: {external: true}}',
       /:2: networks\.host: tapmesh has no host network; publish its ports with "mode: host" instead\n$/],
-    ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver: nfs}}', /volumes\.d: volumes are folders/],
-    ['services: {web: {deploy: {replicas: 1}}}', /services\.web: it has no image/],
+    ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver: nfs}}', /volumes\.d: volume drivers/],
+    ['services: {web: {deploy: {replicas: 1}}}', /services\.web: no image specified/],
     ['services: {}', /the stack has no services/],
   ] as const) {
     writeFileSync(path, text)
@@ -84,7 +84,7 @@ test('a service that is not of the stack is left alone', async t => {
   await run('service', 'create', '-d', '--name', 'shop_web', '--image', 'b')
   const { code, stderr, stdout } = await run('stack', 'deploy', '-c', path, 'shop')
   t.deepEqual([code, stdout], [1, ''])
-  t.regex(stderr, /there is a service "shop_web" already that is not of the stack "shop"/)
+  t.regex(stderr, /service "shop_web" already exists and is not part of stack "shop"/)
 })
 
 test('config writes out what anchors stand for', async t => {

@@ -7,7 +7,8 @@ const STACK_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_-]*$/
 
 export function checkStackName(name: string): void {
   if (STACK_NAME.test(name)) return
-  throw new UsageError(`"${name}" is no name of a stack: it is letters, digits, "-" and "_", with a letter or digit first`)
+  throw new UsageError(`invalid stack name "${name}": use letters, digits, "-" and "_", `
+    + 'starting with a letter or digit')
 }
 
 /** @throws NotFoundError as Docker does, when nothing has its name */

@@ -14,19 +14,20 @@ type Options = { stdin?: boolean; detachKeys?: string; sigProxy?: string | boole
 
 export function define(command: Command): void {
   command
-    .description('Be at the terminal of a task that runs, or see what it writes from now on. Its exit code is '
-      + 'ours.')
-    .argument('<name>', 'task, by name or id')
-    .option('--no-stdin', 'look on, and type nothing')
-    .option('--detach-keys <keys>', `leave a terminal by these keys (default: ${DETACH_KEYS})`)
-    .option('--sig-proxy [yes]', 'pass signals on to a task without a terminal (default: true)')
+    .description('Attach to the terminal of a running task, or stream its new output. Several clients can attach at '
+      + "once. Exits with the task's exit code.")
+    .argument('<name>', 'task name or ID')
+    .option('--no-stdin', 'do not attach stdin')
+    .option('--detach-keys <keys>', `key sequence for detaching, such as ctrl-a,d (default: ${DETACH_KEYS})`)
+    .option('--sig-proxy [boolean]', 'forward signals to a task that has no terminal; disable with --sig-proxy=false '
+      + '(default: true)')
     .action(async (name: string, { detachKeys = DETACH_KEYS, sigProxy, stdin }: Options) => {
       const keys = parseDetachKeys(detachKeys)
       const client = clientOf(command)
       const task = await client.task(name)
       if (task.state !== 'running' && task.state !== 'stopping' || task.pid === null) {
-        throw new ConflictError(`task "${task.name}" does not run; see what it has written with: `
-          + `tapmesh logs ${task.name}`, { name })
+        throw new ConflictError(`task "${task.name}" is not running; to see its output, run \`tapmesh logs `
+          + `${task.name}\``, { name })
       }
       const signals = task.tty || sigProxy === 'false' ? null : new SignalProxy(client)
       signals?.sendTo(task.id)

@@ -46,7 +46,7 @@ export async function stayAttached(connection: AttachedTo, how: AttachHow): Prom
     for (const step of undo) step()
   }
   if (leaving.signal.aborted) return null
-  throw new ApiError('the daemon has closed the connection; the task runs on')
+  throw new ApiError('the daemon closed the connection; the task is still running')
 }
 
 /** @returns stops reading, so that nothing of ours keeps this process */

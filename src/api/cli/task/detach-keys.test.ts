@@ -14,7 +14,7 @@ for (const [text, octets] of texts) {
 
 for (const text of ['', 'ctrl-', 'ctrl-P', 'ctrl-1', 'ab', 'ctrl-p,', 'ctrl-p ctrl-q', 'é']) {
   test(`detach keys refused: "${text}"`, t => {
-    t.throws(() => parseDetachKeys(text), { code: 'TM_USAGE', message: /--detach-keys .*is no key/ })
+    t.throws(() => parseDetachKeys(text), { code: 'TM_USAGE', message: /--detach-keys .*invalid key/ })
   })
 }
 

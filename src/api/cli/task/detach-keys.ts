@@ -16,8 +16,8 @@ export function parseDetachKeys(text: string): Uint8Array {
     if (/^[\x21-\x7e]$/.test(key)) return key.charCodeAt(0)
     const letter = CONTROL.exec(key)?.[1]
     if (letter !== undefined) return letter.toUpperCase().charCodeAt(0) & CONTROL_MASK
-    throw new UsageError(`--detach-keys "${text}": "${key}" is no key; write keys with commas between them, a `
-      + 'character or ctrl- and one of a-z @ [ \\ ] ^ _, as in ctrl-p,ctrl-q')
+    throw new UsageError(`--detach-keys "${text}": invalid key "${key}"; expected a comma-separated list such as `
+      + 'ctrl-p,ctrl-q, where each key is a character, or ctrl- followed by one of a-z @ [ \\ ] ^ _')
   })
 }
 

@@ -43,5 +43,5 @@ export async function runInBackground({ argv, env }: ExecWords): Promise<void> {
 }
 
 function notInstalled(file: string, error: Error): AbsentError {
-  return new AbsentError(`cannot run ${file}: ${error.message}; it comes with the package util-linux`, { file })
+  return new AbsentError(`cannot run ${file}: ${error.message}; install the util-linux package`, { file })
 }

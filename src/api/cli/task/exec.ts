@@ -29,26 +29,29 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Run a command beside a task, in its network, UTS and mount namespace, with its user, '
-      + 'folder and environment. It has our stdin, stdout and stderr, and its exit code is ours. Needs root.')
-    .argument('<name>', 'task, by name or id')
+    .description("Run a command in the network, UTS and mount namespaces of a task, with the task's user, working "
+      + "directory and environment. A program missing from the task's PATH is looked up in yours. Exits with the "
+      + "command's exit code. Requires root.")
+    .argument('<name>', 'task name or ID')
     .argument('<command...>', 'program and its arguments')
-    .option('-i, --interactive', 'let it read our stdin, which it does anyway but with -t')
-    .option('-t, --tty', 'give it a terminal of its own; with -i it is ours')
-    .option('--detach-keys <keys>', `leave it running by these keys (default: ${DETACH_KEYS})`)
-    .option('-d, --detach', 'do not wait for it; what it writes is nobody\'s')
-    .option('-e, --env <key=value>', 'environment, any number of times', collect)
-    .option('--env-file <file>', 'environment, a variable a line', collect)
-    .option('-w, --workdir <folder>', 'working directory, as the task sees it (default: that of the task)')
-    .option('-u, --user <name[:group]>', 'whose process it is (default: that of the task)')
-    .option('--privileged', 'nothing is kept from root, which is so anyway but with --rootfs')
+    .option('-i, --interactive', 'with -t, attach stdin; without -t, stdin is always attached')
+    .option('-t, --tty', 'allocate a pseudo-TTY')
+    .option('--detach-keys <keys>', `key sequence for detaching; later output is discarded (default: ${DETACH_KEYS})`)
+    .option('-d, --detach', 'run the command in the background and discard its output')
+    .option('-e, --env <key=value>', 'set an environment variable; KEY alone takes the value from the current '
+      + 'environment (repeatable)', collect)
+    .option('--env-file <file>', 'read environment variables from a file, one per line; --env overrides them', collect)
+    .option('-w, --workdir <directory>', "working directory inside the task (default: the task's)")
+    .option('-u, --user <name[:group]>', "user and group, by name or ID (default: the task's)")
+    .option('--privileged', 'accepted for Docker compatibility: no effect on host processes, an error with an image or '
+      + '--rootfs')
     .passThroughOptions()
     .action(async (name: string, words: string[], options: Options) => {
       const argv = words[0] === '--' ? words.slice(1) : words
       if (argv.length === 0) throw new UsageError("missing required argument 'command'")
       const detachKeys = parseDetachKeys(options.detachKeys ?? DETACH_KEYS)
       if (process.geteuid?.() !== 0) {
-        throw new AbsentError('exec enters the namespaces of the task: run it as root')
+        throw new AbsentError("exec requires root to enter the task's namespaces")
       }
       const isInteractive = options.interactive === true
       const isTerminal = options.tty === true && options.detach !== true
@@ -56,12 +59,12 @@ export function define(command: Command): void {
       const client = clientOf(command)
       const task = await client.task(name)
       if (task.pid === null && !existsSync(netnsPathOf(task))) {
-        throw new ConflictError(`task "${task.name}" has ended and its namespace is gone`, { name })
+        throw new ConflictError(`task "${task.name}" has exited and its network namespace no longer exists`, { name })
       }
       const isInside = task.pid !== null && task.runtime === 'crun'
       if (isInside && options.privileged === true) {
-        throw new ConflictError(`"${task.name}" has a root file system: a command in it has no other rights than the `
-          + 'task; leave --privileged out', { name })
+        throw new ConflictError(`--privileged is not supported for task "${task.name}", which runs in a container; `
+          + 'omit the option', { name })
       }
       const place = await placeOf(client, task, options.user)
       const { workdir = place.workdir } = options
@@ -88,6 +91,6 @@ async function placeOf(client: Client, task: TaskView, user: string | undefined)
     // The task was there a moment ago: it is the route that the daemon does not have.
     if (!(error instanceof NotFoundError)) throw error
     if (user === undefined) return earlierPlaceOf(task)
-    throw new ConflictError('the daemon is older than this command, and does not know --user; restart it')
+    throw new ConflictError('the running daemon is too old to support --user; restart it')
   }
 }

@@ -33,7 +33,7 @@ export async function runInForeground(client: Client, body: TaskRun): Promise<nu
 
 /** @returns the exit code of who leaves a task by a second Ctrl-C */
 export function leftRunning({ name }: Pick<TaskView, 'name'>): number {
-  complain(`left ${name} running; stop it with: tapmesh rm -f ${name}`)
+  complain(`${name} is still running; to stop and remove it, run \`tapmesh rm -f ${name}\``)
   return EXIT_SIGNAL_BASE + SIGINT_NUMBER
 }
 

@@ -6,8 +6,9 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'tasks, by name or id')
-    .option('-s, --signal <signal>', 'name or number of the signal', 'KILL')
+    .description('Send a signal to the first process of a container, or to the process group of a host program.')
+    .argument('<name...>', 'task names or IDs')
+    .option('-s, --signal <signal>', 'signal name or number', 'KILL')
     .action(async (names: string[], { signal }: { signal: string }) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

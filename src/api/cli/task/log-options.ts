@@ -8,10 +8,12 @@ export type TimeOptions = { timestamps?: boolean; since?: string; until?: string
 
 export function addTimeOptions(command: Command): void {
   command
-    .option('-t, --timestamps', 'show the time of each line')
-    .option('--since <time>', 'only from this time on: 10m (ago), 2026-01-02T03:04:05Z or Unix seconds',
+    .option('-t, --timestamps', 'show timestamps, in UTC')
+    .option('--since <time>', 'show logs since a time: 10m (relative), 2026-01-02T03:04:05Z or Unix seconds; applied '
+      + 'after --tail',
       text => timeOf('--since', text, Date.now()))
-    .option('--until <time>', 'only up to this time', text => timeOf('--until', text, Date.now()))
+    .option('--until <time>', 'show logs up to a time, in the same '
+      + 'formats', text => timeOf('--until', text, Date.now()))
 }
 
 /** RFC 3339 in UTC. Decimals are kept, so that a time shown by --timestamps selects exactly that line. */

@@ -9,9 +9,9 @@ type Options = TimeOptions & { follow?: boolean; tail?: number }
 
 export function define(command: Command): void {
   command
-    .argument('<name>', 'task, by name or id')
-    .option('-f, --follow', 'go on until the task has ended')
-    .option('-n, --tail <n>', 'only the last lines (default: all)',
+    .argument('<name>', 'task name or ID')
+    .option('-f, --follow', 'follow log output until the task exits')
+    .option('-n, --tail <n>', 'number of lines to show from the end of the log (default: all)',
       wholeNumber('--tail', 0, TAIL_LINES_MAX))
     .action(async (name: string, options: Options) => {
       for await (const { from, octets } of clientOf(command).taskOutput(name, options)) await writeOutput(from, octets)

@@ -66,7 +66,7 @@ const WITH_IMAGES: Listing<TaskView> = { ...LISTING, terminal: { ...LISTING.term
 type Options = ListOptions & { all?: boolean }
 
 export function define(command: Command): void {
-  command.option('-a, --all', 'also those that have ended')
+  command.option('-a, --all', 'include tasks that have exited or failed')
   addListOptions(command, LISTING)
   command.action(async (options: Options) => {
     const all = await clientOf(command).tasks()

@@ -6,9 +6,10 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'tasks, by name or id')
-    .option('-f, --force', 'kill those that still run')
-    .option('-v, --volumes', 'also their volumes that nobody has named')
+    .description('Remove one or more tasks, with their network namespaces and logs.')
+    .argument('<name...>', 'task names or IDs')
+    .option('-f, --force', 'kill and remove running tasks')
+    .option('-v, --volumes', "also remove the tasks' anonymous volumes")
     .action(async (names: string[], { force, volumes }: { force?: boolean; volumes?: boolean }) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

@@ -7,12 +7,13 @@ import { clientOf, addSocketOption } from '../connect.ts'
 import { refuseOption } from '../docker-words.ts'
 import { environmentIn } from '../env-file.ts'
 import { ExitError } from '../failure.ts'
+import { addHelpTopics } from '../help-topics.ts'
 import { addImageOptions, type ImageOptions, imageWords } from '../image-words.ts'
 import { addMountOptions, type MountOptions, mountsOf } from '../mounts.ts'
 import { print } from '../output.ts'
 import { addRunResourceOptions, type RunResourceOptions, runResourcesOf } from '../resource-words.ts'
 import {
-  addExample, addHealthOptions, collect, CONTENT_WORDS, contentOf, duration, environmentOf, healthOf,
+  addExample, addHealthOptions, collect, contentOf, duration, environmentOf, healthOf,
   type HealthOptions, labelsOf, networkOf, wholeNumber,
 } from '../words.ts'
 import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
@@ -45,43 +46,46 @@ type Options = HealthOptions & ImageOptions & MountOptions & RunResourceOptions 
 
 export function define(command: Command): void {
   command
-    .description('Run an image or a program in a network namespace of its own. Without -d its output is shown, '
-      + 'Ctrl-C is passed on to it (a second one leaves it alone), and its exit code is ours: 125 '
-      + 'if it could not be started. Without a command there is only the namespace.')
-    .argument('[command...]', 'image or program, and its arguments; after "--" it is a program of this node')
-    .option('-d, --detach', 'print the id and return')
-    .option('-i, --interactive', 'let it read our stdin')
-    .option('-t, --tty', 'give it a terminal; with -i it is ours')
-    .option('--detach-keys <keys>', `leave it running by these keys (default: ${DETACH_KEYS})`)
-    .option('--rm', 'remove the task when it has ended')
-    .option('--name <name>', 'name of the task (default: one is made up)')
-    .option('--network <network[,ip=address]>', 'network to join, in the order of eth0, eth2, …',
+    .description("Run an image or a program on this node, in its own network namespace. Without -d, streams the task's "
+      + 'output and exits with its exit code, or 125 if it cannot start. Ctrl-C is forwarded to the task; a second '
+      + 'Ctrl-C detaches. Without a command, creates only the namespace.')
+    .argument('[command...]', 'image or program, followed by its arguments')
+    .option('-d, --detach', 'run in the background and print the task ID')
+    .option('-i, --interactive', 'keep stdin open and attach it')
+    .option('-t, --tty', 'allocate a pseudo-TTY')
+    .option('--detach-keys <keys>', `key sequence for detaching, such as ctrl-a,d (default: ${DETACH_KEYS})`)
+    .option('--rm', 'remove the task and its anonymous volumes when it exits')
+    .option('--name <name>', 'task name (default: generated)')
+    .option('--network <network[,ip=address]>', 'attach to a network (repeatable; the interfaces are eth0, eth2, …)',
       collect)
-    .option('-e, --env <key=value>', 'environment, any number of times', collect)
-    .option('--env-file <file>', 'read variables from a file, one per line; --env overrides them', collect)
-    .option(`--secret ${CONTENT_WORDS}`, 'secret that it sees as a file, on managers (default: /run/secrets/NAME)',
+    .option('-e, --env <key=value>', 'set an environment variable; KEY alone takes the value from the current '
+      + 'environment (repeatable)', collect)
+    .option('--env-file <file>', 'read environment variables from a file, one per line; --env overrides them', collect)
+    .option('--secret <secret>', 'mount a secret as a file (repeatable; managers only)',
       collect)
-    .option(`--config ${CONTENT_WORDS}`, 'config that it sees as a file, on managers (default: /NAME)', collect)
-    .option('-w, --workdir <folder>', 'working directory')
-    .option('-u, --user <name[:group]>', 'whose process it is, by names or numbers (default: root)')
-    .option('--hostname <name>', 'its host name (default: the first 12 digits of its id)')
-    .option('-l, --label <key=value>', 'label, any number of times', collect)
-    .option('--stop-grace-period <duration>', 'from SIGTERM to SIGKILL, as 500ms or 1m30s '
-      + '(default: 10s)', duration('--stop-grace-period', GRACE_MS_MAX))
-    .option('--stop-timeout <seconds>', 'the same in seconds',
+    .option('--config <config>', 'mount a config as a file (repeatable; managers only)', collect)
+    .option('-w, --workdir <directory>', 'working directory')
+    .option('-u, --user <name[:group]>', "user and group, by name or ID (default: the image's user, or root)")
+    .option('--hostname <name>', 'task hostname (default: the first 12 characters of the task ID)')
+    .option('-l, --label <key=value>', 'set a label (repeatable)', collect)
+    .option('--stop-grace-period <duration>', 'time between SIGTERM and SIGKILL (default: '
+      + '10s)', duration('--stop-grace-period', GRACE_MS_MAX))
+    .option('--stop-timeout <seconds>', 'same as --stop-grace-period, in seconds',
       wholeNumber('--stop-timeout', 0, GRACE_MS_MAX / 1000))
-    .option('--runtime <name>', 'process: a process of the host (default); crun: inside --rootfs, '
-      + 'by the OCI runtime crun')
-    .option('--rootfs <folder>', 'unpacked root file system, such as that of a container image')
-    .option('--promiscuous', 'let it send from addresses that are not its own')
+    .option('--runtime <name>', 'process for a host process, or crun to run inside --rootfs (default: crun with '
+      + '--rootfs, otherwise process)')
+    .option('--rootfs <directory>', 'run in a container with this root filesystem, such as an unpacked image; requires '
+      + 'crun')
+    .option('--promiscuous', 'allow the task to send from MAC and IP addresses other than its own')
   addImageOptions(command)
   addRunResourceOptions(command)
   addHealthOptions(command)
-  refuseOption(command, '-p, --publish <port>', 'services publish ports, and tasks of run do not: '
-    + 'tapmesh service create -p 8080:80 -- COMMAND')
+  refuseOption(command, '-p, --publish <port>', 'only services can publish ports; use `tapmesh service create -p '
+    + '8080:80 -- COMMAND`')
   addMountOptions(command)
   command
-    .option('-v, --volume <source:target[:ro]>', 'a folder of this node, made where it is missing, or a volume',
+    .option('-v, --volume <source:target[:ro]>', 'mount a named volume or a host path (starting with / or ., created '
+      + 'if missing); a target alone mounts an anonymous volume (repeatable)',
       collect)
     .passThroughOptions()
     .action(async (words: string[], options: Options) => {
@@ -99,6 +103,7 @@ export function define(command: Command): void {
       print(id)
     })
   addSocketOption(command)
+  addHelpTopics(command, 'Image or program', 'Mounts', 'Secrets and configs', 'Units')
   addExample(command, 'tapmesh run -d --name web --network mynet -- tapmesh whoami --port 80',
     'tapmesh run --rm --network mynet,ip=10.0.1.8 -- ping -c 3 10.0.1.2',
     'tapmesh run -it --rm --network mynet alpine sh',

@@ -8,8 +8,9 @@ import { addExample, wholeNumber } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'tasks, by name or id')
-    .option('-t, --time <seconds>', "how long to wait before KILL (default: the task's own time)",
+    .description('Stop one or more running tasks with SIGTERM, followed by SIGKILL after the grace period.')
+    .argument('<name...>', 'task names or IDs')
+    .option('-t, --time <seconds>', "seconds to wait before SIGKILL (default: the task's grace period)",
       wholeNumber('--time', 0, GRACE_MS_MAX / 1000))
     .action(async (names: string[], { time }: { time?: number }) => {
       const client = clientOf(command)

@@ -6,7 +6,7 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'tasks, by name or id')
+    .argument('<name...>', 'task names or IDs')
     .action(async (names: string[]) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

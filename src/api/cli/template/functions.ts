@@ -66,26 +66,26 @@ export const HEADING_FUNCTIONS: Readonly<Record<string, TemplateFunction>> = {
 
 function listOf(name: string, value: unknown): unknown[] {
   if (Array.isArray(value)) return value
-  throw new UsageError(`${name} takes a list, not ${goText(value)}`)
+  throw new UsageError(`${name} requires a list, not ${goText(value)}`)
 }
 
 function member(value: unknown, key: unknown): unknown {
   if (typeof value !== 'object' || value === null) {
-    throw new UsageError(`index takes a list or a map, not ${goText(value)}`)
+    throw new UsageError(`index requires a list or a map, not ${goText(value)}`)
   }
   if (!Array.isArray(value)) {
     return Object.hasOwn(value, goText(key)) ? value[goText(key) as keyof typeof value] : ''
   }
   const at = numberOf(key)
   if (at in value) return value[at]
-  throw new UsageError(`index ${goText(key)} is out of a list of ${value.length}`)
+  throw new UsageError(`index out of range: ${goText(key)} (list length ${value.length})`)
 }
 
 function order(name: string, a: unknown, b: unknown): number {
   if (typeof a === 'number' && typeof b === 'number') return a - b
   if (typeof a === 'string' && typeof b === 'string') return a < b ? -1 : a > b ? 1 : 0
-  throw new UsageError(`${name} compares two numbers or two texts, not ${goText(a)} and ${
-    goText(b)}`)
+  throw new UsageError(`incompatible types for comparison: ${name} requires two numbers or two strings, `
+    + `not ${goText(a)} and ${goText(b)}`)
 }
 
 function numberOf(value: unknown): number {
@@ -112,7 +112,7 @@ function formatted(format: string, values: readonly unknown[]): string {
     const value = values[next++]
     const text = letter === 'q' ? JSON.stringify(goText(value))
       : 'svd'.includes(letter) ? goText(value) : undefined
-    if (text === undefined) throw new UsageError(`printf knows %s, %v, %d and %q, not ${verb}`)
+    if (text === undefined) throw new UsageError(`unsupported printf verb ${verb}; use %s, %v, %d or %q`)
     const length = Math.min(WIDTH_MAX, Number(width))
     return left === '-' ? text.padEnd(length) : text.padStart(length)
   })

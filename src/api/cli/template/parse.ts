@@ -33,7 +33,7 @@ export function parseTemplate(source: string): readonly Part[] {
   const reader = new PieceReader(cutTemplate(source))
   const parts = reader.parts(0)
   if (reader.stopped !== null) {
-    throw new UsageError(`"{{${wordsOf(reader.stopped)}}}" stands outside of any block`)
+    throw new UsageError(`unexpected "{{${wordsOf(reader.stopped)}}}" outside a block`)
   }
   return parts
 }
@@ -75,16 +75,16 @@ class PieceReader {
     const pipeline = parsePipeline(words)
     const then = this.parts(depth + 1)
     const stop = this.stopped
-    if (stop === null) throw new UsageError(`"{{${kind} …}}" has no "{{end}}"`)
+    if (stop === null) throw new UsageError(`missing "{{end}}" for "{{${kind} …}}"`)
     if (stop[0]!.text === 'end') return { kind, pipeline, then, otherwise: [] }
     const [, next, ...rest] = stop
     if (next?.kind === 'name' && next.text === 'if') {
       return { kind, pipeline, then, otherwise: [this.#block('if', rest, depth + 1)] }
     }
-    if (next !== undefined) throw new UsageError(`"{{${wordsOf(stop)}}}" is not understood`)
+    if (next !== undefined) throw new UsageError(`syntax error in "{{${wordsOf(stop)}}}"`)
     const otherwise = this.parts(depth + 1)
     if (this.stopped?.[0]?.text !== 'end') {
-      throw new UsageError(`"{{${kind} …}}" has no "{{end}}" after its "{{else}}"`)
+      throw new UsageError(`missing "{{end}}" after the "{{else}}" of "{{${kind} …}}"`)
     }
     return { kind, pipeline, then, otherwise }
   }
@@ -110,7 +110,7 @@ class WordReader {
   }
 
   strange(): UsageError {
-    return new UsageError(`"{{${wordsOf(this.#words)}}}" is not understood`)
+    return new UsageError(`syntax error in "{{${wordsOf(this.#words)}}}"`)
   }
 
   pipeline(depth: number): Pipeline {
@@ -189,7 +189,7 @@ function unquoted(text: string): string {
   try {
     return JSON.parse(text) as string
   } catch {
-    throw new UsageError(`${text} is no text in quotes`)
+    throw new UsageError(`invalid quoted string ${text}`)
   }
 }
 
@@ -198,5 +198,5 @@ function wordsOf(words: readonly Token[]): string {
 }
 
 function tooDeep(): UsageError {
-  return new UsageError(`a template goes at most ${NESTING_MAX} blocks or brackets deep`)
+  return new UsageError(`blocks or parentheses are nested more than ${NESTING_MAX} levels deep`)
 }

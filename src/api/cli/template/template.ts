@@ -72,7 +72,7 @@ function repeated({ pipeline, then, otherwise }: Block, scope: Scope): string {
   const value = evaluate(pipeline, scope)
   if (isEmpty(value)) return render(otherwise, scope)
   if (typeof value !== 'object') {
-    throw new UsageError(`range takes a list or a map, not ${goText(value)}`)
+    throw new UsageError(`range can't iterate over ${goText(value)}`)
   }
   const members: [key: unknown, value: unknown][] = Array.isArray(value)
     ? [...value.entries()] : Object.entries(value!).sort(([a], [b]) => a < b ? -1 : 1)
@@ -97,13 +97,13 @@ function called({ head, arguments: words }: Call, last: readonly unknown[], scop
   if (head.kind === 'call') {
     const { functions } = scope
     if (Object.hasOwn(functions, head.name)) return functions[head.name]!(...values())
-    throw new UsageError(`there is no function "${head.name}"; there are: `
+    throw new UsageError(`function "${head.name}" not defined; available functions: `
       + Object.keys(functions).join(', '))
   }
   const value = valueOf(head, scope)
   if (typeof value === 'function') return (value as TemplateFunction)(...values())
   if (words.length + last.length === 0) return value
-  throw new UsageError(`${nameOf(head)} is a value and takes no arguments`)
+  throw new UsageError(`${nameOf(head)} is not a function and takes no arguments`)
 }
 
 function valueOf(expression: Expression, scope: Scope): unknown {
@@ -116,7 +116,7 @@ function valueOf(expression: Expression, scope: Scope): unknown {
       if (from === '') return walk(scope.dot, '', fields)
       if (from === '$') return walk(scope.root, '$', fields)
       if (scope.variables.has(from)) return walk(scope.variables.get(from), from, fields)
-      throw new UsageError(`there is no variable ${from}`)
+      throw new UsageError(`undefined variable "${from}"`)
     }
   }
 }
@@ -128,7 +128,7 @@ function walk(start: unknown, from: string, fields: readonly string[]): unknown 
   for (const field of fields) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       const what = value === null ? 'empty' : Array.isArray(value) ? 'a list' : goText(value)
-      throw new UsageError(`${way === '' ? 'the value' : way} is ${what} and has no field ${field}`)
+      throw new UsageError(`can't evaluate field ${field}: ${way === '' ? 'the value' : way} is ${what}`)
     }
     if (Object.hasOwn(value, field)) value = value[field as keyof typeof value]
     else if (isMap) value = NO_VALUE
@@ -141,7 +141,7 @@ function walk(start: unknown, from: string, fields: readonly string[]): unknown 
 
 function unknownField(way: string, known: readonly string[]): UsageError {
   const shown = known.slice(0, NAMES_SHOWN_MAX).map(name => `.${name}`).join(', ')
-  return new UsageError(`there is no field ${way}; there are: ${shown}`
+  return new UsageError(`can't evaluate field ${way}; available fields: ${shown}`
     + (known.length > NAMES_SHOWN_MAX ? ', …' : ''))
 }
 

@@ -26,7 +26,7 @@ const ESCAPES: Readonly<Record<string, string>> = { '\\t': '\t', '\\n': '\n' }
 /** @throws UsageError that says where the template goes wrong */
 export function cutTemplate(source: string): Piece[] {
   if (source.length > TEMPLATE_LENGTH_MAX) {
-    throw new UsageError(`a template has at most ${TEMPLATE_LENGTH_MAX} characters`)
+    throw new UsageError(`template is longer than ${TEMPLATE_LENGTH_MAX} characters`)
   }
   const pieces: Piece[] = []
   let trimNext = false
@@ -56,7 +56,7 @@ function cutAction(source: string, start: number): { tokens: Token[]; end: numbe
     at += gap
     const close = source.startsWith('}}', at) ? 2 : gap > 0 && source.startsWith('-}}', at) ? 3 : 0
     if (close > 0) {
-      if (tokens.length === 0 && comment === 0) throw new UsageError('"{{}}" says nothing')
+      if (tokens.length === 0 && comment === 0) throw new UsageError('missing value for command in "{{}}"')
       return { tokens, end: at + close }
     }
     const token = tokenAt(source, at)
@@ -71,7 +71,7 @@ function tokenAt(source: string, at: number): Token {
     if (length > 0) return { kind, text: source.slice(at, at + length) }
   }
   const rest = source.slice(at, at + 20)
-  throw new UsageError(rest === '' ? 'a "{{" has no "}}"' : `"${rest}" is not understood`)
+  throw new UsageError(rest === '' ? 'unclosed action: missing "}}"' : `syntax error at "${rest}"`)
 }
 
 function lengthAt(pattern: RegExp, source: string, at: number): number {

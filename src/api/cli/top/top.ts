@@ -24,11 +24,13 @@ type Options = { node: string; delay?: number; iterations?: number; sort: Order 
 
 export function define(command: Command): void {
   command
+    .description('Show live traffic rates by link, service or task. A manager shows all nodes, a worker only itself. '
+      + 'Prints plain tables with -n or when the output is not a terminal.')
     .argument('[subject]', `${SUBJECTS.join(', ')} (default: links)`)
-    .option('--node <node>', '"all", "self", or a node by name or id; other nodes on managers only', 'all')
-    .option('-d, --delay <time>', 'between two looks (default: 1s)', duration('--delay', DELAY_MS_MAX))
-    .option('-n, --iterations <n>', 'print so many plain tables', wholeNumber('--iterations', 1, TABLES_MAX))
-    .addOption(new Option('--sort <order>', 'what stands first').choices(ORDERS).default('rate'))
+    .option('--node <node>', '"all", "self", or a node name or ID; other nodes require a manager', 'all')
+    .option('-d, --delay <duration>', 'refresh interval (default: 1s)', duration('--delay', DELAY_MS_MAX))
+    .option('-n, --iterations <n>', 'print this many plain tables and exit', wholeNumber('--iterations', 1, TABLES_MAX))
+    .addOption(new Option('--sort <order>', 'sort order').choices(ORDERS).default('rate'))
     .action(async (word: string | undefined, options: Options) => {
       const subject = subjectOf(word, command)
       const delayMs = Math.max(options.delay ?? DELAY_MS, 100)
@@ -43,7 +45,7 @@ export function define(command: Command): void {
 
 function subjectOf(word: string | undefined, command: Command): Subject {
   const subject = SUBJECTS.find(one => one === (word ?? 'links'))
-  return subject ?? command.error(`error: no subject '${word}'; there are: ${SUBJECTS.join(', ')}`)
+  return subject ?? command.error(`error: unknown subject '${word}'; must be one of: ${SUBJECTS.join(', ')}`)
 }
 
 async function plain(client: Client, { iterations = 1, node }: Options, shown: Shown, delayMs: number): Promise<void> {
@@ -99,7 +101,7 @@ function changed(shown: Shown, key: string): Shown {
 function linesOf(before: TrafficView, after: TrafficView, shown: Shown, { size }: Screen): string[] {
   const notes = after.notes.slice(0, NOTES_MAX)
   const more = after.notes.length - notes.length
-  if (more > 0) notes.push(`${more} more are missing`)
+  if (more > 0) notes.push(`… and ${more} more`)
   const nodes = after.nodes.length === 1 ? after.nodes[0]!.node : `${after.nodes.length} nodes`
   const above = [`tapmesh top: ${shown.subject} of ${nodes}, by ${shown.order}`, dropsText(before, after), ...notes, '']
     .filter((line, n, all) => line !== '' || n === all.length - 1).map(printableLine)

@@ -35,7 +35,7 @@ export function traceText(view: TraceView, options: TraceTextOptions, like: read
   return [
     `${times}${printableLine(about)}: ${paint(GOOD.includes(verdict) ? 'green' : 'red', printableLine(verdictText))}`,
     ...lines,
-    ...lookAt === null ? [] : [`Look at: ${printableLine(lookAt)}`],
+    ...lookAt === null ? [] : [`Next step: ${printableLine(lookAt)}`],
     ...clocksText(view),
   ].join('\n')
 }
@@ -54,9 +54,9 @@ function detailsText(step: TraceStepView): string {
   const { copies, from, fromMac, generation, isLearned, octets, to, toMac, vni, vtep, what } = step
   const out = what === 'to-tunnel' || what === 'to-task'
   return printableLine([
-    `${from} > ${to}`, `${fromMac} > ${toMac}`, `${octets} octets`, `VNI ${vni}`, `tables ${generation}`,
+    `${from} > ${to}`, `${fromMac} > ${toMac}`, `${octets} bytes`, `VNI ${vni}`, `generation ${generation}`,
     ...vtep === null ? [] : [`VTEP ${vtep}`],
-    ...out ? [isLearned ? 'place learned' : 'place given'] : [],
+    ...out ? [isLearned ? 'learned FDB entry' : 'static entry'] : [],
     ...copies > 1 ? [`${copies} copies`] : [],
   ].join(', '))
 }
@@ -67,7 +67,7 @@ function clocksText({ clocks, steps }: TraceView): string[] {
   if (nodes.length < 2) return []
   const names = printableLine(nodes.map(({ node }) => node).join(' and '))
   const bounds = nodes.map(({ boundMicros }) => boundMicros)
-  return [bounds.includes(null) ? `How far the clocks of ${names} are apart is not known yet.`
+  return [bounds.includes(null) ? `Clock offset between ${names} is not known yet.`
     : `Clocks of ${names} aligned to ${microsText(Math.max(...bounds.map(Number)))}.`]
 }
 

@@ -19,8 +19,8 @@ test('a packet is told with its verdict first', async t => {
     'Clocks of node1 and node3 aligned to 79 µs.',
     '',
   ].join('\n'))
-  t.is(stderr, 'waiting 5 s for new connections, datagrams and pings in all networks, on node1, node3; Ctrl-C ends it\n'
-    + 'tapmesh: node2 runs an older release and cannot be asked\n')
+  t.is(stderr, 'waiting 5 s for new connections, datagrams and pings in all networks, on node1, node3; '
+    + 'press Ctrl-C to stop\ntapmesh: node2 runs an older release and cannot be asked\n')
   t.is(code, 0)
   t.is(asked.at(-1), 'trace {"from":"a","protocol":"icmp","count":1,"timeoutMs":5000,"isDropped":false}')
 })
@@ -40,9 +40,9 @@ test('equal ways are shown together, the one in the middle for all', async t => 
     '     0 µs  node1   a sends to b',
     '    28 µs          through the tunnel to node3',
     '           node3   NEVER ARRIVED from node1',
-    'Look at: tapmesh doctor',
+    'Next step: tapmesh doctor',
     '',
-    '4 packets, 2 ways',
+    '4 packets, 2 paths',
     '',
   ].join('\n'))
 })
@@ -57,7 +57,7 @@ test('nothing seen: why, what to try, and exit code 1', async t => {
   const { run } = await lab(t)
   const { code, stderr, stdout } = await run('trace', '--to', 'c')
   t.deepEqual([code, stdout], [1, ''])
-  t.regex(stderr, /nothing was seen in 10 s\nbegin a new one\n$/)
+  t.regex(stderr, /no matching packets in 10 s\nbegin a new one\n$/)
 })
 
 test('what nothing has is named', async t => {
@@ -79,12 +79,12 @@ test('--what-if prints the same way, without times', async t => {
 })
 
 const refused: [words: string[], message: RegExp][] = [
-  [['--what-if', 'icmp a > b', '--to', 'b'], /leave --to out/],
+  [['--what-if', 'icmp a > b', '--to', 'b'], /--to cannot be used with --what-if/],
   [['--proto', 'sctp'], /Allowed choices are icmp, tcp, udp/],
   [['--dport', '0'], /--dport "0" is not a whole number from 1 to 65535/],
   [['--count', '0'], /--count "0" is not a whole number/],
-  [['--timeout', 'soon'], /--timeout "soon" is not a time/],
-  [['--timeout', '0'], /--timeout 0 waits for nothing/],
+  [['--timeout', 'soon'], /--timeout "soon" is not a duration/],
+  [['--timeout', '0'], /--timeout must be greater than 0/],
 ]
 for (const [words, message] of refused) {
   test(`trace ${words.join(' ')} is refused`, async t => {
@@ -115,8 +115,8 @@ test('names cannot speak to the terminal, and colours are for it alone', t => {
 
 test('more of each step', t => {
   t.is(traceText(answeredIn(559), { ...PLAIN, isVerbose: true }).split('\n')[4],
-    '                     10.0.1.2 > 10.0.1.6, 02:42:0a:00:01:02 > 02:42:0a:00:01:06, 98 octets, VNI 4097, '
-    + 'tables 7, VTEP 192.168.56.13, place given')
+    '                     10.0.1.2 > 10.0.1.6, 02:42:0a:00:01:02 > 02:42:0a:00:01:06, 98 bytes, VNI 4097, '
+    + 'generation 7, VTEP 192.168.56.13, static entry')
 })
 
 test('times, and the middle of many', t => {

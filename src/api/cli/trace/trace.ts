@@ -6,6 +6,7 @@ import type { TraceFollow, TraceLineView, TraceView } from '../../client.ts'
 import { TRACE_MS, TRACE_MS_MAX, TRACED_MAX } from '../../limits.ts'
 import { addSocketOption, clientOf } from '../connect.ts'
 import { complain, EXIT_FAILED, ExitError } from '../failure.ts'
+import { addHelpSection } from '../help.ts'
 import { addExample, duration, wholeNumber } from '../words.ts'
 import { grouped, middleOf, traceText } from './text.ts'
 
@@ -27,39 +28,50 @@ const PORT_MAX = 65_535
 const STOPS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** What --what-if has no use for. */
 const OF_FOLLOWING = ['from', 'to', 'proto', 'dport', 'dropped', 'count', 'timeout'] as const
+const VERDICTS = Object.entries({
+  answered: 'a reply came back',
+  refused: 'the reply was a TCP reset',
+  reached: 'delivered to the task, but no reply within 2 seconds',
+  dropped: 'a node dropped it, for the reason shown',
+  lost: 'left one node but did not reach the next; check the VXLAN port',
+  forwarded: 'sent to a static VTEP, or to a node that is not being traced',
+}).map(([verdict, meaning]) => verdict.padEnd(11) + meaning).join('\n')
 
 export function define(command: Command): void {
   command
-    .description('Follow a packet over the nodes, and say where it went and why. The first packet of a '
-      + 'connection, datagrams and pings are followed, with their answers. Ctrl-C ends it.')
-    .option('--network <network>', 'only in this network')
-    .option('--from <who>', 'sent by this task, service, node or address')
-    .option('--to <who>', 'sent to this task, service, node or address')
-    .addOption(new Option('--proto <protocol>', 'only of this protocol').choices(['icmp', 'tcp', 'udp']))
-    .option('--dport <port>', 'only for this port, before or after translation',
+    .description('Wait for a packet, follow it and its reply across the nodes, and print the verdict and each '
+      + 'step. Traces the first packet of a TCP connection, UDP datagrams and pings. A manager traces on all nodes, a '
+      + 'worker only on itself. Exits with 1 if no packet matches.')
+    .option('--network <network>', 'match only this network')
+    .option('--from <source>', 'match this source task, service, node or address')
+    .option('--to <destination>', 'match this destination task, service (with its published ports), node or address')
+    .addOption(new Option('--proto <protocol>', 'match only this protocol').choices(['icmp', 'tcp', 'udp']))
+    .option('--dport <port>', 'match this destination port, published or target',
       wholeNumber('--dport', 1, PORT_MAX))
-    .option('--dropped', 'wait for packets that are dropped, and say why')
-    .option('--count <n>', 'follow so many; those that went the same way are shown together (default: 1)',
+    .option('--dropped', 'wait for dropped packets and show the reason; ignores multicast and broadcast except ARP')
+    .option('--count <n>', 'number of packets to trace; identical paths are grouped (default: 1)',
       wholeNumber('--count', 1, TRACED_MAX))
-    .option('--timeout <time>', `wait so long (default: ${TRACE_MS / 1000}s)`, duration('--timeout', TRACE_MS_MAX))
-    .option('--what-if <packet>', 'send nothing, and say what would happen to a packet such as '
-      + '"tcp a:5000 > web:80" or "icmp a > b"')
-    .option('-v, --verbose', 'show addresses, MACs, VNI and tables at each step')
-    .option('--json', 'print one JSON object a line')
+    .option('--timeout <duration>', `maximum time to wait (default: ${TRACE_MS / 1000}s)`,
+      duration('--timeout', TRACE_MS_MAX))
+    .option('--what-if <packet>', 'simulate a packet without sending it, such as "tcp a:5000 > web:80", '
+      + '"udp a > dns:53" (source port 40000) or "icmp a > b"')
+    .option('-v, --verbose', 'show addresses, MACs, VNI and forwarding table generation at each step')
+    .option('--json', 'print one JSON object per line')
     .action(async (options: Options) => {
       if (options.whatIf === undefined) return follow(command, options)
       const useless = OF_FOLLOWING.find(name => options[name] !== undefined)
-      if (useless !== undefined) throw new UsageError(`--what-if names the packet itself: leave --${useless} out`)
+      if (useless !== undefined) throw new UsageError(`conflicting options: --${useless} cannot be used with --what-if`)
       show(await clientOf(command).whatIf({ packet: options.whatIf, network: options.network }), options)
     })
   addSocketOption(command)
+  addHelpSection(command, 'Verdicts', VERDICTS)
   addExample(command, 'tapmesh trace --from a --to web', 'tapmesh trace --to web --dport 8080 --count 20',
     'tapmesh trace --dropped --timeout 5m', "tapmesh trace --what-if 'tcp a > web:80'")
 }
 
 async function follow(command: Command, options: Options): Promise<void> {
   const { count = 1, dport, dropped, from, network, proto, timeout = TRACE_MS, to } = options
-  if (timeout === 0) throw new UsageError('--timeout 0 waits for nothing')
+  if (timeout === 0) throw new UsageError('--timeout must be greater than 0')
   const asked: TraceFollow = { network, from, to, protocol: proto, port: dport, dropped, count, timeoutMs: timeout }
   const stopped = new AbortController()
   const stop = (): void => stopped.abort()
@@ -89,11 +101,11 @@ function isPacket(line: TraceLineView): line is TraceView {
 function tell(line: Exclude<TraceLineView, TraceView>, timeoutMs: number): void {
   if ('note' in line) return complain(line.note)
   if ('watching' in line) {
-    const text = `waiting ${timeoutMs / 1000} s for ${line.watching}, on ${line.nodes.join(', ')}; Ctrl-C ends it`
+    const text = `waiting ${timeoutMs / 1000} s for ${line.watching}, on ${line.nodes.join(', ')}; press Ctrl-C to stop`
     return void process.stderr.write(`${printableLine(text)}\n`)
   }
   if (line.seen > 0) return
-  complain(`nothing was seen in ${timeoutMs / 1000} s`)
+  complain(`no matching packets in ${timeoutMs / 1000} s`)
   for (const hint of line.hints) process.stderr.write(`${printableLine(hint)}\n`)
 }
 
@@ -110,6 +122,6 @@ function showGroups(views: readonly TraceView[], options: Options): void {
     show(middleOf(group), options, group)
   })
   if (groups.length > 1) {
-    process.stdout.write(`\n${plural(views.length, 'packet')}, ${plural(groups.length, 'way')}\n`)
+    process.stdout.write(`\n${plural(views.length, 'packet')}, ${plural(groups.length, 'path')}\n`)
   }
 }

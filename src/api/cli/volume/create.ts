@@ -6,10 +6,10 @@ import { addExample, collect, labelsOf } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .description('Create a volume on this node. One that is there already stays as it is; services make theirs '
-      + 'where their tasks start.')
-    .argument('[name]', 'name of the volume (default: one is made up)')
-    .option('--label <key=value>', 'label, any number of times', collect)
+    .description('Create a volume on this node. An existing volume is left unchanged. Services create their volumes '
+      + 'automatically on the nodes that run their tasks.')
+    .argument('[name]', 'volume name (default: generated)')
+    .option('--label <key=value>', 'set a label (repeatable)', collect)
     .action(async (name: string | undefined, { label = [] }: { label?: string[] }) => {
       print((await clientOf(command).createVolume({ name, labels: labelsOf(label) })).name)
     })

@@ -7,7 +7,7 @@ import { volumeInspection } from './text.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'volumes of this node')
+    .argument('<name...>', 'volume names')
     .action(async (names: string[], options: InspectOptions) => {
       const client = clientOf(command)
       await printInspections(names, async name => volumeInspection(await client.volume(name)), options)

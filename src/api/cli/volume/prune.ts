@@ -10,14 +10,15 @@ type Options = { all?: boolean; force?: boolean; filter?: string[] }
 
 export function define(command: Command): void {
   command
-    .option('-a, --all', 'also those with a name')
-    .option('-f, --force', 'do not ask')
-    .option('--filter <key=value>', 'only those with: label=KEY[=VALUE], label!=KEY[=VALUE]', collect)
+    .option('-a, --all', 'remove all unused volumes, not just anonymous ones')
+    .option('-f, --force', 'do not prompt for confirmation')
+    .option('--filter <key=value>', 'remove only matching volumes (repeatable): label=KEY[=VALUE], '
+      + 'label!=KEY[=VALUE]', collect)
     .action(async ({ all = false, force, filter = [] }: Options) => {
       const body = { all, ...labelsIn(filter) }
-      const which = all ? 'volumes' : 'volumes without a name'
-      if (force !== true && !await confirm(`WARNING! This will remove all ${which} that no task of this node has.`)) {
-        throw new ConflictError('nothing was removed; without a question: tapmesh volume prune --force')
+      const which = all ? 'volumes' : 'anonymous volumes'
+      if (force !== true && !await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)) {
+        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
       }
       const names = await clientOf(command).pruneVolumes(body)
       if (names.length > 0) print(`Deleted Volumes:\n${names.join('\n')}`)
@@ -30,7 +31,7 @@ function labelsIn(words: readonly string[]): { labels: string[]; labelsNot: stri
   const found = { labels: [] as string[], labelsNot: [] as string[] }
   for (const word of words) {
     const [, not, value] = /^label(!)?=(.+)$/.exec(word) ?? []
-    if (value === undefined) throw new UsageError(`--filter "${word}": write label=KEY or label!=KEY`)
+    if (value === undefined) throw new UsageError(`--filter "${word}": expected label=KEY or label!=KEY`)
     found[not === undefined ? 'labels' : 'labelsNot'].push(value)
   }
   return found

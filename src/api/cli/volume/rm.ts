@@ -7,8 +7,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<name...>', 'volumes of this node')
-    .option('-f, --force', 'it is no error when one is not there')
+    .argument('<name...>', 'volume names')
+    .option('-f, --force', 'ignore volumes that do not exist')
     .action(async (names: string[], { force }: { force?: boolean }) => {
       const client = clientOf(command)
       await forEachName(names, async name => {

@@ -8,10 +8,12 @@ type Options = { network?: string; remoteChecksum?: boolean }
 
 export function define(command: Command): void {
   command
-    .argument('<address...>', 'underlay addresses of VTEPs: IP or IP:PORT')
-    .option('--network <network>', 'only for this network (default: for every network)')
-    .option('--remote-checksum', 'they finish inner checksums for us; only for tapmesh nodes, or '
-      + 'kernel devices made with remcsumrx')
+    .description('Add remote VXLAN tunnel endpoints for flood-and-learn forwarding, such as hosts outside a cluster or '
+      + 'kernel VXLAN devices.')
+    .argument('<address...>', 'underlay addresses, as IP or IP:PORT')
+    .option('--network <network>', 'add them to this network only (default: all networks)')
+    .option('--remote-checksum', 'use remote checksum offload; the VTEP must be a tapmesh node or a kernel VXLAN '
+      + 'device with remcsumrx')
     .action(async (addresses: string[], { network, remoteChecksum }: Options) => {
       for (const address of addresses) {
         const vtep = await clientOf(command).addVtep({ address, network, remoteChecksum })

@@ -17,6 +17,8 @@ const LISTING: Listing<VtepView> = {
 }
 
 export function define(command: Command): void {
+  command.description('List static VTEPs. NETWORK is * for a VTEP in all networks. CHECKSUM shows which side computes '
+    + 'inner checksums: the remote VTEP or this node.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) =>
     printList(LISTING, await clientOf(command).vteps(), options))

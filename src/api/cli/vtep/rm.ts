@@ -6,8 +6,8 @@ import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
   command
-    .argument('<address>', 'underlay address of the VTEP, as it was added')
-    .option('--network <network>', 'the network for which it was added')
+    .argument('<address>', 'underlay address, as given to `tapmesh vtep add`')
+    .option('--network <network>', 'network that the VTEP was added to')
     .action(async (address: string, { network }: { network?: string }) => {
       await clientOf(command).removeVtep({ address, network })
       print(address)

@@ -9,6 +9,12 @@ export function Drops({ drops, words }: { drops: View['drops']; words: Words }) 
   return <div aria-live="polite">{all.length > 0 && <section class={`drops ${all.every(isCommonDrop) ? 'few' : ''}`} aria-labelledby="drops">
     <h2 id="drops">{words.dropsTitle}</h2>
     <ul>{all.map(drop => <li key={`${drop.node} ${drop.reason}`} class={isCommonDrop(drop) ? 'soft' : 'bad'}>
-      <b>{drop.node}</b> {words.drop(drop.frames, drop.reason)}{isCommonDrop(drop) && ` (${words.commonDrop})`}</li>)}</ul>
+      <b>{drop.node}</b> {words.drop(drop.frames, drop.reason)}
+      {isCommonDrop(drop) ? ` (${words.commonDrop})` : <Remedy text={words.remedy(drop.reason)} />}</li>)}</ul>
   </section>}</div>
+}
+
+/** Backticks in the text mark code. */
+function Remedy({ text }: { text: string }) {
+  return <div class="soft">{text.split('`').map((part, n) => n % 2 === 0 ? part : <code key={n}>{part}</code>)}</div>
 }

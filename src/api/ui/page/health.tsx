@@ -37,8 +37,8 @@ function Found({ found: { checks, nodes, notes }, words }: { found: Diagnosis; w
   const tested = checks.filter(({ notTested }) => notTested.length < nodes.length)
   return <>
     {findings.length === 0 && <p class="good">{words.doctorFine(tested.length, nodes.length)}</p>}
-    <ul>{findings.map(({ check, mend, node, text }) => <li key={`${check} ${node} ${text}`}>
-      <p class="bad"><b>{node}</b> {text}</p>
+    <ul>{findings.map(({ check, mend, node, severity, text }) => <li key={`${check} ${node} ${text}`}>
+      <p><b class={severity === 'error' ? 'bad' : 'warn'}>{words.severity[severity]}</b> <b>{node}</b> {text}</p>
       {mend.split('\n').map(line => <Command key={line} text={line} words={words} />)}</li>)}</ul>
     {notes.map(note => <p key={note} class="soft">{note}</p>)}
   </>

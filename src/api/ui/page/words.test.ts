@@ -1,5 +1,6 @@
 // Both languages say everything, and the reader gets his own.
 import test from 'ava'
+import { DROP_REASONS } from '../../../daemon/counters/drops.ts'
 import { DROP_NAMES } from '../../../path/counters.ts'
 import { TRACED } from '../cluster.test-kit.ts'
 import { layoutView } from './view.test-kit.ts'
@@ -9,9 +10,20 @@ import { isCommonDrop, languageOf, WORDS } from './words.ts'
 
 test('each reason of a drop is told in words', t => {
   for (const { drop } of Object.values(WORDS)) {
-    for (const reason of DROP_NAMES) t.false(drop(2, reason).includes(reason), reason)
+    for (const reason of DROP_NAMES) t.not(drop(2, reason), drop(2, '') + reason)
     t.regex(drop(2, 'of_a_newer_release'), /of_a_newer_release/)
   }
+})
+
+test('each drop reason has a remedy with the same commands in both languages', t => {
+  const commandsOf = (text: string) => text.match(/`[^`]+`/g) ?? []
+  for (const reason of DROP_NAMES) {
+    t.is(WORDS.en.drop(2, reason), `2 frames: ${DROP_REASONS[reason].description}`)
+    t.is(WORDS.en.remedy(reason), DROP_REASONS[reason].remedy)
+    t.regex(WORDS.zh.remedy(reason), /\p{Script=Han}/u, reason)
+    t.deepEqual(commandsOf(WORDS.zh.remedy(reason)), commandsOf(WORDS.en.remedy(reason)), reason)
+  }
+  for (const { remedy } of Object.values(WORDS)) t.is(remedy('of_a_newer_release'), '')
 })
 
 const languages: [asked: string[], answered: string][] = [
@@ -23,8 +35,8 @@ test('the way of a packet in Chinese, with names for addresses', t => {
   const names = namesOf(layoutView())
   const told = TRACED.steps.map((_, n) => WORDS.zh.step(names.factsOf(TRACED, n)))
   t.deepEqual(told, [
-    'service1.1:40000 发往 service2:80', '新连接，选中 service2.1:80，经隧道发往 node2', '从 node1 到达',
-    '进入 service2.1:80', 'service2.1:80 应答', '经隧道发往 node1', '从 node2 到达', '进入 service1.1:40000',
+    'service1.1:40000 发往 service2:80', '新连接，选中 service2.1:80，经隧道发往 node2', '收到来自 node1 的数据包',
+    '送达 service2.1:80', 'service2.1:80 应答', '经隧道发往 node1', '收到来自 node2 的数据包', '送达 service1.1:40000',
   ])
 })
 

@@ -6,7 +6,7 @@ import { watchArrivals } from '../../../kernel/socket/arrivals.ts'
 import { OWN_TABLE } from '../../egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../host/filters.ts'
 import { fromNodes } from '../../host/needs.ts'
-import { type Check, type DoctorParts, findingsOf } from '../check.ts'
+import { type Check, described, type DoctorParts, findingsOf } from '../check.ts'
 
 const NAME = 'arrival'
 /** A closed tunnel is probed each three seconds. */
@@ -15,8 +15,7 @@ const LOOK_MS = 50
 const IP_SOURCE = 26
 
 export const arrival: Check = {
-  name: NAME,
-  about: 'no firewall of the host drops frames of other nodes',
+  ...described(NAME),
   run: async (parts, signal) => {
     const { cluster, core, status } = parts
     const { device } = core.underlay
@@ -26,24 +25,25 @@ export const arrival: Check = {
     // Where nobody has probed it the rules tell, as far as they can be understood.
     if (closed.length === 0) {
       return findingsOf(NAME, parts, status.obstacles.filter(({ hinders }) => hinders === 'tunnels')
-        .map(({ help, reason }) => ({ text: `tasks of other nodes do not reach those here: ${reason}`, mend: help.join('\n') })))
+        .map(({ help, reason }) => ({ text: `tasks on other nodes cannot reach tasks on this node: ${reason}`,
+          mend: help.join('\n') })))
     }
     const port = core.config.underlay.port
     const arrived: ReadonlySet<number> = await sourcesSeen(parts, closed.map(({ from }) => from.address), signal)
     const filters = [...await nftFilters(OWN_TABLE).catch(() => []), ...await legacyFilters()]
     const found = await Promise.all(closed.map(async ({ from }) => {
-      const what = `what ${from.name} sends to UDP ${port}`
+      const what = `traffic from ${from.name} to UDP port ${port}`
       if (!arrived.has(from.address)) {
-        return { text: `${what} does not reach ${device}`, mend: `let UDP ${port} through on the way from ${from.name}: `
-          + 'in the firewalls, security groups and hypervisors between the two. Some of these use it themselves: '
-          + 'then set another underlay.port on all nodes' }
+        return { text: `${what} does not reach ${device}`, mend: `allow UDP port ${port} from ${from.name} `
+          + 'in the firewalls, security groups and hypervisors between the nodes; if one of them uses that port '
+          + 'itself, change underlay.port on all nodes' }
       }
       const packet = { input: device, output: '', protocol: 'udp', port, sourcePort: null, state: 'new',
         source: formatIpv4(from.address), destination: core.underlay.address } as const
       const drop = await whatDrops(filters, packet, fromNodes(device, 'udp', port))
         ?? await whatDrops(filters, { ...packet, state: 'untracked' }, fromNodes(device, 'udp', port))
-      return { text: `${what} reaches ${device} and is dropped there: ${drop?.rule ?? 'by nothing that could be read'}`,
-        mend: drop?.help ?? `look for what drops it, and let UDP ${port} in: nft list ruleset` }
+      return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
+        mend: drop?.help ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow the port` }
     }))
     return findingsOf(NAME, parts, found)
   },

@@ -1,7 +1,7 @@
 // Datagrams of tunnels and frames of tasks that the kernel drops, for nobody reads them in time.
 import type { Config } from '../../config.ts'
 import { WORKERS_MAX } from '../../../path/steering.ts'
-import { type Check, findingsOf, settingText, TOO_YOUNG } from '../check.ts'
+import { type Check, described, findingsOf, type Problem, settingText, TOO_YOUNG } from '../check.ts'
 import type { Growth } from '../history.ts'
 
 const NAME = 'buffers'
@@ -11,8 +11,7 @@ const LOST_PART = 0.001
 const FULL_LOAD = 0.9
 
 export const buffers: Check = {
-  name: NAME,
-  about: 'packet workers keep up with what comes',
+  ...described(NAME),
   run: async parts => {
     const growth = parts.history.growth()
     return growth === null ? TOO_YOUNG : findingsOf(NAME, parts, lossesOf(growth, parts.core.config.plane))
@@ -20,15 +19,16 @@ export const buffers: Check = {
 }
 
 export function lossesOf(growth: Growth, { workers }: Pick<Config['plane'], 'workers'>,
-): { text: string; mend: string }[] {
+): Problem[] {
   const { counter, drops, load, seconds } = growth
-  const busy = `${Math.min(100, Math.round(load * 100))} % of a processor`
+  const busy = `${Math.min(100, Math.round(load * 100))}% CPU`
   const mend = load >= FULL_LOAD && workers < WORKERS_MAX ? settingText(`plane: {workers: ${workers + 1}}`)
-    : 'give this machine less to do, or let its tasks send less in one burst'
-  return ([['underlay_receive_full', 'frames.underlay_in', 'datagrams of other nodes'],
-    ['tap_queue_full', 'frames.tap_in', 'frames of its tasks']] as const).flatMap(([drop, count, what]) => {
+    : 'reduce the load on this host, or the size of the bursts that its tasks send'
+  return ([['underlay_receive_full', 'frames.underlay_in', 'datagrams from other nodes'],
+    ['tap_queue_full', 'frames.tap_in', 'frames from local tasks']] as const).flatMap(([drop, count, what]) => {
     const lost = drops(drop)
     return lost <= counter(count) * LOST_PART ? [] : [{
-      text: `the kernel has dropped ${lost} ${what} in ${seconds} s, before its packet worker (${busy}) read them`, mend }]
+      text: `the kernel dropped ${lost} ${what} in ${seconds} s because the packet worker (${busy}) fell behind`,
+      mend }]
   })
 }

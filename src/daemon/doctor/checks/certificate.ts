@@ -1,13 +1,13 @@
 // The certificate of this node. It is renewed long before its end, unless no manager answers.
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { plural } from '../../../base/text.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'certificate'
 const DAY_MS = 86_400_000
 const LATE_DAYS = 14
 
 export const certificate: Check = {
-  name: NAME,
-  about: 'certificates are renewed in time',
+  ...described(NAME),
   run: async parts => {
     const { cluster, core, clock } = parts
     const view = cluster.view()
@@ -16,11 +16,14 @@ export const certificate: Check = {
   },
 }
 
-export function endingSoon(expiresAt: string, wallMs: number, port: number): { text: string; mend: string }[] {
+export function endingSoon(expiresAt: string, wallMs: number, port: number): Problem[] {
   const days = Math.floor((Date.parse(expiresAt) - wallMs) / DAY_MS)
   if (days >= LATE_DAYS) return []
-  return [{ text: days < 0 ? `its certificate has ended on ${expiresAt.slice(0, 10)}: other nodes do not believe it`
-    : `its certificate ends in ${days} days, and no manager has renewed it`,
-  mend: days < 0 ? 'tapmesh leave --force, then join again with the token of: tapmesh join-token'
-    : `let TCP ${port} pass from it to a manager; it asks again every 10 s` }]
+  if (days < 0) {
+    return [{ text: `the node certificate expired on ${expiresAt.slice(0, 10)}: other nodes reject it`,
+      mend: 'tapmesh leave --force   # then rejoin; to get a token, run tapmesh join-token on a manager' }]
+  }
+  return [{ severity: 'warning',
+    text: `the node certificate expires in ${plural(days, 'day')} and has not been renewed`,
+    mend: `allow TCP port ${port} from this node to a manager; renewal is retried every 10 s` }]
 }

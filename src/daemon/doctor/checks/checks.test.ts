@@ -2,12 +2,14 @@
 import test from 'ava'
 import type { ServiceTaskView, ServiceView } from '../../services/views.ts'
 import type { StatusView } from '../../views.ts'
+import type { Problem } from '../check.ts'
 import { growthOf, type Sample, strayedOf } from '../history.ts'
 import { lossesOf } from './buffers.ts'
 import { endingSoon } from './certificate.ts'
 import { wrongClocks } from './clocks.ts'
 import { fullFlows } from './flows.ts'
 import { leftoverWords } from './leftovers.ts'
+import { silentServers } from './names.ts'
 import { downWords } from './nodes.ts'
 import { stopText } from './ports.ts'
 import { ruleWords } from './rules.ts'
@@ -20,9 +22,12 @@ const at = (secondsAgo: number): string => new Date(NOW - secondsAgo * 1000).toI
 
 const clockRows: [what: string, aheadMs: number[], told: string[]][] = [
   ['all agree', [0, 900, -700], []],
-  ['one is ahead', [0, 62_000, 300], ['b: its clock is 62 s ahead of those of most others: certificates and what it writes suffer']],
-  ['our own is wrong', [0, -62_000, -61_500], ['a: its clock is 62 s ahead of those of most others: certificates and what it writes suffer']],
-  ['of two nobody knows', [0, -30_000], ['b: its clock is 30 s behind that of a: certificates and what it writes suffer']],
+  ['one is ahead', [0, 62_000, 300],
+    ['b: the clock is 62 s ahead of most other nodes: certificates and state updates may be rejected']],
+  ['our own is wrong', [0, -62_000, -61_500],
+    ['a: the clock is 62 s ahead of most other nodes: certificates and state updates may be rejected']],
+  ['of two nobody knows', [0, -30_000],
+    ['b: the clock is 30 s behind a: certificates and state updates may be rejected']],
 ]
 for (const [what, aheadMs, told] of clockRows) {
   test(`clocks: ${what}`, t => {
@@ -40,10 +45,10 @@ test('losses count when they grow, and hurt', t => {
   t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 5000 }, 9, 200)), plane), [])
   t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 5009 }, 10_000, 9000)), plane), [])
   t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 6204 }, 100_000, 9900)), plane), [{
-    text: 'the kernel has dropped 1204 datagrams of other nodes in 10 s, before its packet worker (98 % of a processor) read them',
-    mend: 'say plane: {workers: 2} in the configuration file, then: systemctl restart tapmesh' }])
+    text: 'the kernel dropped 1204 datagrams from other nodes in 10 s because the packet worker (98% CPU) fell behind',
+    mend: 'set plane: {workers: 2} in the configuration file, then run: systemctl restart tapmesh' }])
   const [busy] = lossesOf(growthOf(before, sample(10_000, { tap_queue_full: 500 }, 1000, 2000)), plane)
-  t.regex(busy!.mend, /less to do/, 'one more worker would have no processor either')
+  t.regex(busy!.mend, /reduce the load/, 'one more worker would have no processor either')
 })
 
 test('what netstat says of rp_filter', t => {
@@ -53,11 +58,12 @@ test('what netstat says of rp_filter', t => {
 
 test('flows, certificates, releases', t => {
   t.deepEqual(fullFlows({ capacity: 1000, used: 800, evicted: 0 }), [])
-  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.text, /is 97 % full, and 7 were forgotten/)
+  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.text,
+    /is 97% full, and 7 live connections had to be evicted/)
   t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.mend, /plane: \{flows: 524288\}/)
   t.deepEqual(endingSoon(at(-30 * 86_400), NOW, 7946), [])
-  t.regex(endingSoon(at(-10 * 86_400 - 60), NOW, 7946)[0]!.text, /ends in 10 days/)
-  t.regex(endingSoon(at(60), NOW, 7946)[0]!.text, /has ended on 2026-12-24/)
+  t.regex(endingSoon(at(-10 * 86_400 - 60), NOW, 7946)[0]!.text, /expires in 10 days/)
+  t.regex(endingSoon(at(60), NOW, 7946)[0]!.text, /expired on 2026-12-24/)
   const node = (name: string, version: string, status: 'Ready' | 'Down' = 'Ready') => ({ name, status, version })
   t.deepEqual(olderNodes([node('a', '0.9.0'), node('b', '0.10.0'), node('c', '0.1.0', 'Down')]).map(one => one.node), ['a'])
   t.deepEqual(olderNodes([node('a', '0.1.0'), node('b', '0.1.0')]), [])
@@ -65,7 +71,7 @@ test('flows, certificates, releases', t => {
 
 test('what is down, what has a port, which rule is gone, what is left', t => {
   const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
-  t.regex(downWords('daemon', place).mend, /^let UDP 7946 pass between 192.168.56.13 and 192.168.56.11$/)
+  t.regex(downWords('daemon', place).mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
   t.regex(downWords('refused', place).mend, /^systemctl start tapmesh/)
   t.regex(downWords('silent', place).mend, /tapmesh node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
@@ -85,10 +91,13 @@ const serviceRows: [what: string, service: ServiceView, tasks: ServiceTaskView[]
   ['all run', service({ running: 2 }), [], null],
   ['a job that is done', service({ completed: 2 }), [], null],
   ['it begins', service({ updatedAt: at(1) }), [task('1', { error: 'no address yet' }), task('2', { state: 'starting' })], null],
-  ['it waits for long', service(), [task('1', { stateAt: at(99), error: 'no node has room' })], /^0 of 2 .* web.1: no node has room$/],
+  ['it waits for long', service(), [task('1', { stateAt: at(99), error: 'no node has room' })],
+    /^service web has 0\/2 .* web.1: no node has room$/],
   ['all fail alike', service(), [task('1', {}), task('1', { desired: 'shutdown', state: 'failed', exitCode: 127 }),
-    task('2', { desired: 'shutdown', state: 'failed', exitCode: 127 })], /^0 of 2 tasks of service web run; web.1: exit code 127$/],
-  ['an update stands still', service({ running: 2, update: { state: 'paused', message: 'web.1 failed' } }), [], /stands still: web.1 failed$/],
+    task('2', { desired: 'shutdown', state: 'failed', exitCode: 127 })],
+  /^service web has 0\/2 tasks running; web.1: exit code 127$/],
+  ['an update stands still', service({ running: 2, update: { state: 'paused', message: 'web.1 failed' } }), [],
+    /is paused: web.1 failed$/],
 ]
 for (const [what, view, tasks, told] of serviceRows) {
   test(`services: ${what}`, t => {
@@ -98,12 +107,26 @@ for (const [what, view, tasks, told] of serviceRows) {
   })
 }
 
+test('milder cases lower the severity to a warning', t => {
+  const overrides = (...found: Problem[][]) => found.map(([problem]) => problem!.severity)
+  const failed = [task('1', { desired: 'shutdown', state: 'failed', exitCode: 1 })]
+  const status = { obstacles: [], lastCluster: null, unsaved: [], underlay: { fault: null }, wayOut: { state: 'open' } }
+  const complaintsOf = (changed: object) => complaints({ ...status, ...changed } as unknown as StatusView)
+  for (const pair of [
+    overrides(endingSoon(at(-86_400), NOW, 7946), endingSoon(at(60), NOW, 7946)),
+    overrides(fullFlows({ capacity: 100, used: 95, evicted: 0 }), fullFlows({ capacity: 100, used: 95, evicted: 1 })),
+    overrides(missingTasks(service({ running: 1 }), failed, NOW), missingTasks(service(), failed, NOW)),
+    overrides(silentServers(['192.0.2.1'], 2), silentServers(['192.0.2.1'], 1)),
+    overrides(complaintsOf({ faults: 1 }), complaintsOf({ underlay: { fault: 'no address' } })),
+  ]) t.deepEqual(pair, ['warning', undefined])
+})
+
 test('what status complains of is found, and once', t => {
   const status = { obstacles: [], lastCluster: null, unsaved: [], underlay: { device: 'eth1', fault: null },
     wayOut: { state: 'open', reason: null } } as unknown as StatusView
   t.deepEqual(complaints(status), [])
   const wayOut = { ...status.wayOut, state: 'closed', reason: 'chain FORWARD drops it' } as const
-  t.regex(complaints({ ...status, wayOut })[0]!.text, /do not get out of the cluster: chain FORWARD/)
+  t.regex(complaints({ ...status, wayOut })[0]!.text, /cannot reach external networks: chain FORWARD/)
   t.deepEqual(complaints({ ...status, wayOut, obstacles: [{ hinders: 'way out', reason: wayOut.reason, help: [] }] }), [])
   t.regex(complaints({ ...status, faults: 2 })[0]!.mend, /^tapmesh fault rm --all/)
   t.is(complaints({ ...status, underlay: { ...status.underlay, fault: 'eth1 has none' },

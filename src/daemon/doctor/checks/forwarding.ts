@@ -2,24 +2,25 @@
 import { areOpen } from '../../egress/uplinks.ts'
 import { isForwarding } from '../../ingress/device.ts'
 import { portKey } from '../../ingress/steered-ports.ts'
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'forwarding'
 const PORTS_NAMED_MAX = 5
 
 export const forwarding: Check = {
-  name: NAME,
-  about: 'the kernel passes packets on',
+  ...described(NAME),
   run: async parts => {
     const { core: { state: { tasks, wayOut } }, ingress: { published } } = parts
     const ports = published.slice(0, PORTS_NAMED_MAX).map(portKey).join(', ')
     const closed = tasks.some(task => task.wayOut !== null)
       ? (wayOut?.opened ?? []).filter(device => !areOpen([device])) : []
     return findingsOf(NAME, parts, published.length > 0 && !isForwarding()
-      ? [{ text: `net.ipv4.ip_forward is 0: published ports do not answer (${ports})`, mend: 'sysctl -w net.ipv4.ip_forward=1' }]
+      ? [{ text: `net.ipv4.ip_forward is 0: published ports are unreachable (${ports})`,
+        mend: 'sysctl -w net.ipv4.ip_forward=1' }]
       : closed.map(device => {
         const setting = `net.ipv4.conf.${device.replaceAll('.', '/')}.forwarding`
-        return { text: `${setting} is 0: tasks get no answers from outside`, mend: `sysctl -w ${setting}=1` }
+        return { text: `${setting} is 0: replies from external networks do not reach tasks`,
+          mend: `sysctl -w ${setting}=1` }
       }))
   },
 }

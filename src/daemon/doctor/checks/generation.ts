@@ -1,17 +1,16 @@
 // Packet workers that go on with tables of before.
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'generation'
 const STALE_MS = 5000
 
 export const generation: Check = {
-  name: NAME,
-  about: 'packet workers have the tables of now',
+  ...described(NAME),
   run: async parts => {
     const staleMs = parts.history.staleMs()
     return findingsOf(NAME, parts, staleMs < STALE_MS ? [] : [{
-      text: `its packet worker uses tables that are ${Math.round(staleMs / 1000)} s old`,
-      mend: 'tapmesh report, for those who mend tapmesh; then: systemctl restart tapmesh',
+      text: `a packet worker has been using outdated forwarding tables for ${Math.round(staleMs / 1000)} s`,
+      mend: 'tapmesh report   # attach the file to a bug report\nsystemctl restart tapmesh',
     }])
   },
 }

@@ -1,7 +1,7 @@
 // Ways between nodes that are open in one direction only, as the keep-alives of the mesh find them.
 import { setTimeout as delay } from 'node:timers/promises'
 import type { PeerView } from '../../membership/views.ts'
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'gossip'
 /** A machine that is busy is not heard for a moment. */
@@ -9,8 +9,7 @@ const LASTING_MS = 3000
 const LOOK_MS = 300
 
 export const gossip: Check = {
-  name: NAME,
-  about: 'each node hears the others',
+  ...described(NAME),
   run: async (parts, signal) => {
     const { cluster, core } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -26,8 +25,8 @@ export const gossip: Check = {
       const [from, to] = reason === 'silent' ? [peer, self] : [self, peer]
       const port = core.config.mesh.port
       // Both ends say the same, so that it is told once.
-      return { node: `${from} → ${to}`, text: `what is sent to UDP ${port} does not arrive`,
-        mend: `let UDP ${port} from ${from} in on ${to}` }
+      return { node: `${from} → ${to}`, text: `gossip to UDP port ${port} does not arrive`,
+        mend: `allow UDP port ${port} from ${from} on ${to}` }
     }))
   },
 }

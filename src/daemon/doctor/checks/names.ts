@@ -4,9 +4,10 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { CLASS_IN, type Query, TYPE_NS, writeQuery } from '../../../cluster/dns/message.ts'
 import { DNS_PORT } from '../../dns/sockets.ts'
 import { askByUdp } from '../../dns/upstream.ts'
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'names'
+const FIX = 'list a working name server in /etc/resolv.conf'
 const ANSWER_MS = 2000
 const DATAGRAM_OCTETS = 1232
 /** Who serves the root: every name server that helps anybody knows it. */
@@ -16,20 +17,23 @@ const QUESTION: Query = {
 }
 
 export const names: Check = {
-  name: NAME,
-  about: 'name servers of the host answer, where tasks have asked for names of the outside',
+  ...described(NAME),
   run: async parts => {
     const { counters, dns: { upstreams } } = parts.status
     // Who never asks needs no name server: a closed network may have none.
     if ((counters['dns.servfail'] ?? 0) === 0) return []
-    const mend = 'name one that answers in /etc/resolv.conf'
     if (upstreams.length === 0) {
-      return findingsOf(NAME, parts, [{ text: '/etc/resolv.conf names no server that could be asked for names of the outside', mend }])
+      return findingsOf(NAME, parts, [{ text: '/etc/resolv.conf lists no usable name server', mend: FIX }])
     }
     const silent = await Promise.all(upstreams.map(async address => await answers(address) ? [] : [address]))
-    return findingsOf(NAME, parts, silent.flat().map(address => ({
-      text: `the name server ${address} does not answer: its tasks find names of the outside late, or not at all`, mend })))
+    return findingsOf(NAME, parts, silentServers(silent.flat(), upstreams.length))
   },
+}
+
+export function silentServers(silent: readonly string[], serverCount: number): Problem[] {
+  return silent.map(address => silent.length < serverCount
+    ? { text: `name server ${address} does not respond: external lookups may be slow`, mend: FIX, severity: 'warning' }
+    : { text: `name server ${address} does not respond: tasks cannot resolve external names`, mend: FIX })
 }
 
 async function answers(address: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 // Nodes that are down: whether their machine answers, and whether their daemon does.
 import { connect } from 'node:net'
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'nodes'
 /** For a machine that says nothing at all. */
@@ -9,9 +9,7 @@ const ANSWER_MS = 2000
 type Answer = 'daemon' | 'refused' | 'silent'
 
 export const nodes: Check = {
-  name: NAME,
-  about: 'all nodes of the cluster are here',
-  isOfCluster: true,
+  ...described(NAME),
   run: async (parts, signal) => {
     const { cluster, core } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -29,15 +27,15 @@ export const nodes: Check = {
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
 
-export function downWords(answer: Answer, { address, mesh, name, self }: Place): { text: string; mend: string } {
+export function downWords(answer: Answer, { address, mesh, name, self }: Place): Problem {
   const port = mesh.split(':')[1] ?? ''
   switch (answer) {
-    case 'daemon': return { text: `it is down for the others, but its daemon answers on TCP ${port}: `
-      + `UDP ${port} does not get through`, mend: `let UDP ${port} pass between ${address} and ${self}` }
-    case 'refused': return { text: `its daemon does not run; the machine ${address} answers`,
+    case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
+      + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
+    case 'refused': return { text: `the daemon is not running, but host ${address} is reachable`,
       mend: `systemctl start tapmesh   # on ${name}` }
-    default: return { text: `it is down, and ${address} does not answer`,
-      mend: `start that machine; if it will not come back: tapmesh node rm ${name}` }
+    default: return { text: `the node is down, and host ${address} does not respond`,
+      mend: `start the host, or remove the node permanently: tapmesh node rm ${name}` }
   }
 }
 

@@ -3,45 +3,43 @@
 import { readSysctl } from '../../../kernel/device/sysctl.ts'
 import { links } from '../../../kernel/netlink/link.ts'
 import { deviceTowards } from '../../../kernel/netlink/route.ts'
-import { type Check, type DoctorParts, findingsOf } from '../check.ts'
+import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'return-way'
 const STRICT = 1
 /** Now and then a packet strays on any network. */
 const STRAYED_MIN = 10
 
-type Found = { text: string; mend: string }
-
 export const returnWay: Check = {
-  name: NAME,
-  about: 'no packet is dropped for the device it comes by (rp_filter)',
+  ...described(NAME),
   run: async parts => findingsOf(NAME, parts, [...await lostNodes(parts), ...await strayed(parts)]),
 }
 
 /** Nodes whose tunnels come by the device of the underlay, and have their way back by another one. */
-async function lostNodes({ cluster, core, host }: DoctorParts): Promise<Found[]> {
+async function lostNodes({ cluster, core, host }: DoctorParts): Promise<Problem[]> {
   const { device } = core.underlay
   if (core.link === null || !isStrict(device)) return []
   const names = new Map((await links(host)).map(({ index, name }) => [index, name]))
-  const found: Found[] = []
+  const found: Problem[] = []
   for (const { address, name, self } of cluster.nodes()) {
     const back = self ? null : await deviceTowards(host, address)
     const other = back === null ? undefined : names.get(back)
     if (other === undefined || other === device) continue
-    found.push({ text: `rp_filter drops what ${name} sends by ${device}, for the way back to ${address} leads by ${other}`,
+    found.push({
+      text: `rp_filter drops packets from ${name} on ${device} because the route to ${address} uses ${other}`,
       mend: mendOf(device) })
   }
   return found
 }
 
 /** Without published ports it is the host's own matter what it drops. */
-async function strayed({ history, host, ingress }: DoctorParts): Promise<Found[]> {
+async function strayed({ history, host, ingress }: DoctorParts): Promise<Problem[]> {
   const growth = history.growth()
   if (growth === null || growth.strayed < STRAYED_MIN || ingress.published.length === 0) return []
   const strict = (await links(host)).filter(({ kind, name }) => kind !== 'veth' && name !== 'lo' && isStrict(name))
   return strict.length === 0 ? [] : [{
-    text: `rp_filter has dropped ${growth.strayed} packets in ${growth.seconds} s, for they came by another device than `
-      + 'their answers would take', mend: strict.map(({ name }) => mendOf(name)).join('\n') }]
+    text: `rp_filter dropped ${growth.strayed} packets in ${growth.seconds} s because replies would leave through `
+      + 'a different interface', mend: strict.map(({ name }) => mendOf(name)).join('\n') }]
 }
 
 const mendOf = (device: string): string => `sysctl -w net.ipv4.conf.${device.replaceAll('.', '/')}.rp_filter=2`

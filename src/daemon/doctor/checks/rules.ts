@@ -3,25 +3,24 @@
 import type { RuleSpec } from '../../../kernel/netlink/rule.ts'
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
 import { INGRESS_TABLE, missingRules } from '../../ingress/device.ts'
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'rules'
 
 export const rules: Check = {
-  name: NAME,
-  about: 'rules of routing lead published ports to their tasks',
+  ...described(NAME),
   run: async parts => findingsOf(NAME, parts,
     (await missingRules(parts.host, parts.ingress.published)).map(ruleWords)),
 }
 
 /** The command makes the rule as the daemon does: who comes second changes nothing. */
-export function ruleWords({ destination, lastPort, port, priority, protocol, table }: RuleSpec): { text: string; mend: string } {
-  const why = 'another program takes it away (ip monitor rule), and tapmesh sets it again every 10 s'
+export function ruleWords({ destination, lastPort, port, priority, protocol, table }: RuleSpec): Problem {
+  const why = 'another program deletes it (see `ip monitor rule`); tapmesh restores it every 10 s'
   if (table !== INGRESS_TABLE) {
-    return { text: `the rule for addresses of the host is gone: ${why}`,
+    return { text: `the routing rule for local addresses is missing: ${why}`,
       mend: `ip rule add priority ${priority} lookup ${table} protocol kernel` }
   }
   const ports = typeof lastPort === 'number' ? `${port}-${lastPort}` : String(port)
-  return { text: `the rule for the published port ${ports} is gone: ${why}`,
+  return { text: `the routing rule for published port ${ports} is missing: ${why}`,
     mend: `ip rule add priority ${priority}${destination == null ? '' : ` to ${destination}`} ipproto ${protocol === PROTOCOL_TCP ? 'tcp' : 'udp'} dport ${ports} lookup ${table} protocol kernel` }
 }

@@ -1,6 +1,6 @@
 // Services that do not run as they are wanted, with what their tasks say.
 import type { ServiceTaskView, ServiceView } from '../../services/views.ts'
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'services'
 /** What begins has so long before it counts as missing. */
@@ -9,9 +9,7 @@ const BEGINNING_MS = 30_000
 const FAULTS_MAX = 3
 
 export const services: Check = {
-  name: NAME,
-  about: 'all services run as they are wanted',
-  isOfCluster: true,
+  ...described(NAME),
   run: async parts => {
     const { clock, core, services: control } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -23,10 +21,12 @@ export const services: Check = {
 
 /** @param tasks by slot, the newest of each first */
 export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskView[], wallMs: number,
-): { text: string; mend: string }[] {
+): Problem[] {
   const { completed, name, running, update, wanted } = service
+  const degraded: Pick<Problem, 'severity'> = running > 0 ? { severity: 'warning' } : {}
   if (update?.state === 'paused' || update?.state === 'rollback_paused') {
-    return [{ text: `the update of service ${name} stands still: ${update.message}`, mend: `tapmesh service rollback ${name}` }]
+    return [{ ...degraded, text: `the update of service ${name} is paused: ${update.message}`,
+      mend: `tapmesh service rollback ${name}` }]
   }
   if (running + completed >= wanted) return []
   const isOld = (since: string): boolean => wallMs - Date.parse(since) > BEGINNING_MS
@@ -40,8 +40,8 @@ export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskVi
     return [{ name: all[0]!.name,
       why: told?.error || (failed === undefined ? all[0]!.state : `exit code ${failed.exitCode ?? 'unknown'}`) }]
   })
-  return faults.length === 0 ? [] : [{
-    text: `${running} of ${wanted} tasks of service ${name} run; ${[...Map.groupBy(faults, ({ why }) => why)]
+  return faults.length === 0 ? [] : [{ ...degraded,
+    text: `service ${name} has ${running}/${wanted} tasks running; ${[...Map.groupBy(faults, ({ why }) => why)]
       .slice(0, FAULTS_MAX).map(([why, same]) => `${same[0]!.name}: ${why}`).join('; ')}`,
-    mend: `tapmesh service ps ${name}   # then mend what its tasks say, or: tapmesh service update ${name}` }]
+    mend: `tapmesh service ps ${name}   # fix the errors shown, for example with: tapmesh service update ${name}` }]
 }

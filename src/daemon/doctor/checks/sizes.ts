@@ -2,7 +2,9 @@
 // pings well and then hangs.
 import { SEALED_OVERHEAD_OCTETS } from '../../../wire/sealed.ts'
 import { VXLAN_OVERHEAD_OCTETS } from '../../../wire/vxlan.ts'
-import { type Check, type DoctorParts, findingsOf, IN_NO_CLUSTER, settingText } from '../check.ts'
+import {
+  type Check, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, type Problem, settingText,
+} from '../check.ts'
 
 const NAME = 'sizes'
 /** Of a large cluster each node tries the ways to some others: together they look at many. */
@@ -18,8 +20,7 @@ const DATAGRAM_OVERHEAD_OCTETS = 28
 const PATH_LEAST_OCTETS = 600
 
 export const sizes: Check = {
-  name: NAME,
-  about: 'long frames get through, too, and in trains',
+  ...described(NAME),
   run: async parts => {
     const { cluster, core, status } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -37,7 +38,7 @@ export const sizes: Check = {
 
 /** @param mtu largest one of a network, with what sealing adds */
 async function faultOf({ cluster, core }: DoctorParts, name: string, mtu: number,
-): Promise<{ node: string; text: string; mend: string } | null> {
+): Promise<Problem | null> {
   const sizeOctets = mtu + VXLAN_OVERHEAD_OCTETS - DATAGRAM_OVERHEAD_OCTETS
   const [short = 0, long = 0, train = 0] = await cluster.tryTunnel(name, [
     { count: SENT, sizeOctets: 0, isTrain: false }, { count: SENT, sizeOctets, isTrain: false },
@@ -49,15 +50,17 @@ async function faultOf({ cluster, core }: DoctorParts, name: string, mtu: number
   if (long === 0) {
     const isMeasured = (cluster.peers().find(one => one.name === name)?.pathMtuOctets ?? null) !== null
     const path = await longest(cluster, name, sizeOctets + DATAGRAM_OVERHEAD_OCTETS)
-    return { node, text: `packets of ${sizeOctets + DATAGRAM_OVERHEAD_OCTETS} octets do not get through, and tasks send such ones `
-      + `(MTU ${mtu}): large answers hang. The way takes ${path}`,
-    mend: isMeasured ? `make each network anew that sends so much: tapmesh network create --mtu ${path - VXLAN_OVERHEAD_OCTETS} NAME`
+    return { node, text: `${sizeOctets + DATAGRAM_OVERHEAD_OCTETS}-byte packets (network MTU ${mtu}) are dropped `
+      + `because the path MTU is ${path}: large transfers hang`,
+    mend: isMeasured ? 'recreate each network whose MTU is too large: '
+      + `tapmesh network create --mtu ${path - VXLAN_OVERHEAD_OCTETS} NAME`
       + (core.state.networks.some(({ encrypted }) => encrypted) ? `   # ${SEALED_OVERHEAD_OCTETS} less if it is encrypted` : '')
-      : `let ICMP echo from ${self} in on ${name}, and back: then the way is measured, and the MTU of tasks follows by itself` }
+      : `allow ICMP echo between ${self} and ${name}, so that tapmesh can discover the path MTU and apply it to tasks` }
   }
   if (train > 0 || long < ARRIVED_LEAST) return null
-  return { node, text: 'datagrams that leave in trains do not arrive, while single ones do: large transfers hang',
-    mend: `on ${self} ${settingText('plane.udpSegment: false')}\nor mend the device: ethtool -K ${core.underlay.device} tx-udp-segmentation off` }
+  return { node, text: 'UDP GSO batches are dropped, but single datagrams arrive: large transfers hang',
+    mend: `on ${self}, ${settingText('plane: {udpSegment: false}')}\n`
+      + `or disable the offload: ethtool -K ${core.underlay.device} tx-udp-segmentation off` }
 }
 
 /** The longest packet that gets there, found step by step; `beyond` does not. */

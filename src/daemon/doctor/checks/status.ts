@@ -1,40 +1,47 @@
 // What the daemon itself complains of, as `tapmesh status` has it.
+import { plural } from '../../../base/text.ts'
 import { damagedStates } from '../../storage/damaged-states.ts'
 import type { StatusView } from '../../views.ts'
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'status'
 
 export const status: Check = {
-  name: NAME,
-  about: 'the daemon has its address, its disk and its way out, and no fault was made on purpose',
+  ...described(NAME),
   run: async parts => findingsOf(NAME, parts, [
     ...complaints(parts.status),
-    ...damagedStates(parts.core.config.paths.state).map(path => ({
-      text: `the daemon skipped invalid records of its state file, which its log names; the file is kept as ${path}`,
-      mend: `rm ${path}   # after creating again what is missing` })),
+    ...damagedStates(parts.core.config.paths.state).map((path): Problem => ({ severity: 'warning',
+      text: `the daemon skipped invalid records in its state file (see the log); the original is saved as ${path}`,
+      mend: `rm ${path}   # after recreating the missing objects` })),
   ]),
 }
 
+const warning = (problem: Problem): Problem => ({ ...problem, severity: 'warning' })
+
 export function complaints({ faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved, wayOut }: StatusView,
-): { text: string; mend: string }[] {
+): Problem[] {
   const isTold = obstacles.some(({ reason }) => reason === wayOut.reason)
   return [
-    ...faults === 0 ? [] : [{ text: `${faults === 1 ? 'a fault was' : `${faults} faults were`} made on purpose: packets are lost or late`,
-      mend: 'tapmesh fault rm --all   # after a look at: tapmesh fault ls' }],
-    ...underlay.fault === null ? [] : [{ text: `the underlay waits for its address: ${underlay.fault}`,
-      mend: `ip address add ADDRESS dev ${underlay.device}; or say another underlay.address in the configuration file` }],
+    ...faults === 0 ? [] : [warning({ text: `${plural(faults, 'injected fault')} may drop or delay packets`,
+      mend: 'tapmesh fault rm --all   # to list them first: tapmesh fault ls' })],
+    ...underlay.fault === null ? [] : [{ text: `the underlay address is unavailable: ${underlay.fault}`,
+      mend: `ip address add ADDRESS dev ${underlay.device}   # or change underlay.address in the configuration file` }],
     ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
-      ({ text: `sealed network ${name}: ${reason}`, mend: 'let it reach a manager on the TCP port of the mesh; it asks every 5 s' }))),
-    ...unsaved.map(({ error, path }) => ({ text: `what is to outlive the daemon is not saved: ${error}`,
-      mend: `make room, or mend the disk: df ${path}` })),
-    ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `its tasks do not get out of the cluster: ${
-      wayOut.reason ?? 'nobody knows why'}`, mend: 'tapmesh status tells when it is open again; it is tried every 10 s' }],
-    ...typeof metrics?.fault !== 'string' ? [] : [{ text: `its metrics cannot be read on ${metrics.listen}: ${metrics.fault}`,
-      mend: 'say another metrics.listen in the configuration file, then: systemctl restart tapmesh' }],
+      ({ text: `encrypted network ${name}: ${reason}`,
+        mend: 'allow TCP from this node to the gossip port of a manager; the node retries every 5 s' }))),
+    ...unsaved.map(({ error, path }) => ({ text: `the daemon cannot save its state: ${error}`,
+      mend: `df ${path}   # free disk space, or repair the file system` })),
+    ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `tasks cannot reach external networks: ${
+      wayOut.reason ?? 'unknown cause'}`,
+    mend: 'tapmesh status   # shows the egress state; setup is retried every 10 s' }],
+    ...typeof metrics?.fault !== 'string' ? [] : [warning({
+      text: `cannot serve metrics on ${metrics.listen}: ${metrics.fault}`,
+      mend: 'change metrics.listen in the configuration file, then run: systemctl reload tapmesh' })],
     ...lastCluster === null ? [] : [lastCluster.end === 'removed'
-      ? { text: `${lastCluster.by ?? 'a manager'} has removed it from the cluster ${lastCluster.name}`, mend: lastCluster.again }
-      : { text: `no manager has heard that it left the cluster ${lastCluster.name}: its certificate counts on`,
-        mend: `tapmesh node rm -f ${lastCluster.nodeId}   # on a manager` }],
+      ? { text: `${lastCluster.by ?? 'a manager'} removed this node from cluster ${lastCluster.name}`,
+        mend: lastCluster.again }
+      : warning({
+        text: `this node left cluster ${lastCluster.name} without reaching a manager: its certificate is still valid`,
+        mend: `tapmesh node rm -f ${lastCluster.nodeId}   # on a manager` })],
   ]
 }

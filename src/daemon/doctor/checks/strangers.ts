@@ -1,14 +1,13 @@
 // Who sends frames of a network here and is no node of it: `unknown_vtep`. Of totals nothing is said, for
 // some are dropped while a node joins.
 import { setTimeout as delay } from 'node:timers/promises'
-import { type Check, findingsOf } from '../check.ts'
+import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'strangers'
 const WATCH_MS = 3000
 
 export const strangers: Check = {
-  name: NAME,
-  about: 'only nodes send frames here',
+  ...described(NAME),
   run: async (parts, signal) => {
     const { cluster, core } = parts
     const counts = new Map<string, number>()
@@ -29,8 +28,8 @@ export const strangers: Check = {
     const nodes = new Set(core.link === null ? [] : cluster.nodes().map(({ address }) => address))
     return findingsOf(NAME, parts, [...counts].filter(([address]) => address !== '' && !nodes.has(address))
       .map(([address, count]) => ({
-        text: `${address} is no node, and sends frames to UDP ${port}: ${count} were dropped in ${WATCH_MS / 1000} s`,
-        mend: `close UDP ${port} to it; or, where it is a VTEP of yours: tapmesh vtep add ${address}`,
+        text: `unknown VTEP ${address} sends packets to UDP port ${port}: ${count} dropped in ${WATCH_MS / 1000} s`,
+        mend: `block UDP port ${port} from that address, or add it as a static VTEP: tapmesh vtep add ${address}`,
       })))
   },
 }

@@ -1,13 +1,12 @@
 // Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tables'
 /** While many things are made, tables differ for a moment all the time. */
 const APART_MS = 30_000
 
 export const tables: Check = {
-  name: NAME,
-  about: 'all nodes know the same networks, services and tasks',
+  ...described(NAME),
   run: async parts => {
     const { core, history } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -16,8 +15,8 @@ export const tables: Check = {
       // Both ends say the same, so that it is told once.
       const pair = [self, peer].sort()
       return { node: pair.join(', '),
-        text: `their tables differ for more than ${APART_MS / 1000} s: one of them does not know all tasks and services`,
-        mend: `let TCP ${core.config.mesh.port} pass between ${pair.join(' and ')}` }
+        text: `cluster state has differed for more than ${APART_MS / 1000} s: one of these nodes is missing updates`,
+        mend: `allow TCP port ${core.config.mesh.port} between ${pair.join(' and ')}` }
     }))
   },
 }

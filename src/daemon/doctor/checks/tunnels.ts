@@ -1,12 +1,11 @@
 // Ways between nodes by which no frame gets through, as the probes of the tunnels find them.
 import { formatIpv4 } from '../../../base/text.ts'
-import { type Check, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tunnels'
 
 export const tunnels: Check = {
-  name: NAME,
-  about: 'frames get through between all nodes',
+  ...described(NAME),
   run: async parts => {
     const { cluster, core } = parts
     if (core.link === null) return IN_NO_CLUSTER
@@ -15,11 +14,12 @@ export const tunnels: Check = {
     return findingsOf(NAME, parts, cluster.tunnelFaults().map(({ from, source, to }) => ({
       node: `${from.name} → ${to.name}`,
       ...source === null ? {
-        text: `UDP ${to.port} is closed, ${to.meshPort} is open: their tasks cannot speak`,
-        mend: `let UDP ${to.port} from ${from.name} in on ${to.name}`,
+        text: `UDP port ${to.port} is blocked (gossip port ${to.meshPort} is open): tasks cannot communicate`,
+        mend: `allow UDP port ${to.port} from ${from.name} on ${to.name}`,
       } : {
-        text: `what is sent to UDP ${to.port} comes from ${source}, not from ${formatIpv4(from.address)}: frames are dropped`,
-        mend: `let no rule on ${from.name} or on the way translate (masquerade) what leaves for UDP ${to.port}`,
+        text: `packets to UDP port ${to.port} are dropped because their source is ${source} `
+          + `instead of ${formatIpv4(from.address)}`,
+        mend: `exempt UDP port ${to.port} from source NAT (masquerading) on ${from.name} and on routers along the path`,
       },
     })))
   },

@@ -117,5 +117,5 @@ for (const [n, template] of TEMPLATES.entries()) {
 
 test('placeholders of services', t => {
   const inputs = mutants('A=x{{ .Task.Slot }}-{{ .Task.Slot }} y', TEMPLATE_PIECES)
-  check(t, inputs, /^{{.* is not known here/, input => fillTemplate(input, { '.Task.Slot': '1' }))
+  check(t, inputs, /^unknown placeholder {{.*; use one of/, input => fillTemplate(input, { '.Task.Slot': '1' }))
 })

@@ -17,32 +17,33 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
     [key, service => has(service[key as keyof typeof IGNORED]), why]),
   ['labels', ({ labels }) => has(labels), 'tasks have no labels of their own; use deploy.labels'],
   ['environment', ({ environment = {} }) => Object.entries(environment).some(([name, value]) =>
-    value === null && /[\s:]/.test(name)), 'a list entry without "=" sets nothing; write NAME=VALUE'],
+    value === null && /[\s:]/.test(name)), 'a list entry without "=" sets nothing; use NAME=VALUE'],
   ['healthcheck', service => service.image === undefined && !isUnchecked(service) && has(service.healthcheck)
-    && !service.healthcheck?.test?.length, 'it has no "test", and there is no image to take one from'],
+    && !service.healthcheck?.test?.length, '"test" is not set, and the service has no image to inherit it from'],
   ['healthcheck.start_interval', ({ healthcheck }) => has(healthcheck?.start_interval),
     '"interval" also applies during the start period'],
   ...(['interval', 'timeout', 'retries', 'start_period'] as const).map((key): Rule<StackService> =>
     [`healthcheck.${key}`, service => isUnchecked(service) && has(service.healthcheck?.[key]),
-      'the check is disabled']),
+      'the health check is disabled']),
   ['healthcheck.test', ({ healthcheck: { disable, test = ['NONE'] } = {} }) => disable === true && test[0] !== 'NONE',
-    'the check is disabled'],
+    'the health check is disabled'],
   ['deploy.replicas', ({ deploy }) => deploy?.mode === 'global' && has(deploy.replicas),
     'a global service has one task on each node'],
   ['deploy.placement.preferences', ({ deploy }) => has(deploy?.placement?.preferences),
     'tasks are spread over all nodes'],
   ['deploy.placement.max_replicas_per_node', ({ deploy }) => has(deploy?.placement?.max_replicas_per_node),
     'tasks are spread over all nodes'],
-  ['deploy.restart_policy.window', ({ deploy }) => has(deploy?.restart_policy?.window), 'all attempts count'],
+  ['deploy.restart_policy.window', ({ deploy }) => has(deploy?.restart_policy?.window),
+    'all restarts count toward max_attempts'],
   ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
     [`deploy.resources.reservations.${key}`,
     ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),
   ['networks.ipv4_address', inAttachment('ipv4_address'), 'tasks get the next free address; use the service name'],
   ['networks.ipv6_address', inAttachment('ipv6_address'), 'networks are IPv4 only'],
-  ['networks.driver_opts', inAttachment('driver_opts'), 'attachments have no options'],
+  ['networks.driver_opts', inAttachment('driver_opts'), 'network attachments have no driver options'],
   ...(['name', 'app_protocol'] as const).map((key): Rule<StackService> =>
-    [`ports.${key}`, ({ ports = [] }) => ports.some(port => has(port[key])), 'it is not stored']),
-  ['volumes.consistency', inMount(({ consistency }) => has(consistency)), 'it is for Docker Desktop'],
+    [`ports.${key}`, ({ ports = [] }) => ports.some(port => has(port[key])), 'not supported']),
+  ['volumes.consistency', inMount(({ consistency }) => has(consistency)), 'applies only to Docker Desktop'],
   ['volumes.source', inMount(({ source, type }) => type === 'tmpfs' && has(source)), 'a tmpfs has no source'],
   ...(['bind', 'volume', 'tmpfs'] as const).map((type): Rule<StackService> => [`volumes.${type}`,
     inMount(mount => mount.type !== type && has(mount[type])), `these options are for mounts of type ${type}`]),
@@ -53,7 +54,7 @@ const NETWORK_RULES: readonly Rule<Definition<'networks'>>[] = [
   ['ipam.driver', ({ ipam }) => (ipam?.driver ?? 'default') !== 'default', 'addresses are assigned by tapmesh'],
   ['ipam.options', ({ ipam }) => has(ipam?.options), 'addresses are assigned by tapmesh'],
   ['ipam.config.ip_range', ({ ipam }) => ipam?.config?.some(one => has(one.ip_range)) === true,
-    'addresses come from the whole subnet'],
+    'addresses are allocated from the whole subnet'],
 ]
 
 const CONTENT_RULES: readonly Rule<Definition<'secrets'>>[] = [
@@ -68,23 +69,23 @@ export function ignoredKeys(stack: Stack,
     const names = services.filter(([, service]) => isSet(service)).map(([name]) => name)
     return names.length === 0 ? [] : [`${key} of ${names.join(', ')}: ${why}`]
   })
-  if (has(stack.name)) lines.push('name: the name of the stack is the one on the command line')
+  if (has(stack.name)) lines.push('name: the stack name comes from the command line')
   const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {},
     inUse: ReadonlySet<string> | null, rulesOf: (one: T) => readonly Rule<T>[]): void => {
     for (const [name, one] of Object.entries(all)) {
       if (inUse?.has(name) === false) {
-        lines.push(`${kind}.${name}: no service uses it`)
+        lines.push(`${kind}.${name}: not used by any service`)
         continue
       }
       const rules = one.external !== true ? rulesOf(one)
         : Object.keys(one).filter(key => !['external', 'name'].includes(key))
-        .map((key): Rule<T> => [key, () => true, 'an external object is used as it is'])
+        .map((key): Rule<T> => [key, () => true, 'external resources are not modified'])
       for (const [key, isSet, why] of rules) if (isSet(one)) lines.push(`${kind}.${name}.${key}: ${why}`)
     }
   }
   check('networks', stack.networks, used.networks, ({ driver_opts: options = {} }) => [...NETWORK_RULES,
     ...Object.keys(options).filter(option => option !== 'encrypted').map((option): Rule<Definition<'networks'>> =>
-      [`driver_opts.${option}`, () => true, 'the only one is "encrypted"'])])
+      [`driver_opts.${option}`, () => true, 'only "encrypted" is supported'])])
   check('volumes', stack.volumes, used.volumes, () => [])
   check('secrets', stack.secrets, null, () => CONTENT_RULES)
   check('configs', stack.configs, null, () => CONTENT_RULES)

@@ -22,5 +22,6 @@ for (const [options, encrypted] of rows) {
 }
 
 test('a value that says neither is refused', t => {
-  t.throws(() => networkWith(t, 'encrypted: maybe'), { message: /networks.back.driver_opts.encrypted.*allowed are "", "true" and "false"/ })
+  t.throws(() => networkWith(t, 'encrypted: maybe'),
+    { message: /networks.back.driver_opts.encrypted.*must be "", "true" or "false"/ })
 })

@@ -65,7 +65,7 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
     external: (['network', 'secret', 'config'] as const).flatMap(kind => keysOf(kind, true)
       .map(key => ({ kind, name: names.of(`${kind}s`, key), place: locate([`${kind}s`, key]) }))),
     warnings: [...ignoredKeys(stack, used), ...services.filter(([key]) => key.includes('.')).map(([key]) =>
-      `service ${key} is named ${names.ofService(key)}, because a service name is one DNS label`)],
+      `service ${key} is named ${names.ofService(key)}, because a service name must be a single DNS label`)],
   }
 }
 
@@ -73,7 +73,7 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
 function checkDistinct<T extends Planned<{ name: string }>>(all: T[], isOfKind: (one: T) => boolean): void {
   for (const [name, [first, ...others]] of Map.groupBy(all.filter(isOfKind), ({ body }) => body.name)) {
     const other = others.find(({ body }) => !isDeepStrictEqual(body, first!.body))
-    if (other !== undefined) throw mistake(other.place, `the name "${name}" is also that of ${first!.place}`)
+    if (other !== undefined) throw mistake(other.place, `the name "${name}" is already used by ${first!.place}`)
   }
 }
 
@@ -107,7 +107,8 @@ class Names {
   known(kind: Kind, key: string, where: Path): string {
     const isDefault = kind === 'networks' && key === DEFAULT_NETWORK
     if (isDefault || Object.hasOwn(this.#file[kind] ?? {}, key)) return this.of(kind, key)
-    throw this.wrong([...where, kind], `there is no "${key}" among the ${kind} of the file`)
+    throw this.wrong([...where, kind],
+      `undefined ${kind.slice(0, -1)} "${key}"; declare it under the top-level "${kind}" key`)
   }
 
   labelsOfVolume(key: string): Record<string, string> {
@@ -118,7 +119,7 @@ class Names {
     const { driver = 'local', driver_opts: options = {}, external } = this.#file.volumes?.[key] ?? {}
     if (external === true || (driver === 'local' && Object.keys(options).length === 0)) return
     throw this.wrong(['volumes', key],
-      'volumes are folders of their nodes, without drivers; mount a share on the nodes, and bind it')
+      'volume drivers and driver options are not supported; mount the share on each node and use a bind mount')
   }
 }
 
@@ -132,14 +133,14 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
   const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
     = stack.networks?.[key] ?? {}
   if (driver !== 'overlay') {
-    throw names.wrong([...where, 'driver'], `"${driver}" is not there; the only driver is "overlay"`)
+    throw names.wrong([...where, 'driver'], `network driver "${driver}" is not supported; use "overlay"`)
   }
   const [first, second] = ipam?.config ?? []
-  if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'a network has one subnet')
+  if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'only one subnet is supported')
   const word = options['encrypted'] ?? ''
   const encrypted = 'encrypted' in options && (encryptedOf(word) ?? flag.safeParse(word).data)
   if (encrypted === undefined) {
-    throw names.wrong([...where, 'driver_opts', 'encrypted'], 'allowed are "", "true" and "false"')
+    throw names.wrong([...where, 'driver_opts', 'encrypted'], 'must be "", "true" or "false"')
   }
   const body: NetworkCreate = { name: names.of('networks', key), driver, attachable, internal, subnet: first?.subnet,
     gateway: first?.gateway, labels: { ...labels, [STACK_LABEL]: names.stack }, ...encrypted && { encrypted } }
@@ -152,8 +153,8 @@ function planContent(kind: ContentKind, key: string, stack: Stack, names: Names)
   const content = stack[`${kind}s`]![key]!
   const { file, labels = {}, name } = content
   const driver = (['driver', 'template_driver'] as const).find(one => content[one] !== undefined)
-  if (driver !== undefined) throw names.wrong([...where, driver], 'there are no drivers; the content comes from "file"')
-  if (file === undefined) throw names.wrong(where, 'specify its "file", or "external: true"')
+  if (driver !== undefined) throw names.wrong([...where, driver], 'drivers are not supported; use "file"')
+  if (file === undefined) throw names.wrong(where, 'specify "file" or "external: true"')
   const data = at(names.locate([...where, 'file']), () => readInput(file, CONTENT_OCTETS_MAX[kind]))
   if (data.length === 0) throw names.wrong([...where, 'file'], `${file} is empty`)
   const body = { name: names.of(`${kind}s`, key), labels: { ...labels, [STACK_LABEL]: names.stack },
@@ -166,7 +167,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
   const where = ['services', key]
   const { deploy = {}, entrypoint, image } = service
   if (image === undefined && service.command === undefined) {
-    throw names.wrong(where, 'it has no image; without one "command" is a program of the nodes')
+    throw names.wrong(where, 'no image specified; set "image", or set "command" to run a host executable')
   }
   const { mode = 'replicated', placement, restart_policy: restart } = deploy
   if (mode !== 'replicated' && mode !== 'global') {
@@ -224,7 +225,7 @@ function healthOf({ healthcheck = {}, image }: StackService, where: Path, names:
   if (how === 'CMD' && words.length > 0) return { health: { command: words, ...times } }
   if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } }
   throw names.wrong([...where, 'healthcheck', 'test'],
-    'it is a text, [NONE], or a list of CMD or CMD-SHELL followed by the command')
+    'must be a string, [NONE], or a list of CMD or CMD-SHELL followed by the command')
 }
 
 function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path,

@@ -11,7 +11,7 @@ const longPort = object({
 })
 type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
 
-export const ports = z.union([text, longPort], 'it is PUBLISHED:TARGET, or a mapping with "target"')
+export const ports = z.union([text, longPort], 'must be PUBLISHED:TARGET or a mapping with "target"')
   .transform(parsedBy(entry => (typeof entry === 'string' ? shortPorts(entry) : [entry]).map(normalPort)))
 
 /** "[IP:][PUBLISHED:]TARGET[/PROTOCOL]". Either port may be a range. */

@@ -104,11 +104,13 @@ services:
 })
 
 for (const [what, text, line, why] of [
-  ['an unknown key', 'services:\n  web:\n    image: a\n    imagee: b', 4, /services\.web\.imagee: there is no key "imagee"; there are: image, /],
-  ['a wrong type', 'services:\n  web:\n    image: a\n    deploy:\n      replicas: many', 5, /deploy\.replicas: it is a whole number/],
-  ['a variable that is missing', 'services:\n  web:\n    image: a:${TAG:?say which}', 3, /the variable TAG is missing: say which/],
+  ['an unknown key', 'services:\n  web:\n    image: a\n    imagee: b', 4,
+    /services\.web\.imagee: unknown key "imagee"; valid keys: image, /],
+  ['a wrong type', 'services:\n  web:\n    image: a\n    deploy:\n      replicas: many', 5,
+    /deploy\.replicas: must be an integer/],
+  ['a variable that is missing', 'services:\n  web:\n    image: a:${TAG:?say which}', 3, /required variable TAG is missing a value: say which/],
   ['a port without a number', 'services:\n  web:\n    ports: ["a:b"]', 3, /"a:b" has no target port/],
-  ['a time without a unit', 'services:\n  web:\n    stop_grace_period: "5"', 3, /"5" is not a time/],
+  ['a time without a unit', 'services:\n  web:\n    stop_grace_period: "5"', 3, /invalid duration "5"/],
   ['no YAML', 'services:\n  web: [', 2, /./],
 ] as const) {
   test(`${what} is refused with file and line`, t => {

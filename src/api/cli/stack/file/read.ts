@@ -21,10 +21,10 @@ export type ReadStack = Readonly<{
 
 export type Source = Readonly<{ path: string; bytes: Uint8Array }>
 
-const FAULTS_MAX = 8
+export const FAULTS_MAX = 8
 /** What no version means, and "3". */
 const NEWEST_VERSION = '3.13'
-const STACK_FILE_BYTES_MAX = 4 << 20
+export const STACK_FILE_BYTES_MAX = 4 << 20
 
 /** @param paths "-" is the standard input */
 export function readStack(paths: readonly string[], variables: Variables): ReadStack {

@@ -7,13 +7,13 @@ import {
 
 const policy = object({
   parallelism: int.optional(), delay: duration.optional(),
-  failure_action: z.enum(['pause', 'continue', 'rollback'], 'it is pause, continue or rollback').optional(),
+  failure_action: z.enum(['pause', 'continue', 'rollback'], 'must be pause, continue or rollback').optional(),
   monitor: duration.optional(), max_failure_ratio: number.optional(),
-  order: z.enum(['stop-first', 'start-first'], 'it is stop-first or start-first').optional(),
+  order: z.enum(['stop-first', 'start-first'], 'must be stop-first or start-first').optional(),
 })
 
 const deploy = object({
-  mode: z.enum(['replicated', 'global', 'replicated-job', 'global-job'], 'it is replicated or global').optional(),
+  mode: z.enum(['replicated', 'global', 'replicated-job', 'global-job'], 'must be replicated or global').optional(),
   replicas: int.optional(), labels: labels.optional(), update_config: policy.optional(), rollback_config: policy.optional(),
   resources: object({
     limits: object({ cpus: text.optional(), memory: memory.optional(), pids: int.optional() }).optional(),
@@ -21,17 +21,17 @@ const deploy = object({
       devices: z.array(z.unknown()).optional() }).optional(),
   }).optional(),
   restart_policy: object({
-    condition: z.enum(['none', 'on-failure', 'any'], 'it is none, on-failure or any').optional(),
+    condition: z.enum(['none', 'on-failure', 'any'], 'must be none, on-failure or any').optional(),
     delay: duration.optional(), max_attempts: int.optional(), window: duration.optional(),
   }).optional(),
   placement: object({ constraints: list.optional(), preferences: z.array(object({ spread: text })).optional(),
     max_replicas_per_node: int.optional() }).optional(),
-  endpoint_mode: z.enum(['vip', 'dnsrr'], 'it is vip or dnsrr').optional(),
+  endpoint_mode: z.enum(['vip', 'dnsrr'], 'must be vip or dnsrr').optional(),
 })
 
 const healthcheck = object({
   disable: flag.optional(),
-  test: z.union([text.transform(line => ['CMD-SHELL', line]), list], 'it is a text or a list').optional(),
+  test: z.union([text.transform(line => ['CMD-SHELL', line]), list], 'must be a string or a list').optional(),
   interval: duration.optional(), timeout: duration.optional(), retries: int.optional(), start_period: duration.optional(),
   start_interval: duration.optional(),
 })
@@ -40,35 +40,54 @@ const fileReference = z.union([text.transform(source => ({ source })), object({
   source: text, target: text.optional(), uid: text.optional(), gid: text.optional(), mode: int.optional(),
 })])
 
-const ulimit = z.union([int, object({ soft: int, hard: int })], 'it is a number, or has "soft" and "hard"')
+const ulimit = z.union([int, object({ soft: int, hard: int })],
+  'must be an integer or a mapping with "soft" and "hard"')
 
 const attachment = object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
   driver_opts: mapping().optional() }).nullable()
 
 /** Keys of services that have no effect here, with the reason. */
 export const IGNORED = {
-  build: 'images are made elsewhere', cap_add: 'capabilities are those of Docker\'s default set',
-  cap_drop: 'capabilities are those of Docker\'s default set', cgroup_parent: 'each task has a group of its own',
-  cgroupns_mode: 'tasks see the groups of their node', container_name: 'tasks are called after their service and slot',
-  credential_spec: 'it is for Windows', depends_on: 'services start together, and tasks that fail are started again',
-  devices: 'tasks have no devices of their node', dns: 'names are answered by tapmesh, and outside by the node\'s servers',
-  dns_search: 'names are answered by tapmesh', domainname: 'say it in hostname', expose: 'tasks of a network reach all ports',
-  external_links: 'services of a network find each other by name', extra_hosts: 'put a service or alias in its place',
-  init: 'the first process of a task is its command', ipc: 'each task has its own', isolation: 'it is for Windows',
-  links: 'services of a network find each other by name', logging: 'read it with: tapmesh service logs',
-  mac_address: 'it follows from the address', network_mode: 'tasks have the networks of their service',
-  oom_score_adj: 'tasks begin with 0', pid: 'each task has its own', platform: 'nodes pull what fits them',
-  privileged: 'tasks have Docker\'s default capabilities', restart: 'say it in deploy.restart_policy',
-  security_opt: 'tasks have Docker\'s default filter', shm_size: 'it is 64 MiB', stdin_open: 'services have no stdin',
-  stop_signal: 'it is that of the image', sysctls: 'tasks have those of a new namespace',
-  userns_mode: 'tasks have no user namespace',
+  build: 'tapmesh does not build images',
+  cap_add: "tasks have Docker's default capabilities",
+  cap_drop: "tasks have Docker's default capabilities",
+  cgroup_parent: 'each task has its own cgroup',
+  cgroupns_mode: 'the cgroup namespace is not configurable',
+  container_name: 'tasks are named after their service and slot',
+  credential_spec: 'applies only to Windows',
+  depends_on: 'services start together, and failed tasks are restarted',
+  devices: 'host devices cannot be added to tasks',
+  dns: "tasks use the embedded DNS server, which forwards to the node's servers",
+  dns_search: 'tasks use the embedded DNS server',
+  domainname: 'include the domain in hostname',
+  expose: 'all ports are reachable within a network',
+  external_links: 'services on the same network resolve each other by name',
+  extra_hosts: 'use a service name or network alias',
+  init: 'tasks run their command without an init process',
+  ipc: 'each task has its own IPC namespace',
+  isolation: 'applies only to Windows',
+  links: 'services on the same network resolve each other by name',
+  logging: 'logging drivers are not supported; run `tapmesh service logs`',
+  mac_address: 'the MAC address is derived from the IP address',
+  network_mode: 'tasks use the networks of their service',
+  oom_score_adj: 'tasks start with an OOM score adjustment of 0',
+  pid: 'each task has its own PID namespace',
+  platform: 'each node pulls the image for its own platform',
+  privileged: "tasks have Docker's default capabilities",
+  restart: 'use deploy.restart_policy',
+  security_opt: "tasks use Docker's default seccomp profile",
+  shm_size: '/dev/shm is always 64 MiB',
+  stdin_open: 'service tasks have no stdin',
+  stop_signal: "tasks use the image's stop signal",
+  sysctls: 'tasks use the defaults of a new namespace',
+  userns_mode: 'tasks do not use user namespaces',
 } as const
 
 /** @param folder from which relative paths go */
 function service(folder: string) {
   const ignored = Object.fromEntries(Object.keys(IGNORED).map(key => [key, z.unknown().optional()])) as
     Record<keyof typeof IGNORED, z.ZodOptional<z.ZodUnknown>>
-  const references = z.array(fileReference, 'it is a list').optional()
+  const references = z.array(fileReference, 'must be a list').optional()
   const shape = {
     ...ignored,
     dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: mapping().optional(),
@@ -78,9 +97,9 @@ function service(folder: string) {
     environment: mapping().optional(), env_file: textOrList.optional(), user: text.optional(), working_dir: text.optional(),
     hostname: text.optional(), stop_grace_period: duration.optional(), healthcheck: healthcheck.optional(),
     networks: z.union([list.transform(names => Object.fromEntries(names.map(name => [name, null]))),
-      z.record(z.string(), attachment)], 'it is a list of networks, or a mapping').optional(),
-    ports: z.array(ports, 'it is a list').transform(all => all.flat()).optional(),
-    volumes: z.array(mount(folder), 'it is a list').optional(), tmpfs: textOrList.optional(),
+      z.record(z.string(), attachment)], 'must be a list or a mapping').optional(),
+    ports: z.array(ports, 'must be a list').transform(all => all.flat()).optional(),
+    volumes: z.array(mount(folder), 'must be a list').optional(), tmpfs: textOrList.optional(),
     configs: references, secrets: references, ulimits: z.record(z.string(), ulimit).optional(),
     read_only: flag.optional(), tty: flag.optional(), labels: labels.optional(),
   }
@@ -113,7 +132,7 @@ export function stackFile(folder: string) {
     driver_opts: mapping().optional(), template_driver: text.optional() })
   return object({
     version: text.optional(), name: text.optional(),
-    services: z.record(z.string(), service(folder), 'it is a mapping of services').optional(),
+    services: z.record(z.string(), service(folder), 'must be a mapping').optional(),
     networks: z.record(z.string(), network.nullable()).transform(named).optional(),
     volumes: z.record(z.string(), volume.nullable()).transform(named).optional(),
     secrets: z.record(z.string(), content.nullable()).transform(named).optional(),

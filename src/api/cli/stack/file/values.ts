@@ -4,7 +4,7 @@ import { mistake, type Path } from './mistake.ts'
 import { type Syntax, YAML_DEPTH_MAX } from './syntax.ts'
 
 /** Of a file with all aliases and variables expanded. Each value counts as its text plus VALUE_BYTES. */
-const EXPANDED_BYTES_MAX = 32 << 20
+export const EXPANDED_BYTES_MAX = 32 << 20
 const VALUE_BYTES = 16
 
 export type Values = Readonly<{
@@ -52,7 +52,7 @@ class Builder {
     if (node === null) return { value: null, bytes: 0, depth: 0 }
     if (isAlias(node)) {
       const built = this.#anchors.get(node.source)
-      if (built === undefined) throw this.#wrong(node, `there is no anchor &${node.source} before this alias`)
+      if (built === undefined) throw this.#wrong(node, `unknown anchor &${node.source}; define it before this alias`)
       if (built === null) throw this.#wrong(node, `the anchor &${node.source} contains an alias of itself`)
       this.#count(node, built.bytes)
       return built
@@ -93,12 +93,12 @@ class Builder {
       const entry = this.build(item.value)
       depth = Math.max(depth, entry.depth)
       if (typeof key !== 'string') {
-        throw this.#wrong(item.key, 'a key must be text; quote a value that starts with "{{" or "["')
+        throw this.#wrong(item.key, 'a key must be a string; quote a value that starts with "{{" or "["')
       }
       if (key === '<<' && isScalar(item.key) && item.key.type === 'PLAIN') {
         for (const source of [entry.value].flat()) {
           const places = Array.isArray(source) ? undefined : this.offsets.get(source)
-          if (places === undefined) throw this.#wrong(item.key, '"<<" merges a mapping or a list of mappings')
+          if (places === undefined) throw this.#wrong(item.key, '"<<" requires a mapping or a list of mappings')
           for (const [name, offset] of [...places].filter(([merged]) => !offsets.has(merged))) {
             value[name] = (source as Record<string, unknown>)[name]
             offsets.set(name, offset)
@@ -107,7 +107,7 @@ class Builder {
         continue
       }
       if (key === '__proto__') throw this.#wrong(item.key, '"__proto__" cannot be used as a key')
-      if (own.has(key)) throw this.#wrong(item.key, `the key "${key}" is also at ${this.#placeOf(offsets.get(key)!)}`)
+      if (own.has(key)) throw this.#wrong(item.key, `key "${key}" is also set at ${this.#placeOf(offsets.get(key)!)}`)
       own.add(key)
       value[key] = entry.value
       offsets.set(key, item.key.range[0])
@@ -119,7 +119,7 @@ class Builder {
   #count(node: ParsedNode, bytes: number): void {
     this.#bytes += bytes
     if (this.#bytes <= EXPANDED_BYTES_MAX) return
-    throw this.#wrong(node, `with its aliases and variables the file expands to over ${EXPANDED_BYTES_MAX >> 20} MiB`)
+    throw this.#wrong(node, `the file exceeds ${EXPANDED_BYTES_MAX >> 20} MiB after expanding aliases and variables`)
   }
 
   #wrong(node: ParsedNode, why: string): Error {

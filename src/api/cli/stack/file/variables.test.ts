@@ -14,18 +14,20 @@ for (const [text, value] of [
 test('one that is not set is empty, and told', t => {
   const missed: string[] = []
   t.is(interpolate('x$B${C}', VARIABLES, name => void missed.push(name)), 'x')
-  t.deepEqual(missed, ['B', 'C'].map(name => `the variable ${name} is not set, and counts as empty`))
+  t.deepEqual(missed, ['B', 'C'].map(name => `the variable ${name} is not set; defaulting to a blank string`))
 })
 
 test('a variable without braces in a default stays as written, with a warning if it is set', t => {
   const warnings: string[] = []
   t.is(interpolate('${B:-$A}', VARIABLES, line => void warnings.push(line)), '$A')
-  t.deepEqual(warnings, ['$A in a default value is kept as written; write ${A} for the variable'])
+  t.deepEqual(warnings, ['$A in a default value is not interpolated; use ${A} for the variable'])
 })
 
 for (const [text, why] of [
-  ['${B:?say b}', /^the variable B is missing: say b; set it/], ['${EMPTY:?}', /variable EMPTY is missing; set it/],
-  ['a $ b', /write \$\$ for a dollar/], ['${A', /write \$\$ for a dollar/], ['${A!b}', /no variable/], ['${1}', /write \$\$/],
+  ['${B:?say b}', /^required variable B is missing a value: say b; set it/],
+  ['${EMPTY:?}', /variable EMPTY is missing a value; set it/],
+  ['a $ b', /use \$\$ for a literal/], ['${A', /use \$\$ for a literal/], ['${A!b}', /invalid interpolation format "/],
+  ['${1}', /use \$\$/],
 ] as const) {
   test(`"${text}" is refused`, t => void t.throws(() => interpolate(text, VARIABLES, () => {}), { message: why }))
 }

@@ -5,8 +5,8 @@ import { variableOf, type Variables } from '../../env-file.ts'
 const NAME = /^[a-zA-Z_]\w*/
 /** ":" in front: an empty variable counts as one that is not set. */
 const RULE = /^(:?)([-?+])/
-const VARIABLE_DEPTH_MAX = 32
-const FILLED_LENGTH_MAX = 4 << 20
+export const VARIABLE_DEPTH_MAX = 32
+export const FILLED_LENGTH_MAX = 4 << 20
 
 type Scope = Readonly<{ variables: Variables; warn: (message: string) => void; depth: number }>
 
@@ -21,7 +21,7 @@ export function interpolate(text: string, variables: Variables, warn: (message: 
 /** @param isDefault Docker keeps a default as written, such as a bcrypt hash. Only ${…} is replaced in it here. */
 function expand(text: string, scope: Scope, isDefault: boolean): string {
   if (scope.depth > VARIABLE_DEPTH_MAX) {
-    throw new UsageError(`variables are nested more than ${VARIABLE_DEPTH_MAX} deep`)
+    throw new UsageError(`variables are nested more than ${VARIABLE_DEPTH_MAX} levels deep`)
   }
   let result = ''
   for (let at = 0; at < text.length;) {
@@ -38,7 +38,7 @@ function expand(text: string, scope: Scope, isDefault: boolean): string {
     const name = NAME.exec(text.slice(begin))?.[0]
     if (isDefault && !isBraced) {
       if (name !== undefined && variableOf(scope.variables, name) !== undefined) {
-        scope.warn(`$${name} in a default value is kept as written; write \${${name}} for the variable`)
+        scope.warn(`$${name} in a default value is not interpolated; use \${${name}} for the variable`)
       }
       result += '$'
       at = begin
@@ -46,11 +46,11 @@ function expand(text: string, scope: Scope, isDefault: boolean): string {
     }
     const end = isBraced ? closingBrace(text, begin) : begin + (name?.length ?? 0)
     if (name === undefined || end < 0) {
-      throw new UsageError('the value has a $ that does not start a variable; write $$ for a dollar')
+      throw new UsageError('invalid interpolation format: "$" does not start a variable; use $$ for a literal "$"')
     }
     result += valueOf(name, isBraced ? text.slice(begin + name.length, end) : '', scope)
     if (result.length > FILLED_LENGTH_MAX) {
-      throw new UsageError(`with its variables the value is longer than ${FILLED_LENGTH_MAX >> 20} MiB`)
+      throw new UsageError(`the value exceeds ${FILLED_LENGTH_MAX >> 20} MiB after interpolation`)
     }
     at = isBraced ? end + 1 : end
   }
@@ -61,13 +61,13 @@ function expand(text: string, scope: Scope, isDefault: boolean): string {
 function valueOf(name: string, rule: string, scope: Scope): string {
   const value = variableOf(scope.variables, name)
   if (rule === '') {
-    if (value === undefined) scope.warn(`the variable ${name} is not set, and counts as empty`)
+    if (value === undefined) scope.warn(`the variable ${name} is not set; defaulting to a blank string`)
     return value ?? ''
   }
   const [marks = '', colon, kind] = RULE.exec(rule) ?? []
   if (marks === '') {
-    throw new UsageError(`"\${${name}${rule[0]}…" is no variable; `
-      + `write \${${name}}, \${${name}:-ELSE} or \${${name}:?WHY}`)
+    throw new UsageError(`invalid interpolation format "\${${name}${rule[0]}…"; `
+      + `use \${${name}}, \${${name}:-DEFAULT} or \${${name}:?ERROR}`)
   }
   const isSet = value !== undefined && (colon === '' || value !== '')
   const rest = (): string => expand(rule.slice(marks.length), { ...scope, depth: scope.depth + 1 }, kind !== '+')
@@ -75,7 +75,8 @@ function valueOf(name: string, rule: string, scope: Scope): string {
   if (isSet) return value
   if (kind === '-') return rest()
   const why = rest()
-  throw new UsageError(`the variable ${name} is missing${why === '' ? '' : `: ${why}`}; set it in the environment`)
+  throw new UsageError(`required variable ${name} is missing a value${why === '' ? '' : `: ${why}`}; `
+    + 'set it in the environment')
 }
 
 /** Variables stand in others. */

@@ -40,26 +40,27 @@ export function parsedBy<I, O>(parse: (value: I) => O): (value: I, context: z.co
 export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(shape)) {
   return z.preprocess(value => relevantKeys(value, shape), z.strictObject(shape, { error: issue =>
     issue.code === 'unrecognized_keys'
-    ? `there is no key ${issue.keys.map(key => `"${key}"`).join(', ')}; there are: ${shown.join(', ')}`
-    : 'it is a mapping of keys and values' }))
+    ? `unknown key ${issue.keys.map(key => `"${key}"`).join(', ')}; valid keys: ${shown.join(', ')}`
+    : 'must be a mapping' }))
 }
 
 // Variables leave texts where numbers are meant.
-export const int = z.union([z.int(), z.string().regex(/^[-+]?\d+$/).transform(Number)], 'it is a whole number')
-export const number = z.union([z.number(), z.string().regex(/^[-+]?(?:\d+\.?\d*|\.\d+)$/).transform(Number)], 'it is a number')
+export const int = z.union([z.int(), z.string().regex(/^[-+]?\d+$/).transform(Number)], 'must be an integer')
+export const number = z.union([z.number(), z.string().regex(/^[-+]?(?:\d+\.?\d*|\.\d+)$/).transform(Number)],
+  'must be a number')
 export const flag = z.union([z.boolean(), z.string().regex(/^(?:true|false|yes|no|on|off)$/i)
-  .transform(word => /^(?:true|yes|on)$/i.test(word))], 'it is true or false')
-export const text = z.union([z.string(), z.number().transform(String)], 'it is a text')
-export const list = z.array(text, 'it is a list')
-export const textOrList = z.union([text.transform(word => [word]), list], 'it is a text or a list')
+  .transform(word => /^(?:true|yes|on)$/i.test(word))], 'must be a boolean')
+export const text = z.union([z.string(), z.number().transform(String)], 'must be a string')
+export const list = z.array(text, 'must be a list')
+export const textOrList = z.union([text.transform(word => [word]), list], 'must be a string or a list')
 
 /** {A: 1} or ["A=1", "B"]: a value that is not there is null. */
 export function mapping(separator: '=' | ':' = '=') {
-  const value = z.union([text, z.null()], 'it is a text, a number or nothing; put true and false in quotes')
+  const value = z.union([text, z.null()], 'must be a string, number or null; quote true and false')
   return z.union([z.record(z.string(), value), list.transform(entries => Object.fromEntries(entries.map(entry => {
     const at = entry.indexOf(separator)
     return at < 0 ? [entry, null] : [entry.slice(0, at), entry.slice(at + 1)]
-  })))], `it is a mapping, or a list of NAME${separator}VALUE`)
+  })))], `must be a mapping or a list of NAME${separator}VALUE`)
 }
 
 /** Labels without a value are empty. */
@@ -67,7 +68,7 @@ export const labels = mapping().transform(entries =>
   Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, value ?? ''])))
 
 /** As a shell takes it apart. */
-export const command = z.union([text, list], 'it is a text or a list')
+export const command = z.union([text, list], 'must be a string or a list')
   .transform(parsedBy(words => typeof words === 'string' ? commandOf(words) : words))
 
 /** "1m30s" -> 90_000 @throws UsageError */
@@ -76,14 +77,14 @@ export function durationMsOf(word: string): number {
   try {
     ms = durationOf('time', Infinity)(word)
   } catch {
-    throw new UsageError(`"${word}" is not a time such as 500ms, 10s or 1m30s`)
+    throw new UsageError(`invalid duration "${word}"; use a value such as 500ms, 10s or 1m30s`)
   }
   if (ms <= DURATION_MS_MAX) return ms
   throw new UsageError(`"${word}" is longer than the limit of ${DURATION_MS_MAX / 86_400_000} days`)
 }
 
 /** "120s" -> "2m0s", as Go writes it */
-export const duration = z.string('it is a time such as 1m30s')
+export const duration = z.string('must be a duration such as 1m30s')
   .transform(parsedBy(word => goDuration(durationMsOf(word))))
 
 function goDuration(ms: number): string {
@@ -98,13 +99,13 @@ export const memory = text.transform((word, context) => {
   try {
     return String(memoryOf('memory')(word))
   } catch {
-    context.addIssue({ code: 'custom', message: `"${word}" is no amount of memory such as 512m or 2g` })
+    context.addIssue({ code: 'custom', message: `invalid size "${word}"; use a value such as 512m or 2g` })
     return z.NEVER
   }
 })
 
 const longMount = object({
-  type: z.enum(['bind', 'volume', 'tmpfs'], 'it is bind, volume or tmpfs'), source: text.optional(), target: text,
+  type: z.enum(['bind', 'volume', 'tmpfs'], 'must be bind, volume or tmpfs'), source: text.optional(), target: text,
   read_only: flag.optional(), consistency: text.optional(),
   bind: object({ propagation: text.optional(), create_host_path: flag.optional() }).optional(),
   volume: object({ nocopy: flag.optional(), subpath: text.optional() }).optional(),
@@ -122,19 +123,19 @@ export function ignoredMountModes(entry: unknown): string[] {
 
 /** @param folder from which relative paths go */
 export function mount(folder: string) {
-  const written = z.union([text, longMount], 'it is SOURCE:TARGET, or a mapping with "type" and "target"')
+  const written = z.union([text, longMount], 'must be SOURCE:TARGET or a mapping with "type" and "target"')
   return written.transform((entry, context): StackMount => {
     if (typeof entry !== 'string') {
       // An unset variable must not turn into a bind of the stack's directory.
       if (entry.type === 'bind' && entry.source === '') {
-        context.addIssue({ code: 'custom', message: 'the source is empty' })
+        context.addIssue({ code: 'custom', message: 'bind source must not be empty' })
       }
       return entry.type === 'bind' && entry.source !== undefined ? { ...entry, source: pathIn(folder, entry.source) } : entry
     }
     const parts = entry.split(':')
     const [source, target, modes = ''] = parts.length === 1 ? [undefined, entry] : parts
     if (target === undefined || target === '' || source === '' || parts.length > 3) {
-      context.addIssue({ code: 'custom', message: `"${entry}" is not SOURCE:TARGET[:ro]` })
+      context.addIssue({ code: 'custom', message: `invalid volume specification "${entry}"; use SOURCE:TARGET[:ro]` })
       return z.NEVER
     }
     const said = modes.split(',')

@@ -1,0 +1,4 @@
+// Entry of bench/report: regenerates the result pages without measuring.
+import { writePages } from './pages.ts'
+
+writePages()

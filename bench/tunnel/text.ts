@@ -1,0 +1,91 @@
+// The report of bench/run as Markdown, for the terminal and for RESULTS.md.
+import type { Setting } from '../common/hosts.ts'
+import { conditionLines, ratioCell, tableOf } from '../common/markdown.ts'
+import { type Figure, ratioOf, type Report } from './report.ts'
+import { type Row, ROWS, type RowKey } from './rows.ts'
+
+const SETTING_TITLES: Readonly<Record<Setting, string>> = {
+  A: 'Underlay offloads on (setting A)',
+  B: 'Underlay offloads off (setting B)',
+}
+
+const SUBJECTS: Readonly<Record<string, string>> = {
+  veth: 'the underlay alone',
+  kvxlan: 'the kernel VXLAN device as the endpoint',
+  'kvxlan-br': 'kernel VXLAN behind a bridge and a veth pair, as in Docker',
+  limit: 'a C program that only copies packets between TAP and UDP, as a reference for userspace forwarding',
+  tapmesh: 'one packet worker',
+  'tapmesh-w2': 'two packet workers',
+  'tapmesh-w4': 'four packet workers',
+  sealed: 'tapmesh with `--opt encrypted`. 1400-byte datagrams exceed its MTU and are fragmented',
+  before: 'tapmesh from the tree given with `--before`',
+  tinc: 'without encryption',
+  quicktun: 'without encryption',
+  'ovs-tap': 'the Open vSwitch userspace datapath with TAP devices',
+  'ovs-afxdp': 'the Open vSwitch userspace datapath with AF_XDP',
+  'tinc-cipher': 'tinc with encryption',
+  nebula: 'with encryption',
+}
+const OTHER_TUNNELS = new Set(['tinc', 'quicktun', 'ovs-tap', 'ovs-afxdp', 'tinc-cipher', 'nebula'])
+
+/** `sealed` remains the name in the JSON and on the command line. */
+export function labelOf(subject: string): string {
+  return subject === 'sealed' ? 'encrypted' : subject
+}
+
+export function textOf(report: Report): string {
+  return [
+    `Measured on ${report.when.slice(0, 10)} in ${report.mode} mode. Values are medians of up to `
+    + `${roundsMax(report)} rounds; * marks a single sample.`, '',
+    ...conditionLines(report), '',
+    ...report.settings.flatMap(setting => sectionOf(report, setting)),
+    '## Subjects and metrics', '',
+    ...report.subjects.map(subject => `- ${labelOf(subject)}: ${SUBJECTS[subject] ?? subject}.`),
+    '- Setting B disables tso, gso, gro, tx and rx on the veth pair.',
+    '- "Under 1% loss" is the highest rate at which less than 1% of the datagrams are lost.',
+    '- Request/response uses one connection. Pings run on an otherwise idle machine.',
+    '- CPU time is per GB of the single TCP stream. "Whole machine" includes the load tools and interrupts.',
+    ...report.failures.map(({ setting, subject, round, message }) => {
+      return `- FAILED: ${setting} ${subject}, round ${round + 1}: ${message}`
+    }), '',
+  ].join('\n')
+}
+
+function roundsMax({ figures }: Report): number {
+  const all = Object.values(figures).flatMap(bySubject => Object.values(bySubject)).flatMap(one => Object.values(one))
+  return Math.max(0, ...all.map(figure => figure.values.length))
+}
+
+function sectionOf(report: Report, setting: Setting): string[] {
+  const main = report.subjects.filter(subject => !OTHER_TUNNELS.has(subject))
+  const others = report.subjects.filter(subject => OTHER_TUNNELS.has(subject))
+  return [
+    `## ${SETTING_TITLES[setting]}`, '',
+    ...main.length === 0 ? [] : [...tableFor(report, setting, main), ''],
+    ...others.length === 0 ? [] : ['Other userspace tunnels:', '', ...tableFor(report, setting, others), ''],
+  ]
+}
+
+function tableFor(report: Report, setting: Setting, subjects: readonly string[]): string[] {
+  const figure = (subject: string, key: RowKey) => report.figures[setting]?.[subject]?.[key]
+  const references = subjects.includes('tapmesh') ? ['kvxlan', 'before'].filter(one => subjects.includes(one)) : []
+  // A row that only `limit` has compares nothing. Loss is shown beside its packet rate.
+  const compared = subjects.length > 1 ? subjects.filter(subject => subject !== 'limit') : subjects
+  const rows = ROWS.filter(({ key }) => key !== 'udp64_loss' && compared.some(one => figure(one, key) !== undefined))
+  return tableOf([
+    ['Metric', 'Unit', ...subjects.map(labelOf), ...references.map(other => `tapmesh ÷ ${other}`)],
+    ...rows.map(row => [
+      row.title, row.unit,
+      ...subjects.map(subject =>
+        cellOf(row, figure(subject, row.key), row.key === 'udp64' ? figure(subject, 'udp64_loss') : undefined)),
+      ...references.map(other =>
+        ratioCell(ratioOf(figure('tapmesh', row.key)?.median, figure(other, row.key)?.median), row.better)),
+    ]),
+  ])
+}
+
+function cellOf(row: Row, figure: Figure | undefined, loss: Figure | undefined): string {
+  if (figure === undefined) return ''
+  return figure.median.toFixed(row.digits) + (figure.values.length === 1 ? '*' : '')
+    + (loss === undefined ? '' : ` (${loss.median.toFixed(1)}% loss)`)
+}

@@ -1,0 +1,80 @@
+// Nonstandard terms and their replacements. Run it to list those in documents and user-visible strings:
+//   node scripts/conventions/terms.ts [PATH…]
+import { resolve } from 'node:path'
+import { filesIn, read, ROOT } from './files.ts'
+import { visibleText } from './visible-text.ts'
+
+/** Each pattern matches whole words, in lower case or capitalized. A space matches any whitespace. */
+const TERMS: readonly (readonly [pattern: RegExp, replacement: string])[] = [
+  [/octets?/, 'bytes'],
+  [/(?:un)?seal(?:s|ed|ing)?/, 'encrypt, decrypt'],
+  [/ways?[\s-]out/, 'egress'],
+  [/(?<!(?:same|either|this|that|one|two|three|both|several|which|easiest|fastest|only) |-)ways?(?![\s-]out)/,
+    'path, route, direction'],
+  [/mend(?:s|ed|ing)?/, 'fix'],
+  [/breaths?/, 'poll iteration'],
+  [/trains?/, 'UDP GSO batch'],
+  [/super-?frames?/, 'GSO packet'],
+  [/(?<!(?:ca|certificate|oci|javascript) )bundles?/, 'GRO packet'],
+  [/(?:un)?fold(?:s|ed|ing)?/, 'ACK coalescing'],
+  [/news/, 'gossip update'],
+  [/stations?/, 'FDB entry'],
+  [/rest(?:s|ed|ing)|(?:at|to|their|its|of|a|may|must) rest|rest (?:for|time|period)/, 'address reuse delay'],
+  [/(?<!(?:\d|\$\{\}) ?\w* )apart(?! from)/, 'isolated'],
+  // "who-has A tell B" is how tcpdump prints an ARP request.
+  [/says?|said|saying|(?<!who-has \S+ )tells?|told|telling/, 'run, specify, report'],
+  [/look(?:s|ed|ing)?(?![\s-]up| (?:it|them) up| like)/, 'check, poll'],
+  // "answered" is also a hop of `capture`, listed after "dropped", and a verdict of `trace`, in a column or a heading.
+  [/(?<!dns |dropped,? (?:or |and )?)(?:un)?answer(?:s|ed|ing)?(?! (?:section|record|in \d)|\x20{2})/,
+    'response, respond, return'],
+  [/stands?(?! for)|stood|standing/, 'be stored, appear'],
+  [/begins?(?! with)|began|begun|anew/, 'start, restart'],
+  [/(?<!(?:user:?|-u) )(?:some|no|any|every)body|whoever|he|his|him|ours/, 'the actual actor'],
+  [/folders?/, 'directory'],
+  [/processors?/, 'CPU'],
+  [/(?:a|the|network) split(?![\s-]brain)/, 'partition'],
+  [/the page(?! (?:cache|size|table))/, 'web UI'],
+  [/(?<!(?:no|enough|make|makes|leave|leaves|has) )rooms?(?! for)/, 'layer'],
+  [/spoil(?:s|t|ed|ing)?/, 'inject a fault, corrupt'],
+  [/for ever/, 'indefinitely'],
+]
+
+/** A word that is part of a name, path or option, a JSON key, or alone in quotes is a released name. */
+const BEFORE_WORD = /(?<![\w./$=]|--[\w-]*)/.source
+const AFTER_WORD = /(?![\w/=]|\.[\w*<])/.source
+const QUOTED_NAME = /`[^`\s]+`|"[\w.-]+"|'[\w.-]+'/g
+
+const MATCHERS = TERMS.map(([{ source }, replacement]) => ({
+  pattern: new RegExp(`${BEFORE_WORD}(?:${source.replaceAll(' ', '\\s')})${AFTER_WORD}`, 'gi'),
+  replacement,
+}))
+
+export type Finding = Readonly<{ path: string; line: number; term: string; replacement: string; context: string }>
+
+export function termsIn(path: string, source: string): Finding[] {
+  return visibleText(path, source).flatMap(({ line, text }) => {
+    const prose = text.replace(QUOTED_NAME, name => '_'.repeat(name.length))
+    return MATCHERS.flatMap(({ pattern, replacement }) => [...prose.matchAll(pattern)]
+      // Table columns are in capitals, and are released names too.
+      .filter(([term]) => term !== term.toUpperCase())
+      .map(({ 0: term, index }) => ({
+        path, term, replacement,
+        line: line + text.slice(0, index).split('\n').length - 1,
+        context: text.slice(Math.max(0, index - 30), index + term.length + 30).replace(/\s+/g, ' '),
+      })))
+  }).sort((one, other) => one.line - other.line)
+}
+
+/** One line for each nonstandard term in the files at or below `paths`. */
+export function reportTerms(paths: readonly string[] = [ROOT]): string[] {
+  return paths.flatMap(path => filesIn(resolve(path))).flatMap(path => termsIn(path, read(path)))
+    .map(({ path, line, term, replacement, context }) =>
+      `${path}:${line}: "${term.replace(/\s+/g, ' ')}" (use: ${replacement}): ${context}`)
+}
+
+if (import.meta.main) {
+  const paths = process.argv.slice(2)
+  const lines = reportTerms(paths.length > 0 ? paths : undefined)
+  for (const line of lines) console.log(line)
+  if (lines.length > 0) process.exitCode = 1
+}

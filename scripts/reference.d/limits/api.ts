@@ -1,0 +1,73 @@
+// User-visible limits: API and diagnostics.
+import { FRAME_OCTETS_MAX } from '../../../src/api/attach-frames.ts'
+import { NAMES_TIMEOUT_MS } from '../../../src/api/cli/completion/complete.ts'
+import { CONNECTIONS_MAX as WHOAMI_CONNECTIONS_MAX, DRAIN_MS_MAX } from '../../../src/api/cli/host/whoami-server.ts'
+import { NESTING_MAX } from '../../../src/api/cli/template/parse.ts'
+import { TEMPLATE_LENGTH_MAX } from '../../../src/api/cli/template/tokens.ts'
+import { ANSWER_TIMEOUT_MS } from '../../../src/api/client.ts'
+import { ANSWER_OCTETS_MAX } from '../../../src/api/http-client.ts'
+import { TRACED_MAX, TRACE_MS_MAX } from '../../../src/api/limits.ts'
+import { NAMED_MAX } from '../../../src/api/metrics/families.ts'
+import { BODY_OCTETS_MAX, FAULTS_MAX } from '../../../src/api/server/http.ts'
+import { CONNECTIONS_MAX as METRICS_CONNECTIONS_MAX } from '../../../src/api/server/metrics-listener.ts'
+import { PARAM_LENGTH_MAX } from '../../../src/api/server/routes.ts'
+import {
+  CONNECTIONS_MAX, HEADERS_TIMEOUT_MS, IDLE_TIMEOUT_MS, KEEP_ALIVE_MS, REQUEST_TIMEOUT_MS,
+} from '../../../src/api/server/server.ts'
+import { WAITING_MAX } from '../../../src/api/ui/gate.ts'
+import { CONNECTIONS_MAX as UI_CONNECTIONS_MAX } from '../../../src/api/ui/server.ts'
+import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
+import { SAY_EVERY_MS, SOURCES_MAX } from '../../../src/base/rate-limited-log.ts'
+import { CHECK_MS_MAX } from '../../../src/daemon/doctor/check.ts'
+import { LISTEN_WAIT_MS } from '../../../src/daemon/trace/cluster-records.ts'
+import { GATHERED_MAX, GATHERED_PAST_MAX } from '../../../src/daemon/trace/gathering.ts'
+import { SILENCE_MS } from '../../../src/daemon/trace/joiner.ts'
+import { RECORDS_PAST_MAX, RECORDS_WAITING_MAX, WATCHES_MAX } from '../../../src/daemon/trace/own-records.ts'
+import { TRACES_MAX } from '../../../src/daemon/trace/traces.ts'
+import { ANSWER_MS } from '../../../src/daemon/traffic/node-lines.ts'
+import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
+import { KERNEL_BUFFER_OCTETS, WITNESS_SNAP_OCTETS } from '../../../src/kernel/socket/capture.ts'
+import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
+
+export const API_LIMITS: readonly Limit[] = [
+  ['API connections', count(CONNECTIONS_MAX), 'Refused and logged.'],
+  ['Request body', bytes(BODY_OCTETS_MAX), 'Status 413.'],
+  ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],
+  ['Time to send a request',
+    `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total`, 'Status 408.'],
+  ['Idle connection', `${duration(IDLE_TIMEOUT_MS)}; ${duration(KEEP_ALIVE_MS)} between requests`,
+    'Closed. `wait`, `logs -f`, `run` and `stop` are exempt from the first limit.'],
+  ['Validation errors reported for a request', count(FAULTS_MAX), 'The others are not reported.'],
+  ['Frame of an attached stream', bytes(FRAME_OCTETS_MAX), 'Rejected.'],
+  ['Wait of the client for a response', duration(ANSWER_TIMEOUT_MS), ERROR],
+  ['Response size in the client', bytes(ANSWER_OCTETS_MAX), ERROR],
+  ['`--format` template', `${count(TEMPLATE_LENGTH_MAX)} characters, ${count(NESTING_MAX)} levels`, ERROR],
+  ['Wait for names in shell completion', duration(NAMES_TIMEOUT_MS), 'No names are offered.'],
+  ['Connections to `metrics.listen`', count(METRICS_CONNECTIONS_MAX), 'Refused.'],
+  ['Links, nodes and services in the metrics', `${count(NAMED_MAX)} each`,
+    'The others are omitted, links with the least traffic first; metric `tapmesh_metrics_left_out`.'],
+  ['Connections to the web UI', count(UI_CONNECTIONS_MAX), 'Refused.'],
+  ['Pending web UI requests with an invalid token', `${count(WAITING_MAX)} per address`, 'Status 429.'],
+  ['Connections to `tapmesh whoami`', count(WHOAMI_CONNECTIONS_MAX), 'Refused.'],
+  ['Time for `tapmesh whoami` to finish requests after SIGTERM', duration(DRAIN_MS_MAX), 'Connections are closed.'],
+  ['Duration of a doctor check', duration(CHECK_MS_MAX), 'The check counts as not tested.'],
+  ['Files in `tapmesh report`',
+    `${bytes(TAIL_OCTETS_MAX)} of the daemon's log, ${count(FILE_LETTERS_MAX)} characters of other files`,
+    'Truncated.'],
+  ["Wait for another node's traffic counters", duration(ANSWER_MS), 'The node is reported as missing.'],
+  ['Log messages caused by unauthenticated senders',
+    `one per address in ${duration(SAY_EVERY_MS)}, for ${count(SOURCES_MAX)} addresses`,
+    'Counted in the next message.'],
+  ['Concurrent traces on a node', count(TRACES_MAX), ERROR],
+  ['Length of a trace', `${count(TRACED_MAX)} packets, ${duration(TRACE_MS_MAX)}`, ERROR],
+  ['Wait of a trace for a reply packet', duration(SILENCE_MS), 'The trace reports no reply.'],
+  ['Wait of a trace for all nodes to be ready', duration(LISTEN_WAIT_MS),
+    'The trace starts, and names the nodes whose hops are missing.'],
+  ['Concurrent traces and hop captures on a node', count(WATCHES_MAX), ERROR],
+  ['Packets buffered for a trace or hop capture',
+    `${count(RECORDS_WAITING_MAX)} per node, ${count(GATHERED_MAX)} in total`, 'Counted as missed.'],
+  ['Packets read from flight recorders', `${count(RECORDS_PAST_MAX)} per node, ${count(GATHERED_PAST_MAX)} in total`,
+    'Each node returns its newest; packets beyond the total are counted as missed.'],
+  ['Underlay capture', `${bytes(WITNESS_SNAP_OCTETS)} per packet, ${bytes(KERNEL_BUFFER_OCTETS)} of buffer`,
+    'Packets are truncated, or lost without notice.'],
+]

@@ -1,0 +1,53 @@
+// User-visible limits: cluster.
+import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
+import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/identity/join-server.ts'
+import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
+import { REACH_TIMEOUT_MS } from '../../../src/cluster/identity/reach.ts'
+import { BLOCKS_MAX } from '../../../src/cluster/leases/share.ts'
+import { HELD_OCTETS_MAX, HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX } from '../../../src/cluster/mesh/transport.ts'
+import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
+import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
+import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
+import { TOMBSTONE_MS } from '../../../src/cluster/tables/away.ts'
+import { FUTURE_MAX_MS } from '../../../src/cluster/tables/own-rows.ts'
+import { OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
+import { VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
+import { REQUEST_WAIT_MS } from '../../../src/daemon/leases/client.ts'
+import { NAME_WAIT_MS } from '../../../src/daemon/membership/join.ts'
+import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/membership/revocations.ts'
+import { WATCH_BEHIND_MAX } from '../../../src/daemon/membership/watch.ts'
+import { STREAM_OCTETS_MAX } from '../../../src/wire/memberlist/stream-decoder.ts'
+import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
+
+export const CLUSTER_LIMITS: readonly Limit[] = [
+  ['Gossip members, including departed ones', count(MEMBERS_MAX),
+    'New members are ignored; counter `swim.membersFull`.'],
+  ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
+  ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
+    'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],
+  ['Size of a row, such as a service with its command, environment and labels', bytes(VALUE_OCTETS_MAX), ERROR],
+  ['Retention of deletions', duration(TOMBSTONE_MS),
+    'A node that was disconnected for longer discards stale rows; counter `tables.staleDropped`.'],
+  ['Clock skew: timestamps in the future', duration(FUTURE_MAX_MS),
+    'The row is held until its time; counter `tables.quarantined`.'],
+  ['Wait for an address', duration(REQUEST_WAIT_MS), 'Error that names the allocating node.'],
+  ['Blocks into which a subnet is divided while a manager is unreachable', count(BLOCKS_MAX),
+    'Error when a manager has used up its own blocks.'],
+  ['Host subnets that a node reports to the cluster', `the ${count(SUBNETS_TOLD_MAX)} widest`, OMITTED],
+  ['Concurrent gossip connections', count(STREAMS_MAX),
+    'The source address with the most loses one, or the new one is closed; counters '
+      + '`transport.streamsDisplaced`, `transport.streamsFull`.'],
+  ['Gossip message over TCP', bytes(STREAM_OCTETS_MAX), 'Rejected.'],
+  ['Buffered gossip over TCP', `${bytes(HELD_OCTETS_MAX)}; ${bytes(HELD_OF_SOURCE_OCTETS_MAX)} per source address`,
+    'The connection is closed; counter `transport.streamsHeldFull`.'],
+  ['Concurrent joins and key requests', count(JOIN_CONNECTIONS_MAX),
+    'A connection is closed; counters `joins.displaced`, `joins.full`.'],
+  ['Invalid join tokens from one address', `${count(FAILURES_MAX)} in ${duration(FAILURE_WINDOW_MS)}`,
+    'Further attempts are rejected unchecked.'],
+  ['Time for a manager to reach a joining node', duration(REACH_TIMEOUT_MS), 'Error that names the blocked direction.'],
+  ['Wait of a join for a node name that is in use', duration(NAME_WAIT_MS), ERROR],
+  ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each`,
+    'The certificates closest to expiry become valid again; counter `joins.revocationsCut`.'],
+  ['Time between key rotations (`timers.keyRotationGapSeconds`)', `at least ${duration(ROTATE_GAP_MS)}`, ERROR],
+  ['Backlog of `tapmesh cluster watch`', `${count(WATCH_BEHIND_MAX)} changes`, 'The command exits.'],
+]

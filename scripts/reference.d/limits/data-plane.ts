@@ -1,0 +1,61 @@
+// User-visible limits: data plane.
+import { FAULT_DELAY_MS_MAX } from '../../../src/api/limits.ts'
+import { NETWORK_KEYS_MAX } from '../../../src/cluster/sealing/rows.ts'
+import { GOSSIP_WAITING_MAX } from '../../../src/daemon/faults/gossip-faults.ts'
+import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
+import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
+import {
+  BACKENDS_MAX, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
+  OPENING_SECONDS,
+} from '../../../src/path/conntrack/memory.ts'
+import { QUEUE_MICROS } from '../../../src/path/faults/fault.ts'
+import { FAULTS_MAX } from '../../../src/path/faults/rules.ts'
+import { WAITING_OCTETS_MAX } from '../../../src/path/faults/waiting.ts'
+import { AGEING_SECONDS, FDB_NETWORK_MAX, LEARNED_MAX } from '../../../src/path/fdb/fdb.ts'
+import { REMOTES_MAX } from '../../../src/path/fib/image.ts'
+import { SERVICES_MAX } from '../../../src/path/fib/services.ts'
+import { PORT_TRIES_MAX } from '../../../src/path/lb/new-flow.ts'
+import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
+import { ICMP_PER_SECOND } from '../../../src/path/plane.ts'
+import { REASSEMBLED_MAX } from '../../../src/path/sealing/reassembly.ts'
+import { REPLAY_WINDOW_RECORDS } from '../../../src/path/sealing/replay-window.ts'
+import { VLAN_TAGS_MAX } from '../../../src/wire/ether.ts'
+import { IPV6_EXTENSIONS_MAX } from '../../../src/wire/ipv6.ts'
+import { bytes, count, duration, ERROR, type Limit, micros, OMITTED, seconds } from './limit.ts'
+
+export const DATA_PLANE_LIMITS: readonly Limit[] = [
+  ['Frame size', "the network's MTU plus the Ethernet header", 'Drop `too_large`; the sender gets an ICMP error.'],
+  ['TCP MSS', "the network's MTU minus the IP and TCP headers and VLAN tags", 'Clamped; counter `tcp.mss_clamped`.'],
+  ['ICMP errors for oversized packets', `${count(ICMP_PER_SECOND)} per second`,
+    'Not sent; counter `icmp.too_large_limited`.'],
+  ['Learned MAC addresses', `${count(FDB_NETWORK_MAX)} per network, ${count(LEARNED_MAX)} in total`,
+    'The least recently seen is evicted; counter `fdb.evicted`.'],
+  ['Idle time of a learned MAC address', seconds(AGEING_SECONDS), 'The FDB entry expires; counter `fdb.aged`.'],
+  ['Endpoints on other nodes', count(REMOTES_MAX), OMITTED],
+  ["Transmit queue of a task's interface", 'its `txqueuelen`', 'Drop `tap_queue_full`.'],
+  ['Buffer of each underlay socket', bytes(SOCKET_BUFFER_OCTETS), 'Drop `underlay_receive_full` or `underlay_full`.'],
+  ['VLAN tags in a frame', count(VLAN_TAGS_MAX), 'Drop `too_many_tags`, unless the sender may use any address.'],
+  ['IPv6 extension headers', count(IPV6_EXTENSIONS_MAX), 'Drop `malformed`, unless the sender may use any address.'],
+  ['Flows through VIPs (`plane.flows`)', `${count(FLOWS_DEFAULT)}, at most ${count(FLOWS_MAX)}`,
+    'A half-open flow is evicted, else a closed one, else the longest idle; counter `flows.evicted`.'],
+  ['Idle time of a TCP flow',
+    `opening ${seconds(OPENING_SECONDS)}, established ${seconds(ESTABLISHED_SECONDS)}, closing `
+      + `${seconds(CLOSING_SECONDS)}, closed ${seconds(CLOSED_SECONDS)}`, 'The flow expires; counter `flows.aged`.'],
+  ['Idle time of a UDP flow', seconds(DATAGRAMS_SECONDS), 'The flow expires; counter `flows.aged`.'],
+  ['VIPs and backends on a node', `${count(SERVICES_MAX)} and ${count(BACKENDS_MAX)}`, OMITTED],
+  ['Fragmented datagrams in flight through VIPs', `${count(FRAGMENTS_MAX)}, for ${seconds(FRAGMENT_SECONDS)} each`,
+    'Drop `vip_fragment`.'],
+  ['Source ports tried for a new flow', count(PORT_TRIES_MAX), 'Drop `vip_ports`.'],
+  ['Length of a `wrr` round', count(TURNS_MAX), 'Weights are rounded.'],
+  ['Replay window of an encrypted network', `${count(REPLAY_WINDOW_RECORDS)} records`, 'Drop `sealed_replayed`.'],
+  ['Encrypted GSO packets in reassembly', `${count(REASSEMBLED_MAX)} per packet worker`, 'Drop `sealed_incomplete`.'],
+  ['Keys of an encrypted network on a node', count(NETWORK_KEYS_MAX),
+    'The oldest is removed; `tapmesh status` lists nodes that have no other key.'],
+  ['Injected faults', count(FAULTS_MAX), ERROR],
+  ['Injected delay', duration(FAULT_DELAY_MS_MAX), ERROR],
+  ['Frames queued by injected faults',
+    `${bytes(WAITING_OCTETS_MAX)} per packet worker; ${micros(QUEUE_MICROS)} for a rate limit`,
+    'Drop `fault_queue_full`.'],
+  ['Gossip datagrams queued by injected faults', count(GOSSIP_WAITING_MAX),
+    'Dropped; column `FULL` of `tapmesh fault ls`.'],
+]

@@ -1,0 +1,58 @@
+// User-visible limits: node.
+import { name } from '../../../src/api/schema/schema.ts'
+import { STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
+import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
+import { START_PROCESSOR_MS_MAX, START_SILENCE_MS, WATCHDOG_MS_MAX } from '../../../src/api/server/service-life.ts'
+import { formatCidr } from '../../../src/base/text.ts'
+import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
+import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
+import { VTEPS_MAX } from '../../../src/daemon/dataplane/vteps.ts'
+import { WAY_OUT_MTU_OCTETS } from '../../../src/daemon/egress/devices.ts'
+import { CANDIDATES } from '../../../src/daemon/egress/subnet.ts'
+import { WAITING_MAX } from '../../../src/daemon/exclusive.ts'
+import { MTU_MIN_OCTETS } from '../../../src/daemon/networks/mtu.ts'
+import { STATE_OCTETS_MAX } from '../../../src/daemon/storage/state.ts'
+import { ROOM_MIN_OCTETS } from '../../../src/daemon/storage/store-keeper.ts'
+import { TASKS_MAX } from '../../../src/daemon/tasks/plan.ts'
+import { NFT_LIST_OCTETS_MAX, NFT_TIMEOUT_MS } from '../../../src/kernel/firewall/nft.ts'
+import { MEMBERS_MAX, NETWORKS_MAX, PORTS_MAX } from '../../../src/path/fib/image.ts'
+import { bytes, count, duration, ERROR, type Limit, longest, unitSetting } from './limit.ts'
+
+export const HOST_LIMITS: readonly Limit[] = [
+  ['Networks', count(NETWORKS_MAX), ERROR],
+  ['Endpoints', count(PORTS_MAX), ERROR],
+  ['Tasks, including exited ones', count(TASKS_MAX), ERROR],
+  ['Static VTEPs', count(VTEPS_MAX), ERROR],
+  ['VTEPs multiplied by their networks', count(MEMBERS_MAX), 'Error; add VTEPs to single networks.'],
+  ['Name of a network or task', `${longest(name)} characters`, ERROR],
+  ['VNI', `1 to ${count(VNI_MAX)}, except ${VNI_INGRESS}`, ERROR],
+  ['MTU of a network', `${bytes(MTU_MIN_OCTETS)} to the underlay's MTU minus the encapsulation`, ERROR],
+  ['Subnet size', `/${POOL_PREFIX_MIN} to /${POOL_PREFIX_MAX}`, ERROR],
+  ['Automatically chosen subnets', `${formatCidr(FIRST_SUBNET)} to ${formatCidr(LAST_SUBNET)}`,
+    'Error; specify `--subnet`.'],
+  ['Addresses in use in a network', count(POOL_TAKEN_MAX), ERROR],
+  ['Address reuse delay (`addresses.restSeconds`)', duration(REST_MS),
+    'Until it expires, a released address is allocated only on request (`ip=`).'],
+  ['Automatically chosen egress subnets', `${count(CANDIDATES.length)}, from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)}`,
+    'Tasks have no egress; set `egress.subnet`.'],
+  ['MTU of the egress interface', bytes(WAY_OUT_MTU_OCTETS), 'The sender gets an ICMP error.'],
+  ['Time for an nftables change', duration(NFT_TIMEOUT_MS), 'Tasks have no egress until a retry succeeds.'],
+  ["Size of other firewalls' rules", bytes(NFT_LIST_OCTETS_MAX), 'The daemon does not check them, and logs this.'],
+  ['Queued commands', count(WAITING_MAX), 'Error; try again.'],
+  ['State file', bytes(STATE_OCTETS_MAX), 'The daemon does not start.'],
+  ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
+    'Error. On a full disk, forwarding, running tasks and removals continue.'],
+  ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],
+  ['Time for the daemon to stop', duration(STOP_TIMEOUT_MS), 'It exits with code 1.'],
+  ['Unresponsive daemon under systemd',
+    `${unitSetting('tapmesh', 'WatchdogSec')} s, up to ${duration(WATCHDOG_MS_MAX)} on a slow host`,
+    'systemd restarts it; tasks keep running.'],
+  ['Daemon startup under systemd',
+    `${duration(START_SILENCE_MS)} without progress, or ${duration(START_PROCESSOR_MS_MAX)} of CPU time`,
+    'systemd restarts it.'],
+  ['Daemon starts under systemd',
+    `${unitSetting('tapmesh', 'StartLimitBurst')} in ${unitSetting('tapmesh', 'StartLimitIntervalSec')} s`,
+    'The unit fails; run `systemctl reset-failed tapmesh`.'],
+  ['Time for all tasks to stop at shutdown', `${unitSetting('tapmesh-tasks', 'TimeoutStopSec')} s`,
+    'systemd sends SIGKILL.'],
+]

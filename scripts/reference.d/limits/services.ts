@@ -1,0 +1,81 @@
+// User-visible limits: services, stacks and secrets.
+import { BARS_MAX, FAILURES_MAX } from '../../../src/api/cli/service/progress.ts'
+import { STALLED_MS } from '../../../src/api/cli/service/wait.ts'
+import { ATTEMPTS_MAX } from '../../../src/api/cli/stack/apply.ts'
+import { FAULTS_MAX, STACK_FILE_BYTES_MAX } from '../../../src/api/cli/stack/file/read.ts'
+import { YAML_DEPTH_MAX } from '../../../src/api/cli/stack/file/syntax.ts'
+import { EXPANDED_BYTES_MAX } from '../../../src/api/cli/stack/file/values.ts'
+import { FILLED_LENGTH_MAX, VARIABLE_DEPTH_MAX } from '../../../src/api/cli/stack/file/variables.ts'
+import { DURATION_MS_MAX } from '../../../src/api/limits.ts'
+import {
+  CONTENTS_MAX, CONTENTS_PER_TASK_MAX, CONTENT_NAME_MAX, CONTENT_OCTETS_MAX,
+} from '../../../src/cluster/secrets/limits.ts'
+import { DRAIN_LEAST_MS, DRAIN_MOST_MS } from '../../../src/cluster/services/drains.ts'
+import { MOVE_MS, SUCCESSOR_WAIT_MS } from '../../../src/cluster/services/orchestrator.ts'
+import { TIRED_FAILURES } from '../../../src/cluster/services/placement.ts'
+import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/port-ranges.ts'
+import { MOVING_TASKS_MAX } from '../../../src/cluster/services/rebalance.ts'
+import { TOMBSTONE_KEEP_MS } from '../../../src/cluster/services/removals.ts'
+import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS } from '../../../src/cluster/services/restarts.ts'
+import { REPLICAS_MAX, SERVICE_NAME_MAX } from '../../../src/cluster/services/rows.ts'
+import { NARROW_PER_SECOND } from '../../../src/daemon/ingress/errors.ts'
+import { PORTS_TOLD_MAX } from '../../../src/daemon/records/shapes.ts'
+import { SURPLUS_MS } from '../../../src/daemon/secrets/keeper.ts'
+import { COPY_WAIT_MS } from '../../../src/daemon/secrets/secrets.ts'
+import { LINE_BYTES_MAX } from '../../../src/daemon/services/log-lines.ts'
+import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/services/logs.ts'
+import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN, SERVICE_NETWORKS_MAX } from '../../../src/daemon/services/plan.ts'
+import { LEARN_MS, READY_REST_MS, READY_WAIT_MS } from '../../../src/daemon/services/readiness.ts'
+import { PUBLISHED_MAX } from '../../../src/path/fib/published.ts'
+import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
+
+export const SERVICES_LIMITS: readonly Limit[] = [
+  ['Replicas of a service', count(REPLICAS_MAX), ERROR],
+  ['Name of a service', `${count(SERVICE_NAME_MAX)} characters`, ERROR],
+  ['Networks of a service', count(SERVICE_NETWORKS_MAX), ERROR],
+  ['Published ports of a service', `${count(PUBLISHED_PORTS_MAX)}; fewer if they are not consecutive`, ERROR],
+  ['Published ports of all services', count(PUBLISHED_MAX), OMITTED],
+  ['Automatically assigned published ports', `${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX}`, 'Error; specify a port.'],
+  ['Host ports in use that a node reports to the cluster', `the ${count(PORTS_TOLD_MAX)} lowest`,
+    "A conflict with another port appears only in that node's log."],
+  ['Path MTU errors relayed to tasks for published ports', `${count(NARROW_PER_SECOND)} per second`, OMITTED],
+  ['Any delay or interval', duration(DURATION_MS_MAX), ERROR],
+  ['Wait for a task without a health check or start period to listen',
+    `${duration(READY_WAIT_MS)}; ${duration(READY_REST_MS)} if only some published ports are missing`,
+    'The task gets connections anyway.'],
+  ['Time for a task in service to start listening', duration(LEARN_MS),
+    'Later tasks of the service get connections without a wait.'],
+  ['Wait of a task on a drained node for its replacement',
+    `${duration(SUCCESSOR_WAIT_MS)} to start; ${duration(MOVE_MS)} plus the start period to be ready`,
+    'The task stops.'],
+  ['Connection draining before a task stops',
+    `${duration(DRAIN_LEAST_MS)}, or up to ${duration(DRAIN_MOST_MS)} until all nodes acknowledge`,
+    'The task gets its stop signal; the log names the missing nodes.'],
+  ['Tasks that a rebalance moves at once', count(MOVING_TASKS_MAX), 'The others wait.'],
+  ['Time in which a removal overrides concurrent updates', duration(TOMBSTONE_KEEP_MS),
+    'After a longer partition, the later write wins.'],
+  ['Failed tasks of a service on one node', `${count(TIRED_FAILURES)}, or one rejected task`,
+    'The scheduler prefers other nodes.'],
+  ['Delay between attempts to run a command that cannot start', duration(REFUSED_DELAY_MAX_MS),
+    'The delay stops growing.'],
+  ['Exited tasks kept per slot', count(HISTORY_TASKS), 'The oldest is removed with its log.'],
+  ['Wait of a command for a service to converge',
+    `${count(FAILURES_MAX)} failed tasks in a slot, or ${duration(STALLED_MS)} with a pending slot`,
+    'Exit code 1; the service keeps trying.'],
+  ['Progress bars', count(BARS_MAX), 'Only the total is shown.'],
+  ['Line of `service logs`', bytes(LINE_BYTES_MAX), 'The line is split.'],
+  ['Wait of `service logs -f` for a slow node', duration(LOG_ORDER_WAIT_MS), 'Its lines appear out of order.'],
+  ['Stack file', `${bytes(STACK_FILE_BYTES_MAX)}; ${bytes(EXPANDED_BYTES_MAX)} with aliases and variables expanded`,
+    ERROR],
+  ['Value in a stack file, with variables expanded', `${count(FILLED_LENGTH_MAX)} characters`, ERROR],
+  ['Nesting in a stack file', `${count(YAML_DEPTH_MAX)} levels; ${count(VARIABLE_DEPTH_MAX)} for variables`, ERROR],
+  ['Errors reported for a stack file', count(FAULTS_MAX), 'The others are not shown.'],
+  ['Attempts of `stack deploy` to update a concurrently changed service', count(ATTEMPTS_MAX), ERROR],
+  ['Size of a secret; of a config', `${bytes(CONTENT_OCTETS_MAX.secret)}; ${bytes(CONTENT_OCTETS_MAX.config)}`, ERROR],
+  ['Secrets; configs', `${count(CONTENTS_MAX)} each`, ERROR],
+  ['Secrets and configs of a task', `${count(CONTENTS_PER_TASK_MAX)}; fewer if the service's row is full`, ERROR],
+  ['Name of a secret or config', `${count(CONTENT_NAME_MAX)} characters`, ERROR],
+  ['Wait for a second manager to copy a new secret', duration(COPY_WAIT_MS),
+    '`create` succeeds; the daemon logs that only one copy exists.'],
+  ["Time that a removed secret stays on other managers' disks", duration(SURPLUS_MS), 'It is deleted.'],
+]

@@ -1,0 +1,80 @@
+// User-visible limits: tasks, volumes and images.
+import { LAST_INPUT_MS } from '../../../src/api/attach-client.ts'
+import { ENV_FILE_BYTES_MAX } from '../../../src/api/cli/env-file.ts'
+import { GRACE_MS_MAX, TAIL_LINES_MAX } from '../../../src/api/limits.ts'
+import { IN_FLIGHT_OCTETS_MAX } from '../../../src/api/outflow.ts'
+import {
+  COMMAND_WORDS_MAX, ENV_ENTRIES_MAX, GRACE_MS, HEALTH_INTERVAL_MIN_MS, HEALTH_RETRIES_MAX, LABELS_MAX,
+  NETWORKS_PER_TASK_MAX, WORD_OCTETS_MAX,
+} from '../../../src/api/schema/schema.ts'
+import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
+import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
+import { IMAGE_NAME_MAX } from '../../../src/cluster/services/image-names.ts'
+import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/mounts.ts'
+import { HANDOVER_MS_MAX } from '../../../src/daemon/engines/endpoints.ts'
+import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/images/image-config.ts'
+import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/images/images.ts'
+import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/images/podman.ts'
+import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/images/stored-documents.ts'
+import { ROUND_TASKS_MAX } from '../../../src/daemon/reconcile.ts'
+import { CHECKS_AT_ONCE } from '../../../src/daemon/tasks/health.ts'
+import { OVERRUN_BYTES_MAX, TEXT_BYTES_MAX } from '../../../src/daemon/tasks/log-writer.ts'
+import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/tasks/mount-sources.ts'
+import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/tasks/processes.ts'
+import {
+  FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,
+} from '../../../src/daemon/tasks/rootfs.ts'
+import { ATTACHED_MAX, FIRST_CLIENT_MS } from '../../../src/daemon/tasks/task-streams.ts'
+import { COPY_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/volumes/store.ts'
+import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
+
+export const TASKS_LIMITS: readonly Limit[] = [
+  ['Command', `${count(COMMAND_WORDS_MAX)} arguments of ${bytes(WORD_OCTETS_MAX)}`, ERROR],
+  ['Environment variables', count(ENV_ENTRIES_MAX), ERROR],
+  ['`--env-file` and `env_file`', bytes(ENV_FILE_BYTES_MAX), ERROR],
+  ['Labels', count(LABELS_MAX), ERROR],
+  ['Networks of a task', count(NETWORKS_PER_TASK_MAX), ERROR],
+  ['Hostname; interface name', 'as in Linux: `HOST_NAME_MAX`; `IFNAMSIZ`', ERROR],
+  ['Stop grace period', `${duration(GRACE_MS)} by default, at most ${duration(GRACE_MS_MAX)}`,
+    'The task gets SIGKILL.'],
+  ['Wait for killed processes', duration(KILL_TIMEOUT_MS), 'The removal continues.'],
+  ['Clients attached to a task', count(ATTACHED_MAX), ERROR],
+  ['Output buffered for an attached client', bytes(IN_FLIGHT_OCTETS_MAX), 'The task blocks.'],
+  ['Wait for the client that started a task to attach', duration(FIRST_CLIENT_MS), 'Output goes only to the log.'],
+  ['Wait of a detaching client for the task to read its input', duration(LAST_INPUT_MS),
+    'Remaining input may be lost.'],
+  ['Time for a client to read the output of an exited task', duration(CLIENT_REST_MS), 'The connection is closed.'],
+  ['Log file of a task', `\`tasks.logMaxBytes\`, plus up to ${bytes(OVERRUN_BYTES_MAX)} to finish a line`,
+    'The file is rotated, and the previous rotated file is removed.'],
+  ['Text of a log record', bytes(TEXT_BYTES_MAX), 'The line continues in the next record.'],
+  ['`logs --tail`', `${count(TAIL_LINES_MAX)} lines`, ERROR],
+  ['Concurrent health checks', `${count(CHECKS_AT_ONCE)}, plus as many slow ones`, 'The others wait.'],
+  ['Health check interval', `at least ${duration(HEALTH_INTERVAL_MIN_MS)}`, ERROR],
+  ['Health check retries', count(HEALTH_RETRIES_MAX), ERROR],
+  ['Health check output', bytes(BESIDE_OUTPUT_OCTETS_MAX), 'Truncated.'],
+  ["Durations in an image's health check", duration(HEALTH_TIME_MS_MAX), 'Reduced to the limit.'],
+  ['Mounts of a task', count(MOUNTS_MAX), ERROR],
+  ['Entries of a host directory in which a mount target is missing', count(MIRRORED_ENTRIES_MAX),
+    'Error; create the target.'],
+  ['Volumes on a node', count(VOLUMES_MAX), ERROR],
+  ['Name of a volume', `${count(VOLUME_NAME_MAX)} characters`, ERROR],
+  ['Volumes that an image declares', count(IMAGE_VOLUMES_MAX), ERROR],
+  ['Time to populate a new volume', duration(COPY_MS_MAX), 'Error; the volume is not created.'],
+  ['Name of an image', `${count(IMAGE_NAME_MAX)} characters`, ERROR],
+  ['Manifest or configuration of an image', bytes(DOCUMENT_BYTES_MAX), 'It is not read.'],
+  ['File system for `images` in `paths.state`', 'any except overlayfs', ERROR],
+  ['Concurrent pulls on a node', count(PULLS_AT_ONCE), 'The others wait.'],
+  ['Duration of a pull', `${duration(PULL_MS_MAX)}, in ${count(PULL_TRIES_MAX)} attempts`,
+    '`No such image`, with the cause.'],
+  ['Unresponsive registry', `${duration(SILENT_MS_MAX)}; ${duration(SILENT_BESIDE_MS_MAX)} during other pulls`,
+    '`No such image`, with the cause.'],
+  ["Path in a task's root file system", `${count(PATH_COMPONENTS_MAX)} components, ${count(LINKS_MAX)} symbolic links`,
+    'The file is not found.'],
+  ["Directories searched in a task's `PATH`", count(SEARCHED_DIRECTORIES_MAX), 'The command is not found.'],
+  ['`passwd` and `group` of a root file system', bytes(FILE_OCTETS_MAX), 'The file is treated as empty.'],
+  ['Healthy tasks checked per `timers.reconcileSeconds`', count(ROUND_TASKS_MAX),
+    'Tasks are checked in turn. A deleted TAP device is detected immediately.'],
+  ['Request to the Docker network driver', bytes(PLUGIN_BODY_OCTETS_MAX), ERROR],
+  ['Time for Docker to start a container after creating its endpoint', duration(HANDOVER_MS_MAX),
+    'The endpoint is removed.'],
+]

@@ -1,0 +1,74 @@
+// The syntax of option values, as help sections for `run` and `service create`.
+import type { Command } from 'commander'
+import { addHelpSection } from './help.ts'
+
+const TOPICS = {
+  'Image or program': `
+The first argument is an image if it has a tag, digest or registry, or if no
+program of that name is installed. After "--" it is always a host program;
+--image always selects an image. Options override the image's entrypoint,
+command, environment, user, working directory and health check.`,
+
+  'Published ports': `
+8080:80            forward port 8080 on every node to port 80 of a task
+80                 assign a published port from 30000 to 32767
+8080:80/udp        UDP instead of TCP
+8000-8002:80-82    a range of ports
+127.0.0.1:8080:80  only on this address, on the nodes that have it
+host,8080:80       only on nodes that run a task, bypassing the routing mesh
+
+The long form takes published, target, protocol, mode (ingress or host),
+host_ip and source, as in published=8080,target=80,source=preserve. Tasks see
+the client's address with source=preserve or in host mode; otherwise they see
+the node's address in the ingress network.`,
+
+  'Constraints': `
+ATTRIBUTE==VALUE or ATTRIBUTE!=VALUE. The attributes are node.hostname,
+node.id, node.role and node.labels.KEY (or engine.labels.KEY). Only KEY is
+case-sensitive. A missing label counts as empty.`,
+
+  'Load balancing schedulers': `
+rr      round robin
+wrr     weighted round robin, by --lb-weight
+lc      fewest connections from this node, relative to the weight
+sh      hash of the client address
+maglev  consistent hash of addresses and ports; all nodes choose the same task`,
+
+  'Mounts': `
+--mount takes one CSV record. Quote a field that contains a comma:
+'type=bind,"source=/a,b",target=/c'.
+
+type              volume (default), bind or tmpfs
+source, src       volume name (omit for an anonymous volume), or an existing
+                  path on the node for a bind mount
+target, dst       path in the task; also spelled destination
+readonly, ro      mount read-only
+bind-propagation  private, rprivate, slave or rslave
+volume-label      KEY=VALUE label for a new volume
+volume-nocopy     do not populate a new volume from the target directory
+tmpfs-size        size, such as 64m
+tmpfs-mode        octal mode, such as 1777
+
+--tmpfs takes size=, mode=, ro and exec, as in /run:size=64m,mode=755. A tmpfs
+is mounted noexec unless you specify exec.`,
+
+  'Secrets and configs': `
+NAME, or source=NAME[,target=PATH][,uid=N][,gid=N][,mode=0400]. The default
+target is /run/secrets/NAME for a secret and /NAME for a config, with owner
+0:0 and mode 0444. Use a secret instead of --env for passwords: root on any
+node can read the environment of a service.`,
+
+  'Placeholders': `
+--hostname, --env and the sources, targets and labels of mounts can contain
+{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.Name}},
+{{.Task.Slot}}, {{.Node.ID}} and {{.Node.Hostname}}. Template functions and
+conditionals are not supported.`,
+
+  'Units': `
+Durations: 500ms, 10s, 1m30s, 2h. Sizes: 512m, 2g (k, m, g and t are powers
+of 1024).`,
+} as const
+
+export function addHelpTopics(command: Command, ...topics: (keyof typeof TOPICS)[]): void {
+  for (const topic of topics) addHelpSection(command, topic, TOPICS[topic])
+}

@@ -1,0 +1,92 @@
+// The definition of every doctor check, in the order in which findings are reported. Data only: the daemon, the CLI
+// and the generated reference all read it.
+
+/** `error`: something does not work. `warning`: it works, but is degraded or at risk. */
+export const SEVERITIES = ['error', 'warning'] as const
+export type Severity = typeof SEVERITIES[number]
+
+export type CheckDefinition = Readonly<{
+  /** Stable across releases: `name` of a check and `check` of a finding in JSON. */
+  id: string
+  /** The condition that holds when the check passes: `about` in JSON. */
+  title: string
+  /** The default for its findings. A finding about a milder case lowers it to `warning`. */
+  severity: Severity
+  /** `cli`: reported by the client. `node`: runs on every node. `cluster`: runs only on the node that was asked. */
+  scope: 'cli' | 'node' | 'cluster'
+  /** One sentence. */
+  description: string
+}>
+
+/** The daemon's own status comes first, because it may explain other findings; then the most disruptive problems. */
+export const DOCTOR_CHECKS = [
+  { id: 'daemon', severity: 'error', scope: 'cli', title: 'the daemon is running',
+    description: 'Reports that no daemon is listening on the API socket, in which case no other check runs.' },
+  { id: 'status', severity: 'error', scope: 'node', title: 'the daemon reports no problems',
+    description: 'Reports a missing underlay address, encryption key errors, unsaved state, broken egress and removal '
+      + 'from the cluster; warns about injected faults, skipped state records, an unavailable metrics address and an '
+      + 'unacknowledged leave.' },
+  { id: 'nodes', severity: 'error', scope: 'cluster', title: 'all nodes are up',
+    description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon and a '
+      + 'blocked gossip port.' },
+  { id: 'gossip', severity: 'error', scope: 'node', title: 'gossip works in both directions',
+    description: 'Reports pairs of nodes between which UDP gossip is blocked in one direction.' },
+  { id: 'tunnels', severity: 'error', scope: 'node', title: 'VXLAN tunnels work between all nodes',
+    description: 'Probes each tunnel and reports a blocked VXLAN port or source NAT between two nodes.' },
+  { id: 'arrival', severity: 'error', scope: 'node', title: 'the host firewall accepts VXLAN packets',
+    description: 'Determines whether blocked VXLAN packets are dropped before they reach the host or by its firewall, '
+      + 'and names the rule.' },
+  { id: 'sizes', severity: 'error', scope: 'node', title: 'full-size frames and UDP GSO batches arrive',
+    description: 'Sends full-size packets and UDP GSO batches to a sample of peers to find MTU black holes and broken '
+      + 'segmentation offload.' },
+  { id: 'strangers', severity: 'warning', scope: 'node', title: 'VXLAN packets come only from known VTEPs',
+    description: 'Reports addresses that send VXLAN packets to this node but are neither nodes nor static VTEPs.' },
+  { id: 'vxlan-port', severity: 'warning', scope: 'node', title: 'no kernel VXLAN device uses the same UDP port',
+    description: 'Reports kernel VXLAN devices, such as Docker\'s, that are configured with the UDP port of tapmesh.' },
+  { id: 'firewall', severity: 'error', scope: 'node', title: 'the host firewall allows tapmesh traffic',
+    description: 'Reports firewall rules and host settings that block egress, published ports or cluster traffic.' },
+  { id: 'forwarding', severity: 'error', scope: 'node', title: 'IP forwarding is enabled',
+    description: 'Checks the forwarding sysctls that published ports and egress require.' },
+  { id: 'return-way', severity: 'error', scope: 'node', title: 'reverse path filtering drops no packets',
+    description: 'Reports asymmetric routes on which strict `rp_filter` drops packets from other nodes or from clients '
+      + 'of published ports.' },
+  { id: 'rules', severity: 'error', scope: 'node', title: 'the routing rules for published ports exist',
+    description: 'Reports policy routing rules for published ports that another program has deleted.' },
+  { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
+    description: 'Reports host processes bound to a published port, which this node then cannot serve.' },
+  { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
+    description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
+  { id: 'clocks', severity: 'error', scope: 'cluster', title: 'node clocks are synchronized',
+    description: 'Reports nodes whose clock is far enough from the majority to affect certificates and replicated '
+      + 'state.' },
+  { id: 'tables', severity: 'error', scope: 'node', title: 'cluster state is consistent across nodes',
+    description: 'Reports pairs of nodes whose replicated tables do not converge.' },
+  { id: 'generation', severity: 'error', scope: 'node', title: 'packet workers have current forwarding tables',
+    description: 'Reports a packet worker that has not loaded the latest forwarding tables.' },
+  { id: 'buffers', severity: 'warning', scope: 'node', title: 'packet workers keep up with incoming traffic',
+    description: 'Reports recent kernel drops from full socket buffers and TAP queues.' },
+  { id: 'flows', severity: 'error', scope: 'node', title: 'the flow table has free capacity',
+    description: 'Reports live connections evicted from the load balancer\'s flow table; warns when the table is '
+      + 'nearly full.' },
+  { id: 'services', severity: 'error', scope: 'cluster', title: 'all services run their desired tasks',
+    description: 'Reports services with no running task, with the tasks\' errors; warns about missing replicas and '
+      + 'paused updates while some tasks run.' },
+  { id: 'names', severity: 'error', scope: 'node', title: 'upstream DNS servers respond',
+    description: 'Queries the servers in `/etc/resolv.conf` once a task\'s external lookup has failed; only warns if '
+      + 'at least one responds.' },
+  { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are renewed in time',
+    description: 'Reports an expired node certificate; warns when renewal is overdue.' },
+  { id: 'versions', severity: 'warning', scope: 'cluster', title: 'all nodes run the same version',
+    description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster.' },
+  { id: 'leftovers', severity: 'warning', scope: 'node', title: 'no resources remain from removed tasks',
+    description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes.' },
+] as const satisfies readonly CheckDefinition[]
+
+export type CheckId = typeof DOCTOR_CHECKS[number]['id']
+
+/** Undefined for a check that only another release has. */
+export function definitionOf(id: CheckId): CheckDefinition
+export function definitionOf(id: string): CheckDefinition | undefined
+export function definitionOf(id: string): CheckDefinition | undefined {
+  return DOCTOR_CHECKS.find(definition => definition.id === id)
+}
