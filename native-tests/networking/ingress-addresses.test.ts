@@ -4,7 +4,7 @@ import { untilServing, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
-import { addressOf } from './ingress-lab.ts'
+import { addressOf, ask } from './ingress-lab.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { reconcileSeconds: 3 }, needs: { tools: ['curl', 'ip'] } })
 const REFUSED = 7
@@ -65,4 +65,47 @@ lab.test('the API refuses stale versions of a service and of a node', async t =>
   const { specVersion } = await client.node('node2')
   t.equal((await client.updateNode('node2', { availability: 'active', specVersion })).specVersion, specVersion + 1)
   await t.rejects(client.updateNode('node2', { availability: 'drain', specVersion }), { code: 'TM_CONFLICT' })
+})
+
+/** Responds to every TCP connection and UDP datagram on port 80 with its argument. */
+const NAME_SERVER = `use IO::Socket::INET;
+  my $udp = IO::Socket::INET->new(Proto => "udp", LocalPort => 80) or die;
+  my $tcp = IO::Socket::INET->new(LocalPort => 80, Listen => 8) or die;
+  if (fork) { $udp->send($ARGV[0]) while defined $udp->recv(my $word, 100) }
+  while (my $client = $tcp->accept) {
+    while (<$client>) { last if /^\\r$/ }
+    print $client "HTTP/1.0 200 OK\\r\\n\\r\\n$ARGV[0]"; close $client }`
+
+lab.test('services share a TCP and a UDP port on different addresses', async t => {
+  await lab.sh('node1', 'ip address add 192.168.56.98/24 dev eth1')
+  await lab.sh('node1', 'ip address add 192.168.56.99/24 dev eth1')
+  const services = [
+    { name: 'remote', address: addressOf('node1'), node: 'node2', options: '', from: 'client' },
+    { name: 'preserving', address: '192.168.56.98', node: 'node3', options: ',source=preserve', from: 'client' },
+    { name: 'direct', address: '192.168.56.99', node: 'node1', options: ',mode=host', from: 'client' },
+    { name: 'loopback', address: '127.0.0.1', node: 'node1', options: ',mode=host', from: 'node1' },
+  ]
+  for (const { address, name, node, options } of services) {
+    await lab.tapmesh('node1', 'service', 'create', '-d', '--name', name, '--constraint', `node.hostname==${node}`,
+      ...['tcp', 'udp'].flatMap(protocol =>
+        ['-p', `published=9010,target=80,host_ip=${address},protocol=${protocol}${options}`]),
+      '--', 'perl', '-e', NAME_SERVER, name)
+  }
+  const get = (from: string, address: string) =>
+    lab.out(from, 'curl', '-s', '--max-time', '60', `http://${address}:9010/`)
+  for (const { address, from, name } of services) {
+    await untilServing(lab, name, 1, 80)
+    await untilCode(from, `${address}:9010`, 0)
+    t.equal(await get(from, address), name)
+    t.equal(await ask(lab, from, `${address}:9010`), name)
+    t.match(await lab.tapmesh('node1', 'lb', 'rules'), new RegExp(`${address} +udp +9010 +\\S+ +${name}$`, 'm'))
+  }
+  t.equal(await curl('client', `${addressOf('node2')}:9010`), REFUSED)
+  for (const hostIp of [undefined, addressOf('node1')]) {
+    await t.rejects(lab.client('node1').createService({ name: 'late', command: WHOAMI,
+      ports: [{ published: 9010, target: 80, hostIp }] }), { code: 'TM_CONFLICT', message: /already published/ })
+  }
+  await lab.tapmesh('node1', 'service', 'rm', 'remote')
+  await untilCode('client', `${addressOf('node1')}:9010`, REFUSED)
+  t.equal(await get('client', '192.168.56.98'), 'preserving')
 })

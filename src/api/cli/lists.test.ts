@@ -85,6 +85,8 @@ test('on a terminal it is said whose a mark is; programs read what ipvsadm print
   const rule = { kind: 'vip', network: 'mynet', address: '10.0.1.2', protocols: 'tcp,udp', ports: 'all', mark: 256, service: 'web' }
   t.regex(balancedText([web], null), /^FWM {2}256 rr$/m)
   t.regex(balancedText([web], [rule]), /^FWM {2}256 rr +web: 10\.0\.1\.2 in mynet$/m)
-  t.regex(balancedText([web], [rule, { ...rule, kind: 'published', ports: '8080', protocols: 'tcp' }]),
+  t.regex(balancedText([web], [rule, { ...rule, kind: 'published', address: '*', ports: '8080', protocols: 'tcp' }]),
     /web: published 8080\/tcp$/m)
+  t.regex(balancedText([web], [{ ...rule, kind: 'published', address: '127.0.0.1', ports: '80', protocols: 'tcp' }]),
+    /web: published 127\.0\.0\.1:80\/tcp$/m)
 })

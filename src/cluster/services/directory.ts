@@ -2,6 +2,7 @@
 // computed from the rows of this moment and never stored. Names (DNS) and load balancing read it.
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import type { EndpointFact, NetworkFact, ServiceFact, TaskFact } from './facts.ts'
+import { PortClaims } from './port-claims.ts'
 import { type PublishedPort, taskName } from './rows.ts'
 
 export type DirectoryTask = Readonly<{
@@ -147,9 +148,8 @@ function serviceIn(network: string, { id, spec, vips }: ServiceFact, found: read
  */
 function asRemoved(service: DirectoryService, network: NetworkFact, existing: readonly DirectoryService[],
 ): DirectoryService {
-  const keyOf = ({ protocol, published }: PublishedPort): string => `${published}/${protocol}`
-  const taken = new Set(existing.flatMap(({ ports }) => ports.map(keyOf)))
-  return { ...service, isRemoved: true, ports: service.ports.filter(port => !taken.has(keyOf(port))),
+  const taken = new PortClaims(existing.flatMap(({ ports }) => ports))
+  return { ...service, isRemoved: true, ports: service.ports.filter(port => taken.overlapping(port).length === 0),
     tasks: service.tasks.map(task => ({ ...task, isTaking: network.name !== INGRESS_NETWORK })) }
 }
 

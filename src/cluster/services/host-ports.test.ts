@@ -33,3 +33,13 @@ test('ports of mode "ingress" keep nobody away', t => {
   const placement = new Placement([node('n1')], [taskOf('edge1', 'n1')], [edge1, edge2])
   t.is(placement.choose(edge2, '1').node, 'n1')
 })
+
+test('services share a node if their host ports have different addresses', t => {
+  const on = (id, hostIp) => service(id, [{ ...PORT, hostIp }])
+  const nodeFor = (running, next) =>
+    new Placement([node('n1')], [taskOf(running.id, 'n1')], [running, next]).choose(next, '1').node
+  t.is(nodeFor(on('a', '10.1.0.1'), on('b', '127.0.0.1')), 'n1')
+  t.is(nodeFor(on('a', '10.1.0.1'), on('b', '10.1.0.1')), null)
+  t.is(nodeFor(on('a', '10.1.0.1'), on('b')), null)
+  t.is(nodeFor(on('a'), on('b', '10.1.0.1')), null)
+})

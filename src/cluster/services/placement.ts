@@ -5,6 +5,7 @@
 import { plural } from '../../base/text.ts'
 import { meetsAll } from './constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
+import { type HostPort, PortClaims } from './port-claims.ts'
 import type { HostResources } from './resources.ts'
 import { isLive } from './slots.ts'
 import { isOfGeneration } from './templates.ts'
@@ -21,10 +22,10 @@ export class Placement {
   readonly #perService = new Map<string, Counts>()
   readonly #failures = new Map<string, Counts>()
   readonly #candidates = new Map<string, Candidates>()
-  /** Ports of mode "host" that the tasks of a service take on their node: "8080/tcp". */
-  readonly #hostPorts: ReadonlyMap<string, readonly string[]>
-  /** Services by node and port: "NODE 8080/tcp". */
-  readonly #portHolders = new Map<string, string>()
+  /** Ports of mode "host" that the tasks of a service take on their node. */
+  readonly #hostPorts: ReadonlyMap<string, readonly HostPort[]>
+  /** The ports that services hold, by node. */
+  readonly #portHolders = new Map<string, PortClaims<HostPort & { service: string }>>()
   /** What each task of a service has reserved, by the service: with what it says today, whatever it said before. */
   readonly #reserved: ReadonlyMap<string, HostResources>
   /** What is not reserved, by node; of an older release none is known, and a service that reserves goes to none. */
@@ -34,8 +35,7 @@ export class Placement {
   constructor(nodes: readonly NodeFact[], tasks: readonly TaskFact[],
     services: readonly ServiceFact[]) {
     this.#nodes = nodes
-    this.#hostPorts = new Map(services.map(({ id, spec }) => [id, spec.ports
-      .filter(({ mode }) => mode === 'host').map(port => `${port.published}/${port.protocol}`)]))
+    this.#hostPorts = new Map(services.map(({ id, spec }) => [id, spec.ports.filter(({ mode }) => mode === 'host')]))
     this.#reserved = new Map(services.flatMap(({ id, spec: { resources } }) => {
       const { reserveMemoryOctets = 0, reserveNanoCpus = 0 } = resources ?? {}
       return reserveMemoryOctets + reserveNanoCpus === 0 ? []
@@ -156,8 +156,9 @@ export class Placement {
 
   /** Whether no task of another service has a port of mode "host" there that this one takes. */
   #hasPorts(service: string, node: string): boolean {
-    return this.#hostPorts.get(service)?.every(port =>
-      (this.#portHolders.get(`${node} ${port}`) ?? service) === service) ?? true
+    const held = this.#portHolders.get(node)
+    return held === undefined || (this.#hostPorts.get(service) ?? [])
+      .every(port => held.overlapping(port).every(claim => claim.service === service))
   }
 
   #hasRoom(service: string, node: string): boolean {
@@ -174,7 +175,9 @@ export class Placement {
   #count(service: string, node: string): void {
     this.#reserve(service, node, 1)
     for (const port of this.#hostPorts.get(service) ?? []) {
-      this.#portHolders.set(`${node} ${port}`, service)
+      const held = this.#portHolders.get(node) ?? new PortClaims()
+      this.#portHolders.set(node, held)
+      if (!held.overlapping(port).some(claim => claim.service === service)) held.add({ ...port, service })
     }
     this.#tally(service, node, 1)
   }

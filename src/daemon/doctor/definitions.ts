@@ -53,7 +53,8 @@ export const DOCTOR_CHECKS = [
   { id: 'rules', severity: 'error', scope: 'node', title: 'the routing rules for published ports exist',
     description: 'Reports policy routing rules for published ports that another program has deleted.' },
   { id: 'ports', severity: 'error', scope: 'node', title: 'no host process uses a published port',
-    description: 'Reports host processes bound to a published port, which this node then cannot serve.' },
+    description: 'Reports host processes bound to a published port, which this node then cannot serve, and ports '
+      + 'that concurrent changes gave to two services.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
   { id: 'clocks', severity: 'error', scope: 'cluster', title: 'node clocks are synchronized',

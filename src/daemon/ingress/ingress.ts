@@ -6,21 +6,22 @@ import { LogOnce } from '../../base/log-once.ts'
 import { macOfAddress, parseIpv4 } from '../../base/text.ts'
 import { isHeld } from '../../cluster/leases/allocator.ts'
 import { VNI_INGRESS } from '../../cluster/networks/subnets.ts'
+import { portLabel } from '../../cluster/services/port-claims.ts'
 import { leaseKey, type PublishedPort } from '../../cluster/services/rows.ts'
 import type { Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import type { Core } from '../core.ts'
 import type { Exclusive } from '../exclusive.ts'
+import { portConflictsOf } from '../records/facts.ts'
 import type { ClusterLink } from '../records/link.ts'
 import type { NetworkRecord } from '../storage/state.ts'
-import {
-  beginForwarding, isForwarding, openIngress, steer, unsteer,
-} from './device.ts'
+import * as hostDevice from './device.ts'
 import { IngressErrors } from './errors.ts'
 import { IngressPorts } from './ports.ts'
 import { type Steered, steeredRanges } from './steered-ports.ts'
 
 /** After a failure: a device that workers have not let go of yet, most times. */
 const RETRY_MS = 300
+const CONFLICTS_LOGGED_MAX = 16
 
 export type IngressParts = Readonly<{
   core: Core
@@ -40,6 +41,7 @@ type Plan = Readonly<{
 export class Ingress {
   readonly ports = new IngressPorts()
   readonly #parts: IngressParts
+  readonly #device: typeof hostDevice
   readonly #errors: IngressErrors
   #timer: NodeJS.Timeout | undefined
   #retry: NodeJS.Timeout | undefined
@@ -53,8 +55,9 @@ export class Ingress {
   readonly #once = new LogOnce()
   #published: readonly Steered[] = []
 
-  constructor(parts: IngressParts) {
+  constructor(parts: IngressParts, device: typeof hostDevice = hostDevice) {
     this.#parts = parts
+    this.#device = device
     this.#errors = new IngressErrors(parts.core, parts.log)
   }
 
@@ -76,6 +79,7 @@ export class Ingress {
 
   /** Rows have changed. */
   follow(): void {
+    this.#logConflicts()
     if (JSON.stringify(this.#plan()) !== this.#done) this.look()
   }
 
@@ -102,7 +106,7 @@ export class Ingress {
     clearInterval(this.#timer)
     clearTimeout(this.#retry)
     await this.#parts.changes.runSurely(async () => {
-      await unsteer(this.#parts.host)
+      await this.#device.unsteer(this.#parts.host)
       this.ports.take([])
       this.#errors.take([])
     })
@@ -139,18 +143,18 @@ export class Ingress {
     const before = JSON.stringify(core.host)
     if (core.host === null || !core.taps.has(core.host.portId)) {
       const port = core.nextPort([])
-      const tap = await openIngress(host, core.tapKind)
+      const tap = await this.#device.openIngress(host, core.tapKind)
       core.host = { ...place, ...port }
       core.taps.set(core.host.portId, tap)
       core.saveSurely()
     } else core.host = { ...core.host, ...place }
     if (JSON.stringify(core.host) !== before) core.publish()
-    if (!isForwarding()) {
-      beginForwarding()
+    if (!this.#device.isForwarding()) {
+      this.#device.beginForwarding()
       log.warn('enabled net.ipv4.ip_forward, which published ports require')
     }
     const taken = this.ports.take(ports)
-    await steer(host, core.host, network, taken)
+    await this.#device.steer(host, core.host, network, taken)
     this.#errors.take(taken)
     this.#published = taken
     this.#tell(ports)
@@ -158,7 +162,7 @@ export class Ingress {
 
   async #clear(): Promise<void> {
     const { core, host } = this.#parts
-    await unsteer(host)
+    await this.#device.unsteer(host)
     this.ports.take([])
     this.#errors.take([])
     this.#published = []
@@ -179,6 +183,15 @@ export class Ingress {
     log.info({ ports: names.join(' ') }, 'published ports')
     if (this.ports.refused.size > 0) {
       log.warn({ refused }, 'published ports are in use by other programs on this host')
+    }
+  }
+
+  #logConflicts(): void {
+    const { core: { link }, log } = this.#parts
+    const conflicts = (link === null ? [] : portConflictsOf(link.records)).slice(0, CONFLICTS_LOGGED_MAX)
+      .map(({ holder, port, service }) => ({ service, port: portLabel(port), holder }))
+    if (this.#once.isNew('conflicts', JSON.stringify(conflicts)) && conflicts.length > 0) {
+      log.warn({ conflicts }, 'two services publish the same port; only the older service gets it')
     }
   }
 

@@ -3,6 +3,7 @@
 // again and again; but where the kernel chooses ports for outgoing connections a socket has to stay.
 import { ConflictError, KernelError } from '../../base/errors.ts'
 import { parseIpv4 } from '../../base/text.ts'
+import { PortClaims, portLabel } from '../../cluster/services/port-claims.ts'
 import { EADDRINUSE, EADDRNOTAVAIL } from '../../kernel/constants.ts'
 import { closeDescriptor } from '../../kernel/descriptor.ts'
 import { openReserved } from '../../kernel/socket/listening.ts'
@@ -10,12 +11,12 @@ import { heldPorts, localPortRange, programsOf } from '../../kernel/socket/port-
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
 export class IngressPorts {
-  /** Descriptors, by socketKey(). */
-  readonly #held = new Map<string, number>()
+  /** By portLabel(). */
+  readonly #held = new Map<string, Readonly<{ fd: number; port: Steered }>>()
   /** Who has a port that is to be ours. */
   readonly #refused = new Map<string, string>()
 
-  /** As of the last take(): "8080/tcp" and "nginx (pid 12)". */
+  /** As of the last take(): the portLabel(), and "nginx (pid 12)". */
   get refused(): ReadonlyMap<string, string> {
     return this.#refused
   }
@@ -23,19 +24,19 @@ export class IngressPorts {
   /** Take these, and no others. Answers those that are ours. */
   take<T extends Steered>(wanted: readonly T[]): T[] {
     const unheld = unheldPorts(wanted)
-    const keys = new Set(wanted.filter(port => !unheld.has(portKey(port))).map(socketKey))
-    for (const [key, fd] of this.#held) {
+    const keys = new Set(wanted.map(portLabel).filter(key => !unheld.has(key)))
+    for (const [key, { fd }] of this.#held) {
       if (keys.has(key)) continue
       closeDescriptor(fd)
       this.#held.delete(key)
     }
-    const holders = holdersOf(unheld)
+    const holders = holdersOf(wanted.filter(port => unheld.has(portLabel(port))))
     this.#refused.clear()
     return wanted.filter(port => {
-      const key = portKey(port)
-      const result = unheld.has(key) ? holders.get(key) : this.#held.get(socketKey(port)) ?? reserve(port)
+      const key = portLabel(port)
+      const result = unheld.has(key) ? holders.get(portKey(port)) : this.#held.get(key)?.fd ?? reserve(port)
       if (typeof result === 'string') this.#refused.set(key, result)
-      if (typeof result === 'number') this.#held.set(socketKey(port), result)
+      if (typeof result === 'number') this.#held.set(key, { fd: result, port })
       return typeof result !== 'string' && result !== null
     })
   }
@@ -43,22 +44,20 @@ export class IngressPorts {
   /** @throws ConflictError when a program of this host has one of the ports */
   check(ports: readonly Steered[], node: string): void {
     const unheld = unheldPorts(ports)
-    const holders = holdersOf(unheld)
-    const own = new Set([...this.#held.keys()].map(key => key.split(' ')[0]))
+    const own = new PortClaims([...this.#held.values()].map(({ port }) => port))
+    // Binding would fail on this daemon's own socket.
+    const isOwn = (port: Steered): boolean => own.overlapping(port).length > 0
+    const lookedUp = new Set(ports.filter(port =>
+      unheld.has(portLabel(port)) || (port.hostIp === undefined && isOwn(port))))
+    const holders = holdersOf([...lookedUp])
     for (const port of ports) {
-      const key = portKey(port)
-      const result = unheld.has(key) || own.has(key) ? holders.get(key) : reserve(port)
+      const result = lookedUp.has(port) ? holders.get(portKey(port)) : isOwn(port) ? null : reserve(port)
       if (typeof result === 'number') closeDescriptor(result)
       if (typeof result !== 'string') continue
-      throw new ConflictError(`port ${key} is in use on ${node} by ${result}; stop that program, or `
-        + 'publish another port', { port: key, node })
+      throw new ConflictError(`port ${portLabel(port)} is in use on ${node} by ${result}; stop that program, or `
+        + 'publish another port', { port: portKey(port), node })
     }
   }
-}
-
-/** "8080/tcp *", "8080/tcp 127.0.0.1" */
-function socketKey(port: Steered): string {
-  return `${portKey(port)} ${port.hostIp ?? '*'}`
 }
 
 /** @returns the descriptor that now holds the port; or the program that has it; null if the host lacks its address */
@@ -70,7 +69,7 @@ function reserve(port: Steered): number | string | null {
     const errno = error instanceof KernelError ? error.errno : 0
     if (errno === EADDRNOTAVAIL && hostIp !== undefined) return null
     if (errno !== EADDRINUSE) throw error
-    return holdersOf(new Set([portKey(port)])).get(portKey(port)) ?? 'another program'
+    return holdersOf([port]).get(portKey(port)) ?? 'another program'
   }
 }
 
@@ -80,7 +79,8 @@ function unheldPorts(ports: readonly Steered[]): ReadonlySet<string> {
 }
 
 /** Programs other than this one that have some of these ports, by "8080/tcp". */
-function holdersOf(wanted: ReadonlySet<string>): Map<string, string> {
+function holdersOf(ports: readonly Steered[]): Map<string, string> {
+  const wanted = new Set(ports.map(portKey))
   if (wanted.size === 0) return new Map()
   const held = heldPorts().map(({ inode, port, protocol }) =>
     ({ inode, key: portKey({ protocol, published: port }) })).filter(({ key }) => wanted.has(key))

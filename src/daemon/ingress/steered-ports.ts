@@ -1,5 +1,7 @@
 // Published ports as the host's kernel has to know them: many neighbours are one range, so that a
 // thousand ports of a media server need one rule and no socket.
+import { portLabel } from '../../cluster/services/port-claims.ts'
+
 export type Steered = Readonly<{ protocol: 'tcp' | 'udp'; published: number; hostIp?: string | undefined }>
 
 /** From `first` to `last`, both in it. */
@@ -36,10 +38,10 @@ function rangesAt(hostIp: string | undefined, ports: readonly Steered[]): Steere
       ({ ...run, first: run.first + n, last: run.first + n })))
 }
 
-/** Those that are part of a range, as "8080/tcp". */
+/** Those that are part of a range, by portLabel(). */
 export function widePorts(ports: readonly Steered[]): ReadonlySet<string> {
-  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, last, protocol }) =>
-    Array.from({ length: last - first + 1 }, (_, n) => portKey({ protocol, published: first + n }))))
+  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, hostIp, last, protocol }) =>
+    Array.from({ length: last - first + 1 }, (_, n) => portLabel({ hostIp, protocol, published: first + n }))))
 }
 
 function isWide({ first, last }: SteeredRange): boolean {

@@ -94,3 +94,13 @@ test('what did not change is the same row', t => {
   t.is(rows([task('1')])[0], first)
   t.not(rows([task('1', { isTaking: false })])[0], first)
 })
+
+test('each address of a published port has its own row', t => {
+  const balancing = new Balancing()
+  const on = (hostIp?: string): PublishedPort => ({ mode: 'ingress', protocol: 'tcp',
+    published: hostIp === undefined ? 81 : 80, target: 80, source: 'node', hostIp })
+  balancing.rows(directory([{ id: 'a', ports: [on(), on('10.1.0.1'), on('127.0.0.1')] },
+    { id: 'b', ports: [on('10.1.0.2')] }]), INDEXES, { network: 'net', node: 'n1' })
+  t.deepEqual(balancing.published.map(({ address, mark }) => [address, mark]),
+    [[0, 256], [parseIpv4('10.1.0.1'), 256], [parseIpv4('127.0.0.1'), 256], [parseIpv4('10.1.0.2'), 257]])
+})

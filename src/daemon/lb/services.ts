@@ -5,7 +5,7 @@ import { parseIpv4, tryIpv4 } from '../../base/text.ts'
 import type { DirectoryNetwork, DirectoryService, DirectoryTask } from '../../cluster/services/directory.ts'
 import type { PublishedPort } from '../../cluster/services/rows.ts'
 import { BACKENDS_MAX } from '../../path/conntrack/memory.ts'
-import { PUBLISHED_MAX } from '../../path/fib/published.ts'
+import { ANY_ADDRESS, PUBLISHED_MAX } from '../../path/fib/published.ts'
 import type { BackendRow, PublishedRow, ServiceRow } from '../../path/fib/rows.ts'
 import { SERVICES_MAX } from '../../path/fib/services.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
@@ -145,10 +145,9 @@ export function placeAmong(nodes: ReadonlyMap<string, { hidden: boolean }>, node
 /** Those of mode "host" only where a task is: elsewhere the port may lead to another service. */
 function publishedRows({ ports, row: { address, backends, mark } }: Balanced): PublishedRow[] {
   if (address === null && backends.length === 0) return []
-  // A port that is published on several addresses has one row.
-  const distinct = new Map(ports.map(port => [`${port.published}/${port.protocol}`, port]))
-  return [...distinct.values()].map(({ mode, protocol, published, source, target }) => ({
+  return ports.map(({ hostIp, mode, protocol, published, source, target }) => ({
     protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP, port: published, mark, target,
+    address: hostIp === undefined ? ANY_ADDRESS : parseIpv4(hostIp),
     isPreserving: mode === 'host' || source === 'preserve',
   }))
 }

@@ -9,6 +9,7 @@ import type {
   EndpointFact, NetworkFact, NodeFact, ServiceFact, TaskFact,
 } from '../../cluster/services/facts.ts'
 import type { ServiceFacts } from '../../cluster/services/orders.ts'
+import { type PortConflict, portConflicts } from '../../cluster/services/port-claims.ts'
 import { existingServices, removedServices } from '../../cluster/services/removals.ts'
 import {
   leaseKey, type LeaseRow, type NodeSpecRow, type ServiceRow, type ServiceTaskRow,
@@ -125,10 +126,24 @@ function plainRows<T extends object>(rows: ReadonlyMap<string, Known<T>>): Map<s
 const plainRow = oncePer(
   ({ key: _, hidden: __, stamp: ___, writer: ____, ...row }: Known<object>): object => row)
 
+/** Published ports that are not served because concurrent changes gave them to two services. */
+export const portConflictsOf = onceARevision((records): readonly PortConflict[] =>
+  portConflicts(existingServices(records.services).map(([id, { createdAt, spec }]) => ({ id, createdAt, spec }))))
+
+/** Like serviceFacts(), without the ports that a service has lost to another. */
+export function servedFacts(records: ClusterRecords): ServiceFact[] {
+  const conflicts = Map.groupBy(portConflictsOf(records), ({ id }) => id)
+  return serviceFacts(records).map(service => {
+    if (!conflicts.has(service.id)) return service
+    const lost = new Set(conflicts.get(service.id)!.map(({ port }) => port))
+    return { ...service, spec: { ...service.spec, ports: service.spec.ports.filter(port => !lost.has(port)) } }
+  })
+}
+
 /** Who is to be found where at this moment. */
 export const clusterDirectory = onceARevision((records): readonly DirectoryNetwork[] =>
   directoryOf({
-    networks: networkFacts(records), services: serviceFacts(records), removed: removedServiceFacts(records),
+    networks: networkFacts(records), services: servedFacts(records), removed: removedServiceFacts(records),
     tasks: taskFacts(records).filter(task => !task.isHidden), endpoints: endpointFacts(records),
   }))
 

@@ -10,6 +10,9 @@ import { parseConstraint, storedConstraint } from '../../cluster/services/constr
 import { givenHealth, keptHealth, storedHealth } from '../../cluster/services/given-health.ts'
 import { cleanPath, type TaskMount } from '../../cluster/services/mounts.ts'
 import { checkPlaceholders } from '../../cluster/services/placeholders.ts'
+import {
+  canCoexist, type HostPort, PortClaims, type PortConflict, portLabel,
+} from '../../cluster/services/port-claims.ts'
 import { PUBLISHED_PORTS_MAX } from '../../cluster/services/port-ranges.ts'
 import { changeResources } from '../../cluster/services/resources.ts'
 import {
@@ -32,6 +35,7 @@ export type PlanFacts = Readonly<{
   contents: KnownContents
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
   reserved: readonly string[]
+  portConflicts?: readonly PortConflict[]
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
@@ -364,7 +368,7 @@ function given<K extends keyof WithImage<ServiceChange>>(change: WithImage<Servi
     .map(key => [key, change[key]])) as { [P in K]?: NonNullable<WithImage<ServiceChange>[P]> }
 }
 
-// ---- published ports: each belongs to one service, and one that nobody named is chosen ----
+// ---- published ports: on each address a port belongs to one service, and one that nobody named is chosen ----
 
 /** Ports that are chosen, first and last: the range of Swarm. */
 export const PORT_CHOSEN_MIN = 30_000
@@ -372,80 +376,70 @@ export const PORT_CHOSEN_MAX = 32_767
 
 const SPAN = PORT_CHOSEN_MAX - PORT_CHOSEN_MIN + 1
 
-type Holder = Readonly<{ id: string; spec: Pick<ServiceSpec, 'name' | 'ports'> }>
-
 /**
- * The ports of a service, each with a published number that no other service has.
- * @param self     id of the service
- * @param services all there are
- * @param reserved "7946/tcp": what nodes need themselves
- * @throws ConflictError that names who has the port
+ * The ports of a service, none of which overlaps that of another service.
+ * @param self id of the service
+ * @throws ConflictError that names the service that has the port
  */
-function planPorts(
-  self: string, name: string, wanted: readonly PortInput[],
-  { services, reserved }: Readonly<{ services: readonly Holder[]; reserved: readonly string[] }>,
-): PublishedPort[] {
+function planPorts(self: string, name: string, wanted: readonly PortInput[],
+  { portConflicts = [], reserved, services }: PlanFacts): PublishedPort[] {
   if (wanted.length > PUBLISHED_PORTS_MAX) {
     throw new LimitError(`service "${name}" publishes ${wanted.length} ports; `
       + `the limit is ${PUBLISHED_PORTS_MAX}`)
   }
+  // A port that another service has lost to this one must not block updates of this one.
+  const won = new Set(portConflicts.filter(({ holder }) => holder === name).map(({ port }) => port))
   const others = services.filter(({ id }) => id !== self)
-    .flatMap(({ spec }) => spec.ports.map(port => ({ ...port, owner: spec.name })))
-  const owners = new Map(others.map(port => [keyOf(port), port.owner]))
-  // Services share a port of mode "host": placement keeps them on different nodes.
-  const everywhere = new Map(others.filter(({ mode }) => mode === 'ingress')
-    .map(port => [keyOf(port), port.owner]))
-  const own = new Map<string, PortInput[]>()
-  for (const port of wanted) {
-    if (port.published === undefined) continue
-    const key = keyOf(port as PublishedPort)
+    .flatMap(({ spec }) => spec.ports.filter(port => !won.has(port)).map(port => ({ ...port, owner: spec.name })))
+  const taken = new PortClaims(others)
+  const numbers = new Set(others.map(keyOf))
+  const own = new PortClaims()
+  for (const port of wanted.filter(hasNumber)) {
+    const key = keyOf(port)
     if (reserved.includes(key)) {
-      throw new ConflictError(`port ${key} is reserved for cluster traffic; `
-        + 'choose another port', { port: key })
+      throw new ConflictError(`port ${key} is reserved for cluster traffic; choose another port`, { port: key })
     }
-    const same = own.get(key) ?? []
-    const owner = same.length > 0 ? undefined : (port.mode === 'host' ? everywhere : owners).get(key)
-    if (!same.every(other => differsInAddressOnly(other, port))) {
-      throw new ConflictError(`port ${key} is published twice; it can have several host addresses, but only one `
-        + 'target, mode and source', { port: key })
+    if (own.overlapping(port).length > 0) {
+      throw new ConflictError(`port ${portLabel(port)} is published twice; remove one entry, or give each its own `
+        + 'host address', { port: key })
     }
-    if (owner !== undefined) {
-      throw new ConflictError(`port ${key} is already published by service "${owner}"; choose another port`
-        + (port.hostIp === undefined ? '' : ': services cannot share a port, even on different addresses'),
-      { port: key, service: owner })
-    }
-    own.set(key, [...same, port])
-    owners.set(key, name)
+    const other = taken.overlapping(port).find(claim => !canCoexist(claim, port))
+    if (other !== undefined) throw portTaken(port, other)
+    own.add(port)
+    numbers.add(key)
   }
   // The order in which the row stores them.
   return wanted.toSorted((a, b) => Number(a.hostIp !== undefined) - Number(b.hostIp !== undefined)).map(port => {
-    const published = port.published ?? choose(name, port, owners)
-    owners.set(keyOf({ ...port, published }), name)
+    const published = port.published ?? choose(name, port, numbers)
+    numbers.add(keyOf({ ...port, published }))
     const { hostIp, protocol, mode, target, source = 'node' } = port
     return { protocol, mode, published, target, source, ...hostIp === undefined ? {} : { hostIp } }
   })
 }
 
-/** The packet path finds a published port by its number alone; the kernel's rules select the addresses. */
-function differsInAddressOnly(a: PortInput, b: PortInput): boolean {
-  return a.hostIp !== undefined && b.hostIp !== undefined && a.hostIp !== b.hostIp
-    && a.target === b.target && a.mode === b.mode && (a.source ?? 'node') === (b.source ?? 'node')
+function hasNumber(port: PortInput): port is PortInput & HostPort {
+  return port.published !== undefined
+}
+
+function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string }): ConflictError {
+  const where = hostIp === port.hostIp ? '' : ` on ${hostIp ?? 'all addresses'}`
+  return new ConflictError(`port ${portLabel(port)} is already published by service "${owner}"${where}; `
+    + `choose another port${hostIp === undefined ? '' : ' or address'}`, { port: keyOf(port), service: owner })
 }
 
 /** The search begins where the name says, so that managers who choose at once seldom meet. */
-function choose(name: string, { protocol, target }: PortInput,
-  owners: ReadonlyMap<string, string>): number {
+function choose(name: string, { protocol, target }: PortInput, numbers: ReadonlySet<string>): number {
   const digest = createHash('sha256').update(`port ${name} ${target} ${protocol}`).digest()
   const first = digest.readUInt32BE(0) % SPAN
   for (let n = 0; n < SPAN; n++) {
     const published = PORT_CHOSEN_MIN + (first + n) % SPAN
-    if (!owners.has(keyOf({ protocol, published }))) return published
+    if (!numbers.has(keyOf({ protocol, published }))) return published
   }
   throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
     + 'specify a published port')
 }
 
 /** "8080/tcp" */
-function keyOf({ published, protocol }: Pick<PublishedPort, 'published' | 'protocol'>): string {
+function keyOf({ published, protocol }: HostPort): string {
   return `${published}/${protocol}`
 }

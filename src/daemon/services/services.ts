@@ -8,12 +8,12 @@ import * as changes from '../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../cluster/services/image-names.ts'
 import { planRebalance } from '../../cluster/services/rebalance.ts'
 import { previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName } from '../../cluster/services/rows.ts'
+import { portLabel } from '../../cluster/services/port-claims.ts'
 import type { Core } from '../core.ts'
 import type { PinnedImage } from '../images/images.ts'
 import { checkElsewhere, unservedAddresses } from '../ingress/host-ports.ts'
 import type { IngressPorts } from '../ingress/ports.ts'
-import { portKey } from '../ingress/steered-ports.ts'
-import { contentFacts, nodeFacts, serviceFacts, serviceTables } from '../records/facts.ts'
+import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables } from '../records/facts.ts'
 import { type ClusterLink, notInCluster } from '../records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../records/shapes.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
@@ -309,7 +309,7 @@ export class Services implements ServiceControl {
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name }]) => ({ id, name, encrypted }))
     return { networks, services: namedServices(records), reserved,
-      contents: contentFacts(records) }
+      contents: contentFacts(records), portConflicts: portConflictsOf(records) }
   }
 
   #needed(): ClusterLink {
@@ -338,8 +338,8 @@ function provisional(name: string | undefined): ServiceImage | undefined {
 }
 
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
-  const known = new Set(before?.ports.map(portKey))
-  return ports.filter(port => !known.has(portKey(port)))
+  const known = new Set(before?.ports.map(portLabel))
+  return ports.filter(port => !known.has(portLabel(port)))
 }
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {

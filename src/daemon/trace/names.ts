@@ -4,7 +4,7 @@ import { VNI_INGRESS } from '../../cluster/networks/subnets.ts'
 import type { PublishedPort } from '../../cluster/services/rows.ts'
 import type { Scheduler } from '../../path/fib/rows.ts'
 import type { Core } from '../core.ts'
-import { serviceFacts } from '../records/facts.ts'
+import { servedFacts } from '../records/facts.ts'
 import { ownerOf } from '../records/shapes.ts'
 
 export type NamedTask = Readonly<{
@@ -79,7 +79,7 @@ export function namesOf(core: Core): Names {
         const named = taskId === HOST_TASK_ID ? { name: node, service: null } : shortName(task, node)
         return { address, id: taskId, fullName: task, node, vni: vniOf(network), ...named }
       }),
-    services: serviceFacts(link.records).map(({ id, spec, vips }) => ({
+    services: servedFacts(link.records).map(({ id, spec, vips }) => ({
       id, name: spec.name, scheduler: spec.scheduler, ports: spec.ports,
       vips: new Map([...vips].map(([network, address]) => [vniOf(network), address])),
     })),

@@ -13,7 +13,11 @@ export const PUBLISHED_SERVICE = 1
 export const PUBLISHED_TARGET = 2
 /** 1: the backend sees the client itself. */
 export const PUBLISHED_PRESERVING = 3
-export const PUBLISHED_WORDS = 4
+/** The host address that it is published on, or ANY_ADDRESS. */
+export const PUBLISHED_ADDRESS = 4
+export const PUBLISHED_WORDS = 5
+
+export const ANY_ADDRESS = 0
 
 export function publishedKey(protocol: number, port: number): number {
   return protocol << 16 | port
@@ -25,8 +29,8 @@ export function publishedWords({ published = [], services = [] }: ImageRows,
   assert(published.length <= PUBLISHED_MAX, 'published ports fit')
   const indexes = new Map(services.map(({ mark }, n) => [mark, n]))
   const rows = published.filter(({ mark }) => indexes.has(mark))
-  const words = rows.flatMap(({ protocol, port, mark, target, isPreserving }) =>
-    [publishedKey(protocol, port), indexes.get(mark)!, target, +isPreserving])
+  const words = rows.flatMap(({ address = ANY_ADDRESS, protocol, port, mark, target, isPreserving }) =>
+    [publishedKey(protocol, port), indexes.get(mark)!, target, +isPreserving, address | 0])
   return [Int32Array.from(words), makeIndex(rows.length, n =>
-    hash3(seed, words[n * PUBLISHED_WORDS + PUBLISHED_KEY]!, 0, 0))]
+    hash3(seed, words[n * PUBLISHED_WORDS + PUBLISHED_KEY]!, words[n * PUBLISHED_WORDS + PUBLISHED_ADDRESS]!, 0))]
 }

@@ -94,6 +94,8 @@ export type PublishedRow = {
   /** That of IP: TCP or UDP. */
   protocol: number
   port: number
+  /** The only destination address that it matches. Absent or 0: any. */
+  address?: number
   /** Of the service. */
   mark: number
   /** The port that its backends have. */

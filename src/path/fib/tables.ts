@@ -8,7 +8,7 @@ import {
   HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_WORDS, NETWORK_VNI,
   NETWORK_WORDS, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
 } from './image.ts'
-import { PUBLISHED_KEY, PUBLISHED_WORDS, publishedKey } from './published.ts'
+import { ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedKey } from './published.ts'
 import {
   BACKEND_ADDRESS, BACKEND_MARK, BACKEND_WORDS, SERVICE_BACKENDS, SERVICE_FIRST_BACKEND,
   SERVICE_NETWORK, SERVICE_WORDS,
@@ -137,15 +137,21 @@ export function publishedWord(tables: Tables, published: number, which: number):
   return tables.words[tables.published + published * PUBLISHED_WORDS + which]!
 }
 
-/** Row of the published port, or -1. */
-export function findPublished(tables: Tables, protocol: number, port: number): number {
+/** Row of the port that is published on this address, or else on all addresses; or -1. */
+export function findPublished(tables: Tables, protocol: number, address: number, port: number): number {
+  const key = publishedKey(protocol, port)
+  const row = findPublishedOn(tables, key, address | 0)
+  return row >= 0 ? row : findPublishedOn(tables, key, ANY_ADDRESS)
+}
+
+function findPublishedOn(tables: Tables, key: number, address: number): number {
   const words = tables.words
   const mask = words[tables.publishedIndex]!
-  const key = publishedKey(protocol, port)
-  let bucket = hash3(tables.seed, key, 0, 0) & mask
+  let bucket = hash3(tables.seed, key, address, 0) & mask
   for (;;) {
     const row = words[tables.publishedIndex + 1 + bucket]! - 1
-    if (row < 0 || publishedWord(tables, row, PUBLISHED_KEY) === key) return row
+    if (row < 0 || (publishedWord(tables, row, PUBLISHED_KEY) === key
+      && publishedWord(tables, row, PUBLISHED_ADDRESS) === address)) return row
     bucket = (bucket + 1) & mask
   }
 }

@@ -45,7 +45,8 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   const { flows, frame, tables } = plane
   const view = plane.ring.view
   const ports = view.getInt32(frame.l4At)
-  const published = given >= 0 ? NONE : findPublished(tables, kind >>> 24, ports & 0xffff)
+  const virtual = ipv4Destination(view, frame.l3At)
+  const published = given >= 0 ? NONE : findPublished(tables, kind >>> 24, virtual, ports & 0xffff)
   const service = published < 0 ? given
     : publishedWord(tables, published, PUBLISHED_SERVICE)
   if (service < 0) {
@@ -84,7 +85,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   const at = row << FLOW_SHIFT
   rows[at + FLOW_KIND] = kind
   rows[at + FLOW_CLIENT] = client
-  rows[at + FLOW_VIRTUAL] = ipv4Destination(view, frame.l3At)
+  rows[at + FLOW_VIRTUAL] = virtual
   rows[at + FLOW_PORTS] = ports
   rows[at + FLOW_BACKEND] = address
   rows[at + FLOW_SOURCE] = source

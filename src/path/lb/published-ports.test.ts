@@ -450,3 +450,43 @@ test('a task that sees the node knows nothing of a connection that another node 
   t.is(plain(reset!), `${NODE}:8080 > 198.51.100.9:5000`)
   t.is(reset![47]! & RST, RST)
 })
+
+/** Port 8080 on each address, with the target that is given for it. 127.0.0.1 leads to the other service. */
+function addressLab(targets: Readonly<Record<string, number>>, isPreserving = false) {
+  const parts = ingressLab()
+  for (const { rows } of parts.lab.hosts) {
+    rows.published = [TCP, UDP].flatMap(protocol => Object.entries(targets).map(([address, target]) => ({
+      protocol, port: 8080, address: parseIpv4(address), target, isPreserving,
+      mark: address === '127.0.0.1' ? LOCAL_MARK : MARK })))
+  }
+  parts.lab.share()
+  return parts
+}
+
+test('the destination address selects the service of a port, for TCP and UDP', t => {
+  const { lab, host, here, there } = addressLab({ [NODE]: 80, '192.168.56.99': 81, '127.0.0.1': 90 })
+  const cases = [[NODE, there, 80], ['192.168.56.99', there, 81], ['127.0.0.1', here, 90]] as const
+  for (const [to, task, target] of cases) {
+    host.send(syn(host, 5000, CLIENT, to))
+    host.send(datagram(...asked(host, CLIENT, to), [5000, 8080]))
+    lab.run()
+    t.deepEqual(task.takeAll().map(plain), Array(2).fill(`10.0.0.2:5000 > ${task.address}:${target}`))
+  }
+})
+
+test('a port with an address is refused on other addresses, even if a stale rule delivers the packet', t => {
+  const { lab, one, host, here, there } = addressLab({ '127.0.0.1': 90 })
+  host.send(syn(host))
+  lab.run()
+  t.deepEqual([here.takeAll(), there.takeAll(), one.drops()], [[], [], { ingress_no_flow: 1 }])
+})
+
+test('replies from another node come from the address that the client used', t => {
+  const { lab, host, there } = addressLab({ [NODE]: 80, '192.168.56.99': 80 }, true)
+  for (const to of [NODE, '192.168.56.99']) host.send(syn(host, 5000, CLIENT, to))
+  lab.run()
+  for (const frame of there.takeAll()) answer(there, frame, SYN | ACK, GATEWAY)
+  lab.run()
+  t.deepEqual(host.takeAll().map(plain).sort(),
+    [`${NODE}:8080 > 198.51.100.9:5000`, '192.168.56.99:8080 > 198.51.100.9:5000'])
+})

@@ -69,6 +69,7 @@ export function balancedText(services: readonly BalancedView[], rules: readonly 
 /** What leads to a service: published ports, else its address. */
 function waysText(rules: readonly LbRuleView[]): string {
   const ports = rules.filter(({ kind }) => kind === 'published')
-  return ports.length > 0 ? `published ${ports.map(one => `${one.ports}/${one.protocols}`).join(', ')}`
+    .map(one => `${one.address === '*' ? '' : `${one.address}:`}${one.ports}/${one.protocols}`)
+  return ports.length > 0 ? `published ${ports.join(', ')}`
     : rules.map(({ address, network }) => `${address} in ${network}`).join(', ')
 }

@@ -87,6 +87,14 @@ test('a port is given up before another service takes it, and an exchange is ref
   t.regex(stderr, /services\.b: cannot swap published ports with service "s_a"; deploy once without port 81\/tcp/)
 })
 
+test('a service narrows a port to one address before another service takes a second address', async t => {
+  const { deploy } = await bench(t)
+  await deploy('services: {a: {image: x}, b: {image: x, ports: ["80:1"]}}')
+  const { stdout } = await deploy(
+    'services: {a: {image: x, ports: ["10.1.0.1:80:1"]}, b: {image: x, ports: ["10.1.0.2:80:1"]}}')
+  t.regex(stdout, /^Updating service s_b .*\nUpdating service s_a /)
+})
+
 test('a late failure removes a new stack, and reports what it changed of an existing one', async t => {
   const { client, deploy, services } = await bench(t)
   const { create } = services.control

@@ -1,5 +1,6 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { type HostPort, PortClaims, portLabel } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
@@ -106,18 +107,21 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
 
 /** A service that gives up a published port comes before the one that takes it over. */
 function inPortOrder(services: Changes['services'], before: Changes['before']): Planned<NamedService>[] {
-  const portsOf = ({ ports = [] }: Pick<NamedService, 'ports'>): string[] =>
-    ports.map(({ protocol, published }) => `${published}/${protocol}`)
-  const released = new Map(services.flatMap(service => portsOf(before.get(service.body.name)?.spec ?? {})
-    .filter(port => !portsOf(service.body).includes(port)).map(port => [port, service] as const)))
+  const portsOf = ({ ports = [] }: Pick<NamedService, 'ports'>): HostPort[] =>
+    ports.flatMap(({ hostIp, protocol = 'tcp', published }) =>
+      published === undefined ? [] : { hostIp, protocol, published })
+  const released = new PortClaims(services.flatMap(holder => {
+    const kept = new Set(portsOf(holder.body).map(portLabel))
+    return portsOf(before.get(holder.body.name)?.spec ?? {}).filter(port => !kept.has(portLabel(port)))
+      .map(port => ({ ...port, holder }))
+  }))
   const ordered = new Set<Planned<NamedService>>()
   const visit = (service: Planned<NamedService>, waiting: readonly Planned<NamedService>[]): void => {
-    for (const port of portsOf(service.body)) {
-      const holder = released.get(port)
-      if (holder === undefined || ordered.has(holder)) continue
+    for (const { holder, ...port } of portsOf(service.body).flatMap(wanted => released.overlapping(wanted))) {
+      if (holder === service || ordered.has(holder)) continue
       if (waiting.includes(holder)) {
         throw new ConflictError(`${service.place}: cannot swap published ports with service "${holder.body.name}"; `
-          + `deploy once without port ${port}, then with it`)
+          + `deploy once without port ${portLabel(port)}, then with it`)
       }
       visit(holder, [...waiting, service])
     }

@@ -1,6 +1,8 @@
-// Published ports that a program of the host has.
+// Published ports that a program of the host has, or another service.
+import { type PortConflict, portLabel } from '../../../cluster/services/port-claims.ts'
 import { heldPorts } from '../../../kernel/socket/port-holders.ts'
-import { type Check, described, findingsOf } from '../check.ts'
+import { portConflictsOf } from '../../records/facts.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'ports'
 
@@ -10,11 +12,27 @@ export const ports: Check = {
     const { refused } = parts.ingress.ports
     // They are looked at every 10 seconds: a program may have ended since.
     const held = new Set(refused.size === 0 ? [] : heldPorts().map(({ port, protocol }) => `${port}/${protocol}`))
-    return findingsOf(NAME, parts, [...refused].filter(([key]) => held.has(key)).map(([key, holder]) => ({
-      text: `published port ${key} is in use by ${holder}: the service is unreachable on this node`,
-      mend: stopText(holder),
-    })))
+    const inUse = [...refused].filter(([label]) => held.has(label.slice(label.indexOf(':') + 1)))
+      .map(([label, holder]) => ({
+        text: `published port ${label} is in use by ${holder}: the service is unreachable on this node`,
+        mend: stopText(holder),
+      }))
+    const { link } = parts.core
+    return findingsOf(NAME, parts, [...inUse, ...conflictProblems(link === null ? [] : portConflictsOf(link.records))])
   },
+}
+
+/** One for each pair of services, however many ports overlap. */
+export function conflictProblems(conflicts: readonly PortConflict[]): Problem[] {
+  return [...Map.groupBy(conflicts, ({ holder, service }) => `${service} ${holder}`).values()].map(all => {
+    const { holder, port, service } = all[0]!
+    const more = all.length > 1 ? ` (and ${all.length - 1} more)` : ''
+    return {
+      text: `port ${portLabel(port)}${more} of service "${service}" is not served: `
+        + `service "${holder}" also publishes it`,
+      mend: `publish "${service}" on another port or address, or remove one of the services`,
+    }
+  })
 }
 
 /** @param holder "nginx (pid 812)" */
