@@ -91,7 +91,8 @@ function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[]): S
   return {
     vips: service.vips.map(({ address, network }) =>
       ({ network: names.get(network) ?? 'ingress', address: address.split('/')[0]! })),
-    ports: service.spec.ports.map(({ protocol, published, target }) => ({ published, target, protocol })),
+    ports: service.spec.ports.map(({ hostIp, protocol, published, target }) =>
+      ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),
     running: service.running, wanted: service.wanted, completed: service.completed,
     isScalable: service.spec.mode === 'replicated',
     faults: faultsOf(tasks),

@@ -33,7 +33,7 @@ export type NodeItem = Readonly<{
 
 export type NetworkItem = Readonly<{ subnet: string; vni: number; mtu: number; isIngress: boolean }>
 
-export type Port = Readonly<{ published: number; target: number; protocol: string }>
+export type Port = Readonly<{ published: number; target: number; protocol: string; hostIp?: string }>
 
 export type ServiceItem = Readonly<{
   /** By network, without the prefix. */

@@ -36,7 +36,7 @@ function Service({ isLacking, name, packet, service, token, view, words }:
       {vip !== undefined && <span>{vip.address}</span>}{' '}
       <span class={isLacking ? 'bad' : 'soft'}>{words.running(running, wanted)}{
         completed > 0 && ` · ${words.completed(completed)}`}</span>{' '}
-      {ports.map(port => <span key={`${port.published}${port.protocol}`} class="soft">{words.port(port)}</span>)}</summary>
+      {ports.map(port => <span key={words.port(port)} class="soft">{words.port(port)}</span>)}</summary>
     {faults.map(text => <p key={text} class="bad">{text}</p>)}
     {fault !== '' && <p class="bad" role="alert">{fault}</p>}
     {mayScale && <div class="scale"><button aria-label={words.oneLess(name)} disabled={wanted === 0}

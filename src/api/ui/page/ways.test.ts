@@ -4,6 +4,7 @@ import { bodyOf, commandOf } from './following.ts'
 import { namesOf } from './names.ts'
 import { layoutView, task } from './view.test-kit.ts'
 import { waysOf } from './ways.ts'
+import { WORDS } from './words.ts'
 
 test('two tasks of one network, on two nodes, started by hand if there are such', t => {
   const { direct } = waysOf(layoutView())
@@ -24,6 +25,13 @@ test('a published port is asked of a node without a task', t => {
   t.like(waysOf(layoutView()).published,
     { name: 'service2', node: 'node1', address: '10.8.0.0', port: 8080, target: 80, isAway: true })
   t.is(waysOf(layoutView({ services: new Map() })).published, null)
+})
+
+test('a port with a host address is shown with it, and is not offered on every node', t => {
+  const port = { published: 8080, target: 80, protocol: 'tcp', hostIp: '127.0.0.1' }
+  const services = new Map([['service2', { ...layoutView().services.get('service2')!, ports: [port] }]])
+  t.is(waysOf(layoutView({ services })).published, null)
+  t.deepEqual([WORDS.en.port(port), WORDS.zh.port(port)], ['port 127.0.0.1:8080 → 80', '端口 127.0.0.1:8080 → 80'])
 })
 
 test('what sends such a packet can be typed', t => {

@@ -62,7 +62,7 @@ function serviceWay(ends: readonly End[], { services }: View): Ways['service'] {
 
 function publishedWay({ nodes, services, tasks }: View): Ways['published'] {
   for (const [name, { ports }] of byName(services)) {
-    const port = ports.find(({ protocol }) => protocol === 'tcp')
+    const port = ports.find(({ hostIp, protocol }) => protocol === 'tcp' && hostIp === undefined)
     const own = [...tasks.values()].filter(({ service }) => service === name)
     if (port === undefined || own.length === 0) continue
     const ready = byName(nodes).filter(([, { isReady }]) => isReady)

@@ -1,7 +1,7 @@
 // All that the page says, in two languages. What people and programs have named stands in it as it is.
 import { DROP_REASONS } from '../../../daemon/counters/drops.ts'
 import type { DropName } from '../../../path/counters.ts'
-import type { DropItem } from '../model.ts'
+import type { DropItem, Port } from '../model.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'
 import { DROPS_ZH, type DropTexts } from './drops-zh.ts'
 
@@ -64,8 +64,7 @@ const en = {
   noServices: 'No services yet. To create one, run:',
   running: (running: number, wanted: number) => wanted === 0 ? 'scaled to 0' : `${running}/${wanted} running`,
   completed: (count: number) => `${count} completed`,
-  port: ({ protocol, published, target }: { published: number; target: number; protocol: string }) =>
-    `port ${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`,
+  port: (port: Port) => `port ${mappingOf(port)}`,
   oneMore: (name: string) => `Scale up ${name}`,
   oneLess: (name: string) => `Scale down ${name}`,
   on: (node: string) => `on ${node}`,
@@ -169,8 +168,7 @@ const zh: Words = {
   noServices: '暂无服务。运行以下命令创建：',
   running: (running, wanted) => wanted === 0 ? '已缩容至 0' : `${running}/${wanted} 运行中`,
   completed: count => `${count} 个已完成`,
-  port: ({ protocol, published, target }) =>
-    `端口 ${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`,
+  port: port => `端口 ${mappingOf(port)}`,
   oneMore: name => `扩容 ${name}`,
   oneLess: name => `缩容 ${name}`,
   on: node => `位于 ${node}`,
@@ -257,4 +255,9 @@ export function languageOf(languages: readonly string[]): Language {
     if (/^en\b/i.test(language)) return 'en'
   }
   return 'en'
+}
+
+/** "8080 → 80", "127.0.0.1:53 → 5353/udp" */
+function mappingOf({ hostIp, protocol, published, target }: Port): string {
+  return `${hostIp === undefined ? '' : `${hostIp}:`}${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`
 }
