@@ -163,7 +163,7 @@ async function refusesConfig(t: Test, yaml: string, says: RegExp): Promise<void>
 
 lab.test('a configuration that cannot be read or used', async t => {
   const daemon = (path: string) => ['tapmesh', 'daemon', '--config', path]
-  await refuses(t, 1, /\/no\/such\.yaml: ENOENT/, ...daemon('/no/such.yaml'))
+  await refuses(t, 1, /\/no\/such\.yaml not found/, ...daemon('/no/such.yaml'))
   await refuses(t, 1, /\/etc: EISDIR/, ...daemon('/etc'))
   await refusesConfig(t, 'node: [', /test\.yaml: invalid YAML/)
   await refusesConfig(t, 'nodes: 3\nunderlay:\n  port: 99999\n  ttl: many\nlog:\n  level: loud',

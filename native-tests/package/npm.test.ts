@@ -67,7 +67,7 @@ lab.test('installed below node_modules, it runs there', async t => {
   t.match(await plain(command, '--version'), { code: 0, stdout: /^tapmesh \d+\.\d+\.\d+\n$/ })
   const settings = join(folder, 'nothing.yaml')
   t.match(await plain(command, 'daemon', '--config', settings),
-    { code: 1, stderr: /^tapmesh: cannot read the config file .*ENOENT\n$/ })
+    { code: 1, stderr: /^tapmesh: config file .* not found; .*\n$/ })
 })
 
 lab.test('two nodes: tasks reach each other, paths are probed, packets are captured', async t => {

@@ -178,7 +178,7 @@ test('a wrong node name is refused with what is allowed', t => {
 test('a file that was named must be there', t => {
   const error = t.throws(() => loadConfig('/nonexistent/tapmesh.yaml'), { code: 'TM_CONFIG' })
   t.true(error.message.includes('/nonexistent/tapmesh.yaml'))
-  t.true(error.message.includes('ENOENT'))
+  t.true(error.message.includes('not found'))
 })
 
 test('a reload says what waits for a restart', t => {

@@ -5,6 +5,7 @@ import { parse as parseYaml, YAMLError } from 'yaml'
 import type { z } from 'zod'
 import { codePointOf, encodingOf, UNUSUAL_SPACE } from '../base/encoding.ts'
 import { ConfigError } from '../base/errors.ts'
+import { storageText } from '../base/storage-error.ts'
 import { SENDERS_MAX } from '../kernel/io/underlay.ts'
 import { ALIASES, configSchema, SETTINGS, SOURCE_PORTS, SOURCE_PORTS_PER_WORKER } from './config-schema.ts'
 
@@ -31,7 +32,9 @@ export function loadConfig(configPath?: string): Config {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code ?? 'unreadable'
     if (configPath !== undefined || code !== 'ENOENT') {
-      throw new ConfigError(`cannot read the config file ${where}: ${code}`, { path: where }, error)
+      const message = code === 'ENOENT' ? `config file ${where} not found; create it, or omit --config`
+        : storageText('cannot read the config file', where, code)
+      throw new ConfigError(message, { path: where }, error)
     }
   }
   return parseConfig(decodeText(octets, where), where)

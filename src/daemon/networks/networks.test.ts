@@ -62,6 +62,7 @@ test('services and tasks that use a network, those of services but once', t => {
   t.deepEqual(usersOf(core, network('b')), [])
   t.throws(() => checkUnused(core, network('a')), { instanceOf: ConflictError, message:
     'network "net-a" is in use by service web, db, job on node2; remove them first with `tapmesh service rm`' })
+  t.throws(() => checkUnused(core, network('a', { vni: 4096 })), { message: /; remove all published ports with .*--publish-rm/ })
 })
 
 test('a network knows its services with tasks of all nodes, and the other tasks', t => {

@@ -352,8 +352,10 @@ export function checkUnused(core: Core, network: NetworkRecord): void {
   const more = users.length - NAMES_SHOWN_MAX
   const names = users.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
   const isService = users[0]!.startsWith('service ')
-  throw new ConflictError(`network "${network.name}" is in use by ${names}; `
-    + `remove them first with \`tapmesh ${isService ? 'service rm' : 'rm'}\``, { network: network.name })
+  const next = network.vni === VNI_INGRESS
+    ? 'remove all published ports with `tapmesh service update --publish-rm`, and retry when the tasks have stopped'
+    : `remove them first with \`tapmesh ${isService ? 'service rm' : 'rm'}\``
+  throw new ConflictError(`network "${network.name}" is in use by ${names}; ${next}`, { network: network.name })
 }
 
 /** Services and tasks of a network on all nodes, those that belong to no service at the end. */

@@ -235,8 +235,11 @@ function changedPorts({ name, ports }: ServiceSpec, change: Pick<ServiceChange, 
     const found = ports.filter(one => one.target === target && one.protocol === protocol
       && (hostIp === undefined || (one.hostIp ?? '0.0.0.0') === hostIp))
     if (found.length > 0) return found
+    const meant = ports.find(one => one.published === target && one.protocol === protocol && one.target !== target)
     throw new ConflictError(`service "${name}" has no published port with target ${target}/${protocol}`
-      + (hostIp === undefined ? '' : ` on ${hostIp}`), { target, protocol })
+      + (hostIp === undefined ? '' : ` on ${hostIp}`)
+      + (meant === undefined ? '' : `; to remove ${target}:${meant.target}, specify its target port, ${meant.target}`),
+    { target, protocol })
   })
   const kept = ports.filter(port => !removed.includes(port))
   const added = (change.portsAdd ?? []).filter(port => !kept.some(one =>

@@ -229,6 +229,13 @@ test('a start period is changed with a check and without one', async t => {
   await t.throwsAsync(services.update('web', { health: { tcpPort: null } }), { message: /has no health check/ })
 })
 
+test('removing a port by its published number names its target port', async t => {
+  const { services } = bench()
+  await services.create(input({ ports: [port(8080, 80)] }))
+  await t.throwsAsync(services.update('web', { portsRemove: [{ target: 8080, protocol: 'tcp' }] }),
+    { message: /; to remove 8080:80, specify its target port, 80$/ })
+})
+
 const refusedChanges: [name: string, change: object, error: Function, line: RegExp][] = [
   ['a network that it is not in', { networksRemove: ['other'] }, ConflictError,
     /service "web" is not attached to network "other"/],

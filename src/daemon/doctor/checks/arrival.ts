@@ -6,12 +6,15 @@ import { watchArrivals } from '../../../kernel/socket/arrivals.ts'
 import { OWN_TABLE } from '../../egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../host/filters.ts'
 import { fromNodes } from '../../host/needs.ts'
+import type { TunnelFault } from '../../membership/tunnel-words.ts'
 import { type Check, described, type DoctorParts, findingsOf } from '../check.ts'
 
 const NAME = 'arrival'
 /** A closed tunnel is probed each three seconds. */
 const WITNESS_MS = 4000
 const LOOK_MS = 50
+/** Time for the daemon to handle a probe that has arrived; the whole check stays within CHECK_MS_MAX. */
+const RECHECK_MS = 500
 const IP_SOURCE = 26
 
 export const arrival: Check = {
@@ -20,8 +23,9 @@ export const arrival: Check = {
     const { cluster, core, status } = parts
     const { device } = core.underlay
     if (core.link !== null) await cluster.lookAtTunnels()
-    const closed = core.link === null ? [] : cluster.tunnelFaults()
+    const closedNow = (): TunnelFault[] => core.link === null ? [] : cluster.tunnelFaults()
       .filter(({ from, source, to }) => source === null && to.address === core.underlay.number && from !== to)
+    const closed = closedNow()
     // Where nobody has probed it the rules tell, as far as they can be understood.
     if (closed.length === 0) {
       return findingsOf(NAME, parts, status.obstacles.filter(({ hinders }) => hinders === 'tunnels')
@@ -31,7 +35,8 @@ export const arrival: Check = {
     const port = core.config.underlay.port
     const arrived: ReadonlySet<number> = await sourcesSeen(parts, closed.map(({ from }) => from.address), signal)
     const filters = [...await nftFilters(OWN_TABLE).catch(() => []), ...await legacyFilters()]
-    const found = await Promise.all(closed.map(async ({ from }) => {
+    const stillClosed = await remainingFaults(closed, closedNow, arrived)
+    const found = await Promise.all(stillClosed.map(async ({ from }) => {
       const what = `traffic from ${from.name} to UDP port ${port}`
       if (!arrived.has(from.address)) {
         return { text: `${what} does not reach ${device}`, mend: `allow UDP port ${port} from ${from.name} `
@@ -47,6 +52,16 @@ export const arrival: Check = {
     }))
     return findingsOf(NAME, parts, found)
   },
+}
+
+/** The faults that outlast their probes: if a port has just been opened, the probe that arrived clears its fault. */
+export async function remainingFaults(before: readonly TunnelFault[], current: () => readonly TunnelFault[],
+  arrived: ReadonlySet<number>): Promise<TunnelFault[]> {
+  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    const faults = current().filter(({ from }) => before.some(one => one.from.address === from.address))
+    if (waitedMs >= RECHECK_MS || !faults.some(({ from }) => arrived.has(from.address))) return faults
+    await delay(LOOK_MS)
+  }
 }
 
 /** Of which of these addresses datagrams for the tunnel arrive at the device. @throws AbsentError it cannot be looked at */

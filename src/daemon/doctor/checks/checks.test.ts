@@ -73,7 +73,7 @@ test('what is down, what has a port, which rule is gone, what is left', t => {
   const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
   t.regex(downWords('daemon', place).mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
   t.regex(downWords('refused', place).mend, /^systemctl start tapmesh/)
-  t.regex(downWords('silent', place).mend, /tapmesh node rm node3$/)
+  t.regex(downWords('silent', place).mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
   t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
   t.is(ruleWords({ priority: 99, table: 4096, protocol: 17, port: 5000, lastPort: 5100 }).mend,
     'ip rule add priority 99 ipproto udp dport 5000-5100 lookup 4096 protocol kernel')

@@ -34,8 +34,9 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place):
       + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
     case 'refused': return { text: `the daemon is not running, but host ${address} is reachable`,
       mend: `systemctl start tapmesh   # on ${name}` }
-    default: return { text: `the node is down, and host ${address} does not respond`,
-      mend: `start the host, or remove the node permanently: tapmesh node rm ${name}` }
+    default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
+      mend: `if the host is running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
+        + `otherwise start it; if it is gone permanently, run: tapmesh node rm ${name}` }
   }
 }
 

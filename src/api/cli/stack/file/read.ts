@@ -1,4 +1,5 @@
 // Stack files as people write them -> one normal form. Every mistake is reported with file and line.
+import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { z } from 'zod'
 import { plainText } from '../../../../base/encoding.ts'
@@ -112,8 +113,10 @@ function withEnvironment(stack: Stack, folder: string, variables: Variables, loc
   const services = Object.fromEntries(Object.entries(stack.services).map(([name, service]) => {
     const { env_file: files = [], environment } = service
     if (files.length === 0 && environment === undefined) return [name, service]
-    const inFiles = files.flatMap(file =>
-      at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, file), variables)))
+    const inFiles = files.map(file => typeof file === 'string' ? { path: file, required: true } : file)
+      .filter(({ path, required = true }) => required || existsSync(resolve(folder, path)))
+      .flatMap(({ path }) =>
+        at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, path), variables)))
       .map(entry => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)])
     const own = Object.entries(environment ?? {}).map(([key, value]) =>
       [key, value ?? variableOf(variables, key) ?? null])

@@ -40,6 +40,10 @@ const fileReference = z.union([text.transform(source => ({ source })), object({
   source: text, target: text.optional(), uid: text.optional(), gid: text.optional(), mode: int.optional(),
 })])
 
+const envFiles = z.union([
+  text.transform(path => [path]), z.array(z.union([text, object({ path: text, required: flag.optional() })])),
+], 'must be a path, or a list of paths or of mappings with "path" and "required"')
+
 const ulimit = z.union([int, object({ soft: int, hard: int })],
   'must be an integer or a mapping with "soft" and "hard"')
 
@@ -94,7 +98,7 @@ function service(folder: string) {
     extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
       Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
     image: text.optional(), command: command.optional(), entrypoint: command.optional(), deploy: deploy.optional(),
-    environment: mapping().optional(), env_file: textOrList.optional(), user: text.optional(), working_dir: text.optional(),
+    environment: mapping().optional(), env_file: envFiles.optional(), user: text.optional(), working_dir: text.optional(),
     hostname: text.optional(), stop_grace_period: duration.optional(), healthcheck: healthcheck.optional(),
     networks: z.union([list.transform(names => Object.fromEntries(names.map(name => [name, null]))),
       z.record(z.string(), attachment)], 'must be a list or a mapping').optional(),
