@@ -33,10 +33,11 @@ export type ProbedTunnel = {
   told: Heard
 }
 
-export function makeProbedTunnel(name: string, nowMs: number): ProbedTunnel {
+/** @param number no lower than any probe sent to that node since this boot: it may remember them, and rejects replays */
+export function makeProbedTunnel(name: string, nowMs: number, number: number): ProbedTunnel {
   return {
     name, isKnown: false, out: 'unknown', in: 'unknown', dueMs: nowMs, beganMs: -1, tries: 0,
-    triedMs: 0, number: 0, first: 0, moved: 0, answered: 0, heardMs: -Infinity, foundMs: -Infinity,
+    triedMs: 0, number, first: 0, moved: 0, answered: 0, heardMs: -Infinity, foundMs: -Infinity,
     heard: { epoch: 0, number: 0, bits: 0, from: 0 }, told: { epoch: 0, number: 0, bits: 0, from: 0 },
   }
 }

@@ -159,3 +159,13 @@ for (const message of messages) {
     t.is(decodeTunnel(Uint8Array.of(octets[0]!, 9, ...octets.subarray(2))), null)
   })
 }
+
+test('after a partition in which only one node declared the other dead, their tunnel is open', t => {
+  const world = new TunnelWorld(['a', 'b'])
+  world.run(600_000)
+  world.do('a', world.nodes.get('a')!.setPeers(world.nowMs, []))
+  world.meet('a')
+  world.run(60_000)
+  t.deepEqual([world.way('a', 'b'), world.way('b', 'a')], ['open open', 'open open'])
+  t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
+})

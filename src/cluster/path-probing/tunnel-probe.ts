@@ -102,7 +102,7 @@ export class TunnelProbe {
       let dueMs = nowMs
       for (const name of known) {
         if (this.#peers.has(name)) continue
-        this.#peers.set(name, makeProbedTunnel(name, dueMs))
+        this.#peers.set(name, makeProbedTunnel(name, dueMs, this.counts.probesOut))
         dueMs += NEW_EVERY_MS
       }
     })
