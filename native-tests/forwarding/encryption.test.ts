@@ -41,7 +41,7 @@ lab.test('state and age of the key are shown; only who serves the network has it
     const views = await Promise.all(['node1', 'node2'].map(node => lab.client(node).network('private')))
     return views.every(({ sealing }) => sealing?.state === 'sealed')
   })
-  t.match(await lab.tapmesh('node2', 'status'), /^Encrypted +private: with 1 node, key .* old$/m)
+  t.match(await lab.tapmesh('node2', 'status'), /^Encrypted +private: active with 1 peer, key .* old$/m)
   t.match(await lab.tapmesh('node3', 'status'), /^Encrypted +private: no local endpoints$/m)
   t.match(await lab.tapmesh('node1', 'peers'), /SEALED[^]*node2 .*private \(key .* old\)/)
   t.match(JSON.parse(await lab.tapmesh('node1', 'network', 'inspect', 'private')),

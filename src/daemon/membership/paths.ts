@@ -104,7 +104,8 @@ export class ClusterPaths {
     notes: string[]): Promise<PingLine | null> {
     const tunnel = () => this.#node.mesh.tunnel(node.name)
     if (tunnel() === undefined) {
-      notes.push('no keepalives are sent to that node: it is down, or the cluster is too large to probe every node')
+      notes.push('no keepalives are sent to that node: it is down, its gossip port is blocked, '
+        + 'or the cluster is too large to probe every node')
       return null
     }
     const times: number[] = []

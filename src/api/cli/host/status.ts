@@ -57,7 +57,7 @@ function sealedRows({ networks }: StatusView, nowMs: number): [string, string][]
     if (sealing === undefined) return []
     const { faults, key, peers, state } = sealing
     const text = state === 'idle' ? 'no local endpoints' : key === null ? 'no key, so nothing is sent'
-      : `with ${counted(peers.length, 'node')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
+      : `active with ${counted(peers.length, 'peer')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
     return [text, ...faults.map(({ node, reason }) => `${node}: ${reason}`)]
       .map((line): [string, string] => ['Encrypted', `${name}: ${line}`])
   })
