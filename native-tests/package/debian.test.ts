@@ -227,10 +227,14 @@ t.test('another host, with Debian 13: tasks of both reach each other', { skip },
   await mainJob(t, installed[0]!, installed[1]!, host!.address)
 })
 
-/** It asks over the network while the host stops, and looks whether new tasks begin meanwhile. */
-const LAST_WORDS = `trap 'ping -c1 -W60 "$1" | grep -o "[0-9]* received"; sleep 2
-  tapmesh ps --format "{{.Names}}"; exit' TERM
-echo ready; while :; do sleep 0.05; done`
+/**
+ * While the host shuts down, it uses the network and the daemon, and checks that the service "eager" has no process.
+ * `tapmesh ps` cannot show that: it also lists a start that is about to be refused.
+ */
+const LAST_WORDS = `eager() { echo "eager: $(grep -sla '^sleep.1000' /proc/[0-9]*/cmdline | wc -l)"; }
+trap 'ping -c1 -W60 "$1" | grep -o "[0-9]* received"; sleep 2
+  tapmesh ps --filter name=last --format "{{.Names}}"; eager; exit' TERM
+eager; while :; do sleep 0.05; done`
 
 t.test('a host that shuts down ends its tasks while their network is there', { skip }, async t => {
   const other = await making!.trixie
@@ -239,13 +243,13 @@ t.test('a host that shuts down ends its tasks while their network is there', { s
     '--constraint', `node.hostname==${other.name}`, '--restart-delay', '100ms', '--', 'sleep', '1000')
   const id = await other.out('tapmesh', 'run', '-d', '--name', 'last', '--network', 'shared', '--',
     'bash', '-c', LAST_WORDS, 'bash', asker)
-  await until('it is ready', async () => await other.out('tapmesh', 'logs', 'last') === 'ready')
+  await until('it is ready', async () => await other.out('tapmesh', 'logs', 'last') === 'eager: 1')
   await until('the task reaches the other host', async () =>
     (await other.run('ip', 'netns', 'exec', 'tm-last', 'ping', '-c1', '-W1', asker)).code === 0)
   await other.powerOff()
   const { bytes } = await readOutputPart(logPath(join(other.root, 'var/lib/tapmesh/tasks', id)), null, null, 4096)
   const words = bytes.toString().replaceAll(/^.*Terminated.*\n/gm, '')
-  t.match(words, /^ready\n1 received\nlast\n$/)
+  t.match(words, /^eager: 1\n1 received\nlast\neager: 0\n$/)
 })
 
 t.test('a kernel without TUN is told at installation', { skip }, async t => {
