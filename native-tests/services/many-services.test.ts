@@ -164,6 +164,10 @@ lab.test(`two nodes create ${SAME} networks and services at once: all end equal`
     await ask(node, 'POST', names('same', SAME).map((name, n) => ['services',
       { name, replicas: 0, command: ['sleep', '1000'], networks: [{ network: `net${n}` }] }]))
   }))
+  // Tables can be equal between two batches of address allocations.
+  await until('every service has a VIP on every node', async () =>
+    (await Promise.all(lab.nodes.map(node => servicesOf(lab, node)))).every(services =>
+      services.filter(({ name, vips }) => name.startsWith('same') && vips.length === 1).length === SAME))
   await untilEqual(lab)
   const seen = await Promise.all(lab.nodes.map(async node => {
     const networks = (await lab.api<NetworkView[]>(node, 'networks'))
