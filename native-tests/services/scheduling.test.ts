@@ -149,6 +149,7 @@ lab.test('templates are filled for each task', async t => {
   for (const task of await untilRunning('named', 2)) {
     const node = task.node!.name
     t.equal((await lab.task(node, task.container!)).hostname, `named-${task.slot}`)
+    await runs(task, 'sleep 100000') // a process has no environment in the middle of an exec
     t.match(await lab.sh(node, `tr '\\0' '\\n' </proc/${await pidOf(task)}/environ`),
       new RegExp(`^WHERE=${node}$`, 'm'))
   }

@@ -5,7 +5,7 @@ import { tapmeshInSync, untilLed, untilRunning, untilSteered } from '../harness/
 import { curl } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'getent'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['curl', 'getent', 'pgrep'] } })
 const SHOP = `
 services:
   web:
@@ -90,6 +90,9 @@ lab.test('changed config and secret files are rolled out, and replicas stay if t
   t.match(stdout, /Creating secret shop_password\.v2\nCreating config shop_mode\.v2\n/)
   const [task] = await untilRunning(lab, 'node1', 'shop_db-main', 1)
   const inTask = (...words: string[]) => lab.tapmesh(task!.node!.name, 'exec', task!.container!, ...words)
+  // A task is "running" before its files are mounted.
+  await until('its command runs', async () =>
+    (await lab.run(task!.node!.name, 'pgrep', '-fx', 'sleep 1000')).code === 0)
   t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker\nother/)
   await until('the name with a dot resolves', async () =>
     (await inTask('sh', '-c', 'getent hosts db.main; true')).startsWith('10.'))

@@ -107,6 +107,8 @@ lab.test('a plain command mounts a volume where the host has no directory', asyn
 
 lab.test('a restart keeps edits of /etc/hosts and a long check, in spite of an invalid record', async t => {
   await start('long', 'long-check:1')
+  await until('crun has created the container', async () =>
+    (await lab.run(NODE, 'tapmesh', 'exec', 'long', 'sh', '-c', ':')).code === 0)
   await tapmesh('exec', 'long', 'sh', '-c', 'echo "10.9.9.9 mine" >>/etc/hosts')
   await lab.daemon(NODE, 'kill')
   const path = lab.path(NODE, '/var/lib/tapmesh/state.json')

@@ -10,7 +10,7 @@ import { tcpdump, type Tcpdump } from '../harness/tcpdump.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 3, peers: 'none', timers: { failureDetectionMultiplier: 3 },
-  needs: { tools: ['curl', 'crun', 'tcpdump', 'tar'], files: ['/bin/busybox'] } })
+  needs: { tools: ['curl', 'crun', 'tcpdump', 'tar', 'pgrep'], files: ['/bin/busybox'] } })
 const SEED = '192.168.56.11:7946'
 /** What a node looks for, a line each. It stands in memory and on no command line. */
 const PATTERNS = '/run/patterns'
@@ -41,6 +41,8 @@ async function taskOf(node: string, service: string): Promise<ServiceTaskView> {
 /** What a script says beside the task. */
 async function inTask(node: string, service: string, script: string): Promise<string> {
   const { container } = await taskOf(node, service)
+  // A task is "running" before its files are mounted.
+  await until('its command runs', async () => (await lab.run(WORKER, 'pgrep', '-fx', 'sleep 1000')).code === 0)
   return lab.tapmesh(WORKER, 'exec', container!, '--', 'sh', '-c', script)
 }
 

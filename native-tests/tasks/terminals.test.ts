@@ -203,6 +203,8 @@ lab.test('exec -it is a terminal of its own, that one leaves and that ends with 
 
 lab.test('what crun has not read when a command ends is shown as it was written', async t => {
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'boxed', ...IN, ...BOX, '--', 'sleep', '1000')
+  await until('crun has created the container', async () =>
+    (await lab.run(NODE, 'tapmesh', 'exec', 'boxed', 'sh', '-c', ':')).code === 0)
   const command = ['sh', '-c', 'echo ready; until rm /go 2>/dev/null; do sleep 0.05; done; seq 300']
   const late = `crun=$(pgrep -nx crun); kill -STOP $crun; kill -CHLD $crun; touch /var/lib/box/go
     timeout 60 sh -c "until pgrep -r Z -P $crun; do sleep 0.05; done" >/dev/null; kill -CONT $crun`
