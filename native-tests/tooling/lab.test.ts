@@ -1,8 +1,9 @@
 // The lab itself: hosts that reach each other, that have what a host has, and that leave nothing.
 import { spawn } from 'node:child_process'
-import { existsSync, readFileSync, readdirSync, readlinkSync } from 'node:fs'
+import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Test } from 'tap'
 import { exec as execWithin } from '../../src/base/exec.ts'
 import { lacking } from '../harness/needs.ts'
 import { DEADLINE_MS, until } from '../harness/wait.ts'
@@ -25,6 +26,14 @@ function initPid(name: string, host: string): number {
 }
 
 const namespace = (pid: number | 'self', kind: string) => readlinkSync(`/proc/${pid}/ns/${kind}`)
+
+/** The lab's network namespaces, held until the test ends: once freed, their numbers are reused by other labs. */
+function holdNetNamespaces(test: Test): string[] {
+  const pids = ['', ...HOSTS].map(host => initPid(NAME, host))
+  const fds = pids.map(pid => openSync(`/proc/${pid}/ns/net`, 'r'))
+  test.teardown(() => { for (const fd of fds) closeSync(fd) })
+  return pids.map(pid => namespace(pid, 'net'))
+}
 
 /** Pids of all processes of the machine that live in one of these network namespaces. */
 function dwellers(netNamespaces: readonly string[]): string[] {
@@ -165,7 +174,7 @@ t.test('up heals a lab of which one host died', async t => {
 })
 
 t.test('up heals what is left after everything was killed', async t => {
-  const own = ['', ...HOSTS].map(host => namespace(initPid(NAME, host), 'net'))
+  const own = holdNetNamespaces(t)
   for (const pid of dwellers(own)) {
     try {
       process.kill(Number(pid), 'SIGKILL')
@@ -221,7 +230,7 @@ t.test('a daemon that cannot start is shown with its log', async t => {
 })
 
 t.test('down leaves nothing', async t => {
-  const own = ['', ...HOSTS].map(host => namespace(initPid(NAME, host), 'net'))
+  const own = holdNetNamespaces(t)
   t.not(dwellers(own).length, 0)
   t.equal((await lab('down')).code, 0)
   t.same(dwellers(own), [], 'no process, so no namespace and no device in one')
