@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { useLab } from '../harness/lab.ts'
-import { BULK, tcpdump } from '../harness/tcpdump.ts'
+import { BULK, tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { settled, until } from '../harness/wait.ts'
 import { makeTcpPatient } from './patient-tcp.ts'
 
@@ -66,7 +66,8 @@ async function added(fn: () => Promise<void>): Promise<[Counts, Counts]> {
 }
 
 /** Start to look at the tunnel; what it answers is whole, or it throws. */
-async function capture(filter = 'udp port 4789', countOf = (frames: Buffer[]) => frames.length) {
+async function capture(filter = TUNNELLED, countOf = (frames: Buffer[]) => frames.length) {
+  await settledCounts() // or the end of an earlier connection is captured, but not counted
   const seen = await tcpdump(lab, 'node1', 'eth1', filter, ...BULK)
   return async (count: number) => {
     await until(`${count} frames, or flows`, () => countOf(seen.frames()) >= count)

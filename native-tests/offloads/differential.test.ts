@@ -114,6 +114,11 @@ lab.test('a task of ours, and a device of the kernel\'s, with the same addresses
   for (const where of ['node1/a', 'node2/b']) await makeTcpPatient(lab, where)
   await untilListens(lab, 'node2/b', 8000)
   await untilStreams(lab, 'node1/a', URL)
+  // The server may close late, and the next test must not capture the last acknowledgment.
+  for (const where of ['node1/a', 'node2/b']) {
+    await until(`the connections of ${where} are closed`, async () =>
+      await lab.out(where, 'ss', '-Htn', 'state', 'connected', 'exclude', 'time-wait') === '')
+  }
 })
 
 /** Send some at a time, and wait until all their segments were seen: tcpdump's buffer is small. */
