@@ -7,6 +7,7 @@ import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { ONE_REPLY, ping, untilListens, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({
@@ -172,8 +173,9 @@ lab.test('the router gets wider again: so do tasks, and nothing remembers', asyn
     (await ping(lab, A, B, '-c1', '-W1', '-M', 'do', '-s', '1422')).received === 1)
   await until('IPv6 is back', async () => (await addressesOf(A)).includes(A_IPV6))
   const settings = ['addr_gen_mode', 'accept_ra', 'router_solicitations']
-  t.equal(await lab.out(A, 'sysctl', '-n', ...settings.map(name => `net.ipv6.conf.eth0.${name}`)),
-    '1\n0\n0\n', 'and no router is asked for')
+  // The kernel may create the same address before the daemon has written these settings.
+  await untilSame(t, 'and no router is asked for',
+    () => lab.out(A, 'sysctl', '-n', ...settings.map(name => `net.ipv6.conf.eth0.${name}`)), '1\n0\n0\n')
 })
 
 lab.test('a router that is silent about it is found out as well', async t => {
