@@ -44,7 +44,8 @@ async function isSentAway(test: Test): Promise<void> {
   await restore()
   const status = await until('node3 is in no cluster', async () => {
     const seen = await lab.status('node3')
-    return seen.cluster === null && seen
+    // The reason is recorded only after the gossip sockets have closed.
+    return seen.cluster === null && seen.lastCluster?.end === 'removed' && seen
   })
   test.match(status.lastCluster, { name: 'lab', end: 'removed' } as Partial<StatusView['lastCluster']>)
   test.match(await lab.tapmesh('node3', 'status'),

@@ -11,7 +11,8 @@ import { nodesOf, peersOf, rowsOf, tokenOf, untilEqual, untilWhole } from '../ha
 import { Lab, ROOT, useLab } from '../harness/lab.ts'
 import { lostFields, RELEASE, useRelease } from '../harness/release.ts'
 import { placeOf, serviceOf, untilLed, untilRunning } from '../harness/services.ts'
-import { curl, ping, untilListens } from '../harness/traffic.ts'
+import { curl, ping, untilListens, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 /** No daemon, old or new, takes a node for dead while its daemon is replaced, however slow the machine is. */
@@ -163,6 +164,8 @@ lab.test('programs and commands of the release work with a new daemon', async t 
     log: 'hello\n', bare: 1, connected: 2, disconnected: 1, stopped: 'exited', service: 'lived',
     updated: 2, inUse: 'TM_CONFLICT', absent: 'TM_NOT_FOUND',
   })
+  // A node that has not learned of the service's removal may still start a task of it.
+  await untilEqual(lab, [...running.keys()])
   for (const node of running.keys()) {
     await until(`nothing of that is left on ${node}`, async () => (await lab.api<TaskView[]>(node, 'tasks'))
       .every(({ name }) => !name.startsWith('lived')))
@@ -233,6 +236,8 @@ lab.test('networks and addresses come from managers of both kinds', async t => {
     await untilEqual(lab)
     for (const other of lab.nodes) {
       const { address } = (await lab.task(other, `${name}-${other}`)).endpoints[0]!
+      // The packet path follows the tables with a delay, and until then drops frames from the new endpoint.
+      await untilReached(lab, `${node}/${name}-${node}`, address)
       t.equal((await ping(lab, `${node}/${name}-${node}`, address)).received, 1, `${name}: ${other}`)
     }
   }
@@ -322,7 +327,9 @@ lab.test('each word of the command line is still one', async t => {
   t.ok(before.length > 200, `${before.length} words`)
   t.same(before.filter(word => !now.has(word)), [])
   // What shells were told by its `completion` asks so.
-  t.equal(await lab.tapmesh('node1', '__complete', '--', 'network', 'inspect', 'my'), 'mynet')
+  // It prints no names if the daemon takes more than a second to answer.
+  await untilSame(t, 'a network name is completed', () =>
+    lab.tapmesh('node1', '__complete', '--', 'network', 'inspect', 'my'), 'mynet')
 })
 
 /** "tapmesh network create --subnet <>" and so on, also each letter; without what people do not see. */

@@ -2,6 +2,7 @@
 // chooses subnets.
 import { useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 // This file changes the configuration and the devices of node1, so it is the last one in a shared lab.
@@ -32,7 +33,8 @@ async function reload(added: string, message: string): Promise<void> {
 lab.test('pid file, socket and log', async t => {
   const { pid } = await lab.status(NODE)
   t.equal(await lab.out(NODE, 'cat', `${RUN}/tapmesh.pid`), `${pid}\n`)
-  t.equal(await lab.out(NODE, 'pgrep', '-x', 'tapmesh'), `${pid}\n`)
+  // A child of the daemon has the same name between fork and exec.
+  await untilSame(t, 'pgrep finds only the daemon', () => lab.out(NODE, 'pgrep', '-x', 'tapmesh'), `${pid}\n`)
   t.match(await lab.sh(NODE, `tr '\\0' ' ' </proc/${pid}/cmdline`), /main\.ts daemon/)
   t.equal(await lab.out(NODE, 'stat', '-c', '%a %F', `${RUN}/tapmesh.sock`), '660 socket\n')
   const [ready] = await logged('daemon ready')
