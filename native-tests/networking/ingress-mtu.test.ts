@@ -45,12 +45,14 @@ lab.test('of a path to a client that is narrower than the tunnels tasks hear', a
   await undeploy(lab, 'wide')
 })
 
-/** An open connection, by which a long answer is asked for when a line is written to it. */
+/**
+ * An open connection, by which a long answer is asked for when a line is written to it.
+ * That is its first request: after a response, the server closes an idle connection within seconds.
+ */
 async function waitingClient(port: number) {
   const client = lab.start('client', 'bash', '-euc', `
     exec 3<>/dev/tcp/${addressOf('node1')}/${port}
-    printf 'GET /1 HTTP/1.1\\r\\nHost: node1\\r\\n\\r\\n' >&3
-    head -c 1 <&3 >/dev/null; echo open; read -r
+    echo open; read -r
     printf 'GET /${OCTETS} HTTP/1.0\\r\\n\\r\\n' >&3
     timeout 100 cat <&3 | tail -c ${OCTETS} | sha256sum`)
   await until('it is open', () => client.stdout.includes('open'))

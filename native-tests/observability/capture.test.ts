@@ -110,6 +110,7 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
     t.match(await lab.run('node1', 'capinfos', '-c', '/run/small/x'), { code: 0, stdout: /Number of packets/, stderr: '' })
   }
   await lab.out('node1', 'umount', '/run/small')
+  await untilReached(lab, A, B) // After this reply, no long ping is left for the next test to capture.
 })
 
 lab.test('of the underlay: times are those of tcpdump', async t => {

@@ -74,6 +74,9 @@ for (const service of ['rr', 'lc']) {
 }
 
 lab.test('what would happen is told without sending anything', async t => {
+  // The connections of the previous tests may still be closing. The ping follows their last segments.
+  await until('a has closed its connections', async () => await lab.out('node1/a', 'ss', '-Htn', 'dport = :80') === '')
+  await ping(lab, 'node1/a', B)
   const frames = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789')
   const before = await lab.count('node1', 'flows.made')
   const said = await lab.tapmesh('node1', 'trace', '--what-if', 'icmp a > b')
