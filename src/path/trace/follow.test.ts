@@ -6,7 +6,7 @@ import { echo, payloadOf, station, udpFrame } from '../frames.test-kit.ts'
 import { Lab, type LabHost } from '../lab.test-kit.ts'
 import { ACK, answer, datagram, endsOf, icmpFrame, serviceLab, SYN, tcpFrame, VIP } from '../lb/services.test-kit.ts'
 import { FOLLOWED_PER_SECOND } from './choose.ts'
-import { CONTROL_ON, FILTERS_MAX, ON_RECORDER } from './memory.ts'
+import { CONTROL_ON, FILTERS_MAX, ON_ANSWERS, ON_RECORDER } from './memory.ts'
 import { type PacketRecord, TraceFilters, TraceReader } from './reader.ts'
 
 const filtersOf = ({ plane }: LabHost) => new TraceFilters(plane.trace.control.buffer as unknown as SharedArrayBuffer)
@@ -45,6 +45,21 @@ test('a ping is followed there and back, over both hosts', t => {
   t.deepEqual(Buffer.from(all[0]!.head), Buffer.from(ping.subarray(0, 80)))
   t.deepEqual([here!.missed, there!.missed, readers[0].read().records.length], [0, 0, 0])
   t.deepEqual([one.drops(), two.drops()], [{}, {}])
+})
+
+test('the reply is expected before the task gets the packet, because another worker may read it at once', t => {
+  const { lab, one, two, a, b } = pair()
+  const port = two.plane.ports.find(found => found !== undefined)!
+  const expected: boolean[] = []
+  const gather = port.gather.bind(port)
+  port.gather = (...pieces) => {
+    expected.push((two.plane.trace.control[CONTROL_ON]! & ON_ANSWERS) !== 0)
+    return gather(...pieces)
+  }
+  filtersOf(one).add({ kind: 'trace' })
+  a.send(icmpFrame(a, b, echo(ICMP_ECHO_REQUEST, 1, payloadOf(40))))
+  lab.run()
+  t.deepEqual(expected, [true])
 })
 
 test('on the wire stands a mark for nodes that know it, and nothing for any other VTEP', t => {

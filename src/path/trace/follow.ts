@@ -70,6 +70,8 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   if (kind === KIND_TRACE) flush(plane)
   if (kind === KIND_DROPPED) return noteDropped(plane, vni, at, lengthOctets, (on & ON_RECORDER) !== 0)
   noteEnd(plane, id, network, vni, at, lengthOctets)
+  // Only now are its addresses known, if they were translated.
+  if (id !== 0 && (id & IS_ANSWER) === 0 && growth(plane, COUNT_TAP_OUT) > 0) awaitAnswer(plane, id)
 }
 
 /** A datagram from the tunnel that another node follows, or any while something is looked for. */
@@ -94,6 +96,8 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   if (kind !== KIND_DROPPED) flushBundles(plane)
   else plane.writes?.flush()
   rememberCounters(plane)
+  // Before the task gets it, because another worker may read the reply at once.
+  if (id !== 0 && (id & IS_ANSWER) === 0) awaitAnswer(plane, id)
   way(plane, at, lengthOctets)
   stamp(plane, STAMP_FRAME)
   if (kind === KIND_DROPPED) {
@@ -166,7 +170,6 @@ function noteEnd(plane: Plane, id: number, network: number, vni: number, at: num
   if (toPorts <= 0) return
   const slot = place === PLACE_HOST ? tables.hostSlot : place >= 0 ? place
     : entry >= 0 ? plane.learned.port[entry]! : -1
-  if (id !== 0 && (id & IS_ANSWER) === 0) awaitAnswer(plane, id)
   note(plane, HOP_TO_TASK, id, slot < 0 ? 0 : portWord(tables, slot, PORT_ID), vni, COUNT_TAP_OUT, toPorts,
     flags)
 }
