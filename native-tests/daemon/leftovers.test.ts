@@ -43,9 +43,7 @@ lab.test('a namespace whose name somebody took away has it again, with all that 
       'ip netns del tm-echo; ip netns add tm-echo; umount /run/netns/tm-bare',
     ]
     for (const taking of takings) {
-      // The daemon is paused, so that it does not restore a name between two of the commands.
-      await lab.sh(NODE, `pid=$(cat /run/tapmesh/tapmesh.pid)
-        trap 'kill -CONT "$pid"' EXIT; kill -STOP "$pid"; ${taking}`)
+      await lab.shWithDaemonPaused(NODE, taking)
       await until(`the names are back after: ${taking}`, async () => {
         const now = await Promise.all(['tm-echo', 'tm-bare'].map(netns =>
           lab.run(NODE, 'ip', 'netns', 'exec', netns, 'readlink', '/proc/self/ns/net')))
@@ -68,7 +66,7 @@ lab.test('what runs in a namespace without a name ends with its task', async t =
   await lab.runTask(NODE, 'parent', 'mynet', 'sh', '-c', 'setsid sleep 4322 & sleep 4323')
   const left = async () => (await lab.run(NODE, 'pgrep', '-f', 'sleep 432[23]')).stdout
   await until('both run', async () => (await left()).trim().split('\n').length >= 2)
-  await lab.out(NODE, 'ip', 'netns', 'del', 'tm-parent')
+  await lab.shWithDaemonPaused(NODE, 'ip netns del tm-parent')
   await removeTask('parent')
   t.equal(await left(), '')
   t.equal((await lab.out(NODE, 'ls', '/run/netns')).trim(), 'tm-echo')

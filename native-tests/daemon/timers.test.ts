@@ -30,7 +30,7 @@ lab.test('timers.reconcileSeconds decides when a daemon notices changes to its h
   await lab.createNetwork('mynet', ['node1'])
   await untilEqual(lab)
   for (const node of lab.nodes) await lab.bareTask(node, `on-${node}`, 'mynet')
-  for (const node of lab.nodes) await lab.sh(node, `ip route add blackhole ${ROUTE}; ip netns delete tm-on-${node}`)
+  for (const node of lab.nodes) await lab.shWithDaemonPaused(node, `ip route add blackhole ${ROUTE}; ip netns delete tm-on-${node}`)
   const defaultIsOver = pause(BEYOND_DEFAULTS_MS)
   await until('node2 has restored the name', () => hasNamespaceName('node2'))
   await until('node2 has published the route', async () => (await nodesWithRoute()).includes('node2'))

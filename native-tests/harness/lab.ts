@@ -186,6 +186,13 @@ export class Lab {
     await this.#lab(['daemon', node, what], UP_TIMEOUT_MS)
   }
 
+  /** Runs a script while the daemon of `node` is paused, so that the daemon cannot repair a half-made change. */
+  async shWithDaemonPaused(node: string, script: string): Promise<string> {
+    return this.sh(node, `pid=$(cat /run/tapmesh/tapmesh.pid); trap 'kill -CONT "$pid"' EXIT; kill -STOP "$pid"
+      until grep -q '^State:.T' "/proc/$pid/status"; do sleep 0.01; done
+      ${script}`)
+  }
+
   /** What the daemon of `node` has logged since the lab is up, oldest first. */
   async log(node: string): Promise<string> {
     return (await this.#lab(['logs', node], UP_TIMEOUT_MS)).stdout

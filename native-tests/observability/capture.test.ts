@@ -79,8 +79,10 @@ lab.test('lines, of some hops; drops say why', async t => {
   t.equal((await pings(1)).received, 1)
   t.equal(await running.exited(), 0)
   const time = String.raw`\d\d:\d\d:\d\d\.\d{6}`
-  t.match(running.stdout, new RegExp(`^${time} node1 to-tunnel 192\\.168\\.56\\.12: .* 10\\.0\\.1\\.11 > ${B}: ICMP echo request, .*\n`
-    + `${time} node2 to-tunnel 192\\.168\\.56\\.11: .*: ICMP echo reply, .*\n$`))
+  // Without from-tunnel records no packet aligns the two clocks, so the lines may come in either order.
+  t.equal(running.stdout.trimEnd().split('\n').length, 2)
+  t.match(running.stdout, new RegExp(`^${time} node1 to-tunnel 192\\.168\\.56\\.12: .* 10\\.0\\.1\\.11 > ${B}: ICMP echo request, `, 'm'))
+  t.match(running.stdout, new RegExp(`^${time} node2 to-tunnel 192\\.168\\.56\\.11: .*: ICMP echo reply, `, 'm'))
   const dropped = ['--hop', 'dropped', '--node', 'all', '-c', '1']
   const drops = await capture('node1', ...dropped)
   const written = await capture('node1', ...dropped, '-w', FILE)
