@@ -9,7 +9,7 @@ import { FIRST_SEED, fuzzRound } from '../../src/cluster/mesh/fuzz.test-kit.ts'
 import { StreamReader } from '../../src/cluster/mesh/stream.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
 import { Epoll } from '../../src/kernel/io/epoll.ts'
-import { buildImage } from '../../src/path/fib/image.ts'
+import { buildTables } from '../../src/path/fib/image.test-kit.ts'
 import { largestRows } from '../../src/path/fib/rows.test-kit.ts'
 import { encodeStreamMessage } from '../../src/wire/memberlist/encode.ts'
 import type { PushedNode } from '../../src/wire/memberlist/messages.ts'
@@ -29,7 +29,7 @@ function slowestMs(count: number, run: (index: number) => unknown): number {
 
 tap.test('forwarding tables', async t => {
   const rows = largestRows()
-  checkBound(t, 'building the largest forwarding tables', await durationMs(() => buildImage(rows)),
+  checkBound(t, 'building the largest forwarding tables', await durationMs(() => buildTables(rows)),
     { unit: 'ms', max: 1000 })
 })
 

@@ -3,33 +3,29 @@
 //
 //   bench/publish [--rounds 500] [--rows 100,1000,10000] [--json]
 //
-// A real packet worker listens on a loopback address. In each round one endpoint moves from a VTEP
-// that does not exist to the one that sends, or back, and a datagram from it is sent again and again
+// A real packet worker listens on a loopback address. In each round one endpoint moves from another
+// VTEP to the one that sends, or back, and a datagram from it is sent again and again
 // until the worker's verdict changes. The time is taken where the tables are made, so it holds all:
-// compiling, building, handing over, waking up, and the datagram's own way.
+// decoding the rows, editing the tables, handing over, waking up, and the datagram's own way.
 import { parseArgs } from 'node:util'
 import { UsageError } from '../../src/base/errors.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../src/base/text.ts'
-import { compileRows } from '../../src/daemon/dataplane/compile.ts'
-import { PacketWorker } from '../../src/daemon/dataplane/packet-worker.ts'
-import type { ClusterRows, RemoteEndpoint } from '../../src/daemon/records/image-rows.ts'
-import { emptyState, type State } from '../../src/daemon/storage/state.ts'
+import { PacketWorker } from '../../src/daemon/network/dataplane/packet-worker.ts'
 import { makeArena } from '../../src/kernel/io/arena.ts'
 import { makeRoom } from '../../src/kernel/io/ring.ts'
 import { UdpPort } from '../../src/kernel/io/udp-port.ts'
 import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../src/kernel/io/underlay.ts'
 import { makeFlowMemory } from '../../src/path/conntrack/memory.ts'
 import { DROP_UNKNOWN_MAC, DROP_WRONG_VTEP, GAUGE_GENERATION } from '../../src/path/counters.ts'
-import { buildImage } from '../../src/path/fib/image.ts'
 import { makeTraceControl, makeTraceRing } from '../../src/path/trace/memory.ts'
 import { makeTraffic } from '../../src/path/traffic.ts'
 import { writeEtherHeader } from '../../src/wire/ether.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../../src/wire/vxlan.ts'
 import { takeLock } from '../common/lock.ts'
+import { applyRow, makeForwardingNode, networkRecord, nodeRow, type Row } from './forwarding-node.ts'
 
 const WORKER = '127.0.83.1'
 const SENDER = '127.0.83.2'
-const NOBODY = '127.0.83.3'
 const PORT = 24_789
 const VNI = 4097
 const NODES = 50
@@ -42,25 +38,17 @@ const WARM_UP_ROUNDS = 50
 const FLOWS = 1024
 const ROUNDS_MAX = 100_000
 
-type Round = { compileMs: number; buildMs: number; adoptedMs: number; packetMs: number }
+type Round = { editedMs: number; adoptedMs: number; packetMs: number }
 
 function openSockets(address: string, port: number): UnderlaySockets {
   return openUnderlay({ address: parseIpv4(address), port, ttl: 64, udpChecksum: true, mtu: 1500,
     segment: false, gro: false, receivers: 1, senders: 4 })
 }
 
-function state(): State {
-  return { ...emptyState(), networks: [{ id: 'net', name: 'net', scope: 'swarm', createdAt: '',
-    vni: VNI, mtu: 1450, subnet: '10.0.0.0/8', gateway: '10.0.0.1', labels: {}, attachable: true, internal: false, skipped: [],
-    lastGiven: null }] }
-}
-
-/** `count` endpoints on NODES nodes; the first of them is the one that moves. */
-function endpoints(count: number): RemoteEndpoint[] {
-  const first = parseIpv4(SENDER)
-  return Array.from({ length: count }, (_, n) => ({ network: 'net', promiscuous: false,
-    mac: macOfAddress(FIRST_ADDRESS + n), address: formatIpv4(FIRST_ADDRESS + n),
-    vtep: formatIpv4(first + n % NODES) }))
+/** Endpoint 0 is the one that moves. Node 0 is the sender. */
+function endpointRow(n: number, node = n % NODES): Row {
+  return { table: 'endpoint', key: `n${node}/${n}`, value: { network: 'net', promiscuous: false, interface: 'eth0',
+    mac: macOfAddress(FIRST_ADDRESS + n), address: formatIpv4(FIRST_ADDRESS + n), task: `t${n}`, taskId: `t${n}` } }
 }
 
 /** Sends one datagram, from the endpoint that moves to a MAC that nobody has. */
@@ -82,36 +70,46 @@ function makeProbe(): { send: () => void; close: () => void } {
 }
 
 class Bench {
+  /** The endpoint that moves is not behind the sender. */
+  isAway = true
   readonly #worker: PacketWorker
   readonly #probe = makeProbe()
-  readonly #state = state()
-  #generation = 0
+  readonly #node = makeForwardingNode('me', [networkRecord('net', VNI, '10.0.0.0/8', '10.0.0.1')],
+    { generation: 0, publish: update => this.#worker.publish(update, { detached: [], closed: [], attached: [] }) })
+  #endpoints = 1
 
   constructor(worker: PacketWorker) {
     this.#worker = worker
+    for (let n = 0; n < NODES; n++) {
+      applyRow(this.#node.records, nodeRow(`n${n}`, formatIpv4(parseIpv4(SENDER) + n), PORT))
+    }
   }
 
-  /** Let the tables be `rows`, and send until the datagram is counted as `wanted`. */
-  round(rows: ClusterRows, wanted: number, other: number): Round {
+  /** One endpoint more than `count`, so that the sender stays a VTEP while the one that moves is away. */
+  growTo(count: number): void {
+    for (; this.#endpoints <= count; this.#endpoints++) applyRow(this.#node.records, endpointRow(this.#endpoints))
+  }
+
+  /** Apply `rows`, and send until the datagram is counted as `wanted`. */
+  round(rows: readonly Row[], wanted: number, other: number): Round {
+    const { publisher, records } = this.#node
     const { counters } = this.#worker
     const count = counters[wanted]!
     let sent = counters[other]!
     const begin = performance.now()
-    const compiled = compileRows(this.#state, new Map(), ++this.#generation, rows)
-    const compileMs = performance.now() - begin
-    const image = buildImage(compiled)
-    const buildMs = performance.now() - begin - compileMs
-    this.#worker.publish(image)
+    for (const row of rows) applyRow(records, row)
+    publisher.publish()
+    const editedMs = performance.now() - begin
     let adoptedMs = NaN
     let lateMs = LATE_MS
     this.#probe.send()
     for (;;) {
       const nowMs = performance.now() - begin
-      if (Number.isNaN(adoptedMs) && counters[GAUGE_GENERATION] === this.#generation) {
+      if (Number.isNaN(adoptedMs) && counters[GAUGE_GENERATION] === publisher.generation) {
         adoptedMs = nowMs
       }
       if (counters[wanted]! > count) {
-        return { compileMs, buildMs, adoptedMs, packetMs: nowMs }
+        return { editedMs, adoptedMs, packetMs: nowMs }
       }
       if (nowMs > ROUND_TIMEOUT_MS) throw new Error('timed out waiting for a datagram to use the new forwarding tables')
       // The first tables of all judge nothing, and a datagram may be lost.
@@ -130,19 +128,14 @@ class Bench {
 }
 
 function measure(bench: Bench, rowCount: number, rounds: number): Round[] {
-  const here = endpoints(rowCount)
-  const away = here.with(0, { ...here[0]!, vtep: NOBODY })
-  const vteps = [...new Set(here.map(one => one.vtep))]
-  const members = vteps.map(address => ({ address, port: PORT, remoteChecksum: false }))
-  const networks = new Set(['net'])
-  // The sender must be a VTEP also while the one endpoint is away.
-  const kept = { ...here[0]!, mac: '06:42:00:00:00:02', address: '10.255.0.1' }
+  const [here, away] = [endpointRow(0, 0), endpointRow(0, 1)]
+  bench.growTo(rowCount)
   const results: Round[] = []
   for (let n = 0; n < WARM_UP_ROUNDS + rounds; n++) {
-    const isHere = n % 2 === 0
-    const rows = { networks, members, endpoints: [...(isHere ? here : away), kept] }
-    const result = isHere ? bench.round(rows, DROP_UNKNOWN_MAC, DROP_WRONG_VTEP)
-      : bench.round(rows, DROP_WRONG_VTEP, DROP_UNKNOWN_MAC)
+    const isHere = bench.isAway
+    bench.isAway = !isHere
+    const result = isHere ? bench.round([{ ...away, value: null }, here], DROP_UNKNOWN_MAC, DROP_WRONG_VTEP)
+      : bench.round([{ ...here, value: null }, away], DROP_WRONG_VTEP, DROP_UNKNOWN_MAC)
     if (n >= WARM_UP_ROUNDS) results.push(result)
   }
   return results
@@ -158,15 +151,14 @@ function reportOf(results: readonly Round[]): Record<string, string> {
     const values = results.map(one => one[key]).filter(value => !Number.isNaN(value))
     return [0.5, 0.99, 1].map(share => quantile(values, share).toFixed(3)).join(' / ')
   }
-  return { compile: of('compileMs'), build: of('buildMs'), adopted: of('adoptedMs'),
-    'first packet': of('packetMs') }
+  return { edited: of('editedMs'), adopted: of('adoptedMs'), 'first packet': of('packetMs') }
 }
 
 function readWords(): { rounds: number; rows: number[]; json: boolean } {
   const { values } = parseArgs({ options: { rounds: { type: 'string' }, rows: { type: 'string' },
     json: { type: 'boolean' } } })
   const rounds = Number(values.rounds ?? 500)
-  const rows = (values.rows ?? '100,1000,10000').split(',').map(Number)
+  const rows = (values.rows ?? '100,1000,10000').split(',').map(Number).sort((a, b) => a - b)
   if (!Number.isInteger(rounds) || rounds < 1 || rounds > ROUNDS_MAX) {
     throw new UsageError(`--rounds ${values.rounds}: must be an integer from 1 to ${ROUNDS_MAX}`)
   }
@@ -180,7 +172,8 @@ const { rounds, rows, json } = readWords()
 const giveBack = await takeLock()
 const sockets = openSockets(WORKER, PORT)
 const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0,
-  inheritDscp: false, uring: { reads: true, writes: true }, offload: { tcp: true, udp: true }, folds: true, seed: 1, worker: 0, workers: 1,
+  inheritDscp: false, uring: { reads: true, writes: true }, offload: { tcp: true, udp: true }, folds: true, seed: 1,
+  worker: 0, workers: 1,
   news: [], traffic: makeTraffic(), trace: { control: makeTraceControl(), ring: makeTraceRing() },
   flows: { memories: [makeFlowMemory(FLOWS)], mine: 0, capacity: FLOWS } }, () => {}))
 try {

@@ -1,6 +1,6 @@
 // Addresses without a central store: nodes ask at once, halves of a split give each their own, a
 // full subnet says so, and no network lies where a route of any node is.
-import { formatIpv4, parseCidr } from '../../src/base/text.ts'
+import { parsePrefix } from '../../src/base/ip.ts'
 import { allocatorOf, shareOf } from '../../src/cluster/leases/share.ts'
 import type { NodeFact } from '../../src/cluster/services/facts.ts'
 import { cut, nodesOf, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
@@ -47,13 +47,13 @@ async function clashOf(networkName: string): Promise<Clash> {
   const node3 = nodes.find(({ name }) => name === 'node3')!
   const isEarly3 = allocatorOf(id, nodes) === node3.id
   const lateOnes = nodes.filter(node => (node !== node3) === isEarly3)
-  const share = shareOf(id, parseCidr(subnet), nodes.map(node => node.id),
+  const share = shareOf(id, parsePrefix(subnet), nodes.map(node => node.id),
     allocatorOf(id, lateOnes)!)
-  const { last } = parseCidr(subnet)
+  const { last } = parsePrefix(subnet)
   const of = (isShared: boolean): string => {
-    let address = last - 1
-    while (share(address) !== isShared) address -= 1
-    return formatIpv4(address)
+    let address = last.plus(-1)
+    while (share(address) !== isShared) address = address.plus(-1)
+    return address.toString()
   }
   return { address: of(true), other: of(false), early: isEarly3 ? 'node3' : 'node1',
     late: isEarly3 ? 'node1' : 'node3' }

@@ -1,7 +1,8 @@
 // Nodes that left or were removed, and come back with what they had: they are told that they are
 // out, and go. One that comes back from a backup and never left is in again.
 import type { Test } from 'tap'
-import type { StatusView, TaskView } from '../../src/daemon/views.ts'
+import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import {
   clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole,
 } from '../harness/cluster.ts'

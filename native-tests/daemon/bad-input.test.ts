@@ -203,9 +203,9 @@ lab.test('a daemon that is not started by root', async t => {
 })
 
 lab.test('a state file that is damaged is left as it is', async t => {
-  const path = '/var/lib/tapmesh/state.json'
+  const path = '/var/lib/tapmesh/state.db'
   await lab.sh(NODE, `cp ${path} /tmp/state-${lab.name}; echo '{"format":' >${path}`)
-  await refuses(t, 1, /state\.json is corrupt.*move it aside/, 'tapmesh', 'daemon')
+  await refuses(t, 1, /state\.db is corrupt.*move it, .* aside/, 'tapmesh', 'daemon')
   t.equal(await lab.out(NODE, 'cat', path), '{"format":\n')
   await lab.sh(NODE, `mv /tmp/state-${lab.name} ${path}`)
 })

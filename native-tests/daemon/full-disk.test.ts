@@ -1,7 +1,7 @@
 // The disk of the state folder is full, or cannot be written: packets go on, nothing that was known
 // is lost, and who asks for a change is told what to do.
 import { existsSync } from 'node:fs'
-import type { StatusView } from '../../src/daemon/views.ts'
+import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { taskOutput } from '../harness/services.ts'
@@ -56,8 +56,8 @@ lab.test('a full disk: changes are refused by name, packets and what happens any
     t.match(await refusal('service', 'create', '--network', 'mynet', '--', 'sleep', '1000'), said)
     await tapmesh('stop', 'short')
     t.match(await lab.task(NODE, 'short'), { state: 'exited', exitCode: 7 })
-    await untilSame(t, 'what is not saved', unsaved, ['cluster.db', 'state.json'])
-    t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.json.*retrying/m)
+    await untilSame(t, 'what is not saved', unsaved, ['cluster.db', 'state.db'])
+    t.match(await tapmesh('status'), /^Not saved +disk full: .*state\.db.*retrying/m)
     await untilReached(lab, 'node2/user', '10.0.1.11')
   })
 
@@ -113,7 +113,7 @@ lab.test('a state folder that cannot be written is called that, and not damaged'
   await lab.sh(NODE, `mount --bind ${STATE} ${STATE}; mount -o remount,bind,ro ${STATE}`)
   const { code, stderr } = await lab.run(NODE, 'sh', '-c', `${DAEMON} >/dev/null`)
   t.equal(code, 1)
-  t.match(stderr, /^tapmesh: read-only file system: cannot write \S+cluster\.db; remount \/var\/lib/)
+  t.match(stderr, /^tapmesh: read-only file system: cannot write \S+state\.db; remount \/var\/lib/)
   t.notMatch(stderr, /corrupt|move/)
   await lab.out(NODE, 'umount', STATE)
   await lab.daemon(NODE, 'start')

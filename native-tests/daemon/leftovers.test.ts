@@ -1,7 +1,7 @@
 // What a daemon repairs: devices and namespace names that somebody removed, and tasks that were only half made when
 // it was killed.
 import { makeRandom, pick } from '../../src/base/prng.ts'
-import type { TaskView } from '../../src/daemon/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'

@@ -1,6 +1,6 @@
 // The mixed load of soak.test.ts, which the benchmark's bounds use too.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { StatusView } from '../../src/daemon/views.ts'
+import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import type { Lab } from '../harness/lab.ts'
 import { iperfServer, untilReached } from '../harness/traffic.ts'
 import { DEADLINE_MS, within } from '../harness/wait.ts'

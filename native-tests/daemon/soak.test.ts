@@ -1,7 +1,7 @@
 // Mixed load for half a minute: nothing leaks, nothing is lost that is not counted. SOAK_SECONDS
 // makes it longer, SOAK_WORKERS gives each daemon several packet workers.
 import t from 'tap'
-import type { StatusView } from '../../src/daemon/views.ts'
+import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import { useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 import { comeAndGo, type Cost, costOf, mixedLoad, PINGS_PER_SECOND, startPair, tunnelOf } from './soak-load.ts'
@@ -35,7 +35,7 @@ function balance({ counters: c, drops }: StatusView): { came: number; went: numb
     came: c['frames.tap_in']! + c['frames.segmented']! + copies + c['frames.underlay_in']!
       + c['icmp.too_large_sent']!,
     went: c['frames.tap_out']! + c['frames.underlay_out']! + c['tcp.acks_folded']!
-      + c['tcp.fins_folded']! + dropped,
+      + c['tcp.fins_folded']! + c['mld.suppressed']! + dropped,
   }
 }
 

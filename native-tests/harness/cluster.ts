@@ -1,7 +1,7 @@
 // What tests of the cluster ask of a lab: who sees whom, and whether all tables are equal.
 import type {
   ClusterView, NodeView, PeerView, TableRowView, TokenView,
-} from '../../src/daemon/membership/views.ts'
+} from '../../src/daemon/orchestrator/membership/views.ts'
 import type { Lab } from './lab.ts'
 import { until } from './wait.ts'
 

@@ -41,4 +41,17 @@ export async function makeRootfs(lab: Lab, host: string, path: string): Promise<
     chroot ${path} /bin/busybox --install -s /bin`)
 }
 
+/** Loads the directory `root` into the daemon of `host` as an image, without a registry. @returns what the CLI prints */
+export async function loadImage(lab: Lab, host: string, name: string, root: string, settings: object): Promise<string> {
+  const config = { architecture: process.arch === 'x64' ? 'amd64' : process.arch, os: 'linux',
+    config: settings, rootfs: { type: 'layers', diff_ids: ['sha256:%s'] } }
+  const manifest = [{ Config: 'config.json', RepoTags: [name], Layers: ['layer.tar'] }]
+  // The format of `docker save`.
+  return lab.sh(host, `cd "$(mktemp -d /run/image.XXXXXX)"; tar -C ${root} -cf layer.tar .
+    printf '${JSON.stringify(config)}' "$(sha256sum <layer.tar | cut -d' ' -f1)" >config.json
+    echo '${JSON.stringify(manifest)}' >manifest.json
+    tar -cf image.tar manifest.json config.json layer.tar
+    tapmesh image load -i image.tar; rm -r "$PWD"`)
+}
+
 export const podmanWords: readonly string[] = PODMAN.split(' ')

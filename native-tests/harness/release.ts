@@ -1,5 +1,5 @@
-// The release with which everything goes on working, as a working tree beside this one, and what to
-// compare with it.
+// The releases with which everything goes on working, as working trees beside this one, and what to
+// compare with them.
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,14 +7,16 @@ import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
 import { ROOT } from './lab.ts'
 
-/** Its commit. */
+/** Their commits. */
 export const RELEASE = '6749a84'
+export const SECOND_RELEASE = '3c06d54'
+type Release = typeof RELEASE | typeof SECOND_RELEASE
 
-/** The release has no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
-const FAILURE_DETECTION = {
+/** The releases have no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
+const failureDetectionOf = (commit: Release) => ({
   'src/cluster/swim/timings.ts': ['probeIntervalMs', 'probeTimeoutMs', 'evidenceMs'],
-  'src/cluster/tunnel-peer.ts': ['doubtfulAfterMs', 'witnessMs'],
-}
+  [`src/cluster/${commit === RELEASE ? '' : 'mesh/'}tunnel-peer.ts`]: ['doubtfulAfterMs', 'witnessMs'],
+})
 /** How long the release's scripts/lab waits for a daemon. */
 const LAB_DEADLINES = { 'scripts/lab.d/daemons': ['daemon_answers_seconds', 'daemon_stops_seconds'] }
 const LAB_DEADLINE_FACTOR = 5
@@ -24,16 +26,16 @@ const LAB_DEADLINE_FACTOR = 5
  * @param isThere false: there is no such commit, and nothing is unpacked
  * @param failureDetectionMultiplier has the effect of today's setting, by changing constants in the unpacked copy
  */
-export function useRelease(isThere: boolean, failureDetectionMultiplier = 1): string {
+export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, commit: Release = RELEASE): string {
   const tree = mkdtempSync(join(tmpdir(), 'tapmesh-release-'))
   t.teardown(() => rmSync(tree, { recursive: true, force: true }))
   if (!isThere) return tree
   t.before(async () => {
     const { code, stderr } = await exec(['bash', '-euo', 'pipefail', '-c',
-      'git -C "$0" archive "$1" bin scripts src package.json | tar -xC "$2"', ROOT, RELEASE, tree])
-    if (code !== 0) throw new Error(`commit ${RELEASE} cannot be unpacked: ${stderr}`)
+      'git -C "$0" archive "$1" bin scripts src package.json | tar -xC "$2"', ROOT, commit, tree])
+    if (code !== 0) throw new Error(`commit ${commit} cannot be unpacked: ${stderr}`)
     symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
-    scaleConstants(tree, FAILURE_DETECTION, failureDetectionMultiplier)
+    scaleConstants(tree, failureDetectionOf(commit), failureDetectionMultiplier)
     scaleConstants(tree, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
   })
   return tree
@@ -45,7 +47,7 @@ function scaleConstants(tree: string, names: Readonly<Record<string, readonly st
     let text = readFileSync(join(tree, file), 'utf8')
     for (const name of constants) {
       const value = new RegExp(`(?<=\\b${name}(?:: |=))\\d+\\b`)
-      if (!value.test(text)) throw new Error(`${file} of commit ${RELEASE} has no constant ${name}`)
+      if (!value.test(text)) throw new Error(`${file} of the release has no constant ${name}`)
       text = text.replace(value, digits => String(Math.round(Number(digits) * factor)))
     }
     writeFileSync(join(tree, file), text)

@@ -1,8 +1,8 @@
 // What tests of services ask of a lab.
 import { textOf } from '../../src/api/http-client.ts'
-import type { BalancedView } from '../../src/daemon/lb/views.ts'
-import type { ServiceTaskView, ServiceView } from '../../src/daemon/services/views.ts'
-import type { TaskView } from '../../src/daemon/views.ts'
+import type { BalancedView } from '../../src/daemon/network/lb/views.ts'
+import type { ServiceTaskView, ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { untilEqual } from './cluster.ts'
 import type { Lab } from './lab.ts'
 import { until } from './wait.ts'

@@ -2,7 +2,7 @@
 // goes on when the member before is whole again, so that nothing that was acknowledged is lost.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { differences, ExampleRunner, examplesOf } from '../harness/examples.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { liveTasksOf, placeOf, untilLed } from '../harness/services.ts'
@@ -65,7 +65,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
     }
   })
   t.comment(told(writes))
-  t.same(writes.faults.filter(fault => /not yet prepared|refused/.test(fault)), [],
+  t.same(writes.refusals.filter(fault => /not yet prepared|refused/.test(fault)), [],
     'nobody was led to a member that was not ready')
   const all = Array.from({ length: 3 }, () => `${writes.acknowledged}\t${writes.acknowledged - 1}\t2`)
   const stored = () => inMembers('galera', ...SQL,

@@ -1,6 +1,6 @@
 // Containers of Docker's own engine in networks of tapmesh: names, virtual addresses, published ports, two nodes; and
 // what is left when the daemon or the engine is killed.
-import type { TaskView } from '../../src/daemon/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'

@@ -2,7 +2,7 @@
 // hand as engines call them, and podman with CNI.
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
-import type { TaskView } from '../../src/daemon/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { ROOT, SOCKET, useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'

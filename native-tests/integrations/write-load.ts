@@ -19,6 +19,8 @@ export type Writes = {
   acknowledged: number
   /** Why connections ended before all that they had to write was acknowledged. */
   faults: string[]
+  /** The faults of connections on which no write succeeded. Others may have outlasted the drain of a task. */
+  refusals: string[]
 }
 
 type Written = { acknowledged: number[]; fault: string }
@@ -81,6 +83,7 @@ function put(address: string, key: string): Promise<void> {
 async function run(database: Database, addresses: readonly string[]): Promise<void> {
   const beganMs = performance.now()
   const faults: string[] = []
+  const refusals: string[] = []
   const open = new Set<Promise<void>>()
   let waiting: number[] = []
   let next = 0
@@ -89,6 +92,7 @@ async function run(database: Database, addresses: readonly string[]): Promise<vo
     const { acknowledged, fault } = await DATABASES[database](addresses[turn++ % addresses.length]!, numbers)
     const left = numbers.filter(number => !acknowledged.includes(number))
     if (left.length > 0) faults.push(fault)
+    if (acknowledged.length === 0) refusals.push(fault)
     waiting.push(...left)
   }
   const begin = (numbers: readonly number[]): void => {
@@ -109,7 +113,7 @@ async function run(database: Database, addresses: readonly string[]): Promise<vo
     if (waiting.length > 0) begin(waiting.splice(0))
     await Promise.all(open)
   }
-  console.log(JSON.stringify({ acknowledged: next, faults } satisfies Writes))
+  console.log(JSON.stringify({ acknowledged: next, faults, refusals } satisfies Writes))
   process.exit(0)
 }
 

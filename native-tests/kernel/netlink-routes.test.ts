@@ -5,7 +5,7 @@ import {
   addressedDevices, defaultRouteDevice, deviceOfAddress,
 } from '../../src/kernel/netlink/device.ts'
 import { links } from '../../src/kernel/netlink/link.ts'
-import { deleteNeighbour, neighbours, setNeighbour } from '../../src/kernel/netlink/neighbour.ts'
+import { neighbours, setNeighbour } from '../../src/kernel/netlink/neighbour.ts'
 import { deleteRoute, routes, setRoute } from '../../src/kernel/netlink/route.ts'
 import { addRule, deleteRule, isSameRule, rules } from '../../src/kernel/netlink/rule.ts'
 import { indexOf, ip, ipJson, lab } from './netlink.test-kit.ts'
@@ -101,10 +101,6 @@ lab('neighbours are set, and as ip sees them', async ({ rt, t, changes }) => {
   t.strictSame(new Set(await neighbours(rt)), new Set(given))
   const seen = (await ipJson('neighbour')).map(one => `${one['dst']} ${one['lladdr']}`)
   t.strictSame(seen.toSorted(), given.map(one => `${one.address} ${one.mac}`))
-  for (let round = 0; round < 2; round += 1) {
-    for (const { address } of given) await deleteNeighbour(rt, v0, address)
-  }
-  t.notOk((await neighbours(rt)).some(one => one.permanent))
   await t.rejects(setNeighbour(rt, 999, '10.0.1.9', '02:42:0a:00:01:09'), {
     errnoName: 'ENODEV', message: /RTM_NEWNEIGH/,
   })

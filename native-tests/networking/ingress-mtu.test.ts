@@ -1,6 +1,6 @@
 // Long responses through published ports when a path is narrow. It changes MTUs, so it is the last file of its lab.
 import type { Test } from 'tap'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { type Deployment, undeploy } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { type Device, sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'

@@ -1,6 +1,6 @@
 // Published ports under many connections, and while tasks are replaced or scaled.
 import { join } from 'node:path'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { undeploy } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE } from '../harness/request-load.ts'

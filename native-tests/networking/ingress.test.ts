@@ -1,6 +1,6 @@
 // Published ports, as users meet them: every node answers, whether a task runs there or not. The rows B12, D11 and
 // E1 to E18 are Docker Swarm's. It expects the first addresses and marks, so it must be the first file of its lab.
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { rowsOf } from '../harness/cluster.ts'
 import { deployNetwork, undeploy, untilServing, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'

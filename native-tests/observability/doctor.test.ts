@@ -1,6 +1,6 @@
 // tapmesh doctor finds nothing on a healthy lab, and each fault that is planted there; what it says mends it.
 // And a report has no secrets in it.
-import type { Diagnosis, Finding } from '../../src/daemon/doctor/views.ts'
+import type { Diagnosis, Finding } from '../../src/daemon/diagnostics/doctor/views.ts'
 import { stateOf, tokenOf, untilWhole } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
@@ -9,7 +9,7 @@ import { untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 const NODE = 'node1'
-const STATE = '/var/lib/tapmesh/state.json'
+const STATE = '/var/lib/tapmesh/state.db'
 // One test waits until a stopped daemon is dead.
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier: 3 },
   needs: { tools: ['nft', 'ip', 'ss', 'sysctl', 'python3', 'tar'], rawSocket: true } })
@@ -94,10 +94,9 @@ lab.test('faults are found, each with its node and with what mends it', async t 
   await lab.out(NODE, 'ip', 'netns', 'add', 'tm-foreign')
   await lab.daemon(NODE, 'stop')
   await lab.sh(NODE, `python3 - <<'END'
-import json
-state = json.load(open('${STATE}'))
-state['tasks'] = [task for task in state['tasks'] if task['name'] != 'old']
-json.dump(state, open('${STATE}', 'w'))
+import sqlite3
+with sqlite3.connect('${STATE}') as state:
+    state.execute("DELETE FROM records WHERE kind = 'tasks' AND json_extract(json, '$.name') = 'old'")
 END`)
   await Promise.all([lab.daemon(NODE, 'start'), lab.daemon('node3', 'start')])
   await untilWhole(lab)

@@ -1,5 +1,5 @@
 // What the fault tests share: quiet tasks a, b and c, one on each node, and a fault that lasts for one action.
-import type { FaultView } from '../../src/daemon/faults/views.ts'
+import type { FaultView } from '../../src/daemon/diagnostics/faults/views.ts'
 import { deployNetwork } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'

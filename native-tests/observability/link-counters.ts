@@ -1,5 +1,5 @@
 // Two tasks that exchange nothing but a test's pings, and the counters of the link between their nodes.
-import type { LinkView } from '../../src/daemon/traffic/views.ts'
+import type { LinkView } from '../../src/daemon/diagnostics/traffic/views.ts'
 import { deployNetwork } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'

@@ -1,7 +1,7 @@
 // UDP port 4789 between nodes: closed one way or both, narrow, without trains, wanted by the kernel, and a node
 // that knows no probes. Each is found and named, what is said mends it, and of a healthy lab nothing is said.
 import type { Test } from 'tap'
-import type { Finding } from '../../src/daemon/doctor/views.ts'
+import type { Finding } from '../../src/daemon/diagnostics/doctor/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { RELEASE, useRelease } from '../harness/release.ts'
@@ -168,6 +168,7 @@ lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants
 
 lab.test('a node of the release knows no probes: unknown, never closed, and it gets none', async t => {
   const old = new Lab({ nodes: 3, tree })
+  await lab.tapmesh(FAR, 'daemon', '--export-state')
   await old.daemon(FAR, 'start')
   await untilWhole(lab)
   await untilWays(NEAR, FAR, 'unknown unknown')

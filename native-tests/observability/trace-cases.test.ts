@@ -77,7 +77,8 @@ lab.test('what would happen is told without sending anything', async t => {
   // The connections of the previous tests may still be closing. The ping follows their last segments.
   await until('a has closed its connections', async () => await lab.out('node1/a', 'ss', '-Htn', 'dport = :80') === '')
   await ping(lab, 'node1/a', B)
-  const frames = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789')
+  // Without ARP: the kernel confirms its neighbors a few seconds after the ping.
+  const frames = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and udp[28:2] != 0x0806')
   const before = await lab.count('node1', 'flows.made')
   const said = await lab.tapmesh('node1', 'trace', '--what-if', 'icmp a > b')
   t.equal(said, ['ping a → b, network mynet: would reach b', '  node1   a sends to b',

@@ -1,6 +1,6 @@
 // What the trace tests share: tasks a, b and c, the services web and db, and the paths that packets take among them.
 import type { Test } from 'tap'
-import type { TraceView } from '../../src/daemon/trace/views.ts'
+import type { TraceView } from '../../src/daemon/diagnostics/trace/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { deploy, deployNetwork, untilBalanced, WHOAMI } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'

@@ -6,7 +6,7 @@ import { download, streamHash, streamServer, untilStreams, upload } from '../har
 import { tcpdump } from '../harness/tcpdump.ts'
 import { iperf, iperfServer, pingEach } from '../harness/traffic.ts'
 import { echoUdp } from '../harness/udp-echo.ts'
-import type { StatusView } from '../../src/daemon/views.ts'
+import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import { type Feature, FEATURES, restartWithout } from './plane-settings.ts'
 
 const lab = useLab({ nodes: 2, needs: {

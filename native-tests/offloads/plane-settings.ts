@@ -1,6 +1,6 @@
 // The `plane` section of a node's configuration.
 import { readFileSync, writeFileSync } from 'node:fs'
-import type { Config } from '../../src/daemon/config.ts'
+import type { Config } from '../../src/daemon/common/config.ts'
 import type { Lab } from '../harness/lab.ts'
 
 export const FEATURES = ['tcpSegmentation', 'udpSegmentation', 'udpSegment', 'udpGro', 'multiQueue', 'uringReads',

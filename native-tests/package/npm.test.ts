@@ -26,7 +26,7 @@ lab.test('made: JavaScript and types, without tests', async t => {
   t.equal(made.code, 0, made.stderr)
   const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-*.tgz', folder)
   const files = stdout.trim().split('\n')
-  for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/tasks/task-shim.sh',
+  for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/runtime/tasks/task-shim.sh',
     'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin',
     'node_modules/cap/build/Release/cap.node',
     'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)

@@ -246,8 +246,9 @@ const refused: [what: string, words: string[], line: RegExp][] = [
     /^tapmesh: service "none" not found\n$/],
   ['nothing to go back to', ['rollback', '-d', 'util'],
     /^tapmesh: service "util" does not have a previous spec.*\n$/],
-  ['too large a service', ['create', '-d', '--name', 'big', '-e', `A=${'x'.repeat(4000)}`, 'x'],
-    /^tapmesh: service "big" is too large \(\d+ bytes, limit 4096\); .*\n$/],
+  ['too large a service', ['create', '-d', '--name', 'big',
+    ...['A', 'B', 'C'].flatMap(name => ['-e', `${name}=${'x'.repeat(100_000)}`]), 'x'],
+    /^tapmesh: service "big" is too large \(\d+ bytes, limit 262144\); .*\n$/],
 ]
 for (const [what, words, line] of refused) {
   lab.test(`bad input, exit 1 and nothing half-made: ${what}`, async t => {

@@ -1,7 +1,7 @@
 // What people who know Docker Swarm type first, in their order and in their words, and what they then
 // see: on a terminal where they have one.
 import type { Test } from 'tap'
-import type { ServiceView } from '../../src/daemon/services/views.ts'
+import type { ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilLed, untilRunning, untilSteered } from '../harness/services.ts'

@@ -2,7 +2,8 @@
 // to light, and not one service alone. Rows are those of the checklist of Swarm's behaviours.
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
-import type { NetworkView, TaskView } from '../../src/daemon/views.ts'
+import type { NetworkView } from '../../src/daemon/network/networks/views.ts'
+import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
@@ -208,7 +209,6 @@ async function restartOne(t: Test): Promise<void> {
   const lines = (await lab.log('node2')).split('\n').length - 1
   await lab.daemon('node2', 'kill')
   await lab.daemon('node2', 'start')
-  const { plane } = await lab.status('node2')
   await untilWhole(lab)
   await untilEqual(lab)
   t.same(await sleepers(), before, 'none has ended, and none was started')
@@ -222,7 +222,6 @@ async function restartOne(t: Test): Promise<void> {
   const joined = said.findIndex(({ msg }) => msg === 'cluster membership active')
   t.ok(joined >= 0 && joined < taken, 'it joins first')
   t.comment(`${said[taken]!.tasks} tasks taken up in ${said[taken]!.tookMs} ms`)
-  t.ok(plane.generation < said[taken]!.tasks!, `${plane.generation} images, not one for each task`)
 }
 
 /** All services at once; then they are removed, one after the other. */

@@ -69,8 +69,8 @@ lab.test('a refused redeploy changes and prunes nothing, and names each service 
   const before = await state()
   await write(`services:
   web: {command: sleep 1000}
-  os: {command: sleep 1000, deploy: {placement: {constraints: [node.platform.os==linux]}}}
-  long: {command: sleep 1000, environment: {A: ${'x'.repeat(5000)}}}
+  os: {command: sleep 1000, deploy: {placement: {constraints: [node.platform.cpu==fast]}}}
+  long: {command: sleep 1000, environment: {A: &long ${'x'.repeat(90_000)}, B: *long, C: *long}}
   template: {command: sleep 1000, environment: {A: '{{if eq .Task.Slot "1"}}x{{end}}'}}`)
   const { code, stderr, stdout } = await deploy('--prune')
   t.same([code, stdout], [1, ''])
@@ -90,9 +90,6 @@ lab.test('changed config and secret files are rolled out, and replicas stay if t
   t.match(stdout, /Creating secret shop_password\.v2\nCreating config shop_mode\.v2\n/)
   const [task] = await untilRunning(lab, 'node1', 'shop_db-main', 1)
   const inTask = (...words: string[]) => lab.tapmesh(task!.node!.name, 'exec', task!.container!, ...words)
-  // A task is "running" before its files are mounted.
-  await until('its command runs', async () =>
-    (await lab.run(task!.node!.name, 'pgrep', '-fx', 'sleep 1000')).code === 0)
   t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker\nother/)
   await until('the name with a dot resolves', async () =>
     (await inTask('sh', '-c', 'getent hosts db.main; true')).startsWith('10.'))

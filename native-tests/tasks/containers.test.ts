@@ -1,6 +1,5 @@
 // Where containers must behave as Docker's do, with images that are unusual or hostile, and shared registry logins.
 // It makes node2 a worker, so it is the last file of its lab.
-import { readFileSync, writeFileSync } from 'node:fs'
 import { joinThrough, untilEqual } from '../harness/cluster.ts'
 import { AUTH, PASSWORD, REGISTRY, startCraftedRegistry, USER } from '../harness/crafted-registry.ts'
 import { useLab } from '../harness/lab.ts'
@@ -111,9 +110,8 @@ lab.test('a restart keeps edits of /etc/hosts and a long check, in spite of an i
     (await lab.run(NODE, 'tapmesh', 'exec', 'long', 'sh', '-c', ':')).code === 0)
   await tapmesh('exec', 'long', 'sh', '-c', 'echo "10.9.9.9 mine" >>/etc/hosts')
   await lab.daemon(NODE, 'kill')
-  const path = lab.path(NODE, '/var/lib/tapmesh/state.json')
-  const state = JSON.parse(readFileSync(path, 'utf8'))
-  writeFileSync(path, JSON.stringify({ ...state, tasks: [{ name: 'broken' }, ...state.tasks] }))
+  await lab.out(NODE, process.execPath, '-e', `new (require('node:sqlite').DatabaseSync)('/var/lib/tapmesh/state.db')
+    .prepare('INSERT INTO records VALUES (?, ?, ?)').run('tasks', 'x', '{"name":"broken"}')`)
   await lab.daemon(NODE, 'start')
   await until('it is healthy', async () => (await healthOf('long'))?.status === 'healthy')
   t.match(await tapmesh('exec', 'long', 'cat', '/etc/hosts'), /\n10\.9\.9\.9 mine$/)

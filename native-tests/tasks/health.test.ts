@@ -47,10 +47,7 @@ lab.test('one that fails, hangs or is not there makes its task unhealthy, and le
   for (const [name, output] of [['ill', /^no$/m], ['hangs', /exceeded timeout \(0\.3s\)/],
     ['boxed-hangs', /exceeded timeout/],
     ['missing', /no-such-program.*not found/], ['silent', /not listening on 81\/tcp/]] as const) {
-    // The first checks can fail for another reason, while the task is still being set up.
-    await until(`${name} is unhealthy with ${output}`, async () =>
-      output.test((await untilHealth(name, 'unhealthy')).output))
-    t.pass(name)
+    t.match((await untilHealth(name, 'unhealthy')).output, output, name)
   }
   await lab.sh(NODE, 'touch /run/well')
   await untilHealth('ill', 'healthy')

@@ -1,6 +1,6 @@
 // Images as tasks and services: pulled, pinned, run upon layers of their own, updated without a lost request,
 // kept from podman's own cleaning, and told about when there are none. All come from a registry in the lab.
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { podmanWords, pushImage } from '../harness/images.ts'
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'

@@ -1,6 +1,6 @@
 // Limits of tasks: the kernel keeps them, and who goes beyond one is ended, named, and harms nobody else.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { makeRootfs } from '../harness/images.ts'
 import { kernelState } from '../harness/kernel-state.ts'

@@ -1,7 +1,7 @@
 // Mounts of tasks: files of the host, volumes and memory, for plain commands and in root file systems;
 // volumes that outlive tasks, and slots of services that stay where theirs are.
 import type { Test } from 'tap'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual } from '../harness/cluster.ts'
 import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'

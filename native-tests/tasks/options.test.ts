@@ -12,9 +12,6 @@ const TERM_IGNORED = 'trap "" TERM; echo ready; while :; do sleep 0.05; done'
 const OWN_PATH = '/var/lib/own:/usr/bin:/bin'
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
 const remove = (...names: string[]) => Promise.all(names.map(name => lab.client(NODE).removeTask(name, true)))
-/** A task is "running" before it has its host name and its files in /etc. */
-const untilSleeping = () => until('its command runs', async () =>
-  (await lab.run(NODE, 'pgrep', '-fx', 'sleep 1000')).code === 0)
 
 /** Run a command as a task to its end. @returns what it printed */
 async function output(options: string[], ...command: string[]): Promise<string> {
@@ -37,7 +34,6 @@ lab.test('a task finds itself by its host name, and asks 127.0.0.11 for all othe
   const host = await lab.sh(NODE, 'sha256sum /etc/hosts /etc/hostname /etc/resolv.conf')
   await lab.tapmesh(NODE, 'run', '-d', '--name', 'web', '--network', 'mynet,ip=10.0.1.8',
     '--network', 'second,ip=10.0.3.9', '--', 'sleep', '1000')
-  await untilSleeping()
   const inside = (...words: string[]) => tapmesh('exec', 'web', '--', ...words)
   const { hostname } = await lab.task(NODE, 'web')
   const found = await inside('getent', 'ahostsv4', hostname)
@@ -87,7 +83,6 @@ const REPLACINGS: [what: string, script: string][] = [
 
 lab.test('a task keeps its files in /etc when the host replaces its own', async t => {
   await lab.runTask(NODE, 'web', 'mynet', 'sleep', '1000')
-  await untilSleeping()
   await lab.bareTask(NODE, 'bare', 'mynet')
   // All but the line for hosts is the host's own nsswitch.conf.
   const sums = 'cd /etc; sha256sum resolv.conf hosts hostname; grep ^hosts: nsswitch.conf'
@@ -142,7 +137,6 @@ lab.test('--user: by name, by number, with a group; its home, and what root need
 lab.test('--hostname, --label: what it is called', async t => {
   await tapmesh('run', '-d', '--name', 'named', '--hostname', 'front', '-l', 'tier=web', '-l', 'x',
     '--network', 'mynet', '--', 'sleep', '1000')
-  await untilSleeping()
   t.equal(await tapmesh('exec', 'named', 'hostname'), 'front')
   t.match(await lab.task(NODE, 'named'),
     { hostname: 'front', labels: { tier: 'web', x: '' }, service: null, runtime: 'process' })

@@ -2,7 +2,7 @@
 // so that one can look into it.
 import { createHash } from 'node:crypto'
 import type { Test } from 'tap'
-import type { ServiceTaskView } from '../../src/daemon/services/views.ts'
+import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { clusterOf, rowsOf, tokenOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { ROOT, useLab } from '../harness/lab.ts'
 import { serviceOutput, untilRunning } from '../harness/services.ts'
@@ -41,8 +41,6 @@ async function taskOf(node: string, service: string): Promise<ServiceTaskView> {
 /** What a script says beside the task. */
 async function inTask(node: string, service: string, script: string): Promise<string> {
   const { container } = await taskOf(node, service)
-  // A task is "running" before its files are mounted.
-  await until('its command runs', async () => (await lab.run(WORKER, 'pgrep', '-fx', 'sleep 1000')).code === 0)
   return lab.tapmesh(WORKER, 'exec', container!, '--', 'sh', '-c', script)
 }
 
@@ -52,12 +50,11 @@ async function placesOn(node: string): Promise<string[]> {
     while read -r line && [ "$line" != end ]; do echo "$line"; done >${PATTERNS}`)
   writing.write([...markers.flatMap(one => [one, Buffer.from(one).toString('base64')]), 'end\n'].join('\n'))
   await writing.exited()
+  // /tmp is shared with other tests, which unpack whole root filesystems there.
   const found = await lab.sh(node, `
-    find /var/lib /etc /run /tmp -type f -newer /run/began ! -path ${PATTERNS} -size -200M -print0 2>/dev/null |
-      xargs -0r grep -lsF -f ${PATTERNS} || :
-    for file in /proc/[0-9]*/cmdline /proc/[0-9]*/environ; do
-      tr '\\0' '\\n' 2>/dev/null <$file | grep -qF -f ${PATTERNS} && echo $file || :
-    done
+    written() { find "$@" -type f -newer /run/began ! -path ${PATTERNS} -size -200M -print0 2>/dev/null || :; }
+    { written /var/lib /etc /run; written /tmp -maxdepth 2; } | xargs -0r grep -lsF -f ${PATTERNS} || :
+    grep -lsF -f ${PATTERNS} /proc/[0-9]*/cmdline /proc/[0-9]*/environ || :
     rm ${PATTERNS}`)
   const log = await lab.log(node)
   return [...found.split('\n').filter(line => line !== ''), ...markers.filter(one => log.includes(one)).map(() => 'log')]

@@ -8,13 +8,13 @@ const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
 const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts']
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
-const DAEMON_SHARES = /^daemon\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
+const DAEMON_SHARES = /^daemon\/diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
-const VIEWS = /^daemon\/(?:\w+\/)?view(?:s|-parts)\.ts$/
+const VIEWS = /^daemon\/(?:\w+\/)*view(?:s|-parts)\.ts$/
 
 /** It runs in a browser, with what it shares with its server. */
 const PAGE = 'api/ui/page/'
-const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/counters/drops.ts']
+const PAGE_SHARES = ['api/ui/changes.ts', 'api/ui/model.ts', 'daemon/diagnostics/counters/drops.ts']
 const PAGE_PACKAGES = /^preact(?:\/|$)/
 
 /** `path` is relative to src/, with slashes. */

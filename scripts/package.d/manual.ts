@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import type { Command } from 'commander'
 import { EXIT_FAILED, EXIT_NOT_STARTED, EXIT_SIGNAL_BASE, EXIT_USAGE } from '../../src/api/cli/failure.ts'
 import { makeWholeProgram } from '../../src/api/cli/program.ts'
-import { DEFAULT_CONFIG_PATH } from '../../src/daemon/config.ts'
+import { DEFAULT_CONFIG_PATH } from '../../src/daemon/common/config.ts'
 
 const MANIFEST = join(import.meta.dirname, '..', '..', 'package.json')
 const { version } = JSON.parse(readFileSync(MANIFEST, 'utf8')) as { version: string }

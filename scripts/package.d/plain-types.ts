@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path'
 import { z } from 'zod'
 
 type Schema = z.core.JSONSchema.JSONSchema
-/** Declarations by the path of their module below src/: "daemon/views.ts". */
+/** Declarations by the path of their module below src/: "api/client.ts". */
 type Declared = Map<string, string>
 /** How a schema with an id is called where it stands. */
 type NameOf = (id: string) => string | undefined

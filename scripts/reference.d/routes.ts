@@ -1,16 +1,18 @@
-// docs/reference/routes.md, from the operations that also describe docs/openapi.json.
-import { OPERATIONS } from '../../src/api/openapi/operations.ts'
+// docs/reference/routes.md, from the route table.
+import { tagOf, TAGS } from '../../src/api/openapi/document.ts'
+import { type Route, ROUTES } from '../../src/api/routes.ts'
 import { code, page, sentence, table } from './markdown.ts'
 
 export function routesPage(): string {
-  return page('API routes', 'src/api/openapi/operations.ts', [
+  const routesOf = (tag: string) => Object.entries<Route>(ROUTES).filter(([, route]) => tagOf(route) === tag)
+  return page('API routes', 'src/api/routes.ts', [
     '[API](api.md) describes how to call these routes, and [openapi.json](../openapi.json) has their parameters and\n'
       + 'schemas. "Client" is the method of the JavaScript client.',
-    ...Object.entries(OPERATIONS).flatMap(([group, operations]) => [
-      `## ${group}`,
-      table(['Route', 'Client', 'Description'], Object.entries(operations).map(([route, operation]) => [
-        code(route.replaceAll(/:(\w+)/g, '{$1}')), code(operation.id),
-        `${sentence(operation.summary)} ${operation.description ?? ''}`.trim(),
+    ...Object.keys(TAGS).flatMap(tag => [
+      `## ${tag}`,
+      table(['Route', 'Client', 'Description'], routesOf(tag).map(([id, route]) => [
+        code(`${route.method} ${route.path.replaceAll(/:(\w+)/g, '{$1}')}`), code(id),
+        `${sentence(route.summary)} ${route.description ?? ''}`.trim(),
       ])),
     ]),
   ])

@@ -1,7 +1,7 @@
 // docs/reference/settings.md, from the schema of the configuration file.
 import { z } from 'zod'
-import { ALIASES, type Setting, SETTINGS } from '../../src/daemon/config-schema.ts'
-import { DEFAULT_CONFIG_PATH } from '../../src/daemon/config.ts'
+import { ALIASES, type Setting, SETTINGS } from '../../src/daemon/common/config-schema.ts'
+import { DEFAULT_CONFIG_PATH } from '../../src/daemon/common/config.ts'
 import { code, codeBlock, page, table } from './markdown.ts'
 
 function rowOf({ name, schema }: Setting): string[] {
@@ -16,7 +16,7 @@ function rowOf({ name, schema }: Setting): string[] {
 
 export function settingsPage(): string {
   const sections = Map.groupBy(SETTINGS, ({ name }) => name.split('.')[0])
-  return page('Settings', 'src/daemon/config-schema.ts', [
+  return page('Settings', 'src/daemon/common/config-schema.ts', [
     `The daemon reads ${code(DEFAULT_CONFIG_PATH)}, or the file given with \`tapmesh daemon --config\`. Every setting\n`
       + 'is optional. `underlay.address` is written as:',
     codeBlock('underlay:\n  address: 192.168.56.11'),

@@ -1,7 +1,7 @@
 // The way to the terminal or the pipes of a task, as a program has it.
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
-import type { OutputName, WaitView } from '../daemon/views.ts'
+import type { OutputName, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { WindowSize } from '../kernel/process/terminal.ts'
 import { ATTACH_PROTOCOL, FRAME, FrameReader, framesOf, windowFrame } from './attach-frames.ts'
 import { Outflow } from './outflow.ts'

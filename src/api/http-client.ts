@@ -7,13 +7,14 @@ import {
 } from '../base/errors.ts'
 import { TaskConnection, UPGRADE_HEADERS, type Upgraded } from './attach-client.ts'
 import { request as httpRequest } from './node-http.ts'
+import { type Arguments, hasInput, type Result, type Route, type RouteId, type RouteOf, ROUTES } from './routes.ts'
 import type { ErrorView } from './schema/error.ts'
 
 export const ANSWER_OCTETS_MAX = 256 << 20
 /** Longest line of a stream of JSON values. */
 const LINE_LENGTH_MAX = 1 << 20
 
-export type Ask = {
+type Ask = {
   method: 'GET' | 'POST' | 'DELETE'
   path: string
   body?: unknown
@@ -22,10 +23,32 @@ export type Ask = {
   signal?: AbortSignal | undefined
 }
 
-export const part = encodeURIComponent
+type Options = Pick<Ask, 'timeoutMs' | 'signal'>
+type Response<R> = R extends { lines: string } ? AsyncGenerator<Result<R>>
+  : R extends { raw: 'upgrade' } ? Promise<TaskConnection>
+    : R extends { raw: string } ? AsyncGenerator<Buffer, void> : Promise<Result<R>>
+
+/** Makes the function that calls any route of the table. */
+export function makeCall(socketPath: string, timeoutMs: number) {
+  return <Id extends RouteId>(id: Id, ...given: [...Arguments<RouteOf<Id>, 'client'>, options?: Options]) => {
+    const route: Route = ROUTES[id]
+    const args: unknown[] = given
+    const path = route.path.replace(/:\w+/, () => encodeURIComponent(args.shift() as string))
+    const input = hasInput(route) ? args.shift() as Parameters<typeof query>[0] : {}
+    const ask: Ask = { method: route.method, timeoutMs, ...args.shift() as Options | undefined,
+      ...route.body === undefined ? { path: path + query(input) } : { path, body: input } }
+    return responseOf(socketPath, route, ask) as Response<RouteOf<Id>>
+  }
+}
+
+function responseOf(socketPath: string, { lines, raw }: Route, ask: Ask): unknown {
+  if (lines !== undefined) return linesOf(streamOf(socketPath, ask))
+  if (raw === undefined) return askJson(socketPath, ask)
+  return raw === 'upgrade' ? upgradeOf(socketPath, ask) : streamOf(socketPath, ask)
+}
 
 /** { force: true, tail: undefined } -> "?force=true" */
-export function query(values: Record<string, string | number | boolean | undefined>): string {
+function query(values: Record<string, string | number | boolean | undefined>): string {
   const words = new URLSearchParams()
   for (const [key, value] of Object.entries(values)) {
     if (value !== undefined) words.set(key, String(value))
@@ -41,7 +64,7 @@ export async function askJson(socketPath: string, question: Ask): Promise<unknow
   return parsed(socketPath, text)
 }
 
-export async function* streamOf(socketPath: string, question: Ask): AsyncGenerator<Buffer, void> {
+async function* streamOf(socketPath: string, question: Ask): AsyncGenerator<Buffer, void> {
   const response = await send(socketPath, question)
   response.socket.setTimeout(0)
   try {
@@ -54,7 +77,7 @@ export async function* streamOf(socketPath: string, question: Ask): AsyncGenerat
 }
 
 /** @throws what the daemon refuses */
-export async function upgradeOf(socketPath: string, question: Ask): Promise<TaskConnection> {
+async function upgradeOf(socketPath: string, question: Ask): Promise<TaskConnection> {
   const answer = await begin(socketPath, question, UPGRADE_HEADERS)
   if ('head' in answer) return new TaskConnection(answer)
   throw await refusalOf(socketPath, answer)
@@ -67,7 +90,7 @@ export async function textOf(octets: AsyncIterable<Uint8Array>): Promise<string>
 }
 
 /** One JSON value a line. */
-export async function* linesOf<T>(octets: AsyncIterable<Uint8Array>): AsyncGenerator<T> {
+async function* linesOf<T>(octets: AsyncIterable<Uint8Array>): AsyncGenerator<T> {
   const decoder = new TextDecoder()
   let rest = ''
   for await (const part of octets) {

@@ -1,10 +1,8 @@
 // What requests may ask for at most. The server checks it, and the command line says it before it
 // asks; it is apart from the schemas, because a command would wait for zod to be loaded.
 
-/** The longest time from SIGTERM to SIGKILL: a day. */
-export const GRACE_MS_MAX = 86_400_000
-/** The longest delay between tasks, or watch over them: a week. */
-export const DURATION_MS_MAX = 604_800_000
+export { DURATION_MS_MAX, GRACE_MS_MAX, SETUP_MS_MAX } from '../cluster/services/limits.ts'
+
 /** How long files may be copied into the new volumes of a task. */
 export const VOLUME_COPY_MS_MAX = 600_000
 /** How long an image may be pulled. */

@@ -1,4 +1,5 @@
 // One timer for what is to happen later.
+import type { Cancel, Clock } from './clock.ts'
 
 /** Setting it again moves it. */
 export interface Alarm {
@@ -12,14 +13,13 @@ export interface Alarm {
  */
 const ALARM_MAX_MS = 60_000
 
-export function makeSystemAlarm(): Alarm {
-  let timer: NodeJS.Timeout | undefined
+export function makeAlarm(clock: Clock): Alarm {
+  let cancel: Cancel | undefined
   return {
     set(inMs, ring) {
-      clearTimeout(timer)
-      // setTimeout drops parts of milliseconds, and a timer that is early rings twice.
-      timer = setTimeout(ring, Math.ceil(Math.min(ALARM_MAX_MS, Math.max(0, inMs))))
+      cancel?.()
+      cancel = clock.after(Math.min(ALARM_MAX_MS, inMs), ring)
     },
-    clear: () => clearTimeout(timer),
+    clear: () => cancel?.(),
   }
 }

@@ -79,3 +79,8 @@ export class ApiError extends TapmeshError {
     super('TM_API', message, facts, cause)
   }
 }
+
+/** The text of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}

@@ -1,7 +1,7 @@
 // A clock for tests: it stands still until it is told to move, and then time passes from one thing
 // to do to the next. So hours of a cluster run in seconds, and the same seed gives the same run. One
 // heap, ordered by time, then by order of entry.
-import type { Clock } from './clock.ts'
+import type { Cancel, Clock } from './clock.ts'
 
 type Entry = { readonly atMs: number; readonly order: number; run: (() => void) | undefined }
 
@@ -28,6 +28,19 @@ export class FakeClock implements Clock {
     const entry: Entry = { atMs: Math.max(atMs, this.#nowMs), order: this.#order, run }
     this.#push(entry)
     return () => { entry.run = undefined }
+  }
+
+  after(ms: number, run: () => void): Cancel {
+    return this.at(this.#nowMs + ms, run)
+  }
+
+  every(ms: number, run: () => void): Cancel {
+    const tick = () => {
+      cancel = this.after(ms, tick)
+      run()
+    }
+    let cancel = this.after(ms, tick)
+    return () => cancel()
   }
 
   /** Does everything up to `untilMs`, which then is the time. Answers how much that was. */

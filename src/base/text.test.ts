@@ -1,7 +1,7 @@
 import test from 'ava'
 import {
-  cidrHas, cidrsOverlap, formatCidr, formatIpv4, formatMac, linkLocalOfMac, macOfAddress, parseCidr,
-  parseHostPort, parseIpv4, parseMac, tryIpv4,
+  formatCidr, formatIpv4, formatMac, linkLocalOfMac, macOfAddress, parseCidr,
+  parseIpv4, parseMac, tryIpv4,
 } from './text.ts'
 
 const addresses: [text: string, value: number][] = [
@@ -26,8 +26,6 @@ test('a subnet has first and last address', t => {
   const cidr = parseCidr('10.0.1.8/24')
   t.deepEqual(cidr, { address: 0x0a000108, network: 0x0a000100, prefix: 24, last: 0x0a0001ff })
   t.is(formatCidr(cidr), '10.0.1.0/24')
-  t.true(cidrHas(cidr, parseIpv4('10.0.1.255')))
-  t.false(cidrHas(cidr, parseIpv4('10.0.2.0')))
 })
 
 test('the whole space and a single address are subnets', t => {
@@ -40,20 +38,6 @@ for (const text of ['10.0.1.0', '10.0.1.0/33', '10.0.1.0/', 'x/24', '10.0.1.0/24
     t.throws(() => parseCidr(text), { message: new RegExp(text.replaceAll('.', '\\.')) })
   })
 }
-
-test('subnets overlap when one holds an address of the other', t => {
-  t.true(cidrsOverlap(parseCidr('10.0.0.0/8'), parseCidr('10.0.1.0/24')))
-  t.true(cidrsOverlap(parseCidr('10.0.1.0/24'), parseCidr('10.0.0.0/8')))
-  t.false(cidrsOverlap(parseCidr('10.0.1.0/24'), parseCidr('10.0.2.0/24')))
-})
-
-test('a host may carry a port', t => {
-  t.deepEqual(parseHostPort('192.168.56.12', 4789), { address: 0xc0a8380c, port: 4789 })
-  t.deepEqual(parseHostPort('192.168.56.12:4790', 4789), { address: 0xc0a8380c, port: 4790 })
-  for (const bad of ['192.168.56.12:0', '192.168.56.12:65536', 'node2', '192.168.56.12:']) {
-    t.throws(() => parseHostPort(bad, 4789), { code: 'TM_USAGE' })
-  }
-})
 
 test('an overlay address gives its MAC', t => {
   t.is(macOfAddress(parseIpv4('10.0.1.8')), '02:42:0a:00:01:08')

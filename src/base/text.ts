@@ -1,6 +1,6 @@
-// Addresses between text and numbers, and text that a terminal can be trusted with. IPv4 addresses are
-// unsigned 32-bit numbers in host order; MACs are 12 hex digits with colons. Every refusal names the
-// offending text.
+// Addresses between text and numbers, and text that a terminal can be trusted with. IPv4 addresses are unsigned 32-bit
+// numbers in host order, for the packet path and the kernel; the control plane uses ip.ts. MACs are 12 hex digits with
+// colons. Every refusal names the offending text.
 import { UsageError } from './errors.ts'
 
 /** "10.0.1.8" -> 0x0a000108 */
@@ -45,28 +45,6 @@ export function parseCidr(text: string): Cidr {
 
 export function formatCidr(cidr: Pick<Cidr, 'network' | 'prefix'>): string {
   return `${formatIpv4(cidr.network)}/${cidr.prefix}`
-}
-
-export function cidrHas(cidr: Cidr, address: number): boolean {
-  return address >= cidr.network && address <= cidr.last
-}
-
-export function cidrsOverlap(a: Cidr, b: Cidr): boolean {
-  return a.network <= b.last && b.network <= a.last
-}
-
-/** "192.168.56.12" or "192.168.56.12:4790" -> address and port 1 to 65535. */
-export function parseHostPort(
-  text: string, defaultPort: number,
-): { address: number; port: number } {
-  const parts = /^([\d.]+)(?::(\d{1,5}))?$/.exec(text)
-  const address = parts === null ? -1 : tryIpv4(parts[1] ?? '')
-  const port = parts?.[2] === undefined ? defaultPort : Number(parts[2])
-  if (address < 0 || port < 1 || port > 65535) {
-    throw new UsageError(
-      `invalid address "${text}": expected IP or IP:PORT, such as 192.168.56.12 or 192.168.56.12:4789`)
-  }
-  return { address, port }
 }
 
 /** The MAC of an overlay address: 02:42 and the four octets (10.0.1.8 <-> 02:42:0a:00:01:08). */
@@ -130,6 +108,11 @@ export function printableLine(text: string): string {
 export function jsonText(value: unknown, indent = 0): string {
   return JSON.stringify(value, null, indent).replaceAll(/(?!\n)\p{Cc}/gu,
     character => `\\u00${character.charCodeAt(0).toString(16).padStart(2, '0')}`)
+}
+
+/** Orders by UTF-16 code units, so that every node sorts alike whatever its locale. */
+export function compareText(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0
 }
 
 /** "1 node", "2 nodes" */

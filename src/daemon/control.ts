@@ -1,60 +1,55 @@
-// The daemon as people and programs see it: every change goes through one queue, every answer is a
-// copy.
-import { systemClock } from '../base/clock.ts'
+// What the API can ask of a daemon: its components, and the operations that involve several of them or the queue of
+// changes. Objects are given by name, ID or unique ID prefix.
 import { logLinesLost } from '../base/log.ts'
 import { formatIpv4, formatMac } from '../base/text.ts'
 import { type ContentFiles, type FilledFile, filesOf, type PlacedFile } from '../cluster/secrets/rows.ts'
-import type { Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import { flowsInUse } from '../path/conntrack/rows.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../path/counters.ts'
 import { FROM_UNDERLAY } from '../path/fdb/fdb.ts'
-import type { Core } from './core.ts'
-import type { Vteps } from './dataplane/vteps.ts'
-import { makeDnsControl } from './dns/control.ts'
-import type { DnsServers } from './dns/servers.ts'
-import { makeDoctor } from './doctor/doctor.ts'
-import type { History } from './doctor/history.ts'
-import { gatewayNetwork, gatewayNetworks, wayOutView } from './egress/show.ts'
-import type { WayOut } from './egress/way-out.ts'
-import type { Exclusive } from './exclusive.ts'
-import type { Faults } from './faults/faults.ts'
-import type { Obstacles } from './host/obstacles.ts'
-import type { Ingress } from './ingress/ingress.ts'
-import { makeImageControl } from './images/control.ts'
-import { makeLb } from './lb/show.ts'
-import type { AddressClient } from './leases/client.ts'
-import type { ClusterControl } from './membership/views.ts'
-import type { Attachments } from './networks/attachments.ts'
-import {
-  networkLacks, type Networks, networkServices, pruneNetworks,
-} from './networks/networks.ts'
-import { makeEcho } from './ping/ping.ts'
-import { makePackets } from './packets/control.ts'
-import { contentFacts } from './records/facts.ts'
-import { type ClusterLink, notInCluster } from './records/link.ts'
-import { checkFiles, plannedFiles } from './secrets/plan.ts'
-import type { SecretControl } from './secrets/views.ts'
-import { hasProgram } from './services/programs.ts'
-import type { ServiceControl } from './services/views.ts'
-import { netnsOf } from './tasks/endpoints.ts'
-import { searchPathOf } from './tasks/processes.ts'
-import type { Tasks } from './tasks/tasks.ts'
-import { endpointView } from './tasks/view.ts'
-import { makeTrace } from './trace/control.ts'
-import type { Control, EndpointView, LearnedView, StatusView, TaskSpec, WaitView } from './views.ts'
-import type { ClusterRecordsParts } from './trace/cluster-records.ts'
-import type { TrafficControl } from './traffic/views.ts'
-import { makeVolumeControl } from './volumes/volumes.ts'
+import type { Vteps } from './network/dataplane/vteps.ts'
+import { makeDnsControl } from './network/dns/control.ts'
+import type { DnsServers } from './network/dns/servers.ts'
+import { makeDoctor } from './diagnostics/doctor/doctor.ts'
+import type { History } from './diagnostics/doctor/history.ts'
+import { gatewayNetwork, gatewayNetworks, wayOutView } from './network/egress/show.ts'
+import type { WayOut } from './network/egress/way-out.ts'
+import type { Faults } from './diagnostics/faults/faults.ts'
+import type { Obstacles } from './network/host/obstacles.ts'
+import type { Ingress } from './network/ingress/ingress.ts'
+import type { Needs } from './network/parts.ts'
+import { makeImageControl } from './runtime/images/control.ts'
+import { makeLb } from './network/lb/show.ts'
+import type { AddressClient } from './network/leases/client.ts'
+import type { Cluster } from './orchestrator/membership/cluster.ts'
+import type { Attachments } from './runtime/tasks/attachments.ts'
+import { networkLacks, type Networks, networkServices, pruneNetworks } from './network/networks/networks.ts'
+import { makeEcho } from './diagnostics/ping/ping.ts'
+import { makePackets } from './diagnostics/packets/control.ts'
+import { contentFacts } from './store/records/facts.ts'
+import { type ClusterLink, notInCluster } from './store/records/link.ts'
+import { checkFiles, plannedFiles } from './runtime/secrets/plan.ts'
+import type { Secrets } from './runtime/secrets/secrets.ts'
+import { hasProgram } from './orchestrator/services/programs.ts'
+import type { Services } from './orchestrator/services/services.ts'
+import { endpointView, netnsOf } from './network/networks/endpoints.ts'
+import { searchPathOf } from './runtime/tasks/processes.ts'
+import type { Tasks } from './runtime/tasks/tasks.ts'
+import { makeTrace } from './diagnostics/trace/control.ts'
+import type {
+  ConnectSpec, EndpointView, LearnedView, NetworkSpec, NetworkView, PruneSpec, VtepSpec,
+} from './network/networks/views.ts'
+import type { StatusView } from './diagnostics/status/views.ts'
+import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
+import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
+import type { TrafficControl } from './diagnostics/traffic/views.ts'
+import { makeVolumeControl } from './runtime/volumes/volumes.ts'
 
-export type ControlParts = {
-  core: Core
+type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   ingress: Pick<Ingress, 'ports' | 'published'>
   history: History
-  /** A netlink socket in the machine's own namespace. */
-  host: Rtnetlink
-  cluster: ClusterControl
-  services: ServiceControl
-  secrets: SecretControl
+  cluster: Cluster
+  services: Services
+  secrets: Secrets
   networks: Networks
   obstacles: Obstacles
   faults: Faults
@@ -63,7 +58,6 @@ export type ControlParts = {
   dns: DnsServers
   wayOut: WayOut
   attachments: Attachments
-  changes: Exclusive
   addresses: AddressClient
   traffic: TrafficControl
   /** Packets of all nodes. */
@@ -72,73 +66,55 @@ export type ControlParts = {
   contentsOf: (link: ClusterLink, files: readonly PlacedFile[]) => Promise<FilledFile[]>
   version: string
   startedAt: string
-}
+}>
 
-export function makeControl(parts: ControlParts): Control {
-  const { addresses, attachments, changes, cluster, core, networks, secrets, services, tasks, vteps } = parts
+export type Control = ReturnType<typeof makeControl>
+
+export function makeControl(parts: Parts) {
+  const { addresses, attachments, changes, clock, cluster, networks, secrets, services, tasks, vteps } = parts
   const dns = makeDnsControl(parts.dns, tasks)
   return {
     status: () => statusOf(parts),
-    networks: () => [...networks.list(), ...gatewayNetworks(core)],
-    network: which => {
-      const gateway = gatewayNetwork(core, which)
+    networks: () => [...networks.list(), ...gatewayNetworks(parts)],
+    network: (which: string): NetworkView => {
+      const gateway = gatewayNetwork(parts, which)
       if (gateway !== undefined) return gateway
       const network = networks.find(which)
-      return { ...networks.view(network), lacks: networkLacks(core, network, systemClock) }
+      return { ...networks.view(network), lacks: networkLacks(parts, network, clock) }
     },
-    createNetwork: spec => changes.run(() => networks.create(spec)),
-    removeNetwork: which => changes.run(() => networks.remove(which)),
-    networkServices: which => gatewayNetwork(core, which) === undefined
-      ? networkServices(core, networks.find(which)) : [],
-    connectTask: (which, { task, ...wanted }) =>
+    createNetwork: (spec: NetworkSpec) => changes.run(() => networks.create(spec)),
+    removeNetwork: (which: string) => changes.run(() => networks.remove(which)),
+    networkServices: (which: string) => gatewayNetwork(parts, which) === undefined
+      ? networkServices(parts, networks.find(which)) : [],
+    connectTask: (which: string, { task, ...wanted }: ConnectSpec) =>
       addresses.with([{ ...wanted, network: which }], ([given]) =>
         changes.run(() => attachments.connect(which, task, given!))),
-    disconnectTask: (which, task) => changes.run(() => attachments.disconnect(which, task)),
-    pruneNetworks: spec => changes.run(() => pruneNetworks(core, networks, spec)),
+    disconnectTask: (which: string, task: string) => changes.run(() => attachments.disconnect(which, task)),
+    pruneNetworks: (spec: PruneSpec) => changes.run(() => pruneNetworks(parts, networks, spec)),
     vteps: () => vteps.list(),
-    addVtep: spec => changes.run(() => vteps.add(spec)),
-    removeVtep: spec => changes.run(() => vteps.remove(spec)),
-    learned: () => learnedOf(core),
-    tasks: () => tasks.list(),
-    task: which => tasks.view(which),
-    runTask: async (spec, files = {}) => {
+    addVtep: (spec: VtepSpec) => changes.run(() => vteps.add(spec)),
+    removeVtep: (spec: VtepSpec) => changes.run(() => vteps.remove(spec)),
+    learned: () => learnedOf(parts),
+    runTask: async (spec: TaskSpec, files: ContentFiles) => {
       const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
       checkNetworks()
       const contents = await contentsFor(parts, files)
+      // A network may have been replaced during the pull, so they are checked again.
       return tasks.withFiles(withImageName(spec), ready => addresses.with(spec.networks, given =>
-        changes.run(() => {
-          checkNetworks() // one may have been replaced during the pull
-          return tasks.run({ ...ready, contents, networks: given })
-        })))
+        tasks.start({ ...ready, contents, networks: given }, checkNetworks)))
     },
-    execPlace: (which, user) => tasks.execPlace(which, user),
-    attachTask: (which, client) => tasks.attachClient(which, client),
-    killTask: async (which, signal) => tasks.signal(which, signal),
-    stopTask: async (which, graceMs) => {
-      tasks.hurry(which)
-      return tasks.stop(which, graceMs)
-    },
-    // Both may have to wait for a process to end, and that end takes its turn in the queue: so they
-    // must not, until it has come.
-    removeTask: async (which, force, volumes) => {
-      tasks.hurry(which)
-      return tasks.remove(which, force, volumes)
-    },
-    waitTask: (which, signal) => waitFor(tasks, which, signal),
-    taskLogPath: which => tasks.logPathOf(which),
-    cluster,
-    services,
-    secrets,
-    lb: makeLb(core),
+    waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),
+    tasks, cluster, services, secrets,
+    lb: makeLb(parts),
     dns,
     faults: parts.faults,
     traffic: parts.traffic,
-    ping: makeEcho({ core, clock: systemClock, names: () => dns.names(undefined), findTask: which => tasks.find(which) }),
-    packets: makePackets(core, parts.records),
-    doctor: makeDoctor({ ...parts, clock: systemClock, statusOf: () => statusOf(parts) }),
-    trace: makeTrace({ core, records: parts.records, clock: systemClock, version: parts.version }),
+    ping: makeEcho({ ...parts, names: () => dns.names(undefined), findTask: which => tasks.find(which) }),
+    packets: makePackets(parts, parts.records),
+    doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),
+    trace: makeTrace(parts),
     images: makeImageControl(tasks.images),
-    volumes: makeVolumeControl(tasks.volumes, changes, () => systemClock.wallMs()),
+    volumes: makeVolumeControl(tasks.volumes, changes, () => clock.wallMs()),
   }
 }
 
@@ -151,9 +127,9 @@ function withImageName(spec: TaskSpec): TaskSpec {
 }
 
 /** Nobody else could tell whether a task that was started by hand is to have them. */
-async function contentsFor({ core, contentsOf }: ControlParts, files: ContentFiles): Promise<FilledFile[]> {
+async function contentsFor({ contentsOf, state }: Parts, files: ContentFiles): Promise<FilledFile[]> {
   if (filesOf(files).length === 0) return []
-  const { link } = core
+  const { link } = state
   if (link === null) throw notInCluster()
   link.checkManager('use secrets and configs with `tapmesh run`')
   checkFiles(files)
@@ -162,9 +138,9 @@ async function contentsFor({ core, contentsOf }: ControlParts, files: ContentFil
     configs: plannedFiles('config', files.configs ?? [], known) }))
 }
 
-async function statusOf(parts: ControlParts): Promise<StatusView> {
-  const { core, networks, vteps } = parts
-  const { config, datapath, underlay } = core
+async function statusOf(parts: Parts): Promise<StatusView> {
+  const { config, networks, plane, state, vteps } = parts
+  const { datapath, underlay } = plane
   const counters = datapath.counts()
   const obstacles = await parts.obstacles.view()
   return {
@@ -177,63 +153,63 @@ async function statusOf(parts: ControlParts): Promise<StatusView> {
       address: underlay.address,
       port: config.underlay.port,
       mtu: underlay.mtu,
-      fault: core.underlayFault,
+      fault: plane.underlayFault,
       udpChecksum: config.underlay.udpChecksum,
-      sourcePorts: core.sockets.ports,
+      sourcePorts: plane.tunnel.sockets.ports,
     },
     plane: {
-      generation: core.generation,
-      networks: core.state.networks.length,
-      ports: core.taps.size,
+      generation: plane.publisher.generation,
+      networks: state.networks.size,
+      ports: state.taps.size,
       workers: datapath.workers,
-      multiQueuePorts: [...core.taps.values()].filter(tap => tap.isMultiQueue).length,
+      multiQueuePorts: [...state.taps.values()].filter(tap => tap.isMultiQueue).length,
       learned: datapath.learnedCount(),
       flows: flowsInUse(datapath.flows).used,
       features: {
-        tcpSegmentation: core.tapKind.offload.tcp,
-        udpSegmentation: core.tapKind.offload.udp,
-        udpSegment: core.sockets.segmentMax > 0,
-        udpGro: core.sockets.gro,
-        multiQueue: core.tapKind.steering >= 0,
-        uringReads: core.tunnel.uring.reads,
-        uringWrites: core.tunnel.uring.writes,
+        tcpSegmentation: plane.tapKind.offload.tcp,
+        udpSegmentation: plane.tapKind.offload.udp,
+        udpSegment: plane.tunnel.sockets.segmentMax > 0,
+        udpGro: plane.tunnel.sockets.gro,
+        multiQueue: plane.tapKind.steering >= 0,
+        uringReads: plane.tunnel.uring.reads,
+        uringWrites: plane.tunnel.uring.writes,
       },
     },
     cluster: parts.cluster.view(),
     lastCluster: parts.cluster.last(),
     networks: networks.list(),
-    endpoints: endpointsOf(core),
+    endpoints: endpointsOf(parts),
     vteps: vteps.list(),
     counters: { ...counters, ...parts.dns.counts(), 'log.lines_lost': logLinesLost() },
     dns: parts.dns.view(),
-    wayOut: wayOutView(core, parts.wayOut, obstacles),
+    wayOut: wayOutView(parts, parts.wayOut, obstacles),
     obstacles,
     faults: parts.faults.count,
-    unsaved: [...core.unsaved.values()].map(({ path, error, sinceMs }) =>
+    unsaved: [...state.unsaved.values()].map(({ path, error, sinceMs }) =>
       ({ path, error, since: new Date(sinceMs).toISOString() })),
-    drops: { ...datapath.drops(), [DROP_NAMES[DROP_TAP_QUEUE_FULL]]: queueDropsOf(core) },
+    drops: { ...datapath.drops(), [DROP_NAMES[DROP_TAP_QUEUE_FULL]]: queueDropsOf(parts) },
   }
 }
 
 /** The devices are asked at this moment, so that what is shown is true. */
-function queueDropsOf(core: Core): number {
-  for (const task of core.state.tasks) {
-    if (task.endpoints.length > 0) core.queueDrops.look(netnsOf(task), task.endpoints)
+function queueDropsOf({ plane, state }: Parts): number {
+  for (const task of state.tasks.list()) {
+    if (task.endpoints.length > 0) plane.queueDrops.look(netnsOf(task), task.endpoints)
   }
-  return core.queueDrops.total
+  return plane.queueDrops.total
 }
 
-function endpointsOf(core: Core): EndpointView[] {
-  return core.state.tasks.flatMap(task => task.endpoints.flatMap(endpoint => {
-    const network = core.networksInUse().find(one => one.id === endpoint.network)
+function endpointsOf({ plane, state }: Parts): EndpointView[] {
+  return state.tasks.list().flatMap(task => task.endpoints.flatMap(endpoint => {
+    const network = plane.networksInUse().find(one => one.id === endpoint.network)
     return network === undefined ? [] : [endpointView(task, endpoint, network)]
   }))
 }
 
-async function learnedOf(core: Core): Promise<LearnedView[]> {
-  const rows = await core.datapath.learned()
-  const names = new Map(core.state.networks.map(network => [network.vni, network.name]))
-  const owners = new Map(core.state.tasks.flatMap(task =>
+async function learnedOf({ plane, state }: Parts): Promise<LearnedView[]> {
+  const rows = await plane.datapath.learned()
+  const names = new Map(state.networks.list().map(network => [network.vni, network.name]))
+  const owners = new Map(state.tasks.list().flatMap(task =>
     task.endpoints.map(endpoint => [endpoint.slot, task.name] as const)))
   return rows.map(row => ({
     network: names.get(row.vni) ?? `vni ${row.vni}`,
@@ -246,7 +222,6 @@ async function learnedOf(core: Core): Promise<LearnedView[]> {
 
 async function waitFor(tasks: Tasks, which: string, signal: AbortSignal): Promise<WaitView> {
   const { id } = tasks.find(which)
-  tasks.hurry(id)
   const aborted = Promise.withResolvers<never>()
   const stop = (): void => aborted.reject(signal.reason)
   signal.addEventListener('abort', stop, { once: true })

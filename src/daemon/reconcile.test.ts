@@ -1,6 +1,6 @@
 import test from 'ava'
 import { Rota, ROUND_TASKS_MAX } from './reconcile.ts'
-import type { TaskRecord } from './storage/state.ts'
+import type { TaskRecord } from './store/state.ts'
 
 const tasksOf = (count: number, more = {}): TaskRecord[] => Array.from({ length: count }, (_, n) =>
   ({ name: `task${n}`, complete: true, state: 'running', error: null, givenNetns: null, ...more }) as TaskRecord)

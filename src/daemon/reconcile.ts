@@ -1,55 +1,58 @@
 // What is wanted against what the kernel has: at start, and then again and again. Every step is a
 // "set", so doing it once more changes nothing when all is well.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { Core } from './core.ts'
-import type { WayOut } from './egress/way-out.ts'
-import type { EngineEndpoints } from './engines/endpoints.ts'
-import type { Exclusive } from './exclusive.ts'
-import type { TaskRecord } from './storage/state.ts'
-import { configureEndpoint, netnsOf } from './tasks/endpoints.ts'
-import type { Tasks } from './tasks/tasks.ts'
+import type { Cancel } from '../base/clock.ts'
+import { messageOf } from '../base/errors.ts'
+import type { WayOut } from './network/egress/way-out.ts'
+import type { Needs } from './network/parts.ts'
+import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
+import type { TaskRecord } from './store/state.ts'
+import { configureEndpoint, netnsOf } from './network/networks/endpoints.ts'
+import { isHalfMade } from './runtime/tasks/processes.ts'
+import type { Tasks } from './runtime/tasks/tasks.ts'
+import { hasEnded } from './store/task-record.ts'
+
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
 /** Most of the time a task waits for answers of the kernel, so others are taken up meanwhile. */
 const RECOVERED_AT_ONCE = 8
 /** Of more tasks than these, all get their frames and names first, and are reconciled once the daemon answers. */
 const THOROUGH_TASKS_MAX = 32
 /** Tasks that are well and are looked at in one round; more of them take turns. A look takes milliseconds. */
-export const ROUND_TASKS_MAX = 32
+export const ROUND_TASKS_MAX = 8
 
 /** Take up all that the state knows of: half-made tasks are undone, whole ones attached again. */
-export async function recoverTasks(core: Core, tasks: Tasks, engines: EngineEndpoints): Promise<void> {
-  const beganMs = performance.now()
+export async function recoverTasks(parts: Parts, tasks: Tasks, engines: EngineEndpoints): Promise<void> {
+  const beganMs = parts.clock.nowMs()
   // Of containers that have left, before a device is made for them again.
-  await engines.sweep().catch(err => core.log.warn({ err }, 'failed to check container devices; will retry'))
-  const waiting = core.state.tasks.slice()
+  await engines.sweep().catch(err => parts.log.warn({ err }, 'failed to check container devices; will retry'))
+  const waiting = parts.state.tasks.list()
   const count = waiting.length
   const takeTurns = async () => {
     for (let task = waiting.shift(); task !== undefined; task = waiting.shift()) {
-      await recoverOne(core, tasks, engines, task, count > THOROUGH_TASKS_MAX)
-      core.awaited.delete(task.id)
+      await recoverOne(parts, tasks, engines, task, count > THOROUGH_TASKS_MAX)
+      parts.state.awaited.delete(task.id)
       await nextTurn() // the mesh is answered meanwhile
     }
   }
-  await core.inOneGo(async () => {
-    await Promise.all(Array.from({ length: RECOVERED_AT_ONCE }, takeTurns))
-  })
+  await Promise.all(Array.from({ length: RECOVERED_AT_ONCE }, takeTurns))
   tasks.areRecovered()
   if (count === 0) return
-  core.log.info({ tasks: count, tookMs: Math.round(performance.now() - beganMs) },
+  parts.log.info({ tasks: count, tookMs: Math.round(parts.clock.nowMs() - beganMs) },
     'tasks restored')
 }
 
-async function recoverOne(core: Core, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord,
+async function recoverOne(parts: Parts, tasks: Tasks, engines: EngineEndpoints, task: TaskRecord,
   isHurried: boolean): Promise<void> {
   try {
-    if (!task.complete) {
-      core.log.warn({ task: task.name }, 'removing a partially created task')
+    if (isHalfMade(task)) {
+      parts.log.warn({ task: task.name }, 'removing a partially created task')
       await tasks.discard(task)
-    } else if (task.state === 'exited' || task.state === 'failed') await tasks.tidy(task)
+    } else if (hasEnded(task)) await tasks.tidy(task)
     else if (!await engines.look(task)) await tasks.recover(task, isHurried)
   } catch (error) {
-    task.error = String(error instanceof Error ? error.message : error)
-    core.log.error({ task: task.name, err: error }, 'failed to restore a task')
+    parts.state.tasks.update(task, { error: messageOf(error) })
+    parts.log.error({ task: task.name, err: error }, 'failed to restore a task')
   }
 }
 
@@ -70,43 +73,41 @@ export class Rota {
   }
 }
 
-function livesOn({ complete, state }: TaskRecord): boolean {
-  return complete && state !== 'exited' && state !== 'failed'
+function livesOn(task: TaskRecord): boolean {
+  return task.complete && !hasEnded(task)
 }
 
+type ReconcilerParts = Parts & Needs<'changes'> & Readonly<{ tasks: Tasks; wayOut: WayOut; engines: EngineEndpoints }>
+
 export class Reconciler {
-  readonly #core: Core
-  readonly #tasks: Tasks
-  readonly #wayOut: WayOut
-  readonly #engines: EngineEndpoints
-  readonly #changes: Exclusive
+  readonly #parts: ReconcilerParts
   readonly #rota = new Rota()
-  #timer: NodeJS.Timeout | undefined
+  #cancel: Cancel | undefined
   #pending = false
   #isAllWanted = false
   #isLooking = false
   #isStopped = false
 
-  constructor(core: Core, tasks: Tasks, wayOut: WayOut, engines: EngineEndpoints, changes: Exclusive) {
-    this.#core = core
-    this.#tasks = tasks
-    this.#wayOut = wayOut
-    this.#engines = engines
-    this.#changes = changes
+  constructor(parts: ReconcilerParts) {
+    this.#parts = parts
   }
 
   start(): void {
-    this.#timer = setInterval(() => this.#ask(), this.#core.config.timers.reconcileSeconds * 1000)
-    if (this.#core.state.tasks.length > THOROUGH_TASKS_MAX) this.soon()
+    const { clock, config } = this.#parts
+    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#ask())
+    const { endpoints, taps, tasks } = this.#parts.state
+    // A TAP that goes while its endpoint stays has to be created again.
+    taps.watch((portId, tap) => { if (tap === undefined && endpoints.has(portId)) this.#soon() })
+    if (tasks.size > THOROUGH_TASKS_MAX) this.#soon()
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#cancel?.()
     this.#isStopped = true
   }
 
   /** Look at everything as soon as no other change is under way, and once more if asked meanwhile. */
-  soon(): void {
+  #soon(): void {
     this.#isAllWanted = true
     this.#ask()
   }
@@ -118,45 +119,47 @@ export class Reconciler {
 
   /** Each task has a turn of its own: with a thousand of them others would wait for long. */
   async #lookAround(): Promise<void> {
+    const { changes, engines, log, state, wayOut } = this.#parts
     this.#isLooking = true
     try {
       while (this.#pending && !this.#isStopped) {
         this.#pending = false
-        await this.#changes.runSurely(() => this.#wayOut.look())
-        await this.#changes.runSurely(() => this.#engines.sweep())
-        const { tasks } = this.#core.state
-        const due = this.#isAllWanted ? tasks.slice() : this.#rota.take(tasks)
+        await changes.runSurely(() => wayOut.look())
+        await changes.runSurely(() => engines.sweep())
+        const tasks = state.tasks.list()
+        const due = this.#isAllWanted ? tasks : this.#rota.take(tasks)
         this.#isAllWanted = false
         for (const task of due) {
           if (this.#isStopped) return
-          await this.#changes.runSurely(() => this.#look(task))
+          await changes.runSurely(() => this.#look(task))
         }
       }
     } catch (error) {
-      if (!this.#isStopped) this.#core.log.error({ err: error }, 'reconciliation failed')
+      if (!this.#isStopped) log.error({ err: error }, 'reconciliation failed')
     } finally {
       this.#isLooking = false
     }
   }
 
   async #look(task: TaskRecord): Promise<void> {
-    if (!this.#core.state.tasks.includes(task)) return // removed since
+    const { engines, log, plane, state, tasks } = this.#parts
+    if (!state.tasks.has(task)) return // removed since
     if (!livesOn(task)) return
     try {
-      if (await this.#engines.look(task) || await this.#tasks.endAbandoned(task)) return
-      await this.#tasks.attach(task)
-      this.#core.queueDrops.look(netnsOf(task), task.endpoints)
+      if (await engines.look(task) || await tasks.endAbandoned(task)) return
+      await tasks.attach(task)
+      plane.queueDrops.look(netnsOf(task), task.endpoints)
       for (const endpoint of task.endpoints) {
-        const network = this.#core.networksInUse().find(one => one.id === endpoint.network)
-        if (network !== undefined) await configureEndpoint(netnsOf(task), endpoint, network)
+        const network = state.networks.get(endpoint.network)
+        if (network !== undefined) await configureEndpoint(netnsOf(task), endpoint, plane.inUse(network))
       }
-      task.error = null
+      state.tasks.update(task, { error: null })
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error)
+      const text = messageOf(error)
       if (task.error !== text) {
-        this.#core.log.warn({ task: task.name, err: error }, 'failed to repair a task; will retry')
+        log.warn({ task: task.name, err: error }, 'failed to repair a task; will retry')
       }
-      task.error = text
+      state.tasks.update(task, { error: text })
     }
   }
 }

@@ -100,7 +100,6 @@ export const SO_SNDBUFFORCE = 32
 export const SO_RCVBUF = 8
 export const SO_RCVBUFFORCE = 33
 export const SO_MEMINFO = 55
-export const MSG_PEEK = 0x2
 export const MSG_TRUNC = 0x20
 export const MSG_DONTWAIT = 0x40
 export const MSG_NOSIGNAL = 0x4000

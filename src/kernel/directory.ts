@@ -36,9 +36,9 @@ function makeOne(path: string, mode: number): void {
   }
 }
 
-function isDirectory(path: string): boolean {
+export function isDirectory(path: string | null): boolean {
   try {
-    return statSync(path).isDirectory()
+    return path !== null && statSync(path).isDirectory()
   } catch {
     return false
   }

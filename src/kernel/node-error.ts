@@ -25,3 +25,11 @@ export function checkResult(
   if (result < 0) throw new KernelError(syscall, -result, facts, hint)
   return result
 }
+
+/** A rejection handler that turns these errors of the kernel into null. */
+export function ignoring(...errnos: number[]): (error: unknown) => null {
+  return error => {
+    if (error instanceof KernelError && errnos.includes(error.errno)) return null
+    throw error
+  }
+}

@@ -82,7 +82,7 @@ export const COUNT_NAMES = [
   'flows.made', 'flows.aged', 'flows.evicted', 'flows.unserved', 'flows.reset', 'vip.echoed',
   'vip.unreachable_sent', 'vip.unreachable_limited', 'tcp.mss_clamped', 'tcp.acks_folded',
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
-  'records.pieces_joined',
+  'records.pieces_joined', 'mld.suppressed',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -137,10 +137,11 @@ export const COUNT_SEALED = FIRST + 36
 export const COUNT_OPENED = FIRST + 37
 /** Datagrams of frames.underlay_in that went on in one frame with the one before. */
 export const COUNT_PIECES_JOINED = FIRST + 38
+export const COUNT_MLD_SUPPRESSED = FIRST + 39
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 39
+export const GAUGE_LEARNED = FIRST + 40
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 40
+export const GAUGE_GENERATION = FIRST + 41
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -148,7 +149,7 @@ export const GAUGE_GENERATION = FIRST + 40
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 41
+export const COUNTERS = FIRST + 42
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

@@ -1,11 +1,11 @@
 // hot: frames for several: copied to local ports, and sent to VTEPs by head-end replication
 import { COUNT_FLOODED } from './counters.ts'
 import {
-  MEMBER_PROMISCUOUS, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_MEMBERS, NETWORK_PORTS,
-  NETWORK_STRICT, PORT_PROMISCUOUS,
+  MEMBER_NEXT, MEMBER_PROMISCUOUS, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_STRICT, PORT_NEXT,
+  PORT_PROMISCUOUS,
 } from './fib/image.ts'
-import { listedSlot, memberWord, networkWord, portWord } from './fib/tables.ts'
-import { flowHash } from './frame.ts'
+import { memberWord, networkWord, portWord } from './fib/tables.ts'
+import { flowHash, type Frame } from './frame.ts'
 import { tunnel } from './offload/gso.ts'
 import { deliver, outerTos, type Plane } from './plane.ts'
 
@@ -18,15 +18,21 @@ export function floodUnknown(plane: Plane, from: number, network: number): numbe
   return floodPorts(plane, from, network, true) + floodTunnel(plane, network, isStrict)
 }
 
+/**
+ * Whether it is for ff02::16, the IPv6 multicast routers. Every new task sends listener reports there, which other
+ * hosts discard. As on a snooping switch (RFC 4541), only ports that may lead to a router get them: promiscuous ones.
+ */
+export function isListenerReport(frame: Frame): boolean {
+  return frame.destinationHigh === 0x3333 && frame.destinationLow === 0x16
+}
+
 /** Copy plane.frame to the other local ports: all, or the promiscuous ones only. */
 export function floodPorts(plane: Plane, from: number, network: number,
   promiscuous: boolean): number {
   const { frame, tables } = plane
-  const first = networkWord(tables, network, NETWORK_FIRST_PORT)
-  const end = first + networkWord(tables, network, NETWORK_PORTS)
+  const first = networkWord(tables, network, NETWORK_FIRST_PORT) - 1
   let sent = 0
-  for (let n = first; n < end; n++) {
-    const slot = listedSlot(tables, n)
+  for (let slot = first; slot >= 0; slot = portWord(tables, slot, PORT_NEXT) - 1) {
     if (slot === from) continue
     if (promiscuous && portWord(tables, slot, PORT_PROMISCUOUS) === 0) continue
     deliver(plane, slot, frame)
@@ -38,13 +44,12 @@ export function floodPorts(plane: Plane, from: number, network: number,
 /** One datagram to every VTEP of the network, or to the promiscuous ones; none of them a copy. */
 export function floodTunnel(plane: Plane, network: number, promiscuous: boolean): number {
   const { frame, tables } = plane
-  const members = networkWord(tables, network, NETWORK_MEMBERS)
-  if (members === 0) return 0
-  const first = networkWord(tables, network, NETWORK_FIRST_MEMBER)
+  const first = networkWord(tables, network, NETWORK_FIRST_MEMBER) - 1
+  if (first < 0) return 0
   const flow = flowHash(plane.ring.view, frame)
   const tos = outerTos(plane, frame)
   let sent = 0
-  for (let member = first; member < first + members; member++) {
+  for (let member = first; member >= 0; member = memberWord(tables, member, MEMBER_NEXT) - 1) {
     if (promiscuous && memberWord(tables, member, MEMBER_PROMISCUOUS) === 0) continue
     tunnel(plane, network, member, flow, tos)
     sent += 1

@@ -12,9 +12,8 @@ import { COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, DROP_NAMES, makeCounters } from './c
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
 import { makeRule } from './faults/faults.test-kit.ts'
 import { PlaneFaults } from './faults/plane-faults.ts'
-import { buildImage } from './fib/image.ts'
+import { buildTables } from './fib/image.test-kit.ts'
 import type { PublishedRow, RemoteRow, ServiceRow } from './fib/rows.ts'
-import { makeTables } from './fib/tables.ts'
 import {
   ether, ipv4, payloadOf, type Station, station, tcp, viewOf, withChecksum,
 } from './frames.test-kit.ts'
@@ -314,17 +313,17 @@ function makeTarget(traffic: string, batch: number): Plane {
   const address = parseIpv4(HERE.address)
   const mac = macOfAddress(address)
   const [macHigh, macLow] = parseMac(mac)
-  adoptTables(plane, makeTables(buildImage({
+  adoptTables(plane, buildTables({
     generation: 1,
     networks: [{ vni: VNI, mtu: 1450, learnedMax: 4096, strict: isGiven,
       gateway: parseIpv4('10.0.1.1'), isIngress: isHost }],
     services: isVirtual ? services(traffic) : [],
     published: isHost ? published(traffic) : [],
-    ports: [{ id: 1, slot: 0, fd: 3, network: 0, macHigh, macLow, address,
+    ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,
       linkLocal: linkLocalWords(mac), promiscuous: false, ...isHost && { role: 'host' } }],
     members: [{ network: 0, address: PEER_ADDRESS, port: 4789 }],
     remotes: isGiven ? given() : [],
-  })))
+  }))
   // One batch begins the flows that are answered, and one teaches where THERE is.
   if (traffic.startsWith('in') && isVirtual) breathe(plane, new OneReady(TOKEN_FIRST_PORT), 0)
   if (!traffic.startsWith('out-host')) breathe(plane, new OneReady(TOKEN_UNDERLAY), 0)

@@ -10,7 +10,7 @@ import {
   ROLE_PUBLISHED, STATION_PLACE,
 } from './fib/image.ts'
 import { findMember, findStation, networkWord, portWord, stationWord } from './fib/tables.ts'
-import { floodPorts, floodTunnel, floodUnknown } from './flood.ts'
+import { floodPorts, floodTunnel, floodUnknown, isListenerReport } from './flood.ts'
 import { flushMany } from './flush.ts'
 import { flowHash, parseFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
@@ -83,7 +83,8 @@ function switchGroup(plane: Plane, slot: number, network: number): void {
   if (frame.etherType === ETHERTYPE_ARP) {
     if (switchArp(plane, slot, network)) return
   } else if (frame.protocol === PROTOCOL_ICMPV6 && answerSolicitation(plane, slot, network)) return
-  const sent = floodPorts(plane, slot, network, false) + floodTunnel(plane, network, false)
+  const isReport = isListenerReport(frame)
+  const sent = floodPorts(plane, slot, network, isReport) + floodTunnel(plane, network, false)
   if (sent === 0) drop(plane, DROP_NO_VTEP)
 }
 

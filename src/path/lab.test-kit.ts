@@ -15,9 +15,7 @@ import type { FlowShards } from './conntrack/table.ts'
 import { COUNT_NAMES, type Counters, DROP_NAMES, GAUGE_LEARNED, makeCounters } from './counters.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
 import type { News } from './fdb/updates.ts'
-import { buildImage } from './fib/image.ts'
-import type { ImageRows } from './fib/rows.ts'
-import { makeTables } from './fib/tables.ts'
+import { buildTables, type ImageRows } from './fib/image.test-kit.ts'
 import type { Station, Words4 } from './frames.test-kit.ts'
 import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
 
@@ -167,7 +165,7 @@ export class LabHost {
     this.plane.ports[slot] = this.#writes?.before(port, this.plane.ring) ?? port
     this.waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)
     const endpoint = new LabEndpoint(address, mac, slot, port)
-    this.rows.ports.push({ id: slot + 1, slot, fd: slot + 10, network, macHigh, macLow,
+    this.rows.ports.push({ id: slot + 1, slot, network, macHigh, macLow,
       address: parseIpv4(address), linkLocal: endpoint.linkLocal, promiscuous,
       ...options.role && { role: options.role } })
     this.adopt()
@@ -182,7 +180,7 @@ export class LabHost {
   /** Use the rows as they are now. */
   adopt(): void {
     this.rows.generation += 1
-    adoptTables(this.plane, makeTables(buildImage(this.rows)))
+    adoptTables(this.plane, buildTables(this.rows))
   }
 
   /** A UDP payload from another VTEP, or from a stranger. */

@@ -7,7 +7,7 @@ import { setIpv6TrafficClass } from '../wire/ipv6.ts'
 import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
 import { VXLAN_HEADER_OCTETS, vxlanHasRemoteChecksum, vxlanMark, vxlanVni } from '../wire/vxlan.ts'
 import {
-  COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED, DROP_NOT_SEALED,
+  COUNT_MLD_SUPPRESSED, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED, DROP_NOT_SEALED,
   DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
@@ -19,7 +19,7 @@ import {
   findMember, findNetwork, findStation, findStationByAddress, memberWord, networkWord,
   stationWord,
 } from './fib/tables.ts'
-import { floodPorts } from './flood.ts'
+import { floodPorts, isListenerReport } from './flood.ts'
 import { type Frame, parseFrame } from './frame.ts'
 import { noteClient, tunnelToHost } from './lb/published-ports.ts'
 import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
@@ -155,5 +155,8 @@ function toGroup(plane: Plane, network: number): void {
     // Only the endpoint that is asked for needs to see the question.
     if (place >= 0) return deliver(plane, place, frame)
   }
-  if (floodPorts(plane, -1, network, false) === 0) drop(plane, DROP_UNKNOWN_MAC)
+  const isReport = isListenerReport(frame)
+  if (floodPorts(plane, -1, network, isReport) > 0) return
+  if (isReport) plane.counters[COUNT_MLD_SUPPRESSED]! += 1
+  else drop(plane, DROP_UNKNOWN_MAC)
 }

@@ -19,9 +19,8 @@ import {
 } from './counters.ts'
 import { type Learned, makeLearned } from './fdb/fdb.ts'
 import { makeNews, type News } from './fdb/updates.ts'
-import {
-  buildImage, MEMBER_ADDRESS, MEMBER_PORT, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX,
-} from './fib/image.ts'
+import { type TableChanges, TableEditor } from './fib/editor.ts'
+import { MEMBER_ADDRESS, MEMBER_PORT, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX } from './fib/image.ts'
 import { makeTables, memberWord, networkWord, type Tables } from './fib/tables.ts'
 import { type Frame, makeFrame } from './frame.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
@@ -67,7 +66,7 @@ export type Plane = {
   readonly stamp: Stamp
   /** When this breath began, at index 0. */
   readonly nowMs: Float64Array
-  /** A VXLAN header for each network of the image in use. */
+  /** A VXLAN header for each network of the tables. */
   readonly headers: number
   /** Room for that of a frame that is followed. */
   readonly markedHeader: number
@@ -173,7 +172,7 @@ export function makePlane(parts: PlaneParts): Plane {
     bundles: makeBundles(),
     onePieceAt: new Int32Array(1),
     onePieceOctets: new Int32Array(1),
-    tables: makeTables(buildImage({ generation: 0, networks: [], ports: [], members: [] })),
+    tables: makeTables(new TableEditor(seed).copy()),
     source: 0,
     tos: 0,
     mayBePartial: false,
@@ -208,18 +207,20 @@ export function makeWritesWait(plane: Plane, writes: PortWrites): void {
   }
 }
 
-/** Use `tables` from now on. The ports must have been changed to match already. */
-export function adoptTables(plane: Plane, tables: Tables): void {
-  for (let n = 0; n < tables.networkCount; n++) {
+/** Use `tables` from now on. The ports must have been changed to match already. @param changes absent: everything */
+export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges): void {
+  for (let i = 0; i < (changes?.networks.length ?? tables.networkCount); i++) {
+    const n = changes?.networks[i] ?? i
     writeVxlan(plane.ring.view, plane.headers + n * VXLAN_HEADER_OCTETS,
       networkWord(tables, n, NETWORK_VNI))
   }
-  for (let m = 0; m < tables.memberCount; m++) {
+  for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) {
+    const m = changes?.members[i] ?? i
     plane.underlay.setDestination(m, memberWord(tables, m, MEMBER_ADDRESS),
       memberWord(tables, m, MEMBER_PORT))
   }
   plane.tables = tables
-  beginSweep(plane.flows)
+  if (changes?.hasLostBackends !== false) beginSweep(plane.flows)
   plane.news.generation[0] = tables.generation
   plane.counters[GAUGE_GENERATION] = tables.generation
 }

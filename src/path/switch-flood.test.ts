@@ -63,6 +63,19 @@ test('unknown unicast reaches promiscuous ports and VTEPs, and no ordinary port'
   t.deepEqual([b!.takeAll(), c!.takeAll()], [[], []])
 })
 
+test('multicast listener reports reach only promiscuous ports, and are counted where there is none', t => {
+  const lab = new Lab({ hosts: 3 })
+  const [a, ...ordinary] = [0, 0, 1, 2].map((host, n) => lab.host(host).addEndpoint(`10.0.1.${n + 2}`))
+  const routers = [0, 1].map(host => lab.host(host).addEndpoint(`10.0.1.${host + 9}`, { promiscuous: true }))
+  const frame = ether('33:33:00:00:00:16', a!.mac, 0x88b5, payloadOf(46))
+  a!.send(frame)
+  lab.run()
+  for (const router of routers) t.deepEqual(router.takeAll().map(hexOf), [hexOf(frame)])
+  t.deepEqual(ordinary.flatMap(endpoint => endpoint.takeAll()), [])
+  t.deepEqual(lab.host(2).drops(), {})
+  t.is(lab.host(2).count('mld.suppressed'), 1)
+})
+
 test('1,000 VTEPs get one datagram each', t => {
   const lab = new Lab({ hosts: 1 })
   const [one] = lab.hosts

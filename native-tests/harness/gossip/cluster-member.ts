@@ -8,9 +8,9 @@ import { systemClock } from '../../../src/base/clock.ts'
 import { makeLog } from '../../../src/base/log.ts'
 import { formatMeshAddress, type MeshAddress } from '../../../src/cluster/mesh/address.ts'
 import type { Change } from '../../../src/cluster/tables/events.ts'
-import { ClusterNode } from '../../../src/daemon/membership/node.ts'
-import { TABLE_ENDPOINT } from '../../../src/daemon/records/shapes.ts'
-import { openStore } from '../../../src/daemon/storage/store.ts'
+import { ClusterNode } from '../../../src/daemon/orchestrator/membership/node.ts'
+import { TABLE_ENDPOINT } from '../../../src/daemon/store/records/shapes.ts'
+import { openStore } from '../../../src/daemon/store/store.ts'
 import { type GossipCommand, obeyLines, SPREAD_MARK, tell } from './lines.ts'
 
 const LEAVE_MS = 5000
@@ -86,7 +86,7 @@ function obey({ do: what, text = '' }: GossipCommand): boolean {
     }
     case 'members': {
       const others = node.members().filter(({ state }) => state === 'alive' || state === 'suspect')
-      const views = others.map(one => ({ ...one, meta: '' }))
+      const views = others.map(one => ({ ...one, address: formatMeshAddress(one.address), meta: '' }))
       tell('members', { members: [{ name: values.name, state: 'alive' }, ...views] })
       return true
     }

@@ -1,6 +1,6 @@
 // User-visible limits: cluster.
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
-import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/identity/join-server.ts'
+import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
 import { REACH_TIMEOUT_MS } from '../../../src/cluster/identity/reach.ts'
 import { BLOCKS_MAX } from '../../../src/cluster/leases/share.ts'
@@ -10,12 +10,12 @@ import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
 import { TOMBSTONE_MS } from '../../../src/cluster/tables/away.ts'
 import { FUTURE_MAX_MS } from '../../../src/cluster/tables/own-rows.ts'
-import { OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
-import { VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
-import { REQUEST_WAIT_MS } from '../../../src/daemon/leases/client.ts'
-import { NAME_WAIT_MS } from '../../../src/daemon/membership/join.ts'
-import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/membership/revocations.ts'
-import { WATCH_BEHIND_MAX } from '../../../src/daemon/membership/watch.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from '../../../src/cluster/tables/replica.ts'
+import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
+import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
+import { NAME_WAIT_MS } from '../../../src/daemon/orchestrator/membership/join.ts'
+import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
+import { WATCH_BEHIND_MAX } from '../../../src/daemon/orchestrator/membership/watch.ts'
 import { STREAM_OCTETS_MAX } from '../../../src/wire/memberlist/stream-decoder.ts'
 import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
 
@@ -25,7 +25,11 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
   ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
     'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],
-  ['Size of a row, such as a service with its command, environment and labels', bytes(VALUE_OCTETS_MAX), ERROR],
+  ['Size of a service, with its command, environment and labels',
+    `${bytes(LARGE_VALUE_OCTETS_MAX)}; ${bytes(VALUE_OCTETS_MAX)} while a node runs release 3c06d54 or older`, ERROR],
+  [`Total of services over ${bytes(VALUE_OCTETS_MAX)}, with their previous versions`, bytes(LARGE_TOTAL_OCTETS_MAX),
+    ERROR],
+  ['Size of any other row, such as a network with its labels', bytes(VALUE_OCTETS_MAX), ERROR],
   ['Retention of deletions', duration(TOMBSTONE_MS),
     'A node that was disconnected for longer discards stale rows; counter `tables.staleDropped`.'],
   ['Clock skew: timestamps in the future', duration(FUTURE_MAX_MS),

@@ -1,7 +1,7 @@
 // User-visible limits: data plane.
 import { FAULT_DELAY_MS_MAX } from '../../../src/api/limits.ts'
 import { NETWORK_KEYS_MAX } from '../../../src/cluster/sealing/rows.ts'
-import { GOSSIP_WAITING_MAX } from '../../../src/daemon/faults/gossip-faults.ts'
+import { GOSSIP_WAITING_MAX } from '../../../src/daemon/diagnostics/faults/gossip-faults.ts'
 import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
 import {
@@ -12,7 +12,7 @@ import { QUEUE_MICROS } from '../../../src/path/faults/fault.ts'
 import { FAULTS_MAX } from '../../../src/path/faults/rules.ts'
 import { WAITING_OCTETS_MAX } from '../../../src/path/faults/waiting.ts'
 import { AGEING_SECONDS, FDB_NETWORK_MAX, LEARNED_MAX } from '../../../src/path/fdb/fdb.ts'
-import { REMOTES_MAX } from '../../../src/path/fib/image.ts'
+import { MEMBERS_MAX } from '../../../src/path/fib/image.ts'
 import { SERVICES_MAX } from '../../../src/path/fib/services.ts'
 import { PORT_TRIES_MAX } from '../../../src/path/lb/new-flow.ts'
 import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
@@ -31,7 +31,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Learned MAC addresses', `${count(FDB_NETWORK_MAX)} per network, ${count(LEARNED_MAX)} in total`,
     'The least recently seen is evicted; counter `fdb.evicted`.'],
   ['Idle time of a learned MAC address', seconds(AGEING_SECONDS), 'The FDB entry expires; counter `fdb.aged`.'],
-  ['Endpoints on other nodes', count(REMOTES_MAX), OMITTED],
+  ['Remote VTEPs multiplied by the networks in which they have endpoints', count(MEMBERS_MAX), OMITTED],
   ["Transmit queue of a task's interface", 'its `txqueuelen`', 'Drop `tap_queue_full`.'],
   ['Buffer of each underlay socket', bytes(SOCKET_BUFFER_OCTETS), 'Drop `underlay_receive_full` or `underlay_full`.'],
   ['VLAN tags in a frame', count(VLAN_TAGS_MAX), 'Drop `too_many_tags`, unless the sender may use any address.'],

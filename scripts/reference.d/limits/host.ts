@@ -1,19 +1,18 @@
 // User-visible limits: node.
-import { name } from '../../../src/api/schema/schema.ts'
+import { name } from '../../../src/base/schemas.ts'
 import { STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
 import { START_PROCESSOR_MS_MAX, START_SILENCE_MS, WATCHDOG_MS_MAX } from '../../../src/api/server/service-life.ts'
-import { formatCidr } from '../../../src/base/text.ts'
 import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
 import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
-import { VTEPS_MAX } from '../../../src/daemon/dataplane/vteps.ts'
-import { WAY_OUT_MTU_OCTETS } from '../../../src/daemon/egress/devices.ts'
-import { CANDIDATES } from '../../../src/daemon/egress/subnet.ts'
-import { WAITING_MAX } from '../../../src/daemon/exclusive.ts'
-import { MTU_MIN_OCTETS } from '../../../src/daemon/networks/mtu.ts'
-import { STATE_OCTETS_MAX } from '../../../src/daemon/storage/state.ts'
-import { ROOM_MIN_OCTETS } from '../../../src/daemon/storage/store-keeper.ts'
-import { TASKS_MAX } from '../../../src/daemon/tasks/plan.ts'
+import { VTEPS_MAX } from '../../../src/daemon/network/dataplane/vteps.ts'
+import { WAY_OUT_MTU_OCTETS } from '../../../src/daemon/network/egress/devices.ts'
+import { CANDIDATES } from '../../../src/daemon/network/egress/subnet.ts'
+import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
+import { MTU_MIN_OCTETS } from '../../../src/daemon/network/networks/mtu.ts'
+import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
+import { ROOM_MIN_OCTETS } from '../../../src/daemon/store/store-keeper.ts'
+import { TASKS_MAX } from '../../../src/daemon/runtime/tasks/plan.ts'
 import { NFT_LIST_OCTETS_MAX, NFT_TIMEOUT_MS } from '../../../src/kernel/firewall/nft.ts'
 import { MEMBERS_MAX, NETWORKS_MAX, PORTS_MAX } from '../../../src/path/fib/image.ts'
 import { bytes, count, duration, ERROR, type Limit, longest, unitSetting } from './limit.ts'
@@ -28,7 +27,7 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['VNI', `1 to ${count(VNI_MAX)}, except ${VNI_INGRESS}`, ERROR],
   ['MTU of a network', `${bytes(MTU_MIN_OCTETS)} to the underlay's MTU minus the encapsulation`, ERROR],
   ['Subnet size', `/${POOL_PREFIX_MIN} to /${POOL_PREFIX_MAX}`, ERROR],
-  ['Automatically chosen subnets', `${formatCidr(FIRST_SUBNET)} to ${formatCidr(LAST_SUBNET)}`,
+  ['Automatically chosen subnets', `${FIRST_SUBNET} to ${LAST_SUBNET}`,
     'Error; specify `--subnet`.'],
   ['Addresses in use in a network', count(POOL_TAKEN_MAX), ERROR],
   ['Address reuse delay (`addresses.restSeconds`)', duration(REST_MS),
@@ -39,7 +38,7 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Time for an nftables change', duration(NFT_TIMEOUT_MS), 'Tasks have no egress until a retry succeeds.'],
   ["Size of other firewalls' rules", bytes(NFT_LIST_OCTETS_MAX), 'The daemon does not check them, and logs this.'],
   ['Queued commands', count(WAITING_MAX), 'Error; try again.'],
-  ['State file', bytes(STATE_OCTETS_MAX), 'The daemon does not start.'],
+  ['Local state', bytes(STATE_OCTETS_MAX), 'New tasks and networks are refused.'],
   ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
     'Error. On a full disk, forwarding, running tasks and removals continue.'],
   ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],

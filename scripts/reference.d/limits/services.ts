@@ -16,18 +16,22 @@ import { TIRED_FAILURES } from '../../../src/cluster/services/placement.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/port-ranges.ts'
 import { MOVING_TASKS_MAX } from '../../../src/cluster/services/rebalance.ts'
 import { TOMBSTONE_KEEP_MS } from '../../../src/cluster/services/removals.ts'
-import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS } from '../../../src/cluster/services/restarts.ts'
+import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS, RESTART_DELAY_MIN_MS } from '../../../src/cluster/services/restarts.ts'
+import { NAMED_SLOTS_BYTES_MAX } from '../../../src/cluster/services/rollout.ts'
 import { REPLICAS_MAX, SERVICE_NAME_MAX } from '../../../src/cluster/services/rows.ts'
-import { NARROW_PER_SECOND } from '../../../src/daemon/ingress/errors.ts'
-import { PORTS_TOLD_MAX } from '../../../src/daemon/records/shapes.ts'
-import { SURPLUS_MS } from '../../../src/daemon/secrets/keeper.ts'
-import { COPY_WAIT_MS } from '../../../src/daemon/secrets/secrets.ts'
-import { LINE_BYTES_MAX } from '../../../src/daemon/services/log-lines.ts'
-import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/services/logs.ts'
-import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN, SERVICE_NETWORKS_MAX } from '../../../src/daemon/services/plan.ts'
-import { LEARN_MS, READY_REST_MS, READY_WAIT_MS } from '../../../src/daemon/services/readiness.ts'
+import { NARROW_PER_SECOND } from '../../../src/daemon/network/ingress/errors.ts'
+import { PORTS_TOLD_MAX } from '../../../src/daemon/store/records/shapes.ts'
+import { SURPLUS_MS } from '../../../src/daemon/runtime/secrets/keeper.ts'
+import { COPY_WAIT_MS } from '../../../src/daemon/runtime/secrets/secrets.ts'
+import { LINE_BYTES_MAX } from '../../../src/daemon/orchestrator/services/log-lines.ts'
+import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/orchestrator/services/logs.ts'
+import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN, SERVICE_NETWORKS_MAX } from '../../../src/daemon/orchestrator/services/plan.ts'
+import { LEARN_MS, READY_REST_MS, READY_WAIT_MS } from '../../../src/daemon/orchestrator/services/readiness.ts'
 import { PUBLISHED_MAX } from '../../../src/path/fib/published.ts'
 import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
+
+/** How many slots with names of this length fit into the row of a rollout. */
+const namedSlots = (length: number): string => count(Math.floor(NAMED_SLOTS_BYTES_MAX / (length + '"",'.length)))
 
 export const SERVICES_LIMITS: readonly Limit[] = [
   ['Replicas of a service', count(REPLICAS_MAX), ERROR],
@@ -51,11 +55,15 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Connection draining before a task stops',
     `${duration(DRAIN_LEAST_MS)}, or up to ${duration(DRAIN_MOST_MS)} until all nodes acknowledge`,
     'The task gets its stop signal; the log names the missing nodes.'],
+  ['Slots that an update replaces at once',
+    `about ${namedSlots(3)}, or ${namedSlots(25)} of a global service`,
+    'The others wait. If the new tasks fail in all of them, the update pauses.'],
   ['Tasks that a rebalance moves at once', count(MOVING_TASKS_MAX), 'The others wait.'],
   ['Time in which a removal overrides concurrent updates', duration(TOMBSTONE_KEEP_MS),
     'After a longer partition, the later write wins.'],
   ['Failed tasks of a service on one node', `${count(TIRED_FAILURES)}, or one rejected task`,
     'The scheduler prefers other nodes.'],
+  ['Shortest restart delay', duration(RESTART_DELAY_MIN_MS), 'A shorter delay is raised to this.'],
   ['Delay between attempts to run a command that cannot start', duration(REFUSED_DELAY_MAX_MS),
     'The delay stops growing.'],
   ['Exited tasks kept per slot', count(HISTORY_TASKS), 'The oldest is removed with its log.'],

@@ -3,40 +3,49 @@ import { LAST_INPUT_MS } from '../../../src/api/attach-client.ts'
 import { ENV_FILE_BYTES_MAX } from '../../../src/api/cli/env-file.ts'
 import { GRACE_MS_MAX, TAIL_LINES_MAX } from '../../../src/api/limits.ts'
 import { IN_FLIGHT_OCTETS_MAX } from '../../../src/api/outflow.ts'
-import {
-  COMMAND_WORDS_MAX, ENV_ENTRIES_MAX, GRACE_MS, HEALTH_INTERVAL_MIN_MS, HEALTH_RETRIES_MAX, LABELS_MAX,
-  NETWORKS_PER_TASK_MAX, WORD_OCTETS_MAX,
-} from '../../../src/api/schema/schema.ts'
+import { NETWORKS_PER_TASK_MAX } from '../../../src/api/schema/schema.ts'
 import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
+import { LABELS_MAX } from '../../../src/base/schemas.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/image-names.ts'
 import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/mounts.ts'
-import { HANDOVER_MS_MAX } from '../../../src/daemon/engines/endpoints.ts'
-import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/images/image-config.ts'
-import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/images/images.ts'
-import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/images/podman.ts'
-import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/images/stored-documents.ts'
+import { OPTION_ENTRIES_MAX, PLACEMENT_PREFS_MAX } from '../../../src/cluster/services/task-options.ts'
+import {
+  COMMAND_WORDS_MAX, ENV_ENTRIES_MAX, GRACE_MS, HEALTH_INTERVAL_MIN_MS, HEALTH_RETRIES_MAX, WORD_OCTETS_MAX,
+} from '../../../src/cluster/services/task-template.ts'
+import { SERVICE_LABELS_MAX } from '../../../src/cluster/services/requests.ts'
+import { HANDOVER_MS_MAX } from '../../../src/daemon/runtime/engines/endpoints.ts'
+import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
+import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
+import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/daemon/runtime/images/podman.ts'
+import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/runtime/images/stored-documents.ts'
 import { ROUND_TASKS_MAX } from '../../../src/daemon/reconcile.ts'
-import { CHECKS_AT_ONCE } from '../../../src/daemon/tasks/health.ts'
-import { OVERRUN_BYTES_MAX, TEXT_BYTES_MAX } from '../../../src/daemon/tasks/log-writer.ts'
-import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/tasks/mount-sources.ts'
-import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/tasks/processes.ts'
+import { CHECKS_AT_ONCE } from '../../../src/daemon/runtime/tasks/health.ts'
+import { OVERRUN_BYTES_MAX, TEXT_BYTES_MAX } from '../../../src/daemon/runtime/tasks/log-writer.ts'
+import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/runtime/tasks/mount-sources.ts'
+import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/runtime/tasks/processes.ts'
+import { SETUP_MS_MAX } from '../../../src/cluster/services/limits.ts'
+import { STARTS_AT_ONCE } from '../../../src/daemon/runtime/tasks/tasks.ts'
 import {
   FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,
-} from '../../../src/daemon/tasks/rootfs.ts'
-import { ATTACHED_MAX, FIRST_CLIENT_MS } from '../../../src/daemon/tasks/task-streams.ts'
-import { COPY_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/volumes/store.ts'
+} from '../../../src/daemon/runtime/tasks/rootfs.ts'
+import { ATTACHED_MAX, FIRST_CLIENT_MS } from '../../../src/daemon/runtime/tasks/task-streams.ts'
+import { COPY_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/runtime/volumes/store.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
 
 export const TASKS_LIMITS: readonly Limit[] = [
   ['Command', `${count(COMMAND_WORDS_MAX)} arguments of ${bytes(WORD_OCTETS_MAX)}`, ERROR],
   ['Environment variables', count(ENV_ENTRIES_MAX), ERROR],
   ['`--env-file` and `env_file`', bytes(ENV_FILE_BYTES_MAX), ERROR],
-  ['Labels', count(LABELS_MAX), ERROR],
+  ['Labels', `${count(LABELS_MAX)}; ${count(SERVICE_LABELS_MAX)} on a service`, ERROR],
+  ['Entries of `--host`, `--sysctl` and other repeatable task options', count(OPTION_ENTRIES_MAX), ERROR],
+  ['Placement preferences of a service', count(PLACEMENT_PREFS_MAX), ERROR],
   ['Networks of a task', count(NETWORKS_PER_TASK_MAX), ERROR],
   ['Hostname; interface name', 'as in Linux: `HOST_NAME_MAX`; `IFNAMSIZ`', ERROR],
   ['Stop grace period', `${duration(GRACE_MS)} by default, at most ${duration(GRACE_MS_MAX)}`,
     'The task gets SIGKILL.'],
+  ['Service tasks that start at the same time on a node', count(STARTS_AT_ONCE), 'The others wait.'],
+  ["Setup of a task's mounts and container", duration(SETUP_MS_MAX), 'The task is removed, and the start fails.'],
   ['Wait for killed processes', duration(KILL_TIMEOUT_MS), 'The removal continues.'],
   ['Clients attached to a task', count(ATTACHED_MAX), ERROR],
   ['Output buffered for an attached client', bytes(IN_FLIGHT_OCTETS_MAX), 'The task blocks.'],

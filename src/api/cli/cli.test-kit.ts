@@ -1,4 +1,4 @@
-// Runs the command line for tests, in front of an in-memory daemon. `cli` runs it in this process; `start` spawns it,
+// Runs the command line for tests, in front of a real daemon. `cli` runs it in this process; `start` spawns it,
 // for tests of signals, pipes and standard input.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { spawn } from 'node:child_process'
@@ -6,14 +6,13 @@ import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
-import { serveFake } from '../server/memory/control.test-kit.ts'
+import { DEADLINE_MS } from '../../base/until.test-kit.ts'
+import type { Handlers } from '../server/router.ts'
 import { runCommandLine } from './command-line.ts'
 
 export const MAIN = fileURLToPath(new URL('main.ts', import.meta.url))
 /** As bin/tapmesh has it: what the TypeScript becomes is kept from start to start. */
 const COMPILED = fileURLToPath(new URL('../../../node_modules/.cache/compile', import.meta.url))
-/** For one process, and for what a test waits for. */
-export const DEADLINE_MS = 60_000
 
 export type Ended = { code: number | null; stdout: string; stderr: string }
 
@@ -54,13 +53,34 @@ export async function cli(words: string[], env: NodeJS.ProcessEnv = {}): Promise
   return { code, stdout: await stdout, stderr: await stderr }
 }
 
-/** A daemon with the network "mynet" and the running task "web", and the words that lead to it. */
+function withRun<T extends { socketPath: string }>(served: T) {
+  return { ...served, run: (...words: string[]) => cli(['--socket', served.socketPath, ...words]) }
+}
+
+/** A daemon with nothing on it. Its modules are loaded only by the tests that need them. */
+export async function emptyLab(t: ExecutionContext) {
+  const { startTestDaemon } = await import('../server/daemon.test-kit.ts')
+  return withRun(await startTestDaemon(t))
+}
+
+/** A daemon with the network "mynet" and the running task "web". Its host has the program `app`. */
 export async function lab(t: ExecutionContext) {
-  const fake = await serveFake()
-  t.teardown(fake.close)
-  await fake.client.createNetwork({ name: 'mynet' })
-  const body = { name: 'web', networks: [{ network: 'mynet' }], command: ['sleep', '600'] }
-  await fake.client.runTask(body)
-  const run = (...words: string[]) => cli(['--socket', fake.socketPath, ...words])
-  return { ...fake, run }
+  const daemon = await emptyLab(t)
+  await daemon.client.createNetwork({ name: 'mynet' })
+  await daemon.client.runTask({ name: 'web', networks: [{ network: 'mynet' }], command: ['sleep', '600'] })
+  return daemon
+}
+
+/** The only manager of a cluster with the network "mynet". */
+export async function clusterLab(t: ExecutionContext) {
+  const daemon = await emptyLab(t)
+  await daemon.client.initCluster({})
+  await daemon.client.createNetwork({ name: 'mynet' })
+  return daemon
+}
+
+/** A server with only these handlers, for commands that show what only real packets produce. */
+export async function stubLab(t: ExecutionContext, handlers: Partial<Handlers>) {
+  const { startTestServer } = await import('../server/server.test-kit.ts')
+  return withRun(await startTestServer(t, handlers))
 }

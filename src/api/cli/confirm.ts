@@ -1,13 +1,17 @@
 // A question before something is removed.
 import { createInterface } from 'node:readline'
+import { ConflictError } from '../../base/errors.ts'
 
-/** Whether the next line of the standard input says yes; its end says no. */
-export async function confirm(question: string): Promise<boolean> {
+/** @throws ConflictError unless the next line of the standard input is yes */
+export async function confirm(question: string): Promise<void> {
   process.stdout.write(`${question}\nAre you sure you want to continue? [y/N] `)
   const lines = createInterface({ input: process.stdin })
   try {
-    for await (const line of lines) return /^y(es)?$/i.test(line.trim())
-    return false
+    for await (const line of lines) {
+      if (/^y(es)?$/i.test(line.trim())) return
+      break
+    }
+    throw new ConflictError('nothing was removed; use --force to skip the confirmation')
   } finally {
     lines.close()
   }

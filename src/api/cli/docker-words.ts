@@ -36,39 +36,6 @@ export function refuseOption(command: Command, flags: string, hint: string): voi
   command.addOption(option).on(`option:${option.name()}`, refuse) // one without a value is not parsed
 }
 
-/** Letters for options of `service create`. */
-const LETTERS: Readonly<Record<string, string>> = { '--env': '-e', '--label': '-l', '--publish': '-p' }
-const KEPT = ['name', 'mode']
-
-/**
- * What a new service is told by "--env" has two ways to be changed. Call it when `command`, which
- * changes services, has all of its own options.
- */
-export function refuseCreateOptions(command: Command): void {
-  const known = new Set(command.options.map(({ long }) => long))
-  for (const add of known) {
-    if (add?.endsWith('-add') !== true) continue
-    const [plain, remove] = [add.replace(/-add$/, ''), add.replace(/add$/, 'rm')]
-    if (known.has(plain)) continue
-    const flags = [LETTERS[plain], plain].filter(flag => flag !== undefined).join(', ')
-    refuseOption(command, `${flags} <value>`, `${plain} is only valid for service create; use ${add}`
-      + (known.has(remove) ? ` or ${remove}` : ''))
-  }
-  if (known.has('--mount-add') && !known.has('--tmpfs')) {
-    refuseOption(command, '--tmpfs <directory>', '--tmpfs is only valid for service create; use --mount-add '
-      + 'type=tmpfs,target=DIRECTORY or --mount-rm DIRECTORY')
-  }
-  if (known.has('--env-add')) {
-    refuseOption(command, '--env-file <file>', '--env-file is only valid for service create; use --env-add for each '
-      + 'variable')
-  }
-  for (const what of KEPT) {
-    if (known.has(`--${what}`)) continue
-    refuseOption(command, `--${what} <${what}>`, `the ${what} of a service cannot be changed; create a new service `
-      + `with \`tapmesh service create --${what}\``)
-  }
-}
-
 const NO_BUILD = 'tapmesh does not build or export images; use podman or Docker, then pull the image from a registry '
   + 'or run `tapmesh image load`'
 const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'

@@ -24,7 +24,8 @@ the node's address in the ingress network.`,
 
   'Constraints': `
 ATTRIBUTE==VALUE or ATTRIBUTE!=VALUE. The attributes are node.hostname,
-node.id, node.role and node.labels.KEY (or engine.labels.KEY). Only KEY is
+node.id, node.role, node.platform.os, node.platform.arch (as \`uname -m\`
+prints it) and node.labels.KEY (or engine.labels.KEY). Only KEY is
 case-sensitive. A missing label counts as empty.`,
 
   'Load balancing schedulers': `

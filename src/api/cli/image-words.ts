@@ -2,34 +2,17 @@
 // by the same words, and always was: after "--" they are nothing else.
 import type { Command } from 'commander'
 import { isImageName, isSurelyImage } from '../../cluster/services/image-names.ts'
-import { commandOf } from './words.ts'
+import type { TaskRun } from '../client.ts'
 
-export type ImageOptions = { image?: string; entrypoint?: string; healthcheck?: boolean; rootfs?: string; runtime?: string }
-
-type Asked = {
-  command: string[]
-  image?: string | undefined
-  orImage?: boolean | undefined
-  entrypoint?: string[] | undefined
-  noHealthcheck?: boolean | undefined
-}
-
-export function addImageOptions(command: Command): void {
-  command
-    .option('--image <image>', 'image to run; any command and arguments are passed to it')
-    .option('--entrypoint <command>', "override the image's entrypoint; quote it as one argument")
-}
-
-/** @param words what stands behind the options */
-export function imageWords(command: Command, words: string[], options: ImageOptions): Asked {
-  const entrypoint = options.entrypoint === undefined ? undefined : commandOf(options.entrypoint)
-  const noHealthcheck = options.healthcheck === false || undefined
-  const [first = '', ...args] = words
-  if (options.image !== undefined) return { command: words, image: options.image, entrypoint, noHealthcheck }
-  const isPlain = options.rootfs !== undefined || options.runtime !== undefined || isAfterDashes(command, words)
-  if (words.length === 0 || isPlain) return { command: words, entrypoint }
-  if (isSurelyImage(first)) return { command: args, image: first, entrypoint, noHealthcheck }
-  return { command: words, orImage: isImageName(first) || undefined, entrypoint, noHealthcheck }
+/** @param words what follows the options */
+export function imageWords(command: Command, words: string[],
+  { image, rootfs, runtime }: Readonly<Partial<Record<'image' | 'rootfs' | 'runtime', unknown>>>,
+): Pick<TaskRun, 'command' | 'image' | 'orImage'> {
+  const [first, ...args] = words
+  const isDecided = (image ?? rootfs ?? runtime) !== undefined || isAfterDashes(command, words)
+  if (first === undefined || isDecided) return { command: words }
+  return isSurelyImage(first) ? { command: args, image: first }
+    : { command: words, orImage: isImageName(first) || undefined }
 }
 
 /** commander takes "--" away, but keeps all that was typed. */

@@ -3,13 +3,14 @@ import test from 'ava'
 import { lab } from './cli.test-kit.ts'
 
 test('templates know Docker\'s names for the fields of a task', async t => {
-  const { run, tasks } = await lab(t)
+  const { client, run } = await lab(t)
+  const { id, pid } = await client.task('web')
   const shown = async (format: string, ...names: string[]) =>
     (await run('inspect', '-f', format, 'web', ...names)).stdout
   t.is(await shown('{{.Name}}', 'mynet'), 'web\nmynet\n')
   t.is(await shown('table {{.Name}}'), 'NAME\nweb\n')
-  t.is(await shown('{{.Id}} {{.ID}}'), `${tasks[0]!.id} ${tasks[0]!.id}\n`)
-  t.is(await shown('{{.State.Status}} {{.State.Running}} {{.State.Pid}}'), `running true ${process.pid}\n`)
+  t.is(await shown('{{.Id}} {{.ID}}'), `${id} ${id}\n`)
+  t.is(await shown('{{.State.Status}} {{.State.Running}} {{.State.Pid}}'), `running true ${pid}\n`)
   t.is(await shown('{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}'), '10.0.1.2\n')
 })
 

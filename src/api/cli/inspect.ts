@@ -3,9 +3,8 @@
 import type { Command } from 'commander'
 import { NotFoundError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
-import { clientOf, addSocketOption } from './connect.ts'
 import { addHelpList, addHelpSection } from './help.ts'
-import { addInspectOptions, type InspectOptions, printInspections } from './inspections.ts'
+import { defineInspect } from './inspections.ts'
 import { networkInspection } from './network/text.ts'
 import { nodeInspection } from './node/text.ts'
 import { configInspection, secretInspection } from './secret/text.ts'
@@ -19,12 +18,7 @@ export function define(command: Command): void {
     .description('Display detailed information on tasks, networks, volumes, services, nodes, secrets or configs as '
       + 'JSON. If objects of several types have the same name, the first type in this list is used.')
     .argument('<name...>', 'object names or IDs')
-    .action(async (names: string[], options: InspectOptions) => {
-      const client = clientOf(command)
-      await printInspections(names, name => anything(client, name), options)
-    })
-  addInspectOptions(command, '{{json .labels}}')
-  addSocketOption(command)
+  defineInspect(command, '{{json .labels}}', anything)
   addHelpSection(command, 'Templates', `
 In every command, --format takes Go template syntax: fields, pipelines,
 variables, if, range and with. For tasks, Docker's .Name, .Id and .Created

@@ -1,25 +1,36 @@
 // What `inspect` prints: one JSON array of all that was found, or a template's text for each; and a
 // line on stderr for each name that was not found.
 import type { Command } from 'commander'
-import { NotFoundError } from '../../base/errors.ts'
+import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { jsonText } from '../../base/text.ts'
+import type { Client } from '../client.ts'
+import { clientOf } from './connect.ts'
 import { complain, EXIT_FAILED, ExitError } from './failure.ts'
-import { print, printJson } from './output.ts'
+import { addFormatOption, forEachName, print, printJson } from './output.ts'
 import { compileTemplate } from './template/template.ts'
 import { viewTable } from './template/view-table.ts'
 
-export type InspectOptions = Readonly<{ format?: string }>
+type Inspect<T> = (client: Client, name: string) => Promise<T>
 
-/** @param example a template that fits what is inspected */
-export function addInspectOptions(command: Command, example: string): void {
-  command.option('-f, --format <format>',
-    `"json" (on one line), "table TEMPLATE", or a Go template such as '${example}'`)
+/**
+ * The output options and the action of a command whose arguments are names.
+ * @param example a template that fits what is inspected
+ * @param pretty  the text for --pretty; absent: there is no such option
+ */
+export function defineInspect(command: Command, example: string, inspect: Inspect<unknown>, pretty?: Inspect<string>,
+): void {
+  if (pretty !== undefined) command.option('--pretty', 'print in a human-readable format')
+  addFormatOption(command, example)
+  command.action(async (names: string[], options: { format?: string; pretty?: boolean }) => {
+    const client = clientOf(command)
+    if (options.pretty !== true) return printInspections(names, name => inspect(client, name), options.format)
+    if (options.format !== undefined) throw new UsageError('--pretty and --format cannot be used together')
+    await forEachName(names, name => pretty!(client, name))
+  })
 }
 
-export async function printInspections(
-  names: readonly string[], inspect: (name: string) => Promise<unknown>,
-  { format }: InspectOptions = {},
-): Promise<void> {
+async function printInspections(names: readonly string[], inspect: (name: string) => Promise<unknown>,
+  format: string | undefined): Promise<void> {
   const asText = textsOf(format) // a template that is not well formed is refused at once
   const found: unknown[] = []
   const missing: string[] = []

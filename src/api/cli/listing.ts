@@ -2,7 +2,10 @@
 // that --format (table, json, or a template), -q, --no-trunc, --filter and --json.
 import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
+import { hasLabel } from '../../base/labels.ts'
 import { jsonText } from '../../base/text.ts'
+import type { Client } from '../client.ts'
+import { clientOf } from './connect.ts'
 import { addHelpList } from './help.ts'
 import { print, printJson } from './output.ts'
 import { GAP, tableText } from './table.ts'
@@ -65,6 +68,13 @@ export type ListOptions = Readonly<{
 const TABLE = 'table'
 /** A column that is cut to fit keeps so many. */
 const ELASTIC_LETTERS_MIN = 12
+
+/** The options and the action of a command that takes no arguments and lists what `fetch` returns. */
+export function defineList<T>(command: Command, listing: Listing<T>, fetch: (client: Client) => Promise<readonly T[]>,
+): void {
+  addListOptions(command, listing)
+  command.action(async (options: ListOptions) => printList(listing, await fetch(clientOf(command)), options))
+}
 
 export function addListOptions<T>(command: Command, { columns, quiet, filters, table }: Listing<T>): void {
   const example = `{{.${table.find(name => name !== quiet)}}}`
@@ -225,12 +235,5 @@ export function part<T>(of: (thing: T) => string): Filter<T> {
 /** "KEY" or "KEY=VALUE"; of several all must be there. */
 export function labelled<T>(of: (thing: T) => Labels): Filter<T> {
   return { passes: (thing, value) => hasLabel(of(thing), value), all: true }
-}
-
-function hasLabel(labels: Labels, wanted: string): boolean {
-  const at = wanted.indexOf('=')
-  if (at < 0) return Object.hasOwn(labels, wanted)
-  const key = wanted.slice(0, at)
-  return Object.hasOwn(labels, key) && labels[key] === wanted.slice(at + 1)
 }
 

@@ -1,16 +1,16 @@
-// The ways of every list command, in front of a daemon that is only memory.
+// The ways of every list command.
 import test from 'ava'
-import { lab } from './cli.test-kit.ts'
+import { clusterLab, lab } from './cli.test-kit.ts'
 import { balancedText } from './lb/ls.ts'
 
 test('network ls: templates, JSON and filters', async t => {
   const { run } = await lab(t)
   await run('network', 'create', '--label', 'team=blue', 'other')
   t.is((await run('network', 'ls', '--format', '{{.Name}}\\t{{.Subnet}}')).stdout,
-    'mynet\t10.0.1.0/24\nother\t10.0.1.0/24\n')
+    'mynet\t10.0.1.0/24\nother\t10.0.2.0/24\n')
   const lines = (await run('network', 'ls', '--format', 'json', '--filter', 'label=team')).stdout
   t.like(JSON.parse(lines), {
-    Name: 'other', Driver: 'overlay', Scope: 'swarm', IPv6: 'false', Labels: 'team=blue',
+    Name: 'other', Driver: 'overlay', Scope: 'local', IPv6: 'false', Labels: 'team=blue',
   })
   t.is((await run('network', 'ls', '-q', '-f', 'type=builtin')).stdout, '')
   t.deepEqual(JSON.parse((await run('network', 'ls', '--json', '-f', 'name=my')).stdout)
@@ -18,31 +18,34 @@ test('network ls: templates, JSON and filters', async t => {
 })
 
 test('ps: templates and filters', async t => {
-  const { run, end } = await lab(t)
+  const { client, processOf, run } = await lab(t)
+  const { id } = await client.task('web')
   t.is((await run('ps', '--format', '{{.Names}} {{.Name}} {{.Networks}}')).stdout,
     'web web mynet\n')
-  t.is((await run('ps', '--no-trunc', '-q')).stdout, `${'01'.repeat(32)}\n`)
-  end('web', 3)
+  t.is((await run('ps', '--no-trunc', '-q')).stdout, `${id}\n`)
+  const web = await processOf('web')
+  web.exit(3)
+  await client.waitTask('web')
   t.is((await run('ps', '-q')).stdout, '')
-  t.is((await run('ps', '-q', '-f', 'exited=3')).stdout, '010101010101\n')
+  t.is((await run('ps', '-q', '-f', 'exited=3')).stdout, `${id.slice(0, 12)}\n`)
   t.is((await run('ps', '-q', '-f', 'status=exited', '-f', 'name=none')).stdout, '')
 })
 
 test('ps: labels', async t => {
   const { run } = await lab(t)
-  await run('run', '-d', '--network', 'mynet', '-l', 'team=blue', '--name', 'blue', 'x')
+  await run('run', '-d', '--network', 'mynet', '-l', 'team=blue', '--name', 'blue', 'app')
   t.is((await run('ps', '--filter', 'label=team=blue', '--format', '{{.Names}} {{.Label "team"}}'))
     .stdout, 'blue blue\n')
   t.is((await run('ps', '-q', '--filter', 'label=team=red')).stdout, '')
 })
 
 test('node ls: the mark is no part of an id', async t => {
-  const { run } = await lab(t)
+  const { client, run } = await clusterLab(t)
+  const { id } = await client.node('self')
   const format = '{{.ID}}{{if .Self}} self{{end}}'
-  t.is((await run('node', 'ls', '--format', format, '-f', 'role=manager')).stdout,
-    'n1aaaaaaaaaaaaaaaaaaaaaaa self\n')
-  t.is((await run('node', 'ls', '-q', '--filter', 'name=node2')).stdout,
-    'n2bbbbbbbbbbbbbbbbbbbbbbb\n')
+  t.is((await run('node', 'ls', '--format', format, '-f', 'role=manager')).stdout, `${id} self\n`)
+  t.is((await run('node', 'ls', '-q', '--filter', 'name=node1')).stdout, `${id}\n`)
+  t.is((await run('node', 'ls', '-q', '--filter', 'role=worker')).stdout, '')
 })
 
 test('inspect: templates', async t => {
@@ -56,9 +59,9 @@ test('inspect: templates', async t => {
     'NAME   STOP GRACE MS\nweb    10000\n')
   t.regex((await run('status', '--format', 'table {{.node}}\\t{{.underlay.port}}')).stdout,
     /^NODE +PORT\n\S+ +4789\n$/)
-  t.deepEqual(await run('network', 'inspect', '-f', '{{.Name}}', 'none', 'mynet'), {
-    code: 1, stdout: 'mynet\n', stderr: 'tapmesh: no network named none\n',
-  })
+  const some = await run('network', 'inspect', '-f', '{{.Name}}', 'none', 'mynet')
+  t.like(some, { code: 1, stdout: 'mynet\n' })
+  t.regex(some.stderr, /^tapmesh: network "none" not found.*\n$/)
 })
 
 const wrong: [words: string[], line: RegExp][] = [
@@ -73,7 +76,7 @@ const wrong: [words: string[], line: RegExp][] = [
 ]
 for (const [words, line] of wrong) {
   test(`exit 2 and one line: ${words.join(' ')}`, async t => {
-    const { run } = await lab(t)
+    const { run } = await clusterLab(t)
     const { code, stdout, stderr } = await run(...words)
     t.deepEqual([code, stdout, stderr.split('\n').length], [2, '', 2])
     t.regex(stderr, line)

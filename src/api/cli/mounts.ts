@@ -1,31 +1,8 @@
 // Mounts of tasks in Docker's words: --mount, -v and --tmpfs become requests.
 import { resolve } from 'node:path'
-import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { MountInput } from '../client.ts'
 import { memoryOf } from './resource-words.ts'
-import { collect } from './words.ts'
-
-/** As commander names them. */
-export type MountOptions = {
-  mount?: string[]
-  tmpfs?: string[]
-  volume?: string[]
-  readOnly?: boolean
-}
-
-export function addMountOptions(command: Command): void {
-  command
-    .option('--mount <mount>', 'attach a volume, bind mount or tmpfs (repeatable)', collect)
-    .option('--tmpfs <directory[:options]>', 'mount a tmpfs (repeatable)', collect)
-    .option('--read-only', 'mount the root filesystem read-only, including /tmp; mounts stay writable')
-}
-
-/** undefined: nothing was said. */
-export function mountsOf({ mount = [], tmpfs = [], volume = [] }: MountOptions): MountInput[] | undefined {
-  const all = [...volume.map(volumeOf), ...mount.map(mountOf), ...tmpfs.map(tmpfsOf)]
-  return all.length === 0 ? undefined : all
-}
 
 type Mount = MountInput & { type: NonNullable<MountInput['type']> }
 type Key = Readonly<{

@@ -28,15 +28,19 @@ export function printJson(value: unknown): void {
 
 export type ViewOptions = Readonly<{ format?: string; json?: boolean }>
 
+/** @param example a template that fits what is shown */
+export function addFormatOption(command: Command, example: string): void {
+  command.option('-f, --format <format>',
+    `"json" (on one line), "table TEMPLATE", or a Go template such as '${example}'`)
+}
+
 /**
  * For a command that shows one thing; lists have more (listing.ts).
  * @param example a template that fits it
  */
 export function addViewOptions(command: Command, example: string): void {
-  command
-    .option('-f, --format <format>',
-      `"json" (on one line), "table TEMPLATE", or a Go template such as '${example}'`)
-    .option('--json', 'print the full API response as JSON')
+  addFormatOption(command, example)
+  command.option('--json', 'print the full API response as JSON')
 }
 
 /**
@@ -73,4 +77,9 @@ export async function forEachName(
     }
   }
   if (exitCode !== 0) throw new ExitError(exitCode)
+}
+
+/** As forEachName, and prints each name for which `act` succeeded. */
+export function actOnEach(names: string[], act: (name: string) => Promise<unknown>): Promise<void> {
+  return forEachName(names, name => act(name).then(() => name))
 }

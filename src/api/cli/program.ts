@@ -146,6 +146,9 @@ const SECTIONS: readonly (readonly [heading: string, rows: readonly Row[]])[] = 
   ['Other Commands:', OTHER],
 ]
 
+/** These commands do not call a daemon. All others get --socket. */
+const WITHOUT_DAEMON = ['daemon', 'whoami', 'completion', 'stack config', '__complete', '_plugin']
+
 const FOOTER = `
 Refer to an object by its name, its ID, or a unique prefix of its ID.
 Run 'tapmesh COMMAND --help' for more information on a command.
@@ -158,9 +161,7 @@ Example:
 /** The command line with all commands loaded, for whoever reads it and does not run it. */
 export async function makeWholeProgram(): Promise<Command> {
   const loads: Promise<void>[] = []
-  const program = makeProgram({ onDefined: (command, load) => {
-    loads.push(load().then(loaded => loaded.define(command)))
-  } })
+  const program = makeProgram({ onDeclared: define => loads.push(define()) })
   await Promise.all(loads)
   return program
 }
@@ -170,11 +171,11 @@ type ProgramOptions = {
   more?: readonly Row[]
   /** Is told of the command that was named, before it is loaded. */
   onAsked?(command: Command): void
-  /** Is told of each command, and what loads it. */
-  onDefined?(command: Command, load: Load): void
+  /** Is given, for each command, the function that loads and defines it. */
+  onDeclared?(define: () => Promise<void>): void
 }
 
-export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): Command {
+export function makeProgram({ more = [], onAsked, onDeclared }: ProgramOptions): Command {
   const { version } = JSON.parse(
     readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
   const program = new Command('tapmesh')
@@ -184,11 +185,10 @@ export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): 
     .helpCommand(false)
     .exitOverride()
     .configureOutput({ outputError: () => {} })
-  const loaders = new Map<Command, Load>()
+  const definers = new Map<Command, () => Promise<void>>()
   const prepare = async (_parent: Command, command: Command) => {
     onAsked?.(command)
-    const load = loaders.get(command)
-    if (load !== undefined) (await load()).define(command)
+    await definers.get(command)?.()
   }
   prepareParent(program, prepare)
   addSocketOption(program)
@@ -198,8 +198,12 @@ export function makeProgram({ more = [], onAsked, onDefined }: ProgramOptions): 
     const parent = second === undefined ? program : groupOf(program, first, prepare)
     const command = parent.command(second ?? first, { hidden: first.startsWith('_') })
       .description(`${summary}.`).summary(summary)
-    loaders.set(command, load)
-    onDefined?.(command, load)
+    const define = async (): Promise<void> => {
+      (await load()).define(command)
+      if (!WITHOUT_DAEMON.includes(words)) addSocketOption(command)
+    }
+    definers.set(command, define)
+    onDeclared?.(define)
   }
   for (const [heading, rows] of SECTIONS) {
     program.commandsGroup(heading)

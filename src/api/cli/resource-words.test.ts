@@ -1,5 +1,5 @@
 import test from 'ava'
-import { memoryOf, nanoCpusOf, runResourcesOf, ulimitOf } from './resource-words.ts'
+import { memoryOf, nanoCpusOf, ulimitOf } from './resource-words.ts'
 
 const memory: [text: string, octets: number | null][] = [
   ['512m', 536_870_912], ['512M', 536_870_912], ['512MB', 536_870_912], ['512MiB', 536_870_912], ['1.5g', 1_610_612_736],
@@ -27,10 +27,4 @@ test('ulimits have one number or two', t => {
   t.deepEqual(ulimitOf('nofile=1024:2048'), { name: 'nofile', soft: 1024, hard: 2048 })
   t.deepEqual(ulimitOf('core=-1'), { name: 'core', soft: -1, hard: -1 })
   for (const word of ['nofile', 'nofile=', 'nofile=a', 'nofile=1:2:3', '=1']) t.throws(() => ulimitOf(word), { message: /expected NAME=SOFT\[:HARD\]/ })
-})
-
-test('a limit that is said by both of its names is one', t => {
-  t.is(runResourcesOf({}), undefined)
-  t.deepEqual(runResourcesOf({ memory: 5, limitMemory: 5, cpus: 1 }), { limitMemoryOctets: 5, limitNanoCpus: 1 })
-  t.throws(() => runResourcesOf({ memory: 5, limitMemory: 6 }), { message: /--memory and --limit-memory set the same limit/ })
 })

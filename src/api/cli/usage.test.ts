@@ -1,6 +1,7 @@
 // What the command line says of itself, and of words that are wrong.
 import test from 'ava'
-import { cli, lab } from './cli.test-kit.ts'
+import { addWorker } from '../server/daemon.test-kit.ts'
+import { cli, clusterLab, lab } from './cli.test-kit.ts'
 import type { Command } from 'commander'
 import { makeProgram, makeWholeProgram } from './program.ts'
 import { STACK_LABEL } from './stack/file/plan.ts'
@@ -47,7 +48,7 @@ test('exit 1: no such network', async t => {
   const { run } = await lab(t)
   const { code, stderr } = await run('network', 'rm', 'none')
   t.is(code, 1)
-  t.is(stderr, 'tapmesh: no network named none\n')
+  t.regex(stderr, /^tapmesh: network "none" not found.*\n$/)
 })
 
 test('help and version, from a start of its own', async t => {
@@ -91,10 +92,19 @@ test('every command has a help with an example', async t => {
 })
 
 test('each template that a help shows fits what the command prints', async t => {
-  const { client, socketPath } = await lab(t)
-  await client.initCluster({})
-  await client.createService({ name: 'web', command: ['whoami'] })
-  await client.createService({ name: 'shop_web', command: ['whoami'], labels: { [STACK_LABEL]: 'shop' } })
+  const manager = await clusterLab(t)
+  const { client, handlers, socketPath } = manager
+  await addWorker(t, manager)
+  await client.runTask({ name: 'web', networks: [{ network: 'mynet' }], command: ['app'] })
+  // The real ones would take seconds, or never end.
+  const ping = await client.pingNode('node2', 1)
+  handlers.pingNode = () => ping
+  handlers.doctor = () => ({ nodes: ['node1'], notes: [], checks: [] })
+  handlers.watchCluster = async function* () {
+    yield { at: '2026-01-02T03:04:05.000Z', what: 'member', change: 'alive', name: 'node2', detail: null }
+  }
+  await client.createService({ name: 'web', command: ['app'] })
+  await client.createService({ name: 'shop_web', command: ['app'], labels: { [STACK_LABEL]: 'shop' } })
   await client.createSecret({ name: 'db-password', data: 'YWJj' })
   await client.createConfig({ name: 'site.conf', data: 'YWJj' })
   await client.createVolume({ name: 'data' })

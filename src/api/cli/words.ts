@@ -2,8 +2,7 @@
 // of every help.
 import type { Command } from 'commander'
 import { UsageError } from '../../base/errors.ts'
-import type { ContentFile, TaskHealthCheck } from '../client.ts'
-import { DURATION_MS_MAX } from '../limits.ts'
+import type { ContentFile } from '../client.ts'
 import { variableOf } from './env-file.ts'
 
 /** The section "Example:" at the end of a command's help. */
@@ -52,71 +51,25 @@ export function momentMs(text: string, nowMs: number): number {
   return Number.isNaN(ms) ? nowMs - duration('until', AGE_MS_MAX)(text) : ms
 }
 
-/** As commander names them. `noHealthcheck` is "healthcheck: false" there. */
-export type HealthOptions = {
-  healthCmd?: string
-  healthTcp?: number
-  healthInterval?: number
-  healthTimeout?: number
-  healthRetries?: number
-  healthStartPeriod?: number
-  healthcheck?: boolean
+/** The fields of "KEY=VALUE,KEY=VALUE". @throws UsageError if a key is not one of `keys` */
+export function pairsOf(option: string, words: string, keys: string[]): [string, string][] {
+  return words.split(',').map(word => {
+    const at = word.indexOf('=')
+    const key = word.slice(0, Math.max(0, at))
+    if (!keys.includes(key)) {
+      throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${keys.join('=, ')}=`)
+    }
+    return [key, word.slice(at + 1)]
+  })
 }
-
-const PORT_MAX = 65_535
-const RETRIES_MAX = 1000
-
-export function addHealthOptions(command: Command): void {
-  const time = (option: string) => duration(option, DURATION_MS_MAX)
-  command
-    .option('--health-cmd <command>', 'shell command to run in the task; exit code 0 means healthy')
-    .option('--health-tcp <port>', 'instead of a command, check that the task listens on this TCP port',
-      wholeNumber('--health-tcp', 1, PORT_MAX))
-    .option('--health-interval <duration>', "time between checks (default: the image's, or 30s)",
-      time('--health-interval'))
-    .option('--health-timeout <duration>', "maximum time for one check (default: the image's, or 30s)",
-      time('--health-timeout'))
-    .option('--health-retries <n>', "consecutive failures needed to report unhealthy (default: the image's, or 3)",
-      wholeNumber('--health-retries', 1, RETRIES_MAX))
-    .option('--health-start-period <duration>', 'startup time during which failures do not count (default: the '
-      + "image's, or 0s)",
-      time('--health-start-period'))
-    .option('--no-healthcheck', "disable the health check, including the image's")
-}
-
-/** null: no check is wanted; undefined: nothing was said. */
-export function healthOf(options: HealthOptions) {
-  const { healthCmd, healthTcp, healthInterval, healthTimeout, healthRetries, healthStartPeriod } = options
-  const said = Object.entries({
-    command: healthCmd === undefined ? undefined : ['/bin/sh', '-c', healthCmd], tcpPort: healthTcp,
-    intervalMs: healthInterval, timeoutMs: healthTimeout, retries: healthRetries,
-    startPeriodMs: healthStartPeriod,
-  }).filter(([, value]) => value !== undefined)
-  if (options.healthcheck === false) {
-    if (said.length === 0) return null
-    throw new UsageError('--no-healthcheck conflicts with --health-* options')
-  }
-  if (healthCmd?.trim() === '') throw new UsageError('--health-cmd is empty; specify a command or --no-healthcheck')
-  if (healthCmd !== undefined && healthTcp !== undefined) {
-    throw new UsageError('--health-cmd and --health-tcp cannot be used together')
-  }
-  return said.length === 0 ? undefined : Object.fromEntries(said) as TaskHealthCheck
-}
-
 
 const CONTENT_KEYS = ['source', 'src', 'target', 'uid', 'gid', 'mode']
 
 /** "key" or "source=key,target=app/key,uid=33,gid=33,mode=0400" */
 export function contentOf(option: string, words: string): ContentFile {
   if (!words.includes('=')) return { name: words }
-  const given = new Map(words.split(',').map(word => {
-    const at = word.indexOf('=')
-    const key = word.slice(0, Math.max(0, at))
-    if (!CONTENT_KEYS.includes(key)) {
-      throw new UsageError(`${option} "${words}": invalid field "${word}"; expected ${CONTENT_KEYS.join('=, ')}=`)
-    }
-    return [key === 'src' ? 'source' : key, word.slice(at + 1)]
-  }))
+  const given = new Map(pairsOf(option, words, CONTENT_KEYS)
+    .map(([key, value]) => [key === 'src' ? 'source' : key, value]))
   const [name, target] = [given.get('source'), given.get('target')]
   if (name === undefined) throw new UsageError(`${option} "${words}" has no source; add source=NAME`)
   const number = (key: string, digits: RegExp, base: number, what: string): object => {
@@ -136,10 +89,10 @@ export function collect(text: string, before: string[] | undefined): string[] {
 }
 
 /** ["a=b", "c"] -> { a: "b", c: "" } */
-export function labelsOf(words: string[]): Record<string, string> {
+export function labelsOf(words: string[], option = '--label'): Record<string, string> {
   return Object.fromEntries(words.map(word => {
     const at = word.indexOf('=')
-    if (at === 0) throw new UsageError(`--label "${word}" has no key; expected KEY=VALUE`)
+    if (at === 0) throw new UsageError(`${option} "${word}" has no key; expected KEY=VALUE`)
     return at < 0 ? [word, ''] : [word.slice(0, at), word.slice(at + 1)]
   }))
 }

@@ -1,6 +1,6 @@
 // A plugin of CNI, the Container Network Interface, versions 0.4.0 to 1.1.0: what podman 4, containerd and
 // Kubernetes call. The command stands in the environment, the network's configuration comes on stdin.
-import { ApiError, ConflictError, TapmeshError, UsageError } from '../../base/errors.ts'
+import { ApiError, ConflictError, messageOf, TapmeshError, UsageError } from '../../base/errors.ts'
 import type { Client } from '../client.ts'
 import {
   connectContainer, type ContainerPort, containerOf, disconnectContainer, findPort, tasksOfContainers,
@@ -37,7 +37,7 @@ export async function answerCni(client: Client, env: Environment, input: () => P
     const answer = await obey(client, command, env, conf)
     return { exitCode: 0, answer: answer === null ? null : { cniVersion, ...answer } }
   } catch (error) {
-    const msg = error instanceof Error ? error.message : String(error)
+    const msg = messageOf(error)
     return { exitCode: 1, answer: { cniVersion, code: codeOf(error), msg, details: '' } }
   }
 }

@@ -1,7 +1,7 @@
 // The driver for Docker's engine, call by call, with a daemon that only remembers what it is asked.
 import test from 'ava'
 import { ConflictError } from '../../base/errors.ts'
-import type { NetworkView } from '../../daemon/views.ts'
+import type { NetworkView } from '../../daemon/network/networks/views.ts'
 import { type DockerDriver, makeDockerDriver } from './docker.ts'
 
 const NETWORK = 'a1'.repeat(32)

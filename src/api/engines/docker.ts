@@ -5,9 +5,9 @@
 // are endpoints there, and nothing of it is remembered but these.
 import { z } from 'zod'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
-import { parseCidr, tryIpv4 } from '../../base/text.ts'
-import type { HandedDevice } from '../../daemon/engines/endpoints.ts'
-import type { NetworkView } from '../../daemon/views.ts'
+import { isAddress, parsePrefix } from '../../base/ip.ts'
+import type { HandedDevice } from '../../daemon/runtime/engines/endpoints.ts'
+import type { NetworkView } from '../../daemon/network/networks/views.ts'
 
 /** What the driver asks of the daemon. */
 export type DockerDaemon = Readonly<{
@@ -29,7 +29,7 @@ const TEXT_MAX = 4096
 
 const text = z.string().max(TEXT_MAX)
 const id = z.string().regex(/^[0-9a-f]{12,64}$/, 'must be a Docker ID')
-const address = z.string().refine(value => value === '' || tryIpv4(value) >= 0, 'must be an IPv4 address')
+const address = z.string().refine(value => value === '' || isAddress(value), 'must be an IPv4 address')
 const options = z.record(text, z.unknown()).nullish()
 const nothing = z.unknown()
 
@@ -112,7 +112,7 @@ function addressCalls(daemon: DockerDaemon): Record<string, Call> {
     }),
     'IpamDriver.RequestAddress': call(poolAddress, async ({ Address, Options, PoolID }) => {
       const { gateway, name, subnet } = await networkOfPool(daemon, PoolID)
-      const { prefix } = parseCidr(subnet)
+      const prefix = parsePrefix(subnet).length
       if (Options?.['RequestAddressType'] === GATEWAY_REQUEST) {
         if (Address === '' || Address === gateway) return { Address: `${gateway}/${prefix}`, Data: {} }
         throw new UsageError(`the gateway of network "${name}" is ${gateway}; remove --gateway`)

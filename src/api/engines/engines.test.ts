@@ -1,7 +1,7 @@
-// The plugins' responses to engines, in front of an in-memory daemon.
+// The plugins' responses to engines.
 import test, { type ExecutionContext } from 'ava'
 import { makeClient } from '../client.ts'
-import { serveFake } from '../server/memory/control.test-kit.ts'
+import { startTestDaemon } from '../server/daemon.test-kit.ts'
 import { answerCni } from './cni.ts'
 import { answerNetavark } from './netavark.ts'
 
@@ -27,10 +27,8 @@ const rows: [what: string, env: Record<string, string>, input: string, code: num
 
 for (const [what, env, input, code, msg] of rows) {
   test(`cni refuses: ${what}`, async t => {
-    const fake = await serveFake()
-    t.teardown(fake.close)
-    await fake.client.createNetwork({ name: 'mynet' })
-    const { answer, exitCode } = await answerCni(fake.client, env, async () => input)
+    const { client } = await daemon(t)
+    const { answer, exitCode } = await answerCni(client, env, async () => input)
     t.is(exitCode, 1)
     t.like(answer, { cniVersion: '1.0.0', code })
     t.regex((answer as { msg: string }).msg, msg)
@@ -58,17 +56,16 @@ test('netavark is told what is wrong in its own form', async t => {
 
 const MAC = '02:42:0a:00:01:02'
 
-/** The in-memory daemon gives each task 10.0.1.2 on eth0. Any existing path serves as its namespace. */
+/** The first task gets 10.0.1.2. Any existing path serves as its namespace. */
 async function daemon(t: ExecutionContext) {
-  const fake = await serveFake()
-  t.teardown(fake.close)
-  await fake.client.createNetwork({ name: 'mynet' })
-  const cni = (command: string, conf: object, args = '') => answerCni(fake.client,
-    { ...ENV, CNI_NETNS: fake.folder, CNI_COMMAND: command, CNI_ARGS: args },
+  const served = await startTestDaemon(t)
+  await served.client.createNetwork({ name: 'mynet' })
+  const cni = (command: string, conf: object, args = '') => answerCni(served.client,
+    { ...ENV, CNI_NETNS: served.folder, CNI_COMMAND: command, CNI_ARGS: args },
     async () => JSON.stringify({ ...CONF, ...conf }))
-  const setup = (options: object) => answerNetavark(fake.client, ['setup', fake.folder], async () => JSON.stringify(
+  const setup = (options: object) => answerNetavark(served.client, ['setup', served.folder], async () => JSON.stringify(
     { container_id: 'a1', network: { name: 'mynet' }, network_options: { interface_name: 'eth0', ...options } }), '1')
-  return { ...fake, cni, setup }
+  return { ...served, cni, setup }
 }
 
 test('netavark accepts the MAC that follows from the address, as podman network reload passes it', async t => {
@@ -100,9 +97,9 @@ test('cni ADD passes on the result of earlier plugins', async t => {
 })
 
 test('cni GC takes null for an empty list', async t => {
-  const { cni, tasks } = await daemon(t)
+  const { cni, client } = await daemon(t)
   await cni('ADD', {})
-  t.is(tasks.length, 1)
+  t.is((await client.tasks()).length, 1)
   t.deepEqual(await cni('GC', { 'cni.dev/valid-attachments': null }), { exitCode: 0, answer: null })
-  t.is(tasks.length, 0)
+  t.is((await client.tasks()).length, 0)
 })

@@ -1,6 +1,6 @@
 // What engines tell their plugins: JSON of which only some fields matter, and those are looked at.
 import { UsageError } from '../../base/errors.ts'
-import { macOfAddress, tryIpv4 } from '../../base/text.ts'
+import { isAddress, macOf } from '../../base/ip.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -50,7 +50,6 @@ export function oneAddress(wanted: readonly unknown[]): string | undefined {
  */
 export function checkMac(mac: string | undefined, address: string | undefined): void {
   if (mac === undefined) return
-  const number = tryIpv4(address ?? '')
-  if (number >= 0 && mac.toLowerCase() === macOfAddress(number)) return
+  if (address !== undefined && isAddress(address) && mac.toLowerCase() === macOf(address)) return
   throw new UsageError('tapmesh derives the MAC address from the IP address; do not specify one')
 }

@@ -1,6 +1,6 @@
 // A plugin of netavark, the network program of podman 5. A verb and a path stand in the words, the rest comes
 // on stdin: plugin-API.md of netavark.
-import { UsageError } from '../../base/errors.ts'
+import { messageOf, UsageError } from '../../base/errors.ts'
 import type { Client } from '../client.ts'
 import { connectContainer, disconnectContainer } from './containers.ts'
 import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
@@ -23,7 +23,7 @@ export async function answerNetavark(client: Client, [verb, netns]: readonly str
       default: throw new UsageError(`unknown command "${verb}"; expected create, setup, teardown or info`)
     }
   } catch (error) {
-    return { exitCode: 1, answer: { error: error instanceof Error ? error.message : String(error) } }
+    return { exitCode: 1, answer: { error: messageOf(error) } }
   }
 }
 

@@ -3,14 +3,20 @@ import test from 'ava'
 import { MESH_COUNTERS } from '../../cluster/mesh/mesh.ts'
 import { TRANSPORT_COUNTERS } from '../../cluster/mesh/transport.ts'
 import { SWIM_COUNTERS } from '../../cluster/swim/context.ts'
-import { DNS_COUNTS } from '../../daemon/dns/counts.ts'
+import { DNS_COUNTS } from '../../daemon/network/dns/counts.ts'
 import { COUNT_NAMES } from '../../path/counters.ts'
-import { familiesOf, NAMED_MAX } from './families.ts'
-import { observedInMemory } from './observed.test-kit.ts'
+import { familiesOf, NAMED_MAX, type Observed } from './families.ts'
+import { observeCluster } from './observed.test-kit.ts'
 import { counterName } from './text.ts'
 
-test('each name is there once, and as Prometheus wants it', async t => {
-  const families = familiesOf(await observedInMemory())
+let observed: Observed
+test.serial('a manager shows its peer', async t => {
+  observed = await observeCluster(t)
+  t.like(observed.peers, [{ name: 'node2' }])
+})
+
+test('each name is there once, and as Prometheus wants it', t => {
+  const families = familiesOf(observed)
   const names = families.map(({ name }) => name)
   t.is(new Set(names).size, names.length)
   for (const { help, name, type } of families) {
@@ -20,8 +26,7 @@ test('each name is there once, and as Prometheus wants it', async t => {
   }
 })
 
-test('help comes from the registry of counters and drop reasons', async t => {
-  const observed = await observedInMemory()
+test('help comes from the registry of counters and drop reasons', t => {
   const families = familiesOf({ ...observed, status: { ...observed.status, counters: { 'dns.cached': 1, 'a.b': 2 } } })
   const helpOf = (name: string) => families.find(family => family.name === name)!.help
   t.is(helpOf('tapmesh_dns_cached_total'), 'DNS queries served from the cache.')
@@ -36,10 +41,10 @@ test('no two counters of a node get one name', t => {
   t.is(new Set(all.map(counterName)).size, all.length)
 })
 
-test('of too many links the busiest are shown, and the rest is counted', async t => {
+test('of too many links the busiest are shown, and the rest is counted', t => {
   const links = Array.from({ length: NAMED_MAX + 5 }, (_, n) =>
     ({ network: 'mynet', peer: `node${n}`, inFrames: 1, inOctets: n, outFrames: 1, outOctets: n }))
-  const families = familiesOf({ ...await observedInMemory(), links })
+  const families = familiesOf({ ...observed, links })
   const samplesOf = (name: string) => families.find(family => family.name === name)!.samples
   const shown = samplesOf('tapmesh_link_receive_bytes_total')
   t.is(shown.length, NAMED_MAX)
@@ -47,9 +52,9 @@ test('of too many links the busiest are shown, and the rest is counted', async t
   t.deepEqual(samplesOf('tapmesh_metrics_left_out')[0], [{ of: 'links' }, 5])
 })
 
-test('a node that was reinstalled under its name has one series', async t => {
+test('a node that was reinstalled under its name has one series', t => {
   const link = { network: 'mynet', peer: 'node2', inFrames: 1, inOctets: 10, outFrames: 2, outOctets: 20 }
-  const families = familiesOf({ ...await observedInMemory(), links: [link, link], nodes: [
+  const families = familiesOf({ ...observed, links: [link, link], nodes: [
     { name: 'node2', status: 'Down' }, { name: 'node2', status: 'Ready' }, { name: 'node2', status: 'Down' },
     { name: 'node3', status: 'Down' }] })
   const samplesOf = (name: string) => families.find(family => family.name === name)!.samples

@@ -1,7 +1,7 @@
 // What Prometheus is told of this node, out of what the API shows. How many series there are follows from
 // names that people chose, so each kind has a limit; what is above it is left out, and counted.
-import { findCounter } from '../../daemon/counters/descriptions.ts'
-import { DROP_REASONS } from '../../daemon/counters/drops.ts'
+import { findCounter } from '../../daemon/diagnostics/counters/descriptions.ts'
+import { DROP_REASONS } from '../../daemon/diagnostics/counters/drops.ts'
 import type {
   FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskView,
 } from '../client.ts'

@@ -1,5 +1,5 @@
 // All metrics of this node as text, made when they are asked for.
-import type { Control } from '../../daemon/views.ts'
+import type { Control } from '../../daemon/control.ts'
 import { familiesOf } from './families.ts'
 import { metricsText } from './text.ts'
 
@@ -15,7 +15,7 @@ async function observe(control: Control): Promise<string> {
   const isManager = cluster?.role === 'manager'
   const { user, system } = process.cpuUsage()
   return metricsText(familiesOf({
-    status, links: traffic.nodes[0]!.links, tasks: control.tasks(), flows: control.lb.flows(undefined, 0),
+    status, links: traffic.nodes[0]!.links, tasks: control.tasks.list(), flows: control.lb.flows(undefined, 0),
     peers: cluster === null ? [] : control.cluster.peers(),
     nodes: isManager ? control.cluster.nodes() : [], services: isManager ? control.services.list() : [],
     process: { startedSeconds: Date.parse(status.startedAt) / 1000, processorSeconds: (user + system) / 1e6,

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import test from 'ava'
 import { parse } from 'yaml'
 import { COUNT_NAMES, DROP_NAMES } from '../../path/counters.ts'
-import { DNS_COUNTS } from '../../daemon/dns/counts.ts'
+import { DNS_COUNTS } from '../../daemon/network/dns/counts.ts'
 import { familiesOf } from './families.ts'
-import { observedInMemory } from './observed.test-kit.ts'
+import { observeCluster } from './observed.test-kit.ts'
 import { counterName } from './text.ts'
 
 const read = (name: string): string => readFileSync(new URL(`../../../monitoring/${name}`, import.meta.url), 'utf8')
@@ -22,7 +22,7 @@ const asked: [where: string, expression: string][] = [
 ]
 
 test('each metric is there', async t => {
-  const known = new Set([...familiesOf(await observedInMemory()).map(({ name }) => name),
+  const known = new Set([...familiesOf(await observeCluster(t)).map(({ name }) => name),
     ...[...COUNT_NAMES, ...DNS_COUNTS.map(name => `dns.${name}`)].map(counterName)])
   t.true(asked.length > 30)
   for (const [where, expression] of asked) {

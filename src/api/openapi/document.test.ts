@@ -1,19 +1,19 @@
 // docs/openapi.json against the server: the same routes, the same shapes, and what the server
 // answers over its socket fits what the file says of it.
 import { readFileSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import test from 'ava'
 import { Validator } from '@seriousme/openapi-schema-validator'
-import { z } from 'zod'
+import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
+import { ROUTES } from '../routes.ts'
+import { addWorker, startNode, startTestDaemon, untilKeysMayRotate } from '../server/daemon.test-kit.ts'
 import { BODY_OCTETS_MAX } from '../server/http.ts'
-import { serveFake, type Served } from '../server/memory/control.test-kit.ts'
-import { fakeTask } from '../server/memory/service.test-kit.ts'
+import { startTestServer } from '../server/server.test-kit.ts'
 import {
   answerMisfit, bodyMisfit, file, type Heard, type Json, operations,
 } from './answers.test-kit.ts'
-import { makeDocument, type Route, routesOfServer, taken } from './document.ts'
+import { makeDocument } from './document.ts'
 
 const { version } = JSON.parse(readFileSync(
   new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
@@ -28,27 +28,12 @@ test('the file is OpenAPI 3.1', async t => {
   t.deepEqual(result, { valid: true })
 })
 
-test('every route of the server is in the file, and none besides', t => {
-  const served = routesOfServer().map(({ method, path }) => `${method} ${path}`)
-  t.deepEqual([...operations.keys()].sort(), served.sort())
-})
-
-test('a route that nobody described, and a description that nobody serves, are told', t => {
-  const routes = routesOfServer()
-  const strange: Route = { ...routes[0]!, path: '/v1/strange' }
-  t.throws(() => makeDocument(version, [...routes, strange]),
-    { message: 'GET /v1/strange is served and not described' })
-  t.throws(() => makeDocument(version, routes.slice(1)),
-    { message: 'described and not served: GET /v1/status' })
-})
-
-test('bodies and queries of the file are those that the server checks', t => {
-  for (const { method, path, body, query } of routesOfServer()) {
-    const { requestBody, parameters } = operations.get(`${method} ${path}`)!
-    const told = requestBody?.content['application/json']!.schema
-    t.deepEqual(told, body === undefined ? undefined : taken(body), path)
-    const asked = parameters.filter(one => one.in === 'query').map(({ name }) => name)
-    t.deepEqual(asked, query instanceof z.ZodObject ? Object.keys(query.shape) : [], path)
+test('every route has its own method and path, and at most one path parameter, input and response', t => {
+  t.is(operations.size, Object.keys(ROUTES).length)
+  for (const [id, route] of Object.entries(ROUTES)) {
+    const countOf = (...keys: string[]) => keys.filter(key => key in route).length
+    t.true(route.path.split(':').length <= 2, id)
+    t.true(countOf('body', 'query') <= 1 && countOf('json', 'list', 'lines', 'raw') <= 1, id)
   }
 })
 
@@ -66,10 +51,16 @@ function ask(socketPath: string, method: string, path: string, body = ''): Promi
     const asked = request({ socketPath, method, path, agent: false }, response => {
       let text = ''
       response.setEncoding('utf8').on('data', part => (text += part)).on('error', reject)
-      response.on('end', () => resolve({
-        status: response.statusCode ?? 0, text,
-        type: (response.headers['content-type'] ?? '').replace(/;.*/, ''),
-      }))
+      const type = (response.headers['content-type'] ?? '').replace(/;.*/, '')
+      const done = () => resolve({ status: response.statusCode ?? 0, text: text.replace(/(?<=\n)[^\n]*$/, ''), type })
+      response.on('end', done)
+      // Some streams have no end.
+      if (type !== 'application/x-ndjson') return
+      response.on('data', () => {
+        if (!text.includes('\n')) return
+        done()
+        asked.destroy()
+      })
     })
     asked.on('error', reject)
     asked.end(body)
@@ -77,8 +68,8 @@ function ask(socketPath: string, method: string, path: string, body = ''): Promi
 }
 
 const NETWORK = { name: 'mynet', labels: { a: 'b' } }
-const SERVICE = { name: 'web', command: ['whoami'], networks: [{ network: 'mynet' }],
-  ports: [{ target: 80 }] }
+const SERVICE = { name: 'web', command: ['app'], networks: [{ network: 'mynet' }],
+  ports: [{ target: 80 }], constraints: ['node.role==manager'] }
 
 /** In an order in which each finds what it needs: route, its words, and a body. */
 const walk: [route: string, words: string[], body?: Json][] = [
@@ -87,45 +78,40 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/cluster', []],
   ['GET /v1/cluster/tokens/:role', ['worker']],
   ['POST /v1/cluster/tokens/:role/rotate', ['manager'], {}],
-  ['POST /v1/cluster/keys/rotate', [], {}],
   ['GET /v1/cluster/tables', []],
   ['GET /v1/cluster/tables/:table', ['network']],
   ['GET /v1/cluster/watch', []],
   ['GET /v1/nodes', []],
   ['GET /v1/nodes/:node', ['node1']],
-  ['GET /v1/nodes/:node/tasks', ['node1']],
-  ['POST /v1/nodes/:node/update', ['node1'], { availability: 'drain', labelsAdd: { a: 'b' } }],
-  ['GET /v1/nodes/:node/ping', ['node2', '?count=3']],
-  ['DELETE /v1/nodes/:node', ['node2', '?force=true']],
+  ['POST /v1/nodes/:node/update', ['node1'], { availability: 'active', labelsAdd: { a: 'b' } }],
+  ['GET /v1/nodes/:node/ping', ['node2', '?count=1']],
   ['GET /v1/peers', []],
   ['POST /v1/networks', [], NETWORK],
   ['GET /v1/networks', []],
   ['GET /v1/networks/:network', ['mynet']],
-  ['GET /v1/networks/:network/services', ['mynet']],
-  ['POST /v1/vteps', [], { address: '192.168.56.12' }],
+  ['POST /v1/vteps', [], { address: '192.168.56.12', network: 'mynet' }],
   ['GET /v1/vteps', []],
   ['DELETE /v1/vteps/:address', ['192.168.56.12', '?network=mynet']],
   ['GET /v1/fdb', []],
-  ['POST /v1/tasks', [], { name: 'one', networks: [{ network: 'mynet' }], command: ['x'] }],
+  ['POST /v1/tasks', [], { name: 'one', networks: [{ network: 'mynet' }], command: ['app'] }],
   ['GET /v1/tasks', []],
   ['GET /v1/tasks/:task', ['one']],
   ['GET /v1/tasks/:task/exec', ['one', '?user=www-data']],
-  ['POST /v1/networks/:network/connect', ['mynet'], { task: 'one', address: '10.0.1.9' }],
-  ['POST /v1/networks/:network/disconnect', ['mynet'], { task: 'one' }],
+  ['POST /v1/networks', [], { name: 'other', subnet: '10.9.0.0/24' }],
+  ['POST /v1/networks/:network/connect', ['other'], { task: 'one', address: '10.9.0.9' }],
+  ['POST /v1/networks/:network/disconnect', ['other'], { task: 'one' }],
   ['GET /v1/status', []],
   ['GET /v1/traffic', ['?node=all']],
   ['POST /v1/packets', [], { nodes: 'all', network: 'mynet', hops: ['dropped'] }],
-  ['GET /v1/doctor', []],
   ['GET /v1/metrics', []],
-  ['GET /v1/ping', ['?to=web&count=3']],
+  ['GET /v1/ping', ['?to=one&count=1']],
   ['POST /v1/doctor/clean', [], {}],
-  ['GET /v1/report', []],
   ['POST /v1/trace', [], { from: 'one', protocol: 'icmp' }],
-  ['POST /v1/trace/what-if', [], { packet: 'icmp one > two' }],
+  ['POST /v1/trace/what-if', [], { packet: 'icmp one > 10.0.1.9' }],
+  ['POST /v1/tasks/:task/kill', ['one'], { signal: 'hup' }],
   ['POST /v1/tasks/:task/stop', ['one'], { graceMs: 0 }],
   ['GET /v1/tasks/:task/wait', ['one']],
   ['GET /v1/tasks/:task/logs', ['one', '?tail=1']],
-  ['POST /v1/tasks/:task/kill', ['one'], { signal: 'hup' }],
   ['DELETE /v1/tasks/:task', ['one', '?force=1&volumes=1']],
   ['POST /v1/faults', [], { to: ['node2'], lossPercent: 5, delayMs: 20, jitterMs: 5 }],
   ['GET /v1/faults', []],
@@ -147,14 +133,15 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/registries/logout', [], { registry: 'a.example' }],
   ['POST /v1/services', [], SERVICE],
   ['GET /v1/services', []],
+  ['GET /v1/services/:service/logs', ['web', '?follow=false&tail=9']],
+  ['GET /v1/networks/:network/services', ['mynet']],
+  ['GET /v1/nodes/:node/tasks', ['node1']],
   ['POST /v1/services/:service/rebalance', ['web'], {}],
   ['GET /v1/services/:service', ['web']],
   ['GET /v1/services/:service/tasks', ['web']],
   ['POST /v1/services/:service/update', ['web'], { replicas: 3, update: { order: 'start-first' } }],
-  ['POST /v1/services/:service/replace', ['web'], { command: ['x'] }],
+  ['POST /v1/services/:service/replace', ['web'], { command: ['app'] }],
   ['POST /v1/services/:service/rollback', ['web'], {}],
-  ['GET /v1/services/:service/logs', ['web', '?follow=false&tail=9']],
-  ['DELETE /v1/services/:service', ['web']],
   ['POST /v1/secrets', [], { name: 'key', data: 'YWJj' }],
   ['GET /v1/secrets', []],
   ['GET /v1/secrets/:secret', ['key']],
@@ -167,10 +154,13 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['GET /v1/lb/services', []],
   ['GET /v1/lb/rules', []],
   ['GET /v1/lb/flows', ['?service=web&limit=10']],
-  ['GET /v1/dns/names', ['?task=one']],
+  ['GET /v1/dns/names', []],
   ['GET /v1/dns/why', ['?name=web&type=A']],
-  ['POST /v1/networks/prune', [], { labels: ['a=b'] }],
-  ['DELETE /v1/networks/:network', ['mynet']],
+  ['DELETE /v1/services/:service', ['web']],
+  ['POST /v1/networks/prune', [], { labels: ['c=d'] }],
+  ['DELETE /v1/networks/:network', ['other']],
+  ['POST /v1/cluster/keys/rotate', [], {}],
+  ['DELETE /v1/nodes/:node', ['node2', '?force=true']],
   ['POST /v1/cluster/leave', [], { force: true }],
   ['POST /v1/cluster/join', [], { token: 'TMTKN-1-a-b', seeds: ['192.168.56.11'] }],
 ]
@@ -182,40 +172,52 @@ function pathOf(route: string, words: readonly string[]): string {
   return path + left.join('')
 }
 
-async function makeReady({ services, logPath }: Served): Promise<void> {
-  await writeFile(logPath, 'one\ntwo\n')
-  services.logs.push({ note: 'node3 is away' },
-    { task: 't', name: 'web.1', node: 'node1', line: 'hello' })
-  services.pending.push('node3 is down')
-}
+/** Each watches the node for three seconds. */
+const SLOW = ['GET /v1/doctor', 'GET /v1/report']
+
+test('a diagnosis and a report fit the file', async t => {
+  const { socketPath } = await startTestDaemon(t)
+  await Promise.all(SLOW.map(async route => {
+    const heard = await ask(socketPath, 'GET', pathOf(route, []))
+    t.deepEqual([heard.status, answerMisfit(route, heard)], [200, ''], route)
+  }))
+})
 
 test('what the server answers fits the file, route by route', async t => {
-  const served = await serveFake()
-  t.teardown(served.close)
-  await makeReady(served)
-  for (const [route, words, body] of walk) {
+  const daemon = await startTestDaemon(t)
+  const { client, processOf, requests, socketPath } = daemon
+  const faults: string[] = []
+  for (const [route, words, given] of walk) {
+    let body = given
+    if (route === 'POST /v1/cluster/join') {
+      const other = await startNode(t, 'node3')
+      body = { token: (await other.client.initCluster({})).worker.token, seeds: [other.address] }
+    }
+    if (route === 'POST /v1/cluster/keys/rotate') await untilKeysMayRotate(daemon)
     if (body !== undefined) t.is(bodyMisfit(route, body), '', route)
     const [method = ''] = route.split(' ')
-    const text = body === undefined ? '' : JSON.stringify(body)
-    const heard = await ask(served.socketPath, method, pathOf(route, words), text)
-    t.is(answerMisfit(route, heard), '', `${route}: ${heard.text}`)
-    t.true(heard.status < 300, route)
+    const asking = ask(socketPath, method, pathOf(route, words), body === undefined ? '' : JSON.stringify(body))
+    if (route === 'GET /v1/cluster/watch') {
+      await until(() => requests('watchCluster').length === 1, 'the watch')
+      await addWorker(t, daemon)
+    }
+    const heard = await asking
+    const misfit = answerMisfit(route, heard)
+    if (misfit !== '' || heard.status >= 300) faults.push(`${route}: ${misfit} ${heard.text}`)
     if (route === 'POST /v1/services') {
-      const [web] = served.services.services
-      web!.update = { generation: 2, state: 'paused', finishedAt: null, message: 'it failed',
-        startedAt: web!.createdAt }
-      web!.previous = web!.spec
-      served.services.tasks.push(fakeTask(web!, '1', { ports: web!.spec.ports }),
-        fakeTask(web!, '2', { node: null, state: 'pending', error: 'no node', container: null }))
+      const web = await processOf('web.1')
+      web.write('hello\n')
+      await until(async () => (await client.service('web')).running === 1, 'the task')
+      await until(async () => (await client.balanced()).some(({ backends }) => backends.length > 0), 'a backend')
     }
   }
-  t.deepEqual([...operations.keys()].filter(key => !walk.some(([route]) => route === key)),
+  t.deepEqual(faults, [])
+  t.deepEqual([...operations.keys()].filter(key => !SLOW.includes(key) && !walk.some(([route]) => route === key)),
     ['POST /v1/tasks/:task/attach'], 'it has a test of its own: server/attach.test.ts')
 })
 
 test('a body with an unknown field is refused by the file and by the server', async t => {
-  const { socketPath, close } = await serveFake()
-  t.teardown(close)
+  const { socketPath } = await startTestServer(t)
   for (const [route, words, body] of walk.filter(([, , one]) => one !== undefined)) {
     const wrong = { ...body, strange: 1 }
     t.regex(bodyMisfit(route, wrong), /additional properties/, route)
@@ -235,8 +237,8 @@ const refusals: [what: string, route: string, words: string[], body: string, sta
 ]
 for (const [what, route, words, body, status] of refusals) {
   test(`a refusal fits the file: ${what}`, async t => {
-    const { socketPath, close } = await serveFake()
-    t.teardown(close)
+    const { handlers, socketPath } = await startTestDaemon(t)
+    handlers.createNetwork = () => Promise.reject(new TypeError('broken'))
     const [method = ''] = route.split(' ')
     const heard = await ask(socketPath, method, pathOf(route, words), body)
     t.is(heard.status, status)

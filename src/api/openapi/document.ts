@@ -1,16 +1,11 @@
-// The description of the API as OpenAPI 3.1, docs/openapi.json: routes and the shapes of what they
-// take from the server itself, the shapes of answers from the views of the daemon, sentences from
-// the file beside this one. scripts/openapi writes it; the daemon does not load it.
+// docs/openapi.json, as OpenAPI 3.1, from the route table. scripts/openapi writes it; the daemon does not load it.
 import { z } from 'zod'
-import type { Control } from '../../daemon/views.ts'
 import { DEFAULT_SOCKET_PATH } from '../client.ts'
-import { roleName } from '../schema/schema.ts'
-import { addRoutes } from '../server/routes.ts'
-import type { Handler } from '../server/http.ts'
-import { type Answer, type Operation, OPERATIONS } from './operations.ts'
+import { type Route, ROUTES, statusOf } from '../routes.ts'
+import * as requests from '../schema/requests.ts'
 import { errorAnswers, errorsOf } from './refusals.ts'
+import * as responses from './responses.ts'
 
-export type Route = Handler & { method: string; path: string }
 type Json = Record<string, unknown>
 
 /** What stands in a path, by its name there. */
@@ -28,29 +23,27 @@ const PARAMS: Record<string, string> = {
   role: 'Role of nodes that join with the token',
 }
 
-/** What the server registers. Nobody is asked, so there need be no daemon behind it. */
-export function routesOfServer(): Route[] {
-  const routes: Route[] = []
-  addRoutes((method, path, handler) => routes.push({ method, path, ...handler }), {} as Control)
-  return routes
+/** The groups of routes, each with the first path segments of its members. */
+export const TAGS: Readonly<Record<string, readonly string[]>> = {
+  daemon: ['status', 'ping', 'traffic', 'packets', 'metrics', 'doctor', 'report'], trace: ['trace'],
+  networks: ['networks', 'vteps', 'fdb'], tasks: ['tasks'], faults: ['faults'], volumes: ['volumes'],
+  images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers'], services: ['services'],
+  secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
 }
 
-/** @throws Error for a route without an operation, and for an operation without a route */
-export function makeDocument(version: string, routes: readonly Route[] = routesOfServer()): Json {
-  const groups = Object.entries(OPERATIONS).flatMap(([tag, operations]) =>
-    Object.entries(operations).map(([key, operation]) => [key, { ...operation, tag }] as const))
-  const left = new Map(groups)
+export function tagOf({ path }: Route): string {
+  const tag = Object.keys(TAGS).find(name => TAGS[name]!.includes(path.split('/')[2]!))
+  if (tag === undefined) throw new Error(`${path} is in no group; add it to TAGS`)
+  return tag
+}
+
+export function makeDocument(version: string): Json {
   const shapes: Json = {}
   const paths: Record<string, Json> = {}
-  for (const route of routes) {
-    const key = `${route.method} ${route.path}`
-    const operation = left.get(key)
-    if (operation === undefined) throw new Error(`${key} is served and not described`)
-    left.delete(key)
+  for (const [id, route] of Object.entries<Route>(ROUTES)) {
     const path = (paths[route.path.replaceAll(/:(\w+)/g, '{$1}')] ??= {})
-    path[route.method.toLowerCase()] = operationOf(route, operation, shapes)
+    path[route.method.toLowerCase()] = operationOf(id, route, shapes)
   }
-  if (left.size > 0) throw new Error(`described and not served: ${[...left.keys()].join(', ')}`)
   return {
     openapi: '3.1.1',
     info: {
@@ -62,31 +55,29 @@ export function makeDocument(version: string, routes: readonly Route[] = routesO
     },
     servers: [{ url: 'http://tapmesh',
       description: `Unix socket ${DEFAULT_SOCKET_PATH}; the host name is ignored` }],
-    tags: Object.keys(OPERATIONS).map(name => ({ name })),
+    tags: Object.keys(TAGS).map(name => ({ name })),
     paths,
     components: { responses: errorAnswers(error => given(error, shapes)), schemas: shapes },
   }
 }
 
-function operationOf(
-  route: Route, operation: Operation & { tag: string }, shapes: Json,
-): Json {
-  const { id, summary, description, tag, status = 200, answer } = operation
+function operationOf(id: string, route: Route, shapes: Json): Json {
+  const { body, description, path, query = 'nothing', summary } = route
   return {
-    operationId: id, summary, ...description === undefined ? {} : { description }, tags: [tag],
-    parameters: [...pathParameters(route.path), ...queryParameters(route.query)],
-    ...route.body === undefined ? {} : { requestBody: {
-      required: !route.body.safeParse({}).success,
-      content: { 'application/json': { schema: taken(route.body) } },
-    } },
-    responses: { [status]: answerOf(answer, shapes), ...errorsOf(route) },
+    operationId: id, summary, description, tags: [tagOf(route)],
+    parameters: [...pathParameters(path), ...queryParameters(requests[query])],
+    requestBody: body && {
+      required: !requests[body].safeParse({}).success,
+      content: { 'application/json': { schema: taken(requests[body]) } },
+    },
+    responses: { [statusOf(route)]: responseOf(route, shapes), ...errorsOf(route) },
   }
 }
 
 function pathParameters(path: string): Json[] {
   return [...path.matchAll(/:(\w+)/g)].map(([, name = '']) => ({
     name, in: 'path', required: true, description: PARAMS[name],
-    schema: name === 'role' ? taken(roleName.shape.role) : { type: 'string', maxLength: 128 },
+    schema: name === 'role' ? taken(requests.roleName.shape.role) : { type: 'string', maxLength: 128 },
   }))
 }
 
@@ -99,28 +90,19 @@ function queryParameters(query: z.ZodType): Json[] {
   }))
 }
 
-function answerOf(answer: Answer, shapes: Json): Json {
-  switch (answer.kind) {
-    case 'nothing': return { description: 'No content' }
-    case 'upgrade': return { description: 'The connection is attached to the task' }
-    case 'octets': return {
-      description: 'A byte stream',
-      content: { 'application/octet-stream': {} },
-    }
-    case 'text': return { description: 'Success', content: { 'text/plain': { schema: { type: 'string' } } } }
-    case 'lines': return {
-      description: 'A stream of JSON objects, one per line',
-      content: { 'application/x-ndjson': { schema: given(answer.shape, shapes) } },
-    }
-    case 'json': return {
-      description: 'Success',
-      content: { 'application/json': { schema: given(answer.shape, shapes) } },
-    }
-  }
+function responseOf({ json, lines, list, raw }: Route, shapes: Json): Json {
+  const content = (description: string, type: string, shape?: z.ZodType): Json =>
+    ({ description, content: { [type]: { schema: shape && given(shape, shapes) } } })
+  if (json) return content('Success', 'application/json', responses[json])
+  if (list) return content('Success', 'application/json', z.array(responses[list]))
+  if (lines) return content('A stream of JSON objects, one per line', 'application/x-ndjson', responses[lines])
+  if (raw === 'text') return content('Success', 'text/plain', z.string())
+  if (raw === 'bytes') return content('A byte stream', 'application/octet-stream')
+  return { description: raw === 'upgrade' ? 'The connection is attached to the task' : 'No content' }
 }
 
 /** The JSON Schema of what the server takes. */
-export function taken(schema: z.ZodType): Json {
+function taken(schema: z.ZodType): Json {
   const { $schema: _, ...made } = z.toJSONSchema(schema, {
     io: 'input', unrepresentable: 'any', override: ({ jsonSchema }) => plain(jsonSchema),
   })

@@ -1,7 +1,7 @@
 // docs/openapi.json: how the API says no.
 import { z } from 'zod'
+import type { Route } from '../routes.ts'
 import { errorShape } from '../schema/error.ts'
-import type { Handler } from '../server/http.ts'
 
 type Json = Record<string, unknown>
 
@@ -27,9 +27,7 @@ export function errorAnswers(given: (shape: z.ZodType) => Json): Json {
 }
 
 /** What a caller of this route has to expect. */
-export function errorsOf(
-  { method, path, body }: Pick<Handler, 'body'> & { method: string; path: string },
-): Json {
+export function errorsOf({ body, method, path }: Route): Json {
   const statuses = ['400', ...path.includes(':') ? ['404'] : [], ...method === 'GET' ? [] : ['409'],
     ...body === undefined ? [] : ['413'], 'default']
   return Object.fromEntries(statuses.map(status =>

@@ -66,7 +66,7 @@ test('what is left out has its default', t => {
   t.deepEqual(check(networkCreate, { name: 'a' }),
     { name: 'a', driver: 'overlay', labels: {}, attachable: true, internal: false })
   t.deepEqual(check(taskRun, task), {
-    ...task, secrets: [], configs: [], command: [], env: [], stopGraceMs: 10_000, labels: {}, runtime: 'process',
+    ...task, command: [], env: [], stopGraceMs: 10_000, labels: {}, runtime: 'process',
     tty: false, stdin: 'none', awaitsClient: false, promiscuous: false, remove: false,
   })
   t.deepEqual(check(taskStop, {}), {})

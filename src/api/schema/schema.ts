@@ -1,56 +1,38 @@
 // Shapes of requests, shared by routes, client and command line; what is answered has the shapes of
-// daemon/views.ts. Every body and query is checked against these schemas before anything acts on
+// each subject's views.ts. Every body and query is checked against these schemas before anything acts on
 // it, and unknown keys are refused.
 import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import { parseAddress, parseAddressPort, parsePrefix } from '../../base/ip.ts'
 import { logTime } from '../../base/log-time.ts'
-import { parseCidr, parseHostPort, parseIpv4 } from '../../base/text.ts'
+import { absolutePath, labels, LABELS_MAX, name, oneOf, text, whole } from '../../base/schemas.ts'
 import { packetQuestion } from '../../cluster/packets/question.ts'
-import { type Ulimit, ulimit } from '../../cluster/services/resources.ts'
-import { CONTENTS_PER_TASK_MAX } from '../../cluster/secrets/limits.ts'
-import { contentFile } from '../../cluster/secrets/rows.ts'
-import {
-  DNS_TYPES, DURATION_MS_MAX, FLOWS_LISTED, FLOWS_LISTED_MAX, GRACE_MS_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX,
-} from '../limits.ts'
-import { mounts } from './mount.ts'
+import { GRACE_MS_MAX } from '../../cluster/services/limits.ts'
+import { requestedResources } from '../../cluster/services/resources.ts'
+import { optionsOf, taskOptions } from '../../cluster/services/task-options.ts'
+import { hasProcess, orImage, taskTemplate } from '../../cluster/services/task-template.ts'
+import { DNS_TYPES, FLOWS_LISTED, FLOWS_LISTED_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX } from '../limits.ts'
 
-const NAME_PATTERN = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/
 const VNI_MAX = 16_777_215
 /** Every IPv4 host takes in as much: RFC 791 section 3.2. */
 const MTU_MIN = 576
 /** The largest IPv4 packet less 50 octets of headers: RFC 7348 section 5. */
 const MTU_MAX = 65_485
-export const COMMAND_WORDS_MAX = 1024
-/** MAX_ARG_STRLEN of the kernel: linux/binfmts.h. */
-export const WORD_OCTETS_MAX = 131_072
-export const ENV_ENTRIES_MAX = 1024
-export const LABELS_MAX = 64
 const NODES_ASKED_MAX = 1000
 export const NETWORKS_PER_TASK_MAX = 8
 /** What is somewhat longer than allowed is to be told by its length. */
 const DATA_LETTERS_MAX = 3 << 20
-export const GRACE_MS = 10_000
 /** The UDP port of VXLAN: RFC 7348 section 5. */
 const VXLAN_PORT = 4789
 
-export const name = z.string().regex(NAME_PATTERN,
-  'must be 1 to 63 letters, digits, "_", "." or "-", starting with a letter or digit')
-export const text = z.string().max(4096)
 /** HOST_NAME_MAX of linux/limits.h is 64; a label of DNS has 63: RFC 1035 section 2.3.4. */
 const hostname = z.string().max(64)
   .regex(/^(?!-)[a-zA-Z0-9-]{1,63}(?<!-)(?:\.(?!-)[a-zA-Z0-9-]{1,63}(?<!-))*$/,
     'must be a valid hostname of up to 64 letters, digits, "-" or "."')
-const path = text.startsWith('/', 'must be an absolute path')
-const word = z.string().max(WORD_OCTETS_MAX).refine(w => !w.includes('\0'), 'NUL is not allowed')
-export const words = z.array(word).max(COMMAND_WORDS_MAX)
-export const labels = z.record(text.min(1), text)
-  .refine(l => Object.keys(l).length <= LABELS_MAX, `at most ${LABELS_MAX} labels are allowed`)
-export const environment = z.array(word.regex(/^[^=\0]+=/, 'must have the form KEY=VALUE'))
-  .max(ENV_ENTRIES_MAX)
-const cidr = text.superRefine(refusedBy(parseCidr))
-const ipv4 = text.superRefine(refusedBy(parseIpv4))
-const hostPort = text.superRefine(refusedBy(value => parseHostPort(value, VXLAN_PORT)))
+const cidr = text.superRefine(refusedBy(parsePrefix))
+const ipv4 = text.superRefine(refusedBy(parseAddress))
+const hostPort = text.superRefine(refusedBy(value => parseAddressPort(value, VXLAN_PORT)))
 /** A yes or no in a query. */
 export const flag = z.enum(['true', 'false', '1', '0'], { error: 'must be true or false' })
   .transform(value => value === 'true' || value === '1')
@@ -105,50 +87,8 @@ export type VtepAdd = z.input<typeof vtepAdd>
 export const vtepOfNetwork = vtepAdd.pick({ network: true })
 export const vtepRemove = vtepAdd.omit({ remoteChecksum: true })
 
-/** A check is not to keep a host busy. */
-export const HEALTH_INTERVAL_MIN_MS = 100
-export const HEALTH_RETRIES_MAX = 1000
-
-/** What is absent comes from the image's check, or else is the default. */
-export const health = z.strictObject({
-  command: words.optional()
-    .describe('Command to run in the task; exit code 0 means healthy'),
-  tcpPort: whole(1, 65_535).nullable().optional()
-    .describe('Instead of a command: the task is healthy while it listens on this TCP port'),
-  intervalMs: whole(HEALTH_INTERVAL_MIN_MS, DURATION_MS_MAX).optional()
-    .describe("Default: the image's value, or 30000"),
-  timeoutMs: whole(1, DURATION_MS_MAX).optional().describe("Default: the image's value, or 30000"),
-  retries: whole(1, HEALTH_RETRIES_MAX).optional()
-    .describe("Consecutive failures needed to report unhealthy; default: the image's value, or 3"),
-  startPeriodMs: whole(0, DURATION_MS_MAX).optional()
-    .describe("Start period in which failures do not count until a check has passed; default: the image's value, or 0"),
-}).refine(({ command = [], tcpPort = null }) => command.length === 0 || tcpPort === null,
-  'specify either a health check command or a TCP port, not both')
-export type TaskHealthCheck = z.input<typeof health>
-
-const ULIMITS_MAX = 16
-const amount = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional().describe(what)
-
-/** What is absent is not limited, and in an update stays as it is. */
-export const resources = z.strictObject({
-  limitMemoryOctets: amount('Memory limit in bytes; 0: unlimited'),
-  limitNanoCpus: amount('CPU limit in billionths of a CPU; 0: unlimited'),
-  limitPids: amount('Maximum number of processes and threads; 0: unlimited'),
-  reserveMemoryOctets: amount('Memory to reserve when scheduling, in bytes; 0: none'),
-  reserveNanoCpus: amount('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
-  ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),
-})
-export const resourcesChange = resources.extend({
-  ulimitsRemove: z.array(text).max(ULIMITS_MAX).optional().describe('Names of ulimits'),
-})
-export type TaskResourcesChange = z.input<typeof resourcesChange>
-export type TaskUlimit = Ulimit
-
-/** Secrets or configs, each as a file that a task sees. */
-export const contentFiles = z.array(z.strictObject({ ...contentFile.shape, name: text.min(1).describe('Name or ID') }))
-  .max(CONTENTS_PER_TASK_MAX)
 /** What a name of an image may be, the daemon says. */
-export const imageName = text.min(1)
+const imageName = text.min(1)
 const side = whole(0, 65_535)
 const windowSize = z.strictObject({ columns: side, rows: side })
 
@@ -157,47 +97,21 @@ const user = text.regex(/^[^:\0]+(?::[^:\0]+)?$/, 'must have the form NAME[:GROU
 /** GET /v1/tasks/:task/exec */
 export const taskExec = z.strictObject({ user: user.optional().describe('Default: the user of the task') })
 
-const hasProcess = ({ command, image }: { command: string[]; image?: string | undefined }): boolean =>
-  command.length > 0 || image !== undefined
+const processOptions = taskOptions.pick({ init: true, stopSignal: true, capAdd: true, capDrop: true, groups: true })
 
-/** Of tasks and services alike. */
-export const imageParts = {
-  image: imageName.optional()
-    .describe('Image to run; `command` becomes the arguments of its entrypoint'),
-  orImage: z.boolean().optional()
-    .describe('Treat the first element of `command` as an image if the host has no such program'),
-  entrypoint: words.optional().describe('Override the entrypoint of the image'),
-  noHealthcheck: z.boolean().optional().describe('Disable the health check of the image'),
-}
-
-export const taskRun = z.strictObject({
+export const taskRun = taskTemplate.extend({
   name: name.optional(),
   networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), interface: device }))
     .min(1, 'at least one network is required; specify --network').max(NETWORKS_PER_TASK_MAX),
-  netns: path.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
+  netns: absolutePath.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
     + '"/proc/7/ns/net". The task connects it to its networks and ends when it is removed. Cannot be combined with a '
     + 'command'),
-  command: words.refine(all => all[0] !== '', 'the program name must not be empty').default([])
-    .describe('Program and arguments; empty for a network namespace without a process'),
-  env: environment.default([]).describe('Environment variables, as "KEY=VALUE" entries'),
-  workdir: text.startsWith('/', 'must be an absolute path').optional(),
-  user: user.optional()
-    .describe('NAME[:GROUP] or UID[:GID]; default: root'),
-  hostname: hostname.optional().describe('Default: the first 12 digits of the task ID'),
-  stopGraceMs: whole(0, GRACE_MS_MAX).default(GRACE_MS).describe('Grace period between SIGTERM and SIGKILL'),
+  orImage,
+  user: user.optional().describe(taskTemplate.shape.user.description!),
+  hostname: hostname.optional().describe(taskTemplate.shape.hostname.description!),
+  resources: requestedResources.omit({ reserveMemoryOctets: true, reserveNanoCpus: true }).optional(),
   labels: labels.default({}),
-  runtime: z.enum(['process', 'crun'], { error: 'must be "process" or "crun"' })
-    .default('process'),
-  rootfs: path.optional().describe('Directory of an unpacked root file system; requires the "crun" runtime'),
-  ...imageParts,
-  health: health.optional(),
-  resources: resources.omit({ reserveMemoryOctets: true, reserveNanoCpus: true }).optional(),
-  secrets: contentFiles.default([]).describe('Managers only'),
-  configs: contentFiles.default([]).describe('Managers only'),
-  mounts: mounts.optional(),
-  readOnly: z.boolean().optional().describe('Make the file system read-only except for mounts'),
-  tty: z.boolean().default(false).describe('Allocate a pseudo-TTY'),
-  stdin: z.enum(['none', 'open', 'once'], { error: 'must be "none", "open" or "once"' }).default('none')
+  stdin: oneOf('none', 'open', 'once').default('none')
     .describe('"once": the first client to send EOF closes stdin'),
   window: windowSize.optional().describe('Initial terminal size, in characters'),
   awaitsClient: z.boolean().default(false)
@@ -218,10 +132,12 @@ export const taskRun = z.strictObject({
     'a health check requires a command or an image')
   .refine(task => task.resources === undefined || hasProcess(task),
     'resource limits require a command or an image')
-  .refine(task => task.secrets.length + task.configs.length === 0 || hasProcess(task),
+  .refine(task => !task.secrets?.length && !task.configs?.length || hasProcess(task),
     'secrets and configs require a command or an image')
   .refine(task => task.mounts === undefined && task.readOnly === undefined || hasProcess(task),
     'mounts and --read-only require a command or an image')
+  .refine(task => Object.keys(optionsOf(processOptions, task)).length === 0 || hasProcess(task),
+    '--init, --stop-signal, --cap-add, --cap-drop and --group require a command or an image')
 export type TaskRun = z.input<typeof taskRun>
 
 export const taskStop = z.strictObject({
@@ -311,11 +227,10 @@ export const clusterLeave = z.strictObject({
 /** POST /v1/nodes/:node/update */
 export const nodeUpdate = z.strictObject({
   specVersion: z.int().min(0).optional().describe('Compare-and-set: 409 unless the node has this `specVersion`'),
-  availability: z.enum(['active', 'pause', 'drain'],
-    { error: 'must be "active", "pause" or "drain"' }).optional(),
+  availability: oneOf('active', 'pause', 'drain').optional(),
   labelsAdd: labels.optional(),
   labelsRemove: z.array(text).max(LABELS_MAX).optional(),
-  role: z.enum(['worker', 'manager'], { error: 'must be "worker" or "manager"' }).optional(),
+  role: oneOf('worker', 'manager').optional(),
 })
 export type NodeUpdate = z.input<typeof nodeUpdate>
 
@@ -330,7 +245,7 @@ export const peersAsked = z.strictObject({
 
 /** A role in a path. */
 export const roleName = z.strictObject({
-  role: z.enum(['worker', 'manager'], { error: 'must be "worker" or "manager"' }),
+  role: oneOf('worker', 'manager'),
 })
 
 /** GET /v1/nodes/:node/ping */
@@ -392,11 +307,6 @@ export const dnsNames = z.strictObject({ task: listener })
 /** Routes that take no query. */
 export const nothing = z.strictObject({})
 
-export function whole(min: number, max: number) {
-  const error = `must be a whole number from ${min} to ${max}`
-  return z.int({ error }).min(min, error).max(max, error)
-}
-
 /** Let one of the parsers of base/text.ts refuse a value in its own words. */
 function refusedBy(parse: (value: string) => unknown) {
   return (value: string, context: z.RefinementCtx) => {
@@ -425,7 +335,7 @@ function signalOf(value: string, context: z.RefinementCtx): NodeJS.Signals {
 export const imagePull = z.strictObject({ name: imageName })
 
 /** POST /v1/images/load */
-export const imageLoad = z.strictObject({ path: path
+export const imageLoad = z.strictObject({ path: absolutePath
   .describe('Path on this node of an archive written by `docker save`') })
 
 /** POST /v1/images/remove: its name would not fit a path */

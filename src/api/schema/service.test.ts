@@ -4,9 +4,8 @@ import { serviceCreate, serviceLogs, serviceUpdate } from './service.ts'
 
 test('a command is enough, and the rest is as Docker has it', t => {
   t.deepEqual(serviceCreate.parse({ command: ['x'] }), {
-    labels: {}, mode: 'replicated', replicas: null, command: ['x'], env: [], workdir: null,
-    user: null, hostname: null, runtime: 'process', rootfs: null, networks: [],
-    stopGraceMs: 10_000, health: null, secrets: [], configs: [], resources: {}, tty: false,
+    labels: {}, mode: 'replicated', replicas: null, command: ['x'], env: [], runtime: 'process', networks: [],
+    stopGraceMs: 10_000, tty: false,
     restart: { condition: 'any', delayMs: 5000, maxAttempts: null },
     constraints: [], endpointMode: 'vip', ports: [], scheduler: 'rr', weights: {},
     update: { parallelism: 1, delayMs: 0, order: 'stop-first', failureAction: 'pause',

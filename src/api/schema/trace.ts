@@ -1,7 +1,7 @@
 // What is asked of a trace: which packets are followed, and which one is only thought through.
 import { z } from 'zod'
+import { text } from '../../base/schemas.ts'
 import { TRACE_MS, TRACE_MS_MAX, TRACED_MAX } from '../limits.ts'
-import { text } from './schema.ts'
 
 const who = text.min(1).max(255).optional()
 const PORT_MAX = 65_535

@@ -1,18 +1,44 @@
-// The way to a task's terminal through the real server and client, to a task that is only memory.
+// The way to a task's terminal through the real server and client.
 import { request } from 'node:http'
 import test, { type ExecutionContext } from 'ava'
-import { type Served, serveFake, until } from './memory/control.test-kit.ts'
+import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
+import { until } from '../../base/until.test-kit.ts'
+import type { Tasks } from '../../daemon/runtime/tasks/tasks.ts'
+import { attach } from './attach.ts'
+import { startTestDaemon } from './daemon.test-kit.ts'
+import { startTestServer } from './server.test-kit.ts'
 
-async function withTask(t: ExecutionContext): Promise<Served> {
-  const fake = await serveFake()
-  t.teardown(fake.close)
-  await fake.client.createNetwork({ name: 'mynet' })
-  await fake.client.runTask({ name: 'shell', networks: [{ network: 'mynet' }], command: ['sh'], tty: true })
-  return fake
+/** A server whose every task has these streams. */
+function serving(t: ExecutionContext, attachTask: Tasks['attachClient']) {
+  return startTestServer(t, { attachTask: (task, exchange) => attach(client => attachTask(task, client), exchange) })
+}
+
+/** A task that echoes its input, and exits after "bye". */
+async function withEcho(t: ExecutionContext) {
+  const asked: string[] = []
+  return { asked, ...await serving(t, (which, client) => {
+    asked.push(`attach ${which}`)
+    return {
+      input: async octets => {
+        await client.output('stdout', octets)
+        if (Buffer.from(octets).toString() === 'bye') client.ended({ exitCode: 7, state: 'exited', error: null })
+      },
+      endInput: () => void asked.push('end of input'),
+      resize: ({ columns, rows }) => void asked.push(`resize ${columns}x${rows}`),
+      leave: () => void asked.push('leave'),
+    }
+  }) }
+}
+
+async function withTask(t: ExecutionContext) {
+  const daemon = await startTestDaemon(t)
+  await daemon.client.createNetwork({ name: 'mynet' })
+  await daemon.client.runTask({ name: 'shell', networks: [{ network: 'mynet' }], command: ['sh'], stdin: 'open' })
+  return daemon
 }
 
 test('both directions, the window, and the end', async t => {
-  const { asked, client } = await withTask(t)
+  const { asked, client } = await withEcho(t)
   const connection = await client.attachTask('shell')
   connection.resize({ columns: 80, rows: 24 })
   await connection.write(Buffer.from('hi'))
@@ -28,7 +54,7 @@ test('both directions, the window, and the end', async t => {
 })
 
 test('who hangs up leaves, and so does who sends what is no frame', async t => {
-  const { asked, client, socketPath } = await withTask(t)
+  const { asked, client, socketPath } = await withEcho(t)
   const connection = await client.attachTask('shell')
   connection.close()
   await until(() => asked.at(-1) === 'leave', 'he is let go')
@@ -44,13 +70,13 @@ test('who hangs up leaves, and so does who sends what is no frame', async t => {
 
 for (const [what, octets] of [['a key', 1], ['more than the kernel holds', 400_000]] as const) {
   test(`${what}, written just before leaving, reaches a task that writes meanwhile`, async t => {
-    const { client, control } = await withTask(t)
+    lengthenTimeouts(2000) // how long a client that leaves waits for its last input to be read
     const task = { read: 0, isLeft: false, write: async () => {} }
-    control.attachTask = (_, attached) => {
+    const { client } = await serving(t, (_, attached) => {
       task.write = () => attached.output('stdout', Buffer.from('# '))
       return { input: async typed => void (task.read += typed.length), endInput() {}, resize() {},
         leave: () => void (task.isLeft = true) }
-    }
+    })
     const connection = await client.attachTask('shell')
     const parts = Array.fromAsync(connection.output())
     void connection.write(Buffer.alloc(octets))
@@ -62,10 +88,10 @@ for (const [what, octets] of [['a key', 1], ['more than the kernel holds', 400_0
   })
 }
 
-test('who leaves does not wait for ever for a task that reads nothing', async t => {
-  const { client, control } = await withTask(t)
+// Serial, so that it runs before the tests above lengthen that wait.
+test.serial('who leaves does not wait for ever for a task that reads nothing', async t => {
   const reads = Promise.withResolvers<void>()
-  control.attachTask = () => ({ input: () => reads.promise, endInput() {}, resize() {}, leave() {} })
+  const { client } = await serving(t, () => ({ input: () => reads.promise, endInput() {}, resize() {}, leave() {} }))
   const connection = await client.attachTask('shell')
   void connection.write(Buffer.alloc(4_000_000))
   connection.close()
@@ -75,18 +101,24 @@ test('who leaves does not wait for ever for a task that reads nothing', async t 
 
 test('refusals are answers like any other', async t => {
   const { client, socketPath } = await withTask(t)
-  await t.throwsAsync(client.attachTask('none'), { code: 'TM_NOT_FOUND', message: 'no task named none' })
+  await t.throwsAsync(client.attachTask('none'), { code: 'TM_NOT_FOUND', message: /"none" not found/ })
   const status = await new Promise(resolve => request({ socketPath, method: 'POST', agent: false,
     path: '/v1/tasks/shell/attach' }, response => resolve(response.resume().statusCode)).end())
   t.is(status, 400)
 })
 
+test('an attached client gets the exit code', async t => {
+  const { client, processOf } = await withTask(t)
+  const connection = await client.attachTask('shell')
+  const shell = await processOf('shell')
+  shell.exit(7)
+  t.deepEqual(await Array.fromAsync(connection.output()), [{ from: 'end', exitCode: 7, state: 'exited', error: null }])
+})
+
 test('a server that stops lets go of who is attached', async t => {
-  const fake = await serveFake()
-  await fake.client.createNetwork({ name: 'mynet' })
-  await fake.client.runTask({ name: 'shell', networks: [{ network: 'mynet' }], command: ['sh'] })
-  const connection = await fake.client.attachTask('shell')
-  const parts = (async () => Array.fromAsync(connection.output()))()
-  await fake.close()
+  const { client, server } = await withTask(t)
+  const connection = await client.attachTask('shell')
+  const parts = Array.fromAsync(connection.output())
+  await server.close()
   t.deepEqual(await parts, [])
 })

@@ -1,7 +1,7 @@
 // POST /v1/tasks/:task/attach: the connection itself becomes the way to the task, in both directions.
 import type { Socket } from 'node:net'
 import { UsageError } from '../../base/errors.ts'
-import type { AttachedClient, Control, OutputName, TaskStdio, WaitView } from '../../daemon/views.ts'
+import type { AttachedClient, OutputName, TaskStdio, WaitView } from '../../daemon/runtime/tasks/views.ts'
 import { ATTACH_PROTOCOL, FRAME, type Frame, FrameReader, framesOf, windowIn } from '../attach-frames.ts'
 import { Outflow } from '../outflow.ts'
 import type { Exchange } from './http.ts'
@@ -12,14 +12,14 @@ export const CLIENT_REST_MS = 3_600_000
 const STOP_MS = 500
 
 /** @throws what the daemon throws, before the connection is anything else than HTTP */
-export async function attach(control: Pick<Control, 'attachTask'>, { params, request, signal }: Exchange,
+export async function attach(join: (client: AttachedClient) => TaskStdio, { request, signal }: Exchange,
 ): Promise<void> {
   if (request.headers.upgrade !== ATTACH_PROTOCOL) {
     throw new UsageError(`attach requires the headers "connection: upgrade" and "upgrade: ${ATTACH_PROTOCOL}"`)
   }
   const { socket } = request
   const client = new SocketClient(socket)
-  const stdio = control.attachTask(params['task'] ?? '', client)
+  const stdio = join(client)
   const stop = (): void => client.close(STOP_MS)
   signal.addEventListener('abort', stop, { once: true })
   try {

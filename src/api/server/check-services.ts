@@ -1,11 +1,12 @@
 // POST /v1/services/check. Each service is parsed separately, so that every problem names its service.
 import type { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
-import type { ServiceControl, ServiceProblem, ServicesCheck } from '../../daemon/services/views.ts'
+import type { Services } from '../../daemon/orchestrator/services/services.ts'
+import type { ServiceProblem, ServicesCheck } from '../../daemon/orchestrator/services/views.ts'
 import { serviceCreate, type servicesCheck } from '../schema/service.ts'
 import { check } from './http.ts'
 
-export async function checkServices(control: ServiceControl, body: z.output<typeof servicesCheck>,
+export async function checkServices(control: Services, body: z.output<typeof servicesCheck>,
 ): Promise<ServiceProblem[]> {
   const problems: ServiceProblem[] = []
   const services: ServicesCheck['services'] = []

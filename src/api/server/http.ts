@@ -9,7 +9,6 @@ import {
 } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { ErrorView } from '../schema/error.ts'
-import { nothing } from '../schema/schema.ts'
 
 export const BODY_OCTETS_MAX = 4 << 20
 /** A body that is too long is read on, so that the answer is heard, but no further than this. */
@@ -30,68 +29,11 @@ export class StoppingError extends TapmeshError {
   }
 }
 
-export const METHODS = ['GET', 'POST', 'DELETE'] as const
-
-/** One request on its way; `signal` fires when the client is gone or the server stops. */
-export type Exchange = {
-  request: IncomingMessage
-  response: ServerResponse
-  /** What stands in the path for each ":name". */
-  params: Record<string, string>
-  query: unknown
-  signal: AbortSignal
-}
-
-/** What answers a route, and the shapes of what it takes, for docs/openapi.json. */
-export type Handler = {
-  /** Absent: no body is read. */
-  body?: z.ZodType
-  query: z.ZodType
-  run(exchange: Exchange): Promise<void>
-}
-/** Adds one route. */
-export type On = (method: typeof METHODS[number], path: string, handler: Handler) => void
-
-/** A route without body and query, that answers what `ask` gives. */
-export function plain(
-  ask: (params: Record<string, string>) => unknown, status: 200 | 204 = 200,
-): Handler {
-  return withQuery(nothing, async (_, { params, response }) => {
-    const view = await ask(params)
-    answer(response, status, status === 204 ? undefined : view)
-  })
-}
-
-/** A route whose query fits `schema`, and whose body is not read. */
-export function withQuery<S extends z.ZodType>(
-  schema: S, run: (query: z.output<S>, exchange: Exchange) => Promise<void>,
-): Handler {
-  return { query: schema, run: exchange => run(check(schema, exchange.query), exchange) }
-}
-
-/** A route whose body fits `schema`, without a query. */
-export function withBody<S extends z.ZodType>(
-  schema: S, run: (body: z.output<S>, exchange: Exchange) => Promise<void>,
-): Handler {
-  return {
-    body: schema,
-    query: nothing,
-    run: async exchange => {
-      check(nothing, exchange.query)
-      await run(check(schema, await readJson(exchange.request)), exchange)
-    },
-  }
-}
-
-/** Lifts the idle time-out of the connection: this answer may be long in coming. */
-export function disableTimeout({ request }: Exchange): void {
-  request.socket.setTimeout(0)
-}
+/** One request in progress; `signal` fires when the client is gone or the server stops. */
+export type Exchange = { request: IncomingMessage; response: ServerResponse; signal: AbortSignal }
 
 /** One JSON object a line, until there are no more or the client goes. */
-export async function sendLines(exchange: Exchange, things: AsyncIterable<unknown>): Promise<void> {
-  disableTimeout(exchange)
-  const { response } = exchange
+export async function sendLines(response: ServerResponse, things: AsyncIterable<unknown>): Promise<void> {
   response.writeHead(200, { 'content-type': 'application/x-ndjson' })
   response.flushHeaders()
   await pipeline(Readable.from(lines(things)), response)
@@ -153,15 +95,12 @@ function pathText(path: readonly PropertyKey[]): string {
 
 export function answer(response: ServerResponse, status: number, body?: unknown,
   contentType = 'application/json; charset=utf-8'): void {
-  if (body === undefined) {
-    response.writeHead(status).end()
-    return
-  }
-  const text = `${JSON.stringify(body)}\n`
-  response.writeHead(status, {
-    'content-type': contentType,
-    'content-length': Buffer.byteLength(text),
-  }).end(text)
+  if (body === undefined) response.writeHead(status).end()
+  else send(response, status, contentType, `${JSON.stringify(body)}\n`)
+}
+
+export function send(response: ServerResponse, status: number, contentType: string, body: string | Uint8Array): void {
+  response.writeHead(status, { 'content-type': contentType, 'content-length': Buffer.byteLength(body) }).end(body)
 }
 
 /**

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
-import type { EngineEndpoints } from '../../daemon/engines/endpoints.ts'
+import type { EngineEndpoints } from '../../daemon/runtime/engines/endpoints.ts'
 import { checkPluginSocket, PLUGIN_BODY_OCTETS_MAX, startPluginServer } from './plugin-server.ts'
 
 async function makePath(t: ExecutionContext): Promise<string> {

@@ -5,16 +5,13 @@ import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
-import { until } from './memory/control.test-kit.ts'
 
 const STOP_TIMEOUT_MS = 300
-const URLS = { serve: './serve.ts', kit: './memory/control.test-kit.ts' }
-const [serveUrl, kitUrl] = Object.values(URLS).map(path => new URL(path, import.meta.url).href)
 /** How the daemon starts and stops: "well", "badly", "never", "late": at the second signal. */
 const SCRIPT = `
-import { serve } from '${serveUrl}'
-import { makeFake } from '${kitUrl}'
+import { serve } from '${new URL('./serve.ts', import.meta.url)}'
 const [configPath, starts, stops] = process.argv.slice(1)
 const say = text => process.stderr.write(text + '\\n')
 const failed = new Promise(resolve => process.on('SIGUSR2', () => resolve(new Error('ring broke'))))
@@ -28,7 +25,8 @@ const stop = async () => {
 const start = async () => {
   if (starts === 'badly') throw new Error('no TAP here')
   const reload = config => say('daemon reload ' + config.log.level)
-  return { control: makeFake('/none').control, reload, stop, failed, alive: async () => {} }
+  const control = { status: async () => ({ node: 'node1', pid: process.pid }) }
+  return { control, reload, stop, failed, alive: async () => {} }
 }
 try {
   await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 60_000)

@@ -8,34 +8,32 @@ import { systemClock } from '../../base/clock.ts'
 import { ConfigError } from '../../base/errors.ts'
 import { makeLog, type Log } from '../../base/log.ts'
 import { errnoName, storageText } from '../../base/storage-error.ts'
-import { loadConfig, type Config } from '../../daemon/config.ts'
-import type { EngineEndpoints } from '../../daemon/engines/endpoints.ts'
-import type { Control } from '../../daemon/views.ts'
+import { loadConfig, type Config } from '../../daemon/common/config.ts'
+import type { Daemon } from '../../daemon/daemon.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { MetricsListener } from './metrics-listener.ts'
 import { checkPluginSocket, startPluginServer } from './plugin-server.ts'
+import { makeHandlers } from './routes.ts'
 import { refuseIfAnswered, startServer } from './server.ts'
 import { ServiceLife } from './service-life.ts'
 
 /** Longest time from the signal to stop until the end of the process. */
 export const STOP_TIMEOUT_MS = 10_000
 
-/** What this needs of a daemon. */
-export type Served = {
-  control: Control
-  /** Absent: it serves no container engine. */
-  engines?: EngineEndpoints
-  reload(config: Config): void | Promise<void>
-  /** Settles when the packet workers have answered; rejects when one does not. */
-  alive(): Promise<void>
-  /** One line of how it is, for whoever looks at the service; "": well. */
-  statusText?(): string
-  stop(): Promise<void>
-  /** Settles with an Error when the daemon cannot go on. */
-  failed: Promise<unknown>
-}
+/** Without `engines` it serves no container engine. */
+type Served = Omit<Daemon, 'engines'> & Partial<Pick<Daemon, 'engines'>>
 export type Start = (config: Config, log: Log) => Promise<Served>
+
+/** Prepares the state directory for an older release. @throws if a daemon is running */
+export async function exportState(configPath: string | undefined): Promise<void> {
+  const { log, node, paths } = loadConfig(configPath)
+  await refuseIfAnswered(paths.socket)
+  const { StateFile } = await import('../../daemon/store/state-file.ts')
+  new StateFile({ directory: paths.state, clock: systemClock, log: await makeLog(log, node.name) }).export()
+  const { forgetCapabilities } = await import('../../daemon/orchestrator/membership/downgrade.ts')
+  forgetCapabilities(paths.state, systemClock.wallMs())
+}
 
 /**
  * Run the daemon until SIGTERM, SIGINT or a fatal error.
@@ -67,9 +65,9 @@ export async function serve(
     const metrics = new MetricsListener({ metrics: makeMetrics(daemon.control), clock: systemClock,
       log: log.child({ room: 'api' }) })
     undo.push(() => metrics.close())
-    const server = await startServer({
-      socketPath: config.paths.socket, control: withMetrics(daemon.control, metrics), log: log.child({ room: 'api' }),
-    })
+    const handlers = { ...makeHandlers(daemon.control),
+      status: async () => ({ ...await daemon.control.status(), metrics: metrics.view() }) }
+    const server = await startServer({ socketPath: config.paths.socket, handlers, log: log.child({ room: 'api' }) })
     undo.push(() => server.close())
     const { control, engines } = daemon
     if (plugin !== undefined && engines !== undefined) {
@@ -91,10 +89,6 @@ export async function serve(
     for (const step of undo.reverse()) await quietly(step, log)
   }
   log.info('daemon stopped')
-}
-
-function withMetrics(control: Control, metrics: MetricsListener): Control {
-  return { ...control, status: async () => ({ ...await control.status(), metrics: metrics.view() }) }
 }
 
 /** Loaded here and not above: a wrong configuration is told before anything of the kernel is. */

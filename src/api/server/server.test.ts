@@ -1,21 +1,19 @@
-// The server and its routes over a real Unix socket, in front of a daemon that is only memory.
-import { appendFile, stat, writeFile } from 'node:fs/promises'
+// The server and its routes over a real Unix socket.
+import { stat, writeFile } from 'node:fs/promises'
 import { request } from 'node:http'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { spawnSync } from 'node:child_process'
+import { setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
+import { LimitError } from '../../base/errors.ts'
+import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
+import { startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
 import { BODY_OCTETS_MAX } from './http.ts'
-import { serveFake, until, type Served } from './memory/control.test-kit.ts'
+import { startTestServer } from './server.test-kit.ts'
 import { CONNECTIONS_MAX, startServer } from './server.ts'
-
-async function served(t: ExecutionContext): Promise<Served> {
-  const fake = await serveFake()
-  t.teardown(fake.close)
-  return fake
-}
 
 type Answer = { status: number; headers: Record<string, unknown>; text: string }
 
@@ -39,8 +37,8 @@ const refusals: [what: string, ask: [string, string, string?], status: number, t
   ['a broken escape', ['GET', '/v1/tasks/%zz'], 404, /TM_NOT_FOUND/],
   ['a wrong method', ['POST', '/v1/status', '{}'], 405, /POST not allowed; .* supports GET"/],
   ['a method that is none of ours', ['PATCH', '/v1/networks'], 405, /supports GET and POST/],
-  ['a network that is not there', ['GET', '/v1/networks/none'], 404, /no network named none/],
-  ['a task that is not there', ['GET', '/v1/tasks/none/logs'], 404, /no task named none/],
+  ['a network that is not there', ['GET', '/v1/networks/none'], 404, /network \\"none\\" not found/],
+  ['a task that is not there', ['GET', '/v1/tasks/none/logs'], 404, /task \\"none\\" not found/],
   ['a body that is not JSON', ['POST', '/v1/networks', '{'], 400, /body is not valid JSON/],
   ['a body without a name', ['POST', '/v1/networks'], 400, /"name":/],
   ['an unknown query', ['GET', '/v1/networks?x=1'], 400, /\\"x\\"/],
@@ -50,7 +48,7 @@ const refusals: [what: string, ask: [string, string, string?], status: number, t
 ]
 for (const [what, ask, status, text] of refusals) {
   test(`refused with ${status}: ${what}`, async t => {
-    const { socketPath } = await served(t)
+    const { socketPath } = await startTestDaemon(t)
     const answer = await raw(socketPath, ...ask)
     t.is(answer.status, status)
     t.regex(answer.text, text)
@@ -60,20 +58,18 @@ for (const [what, ask, status, text] of refusals) {
 }
 
 test('the socket is for its owner and group only', async t => {
-  const { socketPath } = await served(t)
+  const { socketPath } = await startTestDaemon(t)
   t.is((await stat(socketPath)).mode & 0o777, 0o660)
 })
 
 test('networks: create, list, show, remove', async t => {
-  const { client, asked } = await served(t)
+  const { client } = await startTestDaemon(t)
   const made = await client.createNetwork({ name: 'mynet', vni: 4100, labels: { a: 'b' } })
-  t.like(made, { name: 'mynet', vni: 4100, labels: { a: 'b' } })
-  t.deepEqual(asked, ['create {"name":"mynet","vni":4100,"labels":{"a":"b"},'
-    + '"attachable":true,"internal":false}'])
+  t.like(made, { name: 'mynet', vni: 4100, labels: { a: 'b' }, attachable: true, internal: false })
   t.deepEqual(await client.networks(), [made])
-  t.deepEqual(await client.network('mynet'), made)
+  t.deepEqual(await client.network('mynet'), { ...made, lacks: [] })
   await t.throwsAsync(client.createNetwork({ name: 'mynet' }), {
-    code: 'TM_CONFLICT', message: 'network mynet exists already',
+    code: 'TM_CONFLICT', message: /"mynet" already exists/,
   })
   t.like((await client.status()).networks, [{ name: 'mynet' }])
   await client.removeNetwork('mynet')
@@ -82,26 +78,29 @@ test('networks: create, list, show, remove', async t => {
 })
 
 test('tables: VTEPs and what was learned', async t => {
-  const { client, asked } = await served(t)
+  const { client } = await startTestDaemon(t)
+  await client.createNetwork({ name: 'mynet' })
   const view = await client.addVtep({ address: '192.168.56.12:4790', network: 'mynet' })
   t.like(view, { address: '192.168.56.12', port: 4790, network: 'mynet' })
   t.deepEqual(await client.vteps(), [view])
   await client.removeVtep({ address: '192.168.56.12:4790', network: 'mynet' })
-  t.deepEqual(asked, ['remove vtep 192.168.56.12:4790 mynet'])
-  t.like(await client.learned(), [{ mac: '02:42:0a:00:01:09', ageMs: 4200 }])
+  t.deepEqual(await client.vteps(), [])
+  t.deepEqual(await client.learned(), [])
 })
 
 test('tasks: run, show, kill, stop, remove', async t => {
-  const { client, asked } = await served(t)
+  const { client, processOf, requests } = await startTestDaemon(t)
   await client.createNetwork({ name: 'mynet' })
   const body = { name: 'web', networks: [{ network: 'mynet' }], command: ['sleep', '9'] }
   const { id } = await client.runTask(body)
   t.like(await client.tasks(), [{ id, name: 'web' }])
   t.is((await client.task(id.slice(0, 8))).name, 'web')
   await t.throwsAsync(client.removeTask('web'), { code: 'TM_CONFLICT' })
+  const { signals } = await processOf('web')
   await client.killTask('web', 'int')
   t.like(await client.stopTask('web', 1500), { state: 'exited', exitCode: 143 })
-  t.deepEqual(asked.slice(-2), ['kill web SIGINT', 'stop web 1500'])
+  t.deepEqual(signals, ['SIGINT', 15])
+  t.deepEqual(requests('stopTask'), [['web', { graceMs: 1500 }]])
   await client.removeTask('web')
   t.deepEqual(await client.tasks(), [])
   await client.runTask(body)
@@ -109,27 +108,40 @@ test('tasks: run, show, kill, stop, remove', async t => {
   t.deepEqual(await client.tasks(), [])
 })
 
-async function withTask(t: ExecutionContext): Promise<Served> {
-  const fake = await served(t)
-  await fake.client.createNetwork({ name: 'mynet' })
-  await fake.client.runTask({ name: 'web', networks: [{ network: 'mynet' }], command: ['x'] })
-  return fake
+test('a network that is replaced by a non-attachable one during the pull is refused', async t => {
+  const { client, control: { tasks } } = await startTestDaemon(t)
+  await client.createNetwork({ name: 'mynet' })
+  const withFiles = tasks.withFiles.bind(tasks)
+  tasks.withFiles = async (spec, change) => {
+    await client.removeNetwork('mynet')
+    await client.createNetwork({ name: 'mynet', attachable: false })
+    return withFiles(spec, change)
+  }
+  await t.throwsAsync(client.runTask({ networks: [{ network: 'mynet' }], image: 'app' }), { message: /attachable/ })
+})
+
+async function withTask(t: ExecutionContext): Promise<TestDaemon> {
+  const daemon = await startTestDaemon(t)
+  await daemon.client.createNetwork({ name: 'mynet' })
+  await daemon.client.runTask({ name: 'web', networks: [{ network: 'mynet' }], command: ['app'] })
+  return daemon
 }
 
 test('wait answers when the process has ended', async t => {
-  const { client, end } = await withTask(t)
+  const { client, processOf } = await withTask(t)
+  const web = await processOf('web')
   const wait = client.waitTask('web')
-  end('web', 3)
+  web.exit(3)
   t.deepEqual(await wait, { exitCode: 3, state: 'exited', error: null })
 })
 
 test('whoever hangs up no longer waits in the daemon', async t => {
-  const { client, socketPath, logged, asked } = await withTask(t)
+  const { client, socketPath, logged, requests } = await withTask(t)
   const abort = new AbortController()
   const wait = client.waitTask('web', abort.signal)
   const log = client.taskLog('web', { follow: true })
   const first = log.next()
-  await until(() => asked.filter(words => words === 'wait web').length === 2, 'both to wait')
+  await until(() => requests('waitTask').length + requests('taskLog').length === 2, 'both to wait')
   abort.abort()
   await t.throwsAsync(wait, { name: 'AbortError' })
   await until(() => logged.some(line => line.includes('client disconnected')), 'the daemon to notice')
@@ -138,8 +150,9 @@ test('whoever hangs up no longer waits in the daemon', async t => {
 })
 
 test('a log is sent whole, from its tail, and while it grows', async t => {
-  const { client, end, logPath } = await withTask(t)
-  await writeFile(logPath, 'one\ntwo\n')
+  const { client, processOf } = await withTask(t)
+  const web = await processOf('web')
+  web.write('one\ntwo\n')
   const read = async (log: AsyncIterable<Buffer>) => {
     let text = ''
     for await (const part of log) text += part.toString()
@@ -149,13 +162,14 @@ test('a log is sent whole, from its tail, and while it grows', async t => {
   t.is(await read(client.taskLog('web', { tail: 1 })), 'two\n')
   const follow = client.taskLog('web', { follow: true })
   t.is(String((await follow.next()).value), 'one\ntwo\n')
-  await appendFile(logPath, 'three\n')
-  end('web', 0)
+  web.write('three\n')
+  web.exit(0)
   t.is(await read(follow), 'three\n')
 })
 
 test('what nobody foresaw is logged with its stack and answered without it', async t => {
-  const { socketPath, logged } = await served(t)
+  const { handlers, socketPath, logged } = await startTestDaemon(t)
+  handlers.createNetwork = () => Promise.reject(new TypeError('secret inner state'))
   const { status, text } = await raw(socketPath, 'POST', '/v1/networks', '{"name":"broken"}')
   t.is(status, 500)
   t.regex(text, /"TM_INTERNAL","message":"internal error; see the daemon log"/)
@@ -164,52 +178,52 @@ test('what nobody foresaw is logged with its stack and answered without it', asy
 })
 
 test('a second daemon is refused and told who is there', async t => {
-  const { socketPath, control } = await served(t)
-  await t.throwsAsync(startServer({ socketPath, control, log: pino({ level: 'silent' }) }), {
+  const { socketPath, handlers } = await startTestDaemon(t)
+  await t.throwsAsync(startServer({ socketPath, handlers, log: pino({ level: 'silent' }) }), {
     code: 'TM_CONFLICT',
     message: `another daemon (node1, pid ${process.pid}) is listening on ${socketPath}; stop it first`,
   })
 })
 
 test('a socket that a dead daemon left is replaced', async t => {
-  const { folder, control } = await served(t)
+  const { folder, handlers } = await startTestDaemon(t)
   const socketPath = join(folder, 'stale.sock')
   const script = 'require("net").createServer().listen(process.argv[1], '
     + '() => process.kill(process.pid, "SIGKILL"))'
   spawnSync(process.execPath, ['-e', script, socketPath])
   t.true((await stat(socketPath)).isSocket())
-  const server = await startServer({ socketPath, control, log: pino({ level: 'silent' }) })
+  const server = await startServer({ socketPath, handlers, log: pino({ level: 'silent' }) })
   t.is((await makeClient({ socketPath }).status()).node, 'node1')
   await server.close()
   await t.throwsAsync(stat(socketPath), { code: 'ENOENT' })
 })
 
 test('what is no socket is left alone', async t => {
-  const { folder, control } = await served(t)
+  const { folder, handlers } = await startTestDaemon(t)
   const socketPath = join(folder, 'file')
   await writeFile(socketPath, 'precious')
-  await t.throwsAsync(startServer({ socketPath, control, log: pino({ level: 'silent' }) }), {
+  await t.throwsAsync(startServer({ socketPath, handlers, log: pino({ level: 'silent' }) }), {
     code: 'TM_CONFLICT', message: /is not a socket/,
   })
 })
 
 test('a path longer than a socket may have is refused', async t => {
-  const { folder, control } = await served(t)
+  const { folder, handlers } = await startTestDaemon(t)
   const socketPath = join(folder, 'x'.repeat(107))
-  await t.throwsAsync(startServer({ socketPath, control, log: pino({ level: 'silent' }) }), {
+  await t.throwsAsync(startServer({ socketPath, handlers, log: pino({ level: 'silent' }) }), {
     code: 'TM_CONFIG', message: /longer than 107 bytes/,
   })
 })
 
 test('closing tells those who wait, and ends', async t => {
-  const { client, close, socketPath } = await withTask(t)
+  const { client, requests, server, socketPath } = await withTask(t)
   const wait = client.waitTask('web')
   const refused = t.throwsAsync(wait, { code: 'TM_STOPPING' })
   const idle = connect(socketPath)
   // The server may close before it has taken this one, which is told as a reset then.
   idle.on('error', () => {})
-  await client.status()
-  await close()
+  await until(() => requests('waitTask').length === 1, 'the wait')
+  await server.close()
   await refused
   await until(() => idle.destroyed, 'the idle connection to be closed')
   await t.throwsAsync(client.status(), {
@@ -219,7 +233,7 @@ test('closing tells those who wait, and ends', async t => {
 })
 
 test('one connection too many is refused, said, and does no harm', async t => {
-  const { client, socketPath, logged } = await served(t)
+  const { client, socketPath, logged } = await startTestDaemon(t)
   const idle = Array.from({ length: CONNECTIONS_MAX }, () => connect(socketPath))
   // A slow machine may let the server give up on some of them first.
   for (const socket of idle) socket.on('error', () => {})
@@ -227,12 +241,18 @@ test('one connection too many is refused, said, and does no harm', async t => {
   await t.throwsAsync(client.status(), { message: /closed the connection before/ })
   t.true(logged.some(line => line.includes('API connection refused: connection limit reached')))
   for (const socket of idle) socket.destroy()
-  await until(() => idle.every(socket => socket.closed), 'the connections to close')
-  t.is((await client.status()).node, 'node1')
+  await until(() => client.status().then(() => true, () => false), 'the server to notice the closed connections')
+})
+
+test('a client waits longer than its timeout for the setup of a task', async t => {
+  const { socketPath } = await startTestServer(t,
+    { runTask: () => delay(50).then(() => Promise.reject(new LimitError('not set up'))) })
+  const client = makeClient({ socketPath, timeoutMs: 1 })
+  await t.throwsAsync(client.runTask({ networks: [{ network: 'a' }], command: ['app'] }), { message: 'not set up' })
 })
 
 test('a daemon that hangs is given up on, and a stranger is called one', async t => {
-  const { folder } = await served(t)
+  const { folder } = await startTestDaemon(t)
   const socketPath = join(folder, 'strange.sock')
   const strange = createServer(socket => {
     // On a slow machine the client gives up before its question is read.

@@ -7,12 +7,11 @@ import { systemClock } from '../../base/clock.ts'
 import { ConfigError, ConflictError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { RateLimitedLog } from '../../base/rate-limited-log.ts'
-import type { Control } from '../../daemon/views.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { makeClient } from '../client.ts'
 import { createServer, ServerResponse as Response } from '../node-http.ts'
 import { StoppingError, answerError } from './http.ts'
-import { makeRoutes, type Routes } from './routes.ts'
+import { type Handlers, makeRouter, type Router } from './router.ts'
 
 /** Each `logs --follow`, `wait` and foreground `run` holds one or two connections. */
 export const CONNECTIONS_MAX = 512
@@ -27,7 +26,7 @@ const PROBE_TIMEOUT_MS = 2_000
 /** sun_path without its NUL: unix(7). */
 export const SOCKET_PATH_OCTETS_MAX = 107
 
-type ServerOptions = { socketPath: string; control: Control; log: Log }
+type ServerOptions = { socketPath: string; handlers: Handlers; log: Log }
 
 /**
  * Answer at `socketPath` (mode 0660) until closed. A socket on which nobody answers is replaced.
@@ -35,12 +34,12 @@ type ServerOptions = { socketPath: string; control: Control; log: Log }
  * @throws ConfigError    the path cannot be used
  */
 export async function startServer(options: ServerOptions): Promise<{ close(): Promise<void> }> {
-  const { socketPath, control, log } = options
+  const { socketPath, handlers, log } = options
   await refuseIfAnswered(socketPath)
   const stopping = new AbortController()
-  const routes = makeRoutes(control)
+  const router = makeRouter(handlers)
   const server = createServer({ connectionsCheckingInterval: CHECK_INTERVAL_MS }, (req, res) => {
-    void exchange(routes, req, res, stopping.signal, log)
+    void exchange(router, req, res, stopping.signal, log)
   })
   // A connection that is to become something else comes without an answer that could be written to.
   server.on('upgrade', (request, socket: Socket) => {
@@ -49,7 +48,7 @@ export async function startServer(options: ServerOptions): Promise<{ close(): Pr
     response.assignSocket(socket)
     response.on('finish', () => socket.end())
     socket.on('error', () => {})
-    void exchange(routes, request, response, stopping.signal, log)
+    void exchange(router, request, response, stopping.signal, log)
   })
   await listen(server, socketPath, CONNECTIONS_MAX, log)
   return { close: () => close(server, stopping) }
@@ -142,7 +141,7 @@ async function bind(server: Server, socketPath: string): Promise<void> {
 }
 
 async function exchange(
-  routes: Routes, request: IncomingMessage, response: ServerResponse, stopping: AbortSignal,
+  router: Router, request: IncomingMessage, response: ServerResponse, stopping: AbortSignal,
   log: Log,
 ): Promise<void> {
   const gone = new AbortController()
@@ -152,7 +151,7 @@ async function exchange(
   response.on('close', onClose)
   try {
     stopping.throwIfAborted()
-    await routes.handle(request, response, gone.signal)
+    await router(request, response, gone.signal)
   } catch (error) {
     if (response.destroyed || request.errored !== null) log.debug({ err: error }, 'client disconnected')
     else answerError(response, error, log)

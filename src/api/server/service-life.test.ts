@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { folderOf, listen } from '../../kernel/process/notify-socket.test-kit.ts'
-import { until } from './memory/control.test-kit.ts'
+import { until } from '../../base/until.test-kit.ts'
 import { ServiceLife, type ServiceLifeOptions } from './service-life.ts'
 
 const EXTEND = 'EXTEND_TIMEOUT_USEC=300000000'

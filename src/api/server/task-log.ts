@@ -2,17 +2,15 @@
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { z } from 'zod'
-import type { LogOutput, readTaskLog } from '../../daemon/tasks/log.ts'
-import type { Control } from '../../daemon/views.ts'
+import type { LogOutput, readTaskLog } from '../../daemon/runtime/tasks/log.ts'
+import type { Control } from '../../daemon/control.ts'
 import { FRAME, framesOf } from '../attach-frames.ts'
 import type { taskLogs } from '../schema/schema.ts'
-import { disableTimeout, type Exchange } from './http.ts'
+import type { Exchange } from './http.ts'
 
-export async function sendTaskLog(control: Pick<Control, 'taskLogPath' | 'waitTask'>, read: typeof readTaskLog,
-  { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
-  const task = exchange.params.task ?? ''
-  const path = control.taskLogPath(task)
-  disableTimeout(exchange)
+export async function sendTaskLog(control: Pick<Control, 'tasks' | 'waitTask'>, read: typeof readTaskLog,
+  task: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
+  const path = control.tasks.logPathOf(task)
   // The wait ends with the exchange: for whoever only reads what is there it is not begun.
   const over = new AbortController()
   const signal = AbortSignal.any([exchange.signal, over.signal])

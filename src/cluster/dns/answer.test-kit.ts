@@ -1,21 +1,24 @@
 // Two networks with services and tasks, and questions as they come over the wire, for tests of
 // names.
-import type { DirectoryNetwork, DirectoryService, DirectoryTask } from '../services/directory.ts'
+import type { DirectoryService, DirectoryTask } from '../services/directory.ts'
 import { answerName, type Question, type Verdict } from './answer.ts'
-import { type NetworkNames, namesOf } from './names.ts'
+import { NameIndex, type NetworkNames, networkNames } from './names.ts'
 
 export const DIGITS = 'yq3zung8aoumd72b4l06zwd54'
+let lastStamp = 0n
+
+type DirectoryNetwork = { id: string; name: string; services: DirectoryService[]; tasks: DirectoryTask[] }
 
 export function taskOf(name: string, address: string, isTaking = true,
   hostname: string | null = null): DirectoryTask {
   const shortId = Buffer.from(address).toString('hex').slice(-12)
-  return { name, shortId, hostname, node: 'n1', slot: '1', address, mac: '02:42:0a:00:00:00', isTaking }
+  return { network: '', name, shortId, hostname, node: 'n1', slot: '1', address, stamp: lastStamp++, isTaking }
 }
 
 function serviceOf(name: string, vip: string | null, tasks: readonly DirectoryTask[],
   parts: Partial<DirectoryService> = {}): DirectoryService {
   return { id: `id-${name}`, name, aliases: [], endpointMode: 'vip', vip, scheduler: 'rr',
-    weights: {}, ports: [], tasks, ...parts }
+    weights: {}, ports: [], network: '', starting: [], isRemoved: false, tasks, ...parts }
 }
 
 const whoami = [
@@ -59,6 +62,13 @@ const FAR: DirectoryNetwork = {
   id: 'far-id', name: 'far',
   services: [serviceOf('hidden', '10.0.6.2', [taskOf(`hidden.1.${DIGITS}`, '10.0.6.3')])],
   tasks: [],
+}
+
+function namesOf({ id, name, services, tasks }: DirectoryNetwork, subnet: string): NetworkNames {
+  const index = new NameIndex()
+  for (const service of services) index.toggleService({ ...service, network: id }, true)
+  for (const task of tasks) index.toggleTask({ ...task, network: id }, true)
+  return networkNames(id, { name, subnet }, index)
 }
 
 export const DEMO_NAMES = namesOf(DEMO, '10.0.4.0/24')

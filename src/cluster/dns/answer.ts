@@ -1,13 +1,13 @@
 // What a task hears when it asks for a name. Names of the networks that it is on are answered here,
 // and so is that there is none; every other name is left to the name servers of the host. Whatever
 // could be a name of ours does not go there, so that nobody outside learns it.
+import { tryAddress } from '../../base/ip.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
-import { cidrHas, formatIpv4, tryIpv4 } from '../../base/text.ts'
 import {
   type NameRecord, TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_DNSKEY, TYPE_DS, TYPE_NS, TYPE_PTR, TYPE_SOA,
   TYPE_SRV,
 } from './message.ts'
-import { lookUp, nameOfTask, type NetworkNames, TASKS_PREFIX, tasksBehind } from './names.ts'
+import { lookUp, nameOfTask, type NetworkNames, taskAt, TASKS_PREFIX, tasksBehind } from './names.ts'
 
 /** In small letters, without the dot at the end; `type` as RFC 1035 numbers them. */
 export type Question = Readonly<{ name: string; type: number }>
@@ -135,18 +135,17 @@ function loopback(name: string, type: number, note?: Note): Verdict | null {
 /** PTR: whose address it is. Those of our networks, and of the task itself, are ours to tell. */
 function reverse({ networks, others }: Asker, name: string, type: number,
   note?: Note): Verdict | null {
-  const address = tryIpv4(REVERSE.exec(name)?.slice(1).reverse().join('.') ?? '')
-  if (address < 0) return null
-  const text = formatIpv4(address)
-  const network = networks.find(({ subnet }) => cidrHas(subnet, address))
-  const task = network?.byAddress.get(address)
+  const address = tryAddress(REVERSE.exec(name)?.slice(1).reverse().join('.') ?? '')
+  if (address === null) return null
+  const text = address.toString()
+  const network = networks.find(({ subnet }) => subnet.contains(address))
+  const task = network && taskAt(network, text)
   if (network !== undefined && task !== undefined) {
     note?.(`${text} is task ${task.name} in network ${network.name}`)
     return yes(type === TYPE_PTR || type === TYPE_ANY
       ? [{ type: 'PTR', data: `${nameOfTask(network, task)}.${network.name}` }] : [])
   }
-  const isOurs = text.startsWith('127.') || [...networks, ...others()].some(({ subnet }) =>
-    cidrHas(subnet, address))
+  const isOurs = text.startsWith('127.') || [...networks, ...others()].some(({ subnet }) => subnet.contains(address))
   if (!isOurs) return null
   const why = network === undefined ? 'is a loopback address or belongs to a network that the task is not connected to'
     : `is not assigned to a task in network ${network.name}`
@@ -161,7 +160,7 @@ function servicePorts({ networks, service: own }: Asker, name: string, random: R
   if (service === '' || port > 65_535) return null
   for (const [network, part] of placesOf(networks, service)) {
     const tasks = tasksBehind(network, part, own)
-    if (tasks === null || tasks.length === 0) continue
+    if (tasks.length === 0) continue
     note?.(`network ${network.name}: port ${port} of each task of service ${part}`)
     return yes(shuffled(tasks, random).map((task): NameRecord =>
       ({ type: 'SRV', data: { port, target: `${task.name}.${network.name}` } })))

@@ -1,7 +1,8 @@
-// The names of one network, made out of the directory of this moment so that a question costs one
-// look: services with their aliases, tasks, their host names, and who has which address.
-import { type Cidr, parseCidr, tryIpv4 } from '../../base/text.ts'
-import type { DirectoryNetwork, DirectoryService, DirectoryTask } from '../services/directory.ts'
+// The names of the networks, indexed so that a question costs one lookup: services with their aliases, tasks, their
+// host names, and who has which address.
+import { parsePrefix, type Prefix } from '../../base/ip.ts'
+import { MultiMap } from '../../base/multi-map.ts'
+import type { DirectoryService, DirectoryTask } from '../services/directory.ts'
 
 /** Under it a service shows the addresses of its tasks: tasks.web */
 export const TASKS_PREFIX = 'tasks.'
@@ -11,38 +12,71 @@ export type NetworkNames = Readonly<{
   name: string
   /** The name as it is asked for. */
   label: string
-  subnet: Cidr
-  /** By name and alias, in small letters. */
-  services: ReadonlyMap<string, readonly DirectoryService[]>
-  /** By name and short id, in small letters. */
-  tasks: ReadonlyMap<string, readonly DirectoryTask[]>
-  /** By the host name that they were given, with and without its domain. */
-  hosts: ReadonlyMap<string, readonly DirectoryTask[]>
-  byAddress: ReadonlyMap<number, DirectoryTask>
+  subnet: Prefix
+  index: NameIndex
 }>
 
-/** @param subnet "10.0.1.0/24" */
-export function namesOf(network: DirectoryNetwork, subnet: string): NetworkNames {
-  const services = new Map<string, DirectoryService[]>()
-  for (const service of network.services) {
+/** Each key is the id of a network, a space, and a name in lower case or an address. */
+export class NameIndex {
+  /** By name and alias. */
+  readonly services = new MultiMap<string, DirectoryService>()
+  /** By name and short id. */
+  readonly tasks = new MultiMap<string, DirectoryTask>()
+  /** By the host name that they were given, with and without its domain. */
+  readonly hosts = new MultiMap<string, DirectoryTask>()
+  readonly addresses = new MultiMap<string, DirectoryTask>()
+  /** By the id of the network alone. */
+  readonly all = new MultiMap<string, DirectoryService | DirectoryTask>()
+
+  toggleService(service: DirectoryService, isPresent: boolean): void {
+    this.all.toggle(service.network, service, isPresent)
     for (const name of [service.name, ...service.aliases]) {
-      // Removed services come last, and keep only the names that no other service has.
-      const isTaken = services.get(name.toLowerCase())?.some(other => other.isRemoved !== true) === true
-      if (service.isRemoved !== true || !isTaken) add(services, name, service)
+      this.services.toggle(keyOf(service.network, name), service, isPresent)
     }
   }
-  const tasks = new Map<string, DirectoryTask[]>()
-  const hosts = new Map<string, DirectoryTask[]>()
-  for (const task of network.tasks) {
-    for (const name of [task.name, task.shortId]) add(tasks, name, task)
-    if (task.hostname === null) continue
-    for (const name of [task.hostname, task.hostname.split('.')[0]!]) add(hosts, name, task)
+
+  toggleTask(task: DirectoryTask, isPresent: boolean): void {
+    const { address, name, network, shortId } = task
+    for (const one of [name, shortId]) this.tasks.toggle(keyOf(network, one), task, isPresent)
+    for (const one of hostNames(task)) this.hosts.toggle(keyOf(network, one), task, isPresent)
+    this.all.toggle(network, task, isPresent)
+    this.addresses.toggle(keyOf(network, address), task, isPresent)
   }
-  return {
-    id: network.id, name: network.name, label: network.name.toLowerCase(),
-    subnet: parseCidr(subnet), services, tasks, hosts,
-    byAddress: new Map(network.tasks.map(task => [tryIpv4(task.address), task])),
-  }
+}
+
+export function networkNames(id: string, { name, subnet }: Readonly<{ name: string; subnet: string }>, index: NameIndex,
+): NetworkNames {
+  return { id, name, label: name.toLowerCase(), subnet: parsePrefix(subnet), index }
+}
+
+/** A removed service keeps only the names that no other service has. */
+export function servicesCalled({ id, index }: NetworkNames, name: string): DirectoryService[] {
+  const all = index.services.get(keyOf(id, name)).sort((a, b) => a.id < b.id ? -1 : 1)
+  return all.every(({ isRemoved }) => isRemoved) ? all : all.filter(({ isRemoved }) => !isRemoved)
+}
+
+export function taskAt({ id, index }: NetworkNames, address: string): DirectoryTask | undefined {
+  return tasksIn(index.addresses, id, address)[0]
+}
+
+/** All names of a network, sorted, except for the short ids of its tasks. */
+export function namesIn({ id, index }: NetworkNames): string[] {
+  const names = index.all.get(id).flatMap(one => [one.name, ...'aliases' in one ? one.aliases : hostNames(one)])
+  return [...new Set(names.map(name => name.toLowerCase()))].sort()
+}
+
+function hostNames({ hostname }: DirectoryTask): string[] {
+  return hostname === null ? [] : [hostname, hostname.split('.')[0]!]
+}
+
+function keyOf(network: string, name: string): string {
+  return `${network} ${name.toLowerCase()}`
+}
+
+/** The oldest first. */
+function tasksIn(tasks: MultiMap<string, DirectoryTask>, network: string, name: string): DirectoryTask[] {
+  const rest = ({ address, name: own, node }: DirectoryTask): string => `${node} ${own} ${address}`
+  return tasks.get(keyOf(network, name)).sort((a, b) => Number(a.stamp - b.stamp) || (rest(a) < rest(b) ? -1 : 1))
 }
 
 type Found = Readonly<{
@@ -56,19 +90,15 @@ type Found = Readonly<{
  * may give a task any host name, so services and tasks come before it.
  * @param own id of the service whose task asks
  */
-export function lookUp({ hosts, services, tasks }: NetworkNames, name: string, own?: string): Found | null {
-  const named = services.get(name)
-  if (named !== undefined) return foundServices(named, own)
-  if (name.startsWith(TASKS_PREFIX)) {
-    const whole = services.get(name.slice(TASKS_PREFIX.length))
-    if (whole !== undefined) return foundTasks(whole, own)
-  }
-  const ones = tasks.get(name)
-  if (ones !== undefined) {
-    return { addresses: addressesOf(ones), because: `task ${namesText(ones)}` }
-  }
-  const all = hosts.get(name)
-  if (all === undefined) return null
+export function lookUp(network: NetworkNames, name: string, own?: string): Found | null {
+  const named = servicesCalled(network, name)
+  if (named.length > 0) return foundServices(named, own)
+  const whole = name.startsWith(TASKS_PREFIX) ? servicesCalled(network, name.slice(TASKS_PREFIX.length)) : []
+  if (whole.length > 0) return foundTasks(whole, own)
+  const ones = tasksIn(network.index.tasks, network.id, name)
+  if (ones.length > 0) return { addresses: addressesOf(ones), because: `task ${namesText(ones)}` }
+  const all = tasksIn(network.index.hosts, network.id, name)
+  if (all.length === 0) return null
   // While an update replaces a task, the new one has the name already.
   const taking = all.filter(task => task.isTaking)
   const called = taking.length === 0 ? all : taking
@@ -111,23 +141,15 @@ function foundTasks(services: readonly DirectoryService[], own: string | undefin
 
 /** The tasks that take connections, and those of the asker's own service that are starting. */
 function takingOf(services: readonly DirectoryService[], own: string | undefined): DirectoryTask[] {
-  return services.flatMap(({ id, starting = [], tasks }) =>
+  return services.flatMap(({ id, starting, tasks }) =>
     [...tasks.filter(task => task.isTaking), ...id === own ? starting : []])
 }
 
-/** The tasks of `name`, if a service is called so in the network. */
-export function tasksBehind({ services }: NetworkNames, name: string, own?: string): DirectoryTask[] | null {
-  const named = services.get(name)
-  return named === undefined ? null : takingOf(named, own)
+/** The tasks of the services that are called `name` in the network. */
+export function tasksBehind(network: NetworkNames, name: string, own?: string): DirectoryTask[] {
+  return takingOf(servicesCalled(network, name), own)
 }
 
 function addressesOf(tasks: readonly DirectoryTask[]): string[] {
   return [...new Set(tasks.map(task => task.address))]
-}
-
-function add<T>(map: Map<string, T[]>, name: string, thing: T): void {
-  const key = name.toLowerCase()
-  const there = map.get(key)
-  if (there === undefined) map.set(key, [thing])
-  else if (!there.includes(thing)) there.push(thing)
 }

@@ -5,7 +5,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { releaseFolder } from '../../daemon/storage/release.test-kit.ts'
+import { releaseFolder } from '../../daemon/store/release.test-kit.ts'
 import { certify } from './ca.ts'
 import { isPairOf, makeKeyPair, validityFault } from './certificates.ts'
 import {

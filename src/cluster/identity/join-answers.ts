@@ -1,34 +1,40 @@
-// What managers send, checked against what was asked: a member that lies gets an error, and not
-// its way.
+// The client's side of the calls for certificates and keys: the proof in a request, and the checks of a response.
 import { sign } from 'node:crypto'
+import type { Response } from '../rpc/calls.ts'
+import type { Line } from '../rpc/dial.ts'
 import { tryBase36 } from './base36.ts'
-import {
-  isPairOf, readNodeCertificate, type KeyPair, type NodeCertificate,
-} from './certificates.ts'
-import type { Line } from './join-dial.ts'
-import { JoinError } from './join-error.ts'
-import { JOIN_PROTOCOL, proofOctets, type AnswerOf } from './join-messages.ts'
+import { isPairOf, type KeyPair, makeKeyPair, type NodeCertificate, readNodeCertificate } from './certificates.ts'
+import type { Identity } from './identity.ts'
 import { decodeRing, type KeyRing } from './keyring.ts'
 import type { Member } from './member.ts'
 import { SECRET_OCTETS, type JoinSecrets } from './token.ts'
 
-/** The parts of a request that ask for a certificate: the key, and that we have it. */
-export function keyRequest(
-  keys: KeyPair, line: Pick<Line, 'exporter'>, version: string,
-): Readonly<{ protocol: number; version: string; publicKey: string; proof: string }> {
-  const publicKey = keys.publicKey.export({ type: 'spki', format: 'der' })
-  const proof = sign(null, proofOctets(line.exporter, publicKey), keys.privateKey)
-  return {
-    protocol: JOIN_PROTOCOL, version, publicKey: publicKey.toString('base64'),
-    proof: proof.toString('base64'),
-  }
+/** `secrets` is null for a worker. */
+export type SharedKeys = Readonly<{ ring: KeyRing; secrets: JoinSecrets | null }>
+
+/** What the owner of a new key signs to prove that it has the key, on this connection. */
+export function proofOctets(exporter: Uint8Array, publicKey: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from('tapmesh join 1\n'), exporter, publicKey])
 }
 
-/** @throws JoinError it is not the one that was asked for */
-export function certificateIn(
-  text: string, line: Line, keys: KeyPair, asked: Partial<Member>,
-): NodeCertificate {
-  const certificate = readNodeCertificate(line.authority, Buffer.from(text, 'base64'))
+/** The parts of a request that ask for a certificate: the key, and that we have it. */
+export function keyRequest(keys: KeyPair, line: Pick<Line, 'exporter'>): { publicKey: Uint8Array; proof: Uint8Array } {
+  const publicKey = keys.publicKey.export({ type: 'spki', format: 'der' })
+  return { publicKey, proof: sign(null, proofOctets(line.exporter, publicKey), keys.privateKey) }
+}
+
+/** Asks a manager to certify a new key for `member`, whose gossip port is `port`. @throws RpcError */
+export async function requestRenewal(line: Line, member: Member, port: number,
+): Promise<Pick<Identity, 'certificate' | 'privateKey'>> {
+  const keys = makeKeyPair()
+  const answer = await line.call('renew', { ...keyRequest(keys, line), address: member.address, port })
+  keysIn(answer, line)
+  return { certificate: certificateIn(answer.certificate, line, keys, member), privateKey: keys.privateKey }
+}
+
+/** @throws RpcError it is not the one that was asked for */
+export function certificateIn(der: Uint8Array, line: Line, keys: KeyPair, asked: Partial<Member>): NodeCertificate {
+  const certificate = readNodeCertificate(line.authority, der)
   if (typeof certificate === 'string') throw line.unclear()
   const names = Object.keys(asked) as (keyof Member)[]
   const isAsked = names.every(name => certificate[name] === asked[name])
@@ -36,27 +42,13 @@ export function certificateIn(
   return certificate
 }
 
-/** @throws JoinError */
-export function ringIn(answer: Readonly<{ ring: string }>, line: Line): KeyRing {
+/** @throws RpcError */
+export function keysIn(answer: Response<'keys'>, line: Line): SharedKeys {
   const ring = decodeRing(answer.ring)
   if (ring === null) throw line.unclear()
-  return ring
-}
-
-/** @throws JoinError */
-export function secretsIn(
-  { secrets }: Pick<AnswerOf<'keys'>, 'secrets'>, line: Line,
-): JoinSecrets | null {
-  if (secrets === null) return null
-  const worker = tryBase36(secrets.worker, SECRET_OCTETS)
-  const manager = tryBase36(secrets.manager, SECRET_OCTETS)
+  if (answer.secrets === null) return { ring, secrets: null }
+  const worker = tryBase36(answer.secrets.worker, SECRET_OCTETS)
+  const manager = tryBase36(answer.secrets.manager, SECRET_OCTETS)
   if (worker === null || manager === null) throw line.unclear()
-  return { worker, manager }
-}
-
-/** @param from name of the member that refuses */
-export function refusalError(
-  { reason, text, retryAfterMs }: AnswerOf<'refused'>, from?: string,
-): JoinError {
-  return new JoinError(reason, text, { retryAfterMs, from })
+  return { ring, secrets: { worker, manager } }
 }

@@ -3,14 +3,15 @@
 // is whole, and files.ts keeps it.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
+import { messageOf } from '../../base/errors.ts'
 import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
+import { dial, type Line } from '../rpc/dial.ts'
+import { refusalError, RpcError } from '../rpc/error.ts'
+import { isRefused, type Refused } from '../rpc/protocol.ts'
 import { formatBase36 } from './base36.ts'
 import { isPairOf, makeKeyPair, tryPrivateKey, type KeyPair } from './certificates.ts'
 import { checkMember, type Identity } from './identity.ts'
-import { certificateIn, keyRequest, refusalError, ringIn, secretsIn } from './join-answers.ts'
-import { dial, type Line } from './join-dial.ts'
-import { JoinError, reasonText } from './join-error.ts'
-import type { AnswerOf } from './join-messages.ts'
+import { certificateIn, keyRequest, keysIn } from './join-answers.ts'
 import { beReached, type ReachOptions } from './join-reach.ts'
 import { parseToken, type JoinToken } from './token.ts'
 
@@ -49,7 +50,7 @@ export type Joined = Readonly<{
 
 /**
  * Become a member of the cluster that `token` belongs to.
- * @throws UsageError the token, the name or the address cannot be used; JoinError it was not let
+ * @throws UsageError the token, the name or the address cannot be used; RpcError it was not let
  *   in, or there was nobody to ask; in any case nothing was changed
  */
 export async function joinCluster(options: JoinOptions): Promise<Joined> {
@@ -61,20 +62,20 @@ export async function joinCluster(options: JoinOptions): Promise<Joined> {
   const untilMs = clock.nowMs() + waitMs
   for (;;) {
     const answer = await askForEntry(options, token, keys)
-    if (!('retryAfterMs' in answer)) return answer
+    if (!isRefused(answer)) return answer
     const retryMs = Math.max(answer.retryAfterMs ?? 0, RETRY_MS_MIN)
     const isWorthIt = answer.reason === 'name-in-use' && answer.retryAfterMs !== null
     if (!isWorthIt || clock.nowMs() + retryMs > untilMs) throw refusalError(answer)
     onWait?.(answer.text)
     await sleep(retryMs, undefined, { signal }).catch(() => {
-      throw new JoinError('cancelled', 'the join was cancelled')
+      throw new RpcError('cancelled', 'the join was cancelled')
     })
   }
 }
 
 async function askForEntry(
   options: JoinOptions, token: JoinToken, keys: KeyPair,
-): Promise<Joined | AnswerOf<'refused'>> {
+): Promise<Joined | Refused> {
   const { target } = options
   const first = await enterAt(options, token, keys, target)
   if (!('managers' in first)) return first
@@ -86,14 +87,14 @@ async function askForEntry(
       if (!('managers' in answer)) return answer
       failures.push(`${formatMeshAddress(manager)} is a worker`)
     } catch (error) {
-      if (options.signal?.aborted === true || !(error instanceof JoinError)) throw error
-      failures.push(reasonText(error))
+      if (options.signal?.aborted === true || !(error instanceof RpcError)) throw error
+      failures.push(messageOf(error))
     }
   }
   const why = failures.length === 0 ? 'it knows of no reachable manager'
     : `none of its managers admitted this node: ${failures.join('; ')}`
   const place = formatMeshAddress(target)
-  throw new JoinError('no-manager',
+  throw new RpcError('no-manager',
     `${worker} (${place}) is a worker, and ${why}; specify the address of a manager`, { target: place })
 }
 
@@ -102,7 +103,7 @@ type SentOn = Readonly<{ managers: readonly MeshAddress[]; worker: string }>
 
 async function enterAt(
   options: JoinOptions, token: JoinToken, keys: KeyPair, target: Target,
-): Promise<Joined | AnswerOf<'refused'> | SentOn> {
+): Promise<Joined | Refused | SentOn> {
   const { reach } = options
   const sentOn = reach === undefined ? null : await callAt(options, target, token, async line => {
     if (line.peer.role !== 'manager') return sentOnBy(line)
@@ -118,39 +119,34 @@ function sentOnBy({ hello, peer }: Line): SentOn {
 }
 
 function callAt<T>(
-  { clock, timeoutMs, signal }: JoinOptions, target: Target, token: JoinToken,
+  { clock, timeoutMs, signal, version }: JoinOptions, target: Target, token: JoinToken,
   talk: (line: Line) => Promise<T>,
 ): Promise<T> {
   const { authorityDigest } = token
-  return dial({ target, authorityDigest, clock, timeoutMs, signal }, talk)
+  return dial({ target, authorityDigest, clock, timeoutMs, signal, version }, talk)
 }
 
 /** The secret is shown here and nowhere else: to a manager of the cluster that the token pins. */
 async function enter(
   options: JoinOptions, { secret }: JoinToken, keys: KeyPair, line: Line,
-): Promise<Joined | AnswerOf<'refused'>> {
-  const { nodeName, address, port, version } = options
-  const answer = await line.ask({
-    type: 'join', ...keyRequest(keys, line, version), secret: formatBase36(secret), nodeName,
-    address, port,
-  })
-  if (answer.type === 'refused') return answer
-  if (answer.type !== 'joined') throw line.unclear()
+): Promise<Joined | Refused> {
+  const { nodeName, address, port } = options
+  const answer = await line.exchange('join',
+    { ...keyRequest(keys, line), secret: formatBase36(secret), nodeName, address, port })
+  if (isRefused(answer)) return answer
   const { authority, hello, peer } = line
   const { role, insecure, seeds } = answer
   const certificate = certificateIn(answer.certificate, line, keys, { nodeName, address, role })
   const isManager = role === 'manager'
-  const authorityKey = answer.authorityKey === null ? null
-    : tryPrivateKey(Buffer.from(answer.authorityKey, 'base64'))
-  const secrets = secretsIn(answer, line)
+  const authorityKey = answer.authorityKey === null ? null : tryPrivateKey(Buffer.from(answer.authorityKey))
+  const { ring, secrets } = keysIn(answer, line)
   const isWhole = isManager
     ? authorityKey !== null && isPairOf(authorityKey, authority.publicKey) && secrets !== null
     : answer.authorityKey === null && secrets === null
   if (!isWhole) throw line.unclear()
   const identity: Identity = {
     cluster: { id: authority.clusterId, name: hello.clusterName, insecure },
-    authority, certificate, privateKey: keys.privateKey, ring: ringIn(answer, line), authorityKey,
-    secrets,
+    authority, certificate, privateKey: keys.privateKey, ring, authorityKey, secrets,
   }
   return { identity, seeds, through: peer.nodeName }
 }

@@ -2,19 +2,18 @@
 // member that is alone.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { refusalError } from './join-answers.ts'
-import type { Line } from './join-dial.ts'
-import { JoinError } from './join-error.ts'
-import { JOIN_PROTOCOL } from './join-messages.ts'
+import type { Line } from '../rpc/dial.ts'
+import { refusalError, RpcError } from '../rpc/error.ts'
+import { isRefused } from '../rpc/protocol.ts'
 import { ReachListener, type Reached } from './reach.ts'
 
 const WORD_OCTETS = 16
-/** What the manager has sent to the tunnels is counted there within this time. */
-const TUNNEL_WAIT_MS = 1000
+/** Checks for the manager's datagrams on the VXLAN port. A deadline would also pass while this node is stalled. */
+const TUNNEL_LOOKS = 50
 const TUNNEL_LOOK_MS = 20
 
 /** This node, as it says who it is. */
-type Newcomer = Readonly<{ address: string; port: number; version: string }>
+type Newcomer = Readonly<{ address: string; port: number }>
 
 export type ReachOptions = Readonly<{
   /** UDP port of the tunnels. */
@@ -30,33 +29,30 @@ export type ReachOptions = Readonly<{
 /**
  * Settles when `line` has reached this machine at its address; also when the other side is older and
  * does not understand the question.
- * @throws JoinError which way is shut; what the system says when the address cannot be had
+ * @throws RpcError which way is shut; what the system says when the address cannot be had
  */
 export async function beReached(newcomer: Newcomer, reach: ReachOptions, secret: string,
   line: Line): Promise<void> {
-  const { address, port, version } = newcomer
+  const { address, port } = newcomer
   const { tunnelPort } = reach
   const word = randomBytes(WORD_OCTETS).toString('hex')
   const listener = await ReachListener.open({ host: address, port }, word)
     .catch(error => Promise.reject(reach.explain(error)))
   try {
-    const answer = await line.ask({ type: 'reach', protocol: JOIN_PROTOCOL, version, secret, address,
-      port, tunnelPort, word })
-    if (answer.type === 'refused' && answer.reason === 'bad-request') return
-    if (answer.type === 'refused') throw refusalError(answer)
-    if (answer.type !== 'reach') throw line.unclear()
+    const answer = await line.exchange('reach', { secret, address, port, tunnelPort, word })
+    if (isRefused(answer) && answer.reason === 'bad-request') return
+    if (isRefused(answer)) throw refusalError(answer)
     const isTunnelHeard = !answer.datagram || await untilHeard(reach)
     const fault = faultOf(answer, listener.isHeard, isTunnelHeard, newcomer, reach,
       line.peer.nodeName)
-    if (fault !== null) throw new JoinError('not-reached', `${fault}; ${reach.hint}`, { address })
+    if (fault !== null) throw new RpcError('not-reached', `${fault}; ${reach.hint}`, { address })
   } finally {
     await listener.close()
   }
 }
 
 async function untilHeard({ isTunnelHeard }: ReachOptions): Promise<boolean> {
-  const endMs = performance.now() + TUNNEL_WAIT_MS
-  while (!isTunnelHeard() && performance.now() < endMs) await sleep(TUNNEL_LOOK_MS)
+  for (let looks = 0; looks < TUNNEL_LOOKS && !isTunnelHeard(); looks++) await sleep(TUNNEL_LOOK_MS)
   return isTunnelHeard()
 }
 

@@ -7,18 +7,20 @@ import type { ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import type { Target } from '../mesh/address.ts'
+import type { Request } from '../rpc/calls.ts'
+import { RpcClient, type RpcCluster } from '../rpc/client.ts'
+import type { Line } from '../rpc/dial.ts'
+import { type DispatcherOptions, RpcDispatcher } from '../rpc/dispatcher.ts'
+import { RpcHandlers } from '../rpc/handlers.ts'
+import { RPC_ALPN, writeLine } from '../rpc/protocol.ts'
+import { RpcServer } from '../rpc/server.ts'
 import { formatBase36 } from './base36.ts'
 import { certify } from './ca.ts'
 import { makeKeyPair, type KeyPair } from './certificates.ts'
 import { createCluster, joinToken, type Identity } from './identity.ts'
 import { keyRequest } from './join-answers.ts'
-import {
-  JoinAuthority, type JoinAuthorityEvent, type JoinAuthorityOptions,
-} from './join-authority.ts'
+import { type Candidate, JoinAuthority, type JoinAuthorityOptions } from './join-authority.ts'
 import { joinCluster, type Joined } from './join-client.ts'
-import type { Line } from './join-dial.ts'
-import { JOIN_ALPN, type JoinRequest } from './join-messages.ts'
-import { JoinServer } from './join-server.ts'
 import type { Member } from './member.ts'
 
 // The handshake and connection timeouts. Tests of timeouts pass shorter ones.
@@ -51,42 +53,47 @@ export async function makeMember(
   }
 }
 
+type TestEvent =
+  | { type: 'joined' | 'renewed'; candidate: Candidate }
+  | { type: 'refused'; reason: string; text: string; source: string }
+
 export type TestMember = {
   identity: Identity
   readonly target: Target
   readonly clock: FakeClock
-  readonly joinAuthority: JoinAuthority
-  readonly server: JoinServer
-  readonly events: JoinAuthorityEvent[]
+  readonly handlers: RpcHandlers
+  readonly dispatcher: RpcDispatcher
+  readonly server: RpcServer
+  readonly events: TestEvent[]
   close(): Promise<void>
 }
 
 async function startMember(
-  identity: Identity, change: Partial<JoinAuthorityOptions>
+  identity: Identity, change: Partial<JoinAuthorityOptions & DispatcherOptions>
     & { connectionTimeoutMs?: number; onCrowd?: (source: string) => void } = {},
 ): Promise<TestMember> {
   const { connectionTimeoutMs, onCrowd, ...options } = change
   const clock = new FakeClock(NOW_MS)
-  const events: JoinAuthorityEvent[] = []
-  const joinAuthority = new JoinAuthority({
-    clock,
-    version: '0.1.0',
-    identity: () => member.identity,
-    managers: () => [],
-    seeds: () => [{ host: '192.168.56.11', port: 7946 }],
-    objection: () => null,
-    isRemoved: () => false,
-    onEvent: event => events.push(event),
-    ...options,
+  const events: TestEvent[] = []
+  const { handlers = new RpcHandlers() } = options
+  const shared = { clock, identity: () => member.identity, isRemoved: () => false }
+  void new JoinAuthority(handlers, {
+    ...shared, seeds: () => [{ host: '192.168.56.11', port: 7946 }], objection: () => null,
+    reach: async () => ({ stream: 'reached', datagram: true }),
+    onCertified: candidate => events.push({ type: candidate.isRenewal ? 'renewed' : 'joined', candidate }), ...options,
   })
-  const server = new JoinServer({ joinAuthority, identity, connectionTimeoutMs, onCrowd })
+  const dispatcher = new RpcDispatcher({
+    ...shared, version: '0.1.0', handlers, managers: () => [],
+    onRefusal: (source, refusal) => events.push({ type: 'refused', source, ...refusal }), ...options,
+  })
+  const server = new RpcServer({ dispatcher, identity, connectionTimeoutMs, onCrowd })
   const listener = await listen(socket => server.accept(socket))
   const close = async () => {
     server.close()
     await closeListener(listener)
   }
   const member: TestMember = {
-    identity, target: targetOf(listener), clock, joinAuthority, server, events, close,
+    identity, target: targetOf(listener), clock, handlers, dispatcher, server, events, close,
   }
   return member
 }
@@ -131,13 +138,26 @@ export async function startedFor(
 
 /** A right request to join as a worker, for the connection whose keying material is given. */
 export function joinRequest(
-  manager: Identity, keys: KeyPair, line: Pick<Line, 'exporter'>, change: Partial<JoinRequest> = {},
-): JoinRequest {
+  manager: Identity, keys: KeyPair, line: Pick<Line, 'exporter'>, change: Partial<Request<'join'>> = {},
+): Request<'join'> {
   return {
-    type: 'join', ...keyRequest(keys, line, '0.1.0'), port: 7946,
-    secret: formatBase36(manager.secrets!.worker), nodeName: 'node-3', address: '192.168.56.13',
-    ...change,
+    ...keyRequest(keys, line), port: 7946, secret: formatBase36(manager.secrets!.worker), nodeName: 'node-3',
+    address: '192.168.56.13', ...change,
   }
+}
+
+/** A request as it is sent, without the line end. */
+export function requestLine(type: string, request: object): string {
+  return writeLine({ type, protocol: 1, version: '0.1.0', ...request }).trimEnd()
+}
+
+/** The client of `identity`, which takes `members` for the managers and finds every node at the first of them. */
+export function clientOf(identity: Identity, members: readonly Pick<TestMember, 'target'>[],
+  { clock = new FakeClock(NOW_MS), ...change }: Partial<RpcCluster & { clock: FakeClock }> = {}): RpcClient {
+  return new RpcClient({
+    identity, addressOf: () => members[0]?.target, isRemoved: () => false,
+    managers: () => members.map(({ target }) => ({ id: '', address: target })), ...change,
+  }, { clock, version: '0.1.0' })
 }
 
 /** Join at `target` as anybody would. */
@@ -151,7 +171,7 @@ export function letIn(manager: Identity, target: Target): Promise<Joined> {
 /** A connection by somebody who makes sure of nothing, closed at the end of the test. */
 export async function connectTo(t: ExecutionContext, { target }: TestMember): Promise<TLSSocket> {
   const socket = connect({
-    ...target, minVersion: 'TLSv1.3', ALPNProtocols: [JOIN_ALPN], rejectUnauthorized: false,
+    ...target, minVersion: 'TLSv1.3', ALPNProtocols: [RPC_ALPN], rejectUnauthorized: false,
   })
   socket.on('error', () => {})
   t.teardown(() => socket.destroy())

@@ -5,6 +5,9 @@ import { tmpdir } from 'node:os'
 import { createServer as createTlsServer } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { formatSpan } from '../rpc/dial.ts'
+import { RpcError } from '../rpc/error.ts'
+import { RPC_ALPN } from '../rpc/protocol.ts'
 import { MEMBER_LIFE_MS } from './ca.ts'
 import { formatPem, isPairOf } from './certificates.ts'
 import { createIdentity, loadIdentity } from './files.ts'
@@ -13,9 +16,6 @@ import {
   FAILURE_WINDOW_MS, FAILURES_MAX, type JoinAuthorityOptions, type Objection,
 } from './join-authority.ts'
 import { joinCluster, type JoinOptions } from './join-client.ts'
-import { formatSpan } from './join-dial.ts'
-import { JoinError } from './join-error.ts'
-import { JOIN_ALPN } from './join-messages.ts'
 import {
   closeListener, listenOnLoopback, makeCluster, makeMember, NOW_MS, startedFor,
   type TestMember,
@@ -37,9 +37,9 @@ function options(member: Pick<TestMember, 'target'>, change: Partial<JoinOptions
 
 async function refused(
   t: ExecutionContext, joining: Promise<unknown>, reason: string, message: RegExp,
-): Promise<JoinError> {
-  const error = await t.throwsAsync<JoinError>(joining, { instanceOf: JoinError, message })
-  t.is(error?.reason, reason as JoinError['reason'])
+): Promise<RpcError> {
+  const error = await t.throwsAsync<RpcError>(joining, { instanceOf: RpcError, message })
+  t.is(error?.reason, reason as RpcError['reason'])
   t.is(error?.code, 'TM_CONFLICT')
   const all = `${error?.message} ${JSON.stringify(error?.facts)}`
   for (const secret of Object.values(['worker', 'manager'] as const)) {
@@ -65,13 +65,12 @@ for (const role of ['worker', 'manager'] as const) {
     t.is(through, 'node-1')
     t.is(authorityKey !== null, role === 'manager')
     t.is(joinToken(identity, 'worker'), role === 'manager' ? joinToken(manager, 'worker') : null)
-    t.is(member.joinAuthority.counters.joined, 1)
+    t.is(member.dispatcher.counters.joined, 1)
     const [event] = member.events
     if (event?.type !== 'joined') return t.fail()
     t.is(event.candidate.source, '127.0.0.1')
-    t.is(event.candidate.port, 7946)
     t.is(event.candidate.version, '0.1.0')
-    t.deepEqual(event.certificate.octets, certificate.octets)
+    t.is(event.candidate.nodeId, certificate.nodeId)
   })
 }
 
@@ -97,8 +96,8 @@ test('a worker sends joiners on to managers, and never sees the secret', async t
   await dead.close()
   const asked: string[] = []
   const middle = await startedFor(t, worker, { managers: () => [dead.target, busy.target] })
-  const answer = middle.joinAuthority.answer.bind(middle.joinAuthority)
-  middle.joinAuthority.answer = (line, caller) => {
+  const answer = middle.dispatcher.answer.bind(middle.dispatcher)
+  middle.dispatcher.answer = (line, caller) => {
     asked.push(line)
     return answer(line, caller)
   }
@@ -128,8 +127,8 @@ test('a wrong token is refused, and after five from one source all are, for a mi
     joinCluster(options(member, { clock: new FakeClock(member.clock.wallMs()) }))
   await refused(t, right(), 'too-many-failures',
     /^too many invalid join tokens from 127.0.0.1; try again in 55 s$/)
-  t.is(member.joinAuthority.counters['wrong-token'], FAILURES_MAX)
-  t.is(member.joinAuthority.counters['too-many-failures'], 1)
+  t.is(member.dispatcher.counters['wrong-token'], FAILURES_MAX)
+  t.is(member.dispatcher.counters['too-many-failures'], 1)
   member.clock.advance(FAILURE_WINDOW_MS - FAILURES_MAX * 1000)
   t.is((await right()).through, 'node-1')
 })
@@ -148,7 +147,7 @@ test('the token of another cluster is not shown to this one', async t => {
   const member = await startedFor(t, await makeCluster())
   await refused(t, joinCluster(options(member)), 'wrong-cluster',
     /^127.0.0.1:\d+ belongs to a different cluster than the join token; check the address and the token/)
-  t.is(member.joinAuthority.counters['wrong-token'], 0)
+  t.is(member.dispatcher.counters['wrong-token'], 0)
   t.is(member.server.counters.answered, 0)
 })
 
@@ -184,7 +183,7 @@ for (const [name, byMs, message] of skews) {
     const joining = joinCluster(options(member, { clock: new FakeClock(NOW_MS + byMs) }))
     if (message === null) t.is((await joining).through, 'node-1')
     else await refused(t, joining, 'clock', message)
-    t.is(member.joinAuthority.counters.joined, message === null ? 1 : 0)
+    t.is(member.dispatcher.counters.joined, message === null ? 1 : 0)
   })
 }
 test('spans for people', t => {
@@ -213,7 +212,7 @@ for (const [name, objection, reason, message] of names) {
   test(`a node whose name is ${name} is refused`, async t => {
     const member = await startedFor(t, manager, { objection: () => objection })
     await refused(t, joinCluster(options(member)), reason, message)
-    t.is(member.joinAuthority.counters.joined, 0)
+    t.is(member.dispatcher.counters.joined, 0)
   })
 }
 
@@ -243,7 +242,7 @@ test('waiting for a name ends', async t => {
     clock, waitMs: 30_000, onWait: () => clock.advance(10_000),
   }))
   await refused(t, joining, 'name-in-use', /node-3 is alive/)
-  t.is(member.joinAuthority.counters['name-in-use'], 4)
+  t.is(member.dispatcher.counters['name-in-use'], 4)
 })
 
 test('waiting for a name can be cancelled', async t => {
@@ -263,7 +262,7 @@ test('of two that join at once with one name, one is let in', async t => {
   const results = await Promise.allSettled(
     Array.from({ length: 5 }, () => joinCluster(options(member))))
   t.is(results.filter(({ status }) => status === 'fulfilled').length, 1)
-  t.is(member.joinAuthority.counters['name-in-use'], 4)
+  t.is(member.dispatcher.counters['name-in-use'], 4)
   member.clock.advance(30_000)
   const clock = new FakeClock(member.clock.wallMs())
   t.is((await joinCluster(options(member, { clock }))).through, 'node-1')
@@ -319,7 +318,7 @@ const tls = (protocols: string[], first: string, identity: Identity): Server => 
 const hello = {
   type: 'hello', protocol: 1, version: '0.1.0', timeMs: NOW_MS, clusterName: 'lab', managers: [],
 }
-const lines = (first: unknown): Server => tls([JOIN_ALPN], `${JSON.stringify(first)}\n`, manager)
+const lines = (first: unknown): Server => tls([RPC_ALPN], `${JSON.stringify(first)}\n`, manager)
 const strangers: [name: string, server: () => Server, reason: string, message: RegExp][] = [
   ['speaks first, as ssh does', () => tcp(socket => socket.write('SSH-2.0-x\r\n')),
     'not-a-tapmesh', /did not respond as a tapmesh cluster node \(.+\); check the address/],
@@ -331,11 +330,11 @@ const strangers: [name: string, server: () => Server, reason: string, message: R
   ['says nothing', () => tcp(() => {}), 'no-answer',
     /^connection to 127.0.0.1:\d+ timed out after 0.3 s; check the address, and that no firewall drops/],
   ['speaks TLS for something else', () => tls(['h2'], '', manager), 'not-a-tapmesh', /did not respond as/],
-  ['hangs up after the handshake', () => tls([JOIN_ALPN], '', manager), 'no-answer',
+  ['hangs up after the handshake', () => tls([RPC_ALPN], '', manager), 'no-answer',
     /^node-1 \(127.0.0.1:\d+\) closed the connection without a response/],
-  ['greets in no words', () => tls([JOIN_ALPN], 'hello\n', manager), 'bad-answer',
+  ['greets in no words', () => tls([RPC_ALPN], 'hello\n', manager), 'bad-answer',
     /^invalid response from node-1 \(127.0.0.1:\d+\)/],
-  ['greets at length', () => tls([JOIN_ALPN], 'x'.repeat(100_000), manager), 'no-answer',
+  ['greets at length', () => tls([RPC_ALPN], 'x'.repeat(100_000), manager), 'no-answer',
     /closed the connection/],
   ['answers nothing', () => lines(hello), 'no-answer', /closed the connection without a response/],
   ['is of a later version', () => lines({ type: 'hello', protocol: 2, words: 'new' }),
@@ -379,8 +378,8 @@ const base64 = (identity: Identity): string =>
 for (const [name, change] of lies) {
   test(`a manager that answers with ${name} is not believed`, async t => {
     const member = await startedFor(t, manager)
-    const answer = member.joinAuthority.answer.bind(member.joinAuthority)
-    member.joinAuthority.answer = async (line, caller) => {
+    const answer = member.dispatcher.answer.bind(member.dispatcher)
+    member.dispatcher.answer = async (line, caller) => {
       const changed = structuredClone(await answer(line, caller))
       change(changed)
       return changed

@@ -1,5 +1,5 @@
 // Who a member is: what its certificate says, and what it asks for when it joins.
-import { tryIpv4 } from '../../base/text.ts'
+import { isAddress } from '../../base/ip.ts'
 
 export const ROLES = ['worker', 'manager'] as const
 export type Role = (typeof ROLES)[number]
@@ -25,5 +25,5 @@ function isRole(text: string): text is Role {
 
 export function isMember(member: Member): boolean {
   return OBJECT_ID.test(member.nodeId) && NODE_NAME.test(member.nodeName)
-    && isRole(member.role) && tryIpv4(member.address) >= 0
+    && isRole(member.role) && isAddress(member.address)
 }

@@ -7,9 +7,10 @@ import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
 import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
 import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
+import { RpcError } from '../rpc/error.ts'
+import { refuse } from '../rpc/protocol.ts'
 import { joinToken } from './identity.ts'
 import { joinCluster } from './join-client.ts'
-import { JoinError } from './join-error.ts'
 import { makeCluster, NOW_MS, startedFor } from './join.test-kit.ts'
 import { ReachCaller, ReachListener, REACH_TIMEOUT_MS, type Reached } from './reach.ts'
 
@@ -82,6 +83,21 @@ test('datagrams of the mesh are not taken for answers', async t => {
   t.true(caller.hear(Buffer.from(`tapmesh-reach ${WORD}`)), 'nobody waits for it any more')
 })
 
+test.serial('a stall of the joining node does not use up the wait for the VXLAN port test', async t => {
+  const member = await startedFor(t, manager, { reach: async () => ({ stream: 'reached', datagram: true }) })
+  let looks = 0
+  const isTunnelHeard = (): boolean => {
+    if (looks === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100)
+    return ++looks > 3
+  }
+  const { through } = await joinCluster({
+    target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4', address: OWN_HOST,
+    port: unusedPort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
+    reach: { tunnelPort: 4789, isTunnelHeard, hint: '', explain: error => error },
+  })
+  t.is(through, 'node-1')
+})
+
 const ways: [name: string, reached: Reached, isTunnelHeard: boolean, says: RegExp | null][] = [
   ['all ways are open', { stream: 'reached', datagram: true }, true, null],
   ['no way in', { stream: 'silent', datagram: false }, false,
@@ -105,7 +121,7 @@ for (const [name, reached, isTunnelHeard, says] of ways) {
         explain: error => error },
     })
     if (says === null) return void t.is((await joining).through, 'node-1')
-    const error = await t.throwsAsync<JoinError>(joining, { instanceOf: JoinError, message: says })
+    const error = await t.throwsAsync<RpcError>(joining, { instanceOf: RpcError, message: says })
     t.is(error?.reason, 'not-reached')
     t.false(member.events.some(({ type }) => type === 'joined'), 'nothing is to be undone')
   })
@@ -113,6 +129,7 @@ for (const [name, reached, isTunnelHeard, says] of ways) {
 
 test('a manager of an older version, which calls nobody back, lets in as it did', async t => {
   const member = await startedFor(t, manager)
+  member.handlers.register('reach', () => refuse('bad-request', 'malformed request'))
   const { through } = await joinCluster({
     target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4', address: OWN_HOST,
     port: unusedPort(), version: '0.1.0', clock: new FakeClock(NOW_MS),

@@ -1,21 +1,21 @@
 // Leases, one step at a time: the order, what stays, what is freed, who moves, why there is none.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
-import { formatIpv4, parseCidr, parseIpv4 } from '../../base/text.ts'
+import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
 import { REST_MS } from '../networks/ipam.ts'
 import type { NodeFact } from '../services/facts.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import { FREE_DELAY_MS, isHeld, type LeaseFacts, type LeaseStep, leaseStep } from './allocator.ts'
 import { allocatorOf, BLOCKS_MAX, missingManagers, shareOf } from './share.ts'
 import type { Lease } from './space.ts'
-import { type Want, wantsByNetwork } from './wants.ts'
+import type { Want } from './wants.ts'
 
 const NOW_MS = 1_700_000_000_000
 const NETWORK = { subnet: '10.0.1.0/24', gateway: '10.0.1.1' }
 const SMALL = { subnet: '10.0.1.0/29', gateway: '10.0.1.1' }
 
 const want = (key: string, other: Partial<Want> = {}): Want =>
-  ({ key, named: null, node: null, isAway: false, ...other })
+  ({ key, named: null, node: null, isAway: false, createdAt: 0, owner: '', slot: '', ...other })
 
 function lease(key: string, address: string, other: Partial<LeaseRow> = {}, atMs = NOW_MS,
   writer = 'n1'): Lease {
@@ -31,23 +31,6 @@ function step(facts: Partial<LeaseFacts>, unwanted: LeaseStep['unwanted'] = new 
 
 const givenBy = ({ writes }: LeaseStep): Record<string, string | null> =>
   Object.fromEntries(writes.map(({ key, value }) => [key, value?.address ?? null]))
-
-test('nodes of the ingress network come first, then by age services before their slots', t => {
-  const wants = wantsByNetwork({
-    services: [
-      { id: 'young', createdAt: 30, networks: ['net'], hasVip: false, slots: ['1'] },
-      { id: 'old', createdAt: 10, networks: ['net', 'other'], hasVip: true, slots: ['1', '2'] },
-    ],
-    requests: [{ node: 'n', request: 'r', network: 'net', wanted: '10.0.1.9', createdAt: 20,
-      isAway: false }],
-    nodes: [{ id: 'n', isAway: false }], nodeNetworks: new Set(['net']),
-  })
-  t.deepEqual(wants.get('net')!.map(({ key }) => key), ['net/node/n', 'net/vip/old',
-    'net/slot/old/1', 'net/slot/old/2', 'net/ask/n/r', 'net/slot/young/1'])
-  t.deepEqual(wants.get('other')!.map(({ key }) => key), ['other/vip/old', 'other/slot/old/1',
-    'other/slot/old/2'])
-  t.like(wants.get('net')![4], { named: '10.0.1.9', node: 'n' })
-})
 
 test('addresses are given in order, after the last that was given', t => {
   const first = step({ wants: [want('a'), want('b')] })
@@ -129,7 +112,7 @@ test('an address that was named', t => {
   t.regex(step({ leases, wants }).lacks.get('a')!, /10\.0\.1\.77 is already in use/)
   t.regex(named('10.0.1.1').lacks.get('a')!, /is the gateway/)
   t.regex(named('10.0.9.1').lacks.get('a')!, /is not in subnet 10\.0\.1\.0\/24/)
-  const share = (address: number): boolean => address % 2 === 0
+  const share = (address: IpAddress): boolean => address.value % 2n === 0n
   t.deepEqual(givenBy(named('10.0.1.76', { share })), { a: '10.0.1.76' })
   t.regex(named('10.0.1.77', { share }).lacks.get('a')!, /77: it belongs to the range of an unreachable m/)
   t.deepEqual(givenBy(named('10.0.1.77', { share, inUse })), { a: '10.0.1.77' }, 'its own')
@@ -196,7 +179,7 @@ test('what endpoints of others have is not given, and a network that is gone kee
 })
 
 test('while a manager is missing it is said that only a part may be given', t => {
-  const share = (address: number): boolean => address % 2 === 0
+  const share = (address: IpAddress): boolean => address.value % 2n === 0n
   const keys = ['a', 'b', 'c', 'd']
   const { lacks, writes } = step({ network: SMALL, wants: keys.map(key => want(key)), share })
   t.deepEqual(writes.map(({ value }) => value!.address), ['10.0.1.6', '10.0.1.2', '10.0.1.4'])
@@ -210,16 +193,16 @@ const manager = (id: string, isAlive = true): NodeFact =>
 test('every address of a subnet is one manager\'s to give', t => {
   const ids = ['m1', 'm2', 'm3']
   for (const cidr of ['10.0.1.0/24', '10.4.0.0/16', '10.0.1.0/29']) {
-    const subnet = parseCidr(cidr)
+    const subnet = parsePrefix(cidr)
     const shares = ids.map(id => shareOf('net', subnet, ids, id))
     const counts = ids.map(() => 0)
-    for (let address = subnet.network; address <= subnet.last; address += 1) {
+    for (let address = subnet.first; subnet.contains(address); address = address.plus(1)) {
       const owners = shares.map(share => share(address)).map((own, i) => own ? i : -1)
         .filter(i => i >= 0)
-      t.is(owners.length, 1, formatIpv4(address))
+      t.is(owners.length, 1, address.toString())
       counts[owners[0]!]! += 1
     }
-    const size = subnet.last - subnet.network + 1
+    const size = Number(subnet.size)
     if (size >= BLOCKS_MAX / 2) t.true(counts.every(n => n > size / 5 && n < size / 2), `${counts}`)
   }
 })
@@ -245,7 +228,7 @@ test('whatever the rows say, no address is given twice, and one step is enough',
     inUse: fc.array(fc.record({ host, node: fc.constantFrom('n1', 'n2') }), { maxLength: 3 }),
   })
   fc.assert(fc.property(any, ({ inUse, leases, split, wants }) => {
-    const share = split ? (address: number): boolean => address % 2 === 0 : null
+    const share = split ? (address: IpAddress): boolean => address.value % 2n === 0n : null
     let rows = leases.map(({ age, freed, host, key, turn }) =>
       lease(key, `10.0.1.${host}`, { turn, freed }, NOW_MS - age * 1000))
     const facts = { network: SMALL, wants: wants.map(key => want(key)), share,
@@ -258,8 +241,8 @@ test('whatever the rows say, no address is given twice, and one step is enough',
     const held = rows.filter(isHeld).filter(({ key }) => !first.lacks.has(key))
       .map(({ address }) => address)
     t.is(new Set(held).size, held.length)
-    const [gateway, last] = [parseIpv4('10.0.1.1'), parseIpv4('10.0.1.7')]
-    for (const address of held.map(parseIpv4)) t.true(address > gateway && address < last)
+    const [gateway, last] = [parseAddress('10.0.1.1'), parseAddress('10.0.1.7')]
+    for (const address of held.map(parseAddress)) t.true(address.compare(gateway) > 0 && address.compare(last) < 0)
     const again = step({ ...facts, leases: rows }, unwanted)
     // The row that said where the order goes on may go, now that another one does; and who found
     // the own address with somebody who is gone now gets it back.

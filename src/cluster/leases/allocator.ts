@@ -1,12 +1,14 @@
-// Which addresses of a network belong to whom. Its allocator (share.ts) takes this step over
-// what all nodes know whenever that changes: it gives addresses in order, frees those that nobody
-// wants any more, and when two holders have one, after a split, moves the later of them.
+// Which addresses of a network belong to whom. Its allocator (share.ts) takes a step whenever that may have changed: it
+// gives addresses in order, frees those that nobody wants any more, and when two holders have one, after a split,
+// moves the later of them.
+import { isDeepStrictEqual } from 'node:util'
+import { Agenda } from '../../base/agenda.ts'
 import { TapmeshError } from '../../base/errors.ts'
-import { parseCidr, parseIpv4 } from '../../base/text.ts'
+import { type IpAddress, parseAddress, parsePrefix } from '../../base/ip.ts'
 import { REST_MS } from '../networks/ipam.ts'
 import type { LeaseRow } from '../services/rows.ts'
-import { type AddressInUse, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
-import type { Want } from './wants.ts'
+import { type AddressInUse, ByAddress, type Lease, LeaseSpace, newestOf, restsUntilMs } from './space.ts'
+import { compareWants, type Want } from './wants.ts'
 
 /** A lease that nobody wants is freed after this: the row of who does may be on its way. */
 export const FREE_DELAY_MS = 1000
@@ -14,13 +16,12 @@ export const FREE_DELAY_MS = 1000
 export type LeaseFacts = Readonly<{
   /** null: it was removed, and all its leases go */
   network: Readonly<{ subnet: string; gateway: string }> | null
-  /** In the order in which they get addresses. */
   wants: readonly Want[]
   leases: readonly Lease[]
   /** What endpoints have, those of nodes that are away among them. */
   inUse: readonly AddressInUse[]
   /** null: all managers are here. Else which addresses may be given: shareOf(). */
-  share: ((address: number) => boolean) | null
+  share: ((address: IpAddress) => boolean) | null
 }>
 
 export type LeaseWrite = Readonly<{ key: string; value: LeaseRow | null }>
@@ -32,19 +33,21 @@ export type LeaseStep = Readonly<{
   moved: readonly LeaseMove[]
   /** Holders that are to have an address and have none: by key, each with the reason. */
   lacks: ReadonlyMap<string, string>
-  /** Since when nobody wants a lease, by key: to be handed in at the next step. */
+  /** Since when nobody wants a lease, by key. */
   unwanted: ReadonlyMap<string, number>
   /** When time alone makes another step necessary; Infinity: never. */
   nextMs: number
 }>
 
-/** @param nowMs milliseconds since 1970, of the clock that the stamps are of */
+/** A step over all these facts, from scratch. */
 export function leaseStep(facts: LeaseFacts, unwanted: ReadonlyMap<string, number>, nowMs: number,
   restMs = REST_MS): LeaseStep {
-  const freeing = free(facts, unwanted, nowMs, restMs)
-  if (facts.network === null) return { ...freeing, moved: [], lacks: new Map() }
-  const giving = give(facts, facts.network, nowMs, restMs)
-  return { ...freeing, ...giving, writes: [...freeing.writes, ...giving.writes] }
+  const leases = new NetworkLeases(unwanted)
+  leases.setNetwork(facts.network)
+  for (const want of facts.wants) leases.setWant(want.key, want)
+  for (const lease of facts.leases) leases.setLease(lease.key, lease)
+  facts.inUse.forEach((user, n) => leases.setInUse(String(n), user))
+  return leases.step(facts.share, nowMs, restMs)
 }
 
 /** Whether a lease is there for its holder to use. */
@@ -52,56 +55,143 @@ export function isHeld<T extends LeaseRow>(lease: T | undefined): lease is T {
   return lease !== undefined && !lease.freed
 }
 
-function free({ leases, network, wants }: LeaseFacts, unwanted: ReadonlyMap<string, number>,
-  nowMs: number, restMs: number): Pick<LeaseStep, 'writes' | 'unwanted' | 'nextMs'> {
-  const wanted = new Set(wants.map(want => want.key))
-  // It stays for as long as nothing else says where the order goes on.
-  const newest = network === null ? null : newestOf(leases)
-  const writes: LeaseWrite[] = []
-  const still = new Map<string, number>()
-  let nextMs = Infinity
-  for (const lease of leases) {
-    const { key } = lease
-    if (lease.freed) {
-      const untilMs = restsUntilMs(lease, restMs)
-      if (untilMs > nowMs) nextMs = Math.min(nextMs, untilMs)
-      else if (lease !== newest && !wanted.has(key)) writes.push({ key, value: null })
-    } else if (!wanted.has(key)) {
-      const sinceMs = Math.min(unwanted.get(key) ?? nowMs, nowMs)
-      if (sinceMs + FREE_DELAY_MS > nowMs) {
-        still.set(key, sinceMs)
-        nextMs = Math.min(nextMs, sinceMs + FREE_DELAY_MS)
-      } else {
-        const { address, apart, turn } = lease
-        const value = network === null ? null : { address, apart, turn, freed: true }
+/** The wants and leases of one network. Each setter returns whether a step is needed. */
+export class NetworkLeases {
+  #network: LeaseFacts['network'] = null
+  readonly #wants = new Map<string, Want>()
+  readonly #leases = new ByAddress<Lease>()
+  readonly #inUse = new ByAddress<AddressInUse>()
+  /** newestOf() the leases; undefined if it must be searched for. */
+  #newest: Lease | null | undefined
+  readonly #unwanted: Map<string, number>
+  /** The keys that the next step looks at; null: all. */
+  #due: Agenda | null = null
+  /** Keys that had to wait because of the limit of a step, the first to be served first. */
+  readonly #backlog = new Set<string>()
+  #lacks = new Map<string, string>()
+
+  constructor(unwanted: Iterable<[string, number]> = []) {
+    this.#unwanted = new Map(unwanted)
+  }
+
+  get facts(): Omit<LeaseFacts, 'share'> {
+    return { network: this.#network, wants: [...this.#wants.values()].sort(compareWants),
+      leases: [...this.#leases.byKey.values()], inUse: [...this.#inUse.byKey.values()] }
+  }
+
+  get isEmpty(): boolean {
+    return this.#network === null && this.#wants.size + this.#leases.byKey.size + this.#inUse.byKey.size === 0
+  }
+
+  setNetwork(network: LeaseFacts['network']): boolean {
+    this.#network = network
+    this.#due = null
+    return true
+  }
+
+  setWant(key: string, want: Want | undefined): boolean {
+    if (isDeepStrictEqual(this.#wants.get(key), want)) return false
+    if (want === undefined) this.#wants.delete(key)
+    else this.#wants.set(key, want)
+    this.#due?.mark(key)
+    return true
+  }
+
+  setLease(key: string, lease: Lease | undefined): boolean {
+    const before = this.#leases.byKey.get(key)
+    const newest = this.#newest
+    this.#leases.set(key, lease)
+    // Which of them holds an address that several have may change.
+    const rivals = [before, lease].flatMap(one => one === undefined ? [] : this.#leases.at(one.address))
+    for (const one of [{ key }, ...rivals]) this.#due?.mark(one.key)
+    if (newest === undefined) return true
+    this.#newest = newestOf([newest, lease].filter(one => one != null))
+    if (this.#newest === before) this.#newest = undefined
+    if (newest !== null && newest !== this.#newest) this.#due?.mark(newest.key)
+    return true
+  }
+
+  setInUse(key: string, user: AddressInUse | undefined): boolean {
+    this.#inUse.set(key, user)
+    return this.#lacks.size > 0
+  }
+
+  /** Another node allocates now. If this one does again, it begins by looking at everything. */
+  pause(): void {
+    this.#due = null
+    this.#unwanted.clear()
+    this.#backlog.clear()
+    this.#lacks = new Map()
+  }
+
+  /**
+   * Changes nothing but its deadlines: the writes take effect when their rows come back.
+   * @param nowMs milliseconds since 1970, of the clock that the stamps are of
+   * @param limit of writes, except for addresses that a command waits for; giving comes before freeing
+   */
+  step(share: LeaseFacts['share'], nowMs: number, restMs: number, limit = Infinity): LeaseStep {
+    const network = this.#network
+    const keys = new Set(this.#due === null ? [...this.#wants.keys(), ...this.#leases.byKey.keys()]
+      : [...this.#due.take(nowMs), ...this.#lacks.keys()])
+    const due = this.#due ??= new Agenda()
+    let room = limit
+    for (const key of this.#backlog) {
+      if (room-- <= 0) break
+      keys.add(key)
+    }
+    const writes: LeaseWrite[] = []
+    const moved: LeaseMove[] = []
+    const lacks = this.#lacks = new Map<string, string>()
+    const deferred = new Set<string>()
+    if (network !== null && this.#newest === undefined) this.#newest = newestOf(this.#leases.byKey.values())
+    const space = network && new LeaseSpace({ subnet: parsePrefix(network.subnet),
+      gateway: parseAddress(network.gateway), leases: this.#leases, newest: this.#newest!, inUse: this.#inUse, share,
+      nowMs, restMs })
+    for (const want of space === null ? [] : [...keys].flatMap(key => this.#wants.get(key) ?? []).sort(compareWants)) {
+      const { key } = want
+      const lease = this.#leases.byKey.get(key)
+      if (isHeld(lease) ? space!.holderOf(lease.address) === key : want.isAway) continue
+      if (writes.length >= limit && want.node === null) {
+        deferred.add(key)
+        continue
+      }
+      try {
+        const value = space!.give(want, lease)
         writes.push({ key, value })
+        if (isHeld(lease)) moved.push({ key, before: lease.address, address: value.address })
+      } catch (error) {
+        if (!(error instanceof TapmeshError)) throw error
+        lacks.set(key, error.message)
       }
     }
-  }
-  return { writes, unwanted: still, nextMs }
-}
-
-function give(facts: LeaseFacts, network: NonNullable<LeaseFacts['network']>, nowMs: number,
-  restMs: number): Pick<LeaseStep, 'moved' | 'lacks'> & { writes: LeaseWrite[] } {
-  const { inUse, leases, share, wants } = facts
-  const writes: LeaseWrite[] = []
-  const moved: LeaseMove[] = []
-  const lacks = new Map<string, string>()
-  const byKey = new Map(leases.map(lease => [lease.key, lease]))
-  const space = new LeaseSpace({ subnet: parseCidr(network.subnet),
-    gateway: parseIpv4(network.gateway), leases, inUse, share, nowMs, restMs })
-  for (const want of wants) {
-    const { key } = want
-    const lease = byKey.get(key)
-    if (isHeld(lease) ? space.holderOf(lease.address) === key : want.isAway) continue
-    try {
-      const value = space.give(want, lease)
-      writes.push({ key, value })
-      if (isHeld(lease)) moved.push({ key, before: lease.address, address: value.address })
-    } catch (error) {
-      if (!(error instanceof TapmeshError)) throw error
-      lacks.set(key, error.message)
+    for (const key of keys) {
+      const write = this.#free(key, nowMs, restMs)
+      if (write === null) continue
+      if (writes.length < limit) writes.push(write)
+      else deferred.add(key)
     }
+    for (const key of keys) if (!deferred.has(key)) this.#backlog.delete(key)
+    for (const key of deferred) this.#backlog.add(key)
+    for (const { key } of writes) due.mark(key)
+    return { writes, moved, lacks, unwanted: this.#unwanted, nextMs: this.#backlog.size > 0 ? nowMs : due.nextMs }
   }
-  return { writes, moved, lacks }
+
+  #free(key: string, nowMs: number, restMs: number): LeaseWrite | null {
+    const lease = this.#leases.byKey.get(key)
+    const isWanted = this.#wants.has(key)
+    const sinceMs = Math.min(this.#unwanted.get(key) ?? nowMs, nowMs)
+    if (isHeld(lease) && !isWanted) this.#unwanted.set(key, sinceMs)
+    else this.#unwanted.delete(key)
+    if (lease === undefined || (isWanted && !lease.freed)) return null
+    const untilMs = lease.freed ? restsUntilMs(lease, restMs) : sinceMs + FREE_DELAY_MS
+    if (untilMs > nowMs) {
+      this.#due!.markAt(key, untilMs)
+      return null
+    }
+    const { address, apart, freed, turn } = lease
+    if (this.#network === null) return isWanted ? null : { key, value: null }
+    if (!freed) return { key, value: { address, apart, turn, freed: true } }
+    // The newest stays for as long as nothing else says where the order goes on.
+    return isWanted || lease === this.#newest ? null : { key, value: null }
+  }
 }

@@ -1,14 +1,16 @@
 // Nodes that give addresses to each other, by a seed: rows travel with delays, halves lose sight of
 // each other, managers stop and come back. Tables and mesh are here as simple as can be: the last
 // writer wins, and who cannot be reached is failed after some seconds.
+import { deepStrictEqual, ok } from 'node:assert/strict'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
-import { parseCidr } from '../../base/text.ts'
-import type { NodeFact } from '../services/facts.ts'
+import { WatchedMap } from '../../base/watched-map.ts'
+import { ClusterFacts } from '../services/facts.ts'
 import type { LeaseRow } from '../services/rows.ts'
-import { isHeld, leaseStep } from './allocator.ts'
-import { allocatorOf, missingManagers, shareOf } from './share.ts'
+import { nodeOf, specOf } from '../services/services.test-kit.ts'
+import { load } from '../services/snapshots.test-kit.ts'
+import { isHeld, leaseStep, type LeaseWrite } from './allocator.ts'
+import { LeaseBook } from './book.ts'
 import type { Lease } from './space.ts'
-import { type Wanting, wantsByNetwork } from './wants.ts'
 
 const NETWORK = 'net'
 const TICK_MS = 200
@@ -26,6 +28,16 @@ export type WorldOptions = Readonly<{
   delayMaxMs?: number
 }>
 
+const SPEC = specOf('any', 1, { networks: [{ id: NETWORK, aliases: [] }] })
+
+/** A lease book, and the tables that it watches. */
+export function makeBook() {
+  const tables = { networks: new WatchedMap<any>(), leases: new WatchedMap<Lease>(), requests: new WatchedMap<any>(),
+    endpoints: new WatchedMap<any>() }
+  const facts = new ClusterFacts(tables)
+  return { ...tables, facts, book: new LeaseBook(facts, tables) }
+}
+
 class SimulatedNode {
   readonly id: string
   readonly role: 'manager' | 'worker'
@@ -35,6 +47,8 @@ class SimulatedNode {
   readonly failed = new Set<string>()
   side = 0
   isRunning = true
+  readonly known = makeBook()
+  /** That of the steps from scratch. */
   unwanted: ReadonlyMap<string, number> = new Map()
   lacks: ReadonlyMap<string, string> = new Map()
   clock = 0n
@@ -181,23 +195,20 @@ export class LeaseWorld {
 
   #step(node: SimulatedNode): void {
     node.isChanged = false
-    node.nextMs = Infinity
-    const facts = this.nodes.map((other): NodeFact => ({ id: other.id, name: other.id,
-      role: other.role, isAlive: !node.failed.has(other.id), availability: 'active', labels: {} }))
-    if (allocatorOf(NETWORK, facts) !== node.id) return
-    const { restMs, subnet } = this.#options
-    const cidr = parseCidr(subnet)
-    const managers = facts.filter(({ role }) => role === 'manager').map(({ id }) => id)
-    const leases = node.leases
-    const step = leaseStep({
-      network: { subnet, gateway: subnet.replace(/0\/\d+$/, '1') },
-      wants: wantsByNetwork(wantingOf(node)).get(NETWORK) ?? [], leases, inUse: [],
-      share: missingManagers(facts).length === 0 ? null
-        : shareOf(NETWORK, cidr, managers, node.id),
-    }, node.unwanted, this.nowMs, restMs)
-    node.unwanted = step.unwanted
-    node.lacks = step.lacks
+    const { restMs } = this.#options
+    const step = this.#load(node, node.known).step(node.id, this.nowMs, restMs)
     node.nextMs = step.nextMs
+    const fresh = this.#load(node, makeBook())
+    if (fresh.allocatorOf(NETWORK) !== node.id) {
+      node.unwanted = new Map()
+      return deepStrictEqual(step.writes, [])
+    }
+    const full = leaseStep(fresh.factsOf(NETWORK), node.unwanted, this.nowMs, restMs)
+    const byKey = (writes: readonly LeaseWrite[]) => new Map(writes.map(({ key, value }) => [key, value]))
+    deepStrictEqual([byKey(step.writes), step.moved], [byKey(full.writes), full.moved])
+    ok(step.nextMs <= full.nextMs, 'a deadline was missed')
+    node.unwanted = full.unwanted
+    node.lacks = full.lacks
     for (const { key, value } of step.writes) {
       this.write(node, key, value === null ? null : { lease: value })
       if (value !== null && !value.freed) {
@@ -205,6 +216,20 @@ export class LeaseWorld {
       }
     }
     this.moves.push(...step.moved.map(({ key }) => key))
+  }
+
+  #load({ failed, leases, rows }: SimulatedNode, to: ReturnType<typeof makeBook>): LeaseBook {
+    const { subnet } = this.#options
+    const under = (prefix: string) => [...rows.values()].flatMap(({ key, value }) =>
+      value !== null && key.startsWith(prefix) ? [{ ...value, key: key.slice(prefix.length) }] : [])
+    load(to.networks, [[NETWORK, { name: NETWORK, subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097 }]])
+    load(to.facts.nodes, this.nodes.map(({ id, role }) => [id, nodeOf(id, { role, isAlive: !failed.has(id) })]))
+    load(to.facts.rows, under('service/').map(({ createdAt, key, replicas }) =>
+      [key, { spec: { ...SPEC, replicas }, createdAt, generation: 1 }]))
+    load(to.requests, under('request/').map(({ createdAt, key, node }) =>
+      [key, { network: NETWORK, wanted: null, stamp: BigInt(createdAt!) << 16n, hidden: failed.has(node!) }]))
+    load(to.leases, leases.map(lease => [lease.key, lease]))
+    return to.book
   }
 }
 
@@ -216,20 +241,4 @@ function merge(node: SimulatedNode, row: Row): void {
   node.rows.set(row.key, row)
   node.isChanged = true
   if (row.stamp > node.clock) node.clock = row.stamp
-}
-
-function wantingOf({ failed, rows }: SimulatedNode): Wanting {
-  const all = [...rows.values()].flatMap(({ key, value }) =>
-    value === null ? [] : [{ words: key.split('/'), value }])
-  return {
-    services: all.filter(({ words }) => words[0] === 'service').map(({ value, words }) => ({
-      id: words[1]!, createdAt: value.createdAt!, networks: [NETWORK], hasVip: true,
-      slots: Array.from({ length: value.replicas! }, (_, i) => String(i + 1)),
-    })),
-    requests: all.filter(({ words }) => words[0] === 'request').map(({ value, words }) => ({
-      node: words[1]!, request: words[2]!, network: NETWORK, wanted: null,
-      createdAt: value.createdAt!, isAway: failed.has(words[1]!),
-    })),
-    nodes: [], nodeNetworks: new Set(),
-  }
 }

@@ -1,8 +1,8 @@
 // Which addresses of a network are whose to give while managers miss each other. Both sides of a
 // split know the same managers, so both cut the subnet into the same blocks and see each block
 // with the same manager: they give addresses without a word, and never the same one.
+import type { IpAddress, Prefix } from '../../base/ip.ts'
 import { rendezvousFirst } from '../../base/rendezvous.ts'
-import type { Cidr } from '../../base/text.ts'
 import type { NodeFact } from '../services/facts.ts'
 
 /** Blocks of a subnet, where it has so many addresses: 8 for each of 64 managers. */
@@ -20,12 +20,12 @@ export function missingManagers(nodes: readonly NodeFact[]): NodeFact[] {
 }
 
 /** Whether `self` may give an address while a manager is missing. @param managers ids of all */
-export function shareOf(networkId: string, subnet: Cidr, managers: readonly string[],
-  self: string): (address: number) => boolean {
-  const sizeAddresses = Math.max(1, (subnet.last - subnet.network + 1) / BLOCKS_MAX)
+export function shareOf(networkId: string, subnet: Prefix, managers: readonly string[],
+  self: string): (address: IpAddress) => boolean {
+  const sizeAddresses = subnet.size / BigInt(BLOCKS_MAX) || 1n
   const isOwn = new Map<number, boolean>()
   return address => {
-    const block = Math.floor((address - subnet.network) / sizeAddresses)
+    const block = Number((address.value - subnet.first.value) / sizeAddresses)
     let answer = isOwn.get(block)
     if (answer === undefined) {
       answer = rendezvousFirst(`${networkId} block ${block}`, managers) === self

@@ -1,8 +1,8 @@
 // The addresses of one network as its leases and endpoints leave them: who has which, what is free,
-// and where the order goes on. Made anew for each step, so that every allocator sees the same.
+// and where the order goes on. It follows from the rows alone, so that every allocator sees the same.
 import { ConflictError, LimitError } from '../../base/errors.ts'
-import { type Cidr, cidrHas, formatIpv4, parseIpv4 } from '../../base/text.ts'
-import { AddressPool } from '../networks/ipam.ts'
+import { type IpAddress, parseAddress, type Prefix } from '../../base/ip.ts'
+import { AddressPool, POOL_TAKEN_MAX } from '../networks/ipam.ts'
 import type { LeaseRow } from '../services/rows.ts'
 import type { Want } from './wants.ts'
 
@@ -17,38 +17,60 @@ export type Lease = LeaseRow & Readonly<{
 export type AddressInUse = Readonly<{ address: string; node: string; stamp: bigint }>
 
 /** Bits of the counter in a stamp. */
-const COUNTER_BITS = 16n
+export const COUNTER_BITS = 16n
+
+/** Entries by key and by address. */
+export class ByAddress<T extends Readonly<{ address: string }>> {
+  readonly byKey = new Map<string, T>()
+  readonly #byAddress = new Map<string, readonly T[]>()
+
+  at(address: string): readonly T[] {
+    return this.#byAddress.get(address) ?? []
+  }
+
+  set(key: string, entry: T | undefined): void {
+    const before = this.byKey.get(key)
+    if (before !== undefined) {
+      const others = this.at(before.address).filter(other => other !== before)
+      if (others.length === 0) this.#byAddress.delete(before.address)
+      else this.#byAddress.set(before.address, others)
+    }
+    if (entry === undefined) return void this.byKey.delete(key)
+    this.byKey.set(key, entry)
+    this.#byAddress.set(entry.address, this.at(entry.address).concat(entry))
+  }
+}
 
 type LeaseSpaceParts = Readonly<{
-  subnet: Cidr
-  gateway: number
-  leases: readonly Lease[]
-  inUse: readonly AddressInUse[]
-  share: ((address: number) => boolean) | null
+  subnet: Prefix
+  gateway: IpAddress
+  leases: ByAddress<Lease>
+  /** newestOf() the leases */
+  newest: Lease | null
+  inUse: ByAddress<AddressInUse>
+  share: ((address: IpAddress) => boolean) | null
   nowMs: number
   restMs: number
 }>
 
+/** The rows, and what one step has given since. */
 export class LeaseSpace {
   readonly #parts: LeaseSpaceParts
-  readonly #holders = new Map<string, string>()
-  #pool: AddressPool | null = null
+  /** Keys of holders by address. */
+  readonly #given = new Map<string, string>()
+  #last: IpAddress | null = null
   #turn: number
+  #full: LimitError | null = null
 
   constructor(parts: LeaseSpaceParts) {
     this.#parts = parts
-    this.#turn = newestOf(parts.leases)?.turn ?? 0
-    for (const lease of parts.leases.filter(({ freed }) => !freed).sort(byAge)) {
-      const { address } = lease
-      if (this.#isHost(parseIpv4(address)) && !this.#holders.has(address)) {
-        this.#holders.set(address, lease.key)
-      }
-    }
+    this.#turn = parts.newest?.turn ?? 0
   }
 
   /** Of several the one whose lease was written first; undefined also where no host can be. */
   holderOf(address: string): string | undefined {
-    return this.#holders.get(address)
+    return this.#given.get(address) ?? (!this.#isHost(parseAddress(address)) ? undefined
+      : this.#parts.leases.at(address).filter(({ freed }) => !freed).sort(byAge)[0]?.key)
   }
 
   /**
@@ -57,26 +79,23 @@ export class LeaseSpace {
    */
   give(want: Want, lease: Lease | undefined): LeaseRow {
     const value = this.#kept(lease) ?? this.#named(want, lease) ?? this.#next()
-    this.#holders.set(value.address, want.key)
+    this.#given.set(value.address, want.key)
     return value
   }
 
   #kept(lease: Lease | undefined): LeaseRow | null {
-    if (lease === undefined || !lease.freed || this.#holders.has(lease.address)) return null
+    if (lease === undefined || !lease.freed || this.holderOf(lease.address) !== undefined) return null
     const { address, apart, turn } = lease
-    if (!this.#isHost(parseIpv4(address))) return null
-    const pool = this.#space()
-    if (!pool.has(parseIpv4(address))) pool.claim(parseIpv4(address))
-    return { address, apart, turn, freed: false }
+    return this.#isHost(parseAddress(address)) ? { address, apart, turn, freed: false } : null
   }
 
   #named({ named, node }: Want, lease: Lease | undefined): LeaseRow | null {
     if (named === null || lease !== undefined) return null
-    const users = this.#parts.inUse.filter(({ address }) => address === named)
+    const users = this.#parts.inUse.at(named)
     // Where leases were lost, endpoints ask for what they have.
     const isOwn = users.length > 0 && users.every(user => user.node === node)
-    if (!isOwn || this.#holders.has(named)) {
-      this.#space().claim(parseIpv4(named))
+    if (!isOwn || this.holderOf(named) !== undefined) {
+      this.#poolOf([named]).claim(parseAddress(named))
       this.#checkShare(named)
     }
     return { address: named, apart: this.#parts.share !== null, turn: 0, freed: false }
@@ -85,63 +104,85 @@ export class LeaseSpace {
   /** The other half of a split may give it, too. */
   #checkShare(named: string): void {
     const { share } = this.#parts
-    if (share === null || share(parseIpv4(named))) return
+    if (share === null || share(parseAddress(named))) return
     throw new ConflictError(`cannot allocate address ${named}: it belongs to the range of an unreachable manager; `
       + 'choose another address, or check the managers with `tapmesh node ls`',
     { address: named })
   }
 
   #next(): LeaseRow {
-    const { nowMs, share } = this.#parts
-    const pool = this.#space()
-    let address: number
-    try {
-      address = pool.allocate(nowMs, share ?? undefined)
-    } catch (error) {
-      if (!(error instanceof LimitError) || share === null) throw error
-      throw new LimitError(
-        `${error.message}; only part of the subnet can be allocated while a manager is unreachable`, error.facts)
-    }
+    if (this.#full !== null) throw this.#full
+    this.#last = this.#firstFree(this.#last ?? this.#lastOfRows()) ?? this.#fromWholePool()
     this.#turn += 1
-    return { address: formatIpv4(address), apart: share !== null, turn: this.#turn, freed: false }
+    return { address: this.#last.toString(), apart: this.#parts.share !== null, turn: this.#turn, freed: false }
   }
 
-  #space(): AddressPool {
-    if (this.#pool !== null) return this.#pool
-    const { gateway, inUse, leases, restMs, subnet } = this.#parts
-    const taken = new Set([...this.#holders.keys(), ...inUse.map(({ address }) => address)]
-      .map(parseIpv4).filter(address => this.#isHost(address)))
-    const resting = leases.filter(lease => lease.freed)
-      .map(lease => [parseIpv4(lease.address), restsUntilMs(lease, restMs)] as const)
-      .filter(([address]) => this.#isHost(address))
-    const state = { last: this.#last(), taken: [...taken], resting }
-    this.#pool = new AddressPool(subnet, gateway, state, restMs)
-    return this.#pool
+  /** Null if there is none, or if the limit of addresses in use may have been reached. */
+  #firstFree(after: IpAddress): IpAddress | null {
+    const { inUse, leases, share, subnet } = this.#parts
+    if (Math.max(leases.byKey.size, inUse.byKey.size) + this.#given.size >= POOL_TAKEN_MAX) return null
+    for (let n = 1n; n <= subnet.size; n += 1n) {
+      const address = subnet.first.plus((after.value - subnet.first.value + n) % subnet.size)
+      if (!this.#isHost(address) || share?.(address) === false) continue
+      const text = address.toString()
+      if (!this.#isTaken(text) && this.#restOf(text) <= this.#parts.nowMs) return address
+    }
+    return null
+  }
+
+  /** Counts all addresses, which the error needs. */
+  #fromWholePool(): IpAddress {
+    const { inUse, leases, nowMs, share } = this.#parts
+    const known = [...leases.byKey.values(), ...inUse.byKey.values()].map(({ address }) => address)
+    try {
+      return this.#poolOf([...new Set([...known, ...this.#given.keys()])]).allocate(nowMs, share ?? undefined)
+    } catch (error) {
+      if (!(error instanceof LimitError)) throw error
+      throw this.#full = share === null ? error : new LimitError(
+        `${error.message}; only part of the subnet can be allocated while a manager is unreachable`, error.facts)
+    }
+  }
+
+  /** A pool that knows whether these addresses are taken or resting. */
+  #poolOf(addresses: readonly string[]): AddressPool {
+    const { gateway, restMs, subnet } = this.#parts
+    const hosts = addresses.filter(address => this.#isHost(parseAddress(address)))
+    const taken = hosts.filter(address => this.#isTaken(address)).map(parseAddress)
+    const resting = hosts.map(address => [parseAddress(address), this.#restOf(address)] as const)
+    return new AddressPool(subnet, gateway, { last: this.#last ?? this.#lastOfRows(), taken, resting }, restMs)
+  }
+
+  #isTaken(address: string): boolean {
+    return this.holderOf(address) !== undefined || this.#parts.inUse.at(address).length > 0
+  }
+
+  /** Until when an address that is not taken rests. */
+  #restOf(address: string): number {
+    const { leases, restMs } = this.#parts
+    return Math.max(...leases.at(address).map(lease => restsUntilMs(lease, restMs)))
   }
 
   /** The address that was given last in order. */
-  #last(): number {
-    const { inUse, leases, share, subnet } = this.#parts
-    const newest = newestOf(leases)
-    const last = newest ?? inUse.reduce<AddressInUse | null>((late, one) =>
+  #lastOfRows(): IpAddress {
+    const { inUse, newest, share, subnet } = this.#parts
+    const last = newest ?? [...inUse.byKey.values()].reduce<AddressInUse | null>((late, one) =>
       late === null || one.stamp > late.stamp ? one : late, null)
-    const address = last === null ? subnet.network : parseIpv4(last.address)
-    const place = cidrHas(subnet, address) ? address - subnet.network : 0
+    const address = last === null ? subnet.first : parseAddress(last.address)
+    const place = subnet.contains(address) ? address.value - subnet.first.value : 0n
     // What the other side gave before it saw the split is just behind the last one that is known
     // here: so this side goes on half the subnet away.
     const isFirstApart = share !== null && newest?.apart !== true
-    const size = subnet.last - subnet.network + 1
-    return subnet.network + (isFirstApart ? (place + size / 2) % size : place)
+    return subnet.first.plus(isFirstApart ? (place + subnet.size / 2n) % subnet.size : place)
   }
 
-  #isHost(address: number): boolean {
+  #isHost(address: IpAddress): boolean {
     const { gateway, subnet } = this.#parts
-    return address > subnet.network && address < subnet.last && address !== gateway
+    return subnet.hasHost(address) && !address.equals(gateway)
   }
 }
 
 /** The lease that was given last in order, freed or not. */
-export function newestOf(leases: readonly Lease[]): Lease | null {
+export function newestOf(leases: Iterable<Lease>): Lease | null {
   let newest: Lease | null = null
   for (const lease of leases) {
     if (lease.turn > 0 && (newest === null || isLater(lease, newest))) newest = lease

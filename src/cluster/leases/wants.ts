@@ -1,6 +1,12 @@
-// Who wants an address of a network, in the order in which they get one: nodes on the ingress
-// network, then by age services, each its own address before those of its slots, and requests.
-import { leaseKey } from '../services/rows.ts'
+// Who wants an address of a network, and the order in which they get one: nodes on the ingress network, then by age
+// services, each its own address before those of its slots, and requests.
+import { compareText } from '../../base/text.ts'
+import type { ClusterFacts, ServiceFact } from '../services/facts.ts'
+import { existingRow, serviceOfKey, tombstoneKey } from '../services/removals.ts'
+import { type Holder, leaseKey, type ServiceRow } from '../services/rows.ts'
+import {
+  compareSlots, isWantedSlot, leaseSides, leaseSlot, replaceOrder, scaledSlots, wantedSlots,
+} from '../services/slots.ts'
 
 export type Want = Readonly<{
   /** leaseKey() of the holder */
@@ -11,78 +17,80 @@ export type Want = Readonly<{
   node: string | null
   /** Whoever wants it is not here: it keeps what it has, and gets nothing new. */
   isAway: boolean
-}>
-
-type WantingService = Readonly<{
-  id: string
-  /** milliseconds since 1970 */
+  /** When the service or request was created, in milliseconds since 1970; -1 for nodes. */
   createdAt: number
-  /** Ids of its networks. */
-  networks: readonly string[]
-  hasVip: boolean
-  /** As keys of leases name them. */
-  slots: readonly string[]
+  /** Orders wants of the same age. */
+  owner: string
+  /** As leaseSlot() calls it; empty if the holder is not a slot. */
+  slot: string
 }>
 
-type WantingRequest = Readonly<{
-  node: string
-  request: string
-  network: string
-  wanted: string | null
-  /** milliseconds since 1970 */
-  createdAt: number
-  isAway: boolean
-}>
-
-export type Wanting = Readonly<{
-  services: readonly WantingService[]
-  requests: readonly WantingRequest[]
-  /** Nodes that want an address of each of `nodeNetworks`, in the order in which they joined. */
-  nodes: readonly Readonly<{ id: string; isAway: boolean }>[]
-  nodeNetworks: ReadonlySet<string>
-}>
-
-/** What is wanted of each network, by its id. */
-export function wantsByNetwork({ services, requests, nodes, nodeNetworks }: Wanting,
-): Map<string, Want[]> {
-  const wants = new Map<string, Want[]>()
-  const add = (network: string, want: Want): void => {
-    const known = wants.get(network)
-    if (known === undefined) wants.set(network, [want])
-    else known.push(want)
-  }
-  for (const network of nodeNetworks) {
-    for (const { id, isAway } of nodes) {
-      add(network, { key: leaseKey(network, { kind: 'node', node: id }), named: null, node: id,
-        isAway })
-    }
-  }
-  for (const one of [...services, ...requests].sort(byAge)) {
-    if ('slots' in one) addService(one, add)
-    else {
-      const { isAway, network, node, request, wanted } = one
-      add(network, { key: leaseKey(network, { kind: 'ask', node, request }), named: wanted, node,
-        isAway })
-    }
-  }
-  return wants
+export function compareWants(a: Want, b: Want): number {
+  return a.createdAt - b.createdAt || compareText(a.owner, b.owner) || compareSlots(a.slot, b.slot)
 }
 
-function addService({ hasVip, id, networks, slots }: WantingService,
-  add: (network: string, want: Want) => void): void {
-  const rest = { named: null, node: null, isAway: false }
-  for (const network of networks) {
-    if (hasVip) add(network, { key: leaseKey(network, { kind: 'vip', service: id }), ...rest })
+/** `want` is undefined if the holder wants no address. */
+type SetWant = (network: string, key: string, want: Want | undefined) => void
+type Wanting = Pick<ServiceFact, 'generation' | 'id' | 'spec'> & Readonly<{ row: ServiceRow }>
+
+/** Reports which addresses services want, now and after each change of the facts. */
+export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
+  const services = new Map<string, Wanting>()
+  const globals = new Set<string>()
+  const tasksIn = facts.tasks.index(({ service, slot }) => `${service}/${slot}`)
+
+  function set({ id, row, spec }: Wanting, holder: Holder, isWanted: boolean): void {
+    for (const { id: network } of spec.task.networks) {
+      const key = leaseKey(network, holder)
+      setWant(network, key, !isWanted ? undefined : { key, named: null, node: null, isAway: false,
+        createdAt: row.createdAt, owner: id, slot: holder.kind === 'slot' ? holder.slot : '' })
+    }
+  }
+
+  function setSlots(service: Wanting | undefined, slots: Iterable<string>, exists = true): void {
+    if (service === undefined) return
     for (const slot of slots) {
-      add(network, { key: leaseKey(network, { kind: 'slot', service: id, slot }), ...rest })
+      const sides = !exists ? [] : leaseSides([...tasksIn(`${service.id}/${slot}`).values()],
+        isWantedSlot(service, slot, facts.nodes.get(slot)), replaceOrder(service, facts.rollouts.get(service.id), slot))
+      for (const side of [0, 1]) {
+        set(service, { kind: 'slot', service: service.id, slot: leaseSlot(slot, side) }, sides.includes(side))
+      }
     }
   }
-}
 
-function byAge(a: WantingService | WantingRequest, b: WantingService | WantingRequest): number {
-  return a.createdAt - b.createdAt || (idOf(a) < idOf(b) ? -1 : 1)
-}
+  function setAll(service: Wanting | undefined, exists: boolean): void {
+    if (service === undefined) return
+    set(service, { kind: 'vip', service: service.id }, exists && service.spec.endpointMode === 'vip')
+    const used = [...facts.tasksOf(service.id).values()].map(task => task.slot)
+    setSlots(service, new Set([...wantedSlots(service, facts.nodes.values()), ...used]), exists)
+  }
 
-function idOf(one: WantingService | WantingRequest): string {
-  return 'slots' in one ? one.id : `${one.node}/${one.request}`
+  /** A removed service keeps its addresses until its tasks have ended. */
+  function followService(id: string): void {
+    const existing = existingRow(facts.rows, id)
+    const row = existing ?? (facts.liveTasksOf(id).size > 0 ? facts.rows.get(tombstoneKey(id)) : undefined)
+    const before = services.get(id)
+    if (row === before?.row) return
+    const after: Wanting | undefined = row && { id, row, generation: row.generation,
+      spec: existing?.spec ?? { ...row.spec, mode: 'replicated', replicas: 0 } }
+    if (after === undefined) services.delete(id)
+    else services.set(id, after)
+    if (after?.spec.mode === 'global') globals.add(id)
+    else globals.delete(id)
+    const scaled = row?.createdAt === before?.row.createdAt ? scaledSlots(after, before) : null
+    if (scaled !== null) return setSlots(after, scaled)
+    setAll(before, false)
+    setAll(after, true)
+  }
+
+  facts.rows.watch(key => followService(serviceOfKey(key)))
+  facts.rollouts.watch((id, after, before) =>
+    setSlots(services.get(id), [...before?.slots ?? [], ...after?.slots ?? []]))
+  facts.nodes.watch(node => {
+    for (const id of globals) setSlots(services.get(id), [node])
+  })
+  facts.tasks.watch((_, after, before) => {
+    for (const task of [before, after]) if (task !== undefined) setSlots(services.get(task.service), [task.slot])
+    for (const task of [before, after]) if (task !== undefined) followService(task.service)
+  })
 }

@@ -20,13 +20,13 @@ export function contactOf(mesh: Mesh, name: string): Contact | null {
   const member = mesh.swim.member(name)
   if (member === undefined) return null
   const { hasBeenGone, heardMs, state, stateSinceMs } = member
-  const tunnel = mesh.tunnel(name)
-  const isNear = tunnel?.isNear === true
+  const keepAlive = mesh.keepAliveOf(name)
+  const isNear = keepAlive?.isNear === true
   return {
     heardMs, hasLeft: state === 'left', isNear,
-    isDoubtful: state !== 'alive' || (tunnel !== undefined && tunnel.doubt !== null)
-      || (isNear && tunnel.silentMs === Infinity),
+    isDoubtful: state !== 'alive' || (keepAlive !== undefined && keepAlive.doubt !== null)
+      || (isNear && keepAlive.silentMs === Infinity),
     steadySinceMs: Math.max(hasBeenGone ? stateSinceMs : -Infinity,
-      isNear ? tunnel.steadySinceMs : -Infinity),
+      isNear ? keepAlive.steadySinceMs : -Infinity),
   }
 }

@@ -70,7 +70,7 @@ for (const [name, keys, label] of [
     a.driver.handle({ type: 'meta', meta: Uint8Array.of(7) })
     t.true(await until(() => c.mesh.swim.member('a')?.meta[0] === 7))
 
-    t.true(await until(() => Number.isFinite(a.mesh.tunnel('b')?.roundTripMs)))
+    t.true(await until(() => Number.isFinite(a.mesh.keepAliveOf('b')?.roundTripMs)))
     b.driver.handle({ type: 'leave' })
     t.true(await until(() => [a, c].every(({ mesh }) => mesh.swim.member('b')?.state === 'left')))
     t.true(await until(() => b.news.some(item => item.type === 'gone')))

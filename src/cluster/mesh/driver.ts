@@ -1,6 +1,6 @@
 // Runs a member of the mesh over a transport, with one clock and one timer. What happens is told to
 // the program above, one piece after the other, also when that says something meanwhile.
-import { type Alarm, makeSystemAlarm } from '../../base/alarm.ts'
+import { type Alarm, makeAlarm } from '../../base/alarm.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { MeshEffect, MeshEvent, MeshNews } from './events.ts'
 import type { Mesh } from './mesh.ts'
@@ -29,7 +29,7 @@ export class MeshDriver {
     this.mesh = mesh
     this.#transport = transport
     this.#clock = clock
-    this.#alarm = alarm ?? makeSystemAlarm()
+    this.#alarm = alarm ?? makeAlarm(clock)
     this.#onNews = onNews
   }
 

@@ -2,7 +2,7 @@
 import type { SwimEffect } from '../swim/events.ts'
 import type { MeshAddress } from './address.ts'
 import type { ReadMessage } from './transport.ts'
-import type { DoubtReason } from './tunnel-peer.ts'
+import type { DoubtReason } from './keepalive-peer.ts'
 
 /** Tried in this order to open; `primary`, one of them, seals. None: everything is in the clear. */
 export type MeshKeys = Readonly<{ primary: Uint8Array | null; all: readonly Uint8Array[] }>

@@ -1,6 +1,6 @@
 // The timings that decide how soon a silent node is doubtful, suspect and dead.
 import { LAN_TIMINGS, type SwimTimings } from '../swim/timings.ts'
-import { KEEP_ALIVE_TIMINGS, type KeepAliveTimings } from './tunnel-peer.ts'
+import { KEEP_ALIVE_TIMINGS, type KeepAliveTimings } from './keepalive-peer.ts'
 
 export type FailureDetectionTimings = Readonly<{ timings: SwimTimings; keepAliveTimings: KeepAliveTimings }>
 

@@ -25,7 +25,7 @@ export type Beat = Readonly<{
   heardCounter: number
   /** How long ago that was; Infinity for never and for longer than can be said. */
   heardAgoMs: number
-  /** No more will come: the sender keeps up other tunnels now. */
+  /** No more will come: the sender sends to other members now. */
   isLast: boolean
 }>
 

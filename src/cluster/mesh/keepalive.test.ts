@@ -6,7 +6,7 @@ import {
   decodeKeepAlive, DOUBTS_MAX, encodeBeat, encodeDoubts, KEEP_ALIVE, type Beat,
 } from './keepalive-message.ts'
 import { ReplayWindow, REPLAY_WINDOW } from './replay-window.ts'
-import { KEEP_ALIVE_TIMINGS, neighbours } from './tunnel-peer.ts'
+import { KEEP_ALIVE_TIMINGS, neighbours } from './keepalive-peer.ts'
 
 const DELAY_MS = 0.4
 type Doubt = Extract<KeepAliveEffect, { type: 'doubt' }>
@@ -69,11 +69,10 @@ test('where all is well nobody is in doubt, and round trips are known', t => {
   const wires = new Wires(['a', 'b', 'c'])
   wires.runFor(60_000)
   t.deepEqual(wires.doubts, [])
-  const tunnel = wires.members.get('a')?.tunnel(wires.nowMs, 'b')
-  t.is(tunnel?.doubt, null)
-  t.is(tunnel?.lossIn, 0)
-  t.true(tunnel !== undefined && tunnel.roundTripMs !== null && tunnel.roundTripMs >= 0
-    && tunnel.roundTripMs < 4, `${tunnel?.roundTripMs}`)
+  const state = wires.members.get('a')?.stateOf(wires.nowMs, 'b')
+  t.is(state?.doubt, null)
+  t.true(state !== undefined && state.roundTripMs !== null && state.roundTripMs >= 0
+    && state.roundTripMs < 4, `${state?.roundTripMs}`)
   const sent = wires.members.get('a')?.counters.beatsOut ?? 0
   t.true(Math.abs(sent - 2 * 60_000 / 300) <= 4, `${sent}`)
 })
@@ -92,7 +91,7 @@ test('who is silent is in doubt within a second, and not when it is heard again'
   wires.passes = () => true
   wires.runFor(1000)
   t.is(wires.doubts.at(-1)?.reason, null)
-  t.is(wires.members.get('a')?.tunnel(wires.nowMs, 'b')?.doubt, null)
+  t.is(wires.members.get('a')?.stateOf(wires.nowMs, 'b')?.doubt, null)
 })
 
 test('nothing is left of a doubt when a member is gone', t => {
@@ -109,12 +108,12 @@ test('a loss in one direction is seen at both ends', t => {
   wires.runFor(5000)
   wires.passes = (from, to) => !(from === 'a' && to === 'b')
   wires.runFor(3000)
-  t.is(wires.members.get('b')?.tunnel(wires.nowMs, 'a')?.doubt, 'silent')
-  t.is(wires.members.get('a')?.tunnel(wires.nowMs, 'b')?.doubt, 'deaf')
-  t.is(wires.members.get('c')?.tunnel(wires.nowMs, 'a')?.doubt, null)
+  t.is(wires.members.get('b')?.stateOf(wires.nowMs, 'a')?.doubt, 'silent')
+  t.is(wires.members.get('a')?.stateOf(wires.nowMs, 'b')?.doubt, 'deaf')
+  t.is(wires.members.get('c')?.stateOf(wires.nowMs, 'a')?.doubt, null)
   wires.passes = () => true
   wires.runFor(1000)
-  t.is(wires.members.get('a')?.tunnel(wires.nowMs, 'b')?.doubt, null)
+  t.is(wires.members.get('a')?.stateOf(wires.nowMs, 'b')?.doubt, null)
 })
 
 test('loss is measured', t => {
@@ -125,7 +124,7 @@ test('loss is measured', t => {
     return count % 4 !== 0
   }
   wires.runFor(120_000)
-  const loss = wires.members.get('b')?.tunnel(wires.nowMs, 'a')?.lossIn ?? 0
+  const loss = wires.members.get('b')!.counters.beatsLost / count
   t.true(loss > 0.15 && loss < 0.35, `${loss}`)
 })
 
@@ -149,16 +148,16 @@ test('recorded messages have no effect, also not those of an earlier boot', t =>
   wires.runFor(950)
   for (const { octets } of recorded) wires.take('a', a.receive(wires.nowMs, 'b', octets))
   wires.runFor(2000)
-  t.is(a.tunnel(wires.nowMs, 'b')?.doubt, 'silent')
+  t.is(a.stateOf(wires.nowMs, 'b')?.doubt, 'silent')
   t.true(a.counters.replays >= recorded.length - 2)
   const old: Beat = {
     kind: 'beat', epoch: 99, counter: 5000, heardEpoch: 0, heardCounter: 0, heardAgoMs: 0,
     isLast: false,
   }
   wires.take('a', a.receive(wires.nowMs, 'b', encodeBeat(old)))
-  t.is(a.tunnel(wires.nowMs, 'b')?.doubt, 'silent')
+  t.is(a.stateOf(wires.nowMs, 'b')?.doubt, 'silent')
   wires.take('a', a.receive(wires.nowMs, 'b', encodeBeat({ ...old, epoch: 101, counter: 1 })))
-  t.is(a.tunnel(wires.nowMs, 'b')?.doubt, null, 'a new boot is heard')
+  t.is(a.stateOf(wires.nowMs, 'b')?.doubt, null, 'a new boot is heard')
 })
 
 test('what is malformed or from a stranger is counted and dropped', t => {
@@ -202,7 +201,7 @@ test('in a large cluster only neighbours are kept up, and the others learn of do
   wires.passes = () => true
   wires.runFor(3000)
   for (const [name, member] of wires.members) {
-    if (name !== 'n07') t.is(member.tunnel(wires.nowMs, 'n07')?.doubt, null, name)
+    if (name !== 'n07') t.is(member.stateOf(wires.nowMs, 'n07')?.doubt, null, name)
   }
 })
 

@@ -1,18 +1,18 @@
-// Are the tunnels up? Each member sends a small message to others several times a second. Who is
+// Keepalives on the gossip port. Each member sends a small message to others several times a second. Who is
 // not heard for most of a second is in doubt: traffic should go elsewhere, but nobody is dead by
 // this, for that is decided by SWIM, which takes longer and asks others too. Each message says what
 // was last heard from the other side, so a loss in one direction is seen at both ends.
 //
-// In a large cluster everybody keeps up only some tunnels, with its neighbours in the order of
+// In a large cluster everybody exchanges them only with its neighbours in the order of
 // names, and tells all others whom it doubts; two such words count like own silence.
 import { zeroCounters } from '../swim/context.ts'
 import {
   decodeKeepAlive, encodeBeat, encodeDoubts, type Beat, type Doubts,
 } from './keepalive-message.ts'
 import {
-  doubtOf, hearBeat, KEEP_ALIVE_TIMINGS, makeTunnelPeer, measureRoundTrip, neighbours,
-  type DoubtReason, type KeepAliveTimings, type TunnelPeer,
-} from './tunnel-peer.ts'
+  doubtOf, hearBeat, KEEP_ALIVE_TIMINGS, makeKeepAlivePeer, measureRoundTrip, neighbours,
+  type DoubtReason, type KeepAliveTimings, type KeepAlivePeer,
+} from './keepalive-peer.ts'
 
 const KEEP_ALIVE_COUNTERS = [
   'beatsOut', 'beatsIn', 'beatsLost', 'doubtsOut', 'doubtsIn', 'replays', 'malformed', 'strangers',
@@ -26,15 +26,13 @@ export type KeepAliveEffect =
   /** `reason` null: no doubt any more, or no member. */
   | Readonly<{ type: 'doubt'; name: string; reason: DoubtReason | null; silentMs: number }>
 
-/** What is known of one tunnel. */
-export type Tunnel = Readonly<{
+/** What keepalives show of one member. */
+export type KeepAliveState = Readonly<{
   doubt: DoubtReason | null
   /** Since something was heard; Infinity for never. */
   silentMs: number
   /** Smoothed; null until it was measured. */
   roundTripMs: number | null
-  /** Part of what it sent that did not come, smoothed. */
-  lossIn: number
   /** We listen to it, and so notice when it is silent. */
   isNear: boolean
   /** Since when it has been heard without a pause; -Infinity when there was none. */
@@ -61,7 +59,7 @@ export class KeepAlive {
   readonly #name: string
   readonly #epoch: number
   readonly #timings: KeepAliveTimings
-  readonly #peers = new Map<string, TunnelPeer>()
+  readonly #peers = new Map<string, KeepAlivePeer>()
   readonly #sentMs = new Float64Array(SENT_KEPT)
   /** The last of our messages, and of our words on others. */
   #counter = 0
@@ -83,7 +81,7 @@ export class KeepAlive {
       for (const peer of this.#peers.values()) if (!known.has(peer.name)) this.#drop(nowMs, peer)
       const { sentTo, listenedTo } = neighbours(this.#name, names, this.#timings.peersMax)
       for (const name of names) {
-        const peer = this.#peers.get(name) ?? makeTunnelPeer(name)
+        const peer = this.#peers.get(name) ?? makeKeepAlivePeer(name)
         this.#peers.set(name, peer)
         const isSentTo = sentTo.has(name)
         if (peer.isSentTo !== isSentTo) {
@@ -134,11 +132,11 @@ export class KeepAlive {
     return nextMs
   }
 
-  tunnel(nowMs: number, name: string): Tunnel | undefined {
+  stateOf(nowMs: number, name: string): KeepAliveState | undefined {
     const peer = this.#peers.get(name)
     if (peer === undefined) return undefined
-    const { doubt, heardMs, isListenedTo: isNear, lossIn, roundTripMs, steadySinceMs } = peer
-    return { doubt, silentMs: nowMs - heardMs, roundTripMs, lossIn, isNear, steadySinceMs }
+    const { doubt, heardMs, isListenedTo: isNear, roundTripMs, steadySinceMs } = peer
+    return { doubt, silentMs: nowMs - heardMs, roundTripMs, isNear, steadySinceMs }
   }
 
   #do(work: () => void): KeepAliveEffect[] {
@@ -148,7 +146,7 @@ export class KeepAlive {
   }
 
   /** Who is no member is not in doubt: that would be left over when it comes back. */
-  #drop(nowMs: number, peer: TunnelPeer): void {
+  #drop(nowMs: number, peer: KeepAlivePeer): void {
     this.#peers.delete(peer.name)
     if (peer.doubt === null) return
     const silentMs = nowMs - peer.heardMs
@@ -165,7 +163,7 @@ export class KeepAlive {
     }
   }
 
-  #beat(nowMs: number, peer: TunnelPeer): void {
+  #beat(nowMs: number, peer: KeepAlivePeer): void {
     const octets = encodeBeat({
       kind: 'beat', epoch: this.#epoch, counter: this.#counter, heardEpoch: peer.heardEpoch,
       heardCounter: peer.heardCounter, heardAgoMs: nowMs - peer.heardMs, isLast: peer.isEnding,
@@ -174,7 +172,7 @@ export class KeepAlive {
     this.#effects.push({ type: 'send', to: peer.name, octets })
   }
 
-  #hear(nowMs: number, peer: TunnelPeer, beat: Beat): void {
+  #hear(nowMs: number, peer: KeepAlivePeer, beat: Beat): void {
     this.counters.beatsIn += 1
     const isPaused = peer.heardMs > -Infinity && nowMs - peer.heardMs > this.#pauseMs
     if (isPaused) peer.steadySinceMs = nowMs
@@ -188,7 +186,7 @@ export class KeepAlive {
     this.#judge(nowMs, peer)
   }
 
-  #takeWord(nowMs: number, peer: TunnelPeer, { names }: Doubts): void {
+  #takeWord(nowMs: number, peer: KeepAlivePeer, { names }: Doubts): void {
     this.counters.doubtsIn += 1
     const doubted = new Set(names)
     for (const other of this.#peers.values()) {
@@ -203,7 +201,7 @@ export class KeepAlive {
   }
 
   /** True when the answer has changed. */
-  #judge(nowMs: number, peer: TunnelPeer): boolean {
+  #judge(nowMs: number, peer: KeepAlivePeer): boolean {
     const reason = doubtOf(peer, nowMs, this.#timings)
     if (reason === peer.doubt) return false
     peer.doubt = reason

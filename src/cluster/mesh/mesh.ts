@@ -1,4 +1,4 @@
-// A member of the mesh: what comes as octets is opened and given to the membership, the tunnels'
+// A member of the mesh: what comes as octets is opened and given to the membership, the
 // keep-alives or the program above; what these want to say is sealed. Still no clock, no socket and
 // no chance of its own.
 import type { Random32 } from '../../base/prng.ts'
@@ -16,13 +16,13 @@ import { Swim } from '../swim/swim.ts'
 import { LAN_TIMINGS, type SwimTimings } from '../swim/timings.ts'
 import type { MeshAddress } from './address.ts'
 import type { MeshEffect, MeshEvent, MeshKeys } from './events.ts'
-import { KeepAlive, type KeepAliveEffect, type Tunnel } from './keepalive.ts'
+import { KeepAlive, type KeepAliveEffect, type KeepAliveState } from './keepalive.ts'
 import { KEEP_ALIVE } from './keepalive-message.ts'
 import { openPacket, packetOverheadOctets, sealPacket, type SealTerms } from './packet.ts'
 import type { RandomOctets } from './seal.ts'
 import { sealStream, StreamReader } from './stream.ts'
 import type { ReadMessage, StreamReading } from './transport.ts'
-import type { KeepAliveTimings } from './tunnel-peer.ts'
+import type { KeepAliveTimings } from './keepalive-peer.ts'
 
 /** A user message in a datagram: fits sealed, with a label, into an Ethernet MTU of 1500. */
 export const USER_OCTETS_MAX = 1200
@@ -122,8 +122,8 @@ export class Mesh {
     return this.#envelope.refused
   }
 
-  tunnel(name: string): Tunnel | undefined {
-    return this.keepAlive.tunnel(this.#nowMs, name)
+  keepAliveOf(name: string): KeepAliveState | undefined {
+    return this.keepAlive.stateOf(this.#nowMs, name)
   }
 
   #handle(event: MeshEvent): void {

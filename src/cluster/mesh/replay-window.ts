@@ -14,6 +14,11 @@ export class ReplayWindow {
     return this.#epoch
   }
 
+  /** The highest number of that epoch. */
+  get highest(): number {
+    return this.#highest
+  }
+
   /** True once for each number of the newest epoch. */
   accept(epoch: number, number: number): boolean {
     if (epoch < this.#epoch) return false

@@ -1,7 +1,7 @@
 // What two halves of a split must compute alike.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
-import { cidrsOverlap, parseCidr } from '../../base/text.ts'
+import { parsePrefix } from '../../base/ip.ts'
 import { deriveSubnet, deriveVni, settleNetworks } from './derived.ts'
 import { takenByNetwork, takenByRoute, VNI_INGRESS, VNI_MAX } from './subnets.ts'
 
@@ -28,9 +28,9 @@ test('every VNI and subnet is one that can be used', t => {
   fc.assert(fc.property(fc.string(), name => {
     const vni = deriveVni(name, () => false)
     t.true(vni > VNI_INGRESS && vni <= VNI_MAX)
-    const cidr = parseCidr(deriveSubnet(name, []).subnet)
-    t.true(cidrsOverlap(cidr, parseCidr('10.0.0.0/8')))
-    t.false(cidrsOverlap(cidr, parseCidr('10.0.0.0/24')))
+    const cidr = parsePrefix(deriveSubnet(name, []).subnet)
+    t.true(cidr.overlaps(parsePrefix('10.0.0.0/8')))
+    t.false(cidr.overlaps(parsePrefix('10.0.0.0/24')))
   }), { numRuns: 200 })
 })
 

@@ -2,10 +2,9 @@
 // while a member is missing they follow from the network's name instead, so that two halves which
 // create the same network agree, and two that create different ones seldom meet.
 import { LimitError } from '../../base/errors.ts'
+import { parseAddress, parsePrefix, Prefix } from '../../base/ip.ts'
 import { stableHash } from '../../base/rendezvous.ts'
-import {
-  type Cidr, cidrsOverlap, formatCidr, formatIpv4, parseCidr, parseIpv4,
-} from '../../base/text.ts'
+import { compareText } from '../../base/text.ts'
 import {
   type ChosenSubnet, obstaclesOf, type SkippedSubnet, type Taken, VNI_INGRESS, VNI_MAX,
 } from './subnets.ts'
@@ -30,15 +29,14 @@ export function deriveVni(name: string, isTaken: (vni: number) => boolean): numb
 /** The first free /24 in the sequence that belongs to `name`, and what was passed over. */
 export function deriveSubnet(name: string, taken: readonly Taken[]): ChosenSubnet {
   const skipped: SkippedSubnet[] = []
-  const first = parseIpv4('10.0.1.0')
+  const first = parseAddress('10.0.1.0')
   const obstacles = obstaclesOf(taken)
   for (let i = 0; i < TRIES_MAX; i++) {
-    const network = first + stableHash(`subnet ${name} ${i}`) % SUBNETS * 256
-    const cidr = parseCidr(`${formatIpv4(network)}/24`)
-    const obstacle = obstacles.find(other => cidrsOverlap(other.cidr, cidr))
-    if (obstacle === undefined) return { subnet: formatCidr(cidr), skipped }
+    const cidr = new Prefix(first.plus(stableHash(`subnet ${name} ${i}`) % SUBNETS * 256), 24)
+    const obstacle = obstacles.find(other => other.cidr.overlaps(cidr))
+    if (obstacle === undefined) return { subnet: cidr.toString(), skipped }
     const { reason } = obstacle
-    if (skipped.length < SKIPPED_MAX) skipped.push({ subnet: formatCidr(cidr), reason })
+    if (skipped.length < SKIPPED_MAX) skipped.push({ subnet: cidr.toString(), reason })
   }
   throw new LimitError(
     `no free subnet found for network ${name} after ${TRIES_MAX} attempts; specify one with --subnet`)
@@ -67,12 +65,12 @@ export function settleNetworks<T extends NetworkClaim>(
 ): SettledNetwork<T>[] {
   const vnis = new Set<number>()
   const settled: SettledNetwork<T>[] = []
-  const cidrs: Cidr[] = []
+  const cidrs: Prefix[] = []
   for (const claim of [...claims].sort(byAge)) {
     const vni = vnis.has(claim.vni) ? deriveVni(claim.name, one => vnis.has(one)) : claim.vni
     vnis.add(vni)
-    const cidr = parseCidr(claim.subnet)
-    const other = settled[cidrs.findIndex(one => cidrsOverlap(one, cidr))]
+    const cidr = parsePrefix(claim.subnet)
+    const other = settled[cidrs.findIndex(one => one.overlaps(cidr))]
     cidrs.push(cidr)
     settled.push({ ...claim, vni, overlaps: other?.name ?? null })
   }
@@ -80,9 +78,5 @@ export function settleNetworks<T extends NetworkClaim>(
 }
 
 function byAge(a: NetworkClaim, b: NetworkClaim): number {
-  return compare(a.createdAt, b.createdAt) || compare(a.id, b.id)
-}
-
-function compare(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
+  return compareText(a.createdAt, b.createdAt) || compareText(a.id, b.id)
 }

@@ -1,10 +1,9 @@
 // Which addresses of a network's subnet are given to whom comes next. Serial, as Docker Swarm does
 // it: the next free address after the last one given, from the start again at the end. So a freed
 // address comes back as late as can be, and never before it has rested: its MAC follows from it
-// (`macOfAddress`), and other hosts still send to the old place for a while.
+// (`macOf`), and other hosts still send to the old place for a while.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
-import type { Cidr } from '../../base/text.ts'
-import { cidrHas, formatCidr, formatIpv4 } from '../../base/text.ts'
+import type { IpAddress, Prefix } from '../../base/ip.ts'
 
 /** How long a freed address is not given again. */
 export const REST_MS = 60_000
@@ -15,65 +14,61 @@ export const POOL_PREFIX_MAX = 30
 /** Addresses in use at one time. */
 export const POOL_TAKEN_MAX = 65_536
 
-/** What a restart needs to go on where it was; addresses are unsigned 32-bit numbers. */
+/** What a restart needs to go on where it was. */
 export type PoolState = Readonly<{
-  last: number
-  taken: readonly number[]
+  last: IpAddress
+  taken: readonly IpAddress[]
   /** Freed addresses, and when their rest ends; those that rest no longer are free. */
-  resting?: readonly (readonly [address: number, untilMs: number])[]
+  resting?: readonly (readonly [address: IpAddress, untilMs: number])[]
 }>
 
 type PoolUsage = Readonly<{ used: number; resting: number; capacity: number }>
 
 /** @throws UsageError when a network cannot live in this subnet */
-export function checkPoolSubnet(subnet: Cidr): void {
-  const text = formatCidr(subnet)
-  if (subnet.address !== subnet.network) {
-    const given = `${formatIpv4(subnet.address)}/${subnet.prefix}`
-    throw new UsageError(`invalid subnet ${given}: it should be ${text}`)
+export function checkPoolSubnet(subnet: Prefix): void {
+  if (!subnet.address.equals(subnet.first)) {
+    throw new UsageError(`invalid subnet ${subnet.address}/${subnet.length}: it should be ${subnet}`)
   }
-  if (subnet.prefix < POOL_PREFIX_MIN || subnet.prefix > POOL_PREFIX_MAX) {
-    const fault = subnet.prefix < POOL_PREFIX_MIN ? 'large' : 'small'
+  if (subnet.length < POOL_PREFIX_MIN || subnet.length > POOL_PREFIX_MAX) {
+    const fault = subnet.length < POOL_PREFIX_MIN ? 'large' : 'small'
     const rule = `use a prefix length from ${POOL_PREFIX_MIN} to ${POOL_PREFIX_MAX}`
-    throw new UsageError(`subnet ${text} is too ${fault}; ${rule}`)
+    throw new UsageError(`subnet ${subnet} is too ${fault}; ${rule}`)
   }
 }
 
 /** The addresses of one subnet. Times are those of one monotonic clock, in milliseconds. */
 export class AddressPool {
-  readonly subnet: Cidr
-  readonly gateway: number
-  readonly #text: string
+  readonly subnet: Prefix
+  readonly gateway: IpAddress
   readonly #capacity: number
   /** Where the next search starts after; at first the network address itself. */
-  #last: number
-  readonly #taken = new Set<number>()
+  #last: IpAddress
+  /** By the values of the addresses, as is `#resting`. */
+  readonly #taken = new Set<bigint>()
   /** Freed address -> end of its rest. */
-  readonly #resting = new Map<number, number>()
+  readonly #resting = new Map<bigint, number>()
   readonly #restMs: number
 
   /**
    * @param gateway never given to anybody; the first address when it is not said
-   * @param state   what `state()` answered before a restart
+   * @param state   where the allocation was, for example before a restart
    * @throws UsageError, ConflictError for a subnet, gateway or state that cannot be
    */
-  constructor(subnet: Cidr, gateway: number = subnet.network + 1, state?: PoolState,
-    restMs = REST_MS) {
+  constructor(subnet: Prefix, gateway: IpAddress = subnet.first.plus(1), state?: PoolState, restMs = REST_MS) {
     checkPoolSubnet(subnet)
     this.subnet = subnet
     this.gateway = gateway
     this.#restMs = restMs
-    this.#text = formatCidr(subnet)
     // Network address, broadcast address and gateway.
-    this.#capacity = Math.min(subnet.last - subnet.network + 1 - 3, POOL_TAKEN_MAX)
+    this.#capacity = Math.min(Number(subnet.size) - 3, POOL_TAKEN_MAX)
     this.#checkHost(gateway, 'gateway')
-    this.#last = subnet.network
+    this.#last = subnet.first
     if (state === undefined) return
     for (const address of state.taken) this.claim(address)
-    if (!cidrHas(subnet, state.last)) throw this.#outside(state.last, 'last address')
+    if (!subnet.contains(state.last)) throw this.#outside(state.last, 'last address')
     this.#last = state.last
     for (const [address, untilMs] of state.resting ?? []) {
-      if (this.#isFree(address)) this.#resting.set(address, untilMs)
+      if (this.#isFree(address)) this.#resting.set(address.value, untilMs)
     }
   }
 
@@ -81,16 +76,16 @@ export class AddressPool {
    * @param mayGive addresses that are not for others to give; all are ours when it is not said
    * @throws LimitError when none is free
    */
-  allocate(nowMs: number, mayGive?: (address: number) => boolean): number {
+  allocate(nowMs: number, mayGive?: (address: IpAddress) => boolean): IpAddress {
     this.#wake(nowMs)
     const usage = this.usage()
     const { used, resting, capacity } = usage
     if (used + resting >= capacity) throw this.#full(usage)
     let address = this.#last
-    for (let hosts = this.subnet.last - this.subnet.network - 1; hosts > 0; hosts -= 1) {
+    for (let hosts = Number(this.subnet.size) - 2; hosts > 0; hosts -= 1) {
       address = this.#after(address)
       if (!this.#isFree(address) || mayGive?.(address) === false) continue
-      this.#taken.add(address)
+      this.#taken.add(address.value)
       this.#last = address
       return address
     }
@@ -104,40 +99,31 @@ export class AddressPool {
    * @throws ConflictError  taken
    * @throws LimitError     the pool has given all that it may
    */
-  claim(address: number): void {
+  claim(address: IpAddress): void {
     this.#checkHost(address, 'address')
-    const text = formatIpv4(address)
-    if (address === this.gateway) {
-      throw new UsageError(`address ${text} is the gateway of ${this.#text}; choose another`)
+    const text = address.toString()
+    if (address.equals(this.gateway)) {
+      throw new UsageError(`address ${text} is the gateway of ${this.subnet}; choose another`)
     }
-    if (this.#taken.has(address)) {
+    if (this.#taken.has(address.value)) {
       const hint = 'choose another, or omit the address to have one allocated'
       throw new ConflictError(`address ${text} is already in use; ${hint}`, { address: text })
     }
     if (this.#taken.size >= POOL_TAKEN_MAX) {
-      throw new LimitError(`subnet ${this.#text} has reached the limit of ${POOL_TAKEN_MAX} allocated addresses`)
+      throw new LimitError(`subnet ${this.subnet} has reached the limit of ${POOL_TAKEN_MAX} allocated addresses`)
     }
-    this.#resting.delete(address)
-    this.#taken.add(address)
+    this.#resting.delete(address.value)
+    this.#taken.add(address.value)
   }
 
   /** Give an address back; it rests then. One that is not taken is left as it is. */
-  release(address: number, nowMs: number): void {
+  release(address: IpAddress, nowMs: number): void {
     this.#wake(nowMs)
-    if (this.#taken.delete(address)) this.#resting.set(address, nowMs + this.#restMs)
-  }
-
-  has(address: number): boolean {
-    return this.#taken.has(address)
+    if (this.#taken.delete(address.value)) this.#resting.set(address.value, nowMs + this.#restMs)
   }
 
   usage(): PoolUsage {
     return { used: this.#taken.size, resting: this.#resting.size, capacity: this.#capacity }
-  }
-
-  /** For the constructor after a restart. Rests are not in it: the serial order does as well. */
-  state(): PoolState {
-    return { last: this.#last, taken: [...this.#taken].sort((a, b) => a - b) }
   }
 
   #wake(nowMs: number): void {
@@ -150,30 +136,29 @@ export class AddressPool {
     const { used, resting, capacity } = usage
     const rest = `${resting} waiting out the ${this.#restMs / 1000} s reuse delay`
     return new LimitError(
-      `no available addresses in ${this.#text}: of ${capacity} addresses, ${used} in use and ${rest}`, usage)
+      `no available addresses in ${this.subnet}: of ${capacity} addresses, ${used} in use and ${rest}`, usage)
   }
 
-  #isFree(address: number): boolean {
-    return address !== this.gateway && !this.#taken.has(address) && !this.#resting.has(address)
+  #isFree(address: IpAddress): boolean {
+    return !address.equals(this.gateway) && !this.#taken.has(address.value) && !this.#resting.has(address.value)
   }
 
-  #after(address: number): number {
-    const next = address + 1
-    return next >= this.subnet.last ? this.subnet.network + 1 : next
+  #after(address: IpAddress): IpAddress {
+    const { first, last } = this.subnet
+    return address.value + 1n >= last.value ? first.plus(1) : address.plus(1)
   }
 
-  #checkHost(address: number, what: string): void {
-    if (!cidrHas(this.subnet, address)) throw this.#outside(address, what)
-    const { network, last } = this.subnet
-    if (address !== network && address !== last) return
-    const kind = address === network ? 'network' : 'broadcast'
-    const text = `${what} ${formatIpv4(address)} is the ${kind} address of ${this.#text}`
+  #checkHost(address: IpAddress, what: string): void {
+    if (!this.subnet.contains(address)) throw this.#outside(address, what)
+    if (this.subnet.hasHost(address)) return
+    const kind = address.equals(this.subnet.first) ? 'network' : 'broadcast'
+    const text = `${what} ${address} is the ${kind} address of ${this.subnet}`
     throw new UsageError(`${text}; choose another`)
   }
 
-  #outside(address: number, what: string): UsageError {
-    const { network, last } = this.subnet
-    const range = `${formatIpv4(network + 1)} to ${formatIpv4(last - 1)}`
-    return new UsageError(`${what} ${formatIpv4(address)} is not in subnet ${this.#text}; use an address from ${range}`)
+  #outside(address: IpAddress, what: string): UsageError {
+    const { first, last } = this.subnet
+    const range = `${first.plus(1)} to ${last.plus(-1)}`
+    return new UsageError(`${what} ${address} is not in subnet ${this.subnet}; use an address from ${range}`)
   }
 }

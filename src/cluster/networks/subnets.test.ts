@@ -1,7 +1,7 @@
 // Subnets and VNIs: what is passed over and what is refused, with the reason.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
-import { cidrsOverlap, formatIpv4, parseCidr, parseIpv4 } from '../../base/text.ts'
+import { parseAddress, parsePrefix } from '../../base/ip.ts'
 import type { Taken } from './subnets.ts'
 import {
   checkSubnet, checkVni, chooseSubnet, nextVni, REASON_LETTERS_MAX, takenByAddress, takenByNetwork,
@@ -85,13 +85,13 @@ test('the lowest free one is chosen, and what was skipped is taken', t => {
     .map(([b, c, prefix]): Taken => takenByNetwork(`10.${b}.${c}.9/${prefix}`, 'other'))
   fc.assert(fc.property(fc.array(other, { maxLength: 40 }), taken => {
     const isTaken = (subnet: string): boolean =>
-      taken.some(one => cidrsOverlap(parseCidr(one.cidr), parseCidr(subnet)))
+      taken.some(one => parsePrefix(one.cidr).overlaps(parsePrefix(subnet)))
     const { subnet, skipped } = chooseSubnet(taken)
     t.notThrows(() => checkSubnet(subnet, taken))
     t.true(skipped.every(one => isTaken(one.subnet)))
-    const chosen = parseCidr(subnet).network
-    for (let network = parseIpv4('10.0.1.0'); network < chosen; network += 256) {
-      if (!isTaken(`${formatIpv4(network)}/24`)) t.fail(`${formatIpv4(network)}/24 is free`)
+    const chosen = parsePrefix(subnet).first
+    for (let network = parseAddress('10.0.1.0'); network.compare(chosen) < 0; network = network.plus(256)) {
+      if (!isTaken(`${network}/24`)) t.fail(`${network}/24 is free`)
     }
   }), { numRuns: 50 })
 })

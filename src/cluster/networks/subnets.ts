@@ -3,8 +3,7 @@
 // side is that very subnet. Here the host's routes and addresses count as well, and the reason is
 // told.
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
-import type { Cidr } from '../../base/text.ts'
-import { cidrsOverlap, formatCidr, formatIpv4, parseCidr } from '../../base/text.ts'
+import { parsePrefix, Prefix } from '../../base/ip.ts'
 import { checkPoolSubnet } from './ipam.ts'
 
 /** Something that has addresses of its own. `reason` says what, for people. */
@@ -13,8 +12,8 @@ export type SkippedSubnet = Readonly<{ subnet: string; reason: string }>
 export type ChosenSubnet = Readonly<{ subnet: string; skipped: readonly SkippedSubnet[] }>
 
 /** 10.0.0.0/24 comes before it and is the ingress network's. */
-export const FIRST_SUBNET = parseCidr('10.0.1.0/24')
-export const LAST_SUBNET = parseCidr('10.255.255.0/24')
+export const FIRST_SUBNET = parsePrefix('10.0.1.0/24')
+export const LAST_SUBNET = parsePrefix('10.255.255.0/24')
 /**
  * A route wider than this means "all the rest", as 0.0.0.0/0 does, or its two halves 0.0.0.0/1 and
  * 128.0.0.0/1 that some VPNs set instead. It takes nothing.
@@ -66,15 +65,15 @@ export function chooseSubnet(taken: readonly Taken[]): ChosenSubnet {
   const obstacles = obstaclesOf(taken)
   const skipped: SkippedSubnet[] = []
   let candidate = FIRST_SUBNET
-  while (candidate.network <= LAST_SUBNET.network) {
-    const obstacle = obstacles.find(({ cidr }) => cidrsOverlap(cidr, candidate))
-    if (obstacle === undefined) return { subnet: formatCidr(candidate), skipped }
-    const wider = obstacle.cidr.prefix < candidate.prefix ? obstacle.cidr : candidate
-    skipped.push({ subnet: formatCidr(wider), reason: obstacle.reason })
-    if (wider.last >= LAST_SUBNET.last) break
-    candidate = parseCidr(`${formatIpv4(wider.last + 1)}/${candidate.prefix}`)
+  while (candidate.first.compare(LAST_SUBNET.first) <= 0) {
+    const obstacle = obstacles.find(({ cidr }) => cidr.overlaps(candidate))
+    if (obstacle === undefined) return { subnet: candidate.toString(), skipped }
+    const wider = obstacle.cidr.length < candidate.length ? obstacle.cidr : candidate
+    skipped.push({ subnet: wider.toString(), reason: obstacle.reason })
+    if (wider.last.compare(LAST_SUBNET.last) >= 0) break
+    candidate = new Prefix(wider.last.plus(1), candidate.length)
   }
-  const range = `${formatCidr(FIRST_SUBNET)} to ${formatCidr(LAST_SUBNET)}`
+  const range = `${FIRST_SUBNET} to ${LAST_SUBNET}`
   const reason = skipped.at(-1)?.reason
   const text = `no available subnet from ${range} (the last candidate overlaps ${reason})`
   throw new LimitError(`${text}; specify one with --subnet`, { reason })
@@ -87,13 +86,13 @@ export function chooseSubnet(taken: readonly Taken[]): ChosenSubnet {
  * @throws ConflictError when it overlaps what is taken; the reason is told
  */
 export function checkSubnet(subnet: string, taken: readonly Taken[]): void {
-  const wanted = parseCidr(subnet)
+  const wanted = parsePrefix(subnet)
   checkPoolSubnet(wanted)
   for (const [cidr, what] of UNUSABLE) {
-    if (!cidrsOverlap(parseCidr(cidr), wanted)) continue
+    if (!parsePrefix(cidr).overlaps(wanted)) continue
     throw new UsageError(`subnet ${subnet} overlaps the reserved range ${cidr} (${what})`)
   }
-  const obstacle = obstaclesOf(taken).find(({ cidr }) => cidrsOverlap(cidr, wanted))
+  const obstacle = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(wanted))
   if (obstacle === undefined) return
   const { reason } = obstacle
   throw new ConflictError(`subnet ${subnet} overlaps ${reason}; choose another`, { subnet, reason })
@@ -101,8 +100,8 @@ export function checkSubnet(subnet: string, taken: readonly Taken[]): void {
 
 /** Swarm's own for the ingress network, or where that is taken another one. */
 export function chooseIngressSubnet(taken: readonly Taken[]): ChosenSubnet {
-  const cidr = parseCidr(INGRESS_SUBNET)
-  const obstacle = obstaclesOf(taken).find(one => cidrsOverlap(one.cidr, cidr))
+  const cidr = parsePrefix(INGRESS_SUBNET)
+  const obstacle = obstaclesOf(taken).find(one => one.cidr.overlaps(cidr))
   if (obstacle === undefined) return { subnet: INGRESS_SUBNET, skipped: [] }
   const { subnet, skipped } = chooseSubnet(taken)
   return { subnet, skipped: [{ subnet: INGRESS_SUBNET, reason: obstacle.reason }, ...skipped] }
@@ -140,18 +139,18 @@ export function checkVni(
  * wider one.
  */
 export function widestSubnets(taken: readonly Taken[]): Taken[] {
-  const told: { cidr: Cidr; reason: string }[] = []
-  for (const one of obstaclesOf(taken).sort((a, b) => a.cidr.prefix - b.cidr.prefix
-    || a.cidr.network - b.cidr.network)) {
-    if (!told.some(({ cidr }) => cidrsOverlap(cidr, one.cidr))) told.push(one)
+  const told: { cidr: Prefix; reason: string }[] = []
+  for (const one of obstaclesOf(taken).sort((a, b) => a.cidr.length - b.cidr.length
+    || a.cidr.first.compare(b.cidr.first))) {
+    if (!told.some(({ cidr }) => cidr.overlaps(one.cidr))) told.push(one)
   }
-  return told.map(({ cidr, reason }) => ({ cidr: formatCidr(cidr),
+  return told.map(({ cidr, reason }) => ({ cidr: cidr.toString(),
     reason: reason.slice(0, REASON_LETTERS_MAX) }))
 }
 
 /** What really takes addresses, with its numbers. */
-export function obstaclesOf(taken: readonly Taken[]): { cidr: Cidr; reason: string }[] {
+export function obstaclesOf(taken: readonly Taken[]): { cidr: Prefix; reason: string }[] {
   return taken
-    .map(({ cidr, reason }) => ({ cidr: parseCidr(cidr), reason }))
-    .filter(({ cidr }) => cidr.prefix >= TAKEN_PREFIX_MIN)
+    .map(({ cidr, reason }) => ({ cidr: parsePrefix(cidr), reason }))
+    .filter(({ cidr }) => cidr.length >= TAKEN_PREFIX_MIN)
 }

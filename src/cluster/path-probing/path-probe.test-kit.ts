@@ -4,7 +4,7 @@ import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import {
   PATH_PROBE_DEFAULTS, PathProbe, type PathProbeEffect, type PathProbeOptions,
 } from './path-probe.ts'
-import type { PathAnswer, PathView } from './probed-path.ts'
+import type { PathAnswer } from './probed-path.ts'
 
 export type FakePath = {
   mtuOctets: number
@@ -35,7 +35,8 @@ type SentProbe = { atMs: number; address: number; sizeOctets: number }
 export class World {
   readonly paths = new Map<number, FakePath>()
   readonly sent: SentProbe[] = []
-  readonly results: { atMs: number; result: PathView }[] = []
+  /** Every MTU that the first path had after a step. */
+  readonly results = new Set<number | null>()
   readonly probe: PathProbe
   readonly random: Random32
   readonly #deviceMtu: number
@@ -52,7 +53,7 @@ export class World {
 
   /** Members named after their addresses, one for each path of the world. */
   setMembers(): void {
-    const members = [...this.paths.keys()].map(address => ({ name: String(address), address }))
+    const members = [...this.paths.keys()].map(address => ({ name: `${address}`, address: `${address}` }))
     this.apply(this.probe.step(this.nowMs, { type: 'members', members }))
   }
 
@@ -64,7 +65,7 @@ export class World {
   }
 
   mtuOf(address: number): number | null {
-    return this.probe.view(String(address))?.pathMtuOctets ?? null
+    return this.probe.mtuOctets(String(address))
   }
 
   run(forMs: number): void {
@@ -96,12 +97,9 @@ export class World {
   }
 
   apply(effects: readonly PathProbeEffect[]): void {
-    for (const effect of effects) {
-      if (effect.type === 'result') {
-        this.results.push({ atMs: this.nowMs, result: effect.result })
-        continue
-      }
-      const { address, sizeOctets, sequence } = effect
+    this.results.add(this.mtuOf(1))
+    for (const { sizeOctets, sequence, ...effect } of effects) {
+      const address = Number(effect.address)
       this.sent.push({ atMs: this.nowMs, address, sizeOctets })
       const answer = this.#answerTo(address, sizeOctets, sequence)
       if (answer === null) continue

@@ -33,7 +33,7 @@ for (const [name, path, mtu, withinMs] of found) {
     t.true(tookMs !== null && tookMs <= withinMs, `took ${tookMs} ms`)
     world.run(10 * MINUTE_MS)
     t.is(world.mtuOf(1), mtu)
-    t.true(world.results.every(({ result }) => [null, mtu].includes(result.pathMtuOctets)),
+    t.true([...world.results].every(result => [null, mtu].includes(result)),
       'nothing else was ever told')
   })
 }
@@ -43,15 +43,15 @@ test('a dead member is asked small questions only, at half the pace', t => {
   world.run(MINUTE_MS)
   t.true(world.sent.every(({ sizeOctets }) => sizeOctets === SMALL_PROBE_OCTETS))
   t.is(world.sent.length, 31)
-  t.like(world.probe.view('1'),
-    { pathMtuOctets: null, lossPercent: 100, last: 'lost', rttMs: null, searching: true })
+  t.is(world.mtuOf(1), null)
+  t.is(world.probe.undecided, 0)
 })
 
 test('a member that a router calls unreachable is not asked faster for that', t => {
   const world = worldOf(fakePath({ state: 'unreachable' }))
   world.run(MINUTE_MS)
   t.true(world.sent.length <= 62, `${world.sent.length}`)
-  t.is(world.probe.view('1')?.last, 'unreachable')
+  t.is(world.probe.undecided, 0)
 })
 
 const narrower: [name: string, path: Partial<FakePath>, withinMs: number][] = [
@@ -100,12 +100,12 @@ test('members come, go, and change their address', t => {
   const world = worldOf(fakePath({ mtuOctets: 1400 }), fakePath({ mtuOctets: 1300 }))
   world.run(5000)
   t.is(world.probe.smallestMtuOctets(), 1300)
-  const members = (event: { name: string; address: number }[]) =>
+  const members = (event: { name: string; address: string }[]) =>
     world.apply(world.probe.step(world.nowMs, { type: 'members', members: event }))
-  members([{ name: '1', address: 1 }])
+  members([{ name: '1', address: '1' }])
   t.is(world.probe.smallestMtuOctets(), 1400)
-  t.is(world.probe.view('2'), null)
-  members([{ name: '1', address: 2 }])
+  t.is(world.mtuOf(2), null)
+  members([{ name: '1', address: '2' }])
   t.is(world.mtuOf(1), null, 'another address is another path')
   world.run(5000)
   t.is(world.mtuOf(1), 1300)
@@ -115,34 +115,20 @@ test('members come, go, and change their address', t => {
   t.is(world.probe.outstanding, 0)
 })
 
-test('figures: round trips, jitter, loss, and the state of the search', t => {
-  const world = worldOf(fakePath({ delayMs: 10, jitterMs: 4, mtuOctets: 1450 }))
-  world.run(2 * MINUTE_MS)
-  const view = world.probe.view('1')!
-  t.like(view, { member: '1', address: 1, pathMtuOctets: 1450, searching: false, last: 'reply',
-    lossPercent: 0, samples: 64 })
-  t.true(view.rttMinMs! >= 10 && view.rttMinMs! < 10.5)
-  t.true(view.rttSmoothMs! > 11 && view.rttSmoothMs! < 13)
-  t.true(view.jitterMs! > 0.5 && view.jitterMs! < 3)
-})
-
-test('an answer to no question, or to a forgotten one, changes nothing and is counted', t => {
+test('an answer to no question, or to a forgotten one, changes nothing', t => {
   const world = worldOf(fakePath())
   world.run(5000)
-  const before = world.probe.view('1')
   const answer = { type: 'too-large', sequence: 77, mtuOctets: 600 } as const
-  t.deepEqual(world.probe.step(world.nowMs, { type: 'answer', answer })
-    .filter(effect => effect.type === 'result'), [])
-  t.deepEqual(world.probe.view('1'), before)
-  t.is(world.probe.counts().unknownAnswers, 1)
+  world.apply(world.probe.step(world.nowMs, { type: 'answer', answer }))
+  world.run(5000)
+  t.deepEqual([...world.results], [null, 1500])
 })
 
-test('more members than can be probed are counted', t => {
+test('the number of probed members is limited', t => {
   const world = new World(SEED)
-  const members = Array.from({ length: PATHS_MAX + 3 }, (_, n) => ({ name: `n${n}`, address: n }))
+  const members = Array.from({ length: PATHS_MAX + 3 }, (_, n) => ({ name: `n${n}`, address: `${n}` }))
   world.probe.step(world.nowMs, { type: 'members', members })
   t.is(world.probe.paths, PATHS_MAX)
-  t.is(world.probe.counts().membersOverLimit, 3)
 })
 
 /** At no time do more probes leave than the rate allows. */
@@ -169,7 +155,6 @@ test('500 members share the rate fairly, and all are known in time', t => {
   world.run(2 * MINUTE_MS)
   t.true(mostOverRate(world, PATH_PROBE_DEFAULTS.probesPerSecondMax) <= PROBE_BURST + 0.1)
   for (const [address, path] of world.paths) t.is(world.mtuOf(address), path.mtuOctets)
-  t.true(world.probe.counts().delayed > 0)
   const shares = new Map<number, number>()
   for (const { address } of world.sent) shares.set(address, (shares.get(address) ?? 0) + 1)
   t.true(Math.min(...shares.values()) > 15, 'none is left out')

@@ -1,22 +1,18 @@
-// Round trip and MTU of the underlay's path to each member, by echo requests with DF. A pure
+// The MTU of the underlay's path to each member, by echo requests with DF. A pure
 // machine: it says what to send and is told what was answered. Small requests measure the round
 // trip and show that a path lives; large ones search for its MTU, and watch over it.
 import { assert } from '../../base/assert.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
 import { TokenBucket } from '../../base/token-bucket.ts'
-import { type PathAnswer, type PathView, ProbedPath } from './probed-path.ts'
+import { type PathAnswer, ProbedPath } from './probed-path.ts'
 
-/** Paths that are probed; further members are not, and are counted. */
+/** Paths that are probed; further members are not. */
 export const PATHS_MAX = 4096
 /** Probes that may leave at once, after a quiet time. */
 export const PROBE_BURST = 16
 const SEQUENCES = 65_536
 
-export type PathMember = Readonly<{
-  name: string
-  /** IPv4, as base/text.ts has it */
-  address: number
-}>
+export type PathMember = Readonly<{ name: string; address: string }>
 
 export type PathProbeOptions = Readonly<{
   random: Random32
@@ -44,11 +40,8 @@ export type PathProbeEvent =
   | Readonly<{ type: 'rise'; member?: string }>
   | Readonly<{ type: 'tick' }>
 
-export type PathProbeEffect =
-  /** Send an echo request with DF, an IPv4 packet of `sizeOctets` altogether. */
-  | Readonly<{ type: 'probe'; address: number; sizeOctets: number; sequence: number }>
-  /** What is known of a path has changed. */
-  | Readonly<{ type: 'result'; result: PathView }>
+/** Send an echo request with DF, an IP packet of `sizeOctets` altogether. */
+export type PathProbeEffect = Readonly<{ address: string; sizeOctets: number; sequence: number }>
 
 export class PathProbe {
   readonly #options: PathProbeOptions
@@ -57,7 +50,6 @@ export class PathProbe {
   readonly #asked = new Map<number, ProbedPath>()
   readonly #effects: PathProbeEffect[] = []
   readonly #tokens: TokenBucket
-  #counts = { probes: 0, delayed: 0, membersOverLimit: 0, unknownAnswers: 0 }
 
   constructor(options: PathProbeOptions) {
     assert(options.probesPerSecondMax > 0, 'the probe rate is positive')
@@ -70,9 +62,7 @@ export class PathProbe {
     if (event.type === 'members') this.#setMembers(event.members, nowMs)
     else if (event.type === 'answer') this.#answer(event.answer, nowMs)
     else if (event.type === 'rise') this.#rise(event.member, nowMs)
-    for (const path of this.#paths.values()) {
-      if (path.expire(nowMs)) this.#tell(path)
-    }
+    for (const path of this.#paths.values()) path.expire(nowMs)
     this.#send(nowMs)
     return this.#effects.splice(0)
   }
@@ -88,12 +78,9 @@ export class PathProbe {
     return Math.min(expireMs, Math.max(sendMs, this.#tokens.nextMs()))
   }
 
-  views(): PathView[] {
-    return [...this.#paths.values()].map(path => path.view())
-  }
-
-  view(member: string): PathView | null {
-    return this.#paths.get(member)?.view() ?? null
+  /** null: not known. */
+  mtuOctets(member: string): number | null {
+    return this.#paths.get(member)?.mtuOctets ?? null
   }
 
   /** The narrowest path of those that are known; null when none is. */
@@ -116,15 +103,8 @@ export class PathProbe {
     return this.#asked.size
   }
 
-  /** `delayed`: times that probes had to wait for probesPerSecondMax. */
-  counts(): Readonly<Record<'probes' | 'delayed' | 'membersOverLimit' | 'unknownAnswers', number>> {
-    return { ...this.#counts }
-  }
-
   #setMembers(members: readonly PathMember[], nowMs: number): void {
-    const taken = members.slice(0, PATHS_MAX)
-    this.#counts.membersOverLimit = members.length - taken.length
-    const addresses = new Map(taken.map(({ name, address }) => [name, address]))
+    const addresses = new Map(members.slice(0, PATHS_MAX).map(({ name, address }) => [name, address]))
     for (const [name, path] of this.#paths) {
       if (addresses.get(name) !== path.address) this.#forget(name, path)
     }
@@ -143,12 +123,9 @@ export class PathProbe {
 
   #answer(answer: PathAnswer, nowMs: number): void {
     const path = this.#asked.get(answer.sequence)
-    if (path === undefined) {
-      this.#counts.unknownAnswers += 1
-      return
-    }
+    if (path === undefined) return
     this.#asked.delete(answer.sequence)
-    if (path.answer(answer, nowMs)) this.#tell(path)
+    path.answer(answer, nowMs)
   }
 
   #rise(member: string | undefined, nowMs: number): void {
@@ -163,10 +140,7 @@ export class PathProbe {
       .sort((a, b) => a.sendMs - b.sendMs)
     for (const path of due) {
       while (path.sendMs <= nowMs) {
-        if (!this.#tokens.take(nowMs)) {
-          this.#counts.delayed += 1
-          return
-        }
+        if (!this.#tokens.take(nowMs)) return
         this.#probe(path, nowMs)
       }
     }
@@ -179,8 +153,7 @@ export class PathProbe {
     const sequence = this.#freeSequence()
     this.#asked.set(sequence, path)
     const sizeOctets = path.send(sequence, nowMs)
-    this.#counts.probes += 1
-    this.#effects.push({ type: 'probe', address: path.address, sizeOctets, sequence })
+    this.#effects.push({ address: path.address, sizeOctets, sequence })
   }
 
   /** Not in order: who forges answers shall not know the next one. */
@@ -188,9 +161,5 @@ export class PathProbe {
     let sequence = pick(this.#options.random, SEQUENCES)
     while (this.#asked.has(sequence)) sequence = (sequence + 1) % SEQUENCES
     return sequence
-  }
-
-  #tell(path: ProbedPath): void {
-    this.#effects.push({ type: 'result', result: path.view() })
   }
 }

@@ -2,7 +2,7 @@
 // the next ones are due.
 import { pick, type Random32 } from '../../base/prng.ts'
 import { MtuSearch, TRIES_MAX } from './mtu-search.ts'
-import { RoundTrips, type RoundTripView } from './round-trips.ts'
+import { RoundTrips } from './round-trips.ts'
 
 /** As long as what ping sends, so that figures can be compared: 56 octets of data. */
 export const SMALL_PROBE_OCTETS = 84
@@ -30,19 +30,6 @@ export type PathAnswer =
   | Readonly<{ type: 'expired'; sequence: number }>
   | Readonly<{ type: 'refused'; sequence: number }>
 
-export type PathView = RoundTripView & Readonly<{
-  member: string
-  /** IPv4, as base/text.ts has it */
-  address: number
-  /** Null: not known yet. */
-  pathMtuOctets: number | null
-  /** Whether the MTU is being searched for at this moment. */
-  searching: boolean
-  /** What the last small probe met: silence is "lost". Null before the first. */
-  last: 'reply' | 'lost' | 'too-large' | 'too-large-here' | 'unreachable' | 'expired' | 'refused'
-    | null
-}>
-
 type PathTimes = Readonly<{
   random: Random32
   deviceMtuOctets: number
@@ -62,7 +49,7 @@ type Phase = 'waiting' | 'trying' | 'judging'
 
 export class ProbedPath {
   readonly name: string
-  readonly address: number
+  readonly address: string
   readonly #times: PathTimes
   readonly #trips = new RoundTrips()
   readonly #search: MtuSearch
@@ -80,9 +67,10 @@ export class ProbedPath {
   #firstTryMs = 0
   /** When the latest small probe was sent that was answered. */
   #witnessMs = Number.NEGATIVE_INFINITY
-  #last: PathView['last'] = null
+  /** The last small probe was answered. */
+  #isReplying = false
 
-  constructor(name: string, address: number, times: PathTimes, nowMs: number) {
+  constructor(name: string, address: string, times: PathTimes, nowMs: number) {
     this.name = name
     this.address = address
     this.#times = times
@@ -96,7 +84,7 @@ export class ProbedPath {
 
   get isUndecided(): boolean {
     return this.mtuOctets === null
-      && (this.#last === 'reply' || this.#trips.samples < SILENT_SAMPLES)
+      && (this.#isReplying || this.#trips.samples < SILENT_SAMPLES)
   }
 
   /** When the next probe is due. */
@@ -110,14 +98,6 @@ export class ProbedPath {
     return Math.min(this.#small?.deadlineMs ?? NEVER, this.#large?.deadlineMs ?? NEVER)
   }
 
-  view(): PathView {
-    return {
-      ...this.#trips.view(), member: this.name, address: this.address,
-      pathMtuOctets: this.#search.foundOctets, searching: this.#search.isSearching,
-      last: this.#last,
-    }
-  }
-
   /** Note that the probe that is due is sent. @returns its size, octets */
   send(sequence: number, nowMs: number): number {
     return this.#small === null && this.#smallMs <= nowMs
@@ -129,20 +109,19 @@ export class ProbedPath {
     return this.#gone.splice(0)
   }
 
-  /** @returns whether the view has changed */
-  answer(answer: PathAnswer, nowMs: number): boolean {
+  answer(answer: PathAnswer, nowMs: number): void {
     if (answer.sequence === this.#small?.sequence) {
       const { sentMs } = this.#small
       this.#small = null
-      this.#last = answer.type
+      this.#isReplying = answer.type === 'reply'
       if (answer.type === 'reply') this.#smallAnswered(answer.rttMs, sentMs, nowMs)
       else this.#smallLost(sentMs, nowMs)
-      return true
+      return
     }
     const isLate = this.#late.includes(answer.sequence)
     if (isLate) this.#late = this.#late.filter(one => one !== answer.sequence)
     else if (answer.sequence === this.#large?.sequence) this.#large = null
-    else return false
+    else return
     if (answer.type === 'reply') {
       this.#search.passed()
       return this.#settled(nowMs)
@@ -151,26 +130,23 @@ export class ProbedPath {
       this.#search.tooLarge(answer.type === 'too-large' ? answer.mtuOctets : 0)
       return this.#settled(nowMs)
     }
-    return isLate ? false : this.#largeLost(nowMs)
+    if (!isLate) this.#largeLost(nowMs)
   }
 
-  /** Take probes for lost that are overdue. @returns whether the view has changed */
-  expire(nowMs: number): boolean {
-    let changed = false
+  /** Take probes for lost that are overdue. */
+  expire(nowMs: number): void {
     if (this.#small !== null && this.#small.deadlineMs <= nowMs) {
       const { sentMs, sequence } = this.#small
       this.#gone.push(sequence)
       this.#small = null
-      this.#last = 'lost'
+      this.#isReplying = false
       this.#smallLost(sentMs, nowMs)
-      changed = true
     }
     if (this.#large !== null && this.#large.deadlineMs <= nowMs) {
       this.#late.push(this.#large.sequence)
       this.#large = null
-      changed = this.#largeLost(nowMs) || changed
+      this.#largeLost(nowMs)
     }
-    return changed
   }
 
   riseNow(nowMs: number): void {
@@ -223,41 +199,40 @@ export class ProbedPath {
     this.#phase = 'waiting'
   }
 
-  #largeLost(nowMs: number): boolean {
+  #largeLost(nowMs: number): void {
     if (this.#search.tries < TRIES_MAX) {
       this.#largeMs = nowMs
-      return false
+      return
     }
     this.#phase = 'judging'
     this.#largeMs = NEVER
-    return this.#judge(nowMs)
+    this.#judge(nowMs)
   }
 
-  #judge(nowMs: number): boolean {
+  #judge(nowMs: number): void {
     if (this.#witnessMs < this.#firstTryMs) {
       this.#smallMs = Math.min(this.#smallMs, nowMs)
-      return false
+      return
     }
     this.#search.failed()
-    return this.#settled(nowMs)
+    this.#settled(nowMs)
   }
 
-  /** Something is known of the present size: go on with the next. @returns true */
-  #settled(nowMs: number): boolean {
+  /** Something is known of the present size: go on with the next. */
+  #settled(nowMs: number): void {
     if (this.#large !== null) this.#gone.push(this.#large.sequence)
     this.#gone.push(...this.#late.splice(0))
     this.#large = null
     this.#phase = 'trying'
     if (this.#search.isSearching) {
       this.#largeMs = nowMs
-      return true
+      return
     }
     this.#largeMs = nowMs + this.#spread(this.#times.verifyEveryMs)
     const isDoubtful = this.#search.wasSilent && this.#trips.hasLoss
     const { riseEveryMs } = this.#times
     const everyMs = isDoubtful ? Math.min(RISE_AFTER_LOSS_MS, riseEveryMs) : riseEveryMs
     this.#riseMs = Math.min(this.#riseMs, nowMs + everyMs)
-    return true
   }
 
   #spread(everyMs: number): number {

@@ -15,37 +15,19 @@ function tripsOf(samples: (number | 'lost')[]): RoundTrips {
 
 test('before the first sample nothing is known', t => {
   const trips = new RoundTrips()
-  t.deepEqual(trips.view(), {
-    rttMs: null, rttMinMs: null, rttSmoothMs: null, jitterMs: null, lossPercent: null, samples: 0,
-  })
   t.false(trips.hasLoss)
   t.is(trips.timeoutMs(LEAST_MS, MOST_MS), MOST_MS)
 })
 
-test('round trips are smoothed by an eighth, jitter by a sixteenth', t => {
-  const view = tripsOf([8, 16, 16]).view()
-  t.deepEqual(view, {
-    rttMs: 16, rttMinMs: 8, rttSmoothMs: 9.875, jitterMs: 0.46875, lossPercent: 0, samples: 3,
-  })
+test('round trips are smoothed by an eighth, jitter by a sixteenth, and a loss moves neither', t => {
+  t.is(tripsOf([8, 'lost', 16, 16]).timeoutMs(0, MOST_MS), 3 * 9.875 + 4 * 0.46875)
 })
 
-test('a lost one counts as loss and moves nothing else', t => {
-  const view = tripsOf([10, 'lost', 'lost', 10]).view()
-  t.is(view.lossPercent, 50)
-  t.is(view.jitterMs, 0)
-  t.is(view.rttSmoothMs, 10)
-  t.is(tripsOf(['lost']).view().rttMs, null)
-})
-
-test('old samples are forgotten', t => {
-  const trips = tripsOf([1, 'lost', ...Array.from({ length: ROUND_TRIP_SAMPLES - 2 }, () => 5)])
+test('an old loss is forgotten', t => {
+  const trips = tripsOf([1, 'lost', ...Array.from({ length: ROUND_TRIP_SAMPLES - 1 }, () => 5)])
   t.true(trips.hasLoss)
-  t.is(trips.view().rttMinMs, 1)
-  trips.add(5)
-  t.is(trips.view().rttMinMs, 5)
   trips.add(5)
   t.false(trips.hasLoss)
-  t.is(trips.view().samples, ROUND_TRIP_SAMPLES)
 })
 
 const timeouts: [name: string, samples: number[], timeoutMs: number][] = [

@@ -9,9 +9,7 @@ import { zeroCounters } from '../swim/context.ts'
 import {
   encodeTunnel, type TunnelSign, type TunnelWay, type TunnelWord,
 } from './tunnel-message.ts'
-import {
-  hearProbe, isAmong, makeProbedTunnel, type ProbedTunnel, toldOf,
-} from './tunnel-peer.ts'
+import { hearProbe, isAmong, makeProbedTunnel, type ProbedTunnel, toldOf } from './probed-tunnel.ts'
 
 /** Tunnels that are probed; further ones stay unknown. */
 export const TUNNELS_MAX = 4096
@@ -219,10 +217,6 @@ export class TunnelProbe {
       nextMs = Math.min(nextMs, beganMs < 0 ? dueMs : triedMs + this.#timings.tryMs)
     }
     return nextMs
-  }
-
-  views(): TunnelView[] {
-    return [...this.#peers.values()].map(viewOf)
   }
 
   view(name: string): TunnelView | null {

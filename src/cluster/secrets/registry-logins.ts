@@ -38,5 +38,5 @@ export function isInScope(image: string, scope: string): boolean {
 /** Managers may, and so may a node that has a task of a service whose image the login applies to. */
 export function mayHaveLogin(asker: Asker, scope: string, facts: RightsFacts): boolean {
   return asker.role === 'manager'
-    || runsService(asker, facts, ({ image }) => image !== undefined && isInScope(image.reference, scope))
+    || runsService(asker, facts, ({ task: { image } }) => image !== undefined && isInScope(image, scope))
 }

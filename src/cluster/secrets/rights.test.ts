@@ -1,6 +1,6 @@
 // Who is handed a secret, by what the rows say.
 import test from 'ava'
-import { OWN_LABELS, withAbilities } from '../services/abilities.ts'
+import { OWN_LABELS, requirementOf } from '../services/capabilities.ts'
 import { previousKey, type RolloutRow, type ServiceSpec, type ServiceTaskState } from '../services/rows.ts'
 import { specOf } from '../services/services.test-kit.ts'
 import { mayHaveKey } from '../sealing/rights.ts'
@@ -8,7 +8,7 @@ import { mayHave, type RightsFacts } from './rights.ts'
 
 const worker = { nodeId: 'n2', nodeName: 'node2', role: 'worker' as const }
 const using = (name: string, change: Partial<ServiceSpec> = {}, generation = 1) =>
-  ({ spec: { ...specOf('web', 2), secrets: [{ name }], ...change }, generation, createdAt: 1 })
+  ({ spec: specOf('web', 2, {}, { ...change, task: specOf('web', 2, { ...change.task, secrets: [{ name }] }).task }), generation, createdAt: 1 })
 const task = (state: ServiceTaskState = 'preparing', slot = '1', node = 'n2') =>
   ({ node, service: 'web', slot, state })
 
@@ -35,7 +35,7 @@ const rows: [name: string, may: boolean, facts: RightsFacts][] = [
   ['one that the service is not for', false, facts({ services: constrained('node.hostname==node3') })],
   ['one that managers have not labelled so', false, facts({ services: constrained('node.labels.zone==b') })],
   ['one that knows what a secret is', true,
-    facts({ services: constrained(withAbilities({ secrets: [] }, [])[0]!) })],
+    facts({ services: constrained(requirementOf('task-parts')) })],
   ['one that managers have labelled so', true,
     facts({ services: constrained('node.labels.zone==b'), nodeSpec: zone })],
   ['one that was drained', false, facts({ nodeSpec: { ...zone, availability: 'drain' } })],

@@ -1,7 +1,7 @@
 // Who is handed a secret or config: managers, and nodes that have, or are just starting, a task of a
 // service that uses it. A node writes its tasks itself, so that alone would let it take what it likes:
 // it must also be one where the service may run, by what managers say of it.
-import { ownLabelsOf } from '../services/abilities.ts'
+import { ownLabelsOf } from '../services/capabilities.ts'
 import { meetsAll } from '../services/constraints.ts'
 import type { TaskFact } from '../services/facts.ts'
 import { existingRow } from '../services/removals.ts'
@@ -9,7 +9,6 @@ import {
   ENDED_STATES, type NodeSpecRow, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../services/rows.ts'
 import type { ContentKind } from './limits.ts'
-import type { ContentFiles } from './rows.ts'
 
 /** What its certificate says. */
 export type Asker = Readonly<{ nodeId: string; nodeName: string; role: 'manager' | 'worker' }>
@@ -27,8 +26,8 @@ export type RightsFacts = Readonly<{
   nodeLabels: Readonly<Record<string, string>>
 }>
 
-export function uses({ secrets = [], configs = [] }: ContentFiles, kind: ContentKind, name: string): boolean {
-  return (kind === 'secret' ? secrets : configs).some(file => file.name === name)
+export function uses({ task }: ServiceSpec, kind: ContentKind, name: string): boolean {
+  return task[`${kind}s`]?.some(file => file.name === name) === true
 }
 
 export function mayHave(asker: Asker, kind: ContentKind, name: string, facts: RightsFacts): boolean {

@@ -5,9 +5,10 @@ import type { Write } from '../tables/events.ts'
 import type { TaskFact } from './facts.ts'
 import { deletions, tombstoneKey, tombstoneOf } from './removals.ts'
 import {
-  encodeService, firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
+  firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
   TABLE_ROLLOUT, TABLE_SERVICE,
 } from './rows.ts'
+import { encodeService } from './service-codec.ts'
 import { isLive } from './slots.ts'
 import { isCurrent } from './templates.ts'
 
@@ -33,14 +34,15 @@ export function creation({ rows }: ServiceTables, id: string, spec: ServiceSpec,
   return { row, writes: [serviceWrite(id, row), ...deletions(id).slice(1)] }
 }
 
-/** @param isForced `update --force`, which also spreads the tasks over the nodes again */
+/** @param isForced `update --force`, which also spreads the tasks again, as new placement preferences do */
 export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wallMs: number, isForced = false,
 ): RowChange {
   const current = tables.rows.get(id)!
   const previous = tables.rows.get(previousKey(id))
   const next = nextVersion(current, spec, wallMs)
   const isSameTasks = next.generation === current.generation
-  const row: ServiceRow = (isSameTasks ? current.spreads : isForced) ? { ...next, spreads: true } : next
+  const spreads = isForced || !isDeepStrictEqual(spec.task.placementPrefs, current.spec.task.placementPrefs)
+  const row: ServiceRow = (isSameTasks ? current.spreads : spreads) ? { ...next, spreads: true } : next
   const target = previous === undefined || hasRun(tables, id, wallMs) ? current
     : isSameTasks ? { ...previous, spec: withSettings(previous.spec, current.spec, spec) } : previous
   return { row, writes: [serviceWrite(id, row), previousWrite(id, target)] }

@@ -1,6 +1,8 @@
 // Of the tasks of one slot: which one has it, which may be beside it, and which must stop. A task's
 // row is its node's claim to the slot, and two nodes that claim at once must find the same answer.
+import { compareText } from '../../base/text.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
+import { recentRestarts } from './restarts.ts'
 import type { RolloutRow, ServiceTaskRow } from './rows.ts'
 import { isLive, isMoving, lastSide, replaceOrder } from './slots.ts'
 import { isCurrent, isOfGeneration, isOutdated, templateOf } from './templates.ts'
@@ -85,12 +87,14 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
   const isSame = last !== undefined && isOfGeneration(last, service)
   // Later than all before it, also when this node's clock is behind.
   const claimedAt = Math.max(wallMs, ...before.map(task => task.claimedAt + 1))
+  const restarts = isSame && recentRestarts(service, last, last.state === 'shutdown' ? undefined : claimedAt)
   return {
     service: service.id, slot, generation: service.generation, desired: 'running',
     state: 'assigned', error: '', exitCode: null, container: null,
     createdAt: claimedAt, claimedAt, stateAt: wallMs,
     term: Math.max(0, ...before.map(task => task.term)),
     attempt: !isSame ? 0 : last.attempt + (last.state === 'shutdown' ? 0 : 1),
+    ...restarts && { restarts },
     template: templateOf(service),
     side: holder === null ? lastSide(before) : handover === 'standby' ? holder.side : 1 - holder.side,
     ...holder === null ? {} : { replaces: holder.id },
@@ -121,8 +125,4 @@ export function lastOf(ended: readonly TaskFact[]): TaskFact | null {
 /** By their claims, and where these are of one time by node and id, so that no two are alike. */
 export function compareAge(a: TaskFact, b: TaskFact): number {
   return a.claimedAt - b.claimedAt || compareText(a.node, b.node) || compareText(a.id, b.id)
-}
-
-export function compareText(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }

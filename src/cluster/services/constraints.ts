@@ -10,16 +10,23 @@ type Constraint = Readonly<{
 }>
 
 const SHAPE = /^\s*node\.(hostname|id|role|labels\.[\w./-]+)\s*(==|!=)\s*(\S(?:.*\S)?)\s*$/
-const HINT = 'use node.hostname==NAME, node.id==ID, node.role==manager or '
-  + 'node.labels.KEY==VALUE, with == or !='
+const HINT = 'use node.hostname==NAME, node.id==ID, node.role==manager, node.platform.os==linux, '
+  + 'node.platform.arch==x86_64 or node.labels.KEY==VALUE, with == or !='
 
 /**
  * The spelling that nodes of every release understand. Docker ignores the case of the attribute and the role, and has
- * engine labels; here a node has one set of labels.
+ * engine labels; here a node has one set of labels, which includes its platform.
  */
 export function storedConstraint(text: string): string {
   return text.replace(/^\s*(?:node\.role\b.*|node\.\w+|engine\.labels(?=\.))/is,
     start => start.toLowerCase().replace('engine.', 'node.'))
+    .replace(/^(\s*node\.)(platform\.(?:os|arch))(?=[\s=!])/i,
+      (_, node, of) => `${node}labels.tapmesh.${of.toLowerCase()}`)
+}
+
+/** The spelling that users know. */
+export function shownConstraint(stored: string): string {
+  return stored.replace(/(?<=^\s*node\.)labels\.tapmesh\.(?=platform\.(?:os|arch)[\s=!])/, '')
 }
 
 /** @throws UsageError that says how one is written */

@@ -1,15 +1,19 @@
 // Who has each slot, and where the next task goes: the same on every node.
+import { deepStrictEqual } from 'node:assert/strict'
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
-import { OWN_LABELS } from './abilities.ts'
+import { WatchedMap } from '../../base/watched-map.ts'
+import { OWN_LABELS } from './capabilities.ts'
 import { SLOT_TAKEN } from './claims.ts'
 import { meetsAll, parseConstraint } from './constraints.ts'
-import { decide, Decider, type SlotPlan } from './decide.ts'
+import { decide, Decider } from './decide.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { restartAfter } from './restarts.ts'
 import type { RolloutRow } from './rows.ts'
 import { nodeOf, serviceOf, taskOf } from './services.test-kit.ts'
-import { leaseSlots, wantedSlots } from './slots.ts'
+import type { SlotPlan } from './slot-plans.ts'
+import { leaseSides, leaseSlot, replaceOrder, wantedSlots } from './slots.ts'
+import { load } from './snapshots.test-kit.ts'
 import { templateOf } from './templates.ts'
 
 const NODES = ['n1', 'n2', 'n3'].map(id => nodeOf(id))
@@ -25,6 +29,11 @@ function plansOf(services: ServiceFact[], tasks: TaskFact[] = [], nodes: NodeFac
 function started(task: TaskFact, service: ServiceFact | undefined): TaskFact {
   return task.generation === service?.generation ? { ...task, template: templateOf(service) }
     : task
+}
+
+function leaseSlots(service: ServiceFact, nodes: NodeFact[], tasks: TaskFact[], rollout: RolloutRow): string[] {
+  return wantedSlots(service, nodes).flatMap(slot => leaseSides(tasks.filter(task => task.slot === slot), true,
+    replaceOrder(service, rollout, slot)).map(side => leaseSlot(slot, side)))
 }
 
 const nodesOf = (plans: readonly SlotPlan[]) => plans.map(plan => plan.node)
@@ -179,7 +188,7 @@ const START_FIRST = { update: { ...serviceOf('x', 1).spec.update, order: 'start-
 const DRAINED = [nodeOf('n1', { availability: 'drain' }), ...NODES.slice(1)]
 
 test('a standby task is placed with the room that the old task has reserved', t => {
-  const web = serviceOf('web', 1, {}, { resources: { reserveMemoryOctets: 100 } }, 2)
+  const web = serviceOf('web', 1, { resources: { reserveMemoryOctets: 100 } }, {}, 2)
   const nodes = [nodeOf('n1', { labels: OWN_LABELS, resources: { memoryOctets: 100, nanoCpus: 1e9 } })]
   const rollout: RolloutRow = { generation: 2, state: 'updating', slots: ['1'], startedAt: 0, finishedAt: null,
     message: '' }
@@ -233,6 +242,8 @@ const restarts: [name: string, restart: object, last: TaskFact, delayMs: number 
   ['no attempt left', { maxAttempts: 2 }, taskOf('web.1@n1', 'failed', { attempt: 2 }), null],
   ['refused twice', {}, taskOf('web.1@n1', 'rejected', { attempt: 1 }), 10_000],
   ['refused often', {}, taskOf('web.1@n1', 'rejected', { attempt: 50 }), 60_000],
+  ['a delay of 0 is no busy loop', { delayMs: 0 }, taskOf('web.1@n1', 'failed'), 100],
+  ['a delay of 0 grows for a rejected task', { delayMs: 0 }, taskOf('web.1@n1', 'rejected', { attempt: 10 }), 60_000],
 ]
 for (const [name, restart, last, delayMs] of restarts) {
   test(`restart: ${name}`, t => {
@@ -262,47 +273,54 @@ for (const text of ['', 'node.hostname', 'node.hostname=n1', 'hostname==n1', 'no
   })
 }
 
-test('who asks after each change is answered as who asks once', t => {
+test('plans that follow each change equal those made from scratch', t => {
   const random = makeRandom(5)
+  const oneOf = <T>(all: readonly T[]): T => all[pick(random, all.length)]!
   const decider = new Decider()
-  const states = ['assigned', 'running', 'draining', 'failed', 'shutdown'] as const
-  let services = [serviceOf('web', 4), serviceOf('db', null), serviceOf('api', 12)]
-  let nodes = NODES
-  let rollouts = new Map<string, RolloutRow>()
-  const tasks = new Map<string, TaskFact>()
-  for (let round = 0; round < 500; round += 1) {
-    const service = services[pick(random, services.length)]!
-    const slot = service.spec.replicas === null ? `n${1 + pick(random, 3)}` : 1 + pick(random, 12)
-    const id = `${service.id}.${slot}@n${1 + pick(random, 3)}`
-    const dice = pick(random, 20)
-    if (dice === 0) {
-      const { generation } = service
-      const { replicas } = service.spec
-      const next = serviceOf(service.id, replicas, { force: round }, {}, generation + 1)
-      services = services.map(one => one === service ? next : one)
-    } else if (dice === 1) {
-      rollouts = new Map(rollouts).set(service.id, { generation: service.generation, slots: ['2'],
-        state: 'updating', startedAt: 1, finishedAt: null, message: '' })
-    } else if (dice === 2) nodes = nodes.toReversed()
-    else if (dice < 6) tasks.delete(id)
+  const [nodes, services] = [new WatchedMap<NodeFact>(), new WatchedMap<ServiceFact>()]
+  const [rollouts, tasks] = [new WatchedMap<RolloutRow>(), new WatchedMap<TaskFact>()]
+  nodes.watch((id, node) => decider.setNode(id, node))
+  services.watch((id, service) => decider.setService(id, service))
+  rollouts.watch((id, rollout) => decider.setRollout(id, rollout))
+  tasks.watch((_, after, before) => decider.setTask(after, before))
+  load(nodes, NODES.map(node => [node.id, node]))
+  const templates = [{}, DATA, { resources: { reserveMemoryOctets: 2 ** 30 } }]
+  const extras = [{},
+    { ports: [{ protocol: 'tcp', mode: 'host', published: 80, target: 80, source: 'node' }] },
+    { update: { ...serviceOf('any', 1).spec.update, order: 'start-first' } }]
+  const plain = (plans: readonly SlotPlan[]) => plans.map(plan => ({ ...plan, group: null }))
+  for (let round = 0; round < 2000; round += 1) {
+    const id = oneOf(['api', 'db', 'web'])
+    const service = services.get(id)
+    const node = oneOf(NODES).id
+    const slot = id === 'db' ? node : String(1 + pick(random, 4))
+    const task = `${id}.${slot}@${node}`
+    const dice = pick(random, 30)
+    if (dice < 2) {
+      services.set(id, serviceOf(id, id === 'db' ? null : 3, { force: pick(random, 2), ...oneOf(templates) },
+        oneOf(extras), 1 + pick(random, 2)))
+    } else if (dice === 2) oneOf([services, nodes, rollouts]).delete(oneOf([id, node]))
+    else if (dice === 3 && id !== 'db' && service !== undefined) {
+      services.set(id, { ...service, spec: { ...service.spec, replicas: pick(random, 6) } })
+    } else if (dice < 6) {
+      rollouts.set(id, { generation: service?.generation ?? 1, slots: oneOf([[], [slot]]), state: 'updating',
+        moving: oneOf([undefined, [task]]), startedAt: 1, finishedAt: null, message: '' })
+    } else if (dice < 10) {
+      nodes.set(node, nodeOf(node, { isAlive: pick(random, 5) > 0, labels: pick(random, 5) > 0 ? OWN_LABELS : {},
+        availability: oneOf(['active', 'active', 'drain']), resources: { memoryOctets: 2 ** 31, nanoCpus: 1e9 } }))
+    } else if (dice < 18) tasks.delete(task)
     else {
-      const more = { isHidden: pick(random, 6) === 0, createdAt: pick(random, 5) }
-      tasks.set(id, started(taskOf(id, states[pick(random, states.length)], more), service))
+      const state = oneOf(['assigned', 'running', 'running', 'rejected', 'shutdown'] as const)
+      tasks.set(task, started(taskOf(task, state, { isHidden: pick(random, 6) === 0, createdAt: pick(random, 5),
+        generation: 1 + pick(random, 2) }), service))
     }
-    const facts = { nodes, services, rollouts, tasks: [...tasks.values()] }
-    t.deepEqual(decider.decide(facts), decide(facts), `round ${round}`)
+    if (pick(random, 2) === 0) continue
+    decider.update()
+    const full = decide({ nodes: [...nodes.values()], services: [...services.values()], rollouts,
+      tasks: [...tasks.values()] })
+    for (const [name, plans] of full) deepStrictEqual(plain(decider.slotsOf(name)!.ordered), plain(plans))
   }
-})
-
-test('of a slot that is as before the state is the same object', t => {
-  const decider = new Decider()
-  const facts = { nodes: NODES, services: [serviceOf('web', 3)], rollouts: new Map(),
-    tasks: [taskOf('web.1@n1', 'failed'), taskOf('web.2@n2', 'failed')] }
-  const [one, two] = decider.decide(facts).get('web')!
-  const changed = [facts.tasks[0]!, taskOf('web.2@n2', 'complete')]
-  const [oneAfter, twoAfter] = decider.decide({ ...facts, tasks: changed }).get('web')!
-  t.is(oneAfter!.ended, one!.ended)
-  t.not(twoAfter!.ended, two!.ended)
+  t.pass()
 })
 
 const DATA = { mounts: [{ type: 'volume', source: 'data-{{.Task.Slot}}', target: '/data' } as const] }
@@ -329,7 +347,7 @@ const volumes: [name: string, tasks: TaskFact[], nodes: NodeFact[], constraints:
 for (const [name, tasks, nodes, constraints, node, reason] of volumes) {
   test(`a slot waits for the node of its volume: ${name}`, t => {
     const crowd = [taskOf('web.1@n3'), taskOf('web.2@n3')]
-    const [plan, ...more] = plansOf([serviceOf('db', 1, { constraints }, DATA), serviceOf('web', 2)],
+    const [plan, ...more] = plansOf([serviceOf('db', 1, { constraints, ...DATA }), serviceOf('web', 2)],
       [...tasks, ...crowd], nodes)
     t.is(more.length, 2)
     t.is(plan!.node, node)

@@ -1,7 +1,7 @@
 // How many slots of a service a rollout may have out of service at a time. The manager that drives the rollout
 // applies this when it names slots. A node applies it again before it stops a task, because a pull can take minutes.
-import type { SlotPlan } from './decide.ts'
 import type { UpdatePolicy } from './rows.ts'
+import type { SlotPlan } from './slot-plans.ts'
 import { isOfGeneration } from './templates.ts'
 
 export function parallelismOf({ parallelism }: UpdatePolicy): number {
@@ -39,7 +39,7 @@ export function isDown(plan: SlotPlan, policy: UpdatePolicy): boolean {
  * @param slots all of its service, in order
  */
 export function mayStop(plan: SlotPlan, slots: readonly SlotPlan[], policy: UpdatePolicy): boolean {
-  if (plan.holder?.state !== 'running') return true
+  if (plan.holder?.state !== 'running' || policy.parallelism === 0) return true
   const own = slots.indexOf(plan)
   const ahead = slots.filter((other, n) => other.isWanted
     && (isDown(other, policy) || (n < own && other.successor?.standby !== undefined)))

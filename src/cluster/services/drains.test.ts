@@ -2,24 +2,24 @@
 // ever; and what a node says, how often, and what of it is heard.
 import test from 'ava'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { WatchedMap } from '../../base/watched-map.ts'
 import { QUIET_NETWORK, World } from '../tables/simulation.test-kit.ts'
 import { decodeDrain, DRAINED_TOLD_MAX, type DrainMessage, encodeDrain } from './drain-message.ts'
 import {
-  DRAIN_ASK_MS, DRAIN_LEAST_MS, DRAIN_MOST_MS, type DrainCounters, type DrainFacts, Drains,
+  DRAIN_ASK_MS, DRAIN_LEAST_MS, DRAIN_MOST_MS, type DrainCounters, Drains,
   makeDrainCounters,
 } from './drains.ts'
 import type { TaskFact } from './facts.ts'
-import { Orchestrator } from './orchestrator.ts'
-import type { ServiceFacts } from './orders.ts'
 import { OwnTasks } from './own-tasks.ts'
 import { firstVersion, nextVersion, SERVICE_TABLES, TABLE_SERVICE } from './rows.ts'
 import { rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { nodeOf, serviceOf, specOf, taskOf } from './services.test-kit.ts'
+import { CheckedOrchestrator, load, type Snapshot } from './snapshots.test-kit.ts'
 
 const TASK = 'web.1@n1'
 const NODES = [nodeOf('n1'), nodeOf('n2'), nodeOf('n3')]
 
-function factsOf(over: Partial<ServiceFacts> = {}): ServiceFacts {
+function factsOf(over: Partial<Snapshot> = {}): Snapshot {
   return { nodes: NODES, services: [serviceOf('web', 1)], tasks: [], rollouts: new Map(),
     rows: new Map(), leases: new Map(), networks: new Map(), isCaughtUp: true, isFollowed: true,
     ...over }
@@ -33,16 +33,16 @@ function message(kind: DrainMessage['kind'], from: string, ...tasks: string[]): 
 function machineWith(more: Partial<TaskFact> = {}) {
   const { id: _, node: __, isHidden: ___, ...row } = taskOf(TASK, 'running', more)
   const drainCounters = makeDrainCounters()
-  const machine = new Orchestrator({ node: 'n1', makeId: () => 'x', drainCounters,
+  const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', drainCounters,
     restored: [{ id: TASK, row, local: 'running', container: 'c', exitCode: null }],
   }, { nowMs: 0, wallMs: 0 })
-  const step = (nowMs: number, over: Partial<ServiceFacts> = {}) => machine.step(
+  const step = (nowMs: number, over: Partial<Snapshot> = {}) => machine.step(
     { nowMs, wallMs: nowMs }, factsOf({ services: [serviceOf('web', 0)], ...over }), [])
   return { machine, step, drainCounters }
 }
 
 /** What is known at a time: facts, and who has told by then. */
-type KnownAt = (nowMs: number) => Partial<ServiceFacts> & { told?: string[] }
+type KnownAt = (nowMs: number) => Partial<Snapshot> & { told?: string[] }
 
 function stopOf(known: KnownAt) {
   const { machine, step } = machineWith()
@@ -75,15 +75,18 @@ class Teller {
   readonly counters: DrainCounters = makeDrainCounters()
   wakeMs = Infinity
   readonly #drains: Drains
+  readonly #tasks = new WatchedMap<TaskFact>()
 
   constructor() {
     const own = new OwnTasks('n2', [], { nowMs: 0, wallMs: 0 })
-    this.#drains = new Drains('n2', own, this.counters)
+    this.#drains = new Drains('n2', own, this.counters, () => {})
+    this.#tasks.watch((_, after, before) => this.#drains.follow(after, before))
   }
 
-  says(over: Partial<DrainFacts>): (DrainMessage & { to: string })[] {
+  says({ isFollowed = true, tasks = [] }: Partial<Snapshot>): (DrainMessage & { to: string })[] {
     this.wakeMs = Infinity
-    return this.#drains.takeWords(factsOf(over), 1000, atMs => { this.wakeMs = atMs })
+    load(this.#tasks, tasks.map(task => [task.id, task]))
+    return this.#drains.takeWords(isFollowed, 1000, atMs => { this.wakeMs = atMs })
       .map(({ to, octets }) => ({ to, ...decodeDrain(octets)! }))
   }
 
@@ -94,7 +97,7 @@ class Teller {
 
 test('a node tells of tasks of others that are about to stop, of each once', t => {
   const teller = new Teller()
-  const tasks = [taskOf(TASK, 'draining'), taskOf('web.2@n2', 'draining'), taskOf('web.3@n3'),
+  const tasks = [taskOf(TASK, 'draining'), taskOf('web.3@n3'),
     taskOf('web.4@n3', 'draining', { isHidden: true }), taskOf('web.5@n1', 'draining')]
   t.deepEqual(teller.says({ tasks }), [{ to: 'n1', kind: 'told', from: 'n2',
     tasks: [TASK, 'web.5@n1'] }])

@@ -23,9 +23,8 @@ export type DrainCounters = Record<(typeof DRAIN_COUNTERS)[number], number>
 export const makeDrainCounters = (): DrainCounters => zeroCounters(DRAIN_COUNTERS)
 
 export type DrainFacts = Readonly<{
-  nodes: readonly NodeFact[]
-  tasks: readonly TaskFact[]
-  /** This node's packet path does what these facts say. */
+  nodes: ReadonlyMap<string, NodeFact>
+  /** This node's packet path does what the facts say. */
   isFollowed: boolean
 }>
 
@@ -43,8 +42,7 @@ export type StoppingTask = {
   /** When the others were asked for that last. */
   askedMs: number
 }
-/** All tasks of this node. */
-type StoppingTasks = Iterable<StoppingTask> & { get(id: string): StoppingTask | undefined }
+type StoppingTasks = Readonly<{ get(id: string): StoppingTask | undefined }>
 
 /** A message to the node of this id. It may be lost. */
 export type Word = Readonly<{ to: string; octets: Uint8Array }>
@@ -56,11 +54,15 @@ export class Drains {
   readonly #node: string
   readonly #own: StoppingTasks
   readonly #counters: DrainCounters
-  /** Tasks of others that their nodes were told of, and these nodes. */
-  readonly #told = new Map<string, string>()
+  readonly #onTold: (task: string) => void
+  /** Draining tasks of other nodes, each with its node; and the ids of those whose node is still to be told. */
+  readonly #draining = new Map<string, string>()
+  readonly #untold = new Set<string>()
   readonly #questions: { id: string; node: string }[] = []
 
-  constructor(node: string, own: StoppingTasks, counters: DrainCounters) {
+  /** @param onTold called with the id of an own task when another node has confirmed that it knows */
+  constructor(node: string, own: StoppingTasks, counters: DrainCounters, onTold: (task: string) => void) {
+    this.#onTold = onTold
     this.#node = node
     this.#own = own
     this.#counters = counters
@@ -86,43 +88,46 @@ export class Drains {
     return isUrgent.includes(true)
   }
 
-  /** Tasks whose time has come, each with the names of nodes that have not told that they know. */
-  takeStops(facts: DrainFacts, nowMs: number, wake: Wake): Map<string, readonly string[]> {
-    const stops = new Map<string, readonly string[]>()
-    for (const own of this.#own) {
-      if (own.waits === null) continue
-      const { soonestMs, latestMs } = own.waits
-      if (soonestMs > nowMs) {
-        wake(soonestMs)
-        continue
-      }
-      const missing = soonestMs === latestMs ? [] : this.#missing(facts, own)
-      if (missing.length > 0 && latestMs > nowMs) {
-        this.#ask(own, missing, nowMs)
-        wake(facts.isFollowed ? Math.min(latestMs, own.askedMs + DRAIN_ASK_MS)
-          : nowMs + FOLLOW_LOOK_MS)
-        continue
-      }
-      own.isStopped = true
-      stops.set(own.id, missing.map(({ name }) => name))
+  /** The row of a task of another node has changed. */
+  follow(after: TaskFact | undefined, before: TaskFact | undefined): void {
+    const { id, node } = (after ?? before)!
+    if (after?.state !== 'draining' || after.isHidden) {
+      this.#draining.delete(id)
+      this.#untold.delete(id)
+    } else if (!this.#draining.has(id)) {
+      this.#draining.set(id, node)
+      this.#untold.add(id)
     }
-    return stops
+  }
+
+  /** If the time of a task has come: the names of the nodes that have not told that they know. Otherwise null. */
+  takeStop(own: StoppingTask, facts: DrainFacts, nowMs: number, wake: Wake): string[] | null {
+    if (own.waits === null) return null
+    const { soonestMs, latestMs } = own.waits
+    if (soonestMs > nowMs) {
+      wake(soonestMs)
+      return null
+    }
+    const missing = soonestMs === latestMs ? [] : this.#missing(facts, own)
+    if (missing.length > 0 && latestMs > nowMs) {
+      this.#ask(own, missing, nowMs)
+      wake(facts.isFollowed ? Math.min(latestMs, own.askedMs + DRAIN_ASK_MS) : nowMs + FOLLOW_LOOK_MS)
+      return null
+    }
+    own.isStopped = true
+    return missing.map(({ name }) => name)
   }
 
   /** What is to be said to other nodes now. */
-  takeWords(facts: DrainFacts, nowMs: number, wake: Wake): Word[] {
+  takeWords(isFollowed: boolean, nowMs: number, wake: Wake): Word[] {
     const asked = this.#words('asked', this.#questions.splice(0))
-    const draining = facts.tasks.filter(task => task.node !== this.#node && !task.isHidden
-      && task.state === 'draining')
-    const there = new Set(draining.map(({ id }) => id))
-    for (const id of this.#told.keys()) if (!there.has(id)) this.#told.delete(id)
-    const untold = draining.filter(({ id }) => !this.#told.has(id))
-    if (untold.length === 0) return asked
-    if (!facts.isFollowed) {
+    if (this.#untold.size === 0) return asked
+    if (!isFollowed) {
       wake(nowMs + FOLLOW_LOOK_MS)
       return asked
     }
-    for (const { id, node } of untold) this.#told.set(id, node)
+    const untold = [...this.#untold].map(id => ({ id, node: this.#draining.get(id)! }))
+    this.#untold.clear()
     return [...asked, ...this.#words('told', untold)]
   }
 
@@ -134,19 +139,21 @@ export class Drains {
       return false
     }
     own.knownBy.add(from)
+    this.#onTold(task)
     return own.waits.soonestMs <= nowMs
   }
 
   /** Of what was not told yet nothing is to be told again: it is when it is known here. */
   #hearAsked(from: string, task: string): boolean {
-    if (this.#told.get(task) === from) return this.#told.delete(task)
-    this.#counters.ignored += 1
-    return false
+    const wasTold = this.#draining.get(task) === from && !this.#untold.has(task)
+    if (wasTold) this.#untold.add(task)
+    else this.#counters.ignored += 1
+    return wasTold
   }
 
   /** Nodes that are here and have not told, this one while its own packet path is behind. */
   #missing({ isFollowed, nodes }: DrainFacts, { knownBy }: StoppingTask): NodeFact[] {
-    return nodes.filter(({ id, isAlive }) =>
+    return [...nodes.values()].filter(({ id, isAlive }) =>
       isAlive && (id === this.#node ? !isFollowed : !knownBy.has(id)))
   }
 

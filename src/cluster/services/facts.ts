@@ -1,8 +1,12 @@
 // Rows of the shared tables as the machines of this folder take them: with their keys understood,
 // and without those that have no effect.
+import { type Watched, WatchedMap } from '../../base/watched-map.ts'
 import type { Contact } from '../mesh/contact.ts'
 import type { HostResources } from './resources.ts'
-import type { NodeSpecRow, ServiceSpec, ServiceTaskRow } from './rows.ts'
+import {
+  ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceSpec,
+  type ServiceTaskRow,
+} from './rows.ts'
 
 export type NodeFact = Readonly<{
   id: string
@@ -14,6 +18,7 @@ export type NodeFact = Readonly<{
   labels: Readonly<Record<string, string>>
   /** Absent: its release does not tell. */
   resources?: Readonly<HostResources> | undefined
+  joinedAt?: string
   /** How well this node hears it; without it `isAlive` is all that is known. */
   contact?: Contact
 }>
@@ -27,8 +32,6 @@ export type ServiceFact = Readonly<{
   generation: number
   /** The update to this generation spreads the tasks over the nodes again. */
   spreads?: true | undefined
-  /** Its addresses by network id: what the leases say. */
-  vips: ReadonlyMap<string, string>
 }>
 
 export type TaskFact = ServiceTaskRow & Readonly<{
@@ -39,14 +42,51 @@ export type TaskFact = ServiceTaskRow & Readonly<{
   isHidden: boolean
 }>
 
-export type EndpointFact = Readonly<{
-  node: string
-  network: string
-  address: string
-  mac: string
-  /** Name and id of the local task: 64 hex digits. */
-  task: string
-  taskId: string
-  /** The host name that it was given; absent: none, or its node does not tell. */
-  hostname?: string | undefined
-}>
+/** The facts of a cluster, in maps that report their changes. */
+export class ClusterFacts {
+  /** By id, including the nodes that are away. */
+  readonly nodes = new WatchedMap<NodeFact>()
+  /** The service table by key. */
+  readonly rows = new WatchedMap<ServiceRow>()
+  /** The services that exist, by id. */
+  readonly services = new WatchedMap<ServiceFact>()
+  /** By service id. */
+  readonly rollouts = new WatchedMap<RolloutRow>()
+  /** By taskKey(), including those of nodes that are away and of services that were removed. */
+  readonly tasks = new WatchedMap<TaskFact>()
+  /** By leaseKey(). */
+  readonly leases: Watched<LeaseRow>
+  readonly networks: Watched<Readonly<{ name: string }>>
+  /** By service id. */
+  readonly tasksOf = this.tasks.index(task => task.service)
+  /** By service id: the tasks that have not ended, on nodes that are here. */
+  readonly liveTasksOf = this.tasks.index(({ isHidden, service, state }) =>
+    isHidden || ENDED_STATES.includes(state) ? null : service)
+  readonly #servicesBy = this.services.index(({ spec }) => spec.ports.length > 0 ? 'publishing' : null)
+  readonly #nodesBy = this.nodes.index(node => node.isAlive ? node.role : 'away')
+
+  constructor({ leases, networks }: Pick<ClusterFacts, 'leases' | 'networks'>) {
+    this.leases = leases
+    this.networks = networks
+  }
+
+  /** Ids of the managers that are here. */
+  get managers(): string[] {
+    return [...this.#nodesBy('manager').keys()]
+  }
+
+  /** The services that publish ports. */
+  get publishing(): ServiceFact[] {
+    return [...this.#servicesBy('publishing').values()]
+  }
+
+  get awayCount(): number {
+    return this.#nodesBy('away').size
+  }
+}
+
+/** Whether a change of a node can move work that is shared among the managers that are here. */
+export function changesManagers(after: NodeFact | undefined, before: NodeFact | undefined): boolean {
+  const isManaging = (node: NodeFact | undefined): boolean => node?.role === 'manager' && node.isAlive
+  return isManaging(after) !== isManaging(before)
+}

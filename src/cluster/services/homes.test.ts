@@ -16,14 +16,14 @@ class Cluster {
   readonly #hosts: ServiceHost[] = []
   #row: ServiceRow
 
-  constructor(replicas: number, more: Partial<ServiceSpec> = {}) {
+  constructor(replicas: number, task: Partial<ServiceSpec['task']> = {}) {
     const { nodes } = this.#world
     for (const node of nodes) this.#hosts.push(new ServiceHost(this.#world, node, this.#hosts, true))
     this.#world.onChange = (node, changes) => this.#hosts[node.index]!.changed(changes)
     this.#world.onWord = (to, from, octets) => this.#hosts[to.index]!.hear(from, octets)
     for (const host of this.#hosts) host.boot()
     this.#world.runFor(3000)
-    this.#row = firstVersion(specOf('db', replicas, {}, more), this.#wallMs)
+    this.#row = firstVersion(specOf('db', replicas, task), this.#wallMs)
     this.#hosts[0]!.write(rowWrite(TABLE_SERVICE, 'db', this.#row))
     // What others run changes what is the emptiest node.
     const other = firstVersion(specOf('web', 2), this.#wallMs)

@@ -10,14 +10,20 @@ export const STEADY_MS = 5000
 /** How this node is with the others, at one moment. */
 export class Majority {
   readonly #self: string
-  /** Without those who said goodbye. */
-  readonly #nodes: readonly NodeFact[]
+  readonly #source: Iterable<NodeFact>
   readonly #nowMs: number
+  #read: readonly NodeFact[] | undefined
 
-  constructor(nodes: readonly NodeFact[], self: string, nowMs: number) {
+  /** @param nodes read once, at the first question */
+  constructor(nodes: Iterable<NodeFact>, self: string, nowMs: number) {
     this.#self = self
-    this.#nodes = nodes.filter(node => node.contact?.hasLeft !== true)
+    this.#source = nodes
     this.#nowMs = nowMs
+  }
+
+  /** Without those who said goodbye. */
+  get #nodes(): readonly NodeFact[] {
+    return this.#read ??= [...this.#source].filter(node => node.contact?.hasLeft !== true)
   }
 
   /** Somebody is not here, or perhaps not: a suspect counts as lost. */

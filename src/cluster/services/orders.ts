@@ -1,16 +1,16 @@
 // What the orchestrator is told, and what it wants to have done.
+import type { Contact } from '../mesh/contact.ts'
 import type { Write } from '../tables/events.ts'
-import type { OrchestrationFacts } from './decide.ts'
-import type { DrainFacts, Word } from './drains.ts'
+import type { Word } from './drains.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
-import type { LeaseRow, ServiceRow, ServiceTaskRow } from './rows.ts'
+import type { ServiceTaskRow } from './rows.ts'
 
-export type ServiceFacts = OrchestrationFacts & DrainFacts & Readonly<{
-  /** Rows of services by id, and those from before the last update by previousKey(). */
-  rows: ReadonlyMap<string, ServiceRow>
-  /** By leaseKey(). */
-  leases: ReadonlyMap<string, LeaseRow>
-  networks: ReadonlyMap<string, Readonly<{ name: string }>>
+/** What the orchestrator needs to know that is in no row. */
+export type Surroundings = Readonly<{
+  /** How well this node hears another; null if it has not met it. */
+  contact: (node: string) => Contact | null
+  /** This node's packet path does what the facts say. */
+  isFollowed: boolean
   /** Why a lease is not given, by leaseKey(); null: it is about to be. */
   lackOf?: (network: string, key: string) => string | null
   /** The tables have been found equal with those of another node, or there is no other. */

@@ -10,11 +10,16 @@ type TaskRowValue = { -readonly [K in keyof ServiceTaskRow]: ServiceTaskRow[K] }
 
 export class OwnTask implements StoppingTask {
   readonly id: string
+  readonly node: string
+  /** Counts the tasks of this daemon: they are handled in this order. */
+  readonly serial: number
   readonly row: TaskRowValue
   /** Claimed, or taken up after a restart; by the clock that does not jump. */
   readonly sinceMs: number
   /** Its row as it was written last. */
-  written = ''
+  written: TaskFact | null = null
+  /** Shared by the tasks that were claimed together: when one of them last got its addresses. */
+  batch: { servedMs: number }
   /** It has been told to the one who starts processes. */
   isStarted = false
   /** Of a standby task: the task that it replaces is gone, and it has been told to start. */
@@ -43,13 +48,19 @@ export class OwnTask implements StoppingTask {
   readonly knownBy = new Set<string>()
   askedMs = -Infinity
   #stop: StopTime | null = null
-  #fact: TaskFact | null = null
-  #text: Readonly<{ fact: TaskFact; text: string }> | null = null
 
-  constructor(id: string, row: ServiceTaskRow, sinceMs: number) {
+  constructor({ id, node, serial }: Pick<OwnTask, 'id' | 'node' | 'serial'>, row: ServiceTaskRow, sinceMs: number) {
     this.id = id
+    this.node = node
+    this.serial = serial
     this.row = { ...row }
     this.sinceMs = sinceMs
+    this.batch = { servedMs: sinceMs }
+  }
+
+  /** A copy of its row as it is now. */
+  get fact(): TaskFact {
+    return { ...this.row, id: this.id, node: this.node, isHidden: false }
   }
 
   get isLive(): boolean {
@@ -97,21 +108,5 @@ export class OwnTask implements StoppingTask {
 
   stopAtOnce(nowMs: number): void {
     this.#stop = { soonestMs: nowMs, latestMs: nowMs }
-  }
-
-  /** The same object as long as the row says the same. */
-  factOf(node: string): TaskFact {
-    const { row } = this
-    const last = this.#fact
-    const keys = Object.keys(row) as (keyof TaskRowValue)[]
-    const isSame = last?.node === node && keys.every(key => last[key] === row[key])
-    return isSame ? last : this.#fact = { ...row, id: this.id, node, isHidden: false }
-  }
-
-  /** Its row as it is written. */
-  textOf(node: string): string {
-    const fact = this.factOf(node)
-    if (this.#text?.fact !== fact) this.#text = { fact, text: JSON.stringify(this.row) }
-    return this.#text.text
   }
 }

@@ -2,10 +2,10 @@
 import test from 'ava'
 import { makeDrainCounters } from './drains.ts'
 import type { TaskFact } from './facts.ts'
-import { Orchestrator } from './orchestrator.ts'
 import type { LocalEvent, RestoredTask } from './orders.ts'
 import type { ServiceTaskState } from './rows.ts'
 import { nodeOf, serviceOf, taskOf } from './services.test-kit.ts'
+import { CheckedOrchestrator } from './snapshots.test-kit.ts'
 import { templateOf } from './templates.ts'
 
 /** Ended tasks of "web" that are not kept by a daemon that finds them. */
@@ -14,7 +14,7 @@ function forgottenOf(replicas: number, state: ServiceTaskState, container: strin
   const { id, node: _, isHidden: __, ...row } = task
   const restored: RestoredTask = { id, row, local: container === null ? 'none' : 'ended', container,
     exitCode: 0 }
-  const machine = new Orchestrator({ node: 'n1', makeId: () => 'x', restored: [restored],
+  const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', restored: [restored],
     drainCounters: makeDrainCounters() },
     { nowMs: 0, wallMs: 0 })
   return machine.step({ nowMs: 10, wallMs: 10 }, { nodes: [nodeOf('n1')], tasks: [task],
@@ -37,7 +37,7 @@ for (const [name, replicas, state, container, forgotten] of rows) {
 function nodeWith(restored: RestoredTask[] = []) {
   let nowMs = 0
   let ids = 0
-  const machine = new Orchestrator({ node: 'n1', makeId: () => `task${ids += 1}`, restored,
+  const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => `task${ids += 1}`, restored,
     drainCounters: makeDrainCounters() }, { nowMs, wallMs: nowMs })
   let replicas = 1
   let tasks: TaskFact[] = []
@@ -137,7 +137,7 @@ for (const [name, others, order, atMs] of rests) {
   test(`a drained node lets a task go: ${name}`, t => {
     const service = serviceOf('web', 1, {}, { update: { ...START_FIRST, order } })
     const { id, node: _, isHidden: __, ...row } = taskOf('web.1@n1', 'running', { template: templateOf(service) })
-    const machine = new Orchestrator({ node: 'n1', makeId: () => 'x', drainCounters: makeDrainCounters(),
+    const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', drainCounters: makeDrainCounters(),
       restored: [{ id, row, local: 'running', container, exitCode: null }] }, { nowMs: 0, wallMs: 0 })
     const nodes = [nodeOf('n1', { availability: 'drain' }), ...others.map(other => nodeOf(other))]
     for (let nowMs = 0; nowMs <= atMs; nowMs += 500) {

@@ -1,21 +1,26 @@
 // All tasks of services that this node has or had, with their rows.
+import { WatchedMap } from '../../base/watched-map.ts'
 import type { Write } from '../tables/events.ts'
 import { lastOf } from './claims.ts'
-import type { PlanOf, SlotPlan } from './decide.ts'
 import type { TaskFact } from './facts.ts'
 import type { LocalEvent, Now, RestoredTask } from './orders.ts'
 import { OwnTask } from './own-task.ts'
 import { HISTORY_TASKS } from './restarts.ts'
 import { type ServiceTaskRow, TABLE_TASK, taskKey } from './rows.ts'
+import type { SlotPlan } from './slot-plans.ts'
 import { volumeTaskOf } from './volume-homes.ts'
 
 export class OwnTasks {
+  /** By task id, as of the last publish() of each. */
+  readonly facts = new WatchedMap<TaskFact>()
   readonly #node: string
   readonly #tasks = new Map<string, OwnTask>()
+  #serial = 0
 
   constructor(node: string, restored: readonly RestoredTask[], now: Now) {
     this.#node = node
     for (const one of restored) this.#restore(one, now)
+    for (const id of this.#tasks.keys()) this.publish(id)
   }
 
   [Symbol.iterator](): Iterator<OwnTask> {
@@ -26,15 +31,19 @@ export class OwnTasks {
     return this.#tasks.get(id)
   }
 
-  /** @param isApart see OwnTask */
-  add(id: string, row: ServiceTaskRow, nowMs: number, isApart: boolean): void {
-    const own = new OwnTask(id, row, nowMs)
-    own.isApart = isApart
+  add(id: string, row: ServiceTaskRow, nowMs: number): OwnTask {
+    const own = new OwnTask({ id, node: this.#node, serial: this.#serial += 1 }, row, nowMs)
     this.#tasks.set(id, own)
+    return own
   }
 
-  facts(): TaskFact[] {
-    return [...this.#tasks.values()].map(own => own.factOf(this.#node))
+  /** Updates `facts` after a task may have changed. */
+  publish(id: string): void {
+    const own = this.#tasks.get(id)
+    const last = this.facts.get(id)
+    if (own === undefined) return void this.facts.delete(id)
+    const keys = Object.keys(own.row) as (keyof ServiceTaskRow)[]
+    if (last === undefined || keys.some(key => last[key] !== own.row[key])) this.facts.set(id, own.fact)
   }
 
   hear(event: LocalEvent, { nowMs, wallMs }: Now): void {
@@ -82,47 +91,39 @@ export class OwnTasks {
     }
   }
 
-  /** Of each slot that is wanted the last ended tasks are kept, of others where the last one was. */
-  takeForgotten(planOf: PlanOf): string[] {
-    const forgets: string[] = []
-    const ended = [...this.#tasks.values()].filter(own => !own.isLive)
-    for (const own of ended) {
-      const plan = planOf(own.row)
-      const rank = plan?.isWanted !== true ? HISTORY_TASKS
-        : plan.ended.findIndex(task => task.id === own.id)
-      const isWithdrawn = own.row.state === 'shutdown' && !own.isStarted
-      if (rank < HISTORY_TASKS && !isWithdrawn) continue
-      if (!own.isForgotten) forgets.push(own.id)
-      if (plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)) own.keepPlace()
-      else this.#tasks.delete(own.id)
-    }
-    return forgets
+  /**
+   * Of each slot that is wanted the last ended tasks are kept, of others where the last one was.
+   * @returns whether what is left of the task on this node is to be removed now
+   */
+  forget(own: OwnTask, plan: SlotPlan | undefined): boolean {
+    if (own.isLive) return false
+    const rank = plan?.isWanted !== true ? HISTORY_TASKS : plan.ended.findIndex(task => task.id === own.id)
+    const isWithdrawn = own.row.state === 'shutdown' && !own.isStarted
+    if (rank < HISTORY_TASKS && !isWithdrawn) return false
+    const isNew = !own.isForgotten
+    const keepsPlace = plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)
+    if (keepsPlace) own.keepPlace()
+    else this.#tasks.delete(own.id)
+    return isNew
   }
 
-  /** What differs from the rows as they are. */
-  writes(tasks: readonly TaskFact[]): Write[] {
-    const writes: Write[] = []
-    const write = (id: string, text: string | null): void => {
-      writes.push({ table: TABLE_TASK, key: taskKey(this.#node, id),
-        value: text === null ? null : new TextEncoder().encode(text) })
-    }
-    const there = new Set(tasks.filter(task => task.node === this.#node).map(task => task.id))
-    for (const own of this.#tasks.values()) {
-      const text = own.textOf(this.#node)
-      if (text !== own.written || !there.has(own.id)) write(own.id, text)
-      own.written = text
-      there.delete(own.id)
-    }
-    for (const id of there) write(id, null)
-    return writes
+  /** Publishes a task, and returns what makes its row match; null if it does. @param rows the task table */
+  write(id: string, rows: ReadonlyMap<string, TaskFact>): Write | null {
+    this.publish(id)
+    const key = taskKey(this.#node, id)
+    const own = this.#tasks.get(id)
+    if (own === undefined) return rows.has(key) ? { table: TABLE_TASK, key, value: null } : null
+    const fact = this.facts.get(id)!
+    if (fact === own.written && rows.has(key)) return null
+    own.written = fact
+    return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(own.row)) }
   }
 
   /** The claim begins anew: what others took while this node was away is theirs. */
   #restore({ id, row, local, container, error, exitCode }: RestoredTask, now: Now): void {
     const { nowMs, wallMs } = now
-    const own = new OwnTask(id, row, nowMs)
-    if (own.isLive && local === 'none' && row.container === null) return
-    this.#tasks.set(id, own)
+    const own = this.add(id, row, nowMs)
+    if (own.isLive && local === 'none' && row.container === null) return void this.#tasks.delete(id)
     own.isStarted = own.isLive || row.container !== null
     if (!own.isLive) return
     own.isApart = true

@@ -2,13 +2,13 @@
 // is written, and filled in when a task starts.
 import { UsageError } from '../../base/errors.ts'
 import { printableLine } from '../../base/text.ts'
-import type { TaskMount } from './mounts.ts'
+import type { TaskTemplate } from './task-template.ts'
 
 const PLACEHOLDERS = ['.Service.ID', '.Service.Name', '.Task.ID', '.Task.Name', '.Task.Slot', '.Node.ID',
   '.Node.Hostname']
 const ANY_VALUES = Object.fromEntries(PLACEHOLDERS.map(name => [name, '']))
 
-export type TemplateValues = Readonly<Record<string, string>>
+type TemplateValues = Readonly<Record<string, string>>
 
 /** @throws UsageError for a placeholder that is not in `values` */
 export function fillTemplate(text: string, values: TemplateValues): string {
@@ -30,23 +30,28 @@ export function fillTemplate(text: string, values: TemplateValues): string {
   }
 }
 
-type Templated = Readonly<{
-  task: Readonly<{ env: readonly string[]; hostname: string | null }>
-  mounts?: readonly TaskMount[] | undefined
-}>
+type Templated = Pick<TaskTemplate, 'env' | 'hostname' | 'mounts'>
 
-/** @throws UsageError that names the setting with which no task could start */
-export function checkPlaceholders({ mounts = [], task: { env, hostname } }: Templated): void {
-  const check = (setting: string, text: string): void => {
+/**
+ * The fields of a template that may have placeholders, filled in.
+ * @param values by default empty ones, which only checks the template
+ * @throws UsageError that names the setting with which no task could start
+ */
+export function fillPlaceholders({ env, hostname, mounts }: Templated, values: TemplateValues = ANY_VALUES): Templated {
+  const fill = (setting: string, text: string): string => {
     try {
-      fillTemplate(text, ANY_VALUES)
+      return fillTemplate(text, values)
     } catch (error) {
       throw error instanceof UsageError ? new UsageError(`${setting}: ${error.message}`, error.facts) : error
     }
   }
-  for (const entry of env) check(`environment variable ${entry.slice(0, entry.indexOf('='))}`, entry)
-  check('hostname', hostname ?? '')
-  for (const { labels = {}, source = '', target } of mounts) {
-    for (const text of [source, target, ...Object.values(labels)]) check(`mount at ${target}`, text)
+  return {
+    env: env.map(entry => fill(`environment variable ${entry.slice(0, entry.indexOf('='))}`, entry)),
+    hostname: hostname && fill('hostname', hostname),
+    mounts: mounts?.map(({ labels, source, target, ...mount }) => {
+      const filled = (text: string): string => fill(`mount at ${target}`, text)
+      return { ...mount, target: filled(target), source: source && filled(source),
+        labels: labels && Object.fromEntries(Object.entries(labels).map(([key, value]) => [key, filled(value)])) }
+    }),
   }
 }

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { portRanges } from './port-ranges.ts'
-import { serviceRow, storedSpec } from './rows.ts'
+import { serviceRow, storedSpec } from './service-codec.ts'
 
 const port = (published, target, more = {}) =>
   ({ protocol: 'udp', mode: 'ingress', published, target, source: 'node', ...more })

@@ -1,10 +1,11 @@
 // `service rebalance`: a rollout that changes no spec, and replaces only the tasks that must move for an even spread.
 import { ConflictError } from '../../base/errors.ts'
-import { knowsStandby } from './abilities.ts'
-import { decide, type OrchestrationFacts, type SlotPlan } from './decide.ts'
+import { can } from './capabilities.ts'
+import { deciderOf, type OrchestrationFacts } from './decide.ts'
 import type { ServiceFact } from './facts.ts'
-import { Placement } from './placement.ts'
+import type { Placement } from './placement.ts'
 import type { RolloutRow } from './rows.ts'
+import type { SlotPlan } from './slot-plans.ts'
 import { isCurrent } from './templates.ts'
 import { volumeOf } from './volume-homes.ts'
 
@@ -12,20 +13,17 @@ import { volumeOf } from './volume-homes.ts'
 export const MOVING_TASKS_MAX = 64
 
 /** The fewest slots whose move spreads a service evenly, those of the fullest nodes first. */
-export function slotsToMove(facts: OrchestrationFacts, service: ServiceFact, slots: readonly SlotPlan[]): SlotPlan[] {
+export function slotsToMove(placement: Placement, service: ServiceFact, slots: readonly SlotPlan[]): SlotPlan[] {
   if (volumeOf(service.spec, '') !== null) return []
-  const placement = new Placement(facts.nodes, facts.tasks, facts.services)
   const byNode = Map.groupBy(slots.filter(({ holder, isWanted }) => isWanted && holder?.state === 'running'),
     ({ holder }) => holder!.node)
   const ranked = [...byNode.values()].flatMap(plans => plans.map((plan, rank) => ({ plan, rank })))
-  const moving: SlotPlan[] = []
-  for (const { plan } of ranked.sort((a, b) => b.rank - a.rank)) {
-    if (!placement.isCrowded(service, plan.holder!.node)) continue
+  return placement.tentatively(() => ranked.sort((a, b) => b.rank - a.rank).flatMap(({ plan }) => {
+    if (!placement.isCrowded(service, plan.holder!.node)) return []
     placement.recount(plan.holder!, -1, false)
     placement.choose(service, plan.slot)
-    moving.push(plan)
-  }
-  return moving
+    return [plan]
+  }))
 }
 
 /**
@@ -41,16 +39,17 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
   const volume = volumeOf(spec, '{{.Task.Slot}}')
   if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
-  const older = facts.nodes.find(node => node.isAlive && !knowsStandby(node.labels))
+  const older = facts.nodes.find(node => node.isAlive && !can(node.labels, 'standby'))
   if (older !== undefined) throw refuse(`${older.name} runs an older release; upgrade it first`)
-  const slots = decide(facts).get(id)!
+  const decider = deciderOf(facts)
+  const slots = decider.slotsOf(id)!.ordered
   const rollout = facts.rollouts.get(id)
   const isOpen = rollout?.generation !== generation ? generation > 1
     : rollout.cause !== 'rebalance' && rollout.finishedAt === null
   if (isOpen || slots.some(({ holder }) => holder !== null && !isCurrent(holder, service))) {
     throw refuse(`its last update has not completed; wait for it, or run \`tapmesh service rollback ${spec.name}\``)
   }
-  const moves = slotsToMove(facts, service, slots).length
+  const moves = slotsToMove(decider.placement, service, slots).length
   const isUnderWay = rollout?.cause === 'rebalance' && rollout.state === 'updating'
   return { moves, row: moves === 0 || isUnderWay ? null : { generation, state: 'updating', cause: 'rebalance',
     slots: [], startedAt: wallMs, finishedAt: null, message: 'rebalance in progress' } }

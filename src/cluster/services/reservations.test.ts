@@ -7,7 +7,7 @@ import { nodeOf, serviceOf, taskOf } from './services.test-kit.ts'
 const GIB = 2 ** 30
 const node = (id: string, gibs: number, cpus = 2, more: Partial<NodeFact> = {}) =>
   nodeOf(id, { resources: { memoryOctets: gibs * GIB, nanoCpus: cpus * 1e9 }, ...more })
-const service = (name: string, replicas: number | null, gibs: number, cpus = 0) => serviceOf(name, replicas, {}, {
+const service = (name: string, replicas: number | null, gibs: number, cpus = 0) => serviceOf(name, replicas, {
   resources: { ...gibs > 0 ? { reserveMemoryOctets: gibs * GIB } : {}, ...cpus > 0 ? { reserveNanoCpus: cpus * 1e9 } : {} } })
 const plansOf = (nodes: NodeFact[], services: ReturnType<typeof service>[], tasks: ReturnType<typeof taskOf>[] = []) =>
   [...decide({ nodes, services, tasks, rollouts: new Map() }).values()].flat().map(({ node, reason }) => node ?? reason)

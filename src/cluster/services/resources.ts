@@ -1,17 +1,19 @@
 // What a task may use, and what is kept free for it where it is placed.
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import { text, whole } from '../../base/schemas.ts'
 import { octetsText } from '../../base/text.ts'
 
 const ULIMITS = ['core', 'cpu', 'data', 'fsize', 'locks', 'memlock', 'msgqueue', 'nice', 'nofile', 'nproc', 'rss', 'rtprio',
   'rttime', 'sigpending', 'stack'] as const
+const ULIMITS_MAX = 16
 /** Less than that no process begins in; Docker's number. */
 const MEMORY_MIN_OCTETS = 6 * 2 ** 20
 /** What the scheduler of Linux can keep: a millisecond in 100. */
 const NANO_CPUS_MIN = 1e7
 
 /** Of the kernel, in its own units: getrlimit(2). -1: none. */
-export const ulimit = z.object({
+const ulimit = z.object({
   name: z.enum(ULIMITS, { error: `invalid ulimit type; must be one of ${ULIMITS.join(', ')}` }),
   soft: z.int().min(-1),
   hard: z.int().min(-1),
@@ -36,12 +38,21 @@ export type TaskResources = z.output<typeof taskResources>
 /** What a node has, or has left, for tasks. */
 export type HostResources = { memoryOctets: number; nanoCpus: number }
 
-/** What is absent stays; 0: none any more. */
-export type ResourcesChange = Partial<Record<Exclude<keyof TaskResources, 'ulimits'>, number | undefined>> & {
-  ulimits?: Ulimit[] | undefined
-  /** By name. */
-  ulimitsRemove?: string[] | undefined
-}
+const requested = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional().describe(what)
+
+/** What is absent is not limited, and in an update stays as it is. */
+export const requestedResources = z.strictObject({
+  limitMemoryOctets: requested('Memory limit in bytes; 0: unlimited'),
+  limitNanoCpus: requested('CPU limit in billionths of a CPU; 0: unlimited'),
+  limitPids: requested('Maximum number of processes and threads; 0: unlimited'),
+  reserveMemoryOctets: requested('Memory to reserve when scheduling, in bytes; 0: none'),
+  reserveNanoCpus: requested('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
+  ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),
+})
+export const resourcesChange = requestedResources.extend({
+  ulimitsRemove: z.array(text).max(ULIMITS_MAX).optional().describe('Names of ulimits'),
+})
+export type ResourcesChange = z.output<typeof resourcesChange>
 
 /**
  * What holds after a change.

@@ -1,17 +1,25 @@
 // How a rollout goes on and ends, one step of its driver at a time.
 import test from 'ava'
 import { redact } from '../../base/redact.ts'
-import { decide } from './decide.ts'
+import { decide, deciderOf } from './decide.ts'
 import type { TaskFact } from './facts.ts'
-import { RolloutDriver } from './rollout.ts'
+import { Majority } from './majority.ts'
+import type { Now } from './orders.ts'
+import { NAMED_SLOTS_BYTES_MAX, RolloutDriver } from './rollout.ts'
 import {
-  firstVersion, type RolloutRow, rolloutRow, type ServiceRow, TABLE_ROLLOUT, type TaskTemplate, type UpdatePolicy,
+  firstVersion, type RolloutRow, rolloutRow, type ServiceRow, TABLE_ROLLOUT, type ServiceTemplate, type UpdatePolicy,
 } from './rows.ts'
 import { nodeOf, serviceOf, specOf, taskOf } from './services.test-kit.ts'
+import { factsOf, type Snapshot } from './snapshots.test-kit.ts'
 import { templateOf } from './templates.ts'
 
 const NODES = ['n1', 'n2', 'n3'].map(id => nodeOf(id))
 const MONITOR_MS = 5000
+
+function stepOf(driver: RolloutDriver, node: string, now: Now, facts: Snapshot) {
+  const majority = new Majority(facts.nodes, node, now.nowMs)
+  return driver.step('web', { now, facts: factsOf(facts), decider: deciderOf(facts), majority }, () => {})
+}
 
 /** A service of two slots whose generation 2 is rolled out. */
 class Rollout {
@@ -23,9 +31,9 @@ class Rollout {
   readonly #drivers = NODES.map(node => new RolloutDriver(node.id))
   #nowMs = 1000
 
-  constructor(policy: Partial<UpdatePolicy>, task: Partial<TaskTemplate> = {}) {
+  constructor(policy: Partial<UpdatePolicy>, task: Partial<ServiceTemplate> = {}, replicas = 2) {
     const update = { ...specOf('web', 2).update, monitorMs: MONITOR_MS, ...policy }
-    this.web = serviceOf('web', 2, { command: ['new'], ...task }, { update, rollback: update }, 2)
+    this.web = serviceOf('web', replicas, { command: ['new'], ...task }, { update, rollback: update }, 2)
   }
 
   task(what: string, state: TaskFact['state'], more: Partial<TaskFact> = {}): TaskFact {
@@ -39,7 +47,7 @@ class Rollout {
     for (let n = 0; n < 10; n += 1) {
       const facts = this.#facts(tasks)
       const now = { nowMs: this.#nowMs, wallMs: this.#nowMs }
-      const write = this.#drivers.flatMap(driver => driver.step(now, facts, decide(facts)).writes)
+      const write = this.#drivers.flatMap((driver, at) => stepOf(driver, NODES[at]!.id, now, facts))
         .find(one => one.table === TABLE_ROLLOUT)
       if (write === undefined) return this.row
       this.row = rolloutRow.parse(JSON.parse(new TextDecoder().decode(write.value!)))
@@ -200,9 +208,25 @@ for (const [name, count, away, state] of sides) {
     const facts = { nodes, services: [web], tasks, rollouts: new Map([['web', rollout]]),
       rows: new Map([['web', row], ['web/previous', row]]), leases: new Map(),
       networks: new Map(), isCaughtUp: true, isFollowed: true }
-    const written = nodes.filter(node => node.isAlive).flatMap(node => new RolloutDriver(node.id)
-      .step({ nowMs: 100, wallMs: 100 }, facts, decide(facts)).writes)
+    const written = nodes.filter(node => node.isAlive)
+      .flatMap(({ id }) => stepOf(new RolloutDriver(id), id, { nowMs: 100, wallMs: 100 }, facts))
       .find(write => write.table === TABLE_ROLLOUT)
     t.is(rolloutRow.parse(JSON.parse(new TextDecoder().decode(written!.value!))).state, state)
   })
 }
+
+const MANY = Array.from({ length: 1024 }, (_, n) => taskOf(`web.${n + 1}@n1`))
+
+test('parallelism 0: the row names as many slots as it can hold, and the others when these are done', t => {
+  const rollout = new Rollout({ parallelism: 0 }, {}, MANY.length)
+  const first = rollout.step(MANY).slots
+  t.true(first.length > 400 && JSON.stringify(first).length <= NAMED_SLOTS_BYTES_MAX + 1)
+  const tasks = MANY.map(task => first.includes(task.slot) ? rollout.task(task.id, 'running') : task)
+  t.is(rollout.step(tasks).slots[0], String(first.length + 1))
+})
+
+test('a rollout pauses when its row is full of slots whose new task fails', t => {
+  const rollout = new Rollout({ parallelism: 0, order: 'start-first', failureAction: 'continue' }, {}, MANY.length)
+  const failed = rollout.step(MANY).slots.map(slot => rollout.task(`web.${slot}@n2`, 'failed'))
+  t.is(rollout.step([...MANY, ...failed]).state, 'paused')
+})

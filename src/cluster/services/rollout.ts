@@ -5,13 +5,14 @@ import { plural, printableLine } from '../../base/text.ts'
 import type { Write } from '../tables/events.ts'
 import { reversal, rolloutWrite } from './changes.ts'
 import { UNHEALTHY } from './claims.ts'
-import type { Plans, SlotPlan } from './decide.ts'
+import type { Decider } from './decide.ts'
 import { hasFailed, isDown, isGivenUp, isUnplaced, parallelismOf } from './disruption.ts'
-import type { ServiceFact, TaskFact } from './facts.ts'
-import { Majority } from './majority.ts'
-import type { Now, ServiceFacts } from './orders.ts'
+import type { ClusterFacts, ServiceFact, TaskFact } from './facts.ts'
+import type { Majority } from './majority.ts'
+import type { Now } from './orders.ts'
 import { MOVING_TASKS_MAX, slotsToMove } from './rebalance.ts'
 import { previousKey, type RolloutRow, type ServiceTaskState, type UpdatePolicy } from './rows.ts'
+import type { SlotPlan } from './slot-plans.ts'
 import { policyOf } from './slots.ts'
 import { isCurrent, isOutdated, templateOf } from './templates.ts'
 
@@ -24,6 +25,8 @@ const AHEAD_WAIT_MS = 2000
 const WAITING = '; waiting for slot '
 /** How much of a task's error a message quotes. The row must also hold the slots, within the size limit of rows. */
 const QUOTED_ERROR_BYTES_MAX = 256
+/** What the slots of a rollout may take of its row, which older releases limit to 4 KiB. */
+export const NAMED_SLOTS_BYTES_MAX = 2560
 const STARTING_STATES: readonly ServiceTaskState[] = ['assigned', 'preparing', 'starting']
 
 /** What is known of a rollout besides its row; forgotten when another node drives it. */
@@ -42,47 +45,52 @@ type Drive = {
   failed: Set<string>
 }
 
-type Step = Readonly<{ now: Now; facts: ServiceFacts; service: ServiceFact; row: RolloutRow
-  slots: readonly SlotPlan[]; policy: UpdatePolicy; drive: Drive }>
+/** What one step of the orchestrator goes by. */
+export type Scene = Readonly<{ now: Now; facts: ClusterFacts; decider: Decider; majority: Majority }>
+type Step = Scene & Readonly<{ service: ServiceFact; row: RolloutRow; slots: readonly SlotPlan[]
+  policy: UpdatePolicy; drive: Drive }>
 
 export class RolloutDriver {
   readonly #node: string
-  #drives = new Map<string, Drive>()
+  readonly #drives = new Map<string, Drive>()
   /** Since when the row of a rollout has been newer than its service. */
   readonly #aheadMs = new Map<string, number>()
   #writes: Write[] = []
-  #wakeAtMs = Infinity
+  #wake: (atMs: number) => void = () => {}
 
   constructor(node: string) {
     this.#node = node
   }
 
-  step(now: Now, facts: ServiceFacts, plans: Plans): { writes: Write[]; wakeAtMs: number } {
+  /** Ids of the services whose rollouts this node drives. */
+  get driven(): Iterable<string> {
+    return this.#drives.keys()
+  }
+
+  /** Must be called when the rows or plans of a service, or the managers, have changed. */
+  step(id: string, scene: Scene, wake: (atMs: number) => void): Write[] {
+    const { decider, facts, now } = scene
+    const known = this.#drives.get(id)
+    this.#drives.delete(id)
+    const group = decider.slotsOf(id)
+    if (group === undefined) return []
+    const service = group.service!
+    const row = facts.rollouts.get(id)
+    const policy = policyOf(service, row)
+    const isSettled = policy === null && group.old.size === 0 && (row?.generation ?? 1) === service.generation
+    if (isSettled || rendezvousFirst(id, facts.managers) !== this.#node) return []
     this.#writes = []
-    this.#wakeAtMs = Infinity
-    const managers = facts.nodes.filter(node => node.isAlive && node.role === 'manager')
-      .map(node => node.id)
-    const before = this.#drives
-    this.#drives = new Map()
-    for (const service of managers.includes(this.#node) ? facts.services : []) {
-      const row = facts.rollouts.get(service.id)
-      if (rendezvousFirst(service.id, managers) !== this.#node) continue
-      const slots = plans.get(service.id)!
-        .filter(plan => plan.isWanted && mayBeReplaced(plan, facts))
-      if (row?.generation !== service.generation) {
-        this.#begin(now, service, row, slots)
-        continue
-      }
-      const policy = policyOf(service, row)
-      if (policy === null) {
-        this.#reopen(now, service, row, slots)
-        continue
-      }
-      const drive = driveOf(before.get(service.id), service, row, policy, now.nowMs)
-      this.#drives.set(service.id, drive)
-      this.#drive({ now, facts, service, row, slots, policy, drive })
+    this.#wake = wake
+    const slots = (policy === null ? [...group.old] : group.ordered)
+      .filter(plan => plan.isWanted && mayBeReplaced(plan, facts))
+    if (row?.generation !== service.generation) this.#begin(now, service, row, slots)
+    else if (policy === null) this.#reopen(now, service, row, slots)
+    else {
+      const drive = driveOf(known, service, row, policy, now.nowMs)
+      this.#drives.set(id, drive)
+      this.#drive({ ...scene, service, row, slots, policy, drive })
     }
-    return { writes: this.#writes, wakeAtMs: this.#wakeAtMs }
+    return this.#writes
   }
 
   #drive(step: Step): void {
@@ -102,7 +110,11 @@ export class RolloutDriver {
     const isFirst = named.size === 0 && isFresh(slots, service)
     const nextAtMs = isFirst ? now.nowMs : drive.doneAtMs + policy.delayMs
     if (ready.length > 0 && nextAtMs > now.nowMs) this.#wake(nextAtMs)
-    const working = nextAtMs <= now.nowMs ? [...inWork, ...ready] : inWork
+    const working = nextAtMs <= now.nowMs ? [...inWork, ...fittingBeside(inWork, ready)] : inWork
+    // The row is full of slots that stay named because their new task fails.
+    if (ready.length > 0 && fittingBeside(inWork, ready).length === 0 && inWork.every(keepsOld)) {
+      return this.#fail(step, inWork[0]!.ended[0]!)
+    }
     const names = working.map(plan => plan.slot)
     const obstacle = waiting.length > 0 && ready.length === 0 && inWork.length === 0
       ? slots.find(plan => isUnplaced(plan) && isDown(plan, policy)) : undefined
@@ -164,7 +176,7 @@ export class RolloutDriver {
     this.#writeRow(service.id, row.hasFailed === true ? next : { ...next, cause: 'straggler' })
   }
 
-  #fail({ now, facts, service, row, policy }: Step, failed: TaskFact): void {
+  #fail({ now, facts, majority, service, row, policy }: Step, failed: TaskFact): void {
     const isUpdate = row.state === 'updating'
     const previous = facts.rows.get(previousKey(service.id))
     const current = facts.rows.get(service.id)
@@ -172,7 +184,7 @@ export class RolloutDriver {
     const isWanted = nameOf(row) === 'update' && policy.failureAction === 'rollback'
     // Behind a split tasks may fail because others are missing; most of the cluster is not undone
     // for that.
-    const mayDecide = new Majority(facts.nodes, this.#node, now.nowMs).isAllThereCanBe
+    const mayDecide = majority.isAllThereCanBe
     if (!isWanted || !mayDecide || previous === undefined || current === undefined) {
       const hint = isWanted && !mayDecide ? '; not rolled back because most nodes are unreachable' : ''
       return this.#writeRow(service.id, { ...row, slots: [],
@@ -184,10 +196,6 @@ export class RolloutDriver {
 
   #writeRow(service: string, row: RolloutRow): void {
     this.#writes.push(rolloutWrite(service, row))
-  }
-
-  #wake(atMs: number): void {
-    this.#wakeAtMs = Math.min(this.#wakeAtMs, atMs)
   }
 }
 
@@ -236,11 +244,11 @@ function stillAllowed(step: Step, named: readonly SlotPlan[]): readonly SlotPlan
  * Slots whose task is still to be replaced. Tasks that do not run come first, then those that are left from updates
  * that did not complete, and last those of the version that ran.
  */
-function waitingSlots({ facts, row, service, slots }: Step, inWork: readonly SlotPlan[]): SlotPlan[] {
+function waitingSlots({ decider, facts, row, service, slots }: Step, inWork: readonly SlotPlan[]): SlotPlan[] {
   const named = new Set(row.slots)
   const old = slots.filter(plan => !named.has(plan.slot) && isOld(plan, service))
   if (old.length === 0 && row.cause === 'rebalance') {
-    return inWork.length > 0 ? [] : slotsToMove(facts, service, slots).slice(0, MOVING_TASKS_MAX)
+    return inWork.length > 0 ? [] : slotsToMove(decider.placement, service, slots).slice(0, MOVING_TASKS_MAX)
   }
   const previous = facts.rows.get(previousKey(service.id))
   const worth = (plan: SlotPlan): number => !isServing(plan) ? 0 : previous && isCurrent(plan.holder!, previous) ? 2 : 1
@@ -260,6 +268,13 @@ function nextSlots(step: Step, inWork: readonly SlotPlan[], waiting: readonly Sl
     ...waiting.filter(plan => !isServing(plan)).slice(0, roomBeside([...busy].filter(plan => !isServing(plan)))),
     ...waiting.filter(isServing).slice(0, roomBeside(slots.filter(isTaken))),
   ]
+}
+
+/** The first of `next` that the row has room for. The others follow as slots are done. */
+function fittingBeside(named: readonly SlotPlan[], next: readonly SlotPlan[]): SlotPlan[] {
+  let bytes = 0
+  return [...named, ...next].filter(({ slot }) => (bytes += `"${slot}",`.length) <= NAMED_SLOTS_BYTES_MAX)
+    .slice(named.length)
 }
 
 /** The tasks that a rebalance replaces in these slots. */
@@ -323,9 +338,8 @@ function keepsOld(plan: SlotPlan): boolean {
 }
 
 /** A node that takes no new tasks keeps the one of a global service that it has. */
-function mayBeReplaced({ service, slot }: SlotPlan, { nodes }: ServiceFacts): boolean {
-  return service.spec.mode === 'replicated'
-    || nodes.some(node => node.id === slot && node.availability === 'active')
+function mayBeReplaced({ service, slot }: SlotPlan, { nodes }: ClusterFacts): boolean {
+  return service.spec.mode === 'replicated' || nodes.get(slot)?.availability === 'active'
 }
 
 function isOld({ holder }: SlotPlan, service: ServiceFact): boolean {

@@ -4,15 +4,10 @@
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import { tryIpv4 } from '../../base/text.ts'
-import { contentFile } from '../secrets/rows.ts'
+import { isAddress } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
-import { VALUE_OCTETS_MAX } from '../tables/rows.ts'
-import { MOUNTS_MAX, taskMount } from './mounts.ts'
-import {
-  portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX,
-} from './port-ranges.ts'
-import { taskResources } from './resources.ts'
+import type { ServiceOptions } from './task-options.ts'
+import type { TaskTemplate } from './task-template.ts'
 
 export const TABLE_SERVICE = 'service'
 export const TABLE_ROLLOUT = 'rollout'
@@ -25,7 +20,7 @@ export const TABLE_REQUEST = 'request'
 export const SIGNED_SERVICE_TABLES = [TABLE_SERVICE, TABLE_ROLLOUT, TABLE_NODE_SPEC, TABLE_LEASE]
 
 export const SERVICE_TABLES: readonly TableSpec[] = [
-  ...SIGNED_SERVICE_TABLES.map(name => ({ name, owned: false })),
+  ...SIGNED_SERVICE_TABLES.map(name => ({ name, owned: false, allowsLarge: name === TABLE_SERVICE })),
   { name: TABLE_TASK, owned: true },
   { name: TABLE_REQUEST, owned: true },
 ]
@@ -37,9 +32,10 @@ export const SERVICE_NAME_MAX = 63
 export const TASK_NAME_MAX = SERVICE_NAME_MAX + 1 + 25 + 1 + 25
 
 const id = z.string().min(1).max(25)
-const text = z.string().max(4096)
+/** The size of the row is its limit. */
+const text = z.string()
 const ms = z.number().min(0)
-const ipv4 = z.string().refine(value => tryIpv4(value) >= 0, 'not an IPv4 address')
+const ipv4 = z.string().refine(isAddress, 'not an IPv4 address')
 const port = z.int().min(1).max(65_535)
 const labels = z.record(z.string(), z.string())
 
@@ -55,16 +51,6 @@ export const publishedPort = z.object({
   hostIp: ipv4.optional(),
 })
 
-const PORT_MAX = 65_535
-
-/** As they stand in the row: `count` ports that follow one another, from these on. */
-const storedPorts = z.array(publishedPort.extend({
-  count: z.int().min(1).max(PUBLISHED_PORTS_MAX).default(1),
-}).refine(({ count, published, target }) => Math.max(published, target) + count - 1 <= PORT_MAX))
-  .refine(ports => ports.reduce((sum, { count }) => sum + count, 0) <= PUBLISHED_PORTS_MAX,
-    `more than ${PUBLISHED_PORTS_MAX} ports`)
-  .transform(ports => ports.flatMap(({ count, ...first }) => portsOfRange(first, count)))
-
 const updatePolicy = z.object({
   /** Tasks that are replaced at one time; 0: all. */
   parallelism: z.int().min(0).max(REPLICAS_MAX),
@@ -77,26 +63,16 @@ const updatePolicy = z.object({
   maxFailureRatio: z.number().min(0).max(1).optional(),
 })
 
-/** What each task of a service is started with. A change of it replaces the tasks. */
-const taskTemplate = z.object({
-  command: z.array(text).min(1),
-  env: z.array(text),
-  workdir: text.nullable(),
-  user: text.nullable(),
-  /** May hold {{.Task.Slot}}, {{.Node.Hostname}} and the like; null: the first 12 digits. */
-  hostname: text.nullable(),
-  /** "process": a process of the host; "crun": inside `rootfs` by an OCI runtime. */
-  runtime: z.enum(['process', 'crun']).default('process'),
-  rootfs: text.nullable(),
+/** What the template of a service has besides that of a single task. */
+export const taskScheduling = z.object({
   networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(8),
-  stopGraceMs: ms,
   restart: z.object({
     condition: z.enum(['any', 'on-failure', 'none']),
     delayMs: ms,
     /** null: as often as it takes */
     maxAttempts: z.int().min(0).nullable(),
   }),
-  /** "node.hostname==node1", "node.labels.zone!=b", … */
+  /** What a node must meet: "node.labels.zone!=b" and the like, and those that service-codec.ts adds. */
   constraints: z.array(text),
   /** Raised by `service update --force`. */
   force: z.int().min(0),
@@ -118,7 +94,7 @@ export const healthCheck = z.object({
 })
 
 /** The check of a service: given-health.ts. */
-const serviceHealth = healthCheck.extend({
+export const serviceHealth = healthCheck.extend({
   /** The times and counts that the user gave; the others come from the image's check. */
   given: z.array(z.string().max(32)).max(16).optional(),
 })
@@ -133,26 +109,13 @@ export const HEALTH_DEFAULTS: z.output<typeof healthCheck> = {
   command: [], tcpPort: null, intervalMs: 30_000, timeoutMs: 30_000, retries: 3, startPeriodMs: 0,
 }
 
-/**
- * The image that tasks run in. The first word of their command is then its name as people say it, which is
- * what nodes of older releases show.
- */
-export const taskImage = z.object({
-  /** With registry and digest, so that all nodes run the same; without a digest where no registry has it. */
-  reference: text.min(1),
-  /** In place of the image's own. */
-  entrypoint: z.array(text).optional(),
-  /** The health check of the image does not count. */
-  noHealthcheck: z.literal(true).optional(),
-})
-
-export const serviceSpec = z.object({
+/** Changing these replaces no task. */
+export const serviceSettings = z.object({
   name: z.string().min(1).max(SERVICE_NAME_MAX),
   labels,
   mode: z.enum(['replicated', 'global']),
   /** null for a global service */
   replicas: z.int().min(0).max(REPLICAS_MAX).nullable(),
-  task: taskTemplate,
   endpointMode: z.enum(['vip', 'dnsrr']),
   ports: z.array(publishedPort),
   update: updatePolicy,
@@ -160,30 +123,10 @@ export const serviceSpec = z.object({
   scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']).default('rr'),
   /** Weights of slots that are not 1, for wrr. */
   weights: z.record(z.string(), z.int().min(0).max(65_535)).default({}),
-  /**
-   * Absent: a task is well while its process lives. It stands outside of `task`, by which nodes of
-   * a release without it recognize tasks.
-   */
-  health: serviceHealth.optional(),
-  /** Absent: a task has what the host has. It stands outside of `task` as `health` does. */
-  resources: taskResources.optional(),
-  /** Files that its tasks see, and no disk. */
-  secrets: z.array(contentFile).optional(),
-  configs: z.array(contentFile).optional(),
-  /** As `health`; absent: none. A source, a target and labels may hold {{.Task.Slot}} and the like. */
-  mounts: z.array(taskMount).max(MOUNTS_MAX).optional(),
-  /** As `health`: only what is mounted can be written to. */
-  readOnly: z.boolean().optional(),
-  /** Its tasks have a terminal. */
-  tty: z.literal(true).optional(),
-  /** Absent: tasks run a program of their hosts, or of `rootfs`. */
-  image: taskImage.optional(),
 })
 
-/** Key: the service's id; the spec from before the last update stands at "ID/previous". */
-export const serviceRow = z.object({
-  spec: serviceSpec.extend({ ports: storedPorts, boundPorts: storedPorts.optional() })
-    .transform(({ boundPorts = [], ...spec }) => ({ ...spec, ports: [...spec.ports, ...boundPorts] })),
+/** What the row of a service has besides its spec. */
+export const serviceHistory = z.object({
   /** Counts every change of the spec. */
   version: z.int().min(1),
   /** Counts changes of the task template: a task of another generation is to be replaced. */
@@ -195,25 +138,6 @@ export const serviceRow = z.object({
   /** markOf() of the versions before this one, the latest first. Older releases omit it. */
   lineage: z.array(z.int()).optional(),
 })
-
-/**
- * The spec as it stands in its row. Ports with an address are stored apart: a node of an older release ignores the
- * address, and would publish them to everyone.
- */
-export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>> {
-  const { bound, open = [] } = Object.groupBy(spec.ports, port => port.hostIp === undefined ? 'open' : 'bound')
-  const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports
-    : portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
-  return { ...spec, ports: stored(open), ...bound === undefined ? {} : { boundPorts: stored(bound) } }
-}
-
-/** The value of a service's row. The lineage is left out if the row would be too long with it. */
-export function encodeService(row: ServiceRow): Uint8Array {
-  const { spec, version, generation, spreads, createdAt, updatedAt, lineage } = row
-  const stored = { spec: storedSpec(spec), version, generation, spreads, createdAt, updatedAt }
-  const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
-  return value.length <= VALUE_OCTETS_MAX ? value : new TextEncoder().encode(JSON.stringify(stored))
-}
 
 /** Key: the service's id. How far an update has come; the tasks of `slots` may be replaced. */
 export const rolloutRow = z.object({
@@ -283,6 +207,8 @@ export const taskRow = z.object({
   term: z.int().min(0).default(0),
   /** Tasks of this slot and generation that had ended by themselves before this one. */
   attempt: z.int().min(0).default(0),
+  /** With a restart window, the recent ones of those attempts: see recentRestarts(). */
+  restarts: z.array(z.tuple([ms, z.int().min(1)])).optional(),
   /** templateOf() of what it was started with. */
   template: z.string().max(16).default(''),
   /** Which of the two addresses of its slot it has: see leaseSlot(). */
@@ -295,14 +221,18 @@ export const taskRow = z.object({
   standby: z.enum(['preparing', 'ready']).optional(),
 })
 
-export type TaskImage = z.output<typeof taskImage>
 export type HealthCheck = z.output<typeof healthCheck>
 export type ServiceHealth = z.output<typeof serviceHealth>
 export type PublishedPort = z.output<typeof publishedPort>
 export type UpdatePolicy = z.output<typeof updatePolicy>
-export type TaskTemplate = z.output<typeof taskTemplate>
-export type ServiceSpec = z.output<typeof serviceSpec>
-export type ServiceRow = z.output<typeof serviceRow>
+/** What each task of a service is started with. A change of it replaces the tasks. */
+export type ServiceTemplate = Omit<TaskTemplate, 'health'> & ServiceOptions & z.output<typeof taskScheduling> & {
+  /** As the user gave it. `image` has the registry and, where one knows it, the digest. */
+  imageName?: string | undefined
+  health?: ServiceHealth | undefined
+}
+export type ServiceSpec = z.output<typeof serviceSettings> & { task: ServiceTemplate }
+export type ServiceRow = z.output<typeof serviceHistory> & { spec: ServiceSpec }
 export type RolloutRow = z.output<typeof rolloutRow>
 export type NodeSpecRow = z.output<typeof nodeSpecRow>
 export type LeaseRow = z.output<typeof leaseRow>

@@ -2,7 +2,7 @@
 // back, splits, clocks that jump, tasks that end; and what must be true when all is well again.
 import { pick } from '../../base/prng.ts'
 import { QUIET_NETWORK, World } from '../tables/simulation.test-kit.ts'
-import { decide, type SlotPlan } from './decide.ts'
+import { decide } from './decide.ts'
 import type { ServiceFact } from './facts.ts'
 import { HISTORY_TASKS } from './restarts.ts'
 import {
@@ -13,6 +13,7 @@ import {
   BAD_COMMAND, type LocalTask, NETWORK, rowWrite, ServiceHost,
 } from './service-host.test-kit.ts'
 import { specOf } from './services.test-kit.ts'
+import type { SlotPlan } from './slot-plans.ts'
 import { isLive, leaseSlot } from './slots.ts'
 import type { Histories } from '../simulation/seeds.test-kit.ts'
 
@@ -21,6 +22,9 @@ const SIZES = [3, 3, 3, 4, 5, 6, 8]
 /** Now and then, because they take long. */
 const LARGE_SIZES = [20, 40, 100]
 export const LARGE_ONE_IN = 1000
+/** The first seeds, and one in so many of the others, compare each step with a recomputation from scratch. */
+const CHECKED_FIRST = 100
+const CHECKED_ONE_IN = 5
 const MANAGERS = 3
 /** In a larger cluster more tasks are updated at a time: else SETTLE_MS is not enough for all. */
 const NODES_OF_AN_UPDATE = 8
@@ -71,6 +75,7 @@ class ServiceHistory {
       SERVICE_TABLES)
     for (const node of this.#world.nodes) {
       const host = new ServiceHost(this.#world, node, this.#hosts, node.index < MANAGERS)
+      host.isChecked = seed <= CHECKED_FIRST || seed % CHECKED_ONE_IN === 1
       host.onStop = (id, isUnheard) => this.#checkStop(host, id, isUnheard)
       this.#hosts.push(host)
     }

@@ -3,17 +3,18 @@
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import type { Change, Write } from '../tables/events.ts'
 import type { SimNode, World } from '../tables/simulation.test-kit.ts'
-import { OWN_LABELS } from './abilities.ts'
+import { OWN_LABELS } from './capabilities.ts'
 import { makeDrainCounters } from './drains.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
-import { Orchestrator } from './orchestrator.ts'
-import type { LocalEvent, Orders, RestoredTask, ServiceFacts, StartOrder } from './orders.ts'
+import type { LocalEvent, Orders, RestoredTask, StartOrder } from './orders.ts'
 import { existingServices } from './removals.ts'
 import {
   type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, SERVICE_TABLES,
   type ServiceTaskRow, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
 } from './rows.ts'
-import { allocate } from './service-leases.test-kit.ts'
+import { encodeService, serviceRow } from './service-codec.ts'
+import { SimulatedAllocator } from './service-leases.test-kit.ts'
+import { CheckedOrchestrator, type Snapshot } from './snapshots.test-kit.ts'
 
 export const NETWORK = 'net'
 const NETWORKS = new Map([[NETWORK, { name: NETWORK }]])
@@ -48,12 +49,14 @@ export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
   if (value === undefined) {
     value = JSON.parse(new TextDecoder().decode(octets))
+    if (Object.hasOwn(value!, 'spec')) value = serviceRow.parse(value)
     decoded.set(octets, value)
   }
   return value as T
 }
 
 export function rowWrite(table: string, key: string, value: object | null): Write {
+  if (table === TABLE_SERVICE && value !== null) return { table, key, value: encodeService(value as ServiceRow) }
   return { table, key,
     value: value === null ? null : new TextEncoder().encode(JSON.stringify(value)) }
 }
@@ -79,6 +82,8 @@ export class ServiceHost {
   /** How long it takes to get the image of a task. */
   pullMs: (order: StartOrder) => number = () => 0
   bootedMs = 0
+  /** Each step is compared with a recomputation from scratch. */
+  isChecked = true
   /** It takes everybody for present who was not called dead, as versions before 0.2 do. */
   isOld = false
   /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
@@ -92,7 +97,8 @@ export class ServiceHost {
   readonly #facts = new Map<string, Readonly<{ table: string; made: unknown }>>()
   /** Standby tasks that are ready, each with the function that starts it. */
   readonly #standby = new Map<string, () => void>()
-  #machine: Orchestrator | null = null
+  #machine: CheckedOrchestrator | null = null
+  #allocator: SimulatedAllocator | null = null
   #events: LocalEvent[] = []
   #wakeMs = Infinity
   #life = 0
@@ -119,8 +125,9 @@ export class ServiceHost {
     this.#events = []
     this.#standby.clear()
     this.#wakeMs = Infinity
-    this.#machine = new Orchestrator({ node: node.id, makeId: () => this.#makeId(), restored,
-      drainCounters: this.drainCounters }, this.#now())
+    this.#machine = new CheckedOrchestrator({ node: node.id, makeId: () => this.#makeId(), restored,
+      drainCounters: this.drainCounters }, this.#now(), this.isChecked)
+    this.#allocator = this.isManager ? new SimulatedAllocator(node.id, this.#machine.facts) : null
     this.#world.start(node)
     this.#facts.clear()
     for (const { name } of SERVICE_TABLES) {
@@ -168,12 +175,12 @@ export class ServiceHost {
     this.#tell({ type: 'ended', task: task.id, exitCode })
   }
 
-  get facts(): ServiceFacts {
+  get facts(): Snapshot {
     const services = this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
       .map(([id, { spec: written, version, generation, spreads }]): ServiceFact => {
         const spec = !this.isStoppingFirst ? written
           : { ...written, update: { ...written.update, order: 'stop-first' as const } }
-        return { id, spec, version, generation, spreads, vips: new Map() }
+        return { id, spec, version, generation, spreads }
       }))
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
       .map(([key, row]) => taskFactOf(key, row)))
@@ -247,7 +254,7 @@ export class ServiceHost {
     const orders = this.#machine!.step(this.#now(), facts, events)
     this.write(...orders.writes)
     this.#obey(orders)
-    if (this.isManager) this.write(...allocate(this.node.id, facts))
+    this.write(...this.#allocator?.step(facts, this.isChecked) ?? [])
     this.#wake(Math.max(orders.wakeAtMs, this.#world.nowMs + 0.01))
   }
 
@@ -275,7 +282,7 @@ export class ServiceHost {
 
   #prepare(order: StartOrder): void {
     const { isStandby, service, task: id } = order
-    const program = service.spec.task.command[0]!.split(':')[0]!
+    const program = (service.spec.task.imageName ?? service.spec.task.command[0]!).split(':')[0]!
     this.#later(this.pullMs(order) + START_MIN_MS + pick(this.#random, START_SPREAD_MS), () => {
       if (program === BAD_COMMAND) {
         return this.#tell({ type: 'refused', task: id, error: 'no such program', isForGood: true })

@@ -1,19 +1,40 @@
 // A small allocator for simulations of services: the first manager gives the lowest free addresses,
 // and of two holders of one address the later in order gets another. The real one is in leases/.
+import { deepStrictEqual } from 'node:assert/strict'
 import { rendezvousFirst } from '../../base/rendezvous.ts'
+import { watchServiceWants } from '../leases/wants.ts'
 import type { Write } from '../tables/events.ts'
-import type { ServiceFacts } from './orders.ts'
-import { type LeaseRow, leaseKey, TABLE_LEASE } from './rows.ts'
-import { leaseSlots } from './slots.ts'
+import type { ClusterFacts } from './facts.ts'
+import { type LeaseRow, TABLE_LEASE } from './rows.ts'
+import { factsOf, type Snapshot } from './snapshots.test-kit.ts'
 
-export function allocate(self: string, facts: ServiceFacts): Write[] {
-  const managers = facts.nodes.filter(node => node.isAlive && node.role === 'manager')
-    .map(node => node.id)
-  if (rendezvousFirst('net', managers) !== self) return []
-  const wanted = new Set(facts.services.filter(one => one.spec.task.networks.length > 0)
-    .flatMap(service => leaseSlots(service, facts.nodes,
-      facts.tasks.filter(task => task.service === service.id), facts.rollouts.get(service.id))
-      .map(slot => leaseKey('net', { kind: 'slot', service: service.id, slot }))))
+export class SimulatedAllocator {
+  readonly #self: string
+  readonly #facts: ClusterFacts
+  readonly #wanted: ReadonlySet<string>
+
+  constructor(self: string, facts: ClusterFacts) {
+    this.#self = self
+    this.#facts = facts
+    this.#wanted = wantedSlotKeys(facts)
+  }
+
+  /** @param snapshot equal to the facts */
+  step(snapshot: Snapshot, isChecked: boolean): Write[] {
+    if (rendezvousFirst('net', this.#facts.managers) !== this.#self) return []
+    if (isChecked) deepStrictEqual(this.#wanted, wantedSlotKeys(factsOf({ ...snapshot, leases: new Map() })))
+    return allocate(this.#wanted, snapshot)
+  }
+}
+
+/** The keys of the leases that slots want. The set follows the facts. */
+function wantedSlotKeys(facts: ClusterFacts): ReadonlySet<string> {
+  const keys = new Set<string>()
+  watchServiceWants(facts, (_, key, want) => want?.slot ? keys.add(key) : keys.delete(key))
+  return keys
+}
+
+function allocate(wanted: ReadonlySet<string>, facts: Snapshot): Write[] {
   const taken = new Set<string>()
   const writes: Write[] = []
   const without: string[] = []

@@ -1,29 +1,28 @@
 // Services, nodes and tasks for tests, in as few words as they need.
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
-import { type ServiceSpec, serviceSpec, type ServiceTaskState, type TaskTemplate } from './rows.ts'
+import type { ServiceSpec, ServiceTaskState, ServiceTemplate } from './rows.ts'
 
-const POLICY = { parallelism: 1, delayMs: 0, order: 'stop-first', failureAction: 'pause',
+const POLICY: ServiceSpec['update'] = { parallelism: 1, delayMs: 0, order: 'stop-first', failureAction: 'pause',
   monitorMs: 5000 }
 
-export function specOf(name: string, replicas: number | null, task: Partial<TaskTemplate> = {},
+export function specOf(name: string, replicas: number | null, task: Partial<ServiceTemplate> = {},
   more: Partial<ServiceSpec> = {}): ServiceSpec {
-  return serviceSpec.parse({
+  return {
     name, labels: {}, mode: replicas === null ? 'global' : 'replicated', replicas,
-    endpointMode: 'vip', ports: [], update: POLICY, rollback: POLICY,
+    endpointMode: 'vip', ports: [], update: POLICY, rollback: POLICY, scheduler: 'rr', weights: {},
     task: {
-      command: ['sleep', '1000'], env: [], workdir: null, user: null, hostname: null, rootfs: null,
+      command: ['sleep', '1000'], env: [], runtime: 'process', tty: false,
       networks: [], stopGraceMs: 1000, constraints: [], force: 0,
       restart: { condition: 'any', delayMs: 5000, maxAttempts: null }, ...task,
     },
     ...more,
-  })
+  }
 }
 
 /** Its id is its name. */
-export function serviceOf(name: string, replicas: number | null, task: Partial<TaskTemplate> = {},
+export function serviceOf(name: string, replicas: number | null, task: Partial<ServiceTemplate> = {},
   more: Partial<ServiceSpec> = {}, generation = 1): ServiceFact {
-  return { id: name, spec: specOf(name, replicas, task, more), version: generation, generation,
-    vips: new Map() }
+  return { id: name, spec: specOf(name, replicas, task, more), version: generation, generation }
 }
 
 /** Its name is its id. */

@@ -1,5 +1,6 @@
 // Which slots a service is to have, and which addresses belong to them. All of it follows from
 // rows, so that every node finds the same.
+import { isDeepStrictEqual } from 'node:util'
 import { meetsAll } from './constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { ENDED_STATES, type RolloutRow, type UpdatePolicy } from './rows.ts'
@@ -8,13 +9,34 @@ import { ENDED_STATES, type RolloutRow, type UpdatePolicy } from './rows.ts'
  * "1" to "N", so that both sides of a split mean the same ones, and the highest number goes first.
  * Of a global service: every node that may have its task, also one that is not here just now.
  */
-export function wantedSlots({ spec }: Pick<ServiceFact, 'spec'>,
-  nodes: readonly NodeFact[]): string[] {
-  if (spec.mode === 'replicated') {
-    return Array.from({ length: spec.replicas ?? 0 }, (_, i) => String(i + 1))
-  }
-  return nodes.filter(node => node.availability !== 'drain'
-    && meetsAll(spec.task.constraints, node)).map(node => node.id)
+export function wantedSlots(service: Pick<ServiceFact, 'spec'>, nodes: Iterable<NodeFact>): string[] {
+  if (service.spec.mode === 'replicated') return slotsBetween(0, service.spec.replicas ?? 0)
+  return [...nodes].filter(node => isWantedSlot(service, node.id, node)).map(node => node.id)
+}
+
+/** @param node the one whose id is `slot`, if any */
+export function isWantedSlot({ spec }: Pick<ServiceFact, 'spec'>, slot: string, node: NodeFact | undefined): boolean {
+  if (spec.mode === 'replicated') return /^[1-9]\d*$/.test(slot) && Number(slot) <= (spec.replicas ?? 0)
+  return node !== undefined && node.availability !== 'drain' && meetsAll(spec.task.constraints, node)
+}
+
+/** The slots that a change of a service adds or removes; null if more than the number of replicas has changed. */
+export function scaledSlots(after: Pick<ServiceFact, 'generation' | 'spec'> | undefined, before: typeof after,
+): string[] | null {
+  if (after === undefined || before?.generation !== after.generation) return null
+  if (!isDeepStrictEqual({ ...after.spec, replicas: 0 }, { ...before.spec, replicas: 0 })) return null
+  const counts = [after.spec.replicas ?? 0, before.spec.replicas ?? 0]
+  return slotsBetween(Math.min(...counts), Math.max(...counts))
+}
+
+function slotsBetween(above: number, last: number): string[] {
+  return Array.from({ length: last - above }, (_, i) => String(above + i + 1))
+}
+
+/** "2" before "10", and names after numbers. */
+export function compareSlots(a: string, b: string): number {
+  const [x, y] = [Number(a), Number(b)]
+  return x - y || Number(Number.isNaN(x)) - Number(Number.isNaN(y)) || (a < b ? -1 : a > b ? 1 : 0)
 }
 
 /**
@@ -26,27 +48,15 @@ export function leaseSlot(slot: string, side: number): string {
 }
 
 /**
- * The slots of a service that want an address, as leaseSlot() calls them: of each wanted slot the
- * side that its task has or had last, and while an update starts new tasks first the other one.
- * @param tasks all of this service, hidden ones among them
+ * The sides of a slot that want an address: those of its live tasks, or in a wanted slot the side that its task had
+ * last, and both while an update starts new tasks first.
+ * @param tasks all of this slot, hidden ones among them
  */
-export function leaseSlots(service: Pick<ServiceFact, 'spec' | 'generation'>,
-  nodes: readonly NodeFact[], tasks: readonly TaskFact[], rollout: RolloutRow | undefined,
-): string[] {
-  const bySlot = Map.groupBy(tasks, task => task.slot)
-  const isWanted = new Set(wantedSlots(service, nodes))
-  const slots = new Set([...isWanted, ...bySlot.keys()])
-  const wanted: string[] = []
-  for (const slot of slots) {
-    const all = bySlot.get(slot) ?? []
-    // A bit for each side.
-    let sides = all.reduce((bits, task) => isLive(task) ? bits | 1 << task.side : bits, 0)
-    if (sides === 0 && isWanted.has(slot)) sides = 1 << lastSide(all)
-    if (sides !== 0 && replaceOrder(service, rollout, slot) === 'start-first') sides = 0b11
-    if ((sides & 0b01) !== 0) wanted.push(leaseSlot(slot, 0))
-    if ((sides & 0b10) !== 0) wanted.push(leaseSlot(slot, 1))
-  }
-  return wanted
+export function leaseSides(tasks: readonly TaskFact[], isWanted: boolean, order: UpdatePolicy['order'] | null,
+): number[] {
+  const sides = [0, 1].filter(side => tasks.some(task => task.side === side && isLive(task)))
+  if (sides.length === 0 && isWanted) sides.push(lastSide(tasks))
+  return sides.length > 0 && order === 'start-first' ? [0, 1] : sides
 }
 
 /** What holds for the update or rollback that is under way; null when none is. */
@@ -73,11 +83,6 @@ export function policyIn(spec: ServiceFact['spec'], { state }: RolloutRow): Upda
   return state.startsWith('rollback') ? spec.rollback : spec.update
 }
 
-/** Ids of the nodes that are to be without tasks. */
-export function drainedNodes(nodes: readonly NodeFact[]): ReadonlySet<string> {
-  return new Set(nodes.filter(node => node.availability === 'drain').map(({ id }) => id))
-}
-
 /**
  * Whether a task is to stay in service until another one is in its place: its node is drained, and the
  * service starts new tasks first.
@@ -95,5 +100,5 @@ export function isLive(task: TaskFact): boolean {
 /** Of the task that was claimed last. */
 export function lastSide(tasks: readonly TaskFact[]): number {
   return tasks.reduce<TaskFact | null>((last, task) =>
-    last === null || task.claimedAt > last.claimedAt ? task : last, null)?.side ?? 0
+    last === null || (task.claimedAt - last.claimedAt || task.side - last.side) > 0 ? task : last, null)?.side ?? 0
 }

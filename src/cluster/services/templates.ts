@@ -2,16 +2,17 @@
 // split, so two tasks of one generation may differ: what they were started with tells.
 import { createHash } from 'node:crypto'
 import type { ServiceFact, TaskFact } from './facts.ts'
-import { ENDED_STATES, type RolloutRow, type TaskTemplate } from './rows.ts'
+import { ENDED_STATES, type RolloutRow, type ServiceTemplate } from './rows.ts'
+import { hashedTaskOf } from './service-codec.ts'
 
 const DIGITS = 16
-const known = new WeakMap<TaskTemplate, string>()
+const known = new WeakMap<ServiceTemplate, string>()
 
 /** 16 hex digits that are the same for the same template. */
 export function templateOf({ spec }: Pick<ServiceFact, 'spec'>): string {
   let digits = known.get(spec.task)
   if (digits === undefined) {
-    digits = createHash('sha256').update(JSON.stringify(spec.task)).digest('hex').slice(0, DIGITS)
+    digits = createHash('sha256').update(JSON.stringify(hashedTaskOf(spec.task))).digest('hex').slice(0, DIGITS)
     known.set(spec.task, digits)
   }
   return digits

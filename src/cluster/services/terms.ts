@@ -3,10 +3,10 @@
 // the same slot are missing, and only when most of the cluster has spoken to it since. What a
 // minority starts keeps the old term, and yields to the task that was there all the time.
 import { compareAge } from './claims.ts'
-import type { PlanOf, SlotPlan } from './decide.ts'
 import type { TaskFact } from './facts.ts'
 import type { Majority } from './majority.ts'
 import type { OwnTask } from './own-task.ts'
+import type { SlotPlan } from './slot-plans.ts'
 
 /** A task that is to replace one out of sight waits so long for a majority, and starts then. */
 const PROOF_WAIT_MS = 7000
@@ -20,16 +20,14 @@ const CALL_EVERY_MS = 500
 const RETURN_MS = 10_000
 
 export class Terms {
-  readonly #node: string
   #calledMs = -Infinity
   /** Nodes that were away while this one had a majority: when they came back, Infinity before. */
   readonly #away = new Map<string, number>()
+  /** Ids of own tasks that wait to hear from a majority, and of those that wait until one is even seen. */
+  readonly #onTrial = new Set<string>()
+  readonly #inMinority = new Set<string>()
   /** Everybody who was not heard for a moment is to be asked for a sign of life. */
   isCalling = false
-
-  constructor(node: string) {
-    this.#node = node
-  }
 
   /**
    * An own task that runs has lost its slot to another claim. Was that made while its node was away,
@@ -46,26 +44,34 @@ export class Terms {
     return true
   }
 
-  /** @param wake calls for another step at this time */
-  step(own: Iterable<OwnTask>, planOf: PlanOf, majority: Majority, nowMs: number,
-    wake: (atMs: number) => void): void {
+  /** When to step again, because hearing from a node changes no row. */
+  get lookInMs(): number {
+    return this.#onTrial.size > 0 ? PROOF_LOOK_MS : this.#inMinority.size > 0 ? APART_LOOK_MS : Infinity
+  }
+
+  /** Begins a step. Returns the ids of own tasks that must be given to step() even if their slots are unchanged. */
+  begin(majority: Majority, isAnyAway: boolean, nowMs: number): string[] {
     this.isCalling = false
-    const { isAnyMissing, isSeen } = majority
-    this.#follow(majority, nowMs)
-    for (const task of own) {
-      if (!task.isLive || task.row.desired !== 'running') continue
-      inherit(task, planOf(task.row))
-      const rivals = this.#rivals(task, planOf)
-      // Taken up after a restart, and all are here.
-      if (!isAnyMissing && task.trialMs === null) task.isApart = false
-      const isOpen = rivals.length > 0 || task.isApart
-      if (isOpen && isSeen) this.#try(task, rivals, majority, nowMs)
-      else task.trialMs = null
-      if (task.trialMs !== null) wake(nowMs + PROOF_LOOK_MS)
-      else if (isOpen && !isSeen) wake(nowMs + APART_LOOK_MS)
-      task.isHeldBack = task.trialMs !== null && rivals.length > 0
-        && nowMs < task.sinceMs + PROOF_WAIT_MS
-    }
+    if (isAnyAway || this.#away.size > 0) this.#follow(majority, nowMs)
+    const waiting = this.#inMinority.size > 0 && majority.isSeen ? [this.#onTrial, this.#inMinority] : [this.#onTrial]
+    const ids = waiting.flatMap(set => [...set])
+    for (const set of waiting) set.clear()
+    return ids
+  }
+
+  step(task: OwnTask, plan: SlotPlan | undefined, majority: Majority, nowMs: number): void {
+    this.#inMinority.delete(task.id)
+    if (!task.isLive || task.row.desired !== 'running') return
+    inherit(task, plan)
+    const rivals = rivalsOf(task, plan)
+    // Taken up after a restart, and all are here.
+    if (task.isApart && task.trialMs === null && !majority.isAnyMissing) task.isApart = false
+    const isOpen = rivals.length > 0 || task.isApart
+    if (isOpen && majority.isSeen) this.#try(task, rivals, majority, nowMs)
+    else task.trialMs = null
+    if (task.trialMs !== null) this.#onTrial.add(task.id)
+    else if (isOpen && !majority.isSeen) this.#inMinority.add(task.id)
+    task.isHeldBack = task.trialMs !== null && rivals.length > 0 && nowMs < task.sinceMs + PROOF_WAIT_MS
   }
 
   #follow(majority: Majority, nowMs: number): void {
@@ -91,15 +97,12 @@ export class Terms {
       this.isCalling = true
     }
   }
+}
 
-  /** Tasks of nodes that are not here, and that would have the slot if they were. */
-  #rivals(task: OwnTask, planOf: PlanOf): readonly TaskFact[] {
-    const lost = planOf(task.row)?.lost ?? []
-    if (lost.length === 0) return lost
-    const fact = task.factOf(this.#node)
-    return lost.filter(other => other.desired === 'running'
-      && (other.term - fact.term || -compareAge(other, fact)) > 0)
-  }
+/** Tasks of nodes that are not here, and that would have the slot if they were. */
+function rivalsOf(task: OwnTask, plan: SlotPlan | undefined): readonly TaskFact[] {
+  return plan?.lost.filter(other => other.desired === 'running'
+    && (other.term - task.row.term || -compareAge(other, task.fact)) > 0) ?? []
 }
 
 /**

@@ -6,7 +6,7 @@ import * as changes from './changes.ts'
 import { planRebalance } from './rebalance.ts'
 import { TOMBSTONE_KEEP_MS } from './removals.ts'
 import {
-  previousKey, type RolloutRow, SERVICE_TABLES, type ServiceSpec, TABLE_SERVICE, type TaskTemplate, type UpdatePolicy,
+  previousKey, type RolloutRow, SERVICE_TABLES, type ServiceSpec, TABLE_SERVICE, type ServiceTemplate, type UpdatePolicy,
 } from './rows.ts'
 import { BAD_COMMAND, CRASHING_COMMAND, NETWORK, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from './services.test-kit.ts'
@@ -77,7 +77,7 @@ class Cluster {
     }
   }
 
-  update(task: Partial<TaskTemplate>, forMs = SETTLE_MS, more: Partial<ServiceSpec> = {}): void {
+  update(task: Partial<ServiceTemplate>, forMs = SETTLE_MS, more: Partial<ServiceSpec> = {}): void {
     const spec = { ...this.spec, task: { ...this.spec.task, ...task }, ...more }
     this.hosts[0]!.write(...changes.update(this.facts, ID, spec, this.wallMs, task.force !== undefined).writes)
     this.run(forMs)
@@ -230,7 +230,8 @@ test('a paused update whose tasks have all run since is what a rollback returns 
   t.deepEqual(cluster.spec.task.command, ['new'])
 })
 
-const VOLUME: Partial<ServiceSpec> = { mounts: [{ type: 'volume', source: 'data', target: '/data' }] }
+const VOLUME: Partial<ServiceSpec> = { task: specOf(ID, 1, { networks: [{ id: NETWORK, aliases: [] }],
+  mounts: [{ type: 'volume', source: 'data', target: '/data' }] }).task }
 
 test('an update waits for a slot whose node is down, and tells why', t => {
   const cluster = new Cluster(3, {}, VOLUME)

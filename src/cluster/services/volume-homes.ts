@@ -16,7 +16,7 @@ export function volumeTaskOf({ spec }: Pick<ServiceFact, 'spec'>, { ended, holde
 }
 
 /** The name of a volume that ties a slot to its node, as people know it; null: there is none. */
-export function volumeOf({ mode, mounts }: ServiceFact['spec'], slot: string): string | null {
+export function volumeOf({ mode, task: { mounts } }: ServiceFact['spec'], slot: string): string | null {
   return mode === 'global' ? null : namedVolumeOf(mounts)?.replaceAll(/\{\{\s*\.Task\.Slot\s*\}\}/g, slot) ?? null
 }
 

@@ -8,7 +8,7 @@ import { formatMeshAddress, type MeshAddress } from '../mesh/address.ts'
 import { MeshDriver } from '../mesh/driver.ts'
 import type { MeshEvent, MeshNews } from '../mesh/events.ts'
 import { Mesh, type MeshOptions } from '../mesh/mesh.ts'
-import { KEEP_ALIVE_TIMINGS } from '../mesh/tunnel-peer.ts'
+import { KEEP_ALIVE_TIMINGS } from '../mesh/keepalive-peer.ts'
 import { isGone } from '../swim/members.ts'
 import { GOOD_CONDITIONS, FakeNetwork, FakeTransport, type NetworkConditions }
   from './fake-transport.test-kit.ts'

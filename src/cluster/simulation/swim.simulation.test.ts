@@ -74,8 +74,8 @@ simulate('nothing gets from one member to another: others help, nobody is dead',
     cluster.network.cut(a.address, b.address)
     cluster.run(60_000)
     t.deepEqual(cluster.deaths(), [], `seed ${seed}`)
-    t.is(a.mesh.tunnel(b.name)?.doubt, 'deaf')
-    t.is(b.mesh.tunnel(a.name)?.doubt, 'silent')
+    t.is(a.mesh.keepAliveOf(b.name)?.doubt, 'deaf')
+    t.is(b.mesh.keepAliveOf(a.name)?.doubt, 'silent')
   }
 })
 

@@ -13,7 +13,7 @@ export type SwimEvent =
   | Readonly<{ type: 'exchanged'; id: number; message: StreamMessage | null; reason: string }>
   /** Something else shows that this member lives: a keep-alive. */
   | Readonly<{ type: 'heard'; name: string }>
-  /** The tunnels say that it is silent: probe it next. */
+  /** Keepalives show that it is silent: probe it next. */
   | Readonly<{ type: 'doubt'; name: string }>
   /** Ask all members that were not heard for a moment for a sign of life. */
   | Readonly<{ type: 'call' }>

@@ -16,7 +16,7 @@ import { BRANCHES, DEPTH_MAX, type Entry, lastOf, partOf, type Sums } from './me
 import type { Post } from './post.ts'
 import type { Replica, Table } from './replica.ts'
 import type { AgedRow } from './row-codec.ts'
-import { NO_OCTETS, type Row } from './rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, NO_OCTETS, type Row } from './rows.ts'
 
 /** What one peer gets in answers, at most: octets a second, saved up for one second. */
 const ANSWER_OCTETS_PER_SECOND = 524_288
@@ -25,6 +25,8 @@ const ANSWER_OCTETS_PER_SECOND = 524_288
 const LIST_ROWS = 16
 /** Rows that are sent in answer to one message; more of them become a bulk, or wait. */
 const PUSH_ROWS_MAX = 128
+/** The same in bytes. */
+const PUSH_OCTETS_MAX = LARGE_VALUE_OCTETS_MAX
 /** Keys that are asked for in one answer. */
 const WANT_KEYS_MAX = 512
 /** Rows of one list, also where so many lie so near each other that nothing divides them. */
@@ -164,11 +166,14 @@ class Answer {
     const bodies = new Bodies(false, octets > DATAGRAMS_OCTETS_MAX)
     for (const item of this.#items) bodies.addItem(item)
     const rows = [...this.#push]
-    const isBulk = rows.length > PUSH_ROWS_MAX && startBulk(rows)
-    if (rows.length > PUSH_ROWS_MAX && !isBulk) this.#parts.counters.throttled += 1
-    for (const { row } of isBulk ? [] : rows.slice(0, PUSH_ROWS_MAX)) {
-      bodies.add(row.table, encodeRow(row, this.#parts.ageMs(row)))
+    let pushed = 0
+    const some = rows.slice(0, PUSH_ROWS_MAX)
+      .filter(({ row }) => (pushed += row.value?.length ?? 0) <= PUSH_OCTETS_MAX)
+    if (some.length < rows.length) {
+      if (startBulk(rows)) return bodies.done()
+      this.#parts.counters.throttled += 1
     }
+    for (const { row } of some) bodies.add(row.table, encodeRow(row, this.#parts.ageMs(row)))
     return bodies.done()
   }
 

@@ -13,7 +13,8 @@ const BULK_TICK_OCTETS = 65_536
 const BULK_PEERS_MAX = 4
 
 type Pending = readonly Readonly<{ table: string; key: string }>[]
-type Run = { readonly rows: Pending; at: number }
+/** `octets`: how much it may still send. A large row overdraws that, which delays the next one. */
+type Run = { readonly rows: Pending; at: number; octets: number }
 
 export class Bulk {
   readonly #replica: Replica
@@ -42,7 +43,7 @@ export class Bulk {
   /** False when too many peers are sent to already: the peer asks again by its next digest. */
   start(nowMs: number, to: string, rows: Pending): boolean {
     if (this.#runs.has(to) || this.#runs.size >= BULK_PEERS_MAX) return false
-    this.#runs.set(to, { rows, at: 0 })
+    this.#runs.set(to, { rows, at: 0, octets: 0 })
     this.#timers.soon('bulk', nowMs)
     return true
   }
@@ -62,13 +63,13 @@ export class Bulk {
 
   #sendSome(nowMs: number, to: string, run: Run): void {
     const bodies = new Bodies(false, true)
-    for (let octets = 0; octets < BULK_TICK_OCTETS && run.at < run.rows.length; run.at += 1) {
+    for (run.octets += BULK_TICK_OCTETS; run.octets > 0 && run.at < run.rows.length; run.at += 1) {
       const { table, key } = run.rows[run.at]!
       const entry = this.#replica.get(table, key)
       if (entry === undefined) continue
       const row = encodeRow(entry.row, this.#ageMs(entry.row))
       bodies.add(table, row)
-      octets += row.length
+      run.octets -= row.length
     }
     for (const body of bodies.done()) this.#post.send(nowMs, to, body)
   }

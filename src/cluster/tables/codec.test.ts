@@ -11,7 +11,7 @@ import { encodeList, encodeRoots, encodeSums, encodeWant, type Item } from './it
 import { DEPTH_MAX, makeSums, partOf } from './merkle-tree.ts'
 import { OctetReader, OctetWriter } from './octets.ts'
 import { isKey } from './row-codec.ts'
-import { NO_OCTETS, type Row } from './rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, NO_OCTETS, type Row } from './rows.ts'
 
 const HEADER: Header = { flags: 3, from: -7, to: 7, epoch: 2 ** 32 - 1, sequence: 9, wallMs: 1e12 }
 
@@ -134,7 +134,7 @@ test('rows that cannot be are refused', t => {
   const bad: Row[] = [
     { ...good, key: '' }, { ...good, key: 'a\u0000' },
     { ...good, stamp: { ...good.stamp, node: 'a b' } },
-    { ...good, value: new Uint8Array(4097) }, { ...good, proof: new Uint8Array(1025) },
+    { ...good, value: new Uint8Array(LARGE_VALUE_OCTETS_MAX + 1) }, { ...good, proof: new Uint8Array(1025) },
   ]
   for (const one of bad) t.is(decodeMessage(body(one)), 'malformed')
 })

@@ -4,6 +4,7 @@
 // and then items (item-codec.ts) up to the end.
 import { type Item, readItem } from './item-codec.ts'
 import { OctetReader, OctetWriter } from './octets.ts'
+import { LARGE_VALUE_OCTETS_MAX } from './rows.ts'
 
 /** First octet of user messages that are for the tables. */
 export const TABLES_MESSAGE = 0x54
@@ -11,11 +12,10 @@ const VERSION = 1
 export const HEADER_OCTETS = 27
 /** A message that is to fit into one datagram, whatever rides along. */
 export const DATAGRAM_OCTETS_MAX = 1200
-/** A message that goes over TCP. */
+/** A message that goes over TCP, unless it consists of one larger row. */
 export const STREAM_OCTETS_MAX = 32_768
 /** What is read at all. */
-export const MESSAGE_OCTETS_MAX = 65_536
-/** A row with everything at its largest, with an item around it. */
+export const MESSAGE_OCTETS_MAX = LARGE_VALUE_OCTETS_MAX + STREAM_OCTETS_MAX
 export const ITEM_OCTETS_MAX = STREAM_OCTETS_MAX - HEADER_OCTETS
 
 /** The sender has taken part for so long that it has let tombstones go (see away.ts). */

@@ -6,6 +6,8 @@ export type TableSpec = Readonly<{
   name: string
   /** Keys begin with `<nodeId>/`, only that node writes them, and they are shown while it lives. */
   owned: boolean
+  /** Values may have up to LARGE_VALUE_OCTETS_MAX. `check` must restrict who writes them. */
+  allowsLarge?: boolean
 }>
 
 /** A member that speaks for tables too, as the membership knows it. Suspects are alive. */
@@ -14,6 +16,8 @@ export type Peer = Readonly<{
   node: string
   epoch: number
   state: 'alive' | 'failed' | 'left'
+  /** It runs a release without large rows. While there are any, it counts as failed, so nothing is repaired in vain. */
+  isLegacy?: boolean
 }>
 
 /** `value` null deletes; deleting what is not there does nothing. */
@@ -75,7 +79,7 @@ export type Change = Readonly<{
 export type TablesEffect =
   /** Comes before every other effect of its step, and must be on disk before they are done. */
   | Readonly<{ type: 'persist'; change: Persist }>
-  /** `reliable`: over a stream, up to STREAM_OCTETS_MAX; else it fits into a datagram. */
+  /** `reliable`: over a stream, up to MESSAGE_OCTETS_MAX; else it fits into a datagram. */
   | Readonly<{ type: 'send'; to: string; octets: Uint8Array; reliable: boolean }>
   | Readonly<{ type: 'changed'; changes: readonly Change[] }>
   /** This node's boot epoch had to be raised: the membership must tell the new one. */
@@ -90,6 +94,8 @@ export type Notice =
   | Readonly<{ what: 'removed'; by: string }>
   /** Rows of this node came that it never wrote: another node runs with its id. */
   | Readonly<{ what: 'twin'; table: string; key: string }>
+  /** These peers are ignored because they cannot read large rows. */
+  | Readonly<{ what: 'excluded'; peers: readonly string[] }>
   | Readonly<{ what: 'epoch-raised'; from: number; to: number }>
 
 export type TablesOptions = Readonly<{

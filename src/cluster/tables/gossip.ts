@@ -26,7 +26,7 @@ const AGAIN_FANOUT = 3
 const BURST_OCTETS = 16_384
 const BURST_STREAMS_MAX = 32
 
-type Piece = { readonly row: Row; readonly octets: Uint8Array; told: number }
+type Piece = { readonly id: string; readonly row: Row; readonly octets: Uint8Array; told: number }
 
 /** How many are passed what is new, at once, in a cluster with so many others. */
 function relayFanout(others: number): number {
@@ -46,7 +46,9 @@ function isBurstFor(others: number, pieces: readonly Piece[]): boolean {
 }
 
 export class Gossiper {
-  readonly queue = new BroadcastQueue()
+  /** This node's own news is told before what it only passes on. */
+  readonly own = new BroadcastQueue(OWN_NEWS_MAX)
+  readonly relayed = new BroadcastQueue(RELAYED_NEWS_MAX)
   readonly #post: Post
   readonly #timers: Timers
   readonly #random: Random32
@@ -65,7 +67,7 @@ export class Gossiper {
 
   setPeers(nowMs: number, peers: readonly string[]): void {
     this.#peers = peers
-    if (this.queue.size > 0) this.#timers.soon('news', nowMs)
+    if (this.#hasNews) this.#timers.soon('news', nowMs)
   }
 
   /**
@@ -74,33 +76,38 @@ export class Gossiper {
    */
   put(row: Row, ageMs: number, isOwn: boolean): number {
     if (this.#peers.length === 0) return 0
-    return this.queue.put(row, encodeRow(row, ageMs), isOwn)
+    const id = rowId(row.table, row.key)
+    this.own.delete(id)
+    this.relayed.delete(id)
+    return (isOwn ? this.own : this.relayed).put({ id, row, octets: encodeRow(row, ageMs), told: 0 })
   }
 
   /** Somebody told us what we know. */
   heard(row: Row): void {
-    this.queue.heard(row)
+    const id = rowId(row.table, row.key)
+    this.own.heard(id, row)
+    this.relayed.heard(id, row)
   }
 
   /** Tell what nobody was told yet. @param except who told us */
   flush(nowMs: number, except: string | null): void {
     const others = this.#peers.length
-    if (this.queue.size === 0 || others === 0) return
-    const own = this.queue.some(true, true, FLUSH_ROWS_MAX)
+    if (!this.#hasNews || others === 0) return
+    const own = this.own.some(true, FLUSH_ROWS_MAX)
     this.#tell(nowMs, own, true, Math.min(others, OWN_FANOUT), null)
-    const relayed = this.queue.some(false, true, FLUSH_ROWS_MAX - own.length)
+    const relayed = this.relayed.some(true, FLUSH_ROWS_MAX - own.length)
     this.#tell(nowMs, relayed, false, relayFanout(others), except)
     const isBacklog = own.length + relayed.length >= FLUSH_ROWS_MAX
-    if (this.queue.size > 0) {
+    if (this.#hasNews) {
       this.#timers.soon('news', nowMs + (isBacklog ? BACKLOG_TICK_MS : NEWS_TICK_MS))
     }
   }
 
   tick(nowMs: number): void {
     if (this.#peers.length > 0) {
-      const own = this.queue.some(true, false, AGAIN_ROWS_MAX)
+      const own = this.own.some(false, AGAIN_ROWS_MAX)
       this.#tell(nowMs, own, true, AGAIN_FANOUT, null)
-      const relayed = this.queue.some(false, false, AGAIN_ROWS_MAX - own.length)
+      const relayed = this.relayed.some(false, AGAIN_ROWS_MAX - own.length)
       this.#tell(nowMs, relayed, false, AGAIN_FANOUT, null)
     }
     this.flush(nowMs, null)
@@ -119,6 +126,10 @@ export class Gossiper {
     return chosen
   }
 
+  get #hasNews(): boolean {
+    return this.own.size + this.relayed.size > 0
+  }
+
   #tell(nowMs: number, pieces: readonly Piece[], isOwn: boolean, fanout: number,
     except: string | null): void {
     if (pieces.length === 0) return
@@ -130,88 +141,63 @@ export class Gossiper {
       for (const to of targets) this.#post.send(nowMs, to, isBurst ? { ...body, isReliable: true } : body)
     }
     const limit = tellLimit(this.#peers.length, isOwn)
+    const queue = isOwn ? this.own : this.relayed
     for (const piece of pieces) {
       // A stream loses nothing, and the only other one may be who told us: that is enough, then.
       const isEnough = isBurst || piece.octets.length > DATAGRAM_BODY_OCTETS / 2 || targets.length === 0
-      this.queue.told(piece, isEnough ? limit : targets.length, limit)
+      queue.told(piece, isEnough ? limit : targets.length, limit)
     }
   }
 }
 
-/**
- * Rows that are new, waiting to be told: this node's own before those that it only passes on. Each
- * is told a number of times and then left to the digests.
- */
+/** Rows that are new, waiting to be told. Each is told a number of times and then left to the digests. */
 class BroadcastQueue {
-  readonly #own = new Map<string, Piece>()
-  readonly #relayed = new Map<string, Piece>()
-  /** Pieces that nobody was told yet: most often none, and nothing needs to be searched. */
-  #fresh = 0
+  /** By rowId(): pieces that nobody was told yet, and pieces in the order in which they are told again. */
+  readonly #fresh = new Map<string, Piece>()
+  readonly #told = new Map<string, Piece>()
+  readonly #sizeMax: number
 
-  get own(): number {
-    return this.#own.size
-  }
-
-  get relayed(): number {
-    return this.#relayed.size
+  constructor(sizeMax: number) {
+    this.#sizeMax = sizeMax
   }
 
   get size(): number {
-    return this.#own.size + this.#relayed.size
+    return this.#fresh.size + this.#told.size
   }
 
-  /** Replaces what is there about the same key. The number of older pieces that had to go. */
-  put(row: Row, octets: Uint8Array, isOwn: boolean): number {
-    const id = rowId(row.table, row.key)
-    this.#remove(this.#own, id)
-    this.#remove(this.#relayed, id)
-    const queue = isOwn ? this.#own : this.#relayed
-    let dropped = 0
-    if (queue.size >= (isOwn ? OWN_NEWS_MAX : RELAYED_NEWS_MAX)) {
-      for (const oldest of queue.keys()) {
-        this.#remove(queue, oldest)
-        dropped += 1
-        break
-      }
-    }
-    queue.set(id, { row, octets, told: 0 })
-    this.#fresh += 1
-    return dropped
+  /** @returns how many older pieces had to go */
+  put(piece: Piece): number {
+    const isFull = this.size >= this.#sizeMax
+    if (isFull) this.delete((this.#told.size > 0 ? this.#told : this.#fresh).keys().next().value!)
+    this.#fresh.set(piece.id, piece)
+    return Number(isFull)
+  }
+
+  delete(id: string): void {
+    this.#fresh.delete(id)
+    this.#told.delete(id)
   }
 
   /** Somebody told it to us: so many fewer need to hear it from here. */
-  heard(row: Row): void {
-    const id = rowId(row.table, row.key)
-    const piece = this.#own.get(id) ?? this.#relayed.get(id)
-    if (piece === undefined || piece.told === 0) return
-    if (compareStamps(piece.row.stamp, row.stamp) === 0) piece.told += 1
+  heard(id: string, row: Row): void {
+    const piece = this.#told.get(id)
+    if (piece !== undefined && compareStamps(piece.row.stamp, row.stamp) === 0) piece.told += 1
   }
 
   /** The first `max` pieces that were told already, or that were not. */
-  some(isOwn: boolean, isFresh: boolean, max: number): Piece[] {
+  some(isFresh: boolean, max: number): Piece[] {
     const pieces: Piece[] = []
-    if (isFresh && this.#fresh === 0) return pieces
-    for (const piece of (isOwn ? this.#own : this.#relayed).values()) {
+    for (const piece of (isFresh ? this.#fresh : this.#told).values()) {
       if (pieces.length >= max) break
-      if ((piece.told === 0) === isFresh) pieces.push(piece)
+      pieces.push(piece)
     }
     return pieces
   }
 
   /** A piece was told to `copies` more: it goes to the end, or away when that was often enough. */
   told(piece: Piece, copies: number, limit: number): void {
-    const id = rowId(piece.row.table, piece.row.key)
-    const queue = this.#own.get(id) === piece ? this.#own : this.#relayed
-    const isWaiting = queue.get(id) === piece
-    if (isWaiting) this.#remove(queue, id)
+    this.delete(piece.id)
     piece.told += copies
-    if (!isWaiting || piece.told >= limit) return
-    queue.set(id, piece)
-    if (piece.told === 0) this.#fresh += 1
-  }
-
-  #remove(queue: Map<string, Piece>, id: string): void {
-    if (queue.get(id)?.told === 0) this.#fresh -= 1
-    queue.delete(id)
+    if (piece.told < limit) this.#told.set(piece.id, piece)
   }
 }

@@ -6,7 +6,7 @@ import { hashText } from './hash.ts'
 import type { Listed } from './item-codec.ts'
 import { rowId } from './replica.ts'
 import type { AgedRow } from './row-codec.ts'
-import type { Row } from './rows.ts'
+import { largeOctetsOf, type Row } from './rows.ts'
 
 const QUARANTINE_ROWS_MAX = 4096
 const REFUSED_ROWS_MAX = 4096
@@ -52,6 +52,7 @@ export class Held {
 
   /** The check said no. The oldest is forgotten when there are too many. */
   refuse(row: Row, nowMs: number): void {
+    if (largeOctetsOf(row.value) > 0) return // any member could fill the memory with them
     const id = rowId(row.table, row.key)
     this.#refused.delete(id)
     forgetOldest(this.#refused, REFUSED_ROWS_MAX)

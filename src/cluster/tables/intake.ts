@@ -6,7 +6,7 @@ import type { Membership } from './membership.ts'
 import type { Entry } from './merkle-tree.ts'
 import { FUTURE_MAX_MS, type OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
-import { OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import type { AgedRow } from './row-codec.ts'
 import { ownerOfKey, type Row } from './rows.ts'
 
@@ -15,7 +15,7 @@ const RENEW_MIN_MS = 1_000
 
 /** What became of a row: taken, not new, or a counter's name that says why not. */
 type Verdict = 'accepted' | keyof Pick<TablesCounters,
-  'known' | 'unknownTable' | 'notOwner' | 'oldEpoch' | 'ownerGone' | 'expiredTombstone'
+  'known' | 'malformed' | 'unknownTable' | 'notOwner' | 'oldEpoch' | 'ownerGone' | 'expiredTombstone'
   | 'refusedByCheck' | 'overtaken' | 'twin' | 'rowsFull' | 'ownerFull' | 'quarantined'
   | 'quarantineFull'>
 
@@ -41,6 +41,7 @@ export class Intake {
     const { node, replica } = this.#parts
     const table = replica.table(row.table)
     if (table === undefined) return 'unknownTable'
+    if ((row.value?.length ?? 0) > table.valueOctetsMax) return 'malformed'
     if (table.owned) {
       const refused = this.#judgeOwner(row)
       if (refused === 'oldEpoch' && this.#own.isBehind(row) && !this.#isForbidden(row)) {
@@ -52,6 +53,7 @@ export class Intake {
     const order = entry === undefined ? 1 : compareVersions(row, entry.row)
     if (order === 0 && isDead(row)) this.#renew(entry!, ageMs)
     if (order <= 0) return 'known'
+    if (replica.largeOctets + replica.growth(row) > 2 * LARGE_TOTAL_OCTETS_MAX) return 'rowsFull'
     const isExpired = isDead(row) && ageMs >= TOMBSTONE_MS
     if (isExpired && entry === undefined && !this.#membership.isMissingAny()) {
       return 'expiredTombstone'

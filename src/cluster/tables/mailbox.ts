@@ -15,6 +15,11 @@ import type { Parts } from './parts.ts'
 
 /** Senders whose messages are told from copies of them. */
 const WINDOWS_MAX = 4096
+/**
+ * On a slow link, datagrams overtake a large message by more than a replay window, so large messages have a window of
+ * their own. They may be this far behind; sequence numbers grow by at least one per millisecond.
+ */
+const OVERTAKEN_MAX = 60_000
 
 /** Whether most of the cluster is here is looked at so often: it is a look at every member. */
 const MOST_HERE_LOOK_MS = 1000
@@ -32,7 +37,7 @@ export class Mailbox {
   readonly #gossiper: Gossiper
   readonly #digests: Digests
   readonly #antiEntropy: AntiEntropy
-  readonly #windows = new Map<string, ReplayWindow>()
+  readonly #windows = new Map<string, { small: ReplayWindow; large?: ReplayWindow }>()
   readonly #self: number
   #isMostHere = false
   #lookedAtMs = -Infinity
@@ -64,13 +69,14 @@ export class Mailbox {
       counters.misdirected += 1
       return
     }
-    const standing = this.#standing(from, header)
+    if (this.#membership.isExcluded(this.#membership.peer(from))) return
+    const isSmall = octets.length <= DATAGRAM_OCTETS_MAX
+    const standing = this.#standing(from, header, isSmall)
     if (standing === 'replayed') {
       counters.replayed += 1
       return
     }
     if (standing === 'current' && !this.#isHere(from, header)) return
-    const isSmall = octets.length <= DATAGRAM_OCTETS_MAX
     for (const item of items) {
       if (item.kind === 'rows') this.#takeRows(from, item, isSmall)
     }
@@ -84,16 +90,18 @@ export class Mailbox {
    * When the membership has gone back to an earlier one, the clock of that node has, and it has
    * lost its disk: it is listened to, and learns from the answers what its epoch must be.
    */
-  #standing(from: string, { epoch, sequence }: Header): Standing {
+  #standing(from: string, { epoch, sequence }: Header, isSmall: boolean): Standing {
     const peer = this.#membership.peer(from)
     if (peer === undefined || epoch > peer.epoch) return 'early'
     if (epoch < peer.epoch) return 'replayed'
-    let window = this.#windows.get(from)
-    if (window === undefined || epoch < window.epoch) {
+    let windows = this.#windows.get(from)
+    if (windows === undefined || epoch !== windows.small.epoch && epoch !== windows.large?.epoch) {
       forgetOldest(this.#windows, WINDOWS_MAX)
-      window = new ReplayWindow()
-      this.#windows.set(from, window)
+      windows = { small: new ReplayWindow() }
+      this.#windows.set(from, windows)
     }
+    if (sequence < windows.small.highest - OVERTAKEN_MAX) return 'replayed'
+    const window = isSmall ? windows.small : windows.large ??= new ReplayWindow()
     return window.accept(epoch, sequence) ? 'current' : 'replayed'
   }
 

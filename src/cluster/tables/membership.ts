@@ -27,6 +27,11 @@ export class Membership {
     return null
   }
 
+  /** Whether it is ignored because it cannot read large rows. */
+  isExcluded(peer: Peer | undefined): boolean {
+    return peer?.isLegacy === true && this.#parts.replica.largeOctets > 0
+  }
+
   peers(): Iterable<Peer> {
     return this.#peers.values()
   }
@@ -128,7 +133,7 @@ export class Membership {
 
   #set(peer: Peer, before: Peer | undefined): void {
     const isSame = before !== undefined && before.node === peer.node
-      && before.epoch === peer.epoch && before.state === peer.state
+      && before.epoch === peer.epoch && before.state === peer.state && before.isLegacy === peer.isLegacy
     if (isSame) return
     this.#peers.set(peer.name, peer)
     if (before !== undefined && before.node !== peer.node) this.#release(before)

@@ -7,11 +7,9 @@ import { decodeOwnerEpoch, encodeOwnerEpoch, epochKey, EPOCHS_TABLE } from './ep
 import type { Write } from './events.ts'
 import type { Membership } from './membership.ts'
 import type { Parts } from './parts.ts'
-import { OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import { isKey } from './row-codec.ts'
-import {
-  compareRows, EPOCH_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX,
-} from './rows.ts'
+import { compareRows, EPOCH_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX } from './rows.ts'
 
 /** How often an earlier boot is overtaken; then somebody else must be running with our id. */
 const EPOCH_RAISES_MAX = 16
@@ -78,6 +76,7 @@ export class OwnRows {
     if (this.#hasLeft) throw new ConflictError('this node has left the cluster; run `tapmesh join` first')
     for (const write of writes) this.#check(write)
     this.#checkRoom(writes)
+    this.#checkLarge(writes)
     for (const { table, key, value } of writes) {
       const entry = this.#parts.replica.get(table, key)
       if (value === null && (entry === undefined || entry.row.value === null)) continue
@@ -206,10 +205,25 @@ export class OwnRows {
       throw new UsageError(`keys that this node writes to table "${table}" must start with "${node}/"`,
         { table, key })
     }
-    if (value !== null && value.length > VALUE_OCTETS_MAX) {
+    if (value !== null && value.length > spec.valueOctetsMax) {
       throw new LimitError(`value of ${key} in table "${table}" is too large: `
-        + `${value.length} bytes (maximum ${VALUE_OCTETS_MAX})`, { table, key })
+        + `${value.length} bytes (maximum ${spec.valueOctetsMax})`, { table, key })
     }
+  }
+
+  #checkLarge(writes: readonly Write[]): void {
+    const { replica } = this.#parts
+    const growth = writes.reduce((sum, write) => sum + replica.growth(write), 0)
+    if (growth <= 0) return
+    const total = replica.largeOctets + growth
+    if (total > LARGE_TOTAL_OCTETS_MAX) {
+      throw new LimitError(`the cluster tables are full: definitions over ${VALUE_OCTETS_MAX} bytes would take `
+        + `${total} bytes (maximum ${LARGE_TOTAL_OCTETS_MAX}); remove or shorten a large service`)
+    }
+    const legacy = [...this.#membership.peers()].find(peer => peer.isLegacy === true && peer.state === 'alive')
+    if (legacy === undefined) return
+    throw new LimitError(`node ${legacy.name} runs an older release that cannot read definitions over `
+      + `${VALUE_OCTETS_MAX} bytes; upgrade it first`)
   }
 
   #checkRoom(writes: readonly Write[]): void {

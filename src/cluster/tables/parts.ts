@@ -40,11 +40,11 @@ export class Parts {
     this.random = options.random
     this.epoch = options.epoch
     this.nowMs = nowMs
-    this.replica = new Replica(options.node, options.tables)
     this.#startMs = nowMs
     this.wallMs = options.wallMs()
     const meta = options.restored?.meta
     this.#earlierRunMs = meta?.runMs ?? 0
+    this.replica = new Replica(options.node, options.tables, this.runMs)
     this.clock = new HybridClock({ ms: meta?.hlcMs ?? 0, counter: meta?.hlcCounter ?? 0 })
     const downMs = meta === undefined ? 0 : Math.max(0, this.wallMs - meta.wallMs)
     this.away = new Away(nowMs, (meta?.awayMs ?? 0) + downMs, meta?.contactMs ?? 0)

@@ -2,20 +2,23 @@
 // asked: for readers, and for the disk.
 import { TOMBSTONE_MS } from './away.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE, isDead } from './epochs.ts'
-import type { Change, StoredRow, TableSpec } from './events.ts'
+import type { Change, StoredRow, TableSpec, Write } from './events.ts'
 import { type Entry, MerkleTree, makeEntry } from './merkle-tree.ts'
 import { type Owner, Owners } from './owners.ts'
-import { ownerOfKey, type Row } from './rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, largeOctetsOf, ownerOfKey, type Row, VALUE_OCTETS_MAX } from './rows.ts'
+import { Tombstones } from './tombstones.ts'
 
 /** Rows of all tables together, tombstones included. */
 export const ROWS_MAX = 262_144
 /** Rows of one owner, tombstones included. */
 export const OWNER_ROWS_MAX = 16_384
+/** Of all large rows together. Twice as much is accepted from others, because writers may be partitioned. */
+export const LARGE_TOTAL_OCTETS_MAX = 64 << 20
 
 /** Time, and this replica's running time. */
 type Now = Readonly<{ nowMs: number; runMs: number }>
 
-export type Table = Readonly<{ name: string; owned: boolean; tree: MerkleTree }>
+export type Table = Readonly<{ name: string; owned: boolean; valueOctetsMax: number; tree: MerkleTree }>
 
 /** A row's name among all tables. */
 export function rowId(table: string, key: string): string {
@@ -25,23 +28,36 @@ export function rowId(table: string, key: string): string {
 export class Replica {
   readonly owners = new Owners()
   /** Tombstones, and what is like one. */
-  readonly dead = new Set<Entry>()
+  readonly dead: Tombstones
   readonly #self: string
   readonly #tables = new Map<string, Table>()
   readonly #changes = new Map<string, { old: Row | null; wasShown: boolean; entry: Entry }>()
   readonly #dirty = new Map<string, Entry>()
   #rows = 0
+  #largeOctets = 0
 
-  constructor(self: string, specs: readonly TableSpec[]) {
+  constructor(self: string, specs: readonly TableSpec[], runMs: number) {
     this.#self = self
-    for (const { name, owned } of [...specs, { name: EPOCHS_TABLE, owned: true }]) {
-      this.#tables.set(name, { name, owned, tree: new MerkleTree() })
+    this.dead = new Tombstones(runMs)
+    for (const { allowsLarge, name, owned } of [...specs, { name: EPOCHS_TABLE, owned: true }]) {
+      const valueOctetsMax = allowsLarge === true ? LARGE_VALUE_OCTETS_MAX : VALUE_OCTETS_MAX
+      this.#tables.set(name, { name, owned, valueOctetsMax, tree: new MerkleTree() })
     }
   }
 
   /** Of all tables, tombstones included. */
   get rows(): number {
     return this.#rows
+  }
+
+  /** Of all large rows together. */
+  get largeOctets(): number {
+    return this.#largeOctets
+  }
+
+  /** By how much this value would change `largeOctets`. */
+  growth({ key, table, value }: Write): number {
+    return largeOctetsOf(value) - largeOctetsOf(this.get(table, key)?.row.value)
   }
 
   get dirty(): number {
@@ -70,6 +86,7 @@ export class Replica {
   put(row: Row, bornRunMs: number, now: Now): Entry {
     const table = this.#tables.get(row.table)!
     let entry = table.tree.get(row.key)
+    this.#largeOctets += largeOctetsOf(row.value) - largeOctetsOf(entry?.row.value)
     if (entry === undefined) {
       entry = makeEntry(row, bornRunMs)
       this.#note(entry, null)
@@ -102,6 +119,7 @@ export class Replica {
   /** Elsewhere the same tombstone is younger: it is kept for as long as there. */
   renew(entry: Entry, bornRunMs: number, runMs: number): void {
     entry.bornRunMs = bornRunMs
+    this.dead.add(entry)
     this.fade(entry, runMs)
     this.#touch(entry)
   }
@@ -112,6 +130,7 @@ export class Replica {
     this.#note(entry, row)
     this.#tables.get(row.table)!.tree.delete(entry)
     this.#rows -= 1
+    this.#largeOctets -= largeOctetsOf(row.value)
     this.#touch(entry)
     this.dead.delete(entry)
     const owner = this.ownerOf(row)

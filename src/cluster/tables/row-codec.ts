@@ -3,7 +3,7 @@
 import type { OctetReader } from './octets.ts'
 import { OctetWriter } from './octets.ts'
 import {
-  isNodeId, KEY_OCTETS_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX,
+  isNodeId, KEY_OCTETS_MAX, LARGE_VALUE_OCTETS_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row,
 } from './rows.ts'
 
 /** Always set, so that a row never begins with the octet that ends a list of rows. */
@@ -45,7 +45,7 @@ export function readRow(reader: OctetReader, table: string, flags: number): Aged
   const node = (flags & NODE) === 0 ? ownerOfKey(key) : reader.text()
   const isTombstone = (flags & TOMBSTONE) !== 0
   const ageMs = isTombstone ? reader.varint(AGE_SECONDS_MAX) * 1000 : 0
-  const value = isTombstone ? null : reader.octets(VALUE_OCTETS_MAX)
+  const value = isTombstone ? null : reader.octets(LARGE_VALUE_OCTETS_MAX)
   const proof = (flags & PROOF) === 0 ? NO_OCTETS : reader.octets(PROOF_OCTETS_MAX)
   if (!isNodeId(node) || !isKey(key)) reader.fail()
   return { row: { table, key, value, proof, stamp: { ms, counter, node, epoch } }, ageMs }

@@ -1,6 +1,7 @@
 // What the replicated tables hold: rows, their stamps, the total order by which every node picks
 // the same winner, and the limits of each part.
 import { Buffer } from 'node:buffer'
+import { compareText } from '../../base/text.ts'
 
 /** When and by whom a row was written. No two writes ever have the same stamp. */
 type Stamp = Readonly<{
@@ -26,6 +27,8 @@ export type Row = Readonly<{
 
 export const KEY_OCTETS_MAX = 255
 export const VALUE_OCTETS_MAX = 4096
+/** In tables that allow large rows. Older releases cannot read a message or a store that contains one. */
+export const LARGE_VALUE_OCTETS_MAX = 256 << 10
 export const PROOF_OCTETS_MAX = 1024
 export const STAMP_MS_MAX = 2 ** 48 - 1
 export const COUNTER_MAX = 0xffff
@@ -35,6 +38,12 @@ export const NO_OCTETS = new Uint8Array(0)
 
 const NODE_ID = /^[0-9A-Za-z_.-]{1,64}$/
 const TABLE_NAME = /^[a-z][a-z0-9-]{0,31}$/
+
+/** The size of a large value, and 0 for any other. */
+export function largeOctetsOf(value: Uint8Array | null | undefined): number {
+  const octets = value?.length ?? 0
+  return octets > VALUE_OCTETS_MAX ? octets : 0
+}
 
 export function isNodeId(text: string): boolean {
   return NODE_ID.test(text)
@@ -64,8 +73,4 @@ export function compareRows(a: Row, b: Row): number {
     || Buffer.compare(a.value ?? NO_OCTETS, b.value ?? NO_OCTETS)
     || Number(a.value === null) - Number(b.value === null)
     || Buffer.compare(a.proof, b.proof)
-}
-
-function compareText(a: string, b: string): number {
-  return a === b ? 0 : a < b ? -1 : 1
 }

@@ -60,6 +60,9 @@ export class Tables {
   readonly #digests: Digests
   readonly #mailbox: Mailbox
   #mustPersist = false
+  /** As the membership last reported them. */
+  #peers: readonly Peer[] = []
+  #hadLargeRows = false
 
   /** @param nowMs of the clock that every step goes by */
   constructor(options: TablesOptions, nowMs: number) {
@@ -95,6 +98,7 @@ export class Tables {
     parts.setNow(nowMs)
     this.#handle(event)
     this.#runTimers()
+    if (this.#hadLargeRows !== this.hasLargeRows) this.#setPeers(this.#peers)
     this.#tellOwn()
     return this.#effects()
   }
@@ -157,12 +161,16 @@ export class Tables {
     return this.#own.hasLeft
   }
 
+  get hasLargeRows(): boolean {
+    return this.#parts.replica.largeOctets > 0
+  }
+
   sizes(): TablesSizes {
     const { held, replica } = this.#parts
-    const { own, relayed } = this.#gossiper.queue
+    const { own, relayed } = this.#gossiper
     return {
       rows: replica.rows, tombstones: replica.dead.size, quarantined: held.quarantined,
-      ownNews: own, relayedNews: relayed, bulk: this.#bulk.waiting,
+      ownNews: own.size, relayedNews: relayed.size, bulk: this.#bulk.waiting,
     }
   }
 
@@ -189,7 +197,12 @@ export class Tables {
   }
 
   #setPeers(peers: readonly Peer[]): void {
-    const { came, went } = this.#membership.set(peers)
+    this.#peers = peers
+    this.#hadLargeRows = this.hasLargeRows
+    const excluded = peers.filter(peer => peer.state === 'alive' && this.#membership.isExcluded(peer))
+    if (excluded.length > 0) this.#parts.notice({ what: 'excluded', peers: excluded.map(({ name }) => name) })
+    const { came, went } =
+      this.#membership.set(peers.map(peer => excluded.includes(peer) ? { ...peer, state: 'failed' } : peer))
     if (came.length === 0 && went.length === 0) return
     for (const name of went) this.#digests.forget(name)
     const wasAlone = this.#gossiper.peers.length === 0
@@ -208,7 +221,6 @@ export class Tables {
       this.#digests.tick()
     }
     if (timers.take('upkeep', nowMs)) {
-      timers.soon('upkeep', nowMs + UPKEEP_MS)
       this.#membership.upkeep()
       this.#purgeTombstones()
     }
@@ -229,21 +241,13 @@ export class Tables {
   #purgeTombstones(): void {
     const { counters, nowMs, replica, runMs, timers } = this.#parts
     const { dead } = replica
-    const isMissingAny = this.#membership.isMissingAny()
-    for (const entry of [...dead]) {
-      const leftMs = entry.bornRunMs + TOMBSTONE_MS - runMs
-      if (leftMs > 0) {
-        timers.soon('upkeep', nowMs + leftMs)
-        continue
-      }
-      replica.fade(entry, runMs)
-      if (isMissingAny) continue
+    for (const entry of dead.takeDue(runMs)) replica.fade(entry, runMs)
+    timers.soon('upkeep', nowMs + Math.ceil(dead.nextRunMs(runMs + UPKEEP_MS) - runMs))
+    for (const entry of this.#membership.isMissingAny() ? [] : dead.expired) {
       replica.drop(entry)
       counters.tombstonesPurged += 1
     }
-    if (dead.size <= TOMBSTONES_MAX) return
-    const oldest = [...dead].sort((a, b) => a.bornRunMs - b.bornRunMs)
-    for (const entry of oldest.slice(0, dead.size - TOMBSTONES_MAX)) {
+    for (const entry of dead.oldest(dead.size - TOMBSTONES_MAX)) {
       replica.drop(entry)
       counters.tombstonesCut += 1
     }

@@ -1,4 +1,5 @@
 // What this kernel can do for the packet path, found by trying it once at start.
+import { accessSync, constants } from 'node:fs'
 import { AbsentError, KernelError } from '../../base/errors.ts'
 import {
   EAGAIN, RWF_NOWAIT, TUN_F_CSUM, TUN_F_TSO4, TUN_F_TSO6, TUN_F_TSO_ECN, TUN_F_USO4, TUN_F_USO6,
@@ -25,6 +26,18 @@ export type TapKind = Pick<TapSpec, 'count' | 'steering'> & { offload: TapFeatur
 
 /** Is told of each feature that was asked for and is not there. */
 export type OnLack = (feature: string, why: unknown) => void
+
+/** @throws AbsentError this process cannot create namespaces or TAP devices */
+export function checkMachine(): void {
+  if (process.getuid?.() !== 0) {
+    throw new AbsentError('the daemon requires root to create namespaces and TAP devices; run it with sudo')
+  }
+  try {
+    accessSync('/dev/net/tun', constants.R_OK | constants.W_OK)
+  } catch (error) {
+    throw new AbsentError('/dev/net/tun is missing or not accessible; run `modprobe tun` to load the driver', {}, error)
+  }
+}
 
 /** Of the features that are wanted, those that the TAPs of this kernel have. */
 export function probeTap(wanted: TapFeatures, onLack: OnLack): TapFeatures {

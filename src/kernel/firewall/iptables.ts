@@ -1,6 +1,6 @@
 // Rules of iptables, only read. There are two kinds: one keeps its rules in nftables, in words that
 // only it understands in full; the older one has tables of its own, of which nftables knows nothing.
-import { readFileSync } from 'node:fs'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { isProgram, readProgram } from '../process/read-program.ts'
 
 export type IptablesKind = 'iptables-nft' | 'iptables-legacy'
@@ -22,9 +22,5 @@ export async function savedFilter(kind: IptablesKind): Promise<string | null> {
 
 /** Whether the older kind has a table "filter" here; asking for its rules would make one. */
 export function hasLegacyFilter(): boolean {
-  try {
-    return readFileSync(NAMES, 'utf8').split('\n').includes('filter')
-  } catch {
-    return false // a kernel without it
-  }
+  return readOrEmpty(NAMES).split('\n').includes('filter')
 }

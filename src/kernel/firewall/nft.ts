@@ -4,13 +4,10 @@ import { spawn } from 'node:child_process'
 import { closeSync, writeSync } from 'node:fs'
 import netlink from 'netlink'
 import { AbsentError, LimitError, TapmeshError } from '../../base/errors.ts'
-import { O_CLOEXEC } from '../constants.ts'
+import { openPipe } from '../descriptor.ts'
 import { parseAttributes } from '../netlink/message.ts'
-import { openRequestSocket } from '../netlink/netlink-socket.ts'
-import { Rtnetlink } from '../netlink/rtnetlink.ts'
-import { checkResult } from '../node-error.ts'
+import { openRtnetlink, type Rtnetlink } from '../netlink/rtnetlink.ts'
 import { isProgram, readProgram } from '../process/read-program.ts'
-import * as sys from '../syscalls.ts'
 
 /** What stands in one of the lists of libnftables-json(5). */
 export type NftCommand = Readonly<Record<string, unknown>>
@@ -101,9 +98,7 @@ function pipeWith(text: string): number {
   if (octets.length > NFT_OCTETS_MAX) {
     throw new LimitError(`the nftables transaction exceeds ${NFT_OCTETS_MAX} bytes`)
   }
-  const ends = new Int32Array(2)
-  checkResult('pipe2', sys.pipe2(ends, O_CLOEXEC), {})
-  const [output = -1, input = -1] = ends
+  const { from: output, to: input } = openPipe()
   try {
     writeSync(input, octets)
     return output
@@ -117,7 +112,7 @@ function pipeWith(text: string): number {
 
 /** A socket to the packet filter of the calling thread's network namespace. */
 export function openNftables(): Rtnetlink {
-  return new Rtnetlink(openRequestSocket(netlink.Protocol.NETFILTER))
+  return openRtnetlink(netlink.Protocol.NETFILTER)
 }
 
 /** A number that changes with each transaction of anybody. @throws KernelError without nftables */

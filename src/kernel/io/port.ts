@@ -76,7 +76,7 @@ export interface Cipher {
   open(key: CipherKey, headerAt: number, at: number, octets: number): boolean
 }
 
-export const DESTINATIONS_MAX = 16_384
+export const DESTINATIONS_MAX = 65_536
 export const ERRNO_MAX = 256
 
 /** Pieces that one gather may take, the head not counted. */

@@ -25,7 +25,8 @@ export function shareNetnsDirectory(): void {
   } catch (error) {
     throw kernelErrorOf(error, ROOT_HINT)
   }
-  if (share() >= 0) return
+  // Not recursively: that would visit every name.
+  if (sys.mount('', path, 'none', MS_SHARED) >= 0) return
   const fd = checkResult('open', sys.open(path, O_RDONLY | O_CLOEXEC), { path }, ROOT_HINT)
   try {
     lockBriefly(fd)

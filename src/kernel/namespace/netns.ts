@@ -3,7 +3,7 @@
 //
 // setns(2) moves one thread. So whatever runs inside a namespace here is synchronous, and the
 // calling thread's own namespace is /proc/thread-self: /proc/self would be the main thread's.
-import { readlinkSync, statSync } from 'node:fs'
+import { existsSync, readlinkSync, statSync } from 'node:fs'
 import { readlink } from 'node:fs/promises'
 import { assert } from '../../base/assert.ts'
 import {
@@ -124,6 +124,11 @@ export function deleteNetns(name: string): void {
     checkResult('umount2', result, { path }, ROOT_HINT)
   }
   unlinkIfThere(path)
+}
+
+/** Whether listNetns() has this name. */
+export function hasNetnsName(name: string): boolean {
+  return existsSync(pathOf(name))
 }
 
 /** Names in /run/netns, sorted; as in `ip netns list`, leftovers and others' are among them. */

@@ -1,11 +1,9 @@
 // IP addresses of the devices of a network namespace.
 import netlink from 'netlink'
-import { KernelError } from '../../base/errors.ts'
 import { AF_INET, AF_INET6, EADDRNOTAVAIL } from '../constants.ts'
-import type { Family } from './ip-octets.ts'
-import { familyOf, ipOfOctets, parseIpPrefix } from './ip-octets.ts'
-import type { Attribute } from './message.ts'
-import { formatBody, parseAttributes } from './message.ts'
+import { ignoring } from '../node-error.ts'
+import { type Family, familyOf, ipOfOctets, parseIpPrefix } from './ip-octets.ts'
+import { type Attribute, formatBody, parseAttributes } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Address = Readonly<{
@@ -76,11 +74,7 @@ export async function deleteAddress(rt: Rtnetlink, linkIndex: number, cidr: stri
   const { octets, prefix } = parseIpPrefix(cidr)
   const header = { family: familyOf(octets), prefixlen: prefix, index: linkIndex }
   const body = formatBody(netlink.rt.formatAddress(header), [[IFA_LOCAL, octets]])
-  try {
-    await rt.change(DELADDR, 0, body, { address: cidr, link: linkIndex })
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === EADDRNOTAVAIL)) throw error
-  }
+  await rt.change(DELADDR, 0, body, { address: cidr, link: linkIndex }).catch(ignoring(EADDRNOTAVAIL))
 }
 
 /** What a message of type RTM_NEWADDR or RTM_DELADDR says; null when it is of another family. */

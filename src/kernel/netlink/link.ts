@@ -1,10 +1,9 @@
 // Links: the devices of a network namespace.
 import netlink from 'netlink'
 import { KernelError, NotFoundError, UsageError } from '../../base/errors.ts'
-import { parseMac } from '../../base/text.ts'
 import { EBUSY, ENODEV } from '../constants.ts'
-import type { Attribute } from './message.ts'
-import { formatBody, macOf, parseAttributes, text, textOf, u32, u32Of } from './message.ts'
+import { ignoring } from '../node-error.ts'
+import { type Attribute, formatBody, macOctets, macOf, parseAttributes, text, textOf, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Link = Readonly<{
@@ -70,13 +69,8 @@ export function linkByIndex(rt: Rtnetlink, index: number): Promise<Link | null> 
   return getLink(rt, formatBody(netlink.rt.formatLink({ index }), [NO_STATS]), index)
 }
 
-async function getLink(rt: Rtnetlink, body: Buffer, device: string | number): Promise<Link | null> {
-  try {
-    return parseLink(await rt.get(GETLINK, body, { device }))
-  } catch (error) {
-    if (error instanceof KernelError && error.errno === ENODEV) return null
-    throw error
-  }
+function getLink(rt: Rtnetlink, body: Buffer, device: string | number): Promise<Link | null> {
+  return rt.get(GETLINK, body, { device }).then(parseLink, ignoring(ENODEV))
 }
 
 /**
@@ -120,11 +114,7 @@ export async function setNoArp(rt: Rtnetlink, { index, name }: Link): Promise<vo
 export async function deleteLink(rt: Rtnetlink, name: string): Promise<void> {
   checkLinkName(name)
   const body = formatBody(netlink.rt.formatLink({}), [[IFLA_IFNAME, text(name)]])
-  try {
-    await rt.change(DELLINK, 0, body, { device: name })
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === ENODEV)) throw error
-  }
+  await rt.change(DELLINK, 0, body, { device: name }).catch(ignoring(ENODEV))
 }
 
 async function sendChange(
@@ -151,9 +141,4 @@ function parseLink(message: Buffer): Link {
     running: flags.running === true,
     kind: info === undefined ? null : textOf(parseAttributes(info), IFLA_INFO_KIND),
   })
-}
-
-function macOctets(mac: string): Buffer {
-  parseMac(mac)
-  return Buffer.from(mac.replaceAll(':', ''), 'hex')
 }

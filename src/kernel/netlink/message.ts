@@ -2,6 +2,7 @@
 // are asked for are decoded: the package's own decoders refuse a whole answer for one attribute
 // that they do not know the length of, RTA_VIA for example.
 import netlink from 'netlink'
+import { parseMac } from '../../base/text.ts'
 
 export type Attribute = readonly [type: number, value: Uint8Array]
 export type Attributes = ReadonlyMap<number, Buffer>
@@ -45,4 +46,10 @@ export function macOf(attributes: Attributes, type: number): string | null {
   const value = attributes.get(type)
   if (value?.length !== 6) return null
   return Array.from(value, octet => octet.toString(16).padStart(2, '0')).join(':')
+}
+
+/** @throws UsageError */
+export function macOctets(mac: string): Buffer {
+  parseMac(mac)
+  return Buffer.from(mac.replaceAll(':', ''), 'hex')
 }

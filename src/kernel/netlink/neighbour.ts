@@ -1,10 +1,9 @@
 // Neighbours: which MAC an IP address has on a link.
 import netlink from 'netlink'
 import { KernelError } from '../../base/errors.ts'
-import { parseMac } from '../../base/text.ts'
-import { AF_INET, AF_INET6, ENOENT } from '../constants.ts'
+import { AF_INET, AF_INET6 } from '../constants.ts'
 import { familyOf, ipOfOctets, octetsOfIp } from './ip-octets.ts'
-import { formatBody, macOf, parseAttributes } from './message.ts'
+import { formatBody, macOctets, macOf, parseAttributes } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 type Neighbour = Readonly<{
@@ -21,7 +20,7 @@ type Neighbour = Readonly<{
 const NDA_DST = 1
 const NDA_LLADDR = 2
 
-const { NEWNEIGH, DELNEIGH, GETNEIGH } = netlink.rt.MessageType
+const { NEWNEIGH, GETNEIGH } = netlink.rt.MessageType
 const { CREATE, REPLACE } = netlink.FlagsNew
 const HEADER_OCTETS = netlink.rt.__LENGTH_Neighbor
 
@@ -38,7 +37,7 @@ export async function neighbours(rt: Rtnetlink): Promise<Neighbour[]> {
 export async function setNeighbour(
   rt: Rtnetlink, linkIndex: number, address: string, mac: string,
 ): Promise<void> {
-  parseMac(mac)
+  const lladdr = macOctets(mac)
   const known = await neighbourOf(rt, linkIndex, address)
   if (known?.permanent === true && known.mac === mac.toLowerCase()) return
   const octets = octetsOfIp(address)
@@ -47,7 +46,6 @@ export async function setNeighbour(
     ifindex: linkIndex,
     state: { permanent: true },
   })
-  const lladdr = Buffer.from(mac.replaceAll(':', ''), 'hex')
   const body = formatBody(header, [[NDA_DST, octets], [NDA_LLADDR, lladdr]])
   await rt.change(NEWNEIGH, CREATE | REPLACE, body, { address, mac, link: linkIndex })
 }
@@ -63,20 +61,6 @@ async function neighbourOf(rt: Rtnetlink, linkIndex: number, address: string,
   } catch (error) {
     if (error instanceof KernelError) return null // or a kernel before 5.0, which tells of all only
     throw error
-  }
-}
-
-/** A neighbour that is not known is no error. */
-export async function deleteNeighbour(
-  rt: Rtnetlink, linkIndex: number, address: string,
-): Promise<void> {
-  const octets = octetsOfIp(address)
-  const header = netlink.rt.formatNeighbor({ family: familyOf(octets), ifindex: linkIndex })
-  try {
-    const body = formatBody(header, [[NDA_DST, octets]])
-    await rt.change(DELNEIGH, 0, body, { address, link: linkIndex })
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === ENOENT)) throw error
   }
 }
 

@@ -1,11 +1,10 @@
 // IPv4 routes of a network namespace.
 import netlink from 'netlink'
-import { KernelError } from '../../base/errors.ts'
 import { formatCidr, formatIpv4, parseCidr } from '../../base/text.ts'
 import { AF_INET, EHOSTUNREACH, ENETUNREACH, ESRCH } from '../constants.ts'
+import { ignoring } from '../node-error.ts'
 import { ipOfOctets, octetsOfIp, octetsOfIpv4 } from './ip-octets.ts'
-import type { Attribute, Attributes } from './message.ts'
-import { formatBody, parseAttributes, u32, u32Of } from './message.ts'
+import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 type Route = Readonly<{
@@ -54,7 +53,6 @@ const { NEWROUTE, DELROUTE, GETROUTE } = netlink.rt.MessageType
 const { CREATE, REPLACE } = netlink.FlagsNew
 const HEADER_OCTETS = netlink.rt.__LENGTH_Route
 
-const NO_WAY = [ENETUNREACH, EHOSTUNREACH]
 
 /** What makes two routes the same. */
 const ROUTE_KEYS = ['destination', 'gateway', 'device', 'table', 'source', 'metric'] as const
@@ -95,13 +93,8 @@ export async function putRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void> {
 export async function deviceTowards(rt: Rtnetlink, address: string): Promise<number | null> {
   const header = netlink.rt.formatRoute({ family: AF_INET, dstLen: 32 })
   const body = formatBody(header, [[RTA_DST, octetsOfIp(address)]])
-  try {
-    const message = await rt.get(GETROUTE, body, { address })
-    return u32Of(parseAttributes(message.subarray(HEADER_OCTETS)), RTA_OIF) || null
-  } catch (error) {
-    if (error instanceof KernelError && NO_WAY.includes(error.errno)) return null
-    throw error
-  }
+  const message = await rt.get(GETROUTE, body, { address }).catch(ignoring(ENETUNREACH, EHOSTUNREACH))
+  return message === null ? null : u32Of(parseAttributes(message.subarray(HEADER_OCTETS)), RTA_OIF) || null
 }
 
 /** A route that is not there is no error. */
@@ -109,11 +102,7 @@ export async function deleteRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void>
   // To a deletion NOWHERE means any scope, and no protocol means any: fib_table_delete() of the
   // kernel.
   const body = formatRoute(routeOf(spec), { scope: 'NOWHERE' })
-  try {
-    await rt.change(DELROUTE, 0, body, spec)
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === ESRCH)) throw error
-  }
+  await rt.change(DELROUTE, 0, body, spec).catch(ignoring(ESRCH))
 }
 
 function routeOf(spec: RouteSpec): Route {

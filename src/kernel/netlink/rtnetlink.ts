@@ -1,214 +1,115 @@
-// A socket to rtnetlink: one request at a time, each with a time-out, errors as KernelError.
+// Requests to rtnetlink, with errors as KernelError. The kernel handles a request within send(2) and produces each part
+// of a dump within recv(2), so nothing is waited for, and the socket is not in the event loop.
 //
-// Of the npm package `netlink` this takes the raw socket and the codecs. Its request layer would
-// lose the error that ends a dump, mix up two dumps on one socket, report errors as text, and
-// believe answers from anybody. Two rules of its native part shape this file: an exception inside
-// a callback and an error on the socket (an overflow, for one) both abort the whole process.
+// Only the codecs come from the npm package `netlink`. Its request layer would lose the error that ends a dump, mix up
+// two dumps on one socket, report errors as text, and accept responses from any process.
 import netlink from 'netlink'
-import type { MessageInfo, NetlinkMessage, RawNetlinkSocket } from 'netlink'
-import { KernelError, LimitError, TapmeshError } from '../../base/errors.ts'
-import type { Facts } from '../../base/errors.ts'
-import { EINTR, EMSGSIZE, EPERM } from '../constants.ts'
-import { openRequestSocket } from './netlink-socket.ts'
-import { Patience } from './patience.ts'
+import type { NetlinkMessage } from 'netlink'
+import { type Facts, KernelError, LimitError, TapmeshError } from '../../base/errors.ts'
+import {
+  AF_NETLINK, EINTR, EMSGSIZE, EPERM, MSG_TRUNC, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_RAW,
+} from '../constants.ts'
+import { checkResult } from '../node-error.ts'
+import * as sys from '../syscalls.ts'
+import { portIn, SOCKADDR_NL_BYTES } from './netlink-socket.ts'
 
-/**
- * So long the kernel may be silent. It answers at once, unless another process holds its lock on
- * all devices, or the machine is slow.
- */
-const REQUEST_TIMEOUT_MS = 5000
-/** A long list on a slow machine may take so many times as long, while more of it comes. */
-const TIMEOUTS_MAX = 12
-export const REQUESTS_WAITING_MAX = 4096
-/** Messages in one answer: one for each link, address, route or neighbour. */
+/** Messages in one response: one for each link, address, route or neighbor. */
 const DUMP_MESSAGES_MAX = 1 << 18
-/** How often a dump is begun again because the table changed meanwhile. */
+/** How often a dump is restarted because the table changed meanwhile. */
 export const DUMP_TRIES_MAX = 8
 
 const { ACK, DUMP_INTR, MULTI, REQUEST } = netlink.Flags
 const { DUMP } = netlink.FlagsGet
 const { DONE, ERROR } = netlink.MessageType
-const ANSWER_INTERRUPTED = Symbol('the table changed during the dump')
 
-/** What is used of the package's socket; a test puts its own in its place. */
-export type DatagramSocket = Pick<
-  RawNetlinkSocket, 'address' | 'close' | 'on' | 'ref' | 'send' | 'unref'
->
+/** The kernel fills at most 32 KiB of a datagram, unless a single message is longer. */
+const received = Buffer.alloc(65_536)
+const sender = Buffer.alloc(SOCKADDR_NL_BYTES)
 
-type Pending = {
-  readonly name: string
-  readonly facts: Facts
-  readonly seq: number
-  readonly parts: Buffer[]
-  interrupted: boolean
-  readonly patience: Patience
-  readonly settle: (outcome: Buffer[] | typeof ANSWER_INTERRUPTED | Error) => void
-}
+/** A non-blocking netlink socket. A number below zero is minus errno. */
+export type RequestSocket = Readonly<{
+  send(request: Buffer): number
+  /** The next datagram from the kernel. */
+  receive(): Buffer | number
+  close(): void
+}>
 
-/** A list that nobody waits for any more. The kernel begins no other one on the socket before its end. */
-type Abandoned = Readonly<{ seq: number; heard: () => void; ended: () => void }>
-
-/** Open it by `openRtnetlink`; the functions in the files beside this one speak through it. */
+/** Open it with `openRtnetlink`; the functions in the files beside this one use it. */
 export class Rtnetlink {
-  readonly #socket: DatagramSocket
-  readonly #timeoutMs: number
-  readonly #port: number
+  readonly #socket: RequestSocket
   #seq = 0
-  #waiting = 0
-  #closed = false
-  #pending: Pending | null = null
-  #abandoned: number | null = null
-  #ending: Abandoned | null = null
-  #turn: Promise<unknown> = Promise.resolve()
+  #isClosed = false
 
-  constructor(socket: DatagramSocket, timeoutMs = REQUEST_TIMEOUT_MS) {
+  constructor(socket: RequestSocket) {
     this.#socket = socket
-    this.#timeoutMs = timeoutMs
-    this.#port = socket.address().port
-    socket.unref()
-    socket.on('message', (datagram, from) => this.#receive(datagram, from))
-    socket.on('truncatedMessage', () => this.#fail(EMSGSIZE))
-    socket.on('error', error => this.#fail(Math.abs(error.errno)))
   }
 
   /** Ask for one thing. @throws KernelError as the kernel refuses, for example ENODEV */
   async get(type: number, body: Buffer, facts: Facts): Promise<Buffer> {
-    const [message] = await this.#request(type, REQUEST, body, facts)
+    const [message] = this.#request(type, REQUEST, body, facts)
     if (message === undefined) throw new TapmeshError('TM_NETLINK', `${nameOf(type)}: empty response`)
     return message
   }
 
-  /** Ask for all of them, as they stood at one moment. */
-  dump(type: number, body: Buffer): Promise<Buffer[]> {
+  /** Ask for all of them, as they were at one moment. */
+  async dump(type: number, body: Buffer): Promise<Buffer[]> {
     return this.#request(type, REQUEST | DUMP, body, {})
   }
 
   /** Change something. @throws KernelError as the kernel refuses, `facts` named in it */
   async change(type: number, flags: number, body: Buffer, facts: Facts): Promise<void> {
-    await this.#request(type, REQUEST | ACK | flags, body, facts)
+    this.#request(type, REQUEST | ACK | flags, body, facts)
   }
 
-  /** What still waits for an answer is rejected. A second call does nothing. */
+  /** A second call does nothing. */
   close(): void {
-    if (this.#closed) return
-    this.#closed = true
-    this.#pending?.settle(closedError(this.#pending.name))
-    this.#ending?.ended()
-    this.#socket.close()
+    if (!this.#isClosed) this.#socket.close()
+    this.#isClosed = true
   }
 
-  async #request(type: number, flags: number, body: Buffer, facts: Facts): Promise<Buffer[]> {
-    if (this.#waiting >= REQUESTS_WAITING_MAX) {
-      throw new LimitError(`${REQUESTS_WAITING_MAX} rtnetlink requests are already pending`)
-    }
-    this.#waiting += 1
-    const answer = this.#turn.then(() => this.#untilWhole(type, flags, body, facts))
-    this.#turn = answer.catch(() => undefined)
-    try {
-      return await answer
-    } finally {
-      this.#waiting -= 1
-    }
-  }
-
-  async #untilWhole(type: number, flags: number, body: Buffer, facts: Facts): Promise<Buffer[]> {
-    if (this.#abandoned !== null) await this.#readToEnd(this.#abandoned)
+  #request(type: number, flags: number, data: Buffer, facts: Facts): Buffer[] {
+    if (this.#isClosed) throw new TapmeshError('TM_CLOSED', `${nameOf(type)}: the netlink socket is closed`)
     for (let tries = 0; tries < DUMP_TRIES_MAX; tries += 1) {
-      const answer = await this.#exchange(type, flags, body, facts)
-      if (answer !== ANSWER_INTERRUPTED) return answer
+      this.#seq = this.#seq % 0xffffffff + 1
+      const request = netlink.formatMessage({ type, flags, seq: this.#seq, port: 0, data })
+      const sent = this.#socket.send(Buffer.concat(request))
+      if (sent < 0) throw refusal(type, sent, facts)
+      try {
+        const parts = this.#readResponse(type, facts)
+        if (parts !== null) return parts
+      } catch (error) {
+        // The kernel starts no other dump on this socket until the last one is read to its end.
+        while (typeof this.#socket.receive() !== 'number');
+        throw error
+      }
     }
     const hint = `the table changed during each of ${DUMP_TRIES_MAX} dumps; try again`
     throw new KernelError(nameOf(type), EINTR, facts, hint)
   }
 
-  /** Returns when the list has ended, or its end is lost. */
-  #readToEnd(seq: number): Promise<void> {
-    return new Promise(resolve => {
-      const ended = (): void => {
-        patience.end()
-        this.#abandoned = null
-        this.#ending = null
-        this.#socket.unref()
-        resolve()
+  /** null: the table changed during the dump. */
+  #readResponse(type: number, facts: Facts): Buffer[] | null {
+    const parts: Buffer[] = []
+    let isInterrupted = false
+    for (;;) {
+      const datagram = this.#socket.receive()
+      if (typeof datagram === 'number') throw refusal(type, datagram, facts)
+      for (const { data, flags, seq, type: kind } of messagesIn(datagram, type)) {
+        if (seq !== this.#seq) continue
+        isInterrupted ||= (flags & DUMP_INTR) !== 0
+        if (kind === ERROR || kind === DONE) {
+          // Both begin with minus errno, or 0: struct nlmsgerr, and netlink_dump_done() of the kernel.
+          const result = data.length < 4 ? 0 : netlink.getS32(data.subarray(0, 4))
+          if (result !== 0) throw refusal(type, result, facts)
+          return isInterrupted ? null : parts
+        }
+        if (kind < netlink.MIN_TYPE) continue
+        if (parts.push(data) > DUMP_MESSAGES_MAX) {
+          throw new LimitError(`${nameOf(type)}: more than ${DUMP_MESSAGES_MAX} entries`)
+        }
+        if ((flags & MULTI) === 0) return parts
       }
-      const patience = new Patience(this.#timeoutMs, this.#timeoutMs * TIMEOUTS_MAX, ended)
-      this.#ending = { seq, heard: () => patience.heard(), ended }
-      this.#socket.ref()
-    })
-  }
-
-  #exchange(
-    type: number, flags: number, body: Buffer, facts: Facts,
-  ): Promise<Buffer[] | typeof ANSWER_INTERRUPTED> {
-    const name = nameOf(type)
-    if (this.#closed) return Promise.reject(closedError(name))
-    this.#seq = (this.#seq % 0xffffffff) + 1
-    const seq = this.#seq
-    return new Promise((resolve, reject) => {
-      const patience = new Patience(this.#timeoutMs, this.#timeoutMs * TIMEOUTS_MAX, () => {
-        if ((flags & DUMP) === DUMP) this.#abandoned = seq
-        settle(lateError(name, this.#timeoutMs))
-      })
-      const settle: Pending['settle'] = outcome => {
-        patience.end()
-        this.#pending = null
-        this.#socket.unref()
-        if (outcome instanceof Error) reject(outcome)
-        else resolve(outcome)
-      }
-      this.#pending = { name, facts, seq, parts: [], interrupted: false, patience, settle }
-      this.#socket.ref()
-      const message = { type, flags, seq, port: this.#port, data: body }
-      this.#socket.send(Buffer.concat(netlink.formatMessage(message)), undefined, error => {
-        if (error !== undefined && this.#pending?.seq === seq) this.#fail(Math.abs(error.errno))
-      })
-    })
-  }
-
-  #fail(errno: number): void {
-    const pending = this.#pending
-    pending?.settle(new KernelError(pending.name, errno, pending.facts, hintOf(errno)))
-  }
-
-  #receive(datagram: Buffer, from: MessageInfo): void {
-    // Port 0 is the kernel; another process could write to us as well.
-    if (from.port !== 0) return
-    try {
-      for (const message of netlink.parseMessages(datagram)) this.#take(message)
-    } catch (error) {
-      const text = `${this.#pending?.name ?? 'rtnetlink'}: malformed response`
-      this.#pending?.settle(new TapmeshError('TM_NETLINK', text, {}, error))
     }
-  }
-
-  #take(message: NetlinkMessage): void {
-    if (message.seq === this.#abandoned) return this.#takeAbandoned(message)
-    const pending = this.#pending
-    // Another number: the answer to a request that was given up.
-    if (pending === null || message.seq !== pending.seq) return
-    pending.patience.heard()
-    if ((message.flags & DUMP_INTR) !== 0) pending.interrupted = true
-    if (message.type === ERROR || message.type === DONE) {
-      // Both begin with minus errno, or 0: struct nlmsgerr, and netlink_dump_done() of the kernel.
-      const result = message.data.length < 4 ? 0 : netlink.getS32(message.data.subarray(0, 4))
-      if (result !== 0) this.#fail(-result)
-      else pending.settle(pending.interrupted ? ANSWER_INTERRUPTED : pending.parts)
-      return
-    }
-    if (message.type < netlink.MIN_TYPE) return
-    if (pending.parts.length >= DUMP_MESSAGES_MAX) {
-      pending.settle(new LimitError(`${pending.name}: more than ${DUMP_MESSAGES_MAX} entries`))
-      return
-    }
-    pending.parts.push(message.data)
-    if ((message.flags & MULTI) === 0) pending.settle(pending.parts)
-  }
-
-  #takeAbandoned({ type }: NetlinkMessage): void {
-    this.#ending?.heard()
-    if (type !== ERROR && type !== DONE) return
-    this.#abandoned = null
-    this.#ending?.ended()
   }
 }
 
@@ -217,22 +118,36 @@ export class Rtnetlink {
  * another one: `withNetns(name, openRtnetlink)`.
  * @throws KernelError as the kernel refuses
  */
-export function openRtnetlink(): Rtnetlink {
-  return new Rtnetlink(openRequestSocket())
+export function openRtnetlink(protocol = netlink.Protocol.ROUTE): Rtnetlink {
+  const fd = checkResult('socket', sys.socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol), {})
+  return new Rtnetlink({
+    send: request => sys.send(fd, request, 0),
+    receive: () => receiveFromKernel(fd),
+    close: () => void sys.close(fd),
+  })
+}
+
+function receiveFromKernel(fd: number): Buffer | number {
+  for (;;) {
+    const length = sys.recvfrom(fd, received, MSG_TRUNC, sender)
+    if (length < 0) return length
+    // Port 0 is the kernel; another process could write to us as well.
+    if (portIn(sender) === 0) return length > received.length ? -EMSGSIZE : Buffer.from(received.subarray(0, length))
+  }
+}
+
+function messagesIn(datagram: Buffer, type: number): NetlinkMessage[] {
+  try {
+    return netlink.parseMessages(datagram)
+  } catch (error) {
+    throw new TapmeshError('TM_NETLINK', `${nameOf(type)}: malformed response`, {}, error)
+  }
 }
 
 function nameOf(type: number): string {
   return `rtnetlink RTM_${netlink.rt.MessageType[type] ?? type}`
 }
 
-function hintOf(errno: number): string {
-  return errno === EPERM ? 'requires root (CAP_NET_ADMIN)' : ''
-}
-
-function lateError(name: string, timeoutMs: number): TapmeshError {
-  return new TapmeshError('TM_TIMEOUT', `${name}: no response within ${timeoutMs} ms`)
-}
-
-function closedError(name: string): TapmeshError {
-  return new TapmeshError('TM_CLOSED', `${name}: the netlink socket is closed`)
+function refusal(type: number, result: number, facts: Facts): KernelError {
+  return new KernelError(nameOf(type), -result, facts, result === -EPERM ? 'requires root (CAP_NET_ADMIN)' : '')
 }

@@ -1,11 +1,10 @@
 // Rules that say which routing table is asked for a packet, in which order: ip-rule(8). IPv4 only.
 import netlink from 'netlink'
-import { KernelError } from '../../base/errors.ts'
 import { parseIpv4 } from '../../base/text.ts'
 import { AF_INET, EEXIST, ENOENT } from '../constants.ts'
+import { ignoring } from '../node-error.ts'
 import { ipOfOctets, octetsOfIpv4 } from './ip-octets.ts'
-import type { Attribute, Attributes } from './message.ts'
-import { formatBody, parseAttributes, u32, u32Of } from './message.ts'
+import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Rule = Readonly<{
@@ -81,20 +80,12 @@ export async function rules(rt: Rtnetlink): Promise<Rule[]> {
 
 /** One that is there already is no error. */
 export async function addRule(rt: Rtnetlink, spec: RuleSpec): Promise<void> {
-  try {
-    await rt.change(NEWRULE, CREATE | EXCL, formatRule(spec, true), spec)
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === EEXIST)) throw error
-  }
+  await rt.change(NEWRULE, CREATE | EXCL, formatRule(spec, true), spec).catch(ignoring(EEXIST))
 }
 
 /** One that is not there is no error. */
 export async function deleteRule(rt: Rtnetlink, spec: RuleSpec): Promise<void> {
-  try {
-    await rt.change(DELRULE, 0, formatRule(spec, false), spec)
-  } catch (error) {
-    if (!(error instanceof KernelError && error.errno === ENOENT)) throw error
-  }
+  await rt.change(DELRULE, 0, formatRule(spec, false), spec).catch(ignoring(ENOENT))
 }
 
 export function isSameRule(rule: Rule, spec: RuleSpec): boolean {

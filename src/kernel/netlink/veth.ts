@@ -1,10 +1,8 @@
 // Pairs of virtual Ethernet devices, whose two ends may stand in different network namespaces. Both
 // are made by one request, and each goes with the other.
 import netlink from 'netlink'
-import { parseMac } from '../../base/text.ts'
 import { checkLinkName } from './link.ts'
-import type { Attribute } from './message.ts'
-import { formatBody, text, u32 } from './message.ts'
+import { type Attribute, formatBody, macOctets, text, u32 } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 type VethEnd = Readonly<{ name: string; mac: string; mtu: number }>
@@ -45,10 +43,9 @@ const NOTHING = new Uint8Array(0)
 
 function endOf({ name, mac, mtu }: VethEnd): Attribute[] {
   checkLinkName(name)
-  parseMac(mac)
   return [
     [IFLA_IFNAME, text(name)],
-    [IFLA_ADDRESS, Buffer.from(mac.replaceAll(':', ''), 'hex')],
+    [IFLA_ADDRESS, macOctets(mac)],
     [IFLA_MTU, u32(mtu)],
   ]
 }

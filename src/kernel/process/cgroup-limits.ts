@@ -3,6 +3,7 @@
 // Documentation/admin-guide, and scheduler/sched-bwc.rst.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { AbsentError } from '../../base/errors.ts'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 import { cgroupMount, emptyCgroup, unescaped } from './cgroup.ts'
 
@@ -77,12 +78,8 @@ export function writeSettings(group: string, settings: readonly Setting[]): void
 
 /** How often the kernel has ended a process of the group because its memory was full. */
 export function oomKillsIn(group: string, version: 1 | 2): number {
-  try {
-    const text = readFileSync(`${group}/${version === 2 ? 'memory.events' : 'memory.oom_control'}`, 'utf8')
-    return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
-  } catch {
-    return 0
-  }
+  const text = readOrEmpty(`${group}/${version === 2 ? 'memory.events' : 'memory.oom_control'}`)
+  return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
 }
 
 /** Where each controller works on this host. */
@@ -90,22 +87,13 @@ export function findHierarchies(): Hierarchies {
   const mountinfo = readFileSync('/proc/self/mountinfo', 'utf8')
   const mount = cgroupMount(mountinfo)
   const { cpu, memory, pids } = hierarchiesOf(mountinfo, readFileSync('/proc/self/cgroup', 'utf8'),
-    mount === null ? '' : controllersIn(mount))
+    mount === null ? '' : readOrEmpty(`${mount}/cgroup.controllers`)) // another mount may cover it
   return { cpu: visible(cpu), memory: visible(memory), pids: visible(pids) }
 }
 
 function visible(found: Hierarchy | string): Hierarchy | string {
   if (typeof found === 'string' || existsSync(`${found.mount}/cgroup.procs`)) return found
   return `another file system is mounted over ${found.mount}`
-}
-
-/** Another file system may lie over the mount. */
-function controllersIn(mount: string): string {
-  try {
-    return readFileSync(`${mount}/cgroup.controllers`, 'utf8')
-  } catch {
-    return ''
-  }
 }
 
 /**

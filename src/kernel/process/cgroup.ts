@@ -6,6 +6,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { NotFoundError } from '../../base/errors.ts'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 
 /** Of looks at a group that is being emptied, while those in it have children. */
@@ -133,31 +134,15 @@ export function killCgroup(path: string): void {
 
 /** Whether anybody lives in the group or below. */
 export function isCgroupPopulated(path: string): boolean {
-  try {
-    return readFileSync(`${path}/cgroup.events`, 'utf8').includes('populated 1')
-  } catch {
-    return false
-  }
+  return readOrEmpty(`${path}/cgroup.events`).includes('populated 1')
 }
 
 /** Names of the processes in the group, none below it: comm in proc(5), 15 letters of each. */
 export function programsIn(path: string): string[] {
-  try {
-    return readFileSync(`${path}/cgroup.procs`, 'utf8').split('\n').filter(Number).flatMap(pid => {
-      const name = nameOf(pid)
-      return name === null ? [] : [name]
-    })
-  } catch {
-    return []
-  }
-}
-
-function nameOf(pid: string): string | null {
-  try {
-    return readFileSync(`/proc/${pid}/comm`, 'utf8').trimEnd()
-  } catch {
-    return null // it has ended this moment
-  }
+  return readOrEmpty(`${path}/cgroup.procs`).split('\n').filter(Number).flatMap(pid => {
+    const name = readOrEmpty(`/proc/${pid}/comm`)
+    return name === '' ? [] : [name.trimEnd()] // empty: it has just ended
+  })
 }
 
 /** Remove the group with those that were made below it; one that is populated stays. */

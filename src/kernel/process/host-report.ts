@@ -1,7 +1,7 @@
 // What a report of a fault has of the machine, with a daemon or without one: versions, devices, routes, the
 // firewall, and what the daemon said before its last start.
-import { readFileSync } from 'node:fs'
 import { arch, availableParallelism, freemem, release, totalmem, uptime } from 'node:os'
+import { readOrEmpty } from '../../base/read-file.ts'
 import { redactLines } from '../../base/redact.ts'
 import { cut, type ReportFiles } from '../../base/report-archive.ts'
 import { octetsText } from '../../base/text.ts'
@@ -40,10 +40,10 @@ export async function hostFiles(version: string): Promise<ReportFiles> {
 function hostText(version: string): string {
   return [
     `tapmesh ${version}`, `Node ${process.version}`, `Linux ${release()} ${arch()}`,
-    ...readOr('/etc/os-release').split('\n').filter(line => line.startsWith('PRETTY_NAME=')),
+    ...readOrEmpty('/etc/os-release').split('\n').filter(line => line.startsWith('PRETTY_NAME=')),
     `${availableParallelism()} CPUs, ${octetsText(freemem())} of ${octetsText(totalmem())} free, `
       + `up ${Math.round(uptime())} s`,
-    ...SETTINGS.map(name => `${name.replaceAll('/', '.')} = ${readOr(`/proc/sys/${name}`).trim() || 'none'}`), '',
+    ...SETTINGS.map(name => `${name.replaceAll('/', '.')} = ${readOrEmpty(`/proc/sys/${name}`).trim() || 'none'}`), '',
   ].join('\n')
 }
 
@@ -52,13 +52,5 @@ async function outputOf(command: readonly string[]): Promise<string> {
     return await readProgram(command, COMMAND_LIMITS) || `${command.join(' ')}: no output, or not installed\n`
   } catch (error) {
     return `${String(error)}\n`
-  }
-}
-
-function readOr(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
   }
 }

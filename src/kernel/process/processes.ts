@@ -13,8 +13,13 @@ export function groupOf(pid: number): number | null {
   return Number(statusOf(pid)[2] ?? 0) || null
 }
 
+/** Of a process with one thread. */
 export function childrenOf(pid: number): number[] {
-  return readdirSync('/proc').map(Number).filter(child => child > 0 && statusOf(child)[1] === String(pid))
+  try {
+    return readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').map(Number).filter(child => child > 0)
+  } catch { // the kernel lacks CONFIG_PROC_CHILDREN
+    return readdirSync('/proc').map(Number).filter(child => child > 0 && statusOf(child)[1] === String(pid))
+  }
 }
 
 /** Whether a signal such as SIGSTOP has stopped it. */

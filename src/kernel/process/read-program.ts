@@ -2,8 +2,7 @@
 import { accessSync, constants } from 'node:fs'
 import { Socket } from 'node:net'
 import { LimitError, TapmeshError } from '../../base/errors.ts'
-import { O_CLOEXEC } from '../constants.ts'
-import { checkResult } from '../node-error.ts'
+import { openPipe } from '../descriptor.ts'
 import * as sys from '../syscalls.ts'
 import { signalProcess } from './processes.ts'
 import { spawnProgram } from './spawn.ts'
@@ -22,9 +21,7 @@ const QUIETLY = ['/bin/sh', '-c', 'exec "$@" 2>/dev/null', 'sh']
  */
 export async function readProgram(argv: readonly string[], { octetsMax, timeoutMs }: ReadingLimits,
 ): Promise<string> {
-  const ends = new Int32Array(2)
-  checkResult('pipe2', sys.pipe2(ends, O_CLOEXEC), {})
-  const [output = -1, input = -1] = ends
+  const { from: output, to: input } = openPipe()
   let pid
   try {
     const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };

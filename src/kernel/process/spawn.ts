@@ -4,9 +4,10 @@
 import { Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import {
-  O_CLOEXEC, O_RDONLY, O_RDWR, POSIX_SPAWN_SETSID, POSIX_SPAWN_SETSIGDEF, POSIX_SPAWN_SETSIGMASK, WNOHANG,
+  O_RDONLY, O_RDWR, POSIX_SPAWN_SETSID, POSIX_SPAWN_SETSIGDEF, POSIX_SPAWN_SETSIGMASK, WNOHANG,
 } from '../constants.ts'
 import { settlesWithin } from '../../base/promises.ts'
+import { openPipe } from '../descriptor.ts'
 import { checkResult } from '../node-error.ts'
 import * as sys from '../syscalls.ts'
 
@@ -46,8 +47,13 @@ type OnTerminal = Readonly<{ terminal: string }>
 export type Streams = PlainStreams | OnTerminal
 export type SpawnSpec = Program & Streams
 
-/** `ended`: its exit code, 128 + N when signal N ended it; null: nobody knows. */
-type Child = Readonly<{ pid: number; ended: Promise<number | null> }>
+type Child = Readonly<{
+  pid: number
+  /** Whether it wrote to LIFE_DESCRIPTOR before it ended. */
+  notified: Promise<boolean>
+  /** Its exit code, 128 + N when signal N ended it; null: nobody knows. */
+  ended: Promise<number | null>
+}>
 
 /**
  * Start a program as leader of a session, in the namespaces of the calling thread.
@@ -55,12 +61,14 @@ type Child = Readonly<{ pid: number; ended: Promise<number | null> }>
  * @throws KernelError ENOENT, EACCES, EAGAIN (no more processes), …
  */
 export function spawnProgram(spec: SpawnSpec): Child {
-  const ends = new Int32Array(2)
-  checkResult('pipe2', sys.pipe2(ends, O_CLOEXEC), {})
-  const [life = -1, held = -1] = ends
+  const { from: life, to: held } = openPipe()
   try {
     const pid = spawnHolding(spec, held)
-    return { pid, ended: endOf(pid, life) }
+    const socket = new Socket({ fd: life, readable: true, writable: false }).unref().on('error', () => {})
+    const notified = new Promise<boolean>(resolve => {
+      socket.on('data', () => resolve(true)).once('close', () => resolve(false))
+    })
+    return { pid, notified, ended: endOf(pid, socket) }
   } catch (error) {
     sys.close(life)
     throw error
@@ -124,12 +132,8 @@ function makeAttributes(): Uint8Array {
 }
 
 /** Settles when nobody holds the other end of `life` any more and the process is reaped. */
-async function endOf(pid: number, life: number): Promise<number | null> {
-  const socket = new Socket({ fd: life, readable: true, writable: false })
-  socket.unref()
-  await new Promise<void>(resolve => {
-    socket.on('error', () => {}).once('close', () => resolve()).resume()
-  })
+async function endOf(pid: number, life: Socket): Promise<number | null> {
+  await new Promise(resolve => life.once('close', resolve))
   const status = new Int32Array(1)
   for (let tries = 0; tries < REAP_TRIES_MAX; tries += 1) {
     const result = sys.waitpid(pid, status, WNOHANG)
@@ -167,9 +171,7 @@ export type Ran = Readonly<{
  */
 export async function runProgram(spec: Program & { input?: number | undefined }, timeoutMs: number,
   outputOctetsMax: number, kill: (pid: number) => void, listener: Listener = {}): Promise<Ran> {
-  const ends = new Int32Array(2)
-  checkResult('pipe2', sys.pipe2(ends, O_CLOEXEC), {})
-  const [from = -1, to = -1] = ends
+  const { from, to } = openPipe()
   // It reads to the end whatever is kept, so that nobody waits for room in the pipe.
   const reader = new Socket({ fd: from, readable: true, writable: false })
   const kept: Buffer[] = []

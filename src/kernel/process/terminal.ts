@@ -57,18 +57,15 @@ export function windowOf(descriptor: number): WindowSize | null {
 
 /**
  * Tell a terminal its size that a child of `pid` has made and holds the other end of.
- * @returns whether there is one
  */
-export function resizeBelow(pid: number, window: WindowSize): boolean {
+export function resizeBelow(pid: number, window: WindowSize): void {
   for (const child of childrenOf(pid)) {
     const found = filesOf(child).find(({ path }) => path.endsWith('/ptmx'))
     if (found === undefined) continue
     const master = copyDescriptorOf(child, found.fd)
     setWindow(master, window)
     sys.close(master)
-    return true
   }
-  return false
 }
 
 /** Whoever gets our end, and reads it as any other file, is to wait there. */

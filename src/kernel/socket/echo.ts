@@ -1,16 +1,17 @@
 // ICMP echo to other hosts, with DF: round trips, and whether a packet of a size gets there whole.
 import { randomBytes } from 'node:crypto'
-import { KernelError, TapmeshError } from '../../base/errors.ts'
+import { TapmeshError } from '../../base/errors.ts'
 import { formatIpv4 } from '../../base/text.ts'
-import { AF_INET, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE, IPPROTO_IP } from '../constants.ts'
+import { IP_MTU_DISCOVER, IP_PMTUDISC_PROBE, IPPROTO_IP } from '../constants.ts'
 import * as sys from '../syscalls.ts'
+import { checkResult } from '../node-error.ts'
+import { socketAddress } from './address.ts'
 import { type EchoAnswer, EchoLedger, type EchoRefusal } from './echo-ledger.ts'
 import { attachFilter, echoAnswers } from './filter.ts'
 import { openRawIcmp, type RawSocket } from './raw.ts'
 
 /** Requests that may wait for the socket to take them. */
 const ECHO_WAITING_MAX = 256
-const SOCKADDR_IN_OCTETS = 16
 
 /** What becomes of a request that did not leave this host. */
 export type EchoFailure =
@@ -154,10 +155,5 @@ export class Echo {
 }
 
 function bindTo(fd: number, address: number): void {
-  const octets = new Uint8Array(SOCKADDR_IN_OCTETS)
-  const view = new DataView(octets.buffer)
-  view.setUint16(0, AF_INET, true)
-  view.setUint32(4, address)
-  const result = sys.bind(fd, octets)
-  if (result < 0) throw new KernelError('bind', -result, { address: formatIpv4(address) })
+  checkResult('bind', sys.bind(fd, socketAddress(address, 0)), { address: formatIpv4(address) })
 }

@@ -46,6 +46,12 @@ function reserve(family: number, kind: 'udp' | 'tcp', port: number, address = 0)
   return fault
 }
 
+/** An IPv4 socket that is neither bound nor connected. @returns a descriptor; the caller gives it to Node */
+export function openUnbound(kind: 'udp' | 'tcp'): number {
+  const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
+  return checkResult('socket', socket(AF_INET, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
+}
+
 /**
  * A socket bound to one address, which whoever binds to all addresses may share: a name server of
  * a task's own, for one, if it asks for that (SO_REUSEPORT). A stream socket does not listen yet.
@@ -54,9 +60,7 @@ function reserve(family: number, kind: 'udp' | 'tcp', port: number, address = 0)
  * @throws KernelError EADDRINUSE when somebody has the port who does not share it
  */
 export function openBound(kind: 'udp' | 'tcp', address: number, port: number): number {
-  const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
-  const fd = socket(AF_INET, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
-  if (fd < 0) throw new KernelError('socket', -fd, { kind })
+  const fd = openUnbound(kind)
   const one = new Uint8Array(new Int32Array([1]).buffer)
   const results = [
     ['setsockopt', setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, one)],

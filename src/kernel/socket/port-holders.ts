@@ -1,6 +1,7 @@
 // Which programs of this machine have which ports: the sockets of a network namespace,
 // and the descriptors of all processes.
-import { closeSync, openSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { closeSync, openSync, readlinkSync } from 'node:fs'
+import { listOrEmpty, readOrEmpty } from '../../base/read-file.ts'
 import { withNetns } from '../namespace/netns.ts'
 import { type Listener, tcpListeners } from './tcp-listeners.ts'
 
@@ -47,12 +48,12 @@ function listenersBeside(pid: number): Listener[] | null {
 }
 
 function portsByProc(pid: number | 'self', protocol: Transport): HeldPort[] {
-  return ['', '6'].flatMap(family => portsIn(readTable(`/proc/${pid}/net/${protocol}${family}`), protocol))
+  return ['', '6'].flatMap(family => portsIn(readOrEmpty(`/proc/${pid}/net/${protocol}${family}`), protocol))
 }
 
 /** Ports from which the kernel chooses for who names none: ip_local_port_range, ip-sysctl.rst. */
 export function localPortRange(): Readonly<{ first: number; last: number }> {
-  const [first = 32_768, last = 60_999] = readTable('/proc/sys/net/ipv4/ip_local_port_range')
+  const [first = 32_768, last = 60_999] = readOrEmpty('/proc/sys/net/ipv4/ip_local_port_range')
     .trim().split(/\s+/).filter(text => text !== '').map(Number)
   return { first, last }
 }
@@ -73,6 +74,15 @@ export function openPorts(pid: number, served: readonly string[] = []): Set<stri
   return new Set(held.filter(one => !one.isLocal && isServer(one)).map(({ port, protocol }) => `${port}/${protocol}`))
 }
 
+/**
+ * The bound TCP and UDP sockets in the network namespace of this process. These are counters, whereas listing the
+ * sockets walks tables that all namespaces share.
+ */
+export function socketCount(pid: number): number {
+  const text = readOrEmpty(`/proc/${pid}/net/sockstat`) + readOrEmpty(`/proc/${pid}/net/sockstat6`)
+  return [...text.matchAll(/^(?:TCP|UDP)6?: inuse (\d+)/gm)].reduce((sum, [, count]) => sum + Number(count), 0)
+}
+
 /** Sockets by which others reach a TCP port in the network namespace of this process, by inode. */
 export function listeners(pid: number, port: number): Set<string> {
   return new Set(tcpPorts(pid).filter(one => one.port === port && !one.isLocal).map(({ inode }) => inode))
@@ -80,7 +90,7 @@ export function listeners(pid: number, port: number): Set<string> {
 
 /** Whether the process has one of these sockets open. */
 export function hasSocket(pid: number, inodes: ReadonlySet<string>): boolean {
-  return listed(`/proc/${pid}/fd`).some(fd =>
+  return listOrEmpty(`/proc/${pid}/fd`).some(fd =>
     inodes.has(/^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1] ?? ''))
 }
 
@@ -100,33 +110,16 @@ export function portsIn(table: string, protocol: Transport): HeldPort[] {
 /** "nginx (pid 12)" for each socket that a process has open, by inode. */
 export function programsOf(inodes: ReadonlySet<string>): Map<string, string> {
   const found = new Map<string, string>()
-  for (const pid of listed('/proc')) {
+  for (const pid of listOrEmpty('/proc')) {
     if (found.size === inodes.size) break
     if (!/^\d+$/.test(pid)) continue
-    for (const fd of listed(`/proc/${pid}/fd`)) {
+    for (const fd of listOrEmpty(`/proc/${pid}/fd`)) {
       const inode = /^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1]
       if (inode === undefined || !inodes.has(inode) || found.has(inode)) continue
-      found.set(inode, `${readTable(`/proc/${pid}/comm`).trim() || 'a process'} (pid ${pid})`)
+      found.set(inode, `${readOrEmpty(`/proc/${pid}/comm`).trim() || 'a process'} (pid ${pid})`)
     }
   }
   return found
-}
-
-/** Processes come and go meanwhile: what is not there any more has nothing. */
-function readTable(path: string): string {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch {
-    return ''
-  }
-}
-
-function listed(path: string): string[] {
-  try {
-    return readdirSync(path)
-  } catch {
-    return []
-  }
 }
 
 function linkOf(path: string): string {

@@ -1,5 +1,5 @@
 // Copies of the flows that a packet may meet, for whoever thinks through what would happen to it: see
-// daemon/trace/rehearsal.ts. The workers go on changing theirs meanwhile.
+// daemon/diagnostics/trace/rehearsal.ts. The workers go on changing theirs meanwhile.
 import { makeCounters } from '../counters.ts'
 import {
   BACKEND_ID_SHIFT, FLOW_BACKEND, FLOW_CLIENT, FLOW_GENERATION, FLOW_HEARD, FLOW_KIND, FLOW_SEEN_SECONDS,

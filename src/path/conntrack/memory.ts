@@ -32,7 +32,7 @@ export const FLOW_NEXT_REPLY = 12
 /** Neighbours in the list of its phase. */
 export const FLOW_NEWER = 13
 export const FLOW_OLDER = 14
-/** The table image that its backend was last found in. */
+/** The generation of the tables that its backend was last found in. */
 export const FLOW_GENERATION = 15
 
 /** TCP that is not yet answered and confirmed. */
@@ -65,10 +65,10 @@ export const FLOWS_DEFAULT = 262_144
 export const FLOWS_MAX = 2_097_152
 
 /** Backends that may be told apart in counting flows; ids are below it, and have 16 bits. */
-export const BACKENDS_MAX = 8192
+export const BACKENDS_MAX = 65_536
 
 /** Services that may be served in turn, a power of two; see lb/scheduler.ts. */
-export const CURSORS = 4096
+export const CURSORS = 16_384
 
 export const SHARD_USED = 0
 /** Rows that were never used begin here. */

@@ -190,10 +190,9 @@ test('what waits finds its way when the tables change, and is let go when that i
   const { faults, from, lab, to } = makeWire([makeRule({ delayMs: 20 })], 3)
   const host = lab.host(0)
   const change = (act: () => void): void => {
-    const before = host.plane.tables
     act()
     host.adopt()
-    faults.follow(before)
+    faults.follow()
   }
   const send = (): void => {
     from.send(udpFrame(from, to, payloadOf(100)))

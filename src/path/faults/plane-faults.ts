@@ -19,6 +19,8 @@ export class PlaneFaults {
   #standIn: FaultyUnderlay | null = null
   #rules: readonly FaultRule[] = []
   #faults: readonly Fault[] = []
+  /** The address and port of each member when the faults were last aimed. */
+  #places: readonly number[] = []
 
   /**
    * @param writer       which of those that count it is: see makeFaultMemory()
@@ -40,14 +42,17 @@ export class PlaneFaults {
     this.#standIn ??= new FaultyUnderlay({ ring, underlay: this.#port, counters,
       nowMicros, offsetMicros: this.#offsetMicros })
     this.#standIn.makeAimed(aimsOf(rules, this.#faults, tables), null)
+    this.#places = placesOf(tables)
     this.#plane.underlay = this.#standIn
   }
 
   /** The plane has adopted other tables. */
-  follow(before: Tables): void {
+  follow(): void {
     const { tables, underlay } = this.#plane
     if (this.#standIn === null || underlay !== this.#standIn) return
-    this.#standIn.makeAimed(aimsOf(this.#rules, this.#faults, tables), movedMembers(before, tables))
+    const before = this.#places
+    this.#places = placesOf(tables)
+    this.#standIn.makeAimed(aimsOf(this.#rules, this.#faults, tables), movedMembers(before, this.#places))
   }
 
   /** How long the next breath may wait. */
@@ -84,11 +89,13 @@ function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], tables: T
     cutsAll: rules.findIndex(({ addresses, isPartition }) => isPartition && addresses === null) }
 }
 
+function placesOf(tables: Tables): number[] {
+  return Array.from({ length: tables.memberCount }, (_, m) =>
+    memberWord(tables, m, MEMBER_ADDRESS) * 65_536 + memberWord(tables, m, MEMBER_PORT))
+}
+
 /** By number in the tables before: the number of the same VTEP now, or -1. */
-function movedMembers(before: Tables, after: Tables): Int32Array {
-  const placeOf = (tables: Tables, m: number): number =>
-    memberWord(tables, m, MEMBER_ADDRESS) * 65_536 + memberWord(tables, m, MEMBER_PORT)
-  const places = new Map<number, number>()
-  for (let m = 0; m < after.memberCount; m++) places.set(placeOf(after, m), m)
-  return Int32Array.from({ length: before.memberCount }, (_, m) => places.get(placeOf(before, m)) ?? -1)
+function movedMembers(before: readonly number[], after: readonly number[]): Int32Array {
+  const members = new Map(after.map((place, m) => [place, m]))
+  return Int32Array.from(before, place => members.get(place) ?? -1)
 }

@@ -1,7 +1,7 @@
 // hot: the forwarding database (FDB): where MACs were last seen, learned from frames: flood and
 // learn, RFC 7348 section 4.1
 //
-// Only what nobody has told us stands here. The given rows are in the table image, are asked first,
+// Only what nobody has told us stands here. The given rows are in the FIB, are asked first,
 // and are never touched by learning. Entries live in a pool; buckets chain them, and each network
 // keeps its entries in order of use, so that the oldest is at hand when it must go.
 import {

@@ -1,8 +1,4 @@
-// The part of a table image that is about published ports: which service each of them leads to.
-import { assert } from '../../base/assert.ts'
-import { hash3 } from '../hash.ts'
-import { makeIndex } from './hash-index.ts'
-import type { ImageRows } from './rows.ts'
+// The layout of the published ports in the forwarding tables: which service each of them leads to.
 
 export const PUBLISHED_MAX = 16_384
 
@@ -21,16 +17,4 @@ export const ANY_ADDRESS = 0
 
 export function publishedKey(protocol: number, port: number): number {
   return protocol << 16 | port
-}
-
-/** The ports, and an index over them. Those of services that are not there are left out. */
-export function publishedWords({ published = [], services = [] }: ImageRows,
-  seed: number): [Int32Array, Int32Array] {
-  assert(published.length <= PUBLISHED_MAX, 'published ports fit')
-  const indexes = new Map(services.map(({ mark }, n) => [mark, n]))
-  const rows = published.filter(({ mark }) => indexes.has(mark))
-  const words = rows.flatMap(({ address = ANY_ADDRESS, protocol, port, mark, target, isPreserving }) =>
-    [publishedKey(protocol, port), indexes.get(mark)!, target, +isPreserving, address | 0])
-  return [Int32Array.from(words), makeIndex(rows.length, n =>
-    hash3(seed, words[n * PUBLISHED_WORDS + PUBLISHED_KEY]!, words[n * PUBLISHED_WORDS + PUBLISHED_ADDRESS]!, 0))]
 }

@@ -1,10 +1,27 @@
 // Rows of table images for tests.
-import { MEMBERS_MAX, NETWORKS_MAX, PORTS_MAX, REMOTES_MAX } from './image.ts'
+import {
+  MEMBER_NEXT, MEMBERS_MAX, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORKS_MAX, PORT_NEXT, PORTS_MAX,
+} from './image.ts'
 import type { PortRow, RemoteRow } from './rows.ts'
+import { memberWord, networkWord, portWord, type Tables } from './tables.ts'
+
+function listOf(first: number, nextOf: (row: number) => number): number[] {
+  const rows: number[] = []
+  for (let link = first; link !== 0; link = nextOf(link - 1)) rows.push(link - 1)
+  return rows
+}
+
+export function slotsOf(tables: Tables, network: number): number[] {
+  return listOf(networkWord(tables, network, NETWORK_FIRST_PORT), slot => portWord(tables, slot, PORT_NEXT))
+}
+
+export function membersOf(tables: Tables, network: number): number[] {
+  return listOf(networkWord(tables, network, NETWORK_FIRST_MEMBER), row => memberWord(tables, row, MEMBER_NEXT))
+}
 
 export function portRow(slot: number, over: Partial<PortRow> = {}): PortRow {
   return {
-    id: slot + 100, slot, fd: slot + 10, network: 0, macHigh: 0x0242, macLow: 0x0a000100 + slot,
+    id: slot + 100, slot, network: 0, macHigh: 0x0242, macLow: 0x0a000100 + slot,
     address: 0x0a000100 + slot, linkLocal: [0xfe800000 | 0, 0, slot, -1], promiscuous: false,
     ...over,
   }
@@ -15,7 +32,7 @@ export function remoteRow(n: number, over: Partial<RemoteRow> = {}): RemoteRow {
     member: 0x0a000000, ...over }
 }
 
-/** Every table at its limit. */
+/** Networks, members and ports at their limits, and an endpoint behind each member. */
 export function largestRows() {
   const networks = Array.from({ length: NETWORKS_MAX }, (_, n) => ({
     vni: 4097 + n, mtu: 1450, learnedMax: 4096,
@@ -26,7 +43,7 @@ export function largestRows() {
   const ports = Array.from({ length: PORTS_MAX }, (_, slot) => portRow(slot, {
     network: (slot * 7) % NETWORKS_MAX,
   }))
-  const remotes = Array.from({ length: REMOTES_MAX }, (_, n) => remoteRow(n, {
+  const remotes = Array.from({ length: MEMBERS_MAX }, (_, n) => remoteRow(n, {
     network: n % NETWORKS_MAX, member: 0x0a000000 + n % MEMBERS_MAX,
   }))
   return { generation: 3, networks, ports, members, remotes }

@@ -1,4 +1,4 @@
-// The rows that a table image is built from: what the control plane tells the packet worker.
+// The rows of the forwarding tables, as the control plane gives them to editor.ts.
 
 export type NetworkRow = {
   vni: number
@@ -20,9 +20,6 @@ export type PortRow = {
   id: number
   /** 0 to PORTS_MAX - 1, kept as long as the port lives. */
   slot: number
-  fd: number
-  /** Whether this worker reads from it; where not, another one does, and both write to it. */
-  isRead?: boolean
   /** Index into the network rows. */
   network: number
   macHigh: number
@@ -46,8 +43,6 @@ export type MemberRow = {
   marksPartial?: boolean
   /** It knows marks of packets that are followed; others must never get one. */
   takesMarks?: boolean
-  /** Nothing goes to it in clear, whatever its network says. */
-  isSealed?: boolean
   /** Row of the table of traffic, its own as long as it is a member; 0: what nobody asks for. */
   traffic?: number
   /** Machines that nobody was told of may be behind it, also in a strict network. */
@@ -63,6 +58,8 @@ export type RemoteRow = {
   address: number
   /** Underlay address of its VTEP. One that is no member of the network makes it unreachable. */
   member: number
+  /** Of several remote endpoints that claim a MAC or an address, the lowest rank gets it. A port beats them all. */
+  rank?: string
 }
 
 /** How a service chooses a backend for a new connection; see lb/scheduler.ts. */
@@ -80,13 +77,17 @@ export type BackendRow = {
 
 /** A virtual address of a network, behind which backends stand. */
 export type ServiceRow = {
-  /** As a firewall mark: its own as long as the daemon runs. */
+  /** As a firewall mark: never 0, and never given to another service. */
   mark: number
   network: number
   /** null: nobody calls it but through published ports */
   address: number | null
   scheduler: Scheduler
+  /** Each id at most once. */
   backends: readonly BackendRow[]
+  published?: readonly PublishedRow[]
+  /** Of several services that claim an address or a published port, the lowest rank gets it. */
+  rank?: string
 }
 
 /** What comes to a port of the host itself goes to a service of the ingress network. */
@@ -96,29 +97,8 @@ export type PublishedRow = {
   port: number
   /** The only destination address that it matches. Absent or 0: any. */
   address?: number
-  /** Of the service. */
-  mark: number
   /** The port that its backends have. */
   target: number
   /** The backend sees the client's own address, and not that of this node. */
   isPreserving: boolean
-}
-
-export type ImageRows = {
-  generation: number
-  networks: NetworkRow[]
-  ports: PortRow[]
-  members: MemberRow[]
-  /** Where two claim one MAC or address, a port goes before a remote one, else the first. */
-  remotes?: readonly RemoteRow[]
-  /** The same object as long as nothing of it changes: what is made of it is made once. */
-  services?: readonly ServiceRow[]
-  published?: readonly PublishedRow[]
-  /**
-   * With which turn of a service this worker begins: another than those of other nodes, or all of
-   * them would send their first connection to the same backend.
-   */
-  firstTurn?: number
-  /** Seed of the indexes. One that nobody knows keeps their buckets even: see hash.ts. */
-  seed?: number
 }

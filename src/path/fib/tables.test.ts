@@ -2,26 +2,27 @@
 import test from 'ava'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import { hash3 } from '../hash.ts'
+import { TableEditor } from './editor.ts'
+import { applyPatch } from './heap.ts'
+import { buildTables, type ImageRows, INDEX_SEED } from './image.test-kit.ts'
 import {
-  buildImage, INDEX_SEED, MEMBERS_MAX, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_PORT,
-  MEMBER_MARKS_PARTIAL, MEMBER_PROMISCUOUS, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT,
-  NETWORK_LEARNED_MAX, NETWORK_MEMBERS, NETWORK_MTU, NETWORK_PORTS, NETWORK_STRICT, NETWORK_VNI,
-  NETWORKS_MAX, NOWHERE, PORT_ADDRESS, PORT_FD, PORT_ID, PORT_LINK_LOCAL, PORT_MAC_HIGH,
-  PORT_MAC_LOW, PORT_NETWORK, PORT_PROMISCUOUS, PORTS_MAX, REMOTES_MAX, STATION_ADDRESS,
+  MEMBERS_MAX, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_PORT, MEMBER_MARKS_PARTIAL, MEMBER_PROMISCUOUS,
+  NETWORK_LEARNED_MAX, NETWORK_MTU, NETWORK_STRICT, NETWORK_VNI, NETWORKS_MAX, NOWHERE, PORT_ADDRESS, PORT_ID,
+  PORT_LINK_LOCAL, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, PORT_PROMISCUOUS, PORTS_MAX, STATION_ADDRESS,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from './image.ts'
-import { largestRows, portRow, remoteRow } from './rows.test-kit.ts'
-import type { ImageRows, MemberRow, PortRow, RemoteRow } from './rows.ts'
+import { largestRows, membersOf, portRow, remoteRow, slotsOf } from './rows.test-kit.ts'
+import type { MemberRow, PortRow, RemoteRow } from './rows.ts'
 import {
-  findMember, findNetwork, findStation, findStationByAddress, listedSlot, makeTables, memberWord,
-  networkWord, portWord, stationWord, type Tables,
+  findMember, findNetwork, findStation, findStationByAddress, makeTables, memberWord, networkWord, portWord,
+  stationWord, type Tables,
 } from './tables.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 1)
 const EMPTY: ImageRows = { generation: 0, networks: [], ports: [], members: [] }
 
 function tablesOf(rows: Partial<ImageRows>): Tables {
-  return makeTables(buildImage({ ...EMPTY, ...rows }))
+  return buildTables({ ...EMPTY, ...rows })
 }
 
 /** Where the station with this MAC is: a slot, ~member, NOWHERE, or undefined when none has it. */
@@ -111,12 +112,9 @@ function difference(tables: Tables, rows: ImageRows): string {
     is('mtu', word(NETWORK_MTU), network.mtu)
     is('learnedMax', word(NETWORK_LEARNED_MAX), network.learnedMax)
     is('strict', word(NETWORK_STRICT), network.strict === true ? 1 : 0)
-    const run = (first: number, count: number, one: (row: number) => string) =>
-      Array.from({ length: word(count) }, (_, i) => one(word(first) + i)).sort().join()
-    is('members of it', run(NETWORK_FIRST_MEMBER, NETWORK_MEMBERS,
-      row => `${memberWord(tables, row, MEMBER_ADDRESS)}`),
-    rows.members.filter(m => m.network === n).map(m => `${m.address}`).sort().join())
-    is('ports of it', run(NETWORK_FIRST_PORT, NETWORK_PORTS, row => `${listedSlot(tables, row)}`),
+    is('members of it', membersOf(tables, n).map(row => `${memberWord(tables, row, MEMBER_ADDRESS)}`).sort().join(),
+      rows.members.filter(m => m.network === n).map(m => `${m.address}`).sort().join())
+    is('ports of it', slotsOf(tables, n).sort().join(),
       rows.ports.filter(p => p.network === n).map(p => `${p.slot}`).sort().join())
   })
   for (const member of rows.members) {
@@ -150,7 +148,6 @@ function differentPort(tables: Tables, port: PortRow,
   const { slot } = port
   const word = (which: number) => portWord(tables, slot, which)
   is('id', word(PORT_ID), port.id)
-  is('fd', word(PORT_FD), port.fd)
   is('network of port', word(PORT_NETWORK), port.network)
   is('macHigh', word(PORT_MAC_HIGH), port.macHigh)
   is('macLow', word(PORT_MAC_LOW), port.macLow)
@@ -201,10 +198,9 @@ test('an empty image answers every question with no', t => {
   }
 })
 
-test('a network without ports and members has runs of length 0', t => {
+test('a network without ports and members has empty lists', t => {
   const tables = tablesOf({ networks: [{ vni: 7, mtu: 1450, learnedMax: 1 }] })
-  t.is(networkWord(tables, 0, NETWORK_PORTS), 0)
-  t.is(networkWord(tables, 0, NETWORK_MEMBERS), 0)
+  t.deepEqual([slotsOf(tables, 0), membersOf(tables, 0)], [[], []])
 })
 
 test('slots between ports are empty', t => {
@@ -247,9 +243,8 @@ test('a remote endpoint whose VTEP is no member of its network is nowhere, but g
 test('the largest image is right', t => {
   const rows = largestRows()
   const { members, ports, remotes } = rows
-  const image = buildImage(rows)
-  t.true(image.byteLength < 5 << 20)
-  const tables = makeTables(image)
+  const tables = buildTables(rows)
+  t.true(tables.words.byteLength < 20 << 20)
   t.true(members.every(({ network, address }) =>
     memberWord(tables, findMember(tables, network, address), MEMBER_ADDRESS) === address))
   t.is(findMember(tables, 0, 0x0a000001), -1)
@@ -257,7 +252,7 @@ test('the largest image is right', t => {
     placeByMac(tables, network, macHigh, macLow) === slot))
   t.true(remotes.every(({ network, macHigh, macLow, member }) =>
     placeByMac(tables, network, macHigh, macLow) === ~findMember(tables, network, member)))
-  t.is(networkWord(tables, 1023, NETWORK_MEMBERS), MEMBERS_MAX / NETWORKS_MAX)
+  t.is(membersOf(tables, 1023).length, MEMBERS_MAX / NETWORKS_MAX)
 })
 
 test('keys that all fall into one bucket are found, and a stranger there is not', t => {
@@ -277,14 +272,35 @@ test('more than the limits is a mistake that shows', t => {
   const networks = Array.from({ length: NETWORKS_MAX + 1 }, (_, n) => ({
     vni: n + 1, mtu: 1450, learnedMax: 1,
   }))
-  t.throws(() => buildImage({ ...EMPTY, networks }), { message: /networks fit/ })
-  t.throws(() => buildImage({ ...EMPTY, ports: [portRow(PORTS_MAX)] }), { message: /ports fit/ })
+  t.throws(() => buildTables({ ...EMPTY, networks }), { message: /networks fit/ })
+  t.throws(() => buildTables({ ...EMPTY, ports: [portRow(PORTS_MAX)] }), { message: /ports fit/ })
   const members = Array.from({ length: MEMBERS_MAX + 1 }, (_, address) => ({
     network: 0, address, port: 4789,
   }))
-  t.throws(() => buildImage({ ...EMPTY, networks: networks.slice(0, 1), members }),
+  t.throws(() => buildTables({ ...EMPTY, networks: networks.slice(0, 1), members }),
     { message: /members fit/ })
-  const remotes = Array.from({ length: REMOTES_MAX + 1 }, (_, n) => remoteRow(n))
-  t.throws(() => buildImage({ ...EMPTY, networks: networks.slice(0, 1), remotes }),
-    { message: /remote endpoints fit/ })
+})
+
+test('patches keep a copy right while remote endpoints with few distinct keys come and go', t => {
+  const random = makeRandom(SEED)
+  const editor = new TableEditor(SEED)
+  const rows = { ...EMPTY, networks: [{ vni: 7, mtu: 1450, learnedMax: 1 }],
+    members: [1, 2, 3].map(address => ({ network: 0, address, port: 4789 })) }
+  editor.setNetwork(0, rows.networks[0]!)
+  for (const member of rows.members) editor.setMember(String(member.address), member)
+  const remotes: (RemoteRow | null)[] = []
+  let words: Int32Array = new Int32Array(0)
+  for (let step = 0; step < 1000; step++) {
+    const n = pick(random, 120)
+    remotes[n] = pick(random, 3) === 0 ? null : remoteRow(0,
+      { macLow: pick(random, 60), address: pick(random, 60), member: pick(random, 4), rank: String(n).padStart(3) })
+    editor.setRemote(String(n), remotes[n])
+    words = applyPatch(words, editor.commit(0))
+    const tables = makeTables(words)
+    const present = remotes.filter(row => row !== null)
+    t.is(difference(tables, { ...rows, remotes: present }), '', `TAPMESH_SEED=${SEED} step ${step}`)
+    t.is(Array.from({ length: 60 }, (_, address) => findStationByAddress(tables, 0, address))
+      .filter(row => row >= 0).length,
+      new Set(present.map(({ address }) => address)).size)
+  }
 })

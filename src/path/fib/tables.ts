@@ -1,31 +1,27 @@
-// hot: look-ups in the table image that is in use
+// hot: lookups in the forwarding tables
 import { hash3 } from '../hash.ts'
 import {
-  HEAD_AT_ADDRESS_INDEX, HEAD_AT_BACKENDS, HEAD_AT_BACKEND_IDS, HEAD_AT_BALANCED,
-  HEAD_AT_MAC_INDEX, HEAD_AT_MEMBERS, HEAD_AT_MEMBER_INDEX, HEAD_AT_NETWORKS, HEAD_AT_PICKS,
-  HEAD_AT_PORTS, HEAD_AT_PORT_LISTS, HEAD_AT_PUBLISHED, HEAD_AT_PUBLISHED_INDEX, HEAD_AT_SERVICES,
-  HEAD_AT_STATIONS, HEAD_AT_VNI_INDEX, HEAD_GENERATION, HEAD_HOST_SLOT, HEAD_MEMBERS,
-  HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_WORDS, NETWORK_VNI,
-  NETWORK_WORDS, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
+  HEAD_AT_ADDRESS_INDEX, HEAD_AT_BACKEND_INDEX, HEAD_AT_BACKENDS, HEAD_AT_BALANCED, HEAD_AT_MAC_INDEX,
+  HEAD_AT_MEMBER_INDEX, HEAD_AT_MEMBERS, HEAD_AT_NETWORKS, HEAD_AT_PORTS, HEAD_AT_PUBLISHED, HEAD_AT_PUBLISHED_INDEX,
+  HEAD_AT_SERVICES, HEAD_AT_STATIONS, HEAD_AT_VNI_INDEX, HEAD_BACKENDS, HEAD_FIRST_TURN, HEAD_GENERATION,
+  HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_WORDS,
+  NETWORK_VNI, NETWORK_WORDS, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
 } from './image.ts'
 import { ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedKey } from './published.ts'
-import {
-  BACKEND_ADDRESS, BACKEND_MARK, BACKEND_WORDS, SERVICE_BACKENDS, SERVICE_FIRST_BACKEND,
-  SERVICE_NETWORK, SERVICE_WORDS,
-} from './services.ts'
+import { BACKEND_ADDRESS, BACKEND_MARK, BACKEND_NETWORK, BACKEND_WORDS, SERVICE_WORDS } from './services.ts'
 
-/** An image opened: its words, and where each table begins in them. */
+/** The words of the tables, and their header. It is valid until the words are patched. */
 export type Tables = Readonly<{
   words: Int32Array
   generation: number
   seed: number
+  /** Numbers of rows, including unused ones. */
   networkCount: number
-  /** Port slots, empty ones included. */
   slotCount: number
   memberCount: number
+  backendCount: number
   networks: number
   ports: number
-  portLists: number
   members: number
   stations: number
   vniIndex: number
@@ -34,17 +30,16 @@ export type Tables = Readonly<{
   addressIndex: number
   services: number
   backends: number
-  backendIds: number
-  picks: number
+  backendIndex: number
   balanced: number
   published: number
   publishedIndex: number
   /** Slot of the way to the host, or -1. */
   hostSlot: number
+  firstTurn: number
 }>
 
-export function makeTables(image: ArrayBuffer): Tables {
-  const words = new Int32Array(image)
+export function makeTables(words: Int32Array, worker = 0): Tables {
   return {
     words,
     generation: words[HEAD_GENERATION]!,
@@ -52,9 +47,9 @@ export function makeTables(image: ArrayBuffer): Tables {
     networkCount: words[HEAD_NETWORKS]!,
     slotCount: words[HEAD_SLOTS]!,
     memberCount: words[HEAD_MEMBERS]!,
+    backendCount: words[HEAD_BACKENDS]!,
     networks: words[HEAD_AT_NETWORKS]!,
     ports: words[HEAD_AT_PORTS]!,
-    portLists: words[HEAD_AT_PORT_LISTS]!,
     members: words[HEAD_AT_MEMBERS]!,
     stations: words[HEAD_AT_STATIONS]!,
     vniIndex: words[HEAD_AT_VNI_INDEX]!,
@@ -63,12 +58,12 @@ export function makeTables(image: ArrayBuffer): Tables {
     addressIndex: words[HEAD_AT_ADDRESS_INDEX]!,
     services: words[HEAD_AT_SERVICES]!,
     backends: words[HEAD_AT_BACKENDS]!,
-    backendIds: words[HEAD_AT_BACKEND_IDS]!,
-    picks: words[HEAD_AT_PICKS]!,
+    backendIndex: words[HEAD_AT_BACKEND_INDEX]!,
     balanced: words[HEAD_AT_BALANCED]!,
     published: words[HEAD_AT_PUBLISHED]!,
     publishedIndex: words[HEAD_AT_PUBLISHED_INDEX]!,
     hostSlot: words[HEAD_HOST_SLOT]!,
+    firstTurn: words[HEAD_FIRST_TURN]! + worker,
   }
 }
 
@@ -102,34 +97,28 @@ export function backendWord(tables: Tables, backend: number, which: number): num
   return tables.words[tables.backends + backend * BACKEND_WORDS + which]!
 }
 
-/** Row of the backend with this id, or -1. */
+/** Row of the backend with this id, which is the id itself, or -1. */
 export function findBackend(tables: Tables, id: number): number {
-  if (id >= tables.picks - tables.backendIds) return -1
-  return tables.words[tables.backendIds + id]! - 1
+  return id < tables.backendCount && backendWord(tables, id, BACKEND_MARK) !== 0 ? id : -1
 }
 
-/**
- * Row of the backend of the network that has this address, or -1. It looks at all of them: nothing
- * for every packet.
- */
+/** Row of the backend of the network that has this address, or -1. */
 export function findBackendAt(tables: Tables, network: number, address: number): number {
-  const services = (tables.backends - tables.services) / SERVICE_WORDS
-  for (let service = 0; service < services; service++) {
-    if (serviceWord(tables, service, SERVICE_NETWORK) !== network) continue
-    const first = serviceWord(tables, service, SERVICE_FIRST_BACKEND)
-    const last = first + serviceWord(tables, service, SERVICE_BACKENDS)
-    for (let backend = first; backend < last; backend++) {
-      if (backendWord(tables, backend, BACKEND_ADDRESS) === address) return backend
-    }
+  const words = tables.words
+  const mask = words[tables.backendIndex]!
+  let bucket = hash3(tables.seed, network, address, 2) & mask
+  for (;;) {
+    const row = words[tables.backendIndex + 1 + bucket]! - 1
+    if (row < 0 || (backendWord(tables, row, BACKEND_ADDRESS) === address
+      && backendWord(tables, row, BACKEND_NETWORK) === network)) return row
+    bucket = (bucket + 1) & mask
   }
-  return -1
 }
 
 /** Whether the backend with this id is still that of the service `mark`, at this address. */
 export function servesStill(tables: Tables, id: number, address: number, mark: number): boolean {
-  const backend = findBackend(tables, id)
-  return backend >= 0 && backendWord(tables, backend, BACKEND_ADDRESS) === address
-    && backendWord(tables, backend, BACKEND_MARK) === mark
+  return id < tables.backendCount && backendWord(tables, id, BACKEND_ADDRESS) === address
+    && backendWord(tables, id, BACKEND_MARK) === mark
 }
 
 /** A word of a published port's row, by one of the PUBLISHED_ names. */
@@ -158,12 +147,7 @@ function findPublishedOn(tables: Tables, key: number, address: number): number {
 
 /** Whether this station is the backend of a service. */
 export function isBalanced(tables: Tables, station: number): boolean {
-  return (tables.words[tables.balanced + (station >> 5)]! >> (station & 31) & 1) === 1
-}
-
-/** The slot of the n-th port in the lists that networks point into. */
-export function listedSlot(tables: Tables, n: number): number {
-  return tables.words[tables.portLists + n]!
+  return tables.words[tables.balanced + station] === 1
 }
 
 /** Index of the network with this VNI, or -1. */

@@ -17,7 +17,7 @@ import { NETWORK_GATEWAY, PORT_ADDRESS } from '../fib/image.ts'
 import {
   PUBLISHED_PRESERVING, PUBLISHED_SERVICE, PUBLISHED_TARGET,
 } from '../fib/published.ts'
-import { BACKEND_ADDRESS, BACKEND_ID, SERVICE_MARK } from '../fib/services.ts'
+import { BACKEND_ADDRESS, SERVICE_MARK } from '../fib/services.ts'
 import {
   backendWord, findPublished, findStationByAddress, networkWord, portWord, publishedWord,
   serviceWord,
@@ -91,8 +91,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   rows[at + FLOW_SOURCE] = source
   rows[at + FLOW_REPLY_PORTS] = replyPorts
   rows[at + FLOW_MARK] = serviceWord(tables, service, SERVICE_MARK)
-  return enterFlow(flows, row, state, backendWord(tables, backend, BACKEND_ID), tables.generation,
-    plane.nowSeconds)
+  return enterFlow(flows, row, state, backend, tables.generation, plane.nowSeconds)
 }
 
 /** In whose name a client is shown to the backend at `address`. */

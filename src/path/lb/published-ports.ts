@@ -32,7 +32,7 @@ import {
   NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, STATION_ADDRESS,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from '../fib/image.ts'
-import { BACKEND_ID, BACKEND_MARK } from '../fib/services.ts'
+import { BACKEND_MARK } from '../fib/services.ts'
 import {
   backendWord, findBackendAt, findStation, findStationByAddress, isBalanced, portWord, stationWord,
 } from '../fib/tables.ts'
@@ -188,6 +188,5 @@ export function noteClient(plane: Plane, network: number): void {
   rows[at + FLOW_MARK] = backendWord(tables, backend, BACKEND_MARK)
   const state = protocol === PROTOCOL_UDP ? PHASE_DATAGRAMS
     : (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN ? PHASE_OPENING : STATE_IN_MIDDLE
-  enterFlow(flows, row, state, backendWord(tables, backend, BACKEND_ID), tables.generation,
-    plane.nowSeconds)
+  enterFlow(flows, row, state, backend, tables.generation, plane.nowSeconds)
 }

@@ -12,7 +12,7 @@ export const TURNS_MAX = 4096
  */
 export function turnsOf(weights: readonly number[]): number[] {
   const rounds = scaled(weights)
-  // The steps below take time by the square of the backends, for each table image.
+  // The steps below take time by the square of the backends.
   if (rounds.every(weight => weight <= 1)) return [...rounds.keys()].filter(n => rounds[n] === 1)
   const sum = rounds.reduce((total, weight) => total + weight, 0)
   const gained = rounds.map(() => 0)

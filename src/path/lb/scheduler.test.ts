@@ -4,10 +4,9 @@ import { parseIpv4 } from '../../base/text.ts'
 import { makeFlowMemory } from '../conntrack/memory.ts'
 import { makeFlows } from '../conntrack/table.ts'
 import { makeCounters } from '../counters.ts'
-import { buildImage } from '../fib/image.ts'
+import { buildTables } from '../fib/image.test-kit.ts'
 import type { Scheduler } from '../fib/rows.ts'
-import { BACKEND_ID } from '../fib/services.ts'
-import { backendWord, makeTables, type Tables } from '../fib/tables.ts'
+import type { Tables } from '../fib/tables.ts'
 import { pickBackend } from './scheduler.ts'
 import {
   ACK, type Backend, FIN, serviceLab, serviceRow, SYN, tcpFrame, VIP,
@@ -82,18 +81,18 @@ test('maglev: when one of a hundred goes, hardly any flow of the others moves', 
   const all = Array.from({ length: 100 }, (_, n) => ({ id: n, address: parseIpv4('10.0.1.2') + n,
     weight: 1 }))
   const member = parseIpv4('192.168.56.12')
-  const tables = (gone: number) => makeTables(buildImage({ generation: 1, ports: [],
+  const tables = (gone: number) => buildTables({ generation: 1, ports: [],
     networks: [{ vni: 4097, mtu: 1450, learnedMax: 16, strict: true }],
     members: [{ network: 0, address: member, port: 4789 }],
     remotes: all.map(({ address }) => ({ network: 0, macHigh: 0x0242, macLow: address, address,
       member })),
     services: [{ mark: 256, network: 0, address: parseIpv4(VIP.address), scheduler: 'maglev',
-      backends: all.map(one => one.id === gone ? { ...one, weight: 0 } : one) }] }))
+      backends: all.map(one => one.id === gone ? { ...one, weight: 0 } : one) }] })
   const flows = makeFlows(7, makeCounters(), { memories: [makeFlowMemory(16)], mine: 0,
     capacity: 16 })
-  const pick = (of: Tables, n: number) => backendWord(of,
+  const pick = (of: Tables, n: number) =>
     pickBackend(flows, of, 0, 6 << 24 | 4097, parseIpv4('10.0.2.1') + n % 200,
-      (20_000 + n) << 16 | 80), BACKEND_ID)
+      (20_000 + n) << 16 | 80)
   const before = tables(-1)
   const FLOWS = 20_000
   for (const gone of [0, 41, 99]) {

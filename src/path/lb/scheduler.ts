@@ -2,8 +2,8 @@
 import { CURSORS } from '../conntrack/memory.ts'
 import type { Flows } from '../conntrack/table.ts'
 import {
-  BACKEND_ID, BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SERVICE_AT_MAGLEV,
-  SERVICE_AT_TURNS, SERVICE_FIRST_BACKEND, SERVICE_MARK, SERVICE_SCHEDULER, SERVICE_TURNS,
+  BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_MARK,
+  SERVICE_SCHEDULER, SERVICE_TURNS,
 } from '../fib/services.ts'
 import { backendWord, serviceWord, type Tables } from '../fib/tables.ts'
 import { hash3 } from '../hash.ts'
@@ -26,7 +26,7 @@ export function followsFromFlow(tables: Tables, service: number): boolean {
   return serviceWord(tables, service, SERVICE_SCHEDULER) === SCHEDULER_MAGLEV
 }
 
-/** Row of the backend for a new flow; takesFlows() must have said that there is one. */
+/** Id of the backend for a new flow; takesFlows() must have said that there is one. */
 export function pickBackend(t: Flows, tables: Tables, service: number, kind: number, client: number,
   ports: number): number {
   const scheduler = serviceWord(tables, service, SERVICE_SCHEDULER)
@@ -43,31 +43,27 @@ export function pickBackend(t: Flows, tables: Tables, service: number, kind: num
   const turns = serviceWord(tables, service, SERVICE_TURNS)
   const now = turn < turns ? turn : 0
   cursors[cursor] = now + 1
-  return turnAt(tables, service, now)
-}
-
-function turnAt(tables: Tables, service: number, turn: number): number {
-  return tables.words[tables.picks + serviceWord(tables, service, SERVICE_AT_TURNS) + turn]!
+  return tables.words[serviceWord(tables, service, SERVICE_AT_TURNS) + (now + tables.firstTurn) % turns]!
 }
 
 function fromMaglev(tables: Tables, service: number, hash: number): number {
   const entry = hash % MAGLEV_ENTRIES
-  const at = tables.picks + serviceWord(tables, service, SERVICE_AT_MAGLEV) + (entry >> 1)
-  const index = tables.words[at]! >>> ((entry & 1) << 4) & 0xffff
-  return serviceWord(tables, service, SERVICE_FIRST_BACKEND) + index
+  const at = serviceWord(tables, service, SERVICE_AT_MAGLEV) + (entry >> 1)
+  return tables.words[at]! >>> ((entry & 1) << 4) & 0xffff
 }
 
 /** Of those that take flows, the one that has least for its weight; by what this worker carries. */
 function leastConnections(t: Flows, tables: Tables, service: number): number {
   const { active, inactive } = t.own
   const turns = serviceWord(tables, service, SERVICE_TURNS)
-  let best = turnAt(tables, service, 0)
+  const at = serviceWord(tables, service, SERVICE_AT_TURNS)
+  let best = -1
   let least = -1
-  for (let turn = 0; turn < turns; turn++) {
-    const backend = turnAt(tables, service, turn)
-    const id = backendWord(tables, backend, BACKEND_ID)
-    const load = (active[id]! * ACTIVE_WEIGHT + inactive[id]!)
-      / backendWord(tables, backend, BACKEND_WEIGHT)
+  let turn = tables.firstTurn % turns
+  for (let left = turns; left > 0; left--) {
+    const backend = tables.words[at + turn]!
+    turn = turn + 1 < turns ? turn + 1 : 0
+    const load = (active[backend]! * ACTIVE_WEIGHT + inactive[backend]!) / backendWord(tables, backend, BACKEND_WEIGHT)
     if (least >= 0 && load >= least) continue
     least = load
     best = backend

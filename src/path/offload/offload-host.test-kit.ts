@@ -5,8 +5,7 @@ import { linkLocalWords, parseIpv4, parseMac } from '../../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay } from '../../kernel/io/port.ts'
 import { FRAME_OCTETS_MAX, makeRing, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { COUNT_NAMES, DROP_NAMES, makeCounters } from '../counters.ts'
-import { buildImage } from '../fib/image.ts'
-import { makeTables } from '../fib/tables.ts'
+import { buildTables } from '../fib/image.test-kit.ts'
 import { flushAll } from '../flush.ts'
 import { BROADCAST, ether, payloadOf, type Station } from '../frames.test-kit.ts'
 import { fromPort } from '../inside.ts'
@@ -161,18 +160,18 @@ export class OffloadHost {
     const area = makeRoom(ring, TAP_SLOT_OCTETS)
     this.ports = endpoints.map(() => new SuperPort(ring, area))
     this.ports.forEach((port, slot) => { this.plane.ports[slot] = port })
-    adoptTables(this.plane, makeTables(buildImage({
+    adoptTables(this.plane, buildTables({
       generation: 1,
       networks: [{ vni: VNI, mtu, learnedMax: 4096 }],
       ports: endpoints.map(({ address, mac, promiscuous = false }, slot) => {
         const [macHigh, macLow] = parseMac(mac)
-        return { id: slot + 1, slot, fd: slot + 10, network: 0, macHigh, macLow, promiscuous,
+        return { id: slot + 1, slot, network: 0, macHigh, macLow, promiscuous,
           address: parseIpv4(address), linkLocal: linkLocalWords(mac) }
       }),
       members: vteps.map(vtep => ({
         network: 0, address: parseIpv4(vtep), port: 4789, remoteChecksum,
       })),
-    })))
+    }))
   }
 
   /** Let the host know that `who` is behind the VTEP `vtep`. */

@@ -3,7 +3,8 @@ import type { Cipher, CipherKey, KeyUse } from '../../kernel/io/port.ts'
 import { makeAddressed, makeAddressedRoom, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { RECORD_OCTETS_MAX } from '../../wire/sealed.ts'
 import type { Counters } from '../counters.ts'
-import { findMember, findNetwork, type Tables } from '../fib/tables.ts'
+import { MEMBER_ADDRESS, MEMBER_NETWORK, NETWORK_VNI } from '../fib/image.ts'
+import { memberWord, networkWord, type Tables } from '../fib/tables.ts'
 import { Reassembly } from './reassembly.ts'
 import type { ReplayWindows } from './replay-window.ts'
 
@@ -44,8 +45,10 @@ export class Sealing {
   readonly scratch: number
   readonly reassembly: Reassembly
   /** By member. */
-  outbound: (Outbound | null)[] = []
-  inbound: (readonly Inbound[])[] = []
+  readonly outbound: (Outbound | null)[] = []
+  readonly inbound: (readonly Inbound[])[] = []
+  /** By VNI and address. */
+  #tunnels = new Map<string, Readonly<{ outbound: Outbound | null; inbound: readonly Inbound[] }>>()
   #known = new Map<string, Outbound>()
 
   constructor({ cipher, counters, ring, sourcePorts, worker }: SealingParts) {
@@ -58,7 +61,7 @@ export class Sealing {
     this.reassembly = new Reassembly(ring, counters)
   }
 
-  /** With each table image, for members have other numbers in it. */
+  /** Replaces all tunnels. */
   adopt(tables: Tables, tunnels: readonly SealedTunnel[]): void {
     const kept = new Map<string, Outbound>()
     const keep = ({ id, key, spi }: Association, use: KeyUse): Outbound => {
@@ -67,15 +70,22 @@ export class Sealing {
       kept.set(id, one)
       return one
     }
-    this.outbound = Array.from({ length: tables.memberCount }, () => null)
-    this.inbound = Array.from({ length: tables.memberCount }, () => [])
-    for (const { address, inbound, outbound, vni } of tunnels) {
-      const member = findMember(tables, findNetwork(tables, vni), address | 0)
-      if (member < 0) continue
-      this.outbound[member] = outbound === null ? null : keep(outbound, 'seal')
-      this.inbound[member] = inbound.map(one => ({ spi: one.spi, key: keep(one, 'open').key, windows: one.windows }))
-    }
+    this.#tunnels = new Map(tunnels.map(({ address, inbound, outbound, vni }) => [`${vni} ${address | 0}`, {
+      outbound: outbound === null ? null : keep(outbound, 'seal'),
+      inbound: inbound.map(one => ({ spi: one.spi, key: keep(one, 'open').key, windows: one.windows })),
+    }]))
+    this.follow(tables, Array(tables.memberCount).keys())
     for (const [id, { key }] of this.#known) if (!kept.has(id)) this.cipher.freeKey(key)
     this.#known = kept
+  }
+
+  /** Gives these members the keys of their tunnels. Call it for each member that has changed. */
+  follow(tables: Tables, members: Iterable<number>): void {
+    for (const member of members) {
+      const vni = networkWord(tables, memberWord(tables, member, MEMBER_NETWORK), NETWORK_VNI)
+      const tunnel = this.#tunnels.get(`${vni} ${memberWord(tables, member, MEMBER_ADDRESS)}`)
+      this.outbound[member] = tunnel?.outbound ?? null
+      this.inbound[member] = tunnel?.inbound ?? []
+    }
   }
 }

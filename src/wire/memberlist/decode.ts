@@ -4,8 +4,7 @@
 import { NODE_STATES } from './encode.ts'
 import type { MemberlistFault } from './faults.ts'
 import { FieldReader, NAME_OCTETS_MAX, U16_MAX, U32_MAX } from './fields.ts'
-import type { PacketMessage, ProtocolVersions, PushedNode, StreamMessage } from './messages.ts'
-import { TYPE } from './messages.ts'
+import { type PacketMessage, type ProtocolVersions, type PushedNode, type StreamMessage, TYPE } from './messages.ts'
 import { MsgpackReader, plainOctets } from './msgpack.ts'
 
 /** Longer words of the other side's error are refused. */

@@ -1,13 +1,12 @@
 // Messages of memberlist as octets: one that says which, then a map. Go writes the keys of a map in
 // the order of their octets; so do we, and equal messages are equal octet for octet.
 import { assert } from '../../base/assert.ts'
-import type {
-  AckMessage, AliveMessage, DeadMessage, IndirectPingMessage, NodeState, PacketMessage, PingMessage,
-  ProtocolVersions, PushedNode, PushPullMessage, StreamMessage, SuspectMessage,
+import {
+  type AckMessage, type AliveMessage, type DeadMessage, type IndirectPingMessage, type NodeState, type PacketMessage,
+  type PingMessage, type ProtocolVersions, type PushedNode, type PushPullMessage, type StreamMessage,
+  type SuspectMessage, TYPE,
 } from './messages.ts'
-import { TYPE } from './messages.ts'
-import type { Field } from './msgpack.ts'
-import { encodeFields, joinOctets } from './msgpack.ts'
+import { encodeFields, type Field, joinOctets } from './msgpack.ts'
 
 /** The state's number is its place. */
 export const NODE_STATES: readonly NodeState[] = ['alive', 'suspect', 'dead', 'left']

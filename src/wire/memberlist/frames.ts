@@ -7,8 +7,7 @@ import { decodeMessage } from './decode.ts'
 import type { MemberlistFault } from './faults.ts'
 import { FieldReader } from './fields.ts'
 import { lzwPack, lzwUnpack } from './lzw.ts'
-import type { PacketMessage } from './messages.ts'
-import { TYPE } from './messages.ts'
+import { type PacketMessage, TYPE } from './messages.ts'
 import { encodeFields, joinOctets, MsgpackReader, plainOctets } from './msgpack.ts'
 
 /** Messages of one packet, whatever they are wrapped in. */

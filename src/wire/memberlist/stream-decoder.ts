@@ -1,12 +1,10 @@
 // Reads a message of a stream while it comes in. Nothing but its own fields says where it ends, and
 // who sent it keeps the connection open for the answer. So what is there is read as far as it goes,
 // and the next time from there on: the nodes of a large push/pull are read once each.
-import type { Decoded } from './decode.ts'
-import { decodePushedNode, decodeStreamMap } from './decode.ts'
+import { type Decoded, decodePushedNode, decodeStreamMap } from './decode.ts'
 import type { MemberlistFault } from './faults.ts'
 import { FieldReader } from './fields.ts'
-import type { PushedNode, PushPullMessage, StreamMessage, UserMessage } from './messages.ts'
-import { TYPE } from './messages.ts'
+import { type PushedNode, type PushPullMessage, type StreamMessage, TYPE, type UserMessage } from './messages.ts'
 import { MsgpackReader } from './msgpack.ts'
 
 /** What a stream may hold, packed or not; memberlist refuses more, too (maxPushStateBytes). */

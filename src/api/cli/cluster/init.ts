@@ -1,7 +1,7 @@
 // tapmesh init: the first node of a cluster. It prints what the other machines are to say.
 import { type Command, Option } from 'commander'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -35,6 +35,5 @@ export function define(command: Command): void {
         + "To add a manager to this cluster, run 'tapmesh join-token manager' and follow the "
         + 'instructions.\n')
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh init', 'tapmesh init --advertise-addr eth1 --cluster lab')
 }

@@ -1,7 +1,7 @@
 // tapmesh join-token: the token for more nodes, in the words that are to be said there.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -24,6 +24,5 @@ export function define(command: Command): void {
       print(`To add a ${role} to this cluster, run the following command:\n\n    `
         + `${view.command}\n`)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh join-token worker', 'tapmesh join-token -q --rotate manager')
 }

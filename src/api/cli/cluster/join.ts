@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -27,7 +27,6 @@ export function define(command: Command): void {
         complain(`port 2377 belongs to Docker Swarm; joined through ${cluster.through} instead`)
       }
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh join --token TMTKN-1-... 192.168.56.11:7946')
 }
 

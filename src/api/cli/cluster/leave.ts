@@ -1,6 +1,6 @@
 // tapmesh leave: this node goes out of its cluster, and says so to the others.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -18,6 +18,5 @@ export function define(command: Command): void {
       complain("no manager acknowledged the departure, so a copy of this node's identity can rejoin until "
         + `${last.certificateUntil.slice(0, 10)}; to revoke it, run on a manager: tapmesh node rm -f ${last.nodeId}`)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh leave')
 }

@@ -1,7 +1,7 @@
 // tapmesh peers: the members of the mesh as this node sees them.
 import type { Command } from 'commander'
 import type { PeerView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, beginning, exactly, type Listing, type ListOptions, printList,
 } from '../listing.ts'
@@ -76,6 +76,5 @@ export function define(command: Command): void {
     const isForPeople = process.stdout.isTTY === true && options.json !== true && options.format === undefined
     if (isForPeople && faults.length > 0) print(`\n${faults.join('\n')}`)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh peers', "tapmesh peers --format '{{.Name}} {{.RTT}}'")
 }

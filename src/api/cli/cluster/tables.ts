@@ -1,7 +1,7 @@
 // tapmesh cluster tables: what all nodes know together, table by table or row by row.
 import type { Command } from 'commander'
 import type { TableRowView, TableView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, beginning, exactly, type Listing, type ListOptions, printList,
 } from '../listing.ts'
@@ -39,7 +39,6 @@ export function define(command: Command): void {
     if (table === undefined) printList(TABLES, await client.tables(), options)
     else printList(ROWS, await client.table(table), options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh cluster tables', 'tapmesh cluster tables network',
     'tapmesh cluster tables --filter node=node2 network')
 }

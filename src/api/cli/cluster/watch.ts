@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { jsonText } from '../../../base/text.ts'
 import type { ClusterChangeView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -16,7 +16,6 @@ export function define(command: Command): void {
         show({ at, what, change, name, detail })
       }
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh cluster watch')
 }
 

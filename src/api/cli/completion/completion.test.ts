@@ -3,7 +3,8 @@ import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
-import { DEADLINE_MS, lab } from '../cli.test-kit.ts'
+import { DEADLINE_MS } from '../../../base/until.test-kit.ts'
+import { lab } from '../cli.test-kit.ts'
 import { makeWholeProgram } from '../program.ts'
 import { completionsOf } from './complete.ts'
 import { COMPLETION_SCRIPTS } from './completion.ts'
@@ -52,16 +53,17 @@ test('all commands have a word of explanation', async t => {
 })
 
 test('names come from the daemon', async t => {
-  const { socketPath } = await lab(t)
+  const { client, socketPath } = await lab(t)
   const at = (...words: string[]) => valuesAt('--socket', socketPath, ...words)
   t.deepEqual(await at('network', 'rm', ''), ['mynet'])
   t.deepEqual(await at('run', '--network', 'my'), ['mynet'])
   t.deepEqual(await at('network', 'connect', 'mynet', 'w'), ['web'])
-  t.deepEqual(await at('node', 'rm', 'node1', 'node'), ['node1', 'node2'])
   t.deepEqual(await at('stop', ''), ['web'])
   t.deepEqual(await at('exec', 'w'), ['web'])
   t.deepEqual(await at('exec', 'web', 'w'), [])
-  t.deepEqual(await at('cluster', 'tables', ''), ['network'])
+  await client.initCluster({})
+  t.deepEqual(await at('node', 'rm', 'node1', 'node'), ['node1'])
+  t.deepEqual(await at('cluster', 'tables', 'lea'), ['lease'])
 })
 
 test('without a daemon there are no names, and no error', async t => {

@@ -1,7 +1,7 @@
 // tapmesh dns ls: the names that tasks can ask for.
 import type { Command } from 'commander'
 import type { DnsNameView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, exactly, type Listing, type ListOptions, part, printList,
 } from '../listing.ts'
@@ -27,6 +27,5 @@ export function define(command: Command): void {
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions & { task?: string }) =>
     printList(LISTING, await clientOf(command).dnsNames(options.task), options))
-  addSocketOption(command)
   addExample(command, 'tapmesh dns ls', 'tapmesh dns ls --filter kind=service')
 }

@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import type { DnsWhyView } from '../../client.ts'
 import { DNS_TYPES } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -19,7 +19,6 @@ export function define(command: Command): void {
       show(await clientOf(command).dnsWhy({ name, task, type }))
     })
   addViewOptions(command, '{{.rcode}}')
-  addSocketOption(command)
   addExample(command, 'tapmesh dns why web', 'tapmesh dns why --task db tasks.web',
     'tapmesh dns why 10.0.1.3')
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, duration, wholeNumber } from '../words.ts'
 import { delayOf, percentOf, rateOf } from './words.ts'
@@ -49,7 +49,6 @@ export function define(command: Command): void {
       })
       print(fault.id)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh fault add --to node2 --loss 5% --delay 20ms±5ms',
     'tapmesh fault add --rate 10mbit --for 1m', 'tapmesh fault add --partition --to node2,node3')
 }

@@ -1,8 +1,7 @@
 // tapmesh fault ls: faults that were made on purpose, and what they have done so far.
 import type { Command } from 'commander'
 import type { FaultView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, type Listing, type ListOptions, printList } from '../listing.ts'
+import { defineList, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 import { faultText } from './words.ts'
 
@@ -31,9 +30,6 @@ const LISTING: Listing<FaultView> = {
 export function define(command: Command): void {
   command.description('List the faults injected on this node and their packet counts. DOUBLED counts duplicated '
     + 'packets; FULL counts packets dropped because the delay queue was full.')
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).faults(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.faults())
   addExample(command, 'tapmesh fault ls', "tapmesh fault ls --format '{{.ID}} {{.Lost}}'")
 }

@@ -1,8 +1,8 @@
 // tapmesh fault rm: ends faults that were made on purpose.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { forEachName, print } from '../output.ts'
+import { clientOf } from '../connect.ts'
+import { actOnEach, print } from '../output.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
@@ -13,11 +13,7 @@ export function define(command: Command): void {
       if ((all === true) === (ids.length > 0)) throw new UsageError('specify either fault IDs or --all')
       const client = clientOf(command)
       if (all === true) return print((await client.removeFaults()).join('\n'))
-      await forEachName(ids, async id => {
-        await client.removeFault(id)
-        return id
-      })
+      await actOnEach(ids, id => client.removeFault(id))
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh fault rm 1', 'tapmesh fault rm --all')
 }

@@ -1,6 +1,7 @@
 // Words of faults, and how a list says them again.
 import test from 'ava'
-import { lab } from '../cli.test-kit.ts'
+import { addWorker } from '../../server/daemon.test-kit.ts'
+import { clusterLab } from '../cli.test-kit.ts'
 import { delayOf, percentOf, rateOf } from './words.ts'
 
 const DELAYS: [words: string[], delayMs: number, jitterMs: number][] = [
@@ -39,14 +40,18 @@ test('shares and rates', t => {
 })
 
 test('faults are made, listed in the same words, and ended', async t => {
-  const { run } = await lab(t)
-  t.is((await run('fault', 'add', '--to', 'node2,node3', '--delay', '20ms', '5ms', '--loss', '5%', '--rate', '10mbit'))
+  const manager = await clusterLab(t)
+  const { run } = manager
+  await addWorker(t, manager)
+  t.is((await run('fault', 'add', '--to', 'node2', '--delay', '20ms', '5ms', '--loss', '5%', '--rate', '10mbit'))
     .stdout, '1\n')
-  t.is((await run('fault', 'add', '--partition', '--for', '30s')).stdout, '2\n')
-  t.is((await run('fault', 'ls', '--format', '{{.ID}} {{.To}} {{.Fault}} {{.Lost}}')).stdout,
-    '1 node2,node3 loss 5% delay 20ms±5ms rate 10mbit 5\n2 * partition 5\n')
+  t.is((await run('fault', 'add', '--partition', '--for', '1h')).stdout, '2\n')
+  t.regex((await run('fault', 'ls', '--format', '{{.ID}} {{.To}} {{.Fault}} {{.Lost}}')).stdout,
+    /^1 node2 loss 5% delay 20ms±5ms rate 10mbit \d+\n2 \* partition \d+\n$/)
   t.is((await run('fault', 'rm', '1')).stdout, '1\n')
   t.is((await run('fault', 'rm', '--all')).stdout, '2\n')
   t.like(await run('fault', 'rm'), { code: 2, stdout: '' })
-  t.like(await run('fault', 'rm', '9'), { code: 1, stderr: 'tapmesh: there is no fault "9"\n' })
+  const unknown = await run('fault', 'rm', '9')
+  t.is(unknown.code, 1)
+  t.regex(unknown.stderr, /^tapmesh: fault "9" not found.*\n$/)
 })

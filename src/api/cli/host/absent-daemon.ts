@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { ApiError } from '../../../base/errors.ts'
 import { reportArchive } from '../../../base/report-archive.ts'
-import { definitionOf } from '../../../daemon/doctor/definitions.ts'
+import { definitionOf } from '../../../daemon/diagnostics/doctor/definitions.ts'
 import { hostFiles } from '../../../kernel/process/host-report.ts'
 import type { Diagnosis } from '../../client.ts'
 

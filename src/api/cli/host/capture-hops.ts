@@ -133,7 +133,7 @@ function tellEnd(last: PacketsView | null, { missed, packets }: { missed: number
   }
   const bounds = last?.clocks.flatMap(({ boundMicros }) => boundMicros ?? []) ?? []
   const clocks = bounds.length > 1 ? `, clocks aligned to ${Math.max(...bounds)} µs` : ''
-  tell(`${packets} packet${packets === 1 ? '' : 's'} captured${clocks}`)
+  tell(`${plural(packets, 'packet')} captured${clocks}`)
   if (missed > 0) tell(`${plural(missed, 'packet')} missed by the capture; narrow it with a filter, --network or --hop`)
 }
 

@@ -1,4 +1,5 @@
 // The independent witness: what really passes the underlay, seen by libpcap and not by our own packet path.
+import { plural } from '../../../base/text.ts'
 import { openWitness, type WitnessedFrame, WITNESS_SNAP_OCTETS } from '../../../kernel/socket/capture.ts'
 import { frameLine, type OpenSealed, vxlanLine } from '../../../wire/dump.ts'
 import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, typeFieldAt } from '../../../wire/ether.ts'
@@ -47,7 +48,7 @@ export async function captureUnderlay({ device, filter, port, file, packetsMax, 
   } finally {
     unwatch()
   }
-  process.stderr.write(`${packets} packet${packets === 1 ? '' : 's'} captured\n`)
+  process.stderr.write(`${plural(packets, 'packet')} captured\n`)
 }
 
 function makeSink(path: string | undefined, port: number, open: OpenSealed): Sink {

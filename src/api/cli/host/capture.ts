@@ -1,7 +1,7 @@
 // tapmesh capture: packets as they pass, on the underlay or at each hop inside of it.
 import type { Command } from 'commander'
 import { ApiError, UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addExample, collect, wholeNumber } from '../words.ts'
 
 const COUNT_MAX = 2 ** 31
@@ -41,7 +41,6 @@ export function define(command: Command): void {
       if (options.write === undefined) await opener.refresh()
       await captureUnderlay({ device, filter, port, file: options.write, packetsMax, open: opener.open })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh capture -c 8', 'tapmesh capture host 192.168.56.12 and udp',
     'tapmesh capture -w - | tshark -r -', 'tapmesh capture --hop dropped --node all',
     'tapmesh capture --node all --network mynet -w web.pcapng tcp port 80')

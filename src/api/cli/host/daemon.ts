@@ -9,7 +9,9 @@ export function define(command: Command): void {
     .description('Run the daemon in the foreground until SIGTERM. SIGHUP reloads log.level, tasks and metrics from '
       + 'the configuration file, and logs which other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
-    .action(async ({ config }: { config?: string }) => {
+    .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
+    .action(async ({ config, exportState }: { config?: string; exportState?: true }) => {
+      if (exportState) return (await import('../../server/serve.ts')).exportState(config)
       nameProcess()
       resolveOwnModulesAtOnce()
       // Who started us may have to wait for the rest to be loaded, and hears of it first.

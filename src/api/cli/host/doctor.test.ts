@@ -1,16 +1,26 @@
 // tapmesh doctor: the verdict first, then what mends it, and an exit code for scripts.
-import { readFileSync, statSync } from 'node:fs'
+import { mkdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'ava'
-import { cli, lab } from '../cli.test-kit.ts'
+import test, { type ExecutionContext } from 'ava'
+import type { Finding } from '../../client.ts'
+import { cli, emptyLab, stubLab } from '../cli.test-kit.ts'
+
+/** A server with two checks, of which the first has `findings`. */
+async function diagnosing(t: ExecutionContext) {
+  const findings: Finding[] = []
+  return { findings, ...await stubLab(t, { doctor: () => ({ nodes: ['node1'], notes: [], checks: [
+    { name: 'firewall', about: 'nothing is dropped', notTested: [], findings },
+    { name: 'clock', about: 'clocks agree', notTested: [{ node: 'node1', reason: 'it is alone' }], findings: [] },
+  ] }) }) }
+}
 
 test('nothing is wrong: one line, exit code 0', async t => {
-  const { run } = await lab(t)
+  const { run } = await diagnosing(t)
   t.deepEqual(await run('doctor'), { code: 0, stderr: '', stdout: '2 checks found no problems\n' })
 })
 
 test('what is wrong stands with its node and what mends it, exit code 1', async t => {
-  const { findings, run } = await lab(t)
+  const { findings, run } = await diagnosing(t)
   findings.push({ check: 'firewall', node: 'node2', text: 'port 8080 is closed',
     mend: 'nft add rule …', severity: 'error' })
   t.deepEqual(await run('doctor'), { code: 1, stderr: '',
@@ -23,7 +33,7 @@ test('what is wrong stands with its node and what mends it, exit code 1', async 
 })
 
 test('findings of an older daemon get the default severity, and a warning also exits with 1', async t => {
-  const { findings, run } = await lab(t)
+  const { findings, run } = await diagnosing(t)
   findings.push({ check: 'leftovers', node: 'node2', text: 'tm-old remains', mend: 'tapmesh doctor --clean' } as never)
   t.deepEqual(await run('doctor'), { code: 1, stderr: '',
     stdout: '1 of 2 checks found problems: 1 warning\n\nwarning: node2: tm-old remains\n  tapmesh doctor --clean\n' })
@@ -38,12 +48,14 @@ test('no daemon is what is wrong', async t => {
 })
 
 test('--clean prints what is gone', async t => {
-  const { run } = await lab(t)
-  t.deepEqual(await run('doctor', '--clean'), { code: 0, stderr: '', stdout: 'tm-old\n' })
+  const { folder, run } = await emptyLab(t)
+  const orphan = join(folder, 'state', 'tasks', 'ab'.repeat(32))
+  mkdirSync(orphan, { recursive: true })
+  t.deepEqual(await run('doctor', '--clean'), { code: 0, stderr: '', stdout: `${orphan}\n` })
 })
 
 test('a report is a file of its own, for its owner alone', async t => {
-  const { folder, run } = await lab(t)
+  const { folder, run } = await stubLab(t, { report: ({ response }) => void response.end('archive') })
   const path = join(folder, 'report.tar.gz')
   const { code, stdout } = await run('report', '-o', path)
   t.is(code, 0)

@@ -1,8 +1,8 @@
 // tapmesh doctor: what is wrong, where, and what mends it. Exit code 1 when it found something.
 import type { Command } from 'commander'
-import { findingText, summaryText, withSeverities } from '../../../daemon/doctor/findings.ts'
+import { findingText, summaryText, withSeverities } from '../../../daemon/diagnostics/doctor/findings.ts'
 import type { Diagnosis } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { EXIT_FAILED, ExitError } from '../failure.ts'
 import { addViewOptions, print, type ViewOptions, viewPrinter } from '../output.ts'
 import { working } from '../working.ts'
@@ -33,7 +33,6 @@ export function define(command: Command): void {
       show(diagnosis)
       if (diagnosis.checks.some(({ findings }) => findings.length > 0)) throw new ExitError(EXIT_FAILED)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh doctor', 'tapmesh doctor -v', 'tapmesh doctor --json')
 }
 

@@ -1,8 +1,7 @@
 // tapmesh fdb ls: which MAC address was learned behind which VTEP.
 import type { Command } from 'commander'
 import type { LearnedView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
+import { defineList, exactly, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 
 const LISTING: Listing<LearnedView> = {
@@ -20,9 +19,6 @@ const LISTING: Listing<LearnedView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).learned(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.learned())
   addExample(command, 'tapmesh fdb ls')
 }

@@ -2,7 +2,7 @@
 import { cpus, release, totalmem, type } from 'node:os'
 import type { Command } from 'commander'
 import type { Client, NodeView, StatusView, TaskView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -15,7 +15,6 @@ export function define(command: Command): void {
       show(await infoOf(clientOf(command)))
     })
   addViewOptions(command, '{{.Name}}')
-  addSocketOption(command)
   addExample(command, 'tapmesh info', "tapmesh info -f '{{.Swarm.LocalNodeState}}'")
 }
 

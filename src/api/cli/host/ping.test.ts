@@ -1,43 +1,50 @@
 // Echoes to nodes, as they always were, and through the overlay to all else.
 import test from 'ava'
-import { lab } from '../cli.test-kit.ts'
+import { parseIpv4 } from '../../../base/text.ts'
+import { silentAddresses } from '../../../daemon/fake-kernel/kernel.test-kit.ts'
+import { addWorker } from '../../server/daemon.test-kit.ts'
+import { clusterLab, lab } from '../cli.test-kit.ts'
 
 test('a node comes first, and what it says is as it was', async t => {
-  const { client, run } = await lab(t)
-  await client.initCluster({})
-  const { code, stdout } = await run('ping', '-c', '2', 'node2')
+  const manager = await clusterLab(t)
+  await addWorker(t, manager)
+  const { code, stdout } = await manager.run('ping', '-c', '1', 'node2')
   t.is(code, 0)
   t.regex(stdout, /^PATH +LOSS +MIN +AVG +MAX\nunderlay +.*\nmesh +.*\n\nPath MTU: /)
 })
 
 test('a task or service, from a task of this node', async t => {
   const { client, run } = await lab(t)
-  await client.initCluster({})
-  t.deepEqual(await run('ping', '-c', '2', 'web'), { code: 0, stderr: '', stdout:
-    'PATH      LOSS   MIN       AVG       MAX\noverlay   0 %    1.00 ms   2.00 ms   3.00 ms\n\n'
-    + 'From one to web (10.0.1.3, network mynet)\n' })
+  for (const name of ['one', 'two']) await client.runTask({ name, networks: [{ network: 'mynet' }] })
+  t.deepEqual(await run('ping', '-c', '1', 'web'), { code: 0, stderr: '', stdout:
+    'PATH      LOSS   MIN       AVG       MAX\noverlay   0 %    0.25 ms   0.25 ms   0.25 ms\n\n'
+    + 'From one to web (10.0.1.2, network mynet)\n' })
   t.is((await run('ping', '-c', '2', '--from', 'two', 'web', '-f', '{{.from}} {{.sent}}')).stdout, 'two 2\n')
 })
 
 test('no answer is exit code 1', async t => {
   const { run } = await lab(t)
-  const { code, stdout } = await run('ping', '-c', '1', 'silent')
+  silentAddresses.add(parseIpv4('10.0.1.99'))
+  const { code, stdout } = await run('ping', '-c', '1', '10.0.1.99')
   t.is(code, 1)
   t.regex(stdout, /^overlay +100 % +- +- +-$/m)
 })
 
 test('without a task in the network there is one for the time', async t => {
-  const { asked, client, run } = await lab(t)
-  const { code, stdout } = await run('ping', '-c', '1', 'db')
+  const { client, lastInput, run } = await lab(t)
+  await client.createNetwork({ name: 'other', subnet: '10.9.0.0/24' })
+  const { code, stdout } = await run('ping', '-c', '1', '10.9.0.7')
   t.is(code, 0)
-  t.regex(stdout, /^From ping-\d+ to db /m)
-  t.regex(asked.join('\n'), /run .*"command":\["sleep","13"\].*"remove":true/)
+  t.regex(stdout, /^From ping-\d+ to 10\.9\.0\.7 /m)
+  t.like(lastInput('runTask'), { command: ['sleep', '13'], remove: true })
   t.deepEqual((await client.tasks()).map(({ name }) => name), ['web'])
 })
 
 test('what is nowhere is named', async t => {
   const { run } = await lab(t)
+  t.regex((await run('ping', 'none')).stderr, /^tapmesh: this node is not part of a cluster; /)
+  await run('init')
   const { code, stderr } = await run('ping', 'none')
   t.is(code, 1)
-  t.regex(stderr, /^tapmesh: node "none" not found; nothing in a network is called "none"\n$/)
+  t.regex(stderr, /^tapmesh: node "none" not found; task or service "none" not found; .*\n$/)
 })

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import type { Client, EchoView, PingView } from '../../client.ts'
 import { PING_COUNT, PING_COUNT_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { EXIT_FAILED, EXIT_SIGNAL_BASE, ExitError } from '../failure.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { tableText } from '../table.ts'
@@ -41,7 +41,6 @@ export function define(command: Command): void {
       if (echo.received === 0) throw new ExitError(EXIT_FAILED)
     })
   addViewOptions(command, '{{.pathMtuOctets}}')
-  addSocketOption(command)
   addExample(command, 'tapmesh ping node2', 'tapmesh ping web', 'tapmesh ping --from web.1 10.0.1.7')
 }
 

@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { AbsentError } from '../../../base/errors.ts'
 import { octetsText } from '../../../base/text.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { working } from '../working.ts'
 import { addExample } from '../words.ts'
@@ -36,7 +36,6 @@ export function define(command: Command): void {
         + 'Review it before sharing: it names hosts, addresses, services and programs.\n'
         + 'It omits keys, tokens, secrets, environment values and task output.')
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh report', 'tapmesh report -o /tmp/report.tar.gz', 'tapmesh report -o - | tar tz')
 }
 

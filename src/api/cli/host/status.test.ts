@@ -1,13 +1,13 @@
 // What `tapmesh status` says of a host that stands in the way.
 import test from 'ava'
-import { makeFake } from '../../server/memory/control.test-kit.ts'
+import { lab } from '../cli.test-kit.ts'
 import { statusText } from './status.ts'
 
 const REASON = 'chain FORWARD of iptables-nft drops what tasks send out'
 const HELP = ['iptables-nft -I FORWARD -i tmg+ -j ACCEPT', 'sysctl -w a=1']
 
 test('what is in the way, and each command that helps on a line of its own', async t => {
-  const status = await makeFake('').control.status()
+  const status = await (await lab(t)).client.status()
   const text = statusText({ ...status, obstacles: [{ hinders: 'way out', reason: REASON, help: HELP }] }, 0)
   t.true(text.includes(`\n\nBlocked    egress: ${REASON}. To fix:\n  ${HELP.join('\n  ')}\n\n`))
   t.false(statusText(status, 0).includes('Blocked'))

@@ -1,7 +1,8 @@
 // tapmesh status: all that the daemon knows, for people or as JSON.
 import type { Command } from 'commander'
+import { plural } from '../../../base/text.ts'
 import type { StatusView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { tableText } from '../table.ts'
 import { elapsedText, shortId } from '../text.ts'
@@ -17,7 +18,6 @@ export function define(command: Command): void {
       const show = viewPrinter(options, (status: StatusView) => statusText(status, Date.now()))
       show(await clientOf(command).status())
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh status', 'tapmesh status --json', "tapmesh status -f '{{.wayOut.state}}'")
 }
 
@@ -38,10 +38,10 @@ function factsText(status: StatusView, nowMs: number): string {
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),
     ['Underlay', underlayText(underlay)],
-    ['Data plane', `generation ${plane.generation}, ${counted(plane.networks, 'network')}, `
-      + `${counted(plane.ports, 'port')}, ${plane.learned} learned${workersText(plane)}`],
+    ['Data plane', `generation ${plane.generation}, ${plural(plane.networks, 'network')}, `
+      + `${plural(plane.ports, 'port')}, ${plane.learned} learned${workersText(plane)}`],
     ['Features', featuresText(plane.features)],
-    ['DNS', `serving ${counted(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
+    ['DNS', `serving ${plural(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
     ['Egress', wayOutText(wayOut)],
     ...sealedRows(status, nowMs),
     ...faultRows(status),
@@ -57,7 +57,7 @@ function sealedRows({ networks }: StatusView, nowMs: number): [string, string][]
     if (sealing === undefined) return []
     const { faults, key, peers, state } = sealing
     const text = state === 'idle' ? 'no local endpoints' : key === null ? 'no key, so nothing is sent'
-      : `active with ${counted(peers.length, 'peer')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
+      : `active with ${plural(peers.length, 'peer')}, key ${elapsedText(key.madeAt, nowMs).toLowerCase()} old`
     return [text, ...faults.map(({ node, reason }) => `${node}: ${reason}`)]
       .map((line): [string, string] => ['Encrypted', `${name}: ${line}`])
   })
@@ -86,7 +86,7 @@ function wayOutText(wayOut: StatusView['wayOut']): string {
   const { device, opened, reason, state, subnet, tasks } = wayOut
   if (state === 'closed') return `closed: ${reason}`
   if (state !== 'open') return state
-  return `${subnet} via ${device}, ${counted(tasks, 'task')}`
+  return `${subnet} via ${device}, ${plural(tasks, 'task')}`
     + (opened.length > 0 ? `, forwarding on ${opened.join(', ')}` : '')
 }
 
@@ -94,13 +94,13 @@ function wayOutText(wayOut: StatusView['wayOut']): string {
 function workersText({ workers, ports, multiQueuePorts }: StatusView['plane']): string {
   if (workers === 1) return ''
   const single = ports - multiQueuePorts
-  return `, ${workers} workers${single === 0 ? '' : ` (${counted(single, 'single-queue port')})`}`
+  return `, ${workers} workers${single === 0 ? '' : ` (${plural(single, 'single-queue port')})`}`
 }
 
 function clusterText(cluster: StatusView['cluster']): string {
   if (cluster === null) return 'inactive'
   const { name, role, members, address, insecure } = cluster
-  return `${name}, ${role}, ${counted(members, 'member')}, gossip on ${address}`
+  return `${name}, ${role}, ${plural(members, 'member')}, gossip on ${address}`
     + (insecure ? ', unencrypted' : '')
 }
 
@@ -160,8 +160,4 @@ function countersText(heading: string, counters: Record<string, number>): string
 
 function section(heading: string[], rows: string[][]): string {
   return rows.length === 0 ? '' : tableText(heading, rows)
-}
-
-function counted(count: number, word: string): string {
-  return `${count} ${word}${count === 1 ? '' : 's'}`
 }

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { lab, start } from '../cli.test-kit.ts'
+import { lab, start, stubLab } from '../cli.test-kit.ts'
 
 const refusals: [name: string, words: string[], why: RegExp][] = [
   ['no port', ['--listen', '127.0.0.1'],
@@ -12,7 +12,7 @@ const refusals: [name: string, words: string[], why: RegExp][] = [
     /must be at least 16 printable ASCII characters.*openssl rand -hex 24/],
 ]
 test('wrong words are named', async t => {
-  const { folder, run } = await lab(t)
+  const { folder, run } = await stubLab(t, {})
   writeFileSync(join(folder, 'short'), 'secret\n')
   await Promise.all(refusals.map(async ([name, words, why]) => {
     const { code, stderr } = await run('ui', ...words.map(word => word === 'short' ? join(folder, word) : word))
@@ -23,7 +23,7 @@ test('wrong words are named', async t => {
 })
 
 test('without a daemon it says so and ends', async t => {
-  const { folder } = await lab(t)
+  const { folder } = await stubLab(t, {})
   const { ended } = start(t, ['--socket', join(folder, 'none'), 'ui'])
   t.like(await ended, { code: 1 })
 })

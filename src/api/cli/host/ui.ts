@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -49,7 +49,6 @@ export function define(command: Command): void {
       // Questions to the daemon may be under way, and nobody waits for them.
       process.exit()
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh ui', 'tapmesh ui --listen 192.168.56.11:4780 --token-file /root/ui-token')
 }
 

@@ -5,19 +5,22 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import test from 'ava'
+import { ConflictError } from '../../../base/errors.ts'
 import { makeClient } from '../../client.ts'
-import { lab } from '../cli.test-kit.ts'
+import { clusterLab, emptyLab, stubLab } from '../cli.test-kit.ts'
 
 test('images are pulled, shown and removed in the words of Docker', async t => {
-  const { run, asked } = await lab(t)
+  const { run } = await emptyLab(t)
   t.is((await run('pull', 'nginx')).stdout, 'docker.io/library/nginx:latest\n')
-  t.regex((await run('images')).stdout, /^REPOSITORY +TAG +IMAGE ID +CREATED +SIZE\ndocker\.io\/library\/nginx +latest +abababababab +.* ago +3MiB\n$/)
+  t.regex((await run('images')).stdout,
+    /^REPOSITORY +TAG +IMAGE ID +CREATED +SIZE\ndocker\.io\/library\/nginx +latest +[0-9a-f]{12} +.* ago +3MiB\n$/)
   t.is((await run('image', 'ls', '--format', '{{.Repository}}:{{.Tag}}')).stdout, 'docker.io/library/nginx:latest\n')
-  t.regex((await run('rmi', 'nginx')).stdout, /^Untagged: docker\.io\/library\/nginx:latest\nDeleted: sha256:abab/)
+  t.regex((await run('rmi', 'nginx')).stdout,
+    /^Untagged: docker\.io\/library\/nginx:latest\nDeleted: sha256:[0-9a-f]{64}/)
   t.like(await run('rmi', 'nginx'), { code: 1, stderr: 'tapmesh: No such image: nginx:latest\n' })
   t.is((await run('image', 'load', '-i', '/srv/app.tar')).stdout, 'Loaded image: localhost/app:1\n')
-  t.is((await run('image', 'prune', '-af')).stdout, 'Total reclaimed space: 0B\n')
-  t.deepEqual(asked.slice(-5), ['pull nginx', 'remove image nginx false', 'remove image nginx false', 'load /srv/app.tar', 'prune images true'])
+  t.is((await run('image', 'prune', '-f')).stdout, 'Total reclaimed space: 0B\n')
+  t.regex((await run('image', 'prune', '-af')).stdout, /localhost\/app:1\n[^]*Total reclaimed space: 3MiB\n$/)
 })
 
 const words: [words: string, asked: object][] = [
@@ -35,25 +38,27 @@ const words: [words: string, asked: object][] = [
 ]
 for (const [line, expected] of words) {
   test(`image or program: ${line}`, async t => {
-    const { run, asked } = await lab(t)
-    for (const [first, ...begin] of [['create', 'service', 'create', '-d', '--name', 'web'], ['run', 'run', '-d', '--network', 'mynet']]) {
-      t.is((await run(...begin, ...line.split(' '))).code, 0)
-      const body = JSON.parse(asked.at(-1)!.replace(/^[a-z ]+ /, ''))
-      const { command, entrypoint, image, noHealthcheck, orImage } = body
+    const refuse = () => Promise.reject(new ConflictError('seen'))
+    const { lastInput, run } = await stubLab(t, { createService: refuse, runTask: refuse })
+    for (const [first, ...begin] of [['createService', 'service', 'create', '-d', '--name', 'web'],
+      ['runTask', 'run', '-d', '--network', 'mynet']] as const) {
+      t.is((await run(...begin, ...line.split(' '))).stderr, 'tapmesh: seen\n')
+      const { command, entrypoint, image, noHealthcheck, orImage } = lastInput(first)
       t.deepEqual(JSON.parse(JSON.stringify({ command, entrypoint, image, noHealthcheck, orImage })), expected, first)
     }
   })
 }
 
 test('--with-registry-auth shares the login first, and warns if there is none', async t => {
-  const { run, asked } = await lab(t)
+  const { client, lastInput, run } = await clusterLab(t)
+  await client.logIn({ registry: 'a.example', username: 'joe', password: 'x' })
   const create = (name: string, image: string) =>
     run('service', 'create', '-d', '--name', name, '--with-registry-auth', image)
   t.like(await create('web', 'a.example/app:1'), { code: 0, stderr: '' })
-  t.is(asked.at(-2), 'share login a.example/app:1')
+  t.deepEqual(lastInput('shareLogin'), { image: 'a.example/app:1' })
   t.regex((await create('other', 'b.example/app:1')).stderr, /no login for b\.example\/app:1/)
   await run('service', 'update', '-d', '--with-registry-auth', '--image', 'a.example/app:2', 'web')
-  t.is(asked.at(-2), 'share login a.example/app:2')
+  t.deepEqual(lastInput('shareLogin'), { image: 'a.example/app:2' })
 })
 
 test('a daemon from before an upgrade takes the word for a program', async t => {

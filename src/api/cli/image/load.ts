@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import { type Client } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -20,7 +20,6 @@ export function define(command: Command): void {
       const names = await (input === undefined ? loadInput(client) : client.loadImages(resolve(input)))
       print(names.map(name => `Loaded image: ${name}`).join('\n'))
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh image load -i app.tar', 'ssh build podman save app | tapmesh image load')
 }
 

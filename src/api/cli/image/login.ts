@@ -5,7 +5,7 @@ import { Writable } from 'node:stream'
 import { text as textOf } from 'node:stream/consumers'
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -42,7 +42,6 @@ export function define(command: Command): void {
     await client.logIn({ registry: name, username, password, local: options.local })
     print('Login Succeeded')
   })
-  addSocketOption(command)
   addExample(command, ...isLogin ? ['tapmesh login -u joe registry.example:5000',
     'pass show registry | tapmesh login -u joe --password-stdin registry.example:5000']
     : ['tapmesh logout registry.example:5000'])

@@ -3,8 +3,7 @@ import type { Command } from 'commander'
 import { octetsText } from '../../../base/text.ts'
 import { digestOf, repositoryOf } from '../../../cluster/services/image-names.ts'
 import type { ImageView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, exactly, type Listing, type ListOptions, part, printList } from '../listing.ts'
+import { defineList, exactly, type Listing, part } from '../listing.ts'
 import { elapsedText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
 
@@ -31,10 +30,7 @@ const LISTING: Listing<Row> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, (await clientOf(command).images()).flatMap(rowsOf), options))
-  addSocketOption(command)
+  defineList(command, LISTING, async client => (await client.images()).flatMap(rowsOf))
   addExample(command, 'tapmesh image ls', "tapmesh image ls --format '{{.Repository}}:{{.Tag}}'")
 }
 

@@ -1,9 +1,8 @@
 // tapmesh image prune: removes images that no task of this node has, after a question.
 import type { Command } from 'commander'
-import { ConflictError } from '../../../base/errors.ts'
 import { octetsText } from '../../../base/text.ts'
 import { confirm } from '../confirm.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { removedText } from './rm.ts'
@@ -14,14 +13,11 @@ export function define(command: Command): void {
     .option('-f, --force', 'do not prompt for confirmation')
     .action(async ({ all = false, force }: { all?: boolean; force?: boolean }) => {
       const which = all ? 'images' : 'dangling images'
-      if (force !== true && !await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)) {
-        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
-      }
+      if (force !== true) await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)
       const removed = await clientOf(command).pruneImages(all)
       const text = removedText(removed)
       print(`${text === '' ? '' : `Deleted Images:\n${text}\n\n`}Total reclaimed space: ${
         octetsText(removed.octets).replace(' ', '')}`)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh image prune -af')
 }

@@ -1,6 +1,6 @@
 // tapmesh image pull: prints the name with its registry, as the last line of Docker's does.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { showingPulls } from './progress.ts'
@@ -17,6 +17,5 @@ export function define(command: Command): void {
       const { digests, id, names } = await (quiet === true ? pulling : showingPulls(client, pulling))
       print(names[0] ?? digests[0] ?? id)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh image pull docker.io/library/nginx:1.27')
 }

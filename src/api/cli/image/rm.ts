@@ -1,7 +1,7 @@
 // tapmesh image rm: says what is gone as Docker does.
 import type { Command } from 'commander'
 import type { ImagesRemoved } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { forEachName } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -13,7 +13,6 @@ export function define(command: Command): void {
       const client = clientOf(command)
       await forEachName(names, async name => removedText(await client.removeImage(name, force)))
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh image rm nginx:1.27')
 }
 

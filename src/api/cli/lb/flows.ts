@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type { FlowView } from '../../client.ts'
 import { FLOWS_LISTED, FLOWS_LISTED_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, exactly, filtered, type Listing, type ListOptions, printList,
 } from '../listing.ts'
@@ -42,6 +42,5 @@ export function define(command: Command): void {
       { service, limit: filter.length === 0 ? limit : FLOWS_LISTED_MAX })
     printList(LISTING, filtered(LISTING, flows, filter).slice(0, limit), options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh lb flows', 'tapmesh lb flows --filter backend=10.0.1.3')
 }

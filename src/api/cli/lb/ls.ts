@@ -1,7 +1,7 @@
 // tapmesh lb ls: the services that this node balances and their backends, as ipvsadm prints them.
 import type { Command } from 'commander'
 import type { BalancedView, LbRuleView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, exactly, filtered, type Listing, type ListOptions, printList,
 } from '../listing.ts'
@@ -39,7 +39,6 @@ export function define(command: Command): void {
     const rules = process.stdout.isTTY ? await client.lbRules() : null
     print(balancedText(filtered(LISTING, services, options.filter ?? []), rules))
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh lb ls', 'tapmesh lb ls --filter service=web',
     "tapmesh lb ls --format 'table {{.Service}}\\t{{.Vip}}\\t{{.Backends}}'")
 }

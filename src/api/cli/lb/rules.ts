@@ -1,8 +1,7 @@
 // tapmesh lb rules: what sets which mark, and the service that the mark names.
 import type { Command } from 'commander'
 import type { LbRuleView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
+import { defineList, exactly, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 
 const LISTING: Listing<LbRuleView> = {
@@ -25,9 +24,6 @@ const LISTING: Listing<LbRuleView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).lbRules(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.lbRules())
   addExample(command, 'tapmesh lb rules')
 }

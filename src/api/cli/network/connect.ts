@@ -1,6 +1,6 @@
 // tapmesh network connect: a task that runs gets an interface in one more network.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
@@ -13,7 +13,6 @@ export function define(command: Command): void {
     .action(async (network: string, task: string, { ip: address }: { ip?: string }) => {
       await clientOf(command).connectTask(network, { task, address })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh network connect mynet web',
     'tapmesh network connect --ip 10.0.1.8 mynet web')
 }

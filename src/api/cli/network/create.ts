@@ -1,6 +1,6 @@
 // tapmesh network create: prints the id of the new network, as Docker does.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
 import { asksForSealing } from './options.ts'
@@ -49,7 +49,6 @@ export function define(command: Command): void {
         ...asksForSealing(options.opt ?? []) && { encrypted: true } }
       print((await clientOf(command).createNetwork(body)).id)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh network create mynet', 'tapmesh network create --opt encrypted private',
     'tapmesh network create --subnet 10.9.0.0/24 --vni 5000 --label team=blue mynet')
 }

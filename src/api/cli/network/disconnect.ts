@@ -1,6 +1,6 @@
 // tapmesh network disconnect: a task loses its interface in a network, and runs on.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
@@ -10,6 +10,5 @@ export function define(command: Command): void {
     .action(async (network: string, task: string) => {
       await clientOf(command).disconnectTask(network, task)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh network disconnect mynet web')
 }

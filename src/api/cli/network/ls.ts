@@ -1,10 +1,7 @@
 // tapmesh network ls: Docker's columns, and our subnet and VNI.
 import type { Command } from 'commander'
 import type { NetworkView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import {
-  addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList,
-} from '../listing.ts'
+import { defineList, exactly, labelled, type Listing, part } from '../listing.ts'
 import { labelsText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
 
@@ -40,10 +37,7 @@ const LISTING: Listing<NetworkView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).networks(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.networks())
   addExample(command, 'tapmesh network ls',
     'tapmesh network rm $(tapmesh network ls -q --filter type=custom)',
     "tapmesh network ls --filter label=team=blue --format '{{.Name}} {{.Subnet}}'")

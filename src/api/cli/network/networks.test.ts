@@ -1,63 +1,73 @@
-// The commands of networks, in front of a daemon that is only memory.
+// The commands of networks.
 import test from 'ava'
-import { lab, start } from '../cli.test-kit.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { clusterLab, lab, start } from '../cli.test-kit.ts'
 import { momentMs } from '../words.ts'
 
 test('network create: who may join, and whether there is a way out', async t => {
-  const { run, asked } = await lab(t)
+  const { run } = await lab(t)
   await run('network', 'create', '--attachable', '--internal', 'x')
-  t.regex(asked.at(-1) ?? '', /"name":"x",.*"attachable":true,"internal":true/)
   await run('network', 'create', '--attachable=false', 'y')
-  t.regex(asked.at(-1) ?? '', /"name":"y",.*"attachable":false,"internal":false/)
   const format = '{{.Name}} {{.Attachable}} {{.Internal}}'
   t.is((await run('network', 'inspect', '-f', format, 'x', 'y')).stdout,
     'x true true\ny false false\n')
 })
 
 test('network inspect -v has services with their tasks', async t => {
-  const { run } = await lab(t)
+  const { address, client, run } = await clusterLab(t)
+  const { service } = await client.createService({ name: 'web', command: ['app'], networks: [{ network: 'mynet' }],
+    ports: [{ published: 8080, target: 80 }] })
+  await until(async () => (await client.networkServices('mynet'))[0]?.tasks.length === 1, 'the task')
+  const [{ tasks: [task], vip }] = await client.networkServices('mynet')
+  t.regex(task!.name, new RegExp(`^${service.name}\\.1\\.`))
   const [shown] = JSON.parse((await run('network', 'inspect', '-v', 'mynet')).stdout)
   t.deepEqual(shown.Services, {
     web: {
-      VIP: '10.0.1.2', Ports: ['Target: 80, Publish: 8080'],
-      Tasks: [{
-        Name: 'web.1.x in mynet', EndpointID: 'n1/1', EndpointIP: '10.0.1.3',
-        Info: { 'Host IP': '192.168.56.11' },
-      }],
+      VIP: vip, Ports: ['Target: 80, Publish: 8080'],
+      Tasks: [{ Name: task!.name, EndpointID: task!.endpoint, EndpointIP: task!.address,
+        Info: { 'Host IP': address } }],
     },
   })
   const plain = await run('network', 'inspect', '-f', '{{.Services}}', 'mynet')
   t.is(plain.code, 2)
 })
 
-test('network inspect: peers are named by node and id', async t => {
-  const { run, networks } = await lab(t)
-  networks[0]!.peers.push({ node: 'node2', id: 'n2bbbbbbbbbbbbbbbbbbbbbbb', address: '10.9.0.2' })
-  t.is((await run('network', 'inspect', '-f', '{{json .Peers}}', 'mynet')).stdout,
-    '[{"Name":"node2-n2bbbbbbbbbb","IP":"10.9.0.2"},'
-    + '{"Name":"192.168.56.12","IP":"192.168.56.12"}]\n')
-})
-
-test('network connect and disconnect', async t => {
-  const { run, asked } = await lab(t)
-  t.deepEqual(await run('network', 'connect', '--ip', '10.0.1.9', 'mynet', 'web'),
-    { code: 0, stdout: '', stderr: '' })
-  t.is(asked.at(-1), 'connect mynet {"task":"web","address":"10.0.1.9"}')
-  await run('network', 'disconnect', 'mynet', 'web')
-  t.is(asked.at(-1), 'disconnect mynet web')
-  t.like(await run('network', 'connect', 'mynet', 'none'), {
-    code: 1, stderr: 'tapmesh: no task named none\n',
+test('network inspect: peers, skipped subnets and missing addresses', async t => {
+  const { client, handlers, run } = await lab(t)
+  await client.addVtep({ address: '192.168.56.12' })
+  const mynet = await client.network('mynet')
+  handlers.network = () => ({ ...mynet,
+    peers: [{ node: 'node2', id: 'n2bbbbbbbbbbbbbbbbbbbbbbb', address: '10.9.0.2' }],
+    skipped: [{ subnet: '10.0.2.0/24', reason: 'route of eth0' }], lacks: [{ holder: 'web.3', reason: 'it is full' }] })
+  t.like(JSON.parse((await run('network', 'inspect', 'mynet')).stdout)[0], {
+    Peers: [{ Name: 'node2-n2bbbbbbbbbb', IP: '10.9.0.2' }, { Name: '192.168.56.12', IP: '192.168.56.12' }],
+    Skipped: [{ Subnet: '10.0.2.0/24', Reason: 'route of eth0' }], Lacks: [{ Name: 'web.3', Reason: 'it is full' }],
   })
 })
 
+test('network connect and disconnect', async t => {
+  const { client, run } = await lab(t)
+  const addresses = async () => (await client.task('web')).endpoints.map(({ address }) => address)
+  await client.createNetwork({ name: 'other', subnet: '10.9.0.0/24' })
+  t.deepEqual(await run('network', 'connect', '--ip', '10.9.0.9', 'other', 'web'), { code: 0, stdout: '', stderr: '' })
+  t.deepEqual(await addresses(), ['10.0.1.2', '10.9.0.9'])
+  await run('network', 'disconnect', 'mynet', 'web')
+  t.deepEqual(await addresses(), ['10.9.0.9'])
+  const unknown = await run('network', 'connect', 'mynet', 'none')
+  t.is(unknown.code, 1)
+  t.regex(unknown.stderr, /^tapmesh: task "none" not found.*\n$/)
+})
+
 test('network prune: with --force there is no question', async t => {
-  const { run, asked } = await lab(t)
+  const { client, lastInput, run } = await lab(t)
+  await client.createNetwork({ name: 'old', labels: { team: 'blue' } })
+  await client.createNetwork({ name: 'kept', labels: { team: 'blue', keep: '' } })
   const words = ['-f', '--filter', 'label!=keep', '--filter', 'label=team=blue', '--filter',
-    'until=2026-01-02T03:04:05Z']
+    'until=2126-01-02T03:04:05Z']
   t.deepEqual(await run('network', 'prune', ...words),
-    { code: 0, stdout: 'Deleted Networks:\nmynet\n', stderr: '' })
-  t.is(asked.at(-1), `prune {"untilMs":${Date.parse('2026-01-02T03:04:05Z')},`
-    + '"labels":["team=blue"],"labelsNot":["keep"]}')
+    { code: 0, stdout: 'Deleted Networks:\nold\n', stderr: '' })
+  t.deepEqual(lastInput('pruneNetworks'),
+    { untilMs: Date.parse('2126-01-02T03:04:05Z'), labels: ['team=blue'], labelsNot: ['keep'] })
   const wrong = await run('network', 'prune', '-f', '--filter', 'name=a')
   t.is(wrong.code, 2)
   t.regex(wrong.stderr, /--filter "name=a": expected until=TIME, label=KEY or label!=KEY/)
@@ -65,13 +75,13 @@ test('network prune: with --force there is no question', async t => {
 
 for (const [answer, code] of [['y\n', 0], ['n\n', 1], ['', 1]] as const) {
   test(`network prune: the answer is ${JSON.stringify(answer)}`, async t => {
-    const { socketPath, asked } = await lab(t)
+    const { requests, socketPath } = await lab(t)
     const { child, ended } = start(t, ['--socket', socketPath, 'network', 'prune'])
     child.stdin.end(answer)
     const { stdout, ...rest } = await ended
     t.is(rest.code, code)
     t.regex(stdout, /^WARNING! This will remove all networks .*\nAre you sure .* \[y\/N\] /)
-    t.is(asked.some(line => line.startsWith('prune')), code === 0)
+    t.is(requests('pruneNetworks').length, code === 0 ? 1 : 0)
   })
 }
 

@@ -1,8 +1,8 @@
 // tapmesh network prune: removes networks that nobody uses, after a question.
 import type { Command } from 'commander'
-import { ConflictError, UsageError } from '../../../base/errors.ts'
+import { UsageError } from '../../../base/errors.ts'
 import { confirm } from '../confirm.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, momentMs } from '../words.ts'
 
@@ -17,13 +17,10 @@ export function define(command: Command): void {
       + '(created before then), label=KEY[=VALUE], label!=KEY[=VALUE]', collect)
     .action(async ({ force, filter }: Options) => {
       const body = pruneOf(filter ?? [], Date.now())
-      if (force !== true && !await confirm(WARNING)) {
-        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
-      }
+      if (force !== true) await confirm(WARNING)
       const names = await clientOf(command).pruneNetworks(body)
       if (names.length > 0) print(`Deleted Networks:\n${names.join('\n')}`)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh network prune', 'tapmesh network prune -f --filter until=24h')
 }
 

@@ -1,10 +1,7 @@
 // tapmesh node ls: Docker's columns. " *" marks the node that was asked.
 import type { Command } from 'commander'
 import type { NodeView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import {
-  addListOptions, beginning, exactly, labelled, type Listing, type ListOptions, printList,
-} from '../listing.ts'
+import { beginning, defineList, exactly, labelled, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 
 const COLUMNS = ['ID', 'Hostname', 'Status', 'Availability', 'ManagerStatus', 'EngineVersion']
@@ -33,9 +30,6 @@ const LISTING: Listing<NodeView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).nodes(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.nodes())
   addExample(command, 'tapmesh node ls', 'tapmesh node ls -q --filter role=worker')
 }

@@ -1,6 +1,6 @@
 // tapmesh node ps: the tasks of services on nodes. Those of `run` are in `tapmesh ps` of each node.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addListOptions, type ListOptions, printList } from '../listing.ts'
 import { SERVICE_TASKS, taskRows } from '../service/tasks.ts'
 import { addExample } from '../words.ts'
@@ -17,6 +17,5 @@ export function define(command: Command): void {
     const tasks = await Promise.all(nodes.map(node => client.nodeTasks(node)))
     printList(SERVICE_TASKS, taskRows(tasks.flat(), options), options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh node ps', 'tapmesh node ps node2 node3')
 }

@@ -1,7 +1,7 @@
 // tapmesh node rm: forget nodes that will not come back. What they knew is worth nothing then.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { forEachName } from '../output.ts'
+import { clientOf } from '../connect.ts'
+import { actOnEach } from '../output.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
@@ -9,13 +9,7 @@ export function define(command: Command): void {
     .argument('<name...>', 'node names or IDs')
     .option('-f, --force', 'remove a node even if it is up; with the full ID of a node that is no longer listed, '
       + 'revoke its certificate')
-    .action(async (names: string[], { force }: { force?: boolean }) => {
-      const client = clientOf(command)
-      await forEachName(names, async name => {
-        await client.removeNode(name, force)
-        return name
-      })
-    })
-  addSocketOption(command)
+    .action((names: string[], { force }: { force?: boolean }) =>
+      actOnEach(names, name => clientOf(command).removeNode(name, force)))
   addExample(command, 'tapmesh node rm node3')
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { NodeUpdate } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 
@@ -26,7 +26,6 @@ export function define(command: Command): void {
       await clientOf(command).updateNode(node, changeOf(options))
       print(node)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh node update --availability drain node2',
     'tapmesh node update --label-add zone=a --label-rm old node2')
 }

@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import { LimitError, UsageError } from '../../../base/errors.ts'
 import { errnoName, storageText } from '../../../base/storage-error.ts'
 import { CONTENT_OCTETS_MAX } from '../../../cluster/secrets/limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 import { kindOf } from './text.ts'
@@ -30,7 +30,6 @@ export function define(command: Command): void {
       const client = clientOf(command)
       print((await (kind === 'secret' ? client.createSecret(body) : client.createConfig(body))).id)
     })
-  addSocketOption(command)
   addExample(command, ...kind === 'secret'
     ? ['tapmesh secret create db-password ./password.txt', 'tapmesh secret create -l app=db db-password - <password.txt']
     : ['tapmesh config create site.conf ./site.conf'])

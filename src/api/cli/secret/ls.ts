@@ -1,10 +1,7 @@
 // tapmesh secret ls, config ls: Docker's columns.
 import type { Command } from 'commander'
 import type { SecretView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import {
-  addListOptions, beginning, labelled, type Listing, type ListOptions, printList,
-} from '../listing.ts'
+import { beginning, defineList, labelled, type Listing } from '../listing.ts'
 import { agoText, labelsText } from '../text.ts'
 import { addExample } from '../words.ts'
 import { kindOf } from './text.ts'
@@ -36,12 +33,7 @@ const SECRETS: Listing<SecretView> = {
 
 export function define(command: Command): void {
   const kind = kindOf(command)
-  const listing = kind === 'secret' ? SECRETS : CONFIGS
-  addListOptions(command, listing)
-  command.action(async (options: ListOptions) => {
-    const client = clientOf(command)
-    printList(listing, await (kind === 'secret' ? client.secrets() : client.configs()), options)
-  })
-  addSocketOption(command)
+  if (kind === 'secret') defineList(command, SECRETS, client => client.secrets())
+  else defineList(command, CONFIGS, client => client.configs())
   addExample(command, `tapmesh ${kind} ls`, `tapmesh ${kind} ls -q --filter label=app=db`)
 }

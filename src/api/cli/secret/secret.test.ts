@@ -1,26 +1,27 @@
-// secret and config on the command line, in front of a daemon that is only memory.
+// secret and config on the command line.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import { UsageError } from '../../../base/errors.ts'
-import { lab, start } from '../cli.test-kit.ts'
+import { clusterLab, emptyLab, start } from '../cli.test-kit.ts'
 import { contentOf } from '../words.ts'
 
 test('a secret comes from a file, and is shown without its content', async t => {
-  const { asked, folder, run } = await lab(t)
+  const { client, folder, run } = await clusterLab(t)
   const file = join(folder, 'password')
   writeFileSync(file, 'horse')
   const { stdout } = await run('secret', 'create', '-l', 'app=db', 'key', file)
-  t.is(stdout, 'secretkey0000000000000000\n')
-  t.true(asked.includes('create secret key {"app":"db"} 5'))
-  t.regex((await run('secret', 'ls')).stdout, /^ID +NAME +DRIVER +CREATED +UPDATED\nsecretkey0+ +key +\d+ months? ago/)
+  const secret = await client.secret('key')
+  t.is(stdout, `${secret.id}\n`)
+  t.like(secret, { labels: { app: 'db' }, octets: 5 })
+  t.regex((await run('secret', 'ls')).stdout, /^ID +NAME +DRIVER +CREATED +UPDATED\n\w{25} +key +.* ago/)
   const [shown] = JSON.parse((await run('secret', 'inspect', 'key')).stdout)
   t.deepEqual(shown.Spec, { Name: 'key', Labels: { app: 'db' } })
   t.is((await run('secret', 'rm', 'key')).stdout, 'key\n')
 })
 
 test('a config comes from the standard input, and is shown whole', async t => {
-  const { run, socketPath } = await lab(t)
+  const { run, socketPath } = await clusterLab(t)
   const creating = start(t, ['--socket', socketPath, 'config', 'create', 'site.conf', '-'])
   creating.child.stdin.end('a b\n')
   t.is((await creating.ended).code, 0)
@@ -30,7 +31,7 @@ test('a config comes from the standard input, and is shown whole', async t => {
 })
 
 test('a file that is not there, too long, or not said', async t => {
-  const { folder, run } = await lab(t)
+  const { folder, run } = await emptyLab(t)
   t.like(await run('secret', 'create', 'key', '/none'), { code: 2,
     stderr: "tapmesh: no such file: /none; see 'tapmesh secret create --help'\n" })
   const file = join(folder, 'long')
@@ -60,10 +61,12 @@ for (const [words, message] of wrong) {
 }
 
 test('services are asked for with both, and changed', async t => {
-  const { asked, run } = await lab(t)
-  await run('service', 'create', '-d', '--name', 'web', '--secret', 'key', '--config', 'source=site.conf,mode=0400', 'x')
-  t.true(asked.some(one => one.startsWith('create service')
-    && one.includes('"secrets":[{"name":"key"}],"configs":[{"name":"site.conf","mode":256}]')))
+  const { client, lastInput, run } = await clusterLab(t)
+  for (const name of ['key', 'new']) await client.createSecret({ name, data: 'YWJj' })
+  await client.createConfig({ name: 'site.conf', data: 'YWJj' })
+  await run('service', 'create', '-d', '--name', 'web', '--secret', 'key', '--config', 'source=site.conf,mode=0400',
+    'app')
+  t.like(lastInput('createService'), { secrets: [{ name: 'key' }], configs: [{ name: 'site.conf', mode: 256 }] })
   t.like(JSON.parse((await run('service', 'inspect', 'web')).stdout)[0].Spec.TaskTemplate.ContainerSpec, {
     Secrets: [{ File: { Name: 'key', UID: '0', GID: '0', Mode: 292 }, SecretName: 'key' }],
     Configs: [{ File: { Name: '/site.conf', UID: '0', GID: '0', Mode: 256 }, ConfigName: 'site.conf' }],
@@ -71,6 +74,8 @@ test('services are asked for with both, and changed', async t => {
   t.regex((await run('service', 'inspect', '--pretty', 'web')).stdout,
     /\nConfigs:\n Target:\t\/site\.conf\n {2}Source:\tsite\.conf\nSecrets:\n Target:\tkey\n {2}Source:\tkey\nResources:/)
   await run('service', 'update', '-d', '--secret-rm', 'key', '--secret-add', 'source=new,target=key', '--config-rm', 'site.conf', 'web')
-  t.true(asked.includes('update service web {"secretsAdd":[{"name":"new","target":"key"}],"secretsRemove":["key"],'
-    + '"configsRemove":["site.conf"]}'))
+  const [updated] = JSON.parse((await run('service', 'inspect', 'web')).stdout)
+  const { Secrets, Configs } = updated.Spec.TaskTemplate.ContainerSpec
+  t.like(Secrets, [{ File: { Name: 'key' }, SecretName: 'new' }])
+  t.deepEqual([Secrets.length, Configs], [1, undefined])
 })

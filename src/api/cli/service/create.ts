@@ -1,17 +1,15 @@
 // tapmesh service create: prints the id of the new service, and stays until its tasks run.
 import type { Command } from 'commander'
 import { NotFoundError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addHelpTopics } from '../help-topics.ts'
 import { showingPulls } from '../image/progress.ts'
 import { shareRegistryAuth } from '../image/registry-auth.ts'
 import { imageWords } from '../image-words.ts'
-import { addMountOptions } from '../mounts.ts'
 import { print } from '../output.ts'
-import { addUlimitOption } from '../resource-words.ts'
-import { addExample, collect } from '../words.ts'
-import { addSharedOptions, type CreateOptions, createOf } from './options.ts'
+import { addExample } from '../words.ts'
+import { addServiceOptions, type ServiceOptions } from './shared-options.ts'
 import { waitConverged } from './wait.ts'
 
 export function define(command: Command): void {
@@ -20,26 +18,13 @@ export function define(command: Command): void {
       + 'service ID and, without -d, waits for the service to converge. Ctrl-C stops waiting but leaves the service '
       + 'running.')
     .argument('[command...]', 'image or program, followed by its arguments')
-    .option('--name <name>', 'service name, a valid DNS label (default: generated)')
-    .option('--network <network>', 'attach to a network: NETWORK or name=NETWORK,alias=NAME (repeatable; the '
-      + 'interfaces are eth0, eth2, …)', collect)
-    .option('--mode <mode>', 'replicated, or global for one task per node (default: replicated)')
-    .option('-p, --publish <port>', 'publish a port (repeatable)', collect)
-    .option('-e, --env <key=value>', 'set an environment variable; KEY alone takes the value from the current '
-      + 'environment (repeatable)', collect)
-    .option('--env-file <file>', 'read environment variables from a file, one per line; --env overrides them', collect)
-    .option('--secret <secret>', 'mount a secret as a file (repeatable)', collect)
-    .option('--config <config>', 'mount a config as a file (repeatable)', collect)
-    .option('--constraint <constraint>', 'placement constraint, such as node.labels.zone!=b (repeatable)', collect)
-    .option('-l, --label <key=value>', 'set a service label (repeatable)', collect)
-  addUlimitOption(command)
-  addMountOptions(command)
-  addSharedOptions(command)
+  const requestOf = addServiceOptions(command, 'create')
   command
     .passThroughOptions()
-    .action(async (words: string[], options: CreateOptions) => {
+    .action(async (words: string[], options: ServiceOptions) => {
       const client = clientOf(command)
-      const body = createOf(imageWords(command, words, options), options)
+      const request = requestOf()
+      const body = { ...request, ...imageWords(command, words, request) }
       if (options.withRegistryAuth === true) {
         await shareRegistryAuth(client, [body.image ?? (body.orImage === true ? words[0] : undefined)])
       }
@@ -56,7 +41,6 @@ export function define(command: Command): void {
       for (const line of pending) complain(line)
       await waitConverged(client, service, options)
     })
-  addSocketOption(command)
   addHelpTopics(command, 'Image or program', 'Published ports', 'Constraints', 'Load balancing schedulers', 'Mounts',
     'Secrets and configs', 'Placeholders', 'Units')
   addExample(command,

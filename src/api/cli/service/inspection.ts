@@ -1,6 +1,8 @@
 // One service as `docker service inspect` shows it: its JSON, and the lines of --pretty.
 import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
+import { optionsOf, taskOptions } from '../../../cluster/services/task-options.ts'
+import { present } from '../../../base/present.ts'
 import { octetsText, printableLine } from '../../../base/text.ts'
 import type {
   ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
@@ -39,30 +41,18 @@ export function serviceInspection(service: ServiceView): Record<string, unknown>
 
 function specInspection(spec: ServiceSpec): Record<string, unknown> {
   const { name, labels, mode, replicas, task } = spec
-  const [, ...args] = task.command
   return {
     Name: name,
     Labels: labels,
     TaskTemplate: {
-      ContainerSpec: {
-        Image: wholeImage(spec), ...spec.image?.entrypoint === undefined ? {} : { Command: spec.image.entrypoint },
-        Args: args, Env: task.env, Dir: task.workdir ?? '',
-        User: task.user ?? '', Hostname: task.hostname ?? '',
-        StopGracePeriod: task.stopGraceMs * NS_PER_MS, Rootfs: task.rootfs ?? '',
-        ...spec.tty === true ? { TTY: true } : {},
-        ...spec.health === undefined ? {} : { Healthcheck: healthInspection(spec.health) },
-        ...spec.image?.noHealthcheck === true && spec.health === undefined ? { Healthcheck: { Test: ['NONE'] } } : {},
-        ...spec.resources?.ulimits === undefined ? {} : { Ulimits: spec.resources.ulimits
-          .map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })) },
-        ...spec.secrets === undefined ? {} : { Secrets: spec.secrets.map(file => fileInspection('Secret', file)) },
-        ...spec.configs === undefined ? {} : { Configs: spec.configs.map(file => fileInspection('Config', file)) },
-        ...spec.mounts === undefined ? {} : { Mounts: spec.mounts.map(mountInspection) },
-        ...spec.readOnly === undefined ? {} : { ReadOnly: spec.readOnly },
-      },
+      ContainerSpec: containerInspection(spec),
       Resources: resourcesInspection(spec.resources),
       RestartPolicy: { Condition: task.restart.condition,
-        Delay: task.restart.delayMs * NS_PER_MS, MaxAttempts: task.restart.maxAttempts ?? 0 },
-      Placement: { Constraints: task.constraints },
+        Delay: task.restart.delayMs * NS_PER_MS, MaxAttempts: task.restart.maxAttempts ?? 0,
+        ...task.restartWindowMs && { Window: task.restartWindowMs * NS_PER_MS } },
+      Placement: present({ Constraints: task.constraints, MaxReplicas: task.maxReplicasPerNode,
+        Preferences: task.placementPrefs
+          ?.map(one => ({ Spread: { SpreadDescriptor: one.slice('spread='.length) } })) }),
       Networks: task.networks.map(({ id, aliases }) => ({ Target: id, Aliases: aliases })),
       ForceUpdate: task.force,
       Runtime: task.runtime,
@@ -74,6 +64,33 @@ function specInspection(spec: ServiceSpec): Record<string, unknown> {
   }
 }
 
+function containerInspection(spec: ServiceSpec): Record<string, unknown> {
+  const { configs, health, image, mounts, readOnly, resources, secrets, task, tty } = spec
+  return present({
+    Image: wholeImage(spec), Command: image?.entrypoint, Args: task.command.slice(1), Env: task.env,
+    Dir: task.workdir ?? '', User: task.user ?? '', Hostname: task.hostname ?? '',
+    StopGracePeriod: task.stopGraceMs * NS_PER_MS, Rootfs: task.rootfs ?? '', TTY: tty,
+    Healthcheck: health === undefined ? image?.noHealthcheck && { Test: ['NONE'] } : healthInspection(health),
+    Ulimits: resources?.ulimits?.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),
+    Secrets: secrets?.map(file => fileInspection('Secret', file)),
+    Configs: configs?.map(file => fileInspection('Config', file)),
+    Mounts: mounts?.map(mountInspection), ReadOnly: readOnly,
+    ...optionsInspection(task),
+  })
+}
+
+/** Docker's name of most options is the capitalized name of the field. */
+function optionsInspection(task: ServiceSpec['task']): Record<string, unknown> {
+  const { capAdd, capDrop, containerLabels, dns, dnsSearch, hosts, ...others } = optionsOf(taskOptions, task)
+  return present({
+    ...Object.fromEntries(Object.entries(others)
+      .map(([name, value]) => [name[0]!.toUpperCase() + name.slice(1), value])),
+    CapabilityAdd: capAdd, CapabilityDrop: capDrop, Labels: containerLabels,
+    Hosts: hosts?.map(entry => entry.replace(/^(.*?):(.*)$/, '$2 $1')),
+    DNSConfig: (dns ?? dnsSearch) && present({ Nameservers: dns, Search: dnsSearch }),
+  })
+}
+
 /** Docker's shows the digest, too. */
 function wholeImage({ image, task }: ServiceSpec): string {
   const name = imageText(task.command)
@@ -83,10 +100,8 @@ function wholeImage({ image, task }: ServiceSpec): string {
 /** What is not limited is left out, as Docker does it. */
 function resourcesInspection(resources: ServiceSpec['resources'] = {}) {
   const { limitMemoryOctets, limitNanoCpus, limitPids, reserveMemoryOctets, reserveNanoCpus } = resources
-  const said = (values: Record<string, number | undefined>) =>
-    Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined))
-  return { Limits: said({ NanoCPUs: limitNanoCpus, MemoryBytes: limitMemoryOctets, Pids: limitPids }),
-    Reservations: said({ NanoCPUs: reserveNanoCpus, MemoryBytes: reserveMemoryOctets }) }
+  return { Limits: present({ NanoCPUs: limitNanoCpus, MemoryBytes: limitMemoryOctets, Pids: limitPids }),
+    Reservations: present({ NanoCPUs: reserveNanoCpus, MemoryBytes: reserveMemoryOctets }) }
 }
 
 /** A port stands in the place of the command: Docker has no such check. */
@@ -94,9 +109,9 @@ function healthInspection(health: NonNullable<ServiceSpec['health']>) {
   const { command, tcpPort, intervalMs, timeoutMs, retries, startPeriodMs } = givenHealth(health)
   const ns = (ms: number | undefined): number | undefined => ms === undefined ? undefined : ms * NS_PER_MS
   const test = tcpPort == null ? command && ['CMD', ...command] : ['TCP', String(tcpPort)]
-  return Object.fromEntries(Object.entries({
+  return present({
     Test: test, Interval: ns(intervalMs), Timeout: ns(timeoutMs), Retries: retries, StartPeriod: ns(startPeriodMs),
-  }).filter(([, value]) => value !== undefined))
+  })
 }
 
 function fileInspection(kind: 'Secret' | 'Config', file: ContentFile) {
@@ -147,6 +162,8 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
     ...lostLines(service, nowMs),
     'Placement:',
     ...task.constraints.length === 0 ? [] : [` Constraints:\t[${task.constraints.join(' ')}]`],
+    ...task.placementPrefs === undefined ? [] : [` Preferences:\t[${task.placementPrefs.join(' ')}]`],
+    ...task.maxReplicasPerNode === undefined ? [] : [` Max Replicas Per Node:\t${task.maxReplicasPerNode}`],
     'UpdateConfig:',
     ...policyLines(spec.update, 'Update'),
     'RollbackConfig:',
@@ -229,6 +246,8 @@ function templateLines(spec: ServiceSpec): string[] {
     ['Hostname:\t', task.hostname ?? ''],
     ['Runtime:\t', task.runtime === 'process' ? '' : task.runtime],
     ['Rootfs:\t', task.rootfs ?? ''],
+    ...Object.entries(optionsInspection(task)).map(([name, value]): [string, string] =>
+      [`${name}:\t`, typeof value === 'string' ? value : JSON.stringify(value)]),
     ['Scheduler:\t', scheduler === 'rr' ? '' : scheduler],
     ['Weights:\t', Object.entries(weights).map(([slot, weight]) => `${slot}=${weight}`).join(' ')],
   ]

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { printableLine } from '../../../base/text.ts'
 import type { ServiceLogLine } from '../../client.ts'
 import { TAIL_LINES_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addTimeOptions, type TimeOptions, writeOutput } from '../task/log-options.ts'
 import { SHORT_ID_LENGTH } from '../text.ts'
@@ -39,7 +39,6 @@ export function define(command: Command): void {
       }
     })
   addTimeOptions(command)
-  addSocketOption(command)
   addExample(command, 'tapmesh service logs --tail 20 web', 'tapmesh service logs -f -t --since 10m web')
 }
 

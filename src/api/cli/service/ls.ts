@@ -1,10 +1,7 @@
 // tapmesh service ls: Docker's columns. IMAGE is the program that the tasks run.
 import type { Command } from 'commander'
 import type { ServiceView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import {
-  addListOptions, beginning, exactly, labelled, type Listing, type ListOptions, printList,
-} from '../listing.ts'
+import { beginning, defineList, exactly, labelled, type Listing } from '../listing.ts'
 import { labelsText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
 import { imageText, portsText, replicasText } from './text.ts'
@@ -32,9 +29,6 @@ export const SERVICES: Listing<ServiceView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, SERVICES)
-  command.action(async (options: ListOptions) =>
-    printList(SERVICES, await clientOf(command).services(), options))
-  addSocketOption(command)
+  defineList(command, SERVICES, client => client.services())
   addExample(command, 'tapmesh service ls', 'tapmesh service rm $(tapmesh service ls -q)')
 }

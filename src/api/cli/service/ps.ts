@@ -1,6 +1,6 @@
 // tapmesh service ps: the tasks of services on all nodes, and those that were before them.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addListOptions, type ListOptions, printList } from '../listing.ts'
 import { addExample } from '../words.ts'
 import { SERVICE_TASKS, taskRows } from './tasks.ts'
@@ -16,7 +16,6 @@ export function define(command: Command): void {
     const tasks = await Promise.all(names.map(name => client.serviceTasks(name)))
     printList(SERVICE_TASKS, taskRows(tasks.flat(), options), options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh service ps web', 'tapmesh service ps --no-trunc web',
     "tapmesh service ps --format '{{.Name}} {{.Node}}' web")
 }

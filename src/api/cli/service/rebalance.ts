@@ -1,7 +1,7 @@
 // tapmesh service rebalance: moves the fewest tasks that spread a service evenly over its nodes.
 import type { Command } from 'commander'
 import { plural } from '../../../base/text.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { failedTasks, type WaitOptions, waitConverged } from './wait.ts'
@@ -20,6 +20,5 @@ export function define(command: Command): void {
       print(moves === 0 ? `${name} is already balanced` : `${name}: moving ${plural(moves, 'task')}`)
       if (moves > 0) await waitConverged(client, service, options, known)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh service rebalance web')
 }

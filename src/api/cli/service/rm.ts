@@ -1,6 +1,6 @@
 // tapmesh service rm: the tasks of a service end, and its addresses become free.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { forEachName } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -16,6 +16,5 @@ export function define(command: Command): void {
         return name
       })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh service rm web')
 }

@@ -1,6 +1,6 @@
 // tapmesh service rollback: a service becomes again what it was before its last update.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -20,6 +20,5 @@ export function define(command: Command): void {
       for (const line of pending) complain(line)
       await waitConverged(client, service, options, known)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh service rollback web')
 }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
 import type { ServiceView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain, ExitError } from '../failure.ts'
 import { forEachName } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -31,7 +31,6 @@ export function define(command: Command): void {
       for (const { service, known } of scaled) await waitConverged(client, service, options, known)
       if (failure !== null) throw failure
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh service scale web=3', 'tapmesh service scale web=3 db=0')
 }
 

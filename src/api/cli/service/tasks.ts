@@ -1,4 +1,5 @@
 // The tasks of services as `service ps` and `node ps` list them.
+import { plural } from '../../../base/text.ts'
 import type { ServiceTaskView } from '../../client.ts'
 import { beginning, exactly, type Listing, type ListOptions } from '../listing.ts'
 import { agoText, shortId } from '../text.ts'
@@ -48,8 +49,7 @@ export function taskRows(tasks: readonly ServiceTaskView[], { quiet }: ListOptio
 
 /** "Running"; "Draining, 3 flows" */
 function stateText({ flows, state }: ServiceTaskView): string {
-  return flows === null ? stateWord(state)
-    : `${stateWord(state)}, ${flows} ${flows === 1 ? 'flow' : 'flows'}`
+  return flows === null ? stateWord(state) : `${stateWord(state)}, ${plural(flows, 'flow')}`
 }
 
 function isSlotOf(task: ServiceTaskView, before: ServiceTaskView | undefined): boolean {

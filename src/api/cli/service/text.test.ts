@@ -1,14 +1,14 @@
-// Words of the service commands, and how far a service has come: without a daemon.
+// Words of the service commands, and how far a service has come.
 import test from 'ava'
 import type { ServiceTaskView, ServiceView } from '../../client.ts'
-import { serviceCreate } from '../../schema/service.ts'
-import { fakeTask, makeFakeServices } from '../../server/memory/service.test-kit.ts'
+import { clusterLab } from '../cli.test-kit.ts'
 import { timeText } from './inspection.ts'
 import { commandOf } from '../words.ts'
 import { attachmentOf, portsOf, targetOf, weightsOf } from './options.ts'
 import { BARS_MAX, progressOf } from './progress.ts'
 import { scaleOf } from './scale.ts'
 import { portsText, replicasText } from './text.ts'
+import { taskOf } from './views.test-kit.ts'
 import { barText } from './wait.ts'
 
 const tcp = (published: number | undefined, target: number, mode = 'ingress') =>
@@ -70,11 +70,19 @@ test('neighbouring ports are one range, others are not', t => {
   t.is(portsText(ports), '*:80-81->80-81/tcp, *:82->90/tcp, *:84->92/tcp')
 })
 
-async function service(change: object = {}): Promise<ServiceView> {
-  const { control } = makeFakeServices([])
-  const body = serviceCreate.parse({ name: 'web', command: ['x'], replicas: 2, ...change })
-  return (await control.create(body)).service
-}
+const CHANGES = { web: {}, one: { replicas: 1 }, job: { replicas: 1, restart: { condition: 'none' } },
+  util: { mode: 'global', replicas: null }, big: { replicas: BARS_MAX + 1 } } as const
+const views = {} as Record<keyof typeof CHANGES, ServiceView>
+
+test.serial('a new service wants its replicas', async t => {
+  const { client } = await clusterLab(t)
+  await client.updateNode('self', { availability: 'pause' })
+  for (const [name, change] of Object.entries(CHANGES)) {
+    const { service } = await client.createService({ name, command: ['app'], replicas: 2, ...change })
+    views[name as keyof typeof CHANGES] = { ...service, name: 'web' }
+  }
+  t.is(replicasText(views.web), '0/2')
+})
 
 const NONE = new Set<string>()
 const progress = (view: ServiceView, tasks: ServiceTaskView[], known = NONE) =>
@@ -88,18 +96,18 @@ test('a bar has its full length on a wide terminal alone', t => {
   t.is(barText({ ...bar, step: null }, 120), '1/2: running  ')
 })
 
-test('all tasks run: it is there', async t => {
-  const web = await service()
-  const tasks = [fakeTask(web, '1'), fakeTask(web, '2')]
+test('all tasks run: it is there', t => {
+  const { web } = views
+  const tasks = [taskOf(web, '1'), taskOf(web, '2')]
   t.like(progress(web, tasks), { overall: '2 out of 2 tasks', isThere: true, failure: null })
   t.false(progress({ ...web, generation: 2 }, tasks).isThere, 'of an older generation')
   const [first, second] = tasks as [ServiceTaskView, ServiceTaskView]
   t.false(progress(web, [{ ...first, isAway: true, desired: 'shutdown' }, second]).isThere)
 })
 
-test('while an update goes on it is not there, and a pause is a failure', async t => {
-  const web = await service()
-  const tasks = [fakeTask(web, '1'), fakeTask(web, '2')]
+test('while an update goes on it is not there, and a pause is a failure', t => {
+  const { web } = views
+  const tasks = [taskOf(web, '1'), taskOf(web, '2')]
   const update = { generation: 1, state: 'updating' as const, startedAt: '', finishedAt: null,
     message: 'why' }
   t.false(progress({ ...web, update }, tasks).isThere)
@@ -112,10 +120,10 @@ test('while an update goes on it is not there, and a pause is a failure', async 
   t.is(progressOf(back, tasks, NONE, 2).failure, null, 'that was asked for')
 })
 
-test('a slot that goes on failing is given up after the third time', async t => {
-  const web = await service({ replicas: 1 })
-  const failed = (n: number) => fakeTask(web, '1', { id: `f${n}`, state: 'failed', error: 'boom' })
-  const waiting = fakeTask(web, '1', { id: '', state: 'pending' })
+test('a slot that goes on failing is given up after the third time', t => {
+  const web = views.one
+  const failed = (n: number) => taskOf(web, '1', { id: `f${n}`, state: 'failed', error: 'boom' })
+  const waiting = taskOf(web, '1', { id: '', state: 'pending' })
   t.is(progress(web, [waiting, failed(1), failed(2)]).failure, null)
   t.is(progress(web, [waiting, failed(1), failed(2), failed(3)]).failure,
     'web.1 failed 3 times: boom')
@@ -125,48 +133,48 @@ test('a slot that goes on failing is given up after the third time', async t => 
     step: null }])
 })
 
-test('a task that went to the background has failed, though its exit code is 0', async t => {
-  const web = await service({ replicas: 1 })
+test('a task that went to the background has failed, though its exit code is 0', t => {
+  const web = views.one
   const error = 'it went to the background; run it in the foreground'
-  const gone = (n: number) => fakeTask(web, '1', { id: `g${n}`, state: 'complete', exitCode: 0, error })
-  const waiting = fakeTask(web, '1', { id: '', state: 'pending' })
+  const gone = (n: number) => taskOf(web, '1', { id: `g${n}`, state: 'complete', exitCode: 0, error })
+  const waiting = taskOf(web, '1', { id: '', state: 'pending' })
   t.deepEqual(progress(web, [waiting, gone(1)]).bars, [{ label: '1/1', text: error, step: null }])
   t.is(progress(web, [waiting, gone(1), gone(2), gone(3)]).failure, `web.1 failed 3 times: ${error}`)
 })
 
-test('work that is done is enough where nothing more is wanted', async t => {
-  const job = await service({ replicas: 1, restart: { condition: 'none' } })
-  const done = fakeTask(job, '1', { state: 'complete', exitCode: 0 })
+test('work that is done is enough where nothing more is wanted', t => {
+  const { job } = views
+  const done = taskOf(job, '1', { state: 'complete', exitCode: 0 })
   t.true(progress(job, [done]).isThere)
-  const web = await service({ replicas: 1 })
+  const web = views.one
   t.false(progress(web, [done]).isThere)
   t.is(replicasText({ ...job, completed: 1 }), '0/1 (1/1 completed)')
 })
 
-test('a task that waits for an address says so in place of its bar', async t => {
-  const web = await service({ replicas: 1 })
-  const waiting = fakeTask(web, '1', { state: 'preparing', error: 'mynet is full' })
+test('a task that waits for an address says so in place of its bar', t => {
+  const web = views.one
+  const waiting = taskOf(web, '1', { state: 'preparing', error: 'mynet is full' })
   t.like(progress(web, [waiting]), { waiting: 'web.1: mynet is full', failure: null,
     bars: [{ label: '1/1', text: 'mynet is full', step: null }] })
 })
 
-test('a task that has begun and is not in service yet is starting, whatever it lacks', async t => {
-  const web = await service({ replicas: 1 })
-  const late = fakeTask(web, '1', { state: 'starting', error: 'it does not listen on 80/tcp yet' })
+test('a task that has begun and is not in service yet is starting, whatever it lacks', t => {
+  const web = views.one
+  const late = taskOf(web, '1', { state: 'starting', error: 'it does not listen on 80/tcp yet' })
   t.like(progress(web, [late]), { waiting: '', isThere: false, bars: [{ text: 'starting ', step: 8 }] })
 })
 
-test('a global service has a bar for each node', async t => {
-  const util = await service({ mode: 'global', replicas: null })
-  const tasks = [fakeTask(util, 'nodeaaaaaaaaaaaa'), fakeTask(util, 'nodebbbbbbbbbbbb',
+test('a global service has a bar for each node', t => {
+  const { util } = views
+  const tasks = [taskOf(util, 'nodeaaaaaaaaaaaa'), taskOf(util, 'nodebbbbbbbbbbbb',
     { state: 'starting' })]
   t.like(progress(util, tasks), { overall: '1 out of 2 tasks',
     bars: [{ label: 'nodeaaaaaaaa', step: 9 }, { label: 'nodebbbbbbbb', step: 8 }] })
 })
 
-test('too many tasks have no bars, and what waits says why', async t => {
-  const big = await service({ replicas: BARS_MAX + 1 })
-  const waiting = fakeTask(big, '1', { id: '', state: 'pending', error: 'no suitable node' })
+test('too many tasks have no bars, and what waits says why', t => {
+  const { big } = views
+  const waiting = taskOf(big, '1', { id: '', state: 'pending', error: 'no suitable node' })
   t.like(progress(big, [waiting]), { overall: `0 out of ${BARS_MAX + 1} tasks`, bars: [],
     waiting: 'web.1: no suitable node' })
 })

@@ -1,4 +1,5 @@
 // Services and their tasks in the words of Docker's listings.
+import { compareText } from '../../../base/text.ts'
 import { portRanges } from '../../../cluster/services/port-ranges.ts'
 import type { PublishedPort, ServiceView } from '../../client.ts'
 import { cut } from '../text.ts'
@@ -22,8 +23,7 @@ export function imageText(command: readonly string[]): string {
  * @param host "*:", or nothing
  */
 export function portsText(ports: readonly PublishedPort[], host = '*:'): string {
-  const sorted = ports.toSorted((a, b) => a.protocol < b.protocol ? -1
-    : a.protocol > b.protocol ? 1 : a.published - b.published)
+  const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
   return portRanges(sorted).map(({ first: { hostIp, published, target, protocol }, count }) =>
     `${hostIp === undefined ? host : `${hostIp}:`}${span(published, count)}->${span(target, count)}/${protocol}`).join(', ')
 }

@@ -1,7 +1,7 @@
 // Waits until a service is as it is to be, and shows on the way how far it is: bars that change in
 // place on a terminal, one line for each change elsewhere. Ctrl-C ends the wait alone.
 import { setTimeout as delay } from 'node:timers/promises'
-import { printableLine } from '../../../base/text.ts'
+import { plural, printableLine } from '../../../base/text.ts'
 import type { Client, ServiceView } from '../../client.ts'
 import { complain, EXIT_FAILED, ExitError } from '../failure.ts'
 import { type Bar, isFailed, progressOf, STEPS, type Progress } from './progress.ts'
@@ -67,7 +67,7 @@ async function follow(client: Client, { id, generation, spec }: ServiceView,
     const isOver = there !== null && nowMs - there >= watchMs
     screen?.show(progress, there === null ? ''
       : isOver ? 'verify: Service converged'
-        : `verify: Waiting ${watchText(watchMs)} to verify that tasks are stable...`)
+        : `verify: Waiting ${plural(Math.ceil(watchMs / 1000), 'second')} to verify that tasks are stable...`)
     if (progress.failure !== null) return progress.failure
     if (isOver) return null
     const text = JSON.stringify(progress)
@@ -76,12 +76,6 @@ async function follow(client: Client, { id, generation, spec }: ServiceView,
     if (mayStall && nowMs - seen.atMs > STALLED_MS) return progress.waiting
     await delay(LOOK_MS, undefined, { signal })
   }
-}
-
-/** Whole seconds, as Docker says it. */
-function watchText(watchMs: number): string {
-  const seconds = Math.ceil(watchMs / 1000)
-  return seconds === 1 ? '1 second' : `${seconds} seconds`
 }
 
 type Screen = { show(progress: Progress, verdict: string): void }

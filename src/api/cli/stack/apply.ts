@@ -1,7 +1,7 @@
 // Writes the changes of a stack that prepare.ts has checked.
 import { setTimeout as delay } from 'node:timers/promises'
 import { ConflictError, TapmeshError } from '../../../base/errors.ts'
-import type { Client, ServiceView } from '../../client.ts'
+import type { Client, ServiceChanged, ServiceView } from '../../client.ts'
 import { complain } from '../failure.ts'
 import { showingPulls } from '../image/progress.ts'
 import { print } from '../output.ts'
@@ -17,6 +17,7 @@ const LOOK_MS = 200
 
 /** `known`: its tasks that had failed before. */
 export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
+type Written = Deployed & Pick<ServiceChanged, 'pinned'>
 
 /**
  * Networks, secrets and configs come first, because the daemon may still refuse them. After a failure everything that
@@ -27,6 +28,8 @@ export async function apply(client: Client, { before, contents, networks, remove
   const undo: (() => Promise<unknown>)[] = []
   const changed: string[] = []
   const deployed: Deployed[] = []
+  // Each image is resolved once, so all services of this deploy get the same digest.
+  const images = new Map<string | undefined, ServiceChanged['pinned']>()
   try {
     for (const { body, place } of networks) {
       print(`Creating network ${body.name}`)
@@ -43,9 +46,11 @@ export async function apply(client: Client, { before, contents, networks, remove
       for (const line of (await client.removeService(name)).pending) complain(line)
       changed.push(name)
     }
-    for (const { body, place } of services) {
+    for (const { body: planned, place } of services) {
+      const body = { ...planned, pinned: images.get(planned.image) }
       const old = before.get(body.name)
       const result = await located(place, old === undefined ? create(client, body) : update(client, body, old))
+      images.set(body.image, result.pinned)
       deployed.push(result)
       if (old === undefined) undo.unshift(() => client.removeService(result.service.id))
       else if (result.service.version !== old.version) changed.push(body.name)
@@ -76,24 +81,24 @@ async function located<T>(place: string, request: Promise<T>): Promise<T> {
   }
 }
 
-async function create(client: Client, body: NamedService): Promise<Deployed> {
+async function create(client: Client, body: NamedService): Promise<Written> {
   print(`Creating service ${body.name}`)
-  const { pending, service } = await showingPulls(client, client.createService(withReplicas(body, undefined)))
+  const { pending, pinned, service } = await showingPulls(client, client.createService(withReplicas(body, undefined)))
   for (const line of pending) complain(line)
-  return { service, known: new Set() }
+  return { service, pinned, known: new Set() }
 }
 
 /** The number of replicas may come from the service itself, so the write must not undo a concurrent `scale`. */
-async function update(client: Client, body: NamedService, old: ServiceView): Promise<Deployed> {
+async function update(client: Client, body: NamedService, old: ServiceView): Promise<Written> {
   print(`Updating service ${body.name} (id: ${old.id})`)
   const known = await failedTasks(client, old.id)
   for (let current = old, attempt = 1; ; attempt++) {
     const { name: _, ...spec } = withReplicas(body, current)
     try {
-      const { pending, service } =
+      const { pending, pinned, service } =
         await showingPulls(client, client.replaceService(old.id, { ...spec, version: current.version }))
       for (const line of pending) complain(line)
-      return { service, known }
+      return { service, pinned, known }
     } catch (error) {
       if (!(error instanceof ConflictError) || attempt === ATTEMPTS_MAX) throw error
       const now = await client.service(old.id)

@@ -1,68 +1,74 @@
-// Deploying a stack again, in front of an in-memory daemon.
+// Deploying a stack again.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { ConflictError } from '../../../base/errors.ts'
-import { lab } from '../cli.test-kit.ts'
+import { until } from '../../../base/until.test-kit.ts'
+import { clusterLab } from '../cli.test-kit.ts'
 
 async function bench(t: ExecutionContext) {
-  const fake = await lab(t)
-  const write = (name: string, text: string): void => writeFileSync(join(fake.folder, name), text)
+  const daemon = await clusterLab(t)
+  const write = (name: string, text: string): void => writeFileSync(join(daemon.folder, name), text)
   const deploy = (text: string, ...words: string[]) => {
     write('stack.yml', text)
-    return fake.run('stack', 'deploy', ...words, '-c', join(fake.folder, 'stack.yml'), 's')
+    return daemon.run('stack', 'deploy', ...words, '-c', join(daemon.folder, 'stack.yml'), 's')
   }
-  const specOf = (name: string) => fake.services.services.find(one => one.name === name)!.spec
-  return { ...fake, deploy, specOf, write }
+  const specOf = async (name: string) => (await daemon.client.service(name)).spec
+  return { ...daemon, deploy, specOf, write }
 }
 
 test('a service that the daemon would refuse is named with its line, and nothing changes', async t => {
-  const { asked, deploy, services } = await bench(t)
+  const { client, deploy, lastInput } = await bench(t)
   await deploy('services: {a: {image: x}, gone: {image: x}}')
-  asked.length = 0
-  services.control.check = async check => {
-    t.like(check, { services: [{ name: 's_a' }, { name: 's_b' }], remove: ['s_gone'], networks: [{ name: 's_new' }] })
-    return [{ service: 's_b', message: 'it cannot be' }]
-  }
+  await client.createService({ name: 'other', command: ['app'], replicas: 0, ports: [{ published: 80, target: 80 }] })
+  const state = async () => [(await client.services()).map(({ name, version }) => [name, version]),
+    (await client.networks()).map(({ name }) => name)]
+  const before = await state()
   const { code, stderr, stdout } = await deploy(
-    'services:\n  a: {image: y}\n  b: {image: x, networks: [new]}\nnetworks: {new: }', '--prune')
-  t.deepEqual([code, stdout, asked], [1, '', []])
-  t.regex(stderr, /^tapmesh: \S+stack\.yml:3: services\.b: it cannot be; nothing was changed\n$/)
+    'services:\n  a: {image: y}\n  b: {image: x, networks: [new], ports: ["80:1"]}\nnetworks: {new: }', '--prune')
+  t.like(lastInput('checkServices'),
+    { services: [{ name: 's_a' }, { name: 's_b' }], remove: ['s_gone'], networks: [{ name: 's_new' }] })
+  t.deepEqual([code, stdout, await state()], [1, '', before])
+  t.regex(stderr, /^tapmesh: \S+stack\.yml:3: services\.b: port .*other.*; nothing was changed\n$/)
 })
 
 test('replicas stay when the file has none, also if they change during the deploy', async t => {
-  const { deploy, run, services, specOf } = await bench(t)
+  const { client, deploy, handlers, run, specOf } = await bench(t)
   await deploy('services: {a: {image: x}}')
-  t.is(specOf('s_a').replicas, 1)
+  t.is((await specOf('s_a')).replicas, 1)
   await run('service', 'scale', '-d', 's_a=3')
   await deploy('services: {a: {image: y}}')
-  t.is(specOf('s_a').replicas, 3)
+  t.is((await specOf('s_a')).replicas, 3)
 
-  const { replace, update, get } = services.control
-  services.control.check = () => update('s_a', { replicas: 5 }).then(() => [])
-  services.control.replace = (which, input, version) =>
-    version === get(which).version ? replace(which, input) : Promise.reject(new ConflictError('stale'))
+  const { checkServices } = handlers
+  handlers.checkServices = async (...args) => {
+    await client.updateService('s_a', { replicas: 5 })
+    return checkServices(...args)
+  }
   t.like(await deploy('services: {a: {image: z}}'), { code: 0 })
-  t.like(specOf('s_a'), { replicas: 5, task: { command: ['z'] } })
+  t.like(await specOf('s_a'), { replicas: 5, image: { reference: 'docker.io/library/z:latest' } })
   await deploy('services: {a: {image: z, deploy: {replicas: 2}}}')
-  t.is(specOf('s_a').replicas, 2)
+  t.is((await specOf('s_a')).replicas, 2)
 })
 
 for (const kind of ['secret', 'config'] as const) {
   test(`a changed ${kind} file becomes a new version at the same target`, async t => {
     const { client, deploy, specOf, write } = await bench(t)
+    // No update runs, so the first version stays as the target of a rollback.
+    await client.updateNode('self', { availability: 'pause' })
     const deployWith = async (content: string) => {
       write('key', content)
       t.like(await deploy(`services: {a: {image: x, ${kind}s: [key]}}\n${kind}s: {key: {file: key}}`),
         { code: 0, stderr: '' })
-      const [{ name, target }] = specOf('s_a')[`${kind}s`]!
+      const [{ name, target }] = (await specOf('s_a'))[`${kind}s`]!
       return [name, target, (await client[`${kind}s`]()).map(one => one.name).join()]
     }
     t.deepEqual(await deployWith('one'), ['s_key', 'key', 's_key'])
     t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key,s_key.v2'])
     t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key,s_key.v2'])
-    t.deepEqual(await deployWith('three'), ['s_key.v3', 'key', 's_key.v2,s_key.v3'])
-    t.deepEqual(await deployWith('two'), ['s_key.v2', 'key', 's_key.v2,s_key.v3'])
+    t.deepEqual(await deployWith('three'), ['s_key.v3', 'key', 's_key,s_key.v2,s_key.v3'])
+    t.deepEqual(await deployWith('four'), ['s_key.v4', 'key', 's_key,s_key.v3,s_key.v4'])
+    t.deepEqual(await deployWith('three'), ['s_key.v3', 'key', 's_key,s_key.v3,s_key.v4'])
   })
 }
 
@@ -96,12 +102,14 @@ test('a service narrows a port to one address before another service takes a sec
 })
 
 test('a late failure removes a new stack, and reports what it changed of an existing one', async t => {
-  const { client, deploy, services } = await bench(t)
-  const { create } = services.control
-  services.control.create = input => input.name === 's_bad' ? Promise.reject(new ConflictError('taken')) : create(input)
+  const { client, deploy, handlers } = await bench(t)
+  const { createService } = handlers
+  handlers.createService = (input, exchange) =>
+    input.name === 's_bad' ? Promise.reject(new ConflictError('taken')) : createService(input, exchange)
   t.regex((await deploy('services:\n  a: {image: x}\n  bad: {image: x}')).stderr,
     /^tapmesh: \S+:3: services\.bad: taken\n$/)
   t.deepEqual(await client.services(), [])
+  await until(async () => (await client.networks()).every(({ name }) => name !== 's_default'), 'the network to go')
   await deploy('services: {a: {image: x}}')
   t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr,
     /partly deployed \(changed or removed: s_a\)/)
@@ -119,8 +127,14 @@ test('settings of an existing network and flags without effect are reported', as
 })
 
 test('a network named "host" from an earlier release is still used, with a warning', async t => {
-  const { client, deploy } = await bench(t)
-  await client.createNetwork({ name: 'host' })
+  const { client, deploy, handlers } = await bench(t)
+  // This release refuses to create one, so "mynet" stands in for it.
+  const { createService } = handlers
+  const host = { ...await client.network('mynet'), name: 'host' }
+  handlers.networks = () => [host]
+  handlers.checkServices = () => ({ problems: [] })
+  handlers.createService = (input, exchange) =>
+    createService({ ...input, networks: [{ network: 'mynet', aliases: [] }] }, exchange)
   const { code, stderr } = await deploy(
     'services: {a: {image: x, networks: [host]}}\nnetworks: {host: {external: true}}')
   t.is(code, 0)

@@ -1,7 +1,7 @@
 // tapmesh stack deploy: creates what the files specify, or changes it where it exists.
 import type { Command } from 'commander'
 import { UsageError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { REGISTRY_AUTH_HELP, shareRegistryAuth } from '../image/registry-auth.ts'
 import { waitConverged } from '../service/wait.ts'
@@ -48,7 +48,6 @@ export function define(command: Command): void {
       if (detach) return
       for (const { known, service } of deployed) await waitConverged(client, service, { quiet: quiet === true }, known)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh stack deploy -c stack.yml shop',
     'tapmesh stack deploy -c stack.yml -c production.yml --prune --detach=false shop')
 }

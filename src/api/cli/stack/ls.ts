@@ -1,7 +1,6 @@
 // tapmesh stack ls: Docker's columns.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, type Listing, type ListOptions, part, printList } from '../listing.ts'
+import { defineList, type Listing, part } from '../listing.ts'
 import { addExample } from '../words.ts'
 import { STACK_LABEL } from './file/plan.ts'
 
@@ -17,12 +16,10 @@ const LISTING: Listing<Row> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) => {
-    const byStack = Map.groupBy(await clientOf(command).services(), ({ spec }) => spec.labels[STACK_LABEL])
-    printList(LISTING, [...byStack].flatMap(([name, services]) => name === undefined ? [] : [{ name, services: services.length }])
-      .toSorted((a, b) => a.name < b.name ? -1 : 1), options)
+  defineList(command, LISTING, async client => {
+    const byStack = Map.groupBy(await client.services(), ({ spec }) => spec.labels[STACK_LABEL])
+    return [...byStack].flatMap(([name, services]) => name === undefined ? [] : [{ name, services: services.length }])
+      .toSorted((a, b) => a.name < b.name ? -1 : 1)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh stack ls')
 }

@@ -1,6 +1,6 @@
 // tapmesh stack ps: the tasks of all services of a stack.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addListOptions, type ListOptions, printList } from '../listing.ts'
 import { SERVICE_TASKS, taskRows } from '../service/tasks.ts'
 import { addExample } from '../words.ts'
@@ -14,6 +14,5 @@ export function define(command: Command): void {
     const tasks = await Promise.all((await servicesOf(client, stack)).map(({ id }) => client.serviceTasks(id)))
     printList(SERVICE_TASKS, taskRows(tasks.flat(), options), options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh stack ps shop', 'tapmesh stack ps --no-trunc shop')
 }

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import type { Client } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { forEachName, print } from '../output.ts'
 import { addExample } from '../words.ts'
@@ -25,7 +25,6 @@ export function define(command: Command): void {
         return ''
       })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh stack rm shop')
 }
 

@@ -1,6 +1,6 @@
 // tapmesh stack services: those of one stack, as `service ls` lists all.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addListOptions, type ListOptions, printList } from '../listing.ts'
 import { SERVICES } from '../service/ls.ts'
 import { addExample } from '../words.ts'
@@ -11,6 +11,5 @@ export function define(command: Command): void {
   addListOptions(command, SERVICES)
   command.action(async (stack: string, options: ListOptions) =>
     printList(SERVICES, await servicesOf(clientOf(command), stack), options))
-  addSocketOption(command)
   addExample(command, 'tapmesh stack services shop')
 }

@@ -1,8 +1,8 @@
-// Stacks in front of a daemon that is only memory.
+// Stacks.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { lab } from '../cli.test-kit.ts'
+import { clusterLab, stubLab } from '../cli.test-kit.ts'
 
 const FILE = `
 services:
@@ -13,7 +13,7 @@ services:
     networks: {front: {aliases: [www]}}
     configs: [{source: conf, target: /etc/site.conf}]
     volumes: ["files:/srv", "./here:/here:ro"]
-    cap_add: [NET_ADMIN]
+    privileged: true
     deploy: {replicas: 2, placement: {constraints: [node.role == worker]}, resources: {limits: {cpus: "0.5", memory: 64M}}}
   db: {image: db}
 networks: {front: {internal: true}}
@@ -22,9 +22,7 @@ configs: {conf: {file: site.conf}}
 `
 
 test('a stack is made, changed, listed and removed', async t => {
-  const { asked, client, folder, run } = await lab(t)
-  // All networks of this daemon have one id, and `stack rm` waits until the ids of its networks are gone.
-  await client.removeNetwork('mynet')
+  const { client, folder, requests, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   writeFileSync(path, FILE)
   writeFileSync(join(folder, 'site.conf'), 'listen 80;')
@@ -32,8 +30,8 @@ test('a stack is made, changed, listed and removed', async t => {
   t.is(made.code, 0, made.stderr)
   t.deepEqual(made.stdout.trimEnd().split('\n'), ['Creating network shop_front', 'Creating network shop_default',
     'Creating config shop_conf', 'Creating service shop_web', 'Creating service shop_db'])
-  t.regex(made.stderr, /^tapmesh: ignored: cap_add of web: .+\n$/)
-  const body = JSON.parse(asked.find(one => one.startsWith('create service'))!.replace('create service ', ''))
+  t.regex(made.stderr, /^tapmesh: ignored: privileged of web: .+\n$/)
+  const body = requests('createService')[0]![0]
   t.like(body, {
     name: 'shop_web', image: 'site:1', replicas: 2, env: ['MODE=quick'], constraints: ['node.role == worker'],
     labels: { 'com.docker.stack.namespace': 'shop', 'com.docker.stack.image': 'site:1' },
@@ -47,16 +45,17 @@ test('a stack is made, changed, listed and removed', async t => {
   t.regex((await rows('stack', 'ls'))[1]!, /^shop +2$/)
   t.is((await rows('stack', 'services', 'shop')).length, 3)
 
+  const { id } = await client.service('shop_web')
   writeFileSync(path, FILE.replace('db: {image: db}', 'cache: {image: cache}'))
   t.deepEqual(await rows('stack', 'deploy', '--prune', '-c', path, 'shop'), ['Removing service shop_db',
-    'Updating service shop_web (id: shopweb000000000000000000)', 'Creating service shop_cache'])
-  t.deepEqual(await rows('stack', 'rm', 'shop'), ['Removing service shop_web', 'Removing service shop_cache',
+    `Updating service shop_web (id: ${id})`, 'Creating service shop_cache'])
+  t.deepEqual(await rows('stack', 'rm', 'shop'), ['Removing service shop_cache', 'Removing service shop_web',
     'Removing config shop_conf', 'Removing network shop_front', 'Removing network shop_default'])
   t.like(await run('stack', 'rm', 'shop'), { code: 1, stderr: 'tapmesh: nothing found in stack: shop\n' })
 })
 
 test('what cannot be is refused before anything is made', async t => {
-  const { asked, folder, run } = await lab(t)
+  const { client, folder, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   for (const [text, why] of [
     ['services: {web: {image: a, networks: [b]}}',
@@ -74,11 +73,11 @@ test('what cannot be is refused before anything is made', async t => {
     t.not(code, 0)
     t.regex(stderr, why)
   }
-  t.false(asked.some(one => one.includes('shop')))
+  t.deepEqual([...await client.services(), ...await client.networks()].filter(({ name }) => name.includes('shop')), [])
 })
 
 test('a service that is not of the stack is left alone', async t => {
-  const { folder, run } = await lab(t)
+  const { folder, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')
   writeFileSync(path, 'services: {web: {image: a}}')
   await run('service', 'create', '-d', '--name', 'shop_web', '--image', 'b')
@@ -88,7 +87,7 @@ test('a service that is not of the stack is left alone', async t => {
 })
 
 test('config writes out what anchors stand for', async t => {
-  const { folder, run } = await lab(t)
+  const { folder, run } = await stubLab(t, {})
   const path = join(folder, 'stack.yml')
   writeFileSync(path, 'x-logs: &logs {driver: local}\nservices: {web: {image: site, logging: *logs}}\n')
   t.like(await run('stack', 'config', '-c', path), { code: 0,

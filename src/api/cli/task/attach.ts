@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Client, TaskView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { ExitError } from '../failure.ts'
 import { addExample } from '../words.ts'
 import { stayAttached } from './attached.ts'
@@ -37,7 +37,6 @@ export function define(command: Command): void {
         signals?.close()
       }
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh attach shell', 'tapmesh attach --no-stdin web')
 }
 

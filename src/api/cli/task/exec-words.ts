@@ -2,6 +2,7 @@
 // root file system of its own.
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
+import { setprivArguments } from '../../../kernel/process/setpriv.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import type { ExecPlaceView, TaskView } from '../../client.ts'
 
@@ -50,11 +51,12 @@ export function inGroups({ cgroups = [] }: Partial<Pick<TaskView, 'cgroups'>>, a
 }
 
 /** In the namespaces of a task that sees the files of the host. */
-export function enter(task: TaskView, command: readonly string[], { user, workdir }: ExecPlaceView): string[] {
+export function enter(task: TaskView, command: readonly string[], place: ExecPlaceView): string[] {
+  const { capabilities = null, user, workdir } = place
   const { pid, netns, hostname, directory } = task
-  const isRoot = user.uid === 0 && user.gid === 0
-  const words = ['/usr/bin/env', `--chdir=${workdir}`, ...isRoot ? [] : ['/usr/bin/setpriv', `--reuid=${user.uid}`,
-    `--regid=${user.gid}`, `--groups=${user.groups.join(',')}`, '--'], ...command]
+  const isPlain = [user.uid, user.gid, ...user.groups].every(id => id === 0) && capabilities === null
+  const words = ['/usr/bin/env', `--chdir=${workdir}`,
+    ...isPlain ? [] : ['/usr/bin/setpriv', ...setprivArguments(user, capabilities)], ...command]
   if (pid !== null) return ['nsenter', '-t', String(pid), '-n', '-u', '-m', '--', ...words]
   return [
     'nsenter', `--net=${netnsPathOf({ netns })}`, '--', '/usr/bin/unshare', '--uts', '--mount', '--',

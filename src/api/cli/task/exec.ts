@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import type { Client, ExecPlaceView, TaskView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { environmentIn } from '../env-file.ts'
 import { ExitError } from '../failure.ts'
 import { addExample, collect, environmentOf } from '../words.ts'
@@ -43,8 +43,7 @@ export function define(command: Command): void {
     .option('--env-file <file>', 'read environment variables from a file, one per line; --env overrides them', collect)
     .option('-w, --workdir <directory>', "working directory inside the task (default: the task's)")
     .option('-u, --user <name[:group]>', "user and group, by name or ID (default: the task's)")
-    .option('--privileged', 'accepted for Docker compatibility: no effect on host processes, an error with an image or '
-      + '--rootfs')
+    .option('--privileged', 'ignore the --cap-drop of a host process; an error with an image or --rootfs')
     .passThroughOptions()
     .action(async (name: string, words: string[], options: Options) => {
       const argv = words[0] === '--' ? words.slice(1) : words
@@ -58,6 +57,9 @@ export function define(command: Command): void {
       if (isTerminal && isInteractive) checkOwnTerminal()
       const client = clientOf(command)
       const task = await client.task(name)
+      if (task.state === 'created' && task.command.length > 0) {
+        throw new ConflictError(`task "${task.name}" is still starting; try again when it is running`, { name })
+      }
       if (task.pid === null && !existsSync(netnsPathOf(task))) {
         throw new ConflictError(`task "${task.name}" has exited and its network namespace no longer exists`, { name })
       }
@@ -68,8 +70,9 @@ export function define(command: Command): void {
       }
       const place = await placeOf(client, task, options.user)
       const { workdir = place.workdir } = options
+      const capabilities = options.privileged === true ? undefined : place.capabilities
       const run = execWords(task, argv, {
-        place: { ...place, workdir }, window: isTerminal ? await ownWindow() : null,
+        place: { ...place, workdir, capabilities }, window: isTerminal ? await ownWindow() : null,
         isTerminal: isTerminal || options.detach !== true && process.stdin.isTTY,
         env: [...isTerminal ? [`TERM=${process.env['TERM'] ?? TERMINAL}`] : [],
           ...(options.envFile ?? []).flatMap(environmentIn), ...environmentOf(options.env ?? [])],
@@ -80,7 +83,6 @@ export function define(command: Command): void {
       throw new ExitError(await runAtTerminal(run, { isInside, isInteractive, detachKeys,
         uid: isInside ? 0 : place.user.uid }) ?? 0)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh exec web -- ip address', 'tapmesh exec -it web sh')
 }
 

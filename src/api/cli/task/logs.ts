@@ -1,7 +1,7 @@
 // tapmesh logs: what a task has written to stdout and stderr.
 import type { Command } from 'commander'
 import { TAIL_LINES_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { addExample, wholeNumber } from '../words.ts'
 import { addTimeOptions, type TimeOptions, writeOutput } from './log-options.ts'
 
@@ -17,6 +17,5 @@ export function define(command: Command): void {
       for await (const { from, octets } of clientOf(command).taskOutput(name, options)) await writeOutput(from, octets)
     })
   addTimeOptions(command)
-  addSocketOption(command)
   addExample(command, 'tapmesh logs -f --tail 20 web', 'tapmesh logs -t --since 10m web')
 }

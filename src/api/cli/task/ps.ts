@@ -1,7 +1,7 @@
 // tapmesh ps: the tasks of this host.
 import type { Command } from 'commander'
 import type { TaskView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import {
   addListOptions, beginning, exactly, labelled, type Listing, type ListOptions, part, printList,
 } from '../listing.ts'
@@ -73,7 +73,6 @@ export function define(command: Command): void {
     const tasks = isAll(options) ? all : all.filter(isLive)
     printList(tasks.some(({ image }) => image != null) ? WITH_IMAGES : LISTING, tasks, options)
   })
-  addSocketOption(command)
   addExample(command, 'tapmesh ps -a', 'tapmesh rm -f $(tapmesh ps -aq)',
     "tapmesh ps --format '{{.Names}}: {{.Addresses}}'",
     'tapmesh ps -q --filter label=com.docker.swarm.service.name=web')

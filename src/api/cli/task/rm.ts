@@ -1,7 +1,7 @@
 // tapmesh rm: removes tasks with their namespaces and logs.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { forEachName } from '../output.ts'
+import { clientOf } from '../connect.ts'
+import { actOnEach } from '../output.ts'
 import { addExample } from '../words.ts'
 
 export function define(command: Command): void {
@@ -10,13 +10,7 @@ export function define(command: Command): void {
     .argument('<name...>', 'task names or IDs')
     .option('-f, --force', 'kill and remove running tasks')
     .option('-v, --volumes', "also remove the tasks' anonymous volumes")
-    .action(async (names: string[], { force, volumes }: { force?: boolean; volumes?: boolean }) => {
-      const client = clientOf(command)
-      await forEachName(names, async name => {
-        await client.removeTask(name, force, volumes)
-        return name
-      })
-    })
-  addSocketOption(command)
+    .action((names: string[], { force, volumes }: { force?: boolean; volumes?: boolean }) =>
+      actOnEach(names, name => clientOf(command).removeTask(name, force, volumes)))
   addExample(command, 'tapmesh rm -f web')
 }

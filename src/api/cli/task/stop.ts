@@ -1,8 +1,8 @@
 // tapmesh stop: TERM, then KILL for what has not ended in time.
 import type { Command } from 'commander'
 import { GRACE_MS_MAX } from '../../limits.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { forEachName } from '../output.ts'
+import { clientOf } from '../connect.ts'
+import { actOnEach } from '../output.ts'
 import { addExample, wholeNumber } from '../words.ts'
 
 
@@ -12,13 +12,7 @@ export function define(command: Command): void {
     .argument('<name...>', 'task names or IDs')
     .option('-t, --time <seconds>', "seconds to wait before SIGKILL (default: the task's grace period)",
       wholeNumber('--time', 0, GRACE_MS_MAX / 1000))
-    .action(async (names: string[], { time }: { time?: number }) => {
-      const client = clientOf(command)
-      await forEachName(names, async name => {
-        await client.stopTask(name, time === undefined ? undefined : time * 1000)
-        return name
-      })
-    })
-  addSocketOption(command)
+    .action((names: string[], { time }: { time?: number }) =>
+      actOnEach(names, name => clientOf(command).stopTask(name, time === undefined ? undefined : time * 1000)))
   addExample(command, 'tapmesh stop -t 3 web')
 }

@@ -1,6 +1,6 @@
 // tapmesh wait: prints the exit code of each task when it has ended.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { forEachName } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -14,6 +14,5 @@ export function define(command: Command): void {
         return exitCode ?? state
       })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh wait job')
 }

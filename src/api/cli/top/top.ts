@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import { printableLine } from '../../../base/text.ts'
 import type { Client, TrafficView } from '../../client.ts'
-import { addSocketOption, clientOf } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain, ExitError } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, duration, wholeNumber } from '../words.ts'
@@ -39,7 +39,6 @@ export function define(command: Command): void {
       if (isLive) await live(client, options.node, { subject, order: options.sort }, delayMs)
       else await plain(client, options, { subject, order: options.sort }, delayMs)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh top', 'tapmesh top services', 'tapmesh top tasks -n 1 --node self | head')
 }
 

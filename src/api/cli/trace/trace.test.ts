@@ -1,14 +1,23 @@
-// tapmesh trace as people have it, before a daemon that is only memory.
-import test from 'ava'
-import { answeredIn, LOST } from '../../server/memory/trace.test-kit.ts'
-import { cli, lab, start } from '../cli.test-kit.ts'
+// tapmesh trace as people have it.
+import test, { type ExecutionContext } from 'ava'
+import { cli, lab, start, stubLab } from '../cli.test-kit.ts'
 import { microsText } from '../../../base/text.ts'
 import { grouped, middleOf, traceText } from './text.ts'
+import { answeredIn, LOST } from './traces.test-kit.ts'
 
 const PLAIN = { isVerbose: false, hasColour: false }
 
+/** A server that traces `count` pings. Nobody sends to "c", and the first packet to "lost" is. */
+const tracing = (t: ExecutionContext) => stubLab(t, { async *trace({ count, to }) {
+  yield { watching: 'new connections, datagrams and pings in all networks', nodes: ['node1', 'node3'] }
+  yield { note: 'node2 runs an older release and cannot be asked' }
+  if (to === 'c') return yield { ended: 'timeout', seen: 0, hints: ['begin a new one'] }
+  for (let n = 1; n <= count; n++) yield to === 'lost' && n === 1 ? LOST : answeredIn(n * 559)
+  yield { ended: 'count', seen: count, hints: [] }
+} })
+
 test('a packet is told with its verdict first', async t => {
-  const { asked, run } = await lab(t)
+  const { lastInput, run } = await tracing(t)
   const { code, stderr, stdout } = await run('trace', '--from', 'a', '--proto', 'icmp', '--timeout', '5s')
   t.is(stdout, [
     'ping a → b, network mynet: answered in 559 µs',
@@ -22,11 +31,11 @@ test('a packet is told with its verdict first', async t => {
   t.is(stderr, 'waiting 5 s for new connections, datagrams and pings in all networks, on node1, node3; '
     + 'press Ctrl-C to stop\ntapmesh: node2 runs an older release and cannot be asked\n')
   t.is(code, 0)
-  t.is(asked.at(-1), 'trace {"from":"a","protocol":"icmp","count":1,"timeoutMs":5000,"isDropped":false}')
+  t.deepEqual(lastInput('trace'), { from: 'a', protocol: 'icmp', count: 1, timeoutMs: 5000, dropped: false })
 })
 
 test('equal ways are shown together, the one in the middle for all', async t => {
-  const { run } = await lab(t)
+  const { run } = await tracing(t)
   const { stdout } = await run('trace', '--to', 'lost', '--count', '4')
   t.is(stdout, [
     '3 × ping a → b, network mynet: answered in 1.12 ms to 2.24 ms',
@@ -48,13 +57,13 @@ test('equal ways are shown together, the one in the middle for all', async t => 
 })
 
 test('JSON is one object a line', async t => {
-  const { run } = await lab(t)
+  const { run } = await tracing(t)
   const { stdout } = await run('trace', '--count', '2', '--json')
   t.deepEqual(stdout.trim().split('\n').map(line => JSON.parse(line)), [answeredIn(559), answeredIn(1118)])
 })
 
 test('nothing seen: why, what to try, and exit code 1', async t => {
-  const { run } = await lab(t)
+  const { run } = await tracing(t)
   const { code, stderr, stdout } = await run('trace', '--to', 'c')
   t.deepEqual([code, stdout], [1, ''])
   t.regex(stderr, /no matching packets in 10 s\nbegin a new one\n$/)
@@ -63,19 +72,19 @@ test('nothing seen: why, what to try, and exit code 1', async t => {
 test('what nothing has is named', async t => {
   const { run } = await lab(t)
   const { code, stderr } = await run('trace', '--to', 'nobody')
-  t.deepEqual([code, stderr], [1, 'tapmesh: no task, service or node nobody; tasks: a, b\n'])
+  t.is(code, 1)
+  t.regex(stderr, /^tapmesh: .*"nobody".*web.*\n$/)
 })
 
 test('--what-if prints the same way, without times', async t => {
-  const { asked, run } = await lab(t)
-  const { stdout } = await run('trace', '--what-if', 'icmp a > b')
-  t.is(stdout, [
-    'ping a → b, network mynet: would reach b',
-    '  node1   a sends to b',
-    '          through the tunnel to node3',
+  const { client, run } = await lab(t)
+  await client.runTask({ name: 'db', networks: [{ network: 'mynet' }] })
+  t.is((await run('trace', '--what-if', 'icmp web > db')).stdout, [
+    'ping web → db, network mynet: would reach db',
+    '  node1   web sends to db',
+    '          into db',
     '',
   ].join('\n'))
-  t.is(asked.at(-1), 'what if icmp a > b')
 })
 
 const refused: [words: string[], message: RegExp][] = [
@@ -95,12 +104,11 @@ for (const [words, message] of refused) {
 }
 
 test('Ctrl-C ends it, with what was seen until then', async t => {
-  const fake = await lab(t)
-  fake.control.trace.follow = (_, signal) => (async function* lines() {
+  const { socketPath } = await stubLab(t, { async *trace(_, { signal }) {
     yield answeredIn(559)
     await new Promise(resolve => signal.addEventListener('abort', resolve))
-  })()
-  const { child, ended, seen } = start(t, ['--socket', fake.socketPath, 'trace', '--count', '2', '--json'])
+  } })
+  const { child, ended, seen } = start(t, ['--socket', socketPath, 'trace', '--count', '2', '--json'])
   await new Promise<void>(resolve => child.stdout.once('data', () => resolve()))
   child.kill('SIGINT')
   const { code } = await ended

@@ -4,7 +4,7 @@ import { UsageError } from '../../../base/errors.ts'
 import { jsonText, plural, printableLine } from '../../../base/text.ts'
 import type { TraceFollow, TraceLineView, TraceView } from '../../client.ts'
 import { TRACE_MS, TRACE_MS_MAX, TRACED_MAX } from '../../limits.ts'
-import { addSocketOption, clientOf } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { complain, EXIT_FAILED, ExitError } from '../failure.ts'
 import { addHelpSection } from '../help.ts'
 import { addExample, duration, wholeNumber } from '../words.ts'
@@ -63,7 +63,6 @@ export function define(command: Command): void {
       if (useless !== undefined) throw new UsageError(`conflicting options: --${useless} cannot be used with --what-if`)
       show(await clientOf(command).whatIf({ packet: options.whatIf, network: options.network }), options)
     })
-  addSocketOption(command)
   addHelpSection(command, 'Verdicts', VERDICTS)
   addExample(command, 'tapmesh trace --from a --to web', 'tapmesh trace --to web --dport 8080 --count 20',
     'tapmesh trace --dropped --timeout 5m', "tapmesh trace --what-if 'tcp a > web:80'")

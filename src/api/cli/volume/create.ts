@@ -1,6 +1,6 @@
 // tapmesh volume create: prints the name, as Docker does.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 
@@ -13,6 +13,5 @@ export function define(command: Command): void {
     .action(async (name: string | undefined, { label = [] }: { label?: string[] }) => {
       print((await clientOf(command).createVolume({ name, labels: labelsOf(label) })).name)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh volume create --label team=blue data')
 }

@@ -1,10 +1,7 @@
 // tapmesh volume ls: Docker's columns.
 import type { Command } from 'commander'
 import type { VolumeView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import {
-  addListOptions, exactly, labelled, type Listing, type ListOptions, part, printList,
-} from '../listing.ts'
+import { defineList, exactly, labelled, type Listing, part } from '../listing.ts'
 import { labelsText } from '../text.ts'
 import { addExample } from '../words.ts'
 import { DRIVER, SCOPE } from './text.ts'
@@ -30,10 +27,7 @@ const LISTING: Listing<VolumeView> = {
 }
 
 export function define(command: Command): void {
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).volumes(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.volumes())
   addExample(command, 'tapmesh volume ls', 'tapmesh volume ls -q --filter dangling=true',
     "tapmesh volume ls --format '{{.Name}} {{.Mountpoint}}'")
 }

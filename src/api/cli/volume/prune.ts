@@ -1,8 +1,8 @@
 // tapmesh volume prune: removes volumes that no task of this node has, after a question.
 import type { Command } from 'commander'
-import { ConflictError, UsageError } from '../../../base/errors.ts'
+import { UsageError } from '../../../base/errors.ts'
 import { confirm } from '../confirm.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect } from '../words.ts'
 
@@ -17,13 +17,10 @@ export function define(command: Command): void {
     .action(async ({ all = false, force, filter = [] }: Options) => {
       const body = { all, ...labelsIn(filter) }
       const which = all ? 'volumes' : 'anonymous volumes'
-      if (force !== true && !await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)) {
-        throw new ConflictError('nothing was removed; use --force to skip the confirmation')
-      }
+      if (force !== true) await confirm(`WARNING! This will remove all ${which} not used by a task on this node.`)
       const names = await clientOf(command).pruneVolumes(body)
       if (names.length > 0) print(`Deleted Volumes:\n${names.join('\n')}`)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh volume prune', 'tapmesh volume prune -af --filter label!=keep')
 }
 

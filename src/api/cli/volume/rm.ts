@@ -1,7 +1,7 @@
 // tapmesh volume rm: prints the name of each volume that it removed.
 import type { Command } from 'commander'
 import { NotFoundError } from '../../../base/errors.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { forEachName } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -20,6 +20,5 @@ export function define(command: Command): void {
         return name
       })
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh volume rm data')
 }

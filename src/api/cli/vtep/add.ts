@@ -1,6 +1,6 @@
 // tapmesh vtep add: where to send what no local port has, as plain flood-and-learn VXLAN.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -20,7 +20,6 @@ export function define(command: Command): void {
         print(vtep.address)
       }
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh vtep add 192.168.56.12 192.168.56.13',
     'tapmesh vtep add 192.168.56.13:8472 --network mynet')
 }

@@ -1,8 +1,7 @@
 // tapmesh vtep ls: the VTEPs that were named by hand; "*" stands for every network.
 import type { Command } from 'commander'
 import type { VtepView } from '../../client.ts'
-import { clientOf, addSocketOption } from '../connect.ts'
-import { addListOptions, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
+import { defineList, exactly, type Listing } from '../listing.ts'
 import { addExample } from '../words.ts'
 
 const LISTING: Listing<VtepView> = {
@@ -19,9 +18,6 @@ const LISTING: Listing<VtepView> = {
 export function define(command: Command): void {
   command.description('List static VTEPs. NETWORK is * for a VTEP in all networks. CHECKSUM shows which side computes '
     + 'inner checksums: the remote VTEP or this node.')
-  addListOptions(command, LISTING)
-  command.action(async (options: ListOptions) =>
-    printList(LISTING, await clientOf(command).vteps(), options))
-  addSocketOption(command)
+  defineList(command, LISTING, client => client.vteps())
   addExample(command, 'tapmesh vtep ls')
 }

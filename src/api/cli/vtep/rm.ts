@@ -1,6 +1,6 @@
 // tapmesh vtep rm: forgets a VTEP that was named by hand.
 import type { Command } from 'commander'
-import { clientOf, addSocketOption } from '../connect.ts'
+import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -12,7 +12,6 @@ export function define(command: Command): void {
       await clientOf(command).removeVtep({ address, network })
       print(address)
     })
-  addSocketOption(command)
   addExample(command, 'tapmesh vtep rm 192.168.56.12',
     'tapmesh vtep rm 192.168.56.13 --network mynet')
 }

@@ -1,5 +1,5 @@
-// The Chinese translation of daemon/counters/drops.ts. The type requires an entry for each drop reason.
-import type { DropReason } from '../../../daemon/counters/drops.ts'
+// The Chinese translation of daemon/diagnostics/counters/drops.ts. The type requires an entry for each drop reason.
+import type { DropReason } from '../../../daemon/diagnostics/counters/drops.ts'
 import type { DropName } from '../../../path/counters.ts'
 
 export type DropTexts = Readonly<Record<DropName, Pick<DropReason, 'description' | 'remedy'>>>

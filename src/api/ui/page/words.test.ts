@@ -1,6 +1,6 @@
 // Both languages say everything, and the reader gets his own.
 import test from 'ava'
-import { DROP_REASONS } from '../../../daemon/counters/drops.ts'
+import { DROP_REASONS } from '../../../daemon/diagnostics/counters/drops.ts'
 import { DROP_NAMES } from '../../../path/counters.ts'
 import { TRACED } from '../cluster.test-kit.ts'
 import { layoutView } from './view.test-kit.ts'

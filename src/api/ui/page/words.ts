@@ -1,5 +1,5 @@
 // All that the page says, in two languages. What people and programs have named stands in it as it is.
-import { DROP_REASONS } from '../../../daemon/counters/drops.ts'
+import { DROP_REASONS } from '../../../daemon/diagnostics/counters/drops.ts'
 import type { DropName } from '../../../path/counters.ts'
 import type { DropItem, Port } from '../model.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'

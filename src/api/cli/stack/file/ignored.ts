@@ -1,5 +1,5 @@
 // The keys of a stack that have no effect, each with the reason.
-import { IGNORED, type Stack, type StackService } from './shape.ts'
+import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
 
 type Rule<T> = readonly [key: string, isSet: (part: T) => boolean, why: string]
@@ -15,7 +15,8 @@ const isUnchecked = ({ healthcheck }: StackService): boolean =>
 const SERVICE_RULES: readonly Rule<StackService>[] = [
   ...Object.entries(IGNORED).map(([key, why]): Rule<StackService> =>
     [key, service => has(service[key as keyof typeof IGNORED]), why]),
-  ['labels', ({ labels }) => has(labels), 'tasks have no labels of their own; use deploy.labels'],
+  ['extra_hosts', ({ extra_hosts: hosts = [] }) => hosts.some(isHostGateway),
+    'entries with "host-gateway" are not supported; use an address of the node'],
   ['environment', ({ environment = {} }) => Object.entries(environment).some(([name, value]) =>
     value === null && /[\s:]/.test(name)), 'a list entry without "=" sets nothing; use NAME=VALUE'],
   ['healthcheck', service => service.image === undefined && !isUnchecked(service) && has(service.healthcheck)
@@ -29,12 +30,9 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
     'the health check is disabled'],
   ['deploy.replicas', ({ deploy }) => deploy?.mode === 'global' && has(deploy.replicas),
     'a global service has one task on each node'],
-  ['deploy.placement.preferences', ({ deploy }) => has(deploy?.placement?.preferences),
-    'tasks are spread over all nodes'],
-  ['deploy.placement.max_replicas_per_node', ({ deploy }) => has(deploy?.placement?.max_replicas_per_node),
-    'tasks are spread over all nodes'],
-  ['deploy.restart_policy.window', ({ deploy }) => has(deploy?.restart_policy?.window),
-    'all restarts count toward max_attempts'],
+  ...(['preferences', 'max_replicas_per_node'] as const).map((key): Rule<StackService> => [`deploy.placement.${key}`,
+    ({ deploy }) => deploy?.mode === 'global' && has(deploy.placement?.[key]),
+    'a global service has one task on each node']),
   ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
     [`deploy.resources.reservations.${key}`,
     ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),

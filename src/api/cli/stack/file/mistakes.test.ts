@@ -23,6 +23,13 @@ const service = (keys: string): string => `services:\n  a:\n    image: box:1\n  
 const port = (rest: object): object => ({ mode: 'ingress', protocol: 'tcp', target: 80, ...rest })
 
 for (const [keys, field, value] of [
+  ['init: true', 'init', true], ['stop_signal: 2', 'stopSignal', '2'], ['cap_add: [ALL]', 'capAdd', ['ALL']],
+  ['cap_drop: [KILL]', 'capDrop', ['KILL']], ['extra_hosts: {db: 10.0.0.1}', 'hosts', ['db:10.0.0.1']],
+  ['dns: 10.0.0.1', 'dns', ['10.0.0.1']], ['dns_search: [a]', 'dnsSearch', ['a']], ['group_add: [4]', 'groups', ['4']],
+  ['sysctls: [net.core.somaxconn=9]', 'sysctls', { 'net.core.somaxconn': '9' }],
+  ['labels: [a=b]', 'containerLabels', { a: 'b' }], ['deploy: {restart_policy: {window: 2m}}', 'restartWindowMs', 120_000],
+  ['deploy: {placement: {max_replicas_per_node: 2}}', 'maxReplicasPerNode', 2],
+  ['deploy: {placement: {preferences: [{spread: node.labels.a}]}}', 'placementPrefs', ['spread=node.labels.a']],
   ['tmpfs: ["/scratch:size=1m,mode=700"]', 'mounts',
     [{ type: 'tmpfs', target: '/scratch', sizeOctets: 1 << 20, mode: 0o700 }]],
   ['environment: {ID: 1234567890123456789, N: -12345678901234567890123}', 'env',
@@ -158,6 +165,8 @@ for (const [text, key] of [
   [service('networks: {default: {ipv4_address: 10.0.0.9}}'), 'networks.ipv4_address of a'],
   [service('deploy: {mode: global, replicas: 2}'), 'deploy.replicas of a'],
   [service('deploy: {resources: {reservations: {devices: []}}}'), 'deploy.resources.reservations.devices of a'],
+  [service('deploy: {mode: global, placement: {max_replicas_per_node: 1}}'), 'deploy.placement.max_replicas_per_node of a'],
+  [service('extra_hosts: ["host:host-gateway"]'), 'extra_hosts of a'],
   [service('ports: [{target: 1, name: x}]'), 'ports.name of a'],
   [service('environment: ["A: b"]'), 'environment of a'],
   [service('volumes: ["/a:/b:r0"]'), 'the mount option "r0"'],

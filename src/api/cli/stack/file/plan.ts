@@ -13,7 +13,7 @@ import { ignoredKeys } from './ignored.ts'
 import { at, type Locate, mistake, type Path } from './mistake.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
-import type { Stack, StackService } from './shape.ts'
+import { isHostGateway, type Stack, type StackService } from './shape.ts'
 import { durationMsOf, flag, type StackMount } from './words.ts'
 
 /** Docker's: tools look for it. */
@@ -191,7 +191,13 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     ports: (service.ports ?? []).map(({ host_ip: hostIp, mode: how, protocol, published, source, target }) =>
       ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
         ...hostIp === undefined ? {} : { hostIp }, ...source === undefined ? {} : { source } })),
-    constraints: placement?.constraints,
+    init: service.init, stopSignal: service.stop_signal || undefined, capAdd: service.cap_add,
+    capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search,
+    hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),
+    sysctls: service.sysctls, groups: service.group_add, containerLabels: service.labels,
+    constraints: placement?.constraints, restartWindowMs: msOf(restart?.window),
+    ...mode === 'replicated' && { maxReplicasPerNode: placement?.max_replicas_per_node,
+      placementPrefs: placement?.preferences?.map(({ spread }) => `spread=${spread}`) },
     restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
     update: policyOf(deploy.update_config), rollback: policyOf(deploy.rollback_config) as ServiceCreate['rollback'],
     ...healthOf(service, where, names),

@@ -2,7 +2,7 @@
 import type { z } from 'zod'
 import { type Locate, mistake, type Path } from './mistake.ts'
 
-/** Fields of requests -> keys of the stack file, where they differ. */
+/** Fields of requests -> keys of the stack file, unless that is the field in snake case. */
 const KEYS: Readonly<Record<string, string>> = {
   env: 'environment', workdir: 'working_dir', stopGraceMs: 'stop_grace_period', mounts: 'volumes',
   health: 'healthcheck', replicas: 'deploy.replicas', constraints: 'deploy.placement.constraints',
@@ -10,6 +10,8 @@ const KEYS: Readonly<Record<string, string>> = {
   resources: 'deploy.resources', 'resources.ulimits': 'ulimits', subnet: 'ipam.config', gateway: 'ipam.config',
   'health.intervalMs': 'healthcheck.interval', 'health.timeoutMs': 'healthcheck.timeout',
   'health.retries': 'healthcheck.retries', 'restart.maxAttempts': 'deploy.restart_policy.max_attempts',
+  hosts: 'extra_hosts', groups: 'group_add', containerLabels: 'labels', placementPrefs: 'deploy.placement.preferences',
+  maxReplicasPerNode: 'deploy.placement.max_replicas_per_node',
 }
 
 /** @throws UsageError with file and line */
@@ -19,7 +21,8 @@ export function checkRequest(schema: z.ZodType, body: unknown, where: Path, loca
   const [field, ...inner] = issue.path.map(String)
   if (field === undefined) throw mistake(locate(where), issue.message)
   const exact = KEYS[`${field}.${inner[0]}`]
-  const key = exact ?? (field === 'labels' && where[0] === 'services' ? 'deploy.labels' : KEYS[field] ?? field)
+  const key = exact ?? (field === 'labels' && where[0] === 'services' ? 'deploy.labels'
+    : KEYS[field] ?? field.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`))
   const detail = inner.slice(exact === undefined ? 0 : 1).filter(part => !/^\d+$/.test(part)).map(part => `${part}: `)
   const unit = issue.path.some(part => String(part).endsWith('Ms')) ? ' (milliseconds)' : ''
   throw mistake(locate([...where, ...key.split('.')]), `${detail.join('')}${issue.message}${unit}`)

@@ -53,21 +53,15 @@ const attachment = object({ aliases: list.optional(), ipv4_address: text.optiona
 /** Keys of services that have no effect here, with the reason. */
 export const IGNORED = {
   build: 'tapmesh does not build images',
-  cap_add: "tasks have Docker's default capabilities",
-  cap_drop: "tasks have Docker's default capabilities",
   cgroup_parent: 'each task has its own cgroup',
   cgroupns_mode: 'the cgroup namespace is not configurable',
   container_name: 'tasks are named after their service and slot',
   credential_spec: 'applies only to Windows',
   depends_on: 'services start together, and failed tasks are restarted',
   devices: 'host devices cannot be added to tasks',
-  dns: "tasks use the embedded DNS server, which forwards to the node's servers",
-  dns_search: 'tasks use the embedded DNS server',
   domainname: 'include the domain in hostname',
   expose: 'all ports are reachable within a network',
   external_links: 'services on the same network resolve each other by name',
-  extra_hosts: 'use a service name or network alias',
-  init: 'tasks run their command without an init process',
   ipc: 'each task has its own IPC namespace',
   isolation: 'applies only to Windows',
   links: 'services on the same network resolve each other by name',
@@ -82,8 +76,6 @@ export const IGNORED = {
   security_opt: "tasks use Docker's default seccomp profile",
   shm_size: '/dev/shm is always 64 MiB',
   stdin_open: 'service tasks have no stdin',
-  stop_signal: "tasks use the image's stop signal",
-  sysctls: 'tasks use the defaults of a new namespace',
   userns_mode: 'tasks do not use user namespaces',
 } as const
 
@@ -94,9 +86,6 @@ function service(folder: string) {
   const references = z.array(fileReference, 'must be a list').optional()
   const shape = {
     ...ignored,
-    dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: mapping().optional(),
-    extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
-      Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
     image: text.optional(), command: command.optional(), entrypoint: command.optional(), deploy: deploy.optional(),
     environment: mapping().optional(), env_file: envFiles.optional(), user: text.optional(), working_dir: text.optional(),
     hostname: text.optional(), stop_grace_period: duration.optional(), healthcheck: healthcheck.optional(),
@@ -106,6 +95,11 @@ function service(folder: string) {
     volumes: z.array(mount(folder), 'must be a list').optional(), tmpfs: textOrList.optional(),
     configs: references, secrets: references, ulimits: z.record(z.string(), ulimit).optional(),
     read_only: flag.optional(), tty: flag.optional(), labels: labels.optional(),
+    init: flag.optional(), stop_signal: text.optional(), cap_add: list.optional(), cap_drop: list.optional(),
+    group_add: list.optional(),
+    dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: labels.optional(),
+    extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
+      Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
   }
   return object(shape, Object.keys(shape).filter(key => !(key in IGNORED)))
 }
@@ -143,6 +137,9 @@ export function stackFile(folder: string) {
     configs: z.record(z.string(), content.nullable()).transform(named).optional(),
   })
 }
+
+/** Docker's name for the address of the host. */
+export const isHostGateway = (entry: string): boolean => /[:=]host-gateway$/.test(entry)
 
 export type Stack = z.output<ReturnType<typeof stackFile>>
 export type StackService = NonNullable<Stack['services']>[string]

@@ -1,0 +1,77 @@
+// Makes a forwarding node a manager with the daemon's followers: the allocator, the orchestrator and the others. They
+// get no devices and start no processes.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import pino from 'pino'
+import { systemClock } from '../../src/base/clock.ts'
+import { RpcHandlers } from '../../src/cluster/rpc/handlers.ts'
+import { makeDrainCounters } from '../../src/cluster/services/drains.ts'
+import { parseConfig } from '../../src/daemon/common/config.ts'
+import { Exclusive } from '../../src/daemon/common/exclusive.ts'
+import { HostPorts } from '../../src/daemon/network/ingress/host-ports.ts'
+import { Ingress } from '../../src/daemon/network/ingress/ingress.ts'
+import { Leases } from '../../src/daemon/network/leases/leases.ts'
+import { HostSubnets } from '../../src/daemon/network/networks/host-subnets.ts'
+import { daemonFollowers, Followers } from '../../src/daemon/orchestrator/membership/followers.ts'
+import { ServiceAgent } from '../../src/daemon/orchestrator/services/agent.ts'
+import { Services } from '../../src/daemon/orchestrator/services/services.ts'
+import { SecretKeeper } from '../../src/daemon/runtime/secrets/keeper.ts'
+import type { ForwardingNode } from './forwarding-node.ts'
+
+export type RunningFollowers = Readonly<{
+  /** Call it after applying rows. It runs passes, the publisher's included, until they write no more rows. */
+  settle: () => Promise<void>
+  stop: () => void
+}>
+
+/** Whatever needs the kernel waits forever. */
+const never = (): Promise<never> => new Promise(() => {})
+const absent = new Proxy({}, { get: () => never }) as never
+
+export function startFollowers({ publisher, state }: ForwardingNode): RunningFollowers {
+  const stateDirectory = mkdtempSync(join(tmpdir(), 'tapmesh-followers-'))
+  const link = state.link!
+  const { write } = link
+  const config = parseConfig(`paths: { state: ${stateDirectory} }`, 'the benchmark')
+  const plane = { publisher, balancing: publisher.balancing, networksInUse: () => state.networks.list() } as never
+  // A follower that fails would make the changes look cheap.
+  const log = pino({ level: 'error' }, { write(line) { throw new Error(line) } })
+  const base = { config, log, clock: { ...systemClock, every: () => () => {} },
+    handlers: new RpcHandlers(), state, plane }
+  const changes = new Exclusive()
+  const parts = {
+    leases: new Leases(base, absent, changes),
+    agent: new ServiceAgent({ ...base, tasks: absent, contentsOf: never }),
+    subnets: new HostSubnets(base, absent),
+    ports: new HostPorts(base),
+    ingress: new Ingress({ ...base, host: absent, changes }, absent),
+    keeper: new SecretKeeper(base),
+    services: new Services(base as never),
+  }
+  const followers = new Followers(link, [{ follow: () => publisher.publish() },
+    ...daemonFollowers({ ...parts, networks: state.networks, published: publisher.balancing.published })])
+  Object.assign(link, {
+    isManager: true, isCaughtUp: true, isFollowed: true, restoredTasks: new Map(), drainCounters: makeDrainCounters(),
+    contact: () => null, send() {}, callAll() {},
+    write(writes: Parameters<typeof write>[0]) {
+      write(writes)
+      if (writes.length > 0) followers.schedule()
+    },
+  })
+  followers.start()
+  return {
+    async settle() {
+      followers.schedule()
+      while (followers.isScheduled) await nextTurn()
+    },
+    stop() {
+      followers.stop()
+      parts.agent.stop()
+      parts.leases.close()
+      parts.keeper.close()
+      rmSync(stateDirectory, { recursive: true })
+    },
+  }
+}

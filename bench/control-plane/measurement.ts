@@ -1,0 +1,20 @@
+// What bench/daemon needs to know about a measurement.
+
+/** Each name ends with its unit. */
+export type Figures = Readonly<Record<string, number>>
+
+export type Measurement = Readonly<{
+  name: string
+  about: string
+  /** One round is enough. */
+  isDeterministic?: true
+  /** @param scaled applies --scale to a size */
+  run: (tree: string, scaled: (size: number) => number) => Promise<Figures>
+  /** Given the medians of this tree and, with --against, of the other one. */
+  targets: (own: Figures, other: Figures | undefined) => Readonly<{ what: string; value: number; max: number }>[]
+}>
+
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b)
+  return (sorted[(sorted.length - 1) >> 1]! + sorted[sorted.length >> 1]!) / 2
+}

@@ -1,0 +1,165 @@
+// A cluster of release 3c06d54 is upgraded node by node: a worker, the manager, and the other worker. Its service uses
+// a secret, a config, a volume and an encrypted network.
+import type { Test } from 'tap'
+import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { Lab, useLab } from '../harness/lab.ts'
+import { SECOND_RELEASE, useRelease } from '../harness/release.ts'
+import { liveTasksOf, placeOf, serviceOutput, untilRunning, untilUpdate } from '../harness/services.ts'
+import { untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+/** No daemon takes a node for dead while its daemon is replaced, however slow the machine is. */
+const failureDetectionMultiplier = 60
+const MANAGER = 'node1'
+const OWNER = { uid: 0, gid: 0, mode: 0o400 }
+/** The volume keeps the round in which the first task on its node started. */
+const SCRIPT = 'test -e /var/lib/data/first || echo $ROUND >/var/lib/data/first; '
+  + 'echo $ROUND $(cat /run/secrets/* /etc/tapmesh-site /var/lib/data/first); exec sleep 100000'
+const LARGE = { name: 'large', mode: 'global', env: [`A=${'x'.repeat(100_000)}`],
+  command: ['sh', '-c', 'echo ${#A}; exec sleep 100000'] } as const
+
+const lab = useLab({
+  nodes: 3, daemons: false, timers: { failureDetectionMultiplier },
+  needs: { tools: ['ping', 'git', 'tar'], commit: SECOND_RELEASE },
+})
+/** The same hosts, with the daemon and the commands of the release. */
+const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false, failureDetectionMultiplier, SECOND_RELEASE) })
+const manager = () => lab.client(MANAGER)
+
+async function createSecret(name: string) {
+  await manager().createSecret({ name, data: btoa(`${name}\n`) })
+  return { name, target: `/run/secrets/${name}`, ...OWNER }
+}
+
+/** Waits until the manager has read `line` from a running task of `service` on each node. */
+async function untilPrinted(service: string, line: string): Promise<void> {
+  await until(`all tasks of ${service} have printed "${line}"`, async () => {
+    const tasks = await liveTasksOf(lab, MANAGER, service)
+    const outputs = await Promise.all(tasks.map(({ id }) => serviceOutput(lab, MANAGER, id)))
+    return outputs.filter(lines => lines.includes(line)).length === lab.nodes.length
+  })
+}
+
+/** Nodes drop plaintext frames on an encrypted network, so a reply proves that both ends have the key. */
+async function untilConnected(): Promise<void> {
+  const addresses = await Promise.all(lab.nodes.map(async node => (await lab.client(node).tasks())
+    .find(({ name, state }) => name.startsWith('web.') && state === 'running')!.endpoints[0]!.address))
+  for (const task of await untilRunning(lab, MANAGER, 'web', lab.nodes.length)) {
+    const place = await placeOf(lab, task)
+    for (const address of addresses) await untilReached(lab, place, address)
+  }
+}
+
+/** Replaces all tasks by ones that also need a new secret from the manager. */
+async function update(round: string, secrets: string): Promise<void> {
+  await manager().updateService('web', { envAdd: [`ROUND=${round}`], secretsAdd: [await createSecret(round)] })
+  await untilPrinted('web', `${round} ${secrets} site a`)
+  await untilUpdate(lab, MANAGER, 'web', 'completed')
+  await untilConnected()
+}
+
+async function stateOf(node: string) {
+  const client = lab.client(node)
+  const running = (await client.tasks()).filter(({ state }) => state === 'running')
+  return {
+    tasks: Object.fromEntries(running.map(({ endpoints, id, name, pid }) =>
+      [name, { id, pid, addresses: endpoints.map(({ address }) => address) }])),
+    volumes: (await client.volumes()).map(({ name }) => name),
+    isEncrypted: (await client.network('private')).encrypted,
+    spec: (await client.service('web')).spec,
+    ...node === MANAGER && { secrets: await client.secrets(), configs: await client.configs() },
+  }
+}
+
+/** @param meanwhile runs while the node has no daemon */
+async function upgrade(t: Test, node: string, meanwhile?: () => Promise<unknown>): Promise<void> {
+  await untilEqual(lab)
+  const before = await Promise.all(lab.nodes.map(stateOf))
+  await lab.daemon(node, 'stop')
+  await meanwhile?.()
+  await lab.daemon(node, 'start')
+  await untilWhole(lab)
+  // Once a later service has run on the node, its daemon has also decided about the tasks that it found.
+  const name = `after-${node}`
+  await manager().createService({ name, command: ['sleep', '100000'], constraints: [`node.hostname==${node}`] })
+  await untilRunning(lab, MANAGER, name, 1)
+  await untilEqual(lab)
+  await untilRunning(lab, MANAGER, 'web', lab.nodes.length)
+  await untilConnected()
+  t.hasStrict(await Promise.all(lab.nodes.map(stateOf)), before, `the upgrade of ${node} changed nothing`)
+}
+
+lab.test('a cluster of the release runs a service on each node', async t => {
+  await Promise.all(lab.nodes.map(node => lab.out(node, 'mkdir', '-p', '/var/lib/data')))
+  for (const node of lab.nodes) await old.daemon(node, 'start')
+  await manager().initCluster({ name: 'lab' })
+  for (const node of ['node2', 'node3']) await joinThrough(lab, MANAGER, node, 'worker')
+  await untilEqual(lab)
+  await manager().createNetwork({ name: 'private', encrypted: true })
+  await manager().createConfig({ name: 'site', data: btoa('site\n') })
+  await manager().createService({
+    name: 'web', mode: 'global', command: ['sh', '-c', SCRIPT], env: ['ROUND=a'], networks: [{ network: 'private' }],
+    secrets: [await createSecret('a')], configs: [{ name: 'site', target: '/etc/tapmesh-site', ...OWNER }],
+    mounts: [{ source: 'data', target: '/var/lib/data' }], update: { parallelism: 0, monitorMs: 0 },
+  })
+  await untilPrinted('web', 'a a site a')
+  await untilConnected()
+  t.has(await stateOf('node2'), { volumes: ['data'], isEncrypted: true })
+})
+
+lab.test('an upgraded worker keeps its tasks, and follows an old manager', async t => {
+  await upgrade(t, 'node2')
+  await untilPrinted('web', 'a a site a')
+  await update('b', 'a b')
+})
+
+lab.test('an upgraded manager keeps its tasks and secrets, and leads an old worker', async t => {
+  await upgrade(t, MANAGER)
+  await untilPrinted('web', 'b a b site a')
+  await update('c', 'a b c')
+})
+
+lab.test('a service with a new option is not placed on the old node', async t => {
+  await lab.tapmesh(MANAGER, 'service', 'create', '-d', '--name', 'newer', '--mode', 'global',
+    '--stop-signal', 'SIGINT', '--', 'sleep', '100000')
+  await untilRunning(lab, MANAGER, 'newer', 2)
+  await untilEqual(lab)
+  await manager().createService({ name: 'later', command: ['sleep', '100000'], constraints: ['node.hostname==node3'] })
+  await untilRunning(lab, MANAGER, 'later', 1)
+  t.same((await manager().serviceTasks('newer')).map(({ node }) => node?.name).sort(), ['node1', 'node2'])
+})
+
+lab.test('a downgraded manager gives up tasks with new options, and keeps the options in an update', async t => {
+  await lab.daemon(MANAGER, 'stop')
+  await lab.tapmesh(MANAGER, 'daemon', '--export-state')
+  await old.daemon(MANAGER, 'start')
+  await untilWhole(lab)
+  await untilEqual(lab)
+  await manager().updateService('newer', { envAdd: ['A=1'], update: { monitorMs: 0 } })
+  await untilUpdate(lab, MANAGER, 'newer', 'completed')
+  await until('only node2 has a task', async () =>
+    (await liveTasksOf(lab, MANAGER, 'newer')).map(({ node }) => node?.name).join() === 'node2')
+  await lab.daemon(MANAGER, 'stop')
+  await lab.daemon(MANAGER, 'start')
+  await untilWhole(lab)
+  await untilRunning(lab, MANAGER, 'newer', 2)
+  await untilEqual(lab)
+  t.hasStrict((await manager().service('newer')).spec.task, { env: ['A=1'], stopSignal: 'SIGINT' })
+})
+
+lab.test('a large service is refused until the last node is upgraded', async t => {
+  const refusal = /limit 4096\) for the older release on node3; upgrade/
+  await t.rejects(manager().createService(LARGE), refusal)
+  await upgrade(t, 'node3', () => t.rejects(manager().createService(LARGE), refusal))
+  await manager().createService(LARGE)
+  await untilPrinted('large', '100000')
+  await untilRunning(lab, MANAGER, 'newer', 3)
+})
+
+lab.test('a node of the release cannot join while a large service exists', async t => {
+  await lab.client('node3').leaveCluster(true)
+  await lab.daemon('node3', 'stop')
+  await lab.sh('node3', 'find /var/lib/tapmesh -mindepth 1 -delete')
+  await old.daemon('node3', 'start')
+  await t.rejects(joinThrough(lab, MANAGER, 'node3', 'worker'), /node3 runs an older release.*upgrade it/)
+})

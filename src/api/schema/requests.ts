@@ -1,0 +1,5 @@
+// Every request schema, under the name by which the route table refers to it.
+export * from './fault.ts'
+export * from './schema.ts'
+export * from './service.ts'
+export * from './trace.ts'

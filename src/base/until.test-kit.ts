@@ -1,0 +1,13 @@
+// Waiting for a condition in real time.
+import { setTimeout as delay } from 'node:timers/promises'
+
+/** Only detects hangs. */
+export const DEADLINE_MS = 60_000
+
+export async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
+  const endMs = performance.now() + DEADLINE_MS
+  while (!await holds()) {
+    if (performance.now() > endMs) throw new Error(`timed out waiting for: ${what}`)
+    await delay(5)
+  }
+}

@@ -1,0 +1,122 @@
+// Every call that one node can make to another: who may make it, its request and its response. Released nodes reject
+// unknown fields, so a new field needs a flag in the hello.
+import { z } from 'zod'
+import { RING_TEXT_LENGTH_MAX } from '../identity/keyring.ts'
+import { NODE_NAME, OBJECT_ID, ROLES } from '../identity/member.ts'
+import { STREAM_RESULTS } from '../identity/reach.ts'
+import { networkKey } from '../sealing/keys.ts'
+import { CONTENT_KINDS, CONTENT_OCTETS_MAX } from '../secrets/limits.ts'
+import { CONTENT_NAME } from '../secrets/rows.ts'
+import { addresses, port, REQUEST_OCTETS_MAX } from './protocol.ts'
+
+/** Of a task's output in one response, which is a third longer in base64. */
+export const LOG_OCTETS_MAX = 45_000
+export const OBSERVED_OCTETS_MAX = 4 * 2 ** 20
+
+export type Call = Readonly<{
+  /**
+   * - `token`: managers serve anyone, and the handler checks the join token
+   * - `member`: managers serve nodes with a valid certificate
+   * - `manager`: every node serves managers with a valid certificate
+   */
+  access: 'token' | 'member' | 'manager'
+  /** Completes "only managers can". */
+  action?: (request: { subject?: string }) => string
+  /** Check the certificate again after the handler, because the client may be removed while it waits. */
+  isCheckedAgain?: true
+  /** The connection stays open for another request. */
+  isRepeatable?: true
+  request: z.ZodRawShape
+  response: z.ZodRawShape
+  /** The `type` of the response, if it is not the name of the call. */
+  responseType?: string
+  responseOctetsMax?: number
+}>
+
+const base64Length = (octets: number): number => 4 * Math.ceil(octets / 3)
+const bytes = (octetsMax: number) => z.base64().max(base64Length(octetsMax))
+  .transform((text): Uint8Array => Buffer.from(text, 'base64'))
+const count = z.int().min(0)
+const path = z.string().max(REQUEST_OCTETS_MAX).nullable()
+const secret = z.string().regex(/^[0-9a-z]{25}$/)
+/** `publicKey` is SPKI, and `proof` its signature over proofOctets(). */
+const certificateRequest = { publicKey: bytes(64), proof: bytes(64), address: z.ipv4(), port }
+const keys = {
+  ring: z.string().max(RING_TEXT_LENGTH_MAX),
+  /** Join secrets in base 36; null for workers. */
+  secrets: z.strictObject({ worker: z.string().length(25), manager: z.string().length(25) }).nullable(),
+}
+
+export const CALLS = {
+  'join': {
+    access: 'token', responseType: 'joined',
+    request: { ...certificateRequest, secret, nodeName: z.string().regex(NODE_NAME) },
+    response: {
+      ...keys, certificate: bytes(2048), role: z.enum(ROLES), insecure: z.boolean(), seeds: addresses,
+      /** PKCS 8, DER; null for workers. */
+      authorityKey: bytes(128).nullable(),
+    },
+  },
+  'renew': {
+    access: 'member', responseType: 'renewed',
+    request: certificateRequest,
+    response: { ...keys, certificate: bytes(2048) },
+  },
+  /** The gossip keys and join secrets. */
+  'keys': { access: 'member', request: {}, response: keys },
+  /** A part of a task's output, from byte `from` or from its last `tail` lines. The output may contain secrets. */
+  'log': {
+    access: 'manager', action: () => 'read task logs from other nodes', isRepeatable: true,
+    request: {
+      container: z.string().regex(/^[0-9a-f]{64}$/), from: count.nullable(), tail: count.nullable(),
+      /** The log's own records, with times and streams, instead of only what the task wrote. */
+      asStored: z.boolean().optional(),
+    },
+    response: {
+      octets: bytes(LOG_OCTETS_MAX), next: count,
+      /** The task has ended, and no more will come. */
+      isOver: z.boolean(),
+      /** Only for `asStored`: see StoredPart in daemon/runtime/tasks/log-files.ts. */
+      stored: z.object({ end: count, skipped: count, isPlain: z.boolean() }).optional(),
+    },
+  },
+  /** The content of a secret or config. */
+  'content': {
+    access: 'member', isCheckedAgain: true, responseOctetsMax: base64Length(CONTENT_OCTETS_MAX.config) + 1024,
+    request: { kind: z.enum(CONTENT_KINDS), name: z.string().regex(CONTENT_NAME) },
+    response: { octets: bytes(CONTENT_OCTETS_MAX.config) },
+  },
+  /** The newest key of an encrypted network. */
+  'network-key': {
+    access: 'member', request: { network: z.string().regex(OBJECT_ID) }, response: { key: networkKey },
+  },
+  /** Whether a command could be started with this PATH, directory and root; null means the default. */
+  'program': {
+    access: 'manager', action: () => 'look up executables on other nodes',
+    request: { program: z.string().min(1).max(REQUEST_OCTETS_MAX), path, workdir: path, rootfs: path },
+    response: { isThere: z.boolean() },
+  },
+  /** Diagnostics, such as traffic or packets. The subject's observer and its client validate the bodies. */
+  'observe': {
+    access: 'manager', action: ({ subject }) => `query other nodes for ${subject}`, isRepeatable: true,
+    responseOctetsMax: OBSERVED_OCTETS_MAX,
+    request: { subject: z.string().regex(/^[a-z][a-z-]{0,31}$/), body: z.unknown() },
+    response: { body: z.unknown() },
+  },
+  /** Connect back to a node before it joins: see identity/reach.ts. */
+  'reach': {
+    access: 'token',
+    request: { secret, address: z.ipv4(), port, tunnelPort: port, word: z.string().regex(/^[0-9a-f]{32}$/) },
+    response: { stream: z.enum(STREAM_RESULTS), datagram: z.boolean() },
+  },
+} as const satisfies Record<string, Call>
+
+type Calls = typeof CALLS
+export type CallName = keyof Calls
+export type Request<K extends CallName> = z.output<z.ZodObject<Calls[K]['request']>>
+export type Response<K extends CallName> = z.output<z.ZodObject<Calls[K]['response']>>
+export type ResponseType = { [K in CallName]: Calls[K] extends { responseType: infer T } ? T : K }[CallName]
+
+export function responseTypeOf(name: CallName): ResponseType {
+  return ((CALLS[name] as Call).responseType ?? name) as ResponseType
+}

@@ -1,0 +1,75 @@
+// What can go wrong with a call, in words: with which address, why, and what to do.
+import { formatMeshAddress, type Target } from '../mesh/address.ts'
+import { RpcError, type RpcFault, type Refusal } from './error.ts'
+
+const NO_WAY = ['EHOSTUNREACH', 'ENETUNREACH', 'ENETDOWN', 'EHOSTDOWN', 'EADDRNOTAVAIL']
+const NO_NAME = ['ENOTFOUND', 'EAI_AGAIN', 'EAI_NODATA', 'EAI_NONAME']
+
+export class DialFaults {
+  readonly #at: string
+  readonly #host: string
+  readonly #timeoutMs: number
+  #first: unknown
+
+  constructor(target: Target, timeoutMs: number) {
+    this.#at = formatMeshAddress(target)
+    this.#host = target.host
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** What ended the connection; only the first matters. */
+  note(error: unknown): void {
+    this.#first ??= error
+  }
+
+  of(reason: Refusal | RpcFault, text: string): RpcError {
+    return new RpcError(reason, text, { target: this.#at })
+  }
+
+  late(): RpcError {
+    return this.of('no-answer', `connection to ${this.#at} timed out after ${this.#timeoutMs / 1000} s; `
+      + 'check the address, and that no firewall drops TCP traffic to that port')
+  }
+
+  cancelled(): RpcError {
+    return this.of('cancelled', `connection to ${this.#at} was cancelled`)
+  }
+
+  stranger(what: string): RpcError {
+    return this.of('not-a-tapmesh',
+      `${this.#at} did not respond as a tapmesh cluster node (${what}); check the address and port`)
+  }
+
+  /** The connection ended while something was expected of `member`. */
+  silent(member: string): RpcError {
+    if (this.#first instanceof RpcError) return this.#first
+    return this.of('no-answer',
+      `${member} closed the connection without a response; check that node's log`)
+  }
+
+  unclear(member: string): RpcError {
+    return this.of('bad-answer', `invalid response from ${member}; run the same tapmesh version on all nodes`)
+  }
+
+  /** There never was a TLS connection. */
+  ofConnection(error: unknown): RpcError {
+    if (error instanceof RpcError) return error
+    const code = (error as NodeJS.ErrnoException).code ?? 'unknown'
+    if (code === 'ECONNREFUSED') {
+      return this.of('unreachable', `connection to ${this.#at} refused: no cluster node is listening there, `
+        + 'or a firewall rejects the connection; check the address and port')
+    }
+    if (code === 'ETIMEDOUT') return this.late()
+    if (NO_WAY.includes(code)) {
+      return this.of('unreachable',
+        `no route to ${this.#at} (${code}); check the address and this host's routing table`)
+    }
+    if (NO_NAME.includes(code)) {
+      return this.of('unreachable', `cannot resolve host "${this.#host}" (${code}); specify an IP address`)
+    }
+    if (code === 'ECONNRESET' || code === 'EPIPE') {
+      return this.stranger('connection closed by peer, which can also mean that the node is overloaded')
+    }
+    return this.stranger(code)
+  }
+}

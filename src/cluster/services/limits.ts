@@ -1,0 +1,8 @@
+// Limits of times in task templates. They are apart from the schemas, so that commands need not load zod.
+
+/** The longest time from SIGTERM to SIGKILL: a day. */
+export const GRACE_MS_MAX = 86_400_000
+/** The longest delay or monitoring period: a week. */
+export const DURATION_MS_MAX = 604_800_000
+/** For the shim's mounts and, in a container, for crun. */
+export const SETUP_MS_MAX = 120_000

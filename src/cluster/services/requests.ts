@@ -1,0 +1,145 @@
+// What a service can be created with, and how it can be changed.
+import { z } from 'zod'
+import { isAddress } from '../../base/ip.ts'
+import { labelsOf, name, oneOf, text, whole } from '../../base/schemas.ts'
+import { DURATION_MS_MAX } from './limits.ts'
+import { resourcesChange } from './resources.ts'
+import { REPLICAS_MAX } from './rows.ts'
+import { linuxCapabilities, serviceOptions, type ServiceOptions } from './task-options.ts'
+import { orImage, taskTemplate } from './task-template.ts'
+
+export const SERVICE_LABELS_MAX = 1024
+const ATTEMPTS_MAX = 1_000_000
+
+const ms = whole(0, DURATION_MS_MAX)
+const port = whole(1, 65_535)
+const which = z.string().min(1).max(63)
+/** The size of the whole service limits the values. */
+const labels = labelsOf(z.string(), SERVICE_LABELS_MAX)
+const names = z.array(text)
+const attachments = z.array(z.strictObject({ network: which, aliases: z.array(name).default([]) }))
+const protocol = oneOf('tcp', 'udp').default('tcp')
+const ipv4 = z.string().refine(isAddress, 'must be an IPv4 address, such as 127.0.0.1')
+
+const publish = z.strictObject({
+  protocol,
+  mode: oneOf('ingress', 'host').default('ingress'),
+  published: port.optional().describe('Default: a free port from 30000 to 32767'),
+  target: port,
+  source: z.enum(['node', 'preserve']).optional(),
+  hostIp: ipv4.transform(address => address === '0.0.0.0' ? undefined : address).optional()
+    .describe('Publish only on this host address; default: all addresses'),
+})
+export type PortInput = z.output<typeof publish>
+
+const restart = z.strictObject({
+  condition: oneOf('any', 'on-failure', 'none').default('any'),
+  delayMs: ms.default(5000),
+  maxAttempts: whole(0, ATTEMPTS_MAX).nullable().default(null).describe('null: unlimited'),
+})
+
+const policy = z.strictObject({
+  parallelism: whole(0, REPLICAS_MAX).default(1)
+    .describe('Maximum number of tasks updated simultaneously; 0: all at once'),
+  delayMs: ms.default(0),
+  order: oneOf('stop-first', 'start-first').default('stop-first'),
+  failureAction: oneOf('pause', 'continue', 'rollback').default('pause'),
+  monitorMs: ms.default(5000).describe('A new task that fails within this time counts as a failed update'),
+  maxFailureRatio: z.number({ error: 'must be a number from 0 to 1' }).min(0).max(1).optional()
+    .describe('Fraction of tasks that may fail before `failureAction` applies; default: 0'),
+})
+/** A rollback that fails is not rolled back. */
+const backPolicy = policy.extend({ failureAction: oneOf('pause', 'continue').default('pause') })
+
+const { configs, env, health, hostname, image, mounts, rootfs, secrets, stopSignal, user, workdir } = taskTemplate.shape
+/** Here null means the default. */
+const template = taskTemplate.extend({
+  ...serviceOptions.shape, stopSignal: stopSignal.nullable(),
+  workdir: workdir.nullable(), user: user.nullable(), hostname: hostname.nullable(), rootfs: rootfs.nullable(),
+  health: health.nullable().describe("null: the image's check, or none"),
+})
+
+/** The planner checks the range, so that every wrong number gets the same message. */
+const replicas = z.int({ error: 'must be a whole number' })
+const settings = z.strictObject({
+  endpointMode: oneOf('vip', 'dnsrr').default('vip'),
+  scheduler: oneOf('rr', 'wrr', 'lc', 'sh', 'maglev').default('rr'),
+  weights: z.record(z.string().regex(/^\d{1,4}$/, 'the slot must be a number'), whole(0, 65_535)).default({})
+    .describe('Weights by slot for the "wrr" scheduler; default: 1'),
+})
+
+/** What the name of an image resolved to. */
+export const pinnedShape = z.strictObject({
+  name: text.min(1), reference: text.min(1), fault: z.string().nullable().describe('Why `reference` has no digest'),
+})
+
+export const serviceInput = z.strictObject({
+  name: z.string().optional().describe('Default: a generated name'),
+  labels: labels.default({}),
+  mode: oneOf('replicated', 'global').default('replicated'),
+  replicas: replicas.nullable().default(null).describe('null means 1; must be null for a global service'),
+  ...template.shape,
+  orImage,
+  networks: attachments.default([]),
+  restart: restart.prefault({}),
+  constraints: names.default([]).describe('Placement constraints, such as "node.hostname==node1"'),
+  ports: z.array(publish).default([]),
+  update: policy.prefault({}),
+  rollback: backPolicy.prefault({}),
+  ...settings.shape,
+})
+export type ServiceInput = z.output<typeof serviceInput>
+
+/** What is absent stays as it is. */
+export const serviceChange = z.strictObject({
+  ...withoutDefaults(template).omit({ env: true, secrets: true, configs: true, mounts: true }).shape,
+  ...withoutDefaults(settings).shape,
+  image: image.describe('New image; the same name picks up the latest version from the registry'),
+  replicas,
+  restart: withoutDefaults(restart),
+  update: withoutDefaults(policy),
+  rollback: withoutDefaults(backPolicy),
+  resources: resourcesChange,
+  envAdd: env.unwrap(),
+  envRemove: names.describe('Names of environment variables'),
+  labelsAdd: labels,
+  labelsRemove: names,
+  constraintsAdd: names,
+  constraintsRemove: names,
+  networksAdd: attachments,
+  networksRemove: z.array(which),
+  portsAdd: z.array(publish),
+  portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: ipv4.optional() }))
+    .describe('Matched by target port and, if specified, `hostIp`'),
+  secretsAdd: secrets,
+  secretsRemove: names.describe('Names or IDs'),
+  configsAdd: configs,
+  configsRemove: names.describe('Names or IDs'),
+  mountsAdd: mounts.describe('Replaces any mount with the same target'),
+  mountsRemove: names.describe('Mount targets'),
+  ...editsOf(serviceOptions.omit({ capAdd: true, capDrop: true })),
+  capAdd: linuxCapabilities('ALL', 'RESET')
+    .describe('Adds capabilities, or restores dropped ones; "RESET": none added'),
+  capDrop: linuxCapabilities('ALL', 'RESET')
+    .describe('Drops capabilities, or removes added ones; "RESET": none dropped'),
+  force: z.boolean().describe('Replace the tasks even if nothing changed'),
+}).partial()
+export type ServiceChange = z.output<typeof serviceChange>
+
+type WithoutDefaults<S> = { [K in keyof S]: S[K] extends z.ZodDefault<infer T> ? T : S[K] }
+
+function withoutDefaults<S extends z.ZodRawShape>({ shape }: z.ZodObject<S>) {
+  return z.strictObject(Object.fromEntries(Object.entries(shape).map(([key, field]) =>
+    [key, field instanceof z.ZodDefault ? field.unwrap() : field])) as WithoutDefaults<S>).partial()
+}
+
+type Collection<S> = keyof S & { [K in keyof ServiceOptions]-?: ServiceOptions[K] & {} extends object ? K : never }[
+  keyof ServiceOptions]
+type Edits<S> = { [K in Collection<S> as `${K}Add`]: S[K] } & Record<`${Collection<S>}Remove`, typeof names>
+
+/** FIELDAdd and FIELDRemove for each option that is a list or a mapping. */
+function editsOf<S extends Record<string, z.ZodOptional>>({ shape }: z.ZodObject<S>): Edits<S> {
+  return Object.fromEntries(Object.entries(shape)
+    .filter(([, field]) => field.unwrap() instanceof z.ZodArray || field.unwrap() instanceof z.ZodRecord)
+    .flatMap(([key, field]) => [[`${key}Add`, field], [`${key}Remove`, names]])) as Edits<S>
+}

@@ -1,0 +1,187 @@
+// Converts service specs to and from the layout of their rows, which nodes of all releases share and the API shows.
+//
+// Every node identifies tasks by a hash of the row's `task`, and ignores fields that it does not know. So that all
+// nodes decide alike, `task` keeps the fields of the first release, and anything newer must show in those:
+// - The parts beside `task` are not hashed. Changing one increments `force`.
+// - A service that needs a capability has a constraint for it, which the API does not show.
+// - The options of task-options.ts are stored as constraints that every node meets. So they are hashed, and an older
+//   manager keeps them when it updates or rolls back the service.
+import { isDeepStrictEqual } from 'node:util'
+import { z } from 'zod'
+import { present } from '../../base/present.ts'
+import { contentFile } from '../secrets/rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
+import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
+import { shownConstraint } from './constraints.ts'
+import { MOUNTS_MAX, taskMount } from './mounts.ts'
+import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
+import { taskResources } from './resources.ts'
+import {
+  publishedPort, type PublishedPort, serviceHealth, serviceHistory, type ServiceRow, serviceSettings, type ServiceSpec,
+  type ServiceTemplate, taskScheduling,
+} from './rows.ts'
+import { optionsOf, serviceOptions, type ServiceOptions } from './task-options.ts'
+
+const PORT_MAX = 65_535
+/** The name of an option, and the number and text of one piece of its JSON. */
+const OPTION = /^node\.labels\.tapmesh\.value\.(\w+)\.(\d+)!=(.+)$/
+/** Older nodes accept constraints of up to 4,096 characters. */
+const OPTION_PIECE = /.{1,4000}/g
+/** The size of the row is its limit. */
+const text = z.string()
+
+const hashedTask = z.object({
+  /** With an image, the first word is its name. */
+  command: z.array(text).min(1),
+  env: z.array(text),
+  workdir: text.nullable().default(null),
+  user: text.nullable().default(null),
+  hostname: text.nullable().default(null),
+  runtime: z.enum(['process', 'crun']).default('process'),
+  rootfs: text.nullable().default(null),
+  stopGraceMs: z.number().min(0),
+  ...taskScheduling.shape,
+})
+
+const parts = z.object({
+  health: serviceHealth,
+  resources: taskResources,
+  secrets: z.array(contentFile),
+  configs: z.array(contentFile),
+  mounts: z.array(taskMount).max(MOUNTS_MAX),
+  readOnly: z.boolean(),
+  tty: z.literal(true),
+  image: z.object({
+    reference: text.min(1), entrypoint: z.array(text).optional(), noHealthcheck: z.literal(true).optional(),
+  }),
+}).partial()
+
+/** A spec as the API shows it. */
+export const shownShape = z.object({ ...serviceSettings.shape, task: hashedTask.extend(serviceOptions.shape),
+  ...parts.shape })
+export type ShownSpec = z.output<typeof shownShape>
+
+/** Each entry stands for `count` consecutive ports. */
+const storedPorts = z.array(publishedPort.extend({
+  count: z.int().min(1).max(PUBLISHED_PORTS_MAX).default(1),
+}).refine(({ count, published, target }) => Math.max(published, target) + count - 1 <= PORT_MAX))
+  .refine(ports => ports.reduce((sum, { count }) => sum + count, 0) <= PUBLISHED_PORTS_MAX,
+    `more than ${PUBLISHED_PORTS_MAX} ports`)
+  .transform(ports => ports.flatMap(({ count, ...first }) => portsOfRange(first, count)))
+
+const storedTask = hashedTask.transform((task): unknown => ({ ...task, ...optionsIn(task.constraints) }))
+  .pipe(shownShape.shape.task)
+
+/** Decodes what storedSpec() returns. */
+export const serviceSpec = shownShape
+  .extend({ task: storedTask, ports: storedPorts, boundPorts: storedPorts.default([]) })
+  .transform(({ boundPorts, task, health, resources, secrets, configs, mounts, readOnly, tty = false, image,
+    ...settings }): ServiceSpec => {
+    const [imageName, ...args] = task.command
+    const { reference, ...imageOptions } = image ?? {}
+    return { ...settings, ports: [...settings.ports, ...boundPorts], task: present({
+      ...task, health, resources, secrets, configs, mounts, readOnly, tty,
+      ...image && { image: reference, imageName, command: args, ...imageOptions },
+    }) }
+  })
+
+/** Key: the service's id; the spec from before the last update is at "ID/previous". */
+export const serviceRow = z.object({ spec: serviceSpec, ...serviceHistory.shape })
+
+/** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
+export function encodeService(row: ServiceRow): Uint8Array {
+  const { spec, version, generation, spreads, createdAt, updatedAt, lineage } = row
+  const stored = { spec: storedSpec(spec), version, generation, spreads, createdAt, updatedAt }
+  const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
+  if (value.length <= VALUE_OCTETS_MAX) return value
+  const bare = new TextEncoder().encode(JSON.stringify(stored))
+  return bare.length <= VALUE_OCTETS_MAX || value.length > LARGE_VALUE_OCTETS_MAX ? bare : value
+}
+
+/** Ports with an address are stored apart: an older node ignores the address, and would publish them to everyone. */
+export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>> {
+  const { bound, open = [] } = Object.groupBy(spec.ports, port => port.hostIp === undefined ? 'open' : 'bound')
+  const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports
+    : portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
+  return { ...spec, task: hashedTaskOf(spec.task), ...partsOf(spec.task), ports: stored(open),
+    ...bound && { boundPorts: stored(bound) } }
+}
+
+export function shownSpec({ task, ...settings }: ServiceSpec): ShownSpec {
+  const constraints = ownConstraints(task).map(shownConstraint)
+  return { ...settings, task: { ...hashedTaskOf(task), constraints, ...optionsOf(serviceOptions, task) },
+    ...partsOf(task) }
+}
+
+/** The order of the keys is part of the hash. */
+export function hashedTaskOf(task: ServiceTemplate): z.output<typeof hashedTask> {
+  const { env, workdir = null, user = null, hostname = null, runtime, rootfs = null, networks, stopGraceMs, restart,
+    constraints, force } = task
+  const command = task.imageName === undefined ? task.command : [task.imageName, ...task.command]
+  return { command, env, workdir, user, hostname, runtime, rootfs, networks, stopGraceMs, restart, constraints, force }
+}
+
+/** A part that has its default is left out, so that nodes without it can run the service. */
+function partsOf(task: ServiceTemplate): z.output<typeof parts> {
+  const { health, resources, secrets, configs, mounts, readOnly, tty, image, entrypoint, noHealthcheck } = task
+  return present({
+    health, resources, secrets, configs, mounts: mounts?.length ? mounts : undefined,
+    readOnly: readOnly || undefined, tty: tty || undefined,
+    image: image === undefined ? undefined
+      : present({ reference: image, entrypoint, noHealthcheck: noHealthcheck || undefined }),
+  })
+}
+
+/** The constraints that the user gave. */
+export function ownConstraints({ constraints }: Pick<ServiceTemplate, 'constraints'>): string[] {
+  return constraints.filter(constraint => requiredBy(constraint) === undefined && optionOf(constraint) === null)
+}
+
+function optionConstraints(task: ServiceOptions): string[] {
+  return Object.entries(optionsOf(serviceOptions, task)).flatMap(([name, value]) => {
+    const keys = typeof value === 'object' && !Array.isArray(value) ? Object.keys(value).sort() : null
+    // Older nodes reject a constraint whose value is blank or has a line break.
+    const json = JSON.stringify(value, keys)
+      .replaceAll(/\s/g, space => `\\u${space.charCodeAt(0).toString(16).padStart(4, '0')}`)
+    return [requirementOf(`option.${name as keyof ServiceOptions}`),
+      ...json.match(OPTION_PIECE)!.map((piece, n) => `node.labels.tapmesh.value.${name}.${n}!=${piece}`)]
+  })
+}
+
+/** An option of a later release stays an ordinary constraint, so that it is kept. */
+function optionOf(constraint: string): { name: string; index: number; piece: string } | null {
+  const [, name = '', index, piece = ''] = OPTION.exec(constraint) ?? []
+  return Object.hasOwn(serviceOptions.shape, name) ? { name, index: Number(index), piece } : null
+}
+
+/** JSON that is damaged becomes null, which no option accepts. */
+function optionsIn(constraints: readonly string[]): Record<string, unknown> {
+  const pieces = constraints.flatMap(constraint => optionOf(constraint) ?? []).sort((a, b) => a.index - b.index)
+  return Object.fromEntries([...Map.groupBy(pieces, ({ name }) => name)].map(([name, own]) => {
+    try {
+      return [name, JSON.parse(own.map(({ piece }) => piece).join(''))]
+    } catch {
+      return [name, null]
+    }
+  }))
+}
+
+/**
+ * Sets `force` and the hidden constraints of a template, so that its hash differs from that of `before` exactly when
+ * its tasks do.
+ * @param needs capabilities that do not follow from the template
+ */
+export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | undefined,
+  needs: readonly Capability[] = []): ServiceTemplate {
+  const ownParts = partsOf(task)
+  const hasParts = Object.keys(ownParts).length > 0
+  const own = ownConstraints(task)
+  const hasPlatform = own.some(constraint => shownConstraint(constraint) !== constraint)
+  const constraints = [...own, ...hasPlatform ? [requirementOf('platform')] : [], ...optionConstraints(task),
+    ...needs.map(requirementOf), ...hasParts ? [requirementOf('task-parts')] : []]
+  if (before === undefined) return { ...task, constraints }
+  // An older manager appends new constraints after the hidden ones that it does not know.
+  const isSame = isDeepStrictEqual(constraints.toSorted(), before.constraints.toSorted())
+  return { ...task, constraints: isSame ? before.constraints : constraints,
+    force: task.force + (isDeepStrictEqual(ownParts, partsOf(before)) ? 0 : 1) }
+}

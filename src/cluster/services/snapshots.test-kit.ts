@@ -1,0 +1,107 @@
+// Runs the incremental machines on snapshots of the facts, and checks each step against a full recomputation.
+import { deepStrictEqual, ok } from 'node:assert/strict'
+import { isDeepStrictEqual } from 'node:util'
+import { WatchedMap } from '../../base/watched-map.ts'
+import type { OrchestrationFacts } from './decide.ts'
+import { type DrainCounters, makeDrainCounters } from './drains.ts'
+import { ClusterFacts } from './facts.ts'
+import { Orchestrator } from './orchestrator.ts'
+import type { LocalEvent, Now, Orders, RestoredTask } from './orders.ts'
+import { type LeaseRow, type ServiceRow, taskKey } from './rows.ts'
+
+export type Snapshot = OrchestrationFacts & Readonly<{
+  rows: ReadonlyMap<string, ServiceRow>
+  leases: ReadonlyMap<string, LeaseRow>
+  networks: ReadonlyMap<string, Readonly<{ name: string }>>
+  isCaughtUp: boolean
+  isFollowed: boolean
+}>
+
+/** Makes a map equal to `entries`, changing only the keys that differ. */
+export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, V]>): void {
+  const wanted = new Map(entries)
+  for (const key of map.keys()) if (!wanted.has(key)) map.delete(key)
+  for (const [key, value] of wanted) {
+    const known = map.get(key)
+    if (known !== value && (known === undefined || !isDeepStrictEqual(known, value))) map.set(key, value)
+  }
+}
+
+const emptyFacts = (): ClusterFacts => new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
+const nodesText = ({ nodes }: Snapshot): string => nodes.map(({ availability, id, isAlive, labels, role }) =>
+  `${id} ${role} ${isAlive} ${availability} ${JSON.stringify(labels)}`).join()
+
+/**
+ * @param facts those to update
+ * @param before what they were loaded from; its collections are skipped
+ */
+export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snapshot): ClusterFacts {
+  const { leases, networks, nodes, rollouts, rows, services, tasks } = snapshot
+  if (before === undefined || nodesText(before) !== nodesText(snapshot)) {
+    load(facts.nodes, nodes.map(node => [node.id, { ...node, contact: undefined }]))
+  }
+  if (rows !== before?.rows) load(facts.rows, rows)
+  if (services !== before?.services) load(facts.services, services.map(service => [service.id, service]))
+  if (rollouts !== before?.rollouts) load(facts.rollouts, rollouts)
+  if (tasks !== before?.tasks) load(facts.tasks, tasks.map(task => [taskKey(task.node, task.id), task]))
+  if (leases !== before?.leases) load(facts.leases as WatchedMap<LeaseRow>, leases)
+  if (networks !== before?.networks) load(facts.networks as WatchedMap<{ name: string }>, networks)
+  return facts
+}
+
+type Options = Readonly<{
+  node: string; makeId: () => string; restored: readonly RestoredTask[]; drainCounters: DrainCounters
+}>
+
+/** An orchestrator, and a twin that recomputes everything at each step. Both must give the same orders. */
+export class CheckedOrchestrator {
+  readonly facts = emptyFacts()
+  readonly #machine: Orchestrator
+  readonly #twin: Orchestrator | null
+  #last: Snapshot | undefined
+
+  /** @param isChecked false: without the twin, which takes most of the time */
+  constructor(options: Options, now: Now, isChecked = true) {
+    const { facts } = this
+    const ids: string[] = []
+    this.#machine = new Orchestrator({ ...options, facts, makeId: () => ids[ids.push(options.makeId()) - 1]! }, now)
+    this.#twin = !isChecked ? null : new Orchestrator({ ...options, facts, makeId: () => ids.shift() ?? 'missed',
+      drainCounters: makeDrainCounters() }, now)
+  }
+
+  hear(nowMs: number, from: string | null, octets: Uint8Array): boolean {
+    this.#twin?.hear(nowMs, from, octets)
+    return this.#machine.hear(nowMs, from, octets)
+  }
+
+  isLive(task: string): boolean {
+    return this.#machine.isLive(task)
+  }
+
+  isReleased(task: string): boolean {
+    return this.#machine.isReleased(task)
+  }
+
+  step(now: Now, snapshot: Snapshot, events: readonly LocalEvent[]): Orders {
+    const { isCaughtUp, isFollowed, nodes } = snapshot
+    const contact = (id: string) => nodes.find(node => node.id === id)?.contact ?? null
+    factsOf(snapshot, this.facts, this.#last)
+    this.#last = snapshot
+    const orders = this.#machine.step(now, { isCaughtUp, isFollowed, contact }, events)
+    if (this.#twin === null) return orders
+    this.#twin.recompute()
+    const full = this.#twin.step(now, { isCaughtUp, isFollowed, contact }, events)
+    if (!isIdle(orders) || !isIdle(full)) deepStrictEqual(comparable(orders), comparable(full))
+    ok(orders.wakeAtMs <= full.wakeAtMs, 'a deadline was missed')
+    return orders
+  }
+}
+
+function isIdle({ forgets, isCalling, starts, stops, words, writes }: Orders): boolean {
+  return !isCalling && [forgets, starts, stops, words, writes].every(list => list.length === 0)
+}
+
+function comparable(orders: Orders) {
+  return { ...orders, wakeAtMs: null, writes: new Map(orders.writes.map(({ key, table, value }) =>
+    [`${table} ${key}`, value && new TextDecoder().decode(value)])) }
+}

@@ -1,0 +1,64 @@
+// The tombstones of a replica by the second in which they expire, so that upkeep visits only those that are due.
+import { TOMBSTONE_MS } from './away.ts'
+import type { Entry } from './merkle-tree.ts'
+
+export class Tombstones {
+  /** Those that takeDue() has returned. They stay while a member is missing. */
+  readonly expired = new Set<Entry>()
+  /** The second of running time under which each is filed. */
+  readonly #seconds = new Map<Entry, number>()
+  readonly #bySecond = new Map<number, Set<Entry>>()
+  /** Nothing is filed under an earlier second. */
+  #firstSecond: number
+
+  constructor(runMs: number) {
+    this.#firstSecond = Math.floor(runMs / 1000)
+  }
+
+  get size(): number {
+    return this.#seconds.size
+  }
+
+  has(entry: Entry): boolean {
+    return this.#seconds.has(entry)
+  }
+
+  /** Also after its age has changed. */
+  add(entry: Entry): void {
+    this.delete(entry)
+    const second = Math.max(Math.ceil((entry.bornRunMs + TOMBSTONE_MS) / 1000), this.#firstSecond)
+    this.#seconds.set(entry, second)
+    this.#bySecond.set(second, (this.#bySecond.get(second) ?? new Set<Entry>()).add(entry))
+  }
+
+  delete(entry: Entry): void {
+    const second = this.#seconds.get(entry)
+    if (second === undefined) return
+    this.#seconds.delete(entry)
+    this.expired.delete(entry)
+    const filed = this.#bySecond.get(second)
+    if (filed?.delete(entry) === true && filed.size === 0) this.#bySecond.delete(second)
+  }
+
+  /** Those that have expired since the last call. */
+  * takeDue(runMs: number): Generator<Entry> {
+    for (; this.#firstSecond * 1000 <= runMs; this.#firstSecond += 1) {
+      for (const entry of this.#bySecond.get(this.#firstSecond) ?? []) {
+        this.expired.add(entry)
+        yield entry
+      }
+      this.#bySecond.delete(this.#firstSecond)
+    }
+  }
+
+  /** The running time at which the next one expires, or `untilRunMs` if that is earlier. */
+  nextRunMs(untilRunMs: number): number {
+    let second = this.#firstSecond
+    while (second * 1000 < untilRunMs && !this.#bySecond.has(second)) second += 1
+    return Math.min(second * 1000, untilRunMs)
+  }
+
+  oldest(count: number): Entry[] {
+    return count <= 0 ? [] : [...this.#seconds.keys()].sort((a, b) => a.bornRunMs - b.bornRunMs).slice(0, count)
+  }
+}

@@ -1,0 +1,201 @@
+// The settings of the daemon, each with its limits, default and description. docs/reference/settings.md is generated
+// from this file.
+import { isIPv6 } from 'node:net'
+import { availableParallelism } from 'node:os'
+import { z } from 'zod'
+import { isAddress, parsePrefix } from '../../base/ip.ts'
+import { LOG_FORMATS, LOG_LEVELS } from '../../base/log.ts'
+import { ROTATE_GAP_MS } from '../../cluster/identity/keyring.ts'
+import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
+import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
+import { FLOWS_DEFAULT, FLOWS_MAX } from '../../path/conntrack/memory.ts'
+import { WORKERS_MAX } from '../../path/steering.ts'
+
+/** A gateway, one address that is kept, and at least one for a task. */
+const WAY_OUT_PREFIX_MAX = 29
+
+/** Whether a gateway network can have this subnet at all. */
+export function isWayOutSubnet(text: string): boolean {
+  try {
+    const subnet = parsePrefix(text)
+    checkPoolSubnet(subnet)
+    return subnet.length <= WAY_OUT_PREFIX_MAX
+  } catch {
+    return false
+  }
+}
+
+/**
+ * Long enough to span a round trip between two hosts of one room, short enough to cost an idle
+ * machine nothing. With one core the endpoint needs it more.
+ */
+const MULTI_CPU_SPIN_MICROS = 50
+const SPIN_MICROS = availableParallelism() > 1 ? MULTI_CPU_SPIN_MICROS : 0
+
+/**
+ * The kernel's own network code comes before every process, so a path in a process is to come
+ * before those that wait for it. More than this takes too much from whoever reads what has arrived:
+ * docs/explanation/architecture.md.
+ */
+const NICE = -7
+
+/** Frames of one port share system calls and trains: docs/explanation/architecture.md. */
+export const SOURCE_PORTS_PER_WORKER = 4
+export const SOURCE_PORTS = [1, 2, 4, 8, 16]
+
+/** Headers of eight million frames. */
+const RECORDER_OCTETS_MAX = 2 ** 30
+
+const path = z.string().startsWith('/', 'must be an absolute path').max(4096)
+const port = z.int().min(1).max(65_535)
+const address = z.string().refine(isAddress, 'not an IPv4 address')
+
+/** YAML 1.1 and systemd take these words for true and false, and people write them. */
+const YES_NO: Readonly<Record<string, boolean>> = { yes: true, on: true, no: false, off: false }
+const yesNo = z.preprocess(
+  value => typeof value === 'string' ? YES_NO[value.toLowerCase()] ?? value : value,
+  z.boolean('must be true or false'))
+
+/** "192.168.56.11:9464", "[fd00::1]:9464", "localhost:9464"; ":9464" is all addresses. */
+const listenAddress = z.string().transform((text, context) => {
+  const [, bracketed, plain = '', digits = ''] = /^(?:\[([^[\]]+)\]|([^:[\]]*)):(\d{1,5})$/.exec(text) ?? []
+  const [host, number] = [bracketed ?? plain, Number(digits)]
+  const isHost = bracketed === undefined ? host === '' || host === 'localhost' || isAddress(host) : isIPv6(host)
+  if (isHost && number >= 1 && number <= 65_535) return { text, host: host === '' ? undefined : host, port: number }
+  context.addIssue('not an address with a port, such as 192.168.56.11:9464')
+  return z.NEVER
+})
+
+/** The former name of each renamed setting. The schema accepts both, and `Config` has the value under both. */
+export const ALIASES: Readonly<Record<string, string>> = {
+  'egress.enabled': 'wayOut.enabled',
+  'egress.subnet': 'wayOut.subnet',
+  'plane.coalesceAcks': 'plane.foldSegments',
+  'plane.recorderBytes': 'plane.recorderOctets',
+  'tasks.logMaxBytes': 'tasks.logOctetsMax',
+}
+
+/** SIGHUP applies a setting with this metadata. All others need a restart. */
+const RELOADS = { reloads: true }
+
+const section = <Shape extends z.ZodRawShape>(shape: Shape) => {
+  const object = z.strictObject(shape)
+  return object.prefault({} as z.input<typeof object>)
+}
+
+const egress = section({
+  enabled: yesNo.default(true).describe('Give tasks an egress interface, through which they reach addresses outside '
+    + 'the cluster via their host.'),
+  subnet: z.string().refine(isWayOutSubnet, `not a subnet such as 172.20.0.0/16, from /8 to /${WAY_OUT_PREFIX_MAX}`)
+    .optional().meta({ defaultText: 'first unused of 172.18.0.0/16, 172.19.0.0/16, …' })
+    .describe(`Subnet of the gateway network between the tasks and their host, /8 to /${WAY_OUT_PREFIX_MAX}.`),
+})
+const coalesceAcks = yesNo.default(true)
+  .describe('Merge TCP ACKs and FINs that carry no data into an adjacent segment of the same connection.')
+const recorderBytes = z.int().min(0).max(RECORDER_OCTETS_MAX).default(0)
+  .describe('Memory for the flight recorder, which keeps the headers of recent frames, 128 bytes each. 0 disables it.')
+const logMaxBytes = z.int().min(65_536).max(2 ** 40).default(10_485_760).meta(RELOADS)
+  .describe("Size at which a task's log is rotated. One rotated file is kept.")
+
+export const configSchema = z.strictObject({
+  node: section({
+    name: z.string().regex(/^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/,
+      'a node name is 1 to 63 letters, digits, "_", "." and "-", and starts with a letter or digit')
+      .optional().meta({ defaultText: 'the hostname' }).describe('Name of this node in the cluster.'),
+  }),
+  underlay: section({
+    address: address.optional().meta({ defaultText: 'the address of `underlay.device`' })
+      .describe('IPv4 address at which other nodes reach this node. Set either this or `underlay.device`.'),
+    device: z.string().min(1).max(15).optional()
+      .meta({ defaultText: 'the interface with `underlay.address`, or that of the default route' })
+      .describe('Interface that carries traffic to other nodes.'),
+    port: port.default(4789).describe('UDP port for VXLAN.'),
+    ttl: z.int().min(1).max(255).default(64).describe('TTL of outer packets.'),
+    udpChecksum: yesNo.default(true).describe('Compute the outer UDP checksum. With `false` it is zero, as RFC 7348 '
+      + 'allows, and UDP GSO is not used.'),
+    dscp: z.enum(['zero', 'inherit']).default('inherit')
+      .describe('Outer DSCP: zero, or copied from the inner packet. ECN is always propagated (RFC 6040).'),
+    sourcePorts: z.literal(SOURCE_PORTS, `not one of ${SOURCE_PORTS.join(', ')}`).optional()
+      .meta({ defaultText: `${SOURCE_PORTS_PER_WORKER} per packet worker, rounded up, at most ${SENDERS_MAX}` })
+      .describe('Number of outer UDP source ports, which let routers spread flows over paths (ECMP). '
+        + 'Must be at least `plane.workers`.'),
+  }),
+  mesh: section({
+    port: port.default(7946).describe('UDP and TCP port for gossip and joining. Use the same value on all nodes.'),
+  }),
+  plane: section({
+    tcpSegmentation: yesNo.default(true)
+      .describe('Exchange TCP with tasks as GSO and GRO packets of up to 64 KiB.'),
+    udpSegmentation: yesNo.default(true)
+      .describe('Exchange UDP with tasks as GSO and GRO packets. Ignored before Linux 6.2.'),
+    udpSegment: yesNo.default(true)
+      .describe('Send VXLAN datagrams in UDP GSO batches (`UDP_SEGMENT`), if the kernel supports it.'),
+    udpGro: yesNo.default(true).describe('Receive VXLAN datagrams in batches (`UDP_GRO`), if the kernel supports it.'),
+    uringReads: yesNo.default(true)
+      .describe('Read from tasks with io_uring, from the third frame of a batch. Ignored before Linux 6.4.'),
+    uringWrites: yesNo.default(true)
+      .describe('Write to tasks with io_uring, from the third frame of a batch. Ignored before Linux 6.1.'),
+    remoteChecksum: yesNo.default(false).describe('Use remote checksum offload between nodes that both enable it. '
+      + 'tcpdump on the underlay then reports inner checksums as incorrect.'),
+    workers: z.int().min(1).max(WORKERS_MAX).default(1)
+      .describe('Number of packet workers: threads that forward frames. Each flow is handled by one of them.'),
+    multiQueue: yesNo.default(true)
+      .describe("Let all packet workers share each task's TAP device. With `false`, one worker reads each device."),
+    flows: z.int().min(1024).max(FLOWS_MAX).default(FLOWS_DEFAULT)
+      .describe('Size of the connection tracking table for VIPs, in flows of 64 bytes each.'),
+    spinMicros: z.int().min(0).max(1000).default(SPIN_MICROS)
+      .meta({ defaultText: `\`${MULTI_CPU_SPIN_MICROS}\`, or \`0\` with one CPU` })
+      .describe('Microseconds that an idle packet worker busy-polls before it sleeps.'),
+    nice: z.int().min(-20).max(19).default(NICE)
+      .describe('Nice value of the packet workers. A negative value needs `CAP_SYS_NICE`.'),
+    coalesceAcks,
+    foldSegments: coalesceAcks,
+    recorderBytes,
+    recorderOctets: recorderBytes,
+  }),
+  paths: section({
+    run: path.default('/run/tapmesh').describe('Directory for the API socket and the PID file.'),
+    state: path.default('/var/lib/tapmesh')
+      .describe("Directory for persistent state: the node's identity, networks, tasks, logs, volumes and images."),
+  }),
+  log: section({
+    level: z.enum(LOG_LEVELS).default('info').meta(RELOADS).describe('Lowest severity that the daemon logs.'),
+    format: z.enum(LOG_FORMATS).default('auto')
+      .describe("Format of the daemon's log. `auto` is `pretty` on a terminal and `json` elsewhere."),
+  }),
+  addresses: section({
+    restSeconds: z.number().min(1).max(86_400).default(REST_MS / 1000).describe('Address reuse delay: the time '
+      + 'before a released address is allocated again. Use the same value on all managers.'),
+  }),
+  timers: section({
+    failureDetectionMultiplier: z.number().min(1).max(60).default(1).describe('Multiplies the time before an '
+      + 'unresponsive node is suspected and declared dead. Raise it for overloaded hosts, and use the same value on '
+      + 'all nodes.'),
+    reconcileSeconds: z.number().min(0.5).max(3600).default(10)
+      .describe('Interval at which the daemon checks and repairs devices, routes, rules and mounts.'),
+    keyRotationGapSeconds: z.number().min(1).max(3600).default(ROTATE_GAP_MS / 1000)
+      .describe('Minimum time between two key rotations. Every node must receive a new key within this time.'),
+  }),
+  egress,
+  wayOut: egress,
+  docker: section({
+    plugin: path.regex(/\/[\w-]+\.sock$/, 'the file name must consist of letters, digits, "_" and "-", plus ".sock"')
+      .optional().describe('Socket on which the daemon serves its Docker network driver, such as '
+        + '`/run/docker/plugins/tapmesh.sock`. The driver is named after the socket.'),
+    engine: path.default('/run/docker.sock')
+      .describe('Socket of the Docker Engine API, from which the daemon reads container names.'),
+  }),
+  tasks: section({ logMaxBytes, logOctetsMax: logMaxBytes }),
+  metrics: section({
+    listen: listenAddress.optional().meta(RELOADS).describe('TCP address on which the daemon serves Prometheus '
+      + 'metrics, such as `192.168.56.11:9464`. `:9464` listens on all addresses.'),
+  }),
+})
+
+export type Setting = Readonly<{ name: string; schema: z.ZodType; reloads: boolean }>
+
+/** Every setting under its current name, such as "underlay.port". */
+export const SETTINGS: readonly Setting[] = Object.entries(configSchema.shape)
+  .flatMap(([part, schemas]) => Object.entries<z.ZodType>(schemas.unwrap().shape)
+    .map(([key, schema]) => ({ name: `${part}.${key}`, schema, reloads: schema.meta()?.reloads === true })))
+  .filter(({ name }) => !Object.values(ALIASES).includes(name))

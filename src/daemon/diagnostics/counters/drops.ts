@@ -1,0 +1,225 @@
+// The one definition of each drop reason, for trace, the web UI, metric help and the reference. The web UI bundles
+// this file, so it imports only types.
+import type { DropName } from '../../../path/counters.ts'
+
+/** What trace knows about a dropped packet. */
+export type DropFacts = Readonly<{
+  /** The command that inspects the sender. */
+  sender: string
+  /** The destination task, service or address. */
+  to: string
+  /** The service, if the destination was its VIP or one of its published ports. */
+  service: string | null
+  network: string
+}>
+
+export type DropReason = Readonly<{
+  /** A clause without a final period: it follows "DROPPED: " or "12 frames: ". */
+  description: string
+  /** Sentences; commands and settings are in backticks. */
+  remedy: string
+  /** The command or setting that trace suggests for one packet. */
+  lookAt(facts: DropFacts): string
+}>
+
+const network = ({ network: name }: DropFacts): string => `tapmesh network inspect -v ${name}`
+const sender = (facts: DropFacts): string => facts.sender
+const service = ({ service: name, to }: DropFacts): string => `tapmesh service ps ${name ?? to}`
+const status = (): string => 'tapmesh status'
+const peers = (): string => 'tapmesh peers'
+const flows = (): string => 'tapmesh lb flows'
+const faults = (): string => 'tapmesh fault ls'
+
+const CHECK_SENDER = 'Find the sender with `tapmesh capture`.'
+const ALLOW_SPOOFING = 'If the task needs other addresses, run it with `--promiscuous`.'
+const TASK_MOVED = 'Expected briefly when a task starts or moves. If it continues, investigate the sending node.'
+const WORKER_BEHIND = 'The packet workers cannot keep up. Raise `plane.workers` or reduce the load.'
+const REMOVE_FAULT = 'List injected faults with `tapmesh fault ls`.'
+
+export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
+  malformed: { description: 'malformed packet headers', remedy: CHECK_SENDER, lookAt: sender },
+  bad_flags: {
+    description: 'invalid VXLAN header flags',
+    remedy: 'Check what else sends to the VXLAN port (UDP 4789 by default).',
+    lookAt: () => 'tapmesh capture -c 5',
+  },
+  bad_vni: {
+    description: 'no network with this VNI is active on this node',
+    remedy: 'Expected briefly after the last local task of a network stops. Otherwise check the VNI of the sender.',
+    lookAt: () => 'tapmesh network ls',
+  },
+  unknown_vtep: {
+    description: 'the outer source address is not a VTEP of this network',
+    remedy: 'Expected briefly after a node joins. Otherwise restrict the VXLAN port to cluster nodes.',
+    lookAt: peers,
+  },
+  spoofed_mac: {
+    description: 'the source MAC address is not assigned to the sending task', remedy: ALLOW_SPOOFING, lookAt: sender,
+  },
+  spoofed_address: {
+    description: 'the source IP address is not assigned to the sending task', remedy: ALLOW_SPOOFING, lookAt: sender,
+  },
+  source_is_local: {
+    description: 'another node used the source address of a local task', remedy: TASK_MOVED, lookAt: network,
+  },
+  source_is_group: {
+    description: 'the source MAC address is multicast or broadcast', remedy: CHECK_SENDER, lookAt: sender,
+  },
+  too_large: {
+    description: 'the packet exceeds the MTU of the network',
+    remedy: 'Set the MTU of the task\'s interface to that of the network.',
+    lookAt: network,
+  },
+  unknown_mac: {
+    description: 'no task on this node has the destination MAC address',
+    remedy: 'Expected briefly after a task stops or moves.',
+    lookAt: network,
+  },
+  no_vtep: {
+    description: 'no task or VTEP to forward the frame to',
+    remedy: 'Some are normal, mostly IPv6 neighbor discovery. If traffic fails, check the destination address and run '
+      + '`tapmesh node ls`.',
+    lookAt: network,
+  },
+  to_itself: {
+    description: 'the destination MAC address is the sender\'s own',
+    remedy: 'Check the neighbor table of the task with `ip neigh`.',
+    lookAt: sender,
+  },
+  ecn_congestion: {
+    description: 'the outer header is marked congested (CE), but the inner packet is not ECN-capable',
+    remedy: 'RFC 6040 requires this drop. Check the underlay for congestion.',
+    lookAt: peers,
+  },
+  tap_full: {
+    description: 'the receive queue of the task is full',
+    remedy: 'The task is not reading fast enough. Check its load.',
+    lookAt: status,
+  },
+  tap_down: {
+    description: 'the TAP device of the task is down or was removed',
+    remedy: 'Expected briefly when a task stops. Otherwise check the interface in the task with `ip link`.',
+    lookAt: () => 'tapmesh ps -a',
+  },
+  underlay_full: {
+    description: 'the underlay send buffer or device queue is full',
+    remedy: 'The node sends faster than the device or its traffic shaping allows. Run `tc -s qdisc show`.',
+    lookAt: status,
+  },
+  underlay_unreachable: {
+    description: 'no route to the remote node',
+    remedy: 'Check the route with `ip route get ADDRESS`.',
+    lookAt: peers,
+  },
+  underlay_too_large: {
+    description: 'the datagram exceeds the path MTU to the remote node',
+    remedy: 'This stops when the path MTU is next measured. Check it with `tapmesh ping NODE`.',
+    lookAt: peers,
+  },
+  underlay_refused: {
+    description: 'the kernel refused to send the datagram',
+    remedy: 'Check the outbound firewall rules with `nft list ruleset`.',
+    lookAt: () => 'nft list ruleset',
+  },
+  truncated: {
+    description: 'the datagram was too long to receive and was truncated',
+    remedy: 'Check the MTU of the sending VTEP.',
+    lookAt: peers,
+  },
+  underlay_receive_full: {
+    description: 'the underlay socket receive buffer is full',
+    remedy: `${WORKER_BEHIND} Also check \`sysctl net.core.rmem_max\`.`,
+    lookAt: () => 'sysctl net.core.rmem_max',
+  },
+  tap_queue_full: {
+    description: 'the transmit queue of the task\'s TAP device is full',
+    remedy: `${WORKER_BEHIND} These drops are the TX drops of \`ip -s link\` in the task.`,
+    lookAt: () => 'plane.workers in /etc/tapmesh/tapmesh.yaml',
+  },
+  wrong_vtep: {
+    description: 'the source address belongs to a task on a node other than the sender',
+    remedy: TASK_MOVED,
+    lookAt: network,
+  },
+  unknown_source: {
+    description: 'no task in the network has the source address', remedy: TASK_MOVED, lookAt: network,
+  },
+  unknown_address: {
+    description: 'no task in the network has the requested address',
+    remedy: 'Check the destination address, and run `tapmesh node ls` to see whether a node is down.',
+    lookAt: network,
+  },
+  vip_no_backend: {
+    description: 'the service has no available backend',
+    remedy: 'Check its tasks with `tapmesh service ps SERVICE`.',
+    lookAt: service,
+  },
+  vip_protocol: {
+    description: 'a VIP accepts only TCP, UDP and ICMP echo',
+    remedy: 'Send other protocols to the address of a task.',
+    lookAt: service,
+  },
+  vip_fragment: {
+    description: 'the first fragment of this datagram was not seen',
+    remedy: 'Check for packet loss or reordering, or send smaller datagrams.',
+    lookAt: network,
+  },
+  vip_no_flow: {
+    description: 'the connection is not in the flow table of this node',
+    remedy: 'The client must reconnect. If `flows.evicted` increases, raise `plane.flows`.',
+    lookAt: flows,
+  },
+  vip_ports: {
+    description: 'no free source port for a connection to the backend',
+    remedy: 'Reuse connections or add replicas.',
+    lookAt: flows,
+  },
+  ingress_apart: {
+    description: 'tasks are isolated from each other on the ingress network',
+    remedy: 'A few are normal. Connect tasks that need to communicate to a common overlay network.',
+    lookAt: () => 'tapmesh network connect --help',
+  },
+  ingress_no_flow: {
+    description: 'the packet matches no published port or known connection',
+    remedy: 'Expected after a daemon restart. Otherwise it may be a port scan; `tapmesh lb rules` lists the ports.',
+    lookAt: () => 'tapmesh lb rules',
+  },
+  too_many_tags: { description: 'more than two VLAN tags', remedy: CHECK_SENDER, lookAt: sender },
+  fault_lost: { description: 'packet loss injected by tapmesh fault', remedy: REMOVE_FAULT, lookAt: faults },
+  fault_queue_full: { description: 'the tapmesh fault delay queue is full', remedy: REMOVE_FAULT, lookAt: faults },
+  not_sealed: {
+    description: 'unencrypted frame on an encrypted network',
+    remedy: 'Find the sender with `tapmesh capture`. If it is a node, check that its release supports encryption.',
+    lookAt: network,
+  },
+  sealed_no_key: {
+    description: 'no encryption key shared with the remote node',
+    remedy: 'Check that both nodes can reach a manager, and run `tapmesh doctor`.',
+    lookAt: network,
+  },
+  sealed_unknown_key: {
+    description: 'encrypted with a key that this node does not have',
+    remedy: 'Expected briefly after a daemon restart. If it continues, run `tapmesh doctor`.',
+    lookAt: network,
+  },
+  sealed_bad_tag: {
+    description: 'authentication failed: the packet was corrupted or forged',
+    remedy: 'Check the underlay for corruption or forged traffic.',
+    lookAt: status,
+  },
+  sealed_replayed: {
+    description: 'the encrypted packet is a duplicate or is older than the replay window',
+    remedy: 'Check the underlay for duplication, heavy reordering or replayed traffic.',
+    lookAt: status,
+  },
+  sealed_incomplete: {
+    description: 'fragments of an encrypted GSO packet are missing',
+    remedy: 'Check the underlay for packet loss with `tapmesh ping NODE`.',
+    lookAt: status,
+  },
+}
+
+/** Returns undefined for a reason that only a newer release has. */
+export function findDropReason(name: string): DropReason | undefined {
+  return Object.hasOwn(DROP_REASONS, name) ? DROP_REASONS[name as DropName] : undefined
+}

@@ -1,0 +1,111 @@
+// Descriptions of the cluster counters for gossip: membership, its transport, and the packets that it rejects.
+import type { MESH_COUNTERS } from '../../../cluster/mesh/mesh.ts'
+import type { TRANSPORT_COUNTERS } from '../../../cluster/mesh/transport.ts'
+import type { SWIM_COUNTERS } from '../../../cluster/swim/context.ts'
+import type { MemberlistFault } from '../../../wire/memberlist/faults.ts'
+import type { CounterTexts } from './node.ts'
+
+export const SEE_LIMITS = 'The cluster has reached a limit; see docs/reference/limits.md.'
+export const FIND_CLIENT = 'Find the source address in the daemon log, and restrict the gossip port to cluster nodes.'
+
+export const SWIM_TEXTS: CounterTexts<(typeof SWIM_COUNTERS)[number]> = {
+  probes: 'Liveness probes sent to members.',
+  probesFailed: 'Liveness probes that were not acknowledged.',
+  probesOnlyByStream: ['Liveness probes acknowledged over TCP but not over UDP.',
+    'Open the UDP gossip port (7946 by default) between the nodes.'],
+  indirectProbes: 'Indirect probes requested from other members.',
+  pingsForOthers: 'Pings addressed to another node name, such as a previous node at this address.',
+  acksUnknown: 'Acknowledgments that matched no pending ping, usually because they were late.',
+  relays: 'Indirect probes relayed for other members.',
+  pingsFull: 'Pings not sent because too many were pending.',
+  gossipPackets: 'Gossip packets sent at the regular interval.',
+  eagerPackets: 'Gossip packets sent immediately.',
+  exchangesFull: 'TCP exchanges not started because too many were in progress.',
+  stalls: 'Pauses of the daemon long enough to delay failure detection.',
+  backlogs: 'Times that failure detection waited because responses were still queued in the socket.',
+  suspicions: 'Members marked as suspect.',
+  confirmations: 'Suspicions confirmed by another member.',
+  refutations: 'Claims about this node that it refuted, such as that it is suspect or dead.',
+  deaths: 'Members declared dead.',
+  deathsDoubted: 'Dead reports treated as suspicions because the member still responds to this node.',
+  departures: 'Members that left gracefully.',
+  aliveStale: 'Alive messages ignored as outdated.',
+  aliveBadVersions: 'Alive messages with invalid protocol versions.',
+  aliveAboveLimit: 'Alive messages with an incarnation number above the limit.',
+  accusationsStale: 'Suspect or dead messages ignored as outdated.',
+  accusationsUnknown: 'Suspect or dead messages about an unknown member.',
+  accusationsAboveLimit: 'Suspect or dead messages with an incarnation number above the limit.',
+  accusersAnswered: 'Direct corrections sent to members that had outdated state.',
+  accusersUnknown: 'Suspicion confirmations ignored because the sender is not a member.',
+  membersFull: ['New members ignored because the member list was full.', SEE_LIMITS],
+  membersForgotten: 'Dead or departed members removed from the member list.',
+  contests: 'Checks started because two addresses claimed one node name.',
+  contestsFull: 'Name conflict checks skipped because too many were in progress.',
+  conflicts: 'Name conflicts between two live nodes.',
+  addressesMoved: 'Members whose address changed.',
+  pushPulls: 'Full membership syncs (push/pull) started.',
+  pushPullsFailed: 'Full membership syncs that failed.',
+  pushPullsAnswered: 'Full membership syncs served to other members.',
+  protocolMismatches: 'Full membership syncs rejected for incompatible protocol versions.',
+  reconnects: 'Attempts to reconnect to dead members.',
+  seedCalls: 'Attempts to contact seed nodes.',
+  userStatesIgnored: 'Full membership syncs whose memberlist user state was ignored.',
+  messagesIgnored: 'Membership messages ignored because they were unexpected or not for this node.',
+}
+
+export const TRANSPORT_TEXTS: CounterTexts<(typeof TRANSPORT_COUNTERS)[number]> = {
+  datagramsIn: 'UDP datagrams received on the gossip port.',
+  datagramOctetsIn: 'Bytes received over UDP on the gossip port.',
+  datagramsOut: 'UDP datagrams sent from the gossip port.',
+  datagramOctetsOut: 'Bytes sent over UDP from the gossip port.',
+  datagramsFailed: 'UDP send and socket errors on the gossip port.',
+  streamsIn: 'TCP connections accepted on the gossip port.',
+  streamsFull: ['Inbound gossip connections rejected at the connection limit.', SEE_LIMITS],
+  streamsDisplaced: ['Inbound gossip connections closed at the limit because their source address held the most.',
+    FIND_CLIENT],
+  streamsFailed: 'Inbound gossip connections that failed.',
+  streamsTimedOut: 'Inbound gossip connections that timed out.',
+  streamsGivenAway: 'Inbound connections handed to the join server.',
+  streamsHeldFull: 'Inbound gossip connections closed because too much data was buffered.',
+  exchanges: 'Outbound gossip exchanges over TCP.',
+  exchangesFailed: 'Outbound gossip exchanges over TCP that failed.',
+}
+
+export const MESH_TEXTS: CounterTexts<(typeof MESH_COUNTERS)[number]> = {
+  userIn: 'Application messages, such as table updates, received over gossip.',
+  userOut: 'Application messages sent over gossip.',
+  userUnknown: 'Application messages not sent because the recipient is unknown.',
+  userGone: 'Application messages not sent because the recipient is dead or has left.',
+  userTooLarge: 'Application messages not sent because they were too large.',
+  deliveries: 'Application messages sent over TCP.',
+  deliveriesFailed: 'Application messages whose delivery over TCP failed.',
+  deliveriesFull: 'Application messages not sent because too many TCP deliveries were in progress.',
+  keepAlivesUnknown: 'Keepalives received from an address that is not a member.',
+}
+
+export const REFUSED_TEXTS: CounterTexts<MemberlistFault> = {
+  'empty': 'Empty gossip messages.',
+  'cut': 'Truncated gossip messages.',
+  'unknown-type': 'Gossip messages of an unknown type.',
+  'unexpected-type': 'Gossip messages of a type that is not valid on their transport.',
+  'bad-value': 'Gossip messages with a field of the wrong type.',
+  'out-of-range': 'Gossip messages with a number out of range.',
+  'bad-name': 'Gossip messages with an invalid node name.',
+  'bad-address': 'Gossip messages with an invalid address.',
+  'bad-meta': 'Gossip messages with oversized node metadata.',
+  'bad-versions': 'Gossip messages with an incomplete list of protocol versions.',
+  'bad-state': 'Gossip messages with an invalid node state.',
+  'too-many-fields': 'Gossip messages with too many fields.',
+  'too-deep': 'Gossip messages nested too deeply.',
+  'too-large': 'Gossip messages over the size limit, before or after decompression.',
+  'bad-checksum': 'Gossip messages with an incorrect checksum.',
+  'bad-compression': 'Gossip messages with invalid LZW compression.',
+  'too-many-parts': 'Compound gossip packets with too many messages.',
+  'no-label': 'Gossip messages without a cluster label.',
+  'other-label': 'Gossip messages with the label of another cluster.',
+  'not-sealed': 'Unencrypted gossip messages received by a cluster that encrypts gossip.',
+  'sealed': 'Encrypted gossip messages received by a node without a gossip key.',
+  'unknown-seal': 'Gossip messages with an unknown encryption version.',
+  'no-key-fits': 'Gossip messages that no key in the keyring decrypts.',
+  'bad-padding': 'Decrypted gossip messages with invalid padding.',
+}

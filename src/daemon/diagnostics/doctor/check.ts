@@ -1,0 +1,69 @@
+// What a check of the doctor is: it looks at one thing of this node, changes nothing, and says what
+// is wrong in plain words, with the command or setting that mends it.
+import type { Ingress } from '../../network/ingress/ingress.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { Cluster } from '../../orchestrator/membership/cluster.ts'
+import type { Services } from '../../orchestrator/services/services.ts'
+import type { StatusView } from '../status/views.ts'
+import { type CheckId, definitionOf, type Severity } from './definitions.ts'
+import { withSeverity } from './findings.ts'
+import type { History } from './history.ts'
+import type { Finding } from './views.ts'
+
+export type { Finding } from './views.ts'
+
+export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host'> & Readonly<{
+  /** As `tapmesh status` has it, so that both say the same. Asked once for all checks. */
+  status: StatusView
+  cluster: Cluster
+  services: Services
+  ingress: Pick<Ingress, 'ports' | 'published'>
+  /** What grows, and what lasts. */
+  history: History
+  /** Of this release. */
+  version: string
+}>
+
+/** What a check found. `node` defaults to this node, `severity` to that of the check. */
+export type Problem = Readonly<{ text: string; mend: string; node?: string; severity?: Severity }>
+
+export type CheckResult = readonly Finding[] | Readonly<{ notTested: string }>
+
+export type Check = Readonly<{
+  /** Short, and the same for ever: "forwarding" */
+  name: string
+  /** What it looks at, to be read after its name: "IP forwarding is enabled" */
+  about: string
+  /** Of the whole cluster, not of one node: only the node that a person has asked runs it. */
+  isOfCluster?: boolean
+  /** Of this node. After CHECK_MS_MAX `signal` fires, and nobody waits any more. */
+  run(parts: DoctorParts, signal: AbortSignal): Promise<CheckResult>
+}>
+
+/** Under which managers ask other nodes for what they find, and for their part of a report. */
+export const SUBJECTS = { findings: 'doctor', report: 'report' } as const
+
+/** Another node has 10 seconds to answer, with its connection. */
+export const CHECK_MS_MAX = 8000
+
+/** What a check needs that looks at growth. */
+export const TOO_YOUNG = { notTested: 'the daemon has just started; try again in a few seconds' } as const
+/** What a check needs that looks at other nodes. */
+export const IN_NO_CLUSTER = { notTested: 'this node is not part of a cluster' } as const
+
+/** A setting, as people are told to change it. */
+export function settingText(setting: string): string {
+  return `set ${setting} in the configuration file, then run: systemctl restart tapmesh`
+}
+
+/** The fields of a check that come from its definition. */
+export function described(id: CheckId): Omit<Check, 'run'> {
+  const { scope, title } = definitionOf(id)
+  return { name: id, about: title, isOfCluster: scope === 'cluster' }
+}
+
+/** Findings of one check on this node. */
+export function findingsOf(check: CheckId, { config }: Pick<DoctorParts, 'config'>,
+  found: readonly Problem[]): Finding[] {
+  return found.map(one => withSeverity({ check, node: config.node.name, ...one }))
+}

@@ -1,0 +1,84 @@
+// Where frames of other nodes are lost that do not get in here: libpcap sees what a device receives before
+// any filter does.
+import { type Clock, sleep } from '../../../../base/clock.ts'
+import { formatIpv4 } from '../../../../base/text.ts'
+import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
+import { OWN_TABLE } from '../../../network/egress/rules.ts'
+import { legacyFilters, nftFilters, whatDrops } from '../../../network/host/filters.ts'
+import { fromNodes } from '../../../network/host/needs.ts'
+import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.ts'
+import { type Check, described, type DoctorParts, findingsOf } from '../check.ts'
+
+const NAME = 'arrival'
+/** A closed tunnel is probed each three seconds. */
+const WITNESS_MS = 4000
+const LOOK_MS = 50
+/** Time for the daemon to handle a probe that has arrived; the whole check stays within CHECK_MS_MAX. */
+const RECHECK_MS = 500
+const IP_SOURCE = 26
+
+export const arrival: Check = {
+  ...described(NAME),
+  run: async (parts, signal) => {
+    const { cluster, config, plane, state, status } = parts
+    const { device } = plane.underlay
+    if (state.link !== null) await cluster.lookAtTunnels()
+    const closedNow = (): TunnelFault[] => state.link === null ? [] : cluster.tunnelFaults()
+      .filter(({ from, source, to }) => source === null && to.address === plane.underlay.address && from !== to)
+    const closed = closedNow()
+    // Where nobody has probed it the rules tell, as far as they can be understood.
+    if (closed.length === 0) {
+      return findingsOf(NAME, parts, status.obstacles.filter(({ hinders }) => hinders === 'tunnels')
+        .map(({ help, reason }) => ({ text: `tasks on other nodes cannot reach tasks on this node: ${reason}`,
+          mend: help.join('\n') })))
+    }
+    const port = config.underlay.port
+    const arrived: ReadonlySet<string> = await sourcesSeen(parts, closed.map(({ from }) => from.address), signal)
+    const filters = [...await nftFilters(OWN_TABLE).catch(() => []), ...await legacyFilters()]
+    const stillClosed = await remainingFaults(closed, closedNow, arrived, parts.clock)
+    const found = await Promise.all(stillClosed.map(async ({ from }) => {
+      const what = `traffic from ${from.name} to UDP port ${port}`
+      if (!arrived.has(from.address)) {
+        return { text: `${what} does not reach ${device}`, mend: `allow UDP port ${port} from ${from.name} `
+          + 'in the firewalls, security groups and hypervisors between the nodes; if one of them uses that port '
+          + 'itself, change underlay.port on all nodes' }
+      }
+      const packet = { input: device, output: '', protocol: 'udp', port, sourcePort: null, state: 'new',
+        source: from.address, destination: plane.underlay.address } as const
+      const drop = await whatDrops(filters, packet, fromNodes(device, 'udp', port))
+        ?? await whatDrops(filters, { ...packet, state: 'untracked' }, fromNodes(device, 'udp', port))
+      return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
+        mend: drop?.help ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow the port` }
+    }))
+    return findingsOf(NAME, parts, found)
+  },
+}
+
+/** The faults that outlast their probes: if a port has just been opened, the probe that arrived clears its fault. */
+export async function remainingFaults(before: readonly TunnelFault[], current: () => readonly TunnelFault[],
+  arrived: ReadonlySet<string>, clock: Clock): Promise<TunnelFault[]> {
+  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    const faults = current().filter(({ from }) => before.some(one => one.from.address === from.address))
+    if (waitedMs >= RECHECK_MS || !faults.some(({ from }) => arrived.has(from.address))) return faults
+    await sleep(clock, LOOK_MS)
+  }
+}
+
+/** Of which of these addresses datagrams for the tunnel arrive at the device. @throws AbsentError it cannot be looked at */
+async function sourcesSeen({ clock, config, plane }: DoctorParts, addresses: readonly string[], signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const seen = new Set<string>()
+  const end = watchArrivals(plane.underlay.device,
+    `udp dst port ${config.underlay.port} and dst host ${plane.underlay.address}`,
+    frame => void seen.add(formatIpv4(frame.getUint32(IP_SOURCE))))
+  try {
+    const endMs = clock.nowMs() + WITNESS_MS
+    while (clock.nowMs() < endMs && !addresses.every(address => seen.has(address))) {
+      await sleep(clock, LOOK_MS, signal)
+      signal.throwIfAborted()
+    }
+  } finally {
+    end()
+  }
+  return seen
+}

@@ -1,0 +1,134 @@
+// What checks say of facts that are handed in: nothing of what is well, and the words that mend the rest.
+import test from 'ava'
+import type { ServiceTaskView, ServiceView } from '../../../orchestrator/services/views.ts'
+import type { StatusView } from '../../status/views.ts'
+import type { Problem } from '../check.ts'
+import { growthOf, type Sample, strayedOf } from '../history.ts'
+import { lossesOf } from './buffers.ts'
+import { endingSoon } from './certificate.ts'
+import { wrongClocks } from './clocks.ts'
+import { fullFlows } from './flows.ts'
+import { leftoverWords } from './leftovers.ts'
+import { silentServers } from './names.ts'
+import { downWords } from './nodes.ts'
+import { stopText } from './ports.ts'
+import { ruleWords } from './rules.ts'
+import { missingTasks } from './services.ts'
+import { complaints } from './status.ts'
+import { olderNodes } from './versions.ts'
+
+const NOW = Date.parse('2026-12-24T18:00:00Z')
+const at = (secondsAgo: number): string => new Date(NOW - secondsAgo * 1000).toISOString()
+
+const clockRows: [what: string, aheadMs: number[], told: string[]][] = [
+  ['all agree', [0, 900, -700], []],
+  ['one is ahead', [0, 62_000, 300],
+    ['b: the clock is 62 s ahead of most other nodes: certificates and state updates may be rejected']],
+  ['our own is wrong', [0, -62_000, -61_500],
+    ['a: the clock is 62 s ahead of most other nodes: certificates and state updates may be rejected']],
+  ['of two nobody knows', [0, -30_000],
+    ['b: the clock is 30 s behind a: certificates and state updates may be rejected']],
+]
+for (const [what, aheadMs, told] of clockRows) {
+  test(`clocks: ${what}`, t => {
+    const all = aheadMs.map((ms, n) => ({ node: 'abc'[n]!, aheadMs: ms }))
+    t.deepEqual(wrongClocks(all).map(({ node, text }) => `${node}: ${text}`), told)
+  })
+}
+
+const sample = (atMs: number, drops: Record<string, number>, frames: number, workerMs: number): Sample => ({ atMs, drops,
+  counters: { 'frames.underlay_in': frames, 'frames.tap_in': frames }, strayed: 3, workersMs: new Map([['48', workerMs]]) })
+
+test('losses count when they grow, and hurt', t => {
+  const before = sample(0, { underlay_receive_full: 5000 }, 0, 100)
+  const plane = { workers: 1 }
+  t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 5000 }, 9, 200)), plane), [])
+  t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 5009 }, 10_000, 9000)), plane), [])
+  t.deepEqual(lossesOf(growthOf(before, sample(10_000, { underlay_receive_full: 6204 }, 100_000, 9900)), plane), [{
+    text: 'the kernel dropped 1204 datagrams from other nodes in 10 s because the packet worker (98% CPU) fell behind',
+    mend: 'set plane: {workers: 2} in the configuration file, then run: systemctl restart tapmesh' }])
+  const [busy] = lossesOf(growthOf(before, sample(10_000, { tap_queue_full: 500 }, 1000, 2000)), plane)
+  t.regex(busy!.mend, /reduce the load/, 'one more worker would have no processor either')
+})
+
+test('what netstat says of rp_filter', t => {
+  t.is(strayedOf('TcpExt: A IPReversePathFilter B\nTcpExt: 1 12 3\nIpExt: X\nIpExt: 4\n'), 12)
+  t.is(strayedOf(''), 0)
+})
+
+test('flows, certificates, releases', t => {
+  t.deepEqual(fullFlows({ capacity: 1000, used: 800, evicted: 0 }), [])
+  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.text,
+    /is 97% full, and 7 live connections had to be evicted/)
+  t.regex(fullFlows({ capacity: 262_144, used: 254_280, evicted: 7 })[0]!.mend, /plane: \{flows: 524288\}/)
+  t.deepEqual(endingSoon(at(-30 * 86_400), NOW, 7946), [])
+  t.regex(endingSoon(at(-10 * 86_400 - 60), NOW, 7946)[0]!.text, /expires in 10 days/)
+  t.regex(endingSoon(at(60), NOW, 7946)[0]!.text, /expired on 2026-12-24/)
+  const node = (name: string, version: string, status: 'Ready' | 'Down' = 'Ready') => ({ name, status, version })
+  t.deepEqual(olderNodes([node('a', '0.9.0'), node('b', '0.10.0'), node('c', '0.1.0', 'Down')]).map(one => one.node), ['a'])
+  t.deepEqual(olderNodes([node('a', '0.1.0'), node('b', '0.1.0')]), [])
+})
+
+test('what is down, what has a port, which rule is gone, what is left', t => {
+  const place = { address: '192.168.56.13', mesh: '192.168.56.13:7946', name: 'node3', self: '192.168.56.11' }
+  t.regex(downWords('daemon', place).mend, /^allow UDP port 7946 between 192.168.56.13 and 192.168.56.11$/)
+  t.regex(downWords('refused', place).mend, /^systemctl start tapmesh/)
+  t.regex(downWords('silent', place).mend, /^if the host is running, allow TCP and UDP port 7946 [^]*node rm node3$/)
+  t.is(stopText('nginx (pid 812), nginx (pid 813)'), 'kill 812 813   # or publish another port')
+  t.is(ruleWords({ priority: 99, table: 4096, protocol: 17, port: 5000, lastPort: 5100 }).mend,
+    'ip rule add priority 99 ipproto udp dport 5000-5100 lookup 4096 protocol kernel')
+  t.is(ruleWords({ priority: 101, table: 255 }).mend, 'ip rule add priority 101 lookup 255 protocol kernel')
+  t.deepEqual(leftoverWords([{ kind: 'namespace', name: 'tm-a', pids: [12] }, { kind: 'namespace', name: 'tm-b', pids: [] }], 'node2')
+    .map(({ mend }) => mend), ['kill 12 && tapmesh doctor --clean   # on node2', 'tapmesh doctor --clean   # on node2'])
+})
+
+const service = (changed: object = {}): ServiceView =>
+  ({ name: 'web', running: 0, completed: 0, wanted: 2, update: null, updatedAt: at(600), ...changed } as ServiceView)
+const task = (slot: string, changed: object): ServiceTaskView =>
+  ({ slot, name: `web.${slot}`, desired: 'running', state: 'pending', error: '', stateAt: at(2), exitCode: null, ...changed } as ServiceTaskView)
+
+const serviceRows: [what: string, service: ServiceView, tasks: ServiceTaskView[], told: RegExp | null][] = [
+  ['all run', service({ running: 2 }), [], null],
+  ['a job that is done', service({ completed: 2 }), [], null],
+  ['it begins', service({ updatedAt: at(1) }), [task('1', { error: 'no address yet' }), task('2', { state: 'starting' })], null],
+  ['it waits for long', service(), [task('1', { stateAt: at(99), error: 'no node has room' })],
+    /^service web has 0\/2 .* web.1: no node has room$/],
+  ['all fail alike', service(), [task('1', {}), task('1', { desired: 'shutdown', state: 'failed', exitCode: 127 }),
+    task('2', { desired: 'shutdown', state: 'failed', exitCode: 127 })],
+  /^service web has 0\/2 tasks running; web.1: exit code 127$/],
+  ['an update stands still', service({ running: 2, update: { state: 'paused', message: 'web.1 failed' } }), [],
+    /is paused: web.1 failed$/],
+]
+for (const [what, view, tasks, told] of serviceRows) {
+  test(`services: ${what}`, t => {
+    const [found] = missingTasks(view, tasks, NOW)
+    if (told === null) t.is(found, undefined)
+    else t.regex(found?.text ?? '', told)
+  })
+}
+
+test('milder cases lower the severity to a warning', t => {
+  const overrides = (...found: Problem[][]) => found.map(([problem]) => problem!.severity)
+  const failed = [task('1', { desired: 'shutdown', state: 'failed', exitCode: 1 })]
+  const status = { obstacles: [], lastCluster: null, unsaved: [], underlay: { fault: null }, wayOut: { state: 'open' } }
+  const complaintsOf = (changed: object) => complaints({ ...status, ...changed } as unknown as StatusView)
+  for (const pair of [
+    overrides(endingSoon(at(-86_400), NOW, 7946), endingSoon(at(60), NOW, 7946)),
+    overrides(fullFlows({ capacity: 100, used: 95, evicted: 0 }), fullFlows({ capacity: 100, used: 95, evicted: 1 })),
+    overrides(missingTasks(service({ running: 1 }), failed, NOW), missingTasks(service(), failed, NOW)),
+    overrides(silentServers(['192.0.2.1'], 2), silentServers(['192.0.2.1'], 1)),
+    overrides(complaintsOf({ faults: 1 }), complaintsOf({ underlay: { fault: 'no address' } })),
+  ]) t.deepEqual(pair, ['warning', undefined])
+})
+
+test('what status complains of is found, and once', t => {
+  const status = { obstacles: [], lastCluster: null, unsaved: [], underlay: { device: 'eth1', fault: null },
+    wayOut: { state: 'open', reason: null } } as unknown as StatusView
+  t.deepEqual(complaints(status), [])
+  const wayOut = { ...status.wayOut, state: 'closed', reason: 'chain FORWARD drops it' } as const
+  t.regex(complaints({ ...status, wayOut })[0]!.text, /cannot reach external networks: chain FORWARD/)
+  t.deepEqual(complaints({ ...status, wayOut, obstacles: [{ hinders: 'way out', reason: wayOut.reason, help: [] }] }), [])
+  t.regex(complaints({ ...status, faults: 2 })[0]!.mend, /^tapmesh fault rm --all/)
+  t.is(complaints({ ...status, underlay: { ...status.underlay, fault: 'eth1 has none' },
+    unsaved: [{ path: '/var/lib/tapmesh/state.db', error: 'disk full', since: at(9) }] }).length, 2)
+})

@@ -1,0 +1,25 @@
+// What is left of tasks that no row names any more.
+import { plural } from '../../../../base/text.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
+import { findLeftovers, type Leftover } from '../leftovers.ts'
+
+const NAME = 'leftovers'
+const NAMED_MAX = 5
+
+export const leftovers: Check = {
+  ...described(NAME),
+  run: async parts => findingsOf(NAME, parts, leftoverWords(await findLeftovers(parts), parts.config.node.name)),
+}
+
+export function leftoverWords(found: readonly Leftover[], node: string): Problem[] {
+  const [used, unused] = [found.filter(({ pids }) => pids.length > 0), found.filter(({ pids }) => pids.length === 0)]
+  return [
+    ...used.map(({ name, pids }) => ({
+      text: `processes are still running in namespace ${name} of a removed task: ${pids.join(', ')}`,
+      mend: `kill ${pids.join(' ')} && tapmesh doctor --clean   # on ${node}` })),
+    ...unused.length === 0 ? [] : [{
+      text: `${plural(unused.length, 'orphaned resource')} of removed tasks: ${
+        unused.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')}${unused.length > NAMED_MAX ? ', …' : ''}`,
+      mend: `tapmesh doctor --clean   # on ${node}` }],
+  ]
+}

@@ -1,0 +1,59 @@
+// Nodes that are down: whether their machine answers, and whether their daemon does.
+import { connect } from 'node:net'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
+
+const NAME = 'nodes'
+/** For a machine that says nothing at all. */
+const ANSWER_MS = 2000
+
+type Answer = 'daemon' | 'refused' | 'silent'
+
+export const nodes: Check = {
+  ...described(NAME),
+  run: async (parts, signal) => {
+    const { cluster, plane } = parts
+    if (parts.state.link === null) return IN_NO_CLUSTER
+    // One that has fallen silent this moment is not called dead yet.
+    const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
+    const asked = cluster.nodes().filter(({ id, status }) => status === 'Down' || silent.has(id))
+    const found = await Promise.all(asked.map(async ({ address, mesh, name, status }) => {
+      const answer = await call(mesh, signal)
+      return answer === 'daemon' && status === 'Ready' ? []
+        : [{ node: name, ...downWords(answer, { address, mesh, name, self: plane.underlay.address }) }]
+    }))
+    return findingsOf(NAME, parts, found.flat())
+  },
+}
+
+type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
+
+export function downWords(answer: Answer, { address, mesh, name, self }: Place): Problem {
+  const port = mesh.split(':')[1] ?? ''
+  switch (answer) {
+    case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
+      + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
+    case 'refused': return { text: `the daemon is not running, but host ${address} is reachable`,
+      mend: `systemctl start tapmesh   # on ${name}` }
+    default: return { text: `the node is down: ${address} does not respond on TCP port ${port}`,
+      mend: `if the host is running, allow TCP and UDP port ${port} between ${address} and ${self}\n`
+        + `otherwise start it; if it is gone permanently, run: tapmesh node rm ${name}` }
+  }
+}
+
+/** @param place "192.168.56.12:7946", where its gossip arrives, by UDP and TCP */
+async function call(place: string, signal: AbortSignal): Promise<Answer> {
+  const [host = '', port = ''] = place.split(':')
+  const { promise, resolve } = Promise.withResolvers<Answer>()
+  const socket = connect({ host, port: Number(port) })
+  socket.setTimeout(ANSWER_MS, () => resolve('silent'))
+  socket.on('connect', () => resolve('daemon'))
+  socket.on('error', error => resolve('code' in error && error.code === 'ECONNREFUSED' ? 'refused' : 'silent'))
+  const stop = (): void => resolve('silent')
+  signal.addEventListener('abort', stop, { once: true })
+  try {
+    return await promise
+  } finally {
+    signal.removeEventListener('abort', stop)
+    socket.destroy()
+  }
+}

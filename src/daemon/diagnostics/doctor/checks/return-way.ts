@@ -1,0 +1,54 @@
+// Where the kernel asks whence packets come (rp_filter) it drops those whose answers would leave by
+// another device: tunnels of some nodes, or clients of published ports.
+import { readSysctl } from '../../../../kernel/device/sysctl.ts'
+import { links } from '../../../../kernel/netlink/link.ts'
+import { deviceTowards } from '../../../../kernel/netlink/route.ts'
+import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
+
+const NAME = 'return-way'
+const STRICT = 1
+/** Now and then a packet strays on any network. */
+const STRAYED_MIN = 10
+
+export const returnWay: Check = {
+  ...described(NAME),
+  run: async parts => findingsOf(NAME, parts, [...await lostNodes(parts), ...await strayed(parts)]),
+}
+
+/** Nodes whose tunnels come by the device of the underlay, and have their way back by another one. */
+async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<Problem[]> {
+  const { device } = plane.underlay
+  if (state.link === null || !isStrict(device)) return []
+  const names = new Map((await links(host)).map(({ index, name }) => [index, name]))
+  const found: Problem[] = []
+  for (const { address, name, self } of cluster.nodes()) {
+    const back = self ? null : await deviceTowards(host, address)
+    const other = back === null ? undefined : names.get(back)
+    if (other === undefined || other === device) continue
+    found.push({
+      text: `rp_filter drops packets from ${name} on ${device} because the route to ${address} uses ${other}`,
+      mend: mendOf(device) })
+  }
+  return found
+}
+
+/** Without published ports it is the host's own matter what it drops. */
+async function strayed({ history, host, ingress }: DoctorParts): Promise<Problem[]> {
+  const growth = history.growth()
+  if (growth === null || growth.strayed < STRAYED_MIN || ingress.published.length === 0) return []
+  const strict = (await links(host)).filter(({ kind, name }) => kind !== 'veth' && name !== 'lo' && isStrict(name))
+  return strict.length === 0 ? [] : [{
+    text: `rp_filter dropped ${growth.strayed} packets in ${growth.seconds} s because replies would leave through `
+      + 'a different interface', mend: strict.map(({ name }) => mendOf(name)).join('\n') }]
+}
+
+const mendOf = (device: string): string => `sysctl -w net.ipv4.conf.${device.replaceAll('.', '/')}.rp_filter=2`
+
+/** ip-sysctl.rst: the higher of both counts. */
+function isStrict(device: string): boolean {
+  try {
+    return Math.max(...['all', device].map(name => readSysctl(['ipv4', 'conf', name, 'rp_filter']))) === STRICT
+  } catch {
+    return false // it has gone this moment
+  }
+}

@@ -1,0 +1,47 @@
+// What the daemon itself complains of, as `tapmesh status` has it.
+import { plural } from '../../../../base/text.ts'
+import { damagedStates } from '../../../store/damaged-states.ts'
+import type { StatusView } from '../../status/views.ts'
+import { type Check, described, findingsOf, type Problem } from '../check.ts'
+
+const NAME = 'status'
+
+export const status: Check = {
+  ...described(NAME),
+  run: async parts => findingsOf(NAME, parts, [
+    ...complaints(parts.status),
+    ...damagedStates(parts.config.paths.state).map((path): Problem => ({ severity: 'warning',
+      text: `the daemon skipped invalid records in its state (see the log); they are saved in ${path}`,
+      mend: `rm ${path}   # after recreating the missing objects` })),
+  ]),
+}
+
+const warning = (problem: Problem): Problem => ({ ...problem, severity: 'warning' })
+
+export function complaints({ faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved, wayOut }: StatusView,
+): Problem[] {
+  const isTold = obstacles.some(({ reason }) => reason === wayOut.reason)
+  return [
+    ...faults === 0 ? [] : [warning({ text: `${plural(faults, 'injected fault')} may drop or delay packets`,
+      mend: 'tapmesh fault rm --all   # to list them first: tapmesh fault ls' })],
+    ...underlay.fault === null ? [] : [{ text: `the underlay address is unavailable: ${underlay.fault}`,
+      mend: `ip address add ADDRESS dev ${underlay.device}   # or change underlay.address in the configuration file` }],
+    ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
+      ({ text: `encrypted network ${name}: ${reason}`,
+        mend: 'allow TCP from this node to the gossip port of a manager; the node retries every 5 s' }))),
+    ...unsaved.map(({ error, path }) => ({ text: `the daemon cannot save its state: ${error}`,
+      mend: `df ${path}   # free disk space, or repair the file system` })),
+    ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `tasks cannot reach external networks: ${
+      wayOut.reason ?? 'unknown cause'}`,
+    mend: 'tapmesh status   # shows the egress state; setup is retried every 10 s' }],
+    ...typeof metrics?.fault !== 'string' ? [] : [warning({
+      text: `cannot serve metrics on ${metrics.listen}: ${metrics.fault}`,
+      mend: 'change metrics.listen in the configuration file, then run: systemctl reload tapmesh' })],
+    ...lastCluster === null ? [] : [lastCluster.end === 'removed'
+      ? { text: `${lastCluster.by ?? 'a manager'} removed this node from cluster ${lastCluster.name}`,
+        mend: lastCluster.again }
+      : warning({
+        text: `this node left cluster ${lastCluster.name} without reaching a manager: its certificate is still valid`,
+        mend: `tapmesh node rm -f ${lastCluster.nodeId}   # on a manager` })],
+  ]
+}

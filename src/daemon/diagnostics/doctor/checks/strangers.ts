@@ -1,0 +1,36 @@
+// Who sends frames of a network here and is no node of it: `unknown_vtep`. Of totals nothing is said, for
+// some are dropped while a node joins.
+import { sleep } from '../../../../base/clock.ts'
+import { type Check, described, findingsOf } from '../check.ts'
+
+const NAME = 'strangers'
+const WATCH_MS = 3000
+
+export const strangers: Check = {
+  ...described(NAME),
+  run: async (parts, signal) => {
+    const { cluster, config, plane, state } = parts
+    const counts = new Map<string, number>()
+    let sender = ''
+    const stop = plane.tunnel.watches.watch([{ kind: 'dropped' }], records => {
+      // Each drop stands behind the record of how the frame came.
+      for (const { hop, reason, vtep } of records) {
+        if (hop !== 'dropped') sender = vtep
+        else if (reason === 'unknown_vtep') counts.set(sender, (counts.get(sender) ?? 0) + 1)
+      }
+    })
+    try {
+      await sleep(parts.clock, WATCH_MS, signal)
+      signal.throwIfAborted()
+    } finally {
+      stop()
+    }
+    const port = config.underlay.port
+    const nodes = new Set(state.link === null ? [] : cluster.nodes().map(({ address }) => address))
+    return findingsOf(NAME, parts, [...counts].filter(([address]) => address !== '' && !nodes.has(address))
+      .map(([address, count]) => ({
+        text: `unknown VTEP ${address} sends packets to UDP port ${port}: ${count} dropped in ${WATCH_MS / 1000} s`,
+        mend: `block UDP port ${port} from that address, or add it as a static VTEP: tapmesh vtep add ${address}`,
+      })))
+  },
+}

@@ -1,0 +1,19 @@
+// Addresses of networks that mean something else on this host.
+import { hostSubnets, overlapsWith } from '../../../network/networks/host-subnets.ts'
+import { type Check, described, findingsOf } from '../check.ts'
+
+const NAME = 'subnets'
+const ROUTE = 'route '
+
+export const subnets: Check = {
+  ...described(NAME),
+  run: async parts => {
+    const { state: { networks }, host } = parts
+    return findingsOf(NAME, parts, overlapsWith(await hostSubnets(host), networks.list()).map(({ name, reason, subnet }) => ({
+      text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
+      mend: reason.startsWith(ROUTE)
+        ? `ip route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
+        : `recreate ${name} with another subnet: tapmesh network create --subnet CIDR ${name}`,
+    })))
+  },
+}

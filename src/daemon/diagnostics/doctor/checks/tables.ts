@@ -1,0 +1,22 @@
+// Nodes that do not know the same for long. Small changes travel by UDP, all that was missed by TCP.
+import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+
+const NAME = 'tables'
+/** While many things are made, tables differ for a moment all the time. */
+const APART_MS = 30_000
+
+export const tables: Check = {
+  ...described(NAME),
+  run: async parts => {
+    const { config, history, state } = parts
+    if (state.link === null) return IN_NO_CLUSTER
+    const self = config.node.name
+    return findingsOf(NAME, parts, history.apartFor(APART_MS).map(peer => {
+      // Both ends say the same, so that it is told once.
+      const pair = [self, peer].sort()
+      return { node: pair.join(', '),
+        text: `cluster state has differed for more than ${APART_MS / 1000} s: one of these nodes is missing updates`,
+        mend: `allow TCP port ${config.mesh.port} between ${pair.join(' and ')}` }
+    }))
+  },
+}

@@ -1,0 +1,99 @@
+// Looks for what is wrong: runs all checks side by side, each with its time limit, on this node and,
+// asked on a manager, on all others.
+import { messageOf, TapmeshError } from '../../../base/errors.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import type { Exclusive } from '../../common/exclusive.ts'
+import type { NodeView } from '../../orchestrator/membership/views.ts'
+import type { Tasks } from '../../runtime/tasks/tasks.ts'
+import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, SUBJECTS } from './check.ts'
+import { type Examined, merge, readExamined } from './merge.ts'
+import type { Checked, Diagnosis, DoctorControl } from './views.ts'
+
+type Parts = Omit<DoctorParts, 'status'> & Readonly<{
+  statusOf: () => Promise<DoctorParts['status']>
+  changes: Exclusive
+  tasks: Pick<Tasks, 'list'>
+}>
+
+export function makeDoctor(parts: Parts): DoctorControl {
+  const { changes, config, handlers } = parts
+  handlers.observe(SUBJECTS.findings,
+    async () => ({ checks: await examine(parts, false, new AbortController().signal) }))
+  handlers.observe(SUBJECTS.report, async () => (await import('./report.ts')).ownFiles(parts))
+  const diagnose = async (signal: AbortSignal): Promise<Diagnosis> => {
+    const asked = others(parts)
+    const [own, ...rest] = await Promise.all([
+      examine(parts, true, signal).then((checks): Examined => ({ node: config.node.name, checks })),
+      ...asked.map(node => examineOther(parts, node, signal)),
+    ])
+    return merge([own!, ...rest], notesOf(parts))
+  }
+  return {
+    diagnose,
+    report: async signal => (await import('./report.ts')).makeReport(parts, diagnose, signal),
+    clean: async () => {
+      const { removeLeftovers } = await import('./leftovers.ts')
+      return changes.run(() => removeLeftovers(parts))
+    },
+  }
+}
+
+/** @param isAsked by a person, and not by another node */
+async function examine(parts: Parts, isAsked: boolean, signal: AbortSignal): Promise<Checked[]> {
+  const { CHECKS } = await import('./checks.ts')
+  return runChecks(CHECKS.filter(({ isOfCluster = false }) => isAsked || !isOfCluster),
+    { ...parts, status: await parts.statusOf() }, signal)
+}
+
+/** Nodes that can be asked. */
+function others({ cluster, state }: Parts): NodeView[] {
+  return state.link?.isManager === true ? cluster.nodes().filter(({ self, status }) => !self && status === 'Ready') : []
+}
+
+function notesOf({ cluster, state }: Parts): string[] {
+  if (state.link === null || state.link.isManager || cluster.nodes().length === 1) return []
+  return ['only this worker node was checked; run `tapmesh doctor` on a manager to check all nodes']
+}
+
+async function examineOther({ state }: Parts, { id, name }: NodeView, signal: AbortSignal,
+): Promise<Examined> {
+  try {
+    const body = await state.link!.rpc.node(id, line => line.observe(SUBJECTS.findings, {}), { signal })
+    return { node: name, checks: readExamined(body) }
+  } catch (error) {
+    return { node: name, fault: messageOf(error) }
+  }
+}
+
+/** All of them, side by side. One that fails or is late was not tested. */
+export function runChecks(checks: readonly Check[], parts: DoctorParts, signal: AbortSignal,
+  limitMs = CHECK_MS_MAX): Promise<Checked[]> {
+  const node = parts.config.node.name
+  return Promise.all(checks.map(async check => {
+    const { about, name } = check
+    const result = await resultOf(check, parts, signal, limitMs)
+    return 'notTested' in result
+      ? { name, about, findings: [], notTested: [{ node, reason: result.notTested }] }
+      : { name, about, findings: [...result], notTested: [] }
+  }))
+}
+
+async function resultOf(check: Check, parts: DoctorParts, signal: AbortSignal, limitMs: number,
+): Promise<CheckResult> {
+  const late = new AbortController()
+  let result: CheckResult = { notTested: `timed out after ${limitMs / 1000} s` }
+  const run = async (): Promise<void> => {
+    try {
+      result = await check.run(parts, AbortSignal.any([signal, late.signal]))
+    } catch (error) {
+      if (!(error instanceof TapmeshError)) {
+        parts.log.error({ check: check.name, err: error }, 'doctor check failed')
+      }
+      result = { notTested: messageOf(error) }
+    }
+  }
+  await settlesWithin(run(), limitMs)
+  const told = result // what one finds that does not look at its signal is not told
+  late.abort()
+  return told
+}

@@ -1,0 +1,132 @@
+// What was so a moment ago: the doctor tells of what grows and of what lasts, never of totals. A daemon
+// remembers the last seconds, so that whoever asks need not wait for them.
+import type { Cancel } from '../../../base/clock.ts'
+import { listOrEmpty, readOrEmpty } from '../../../base/read-file.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { Cluster } from '../../orchestrator/membership/cluster.ts'
+
+type Parts = Needs<'clock' | 'state' | 'plane'>
+
+const LOOK_MS = 5000
+/** What grows is looked at over so long, at least. */
+export const GROWTH_MS = 10_000
+const SAMPLES_MAX = GROWTH_MS / LOOK_MS + 1
+/** proc(5): of utime and stime; USER_HZ is 100 wherever Linux runs today. */
+const TICK_MS = 10
+
+export type Sample = Readonly<{
+  atMs: number
+  drops: Readonly<Record<string, number>>
+  counters: Readonly<Record<string, number>>
+  /** TcpExt IPReversePathFilter: packets that came by another device than their answers would take. */
+  strayed: number
+  /** Processor time of each packet worker, by its thread. */
+  workersMs: ReadonlyMap<string, number>
+}>
+
+/** What has happened since a sample. */
+export type Growth = Readonly<{
+  seconds: number
+  drops: (name: string) => number
+  counter: (name: string) => number
+  strayed: number
+  /** Of the busiest packet worker: 0 to 1, the part of a processor that it has used. */
+  load: number
+}>
+
+export class History {
+  readonly #parts: Parts
+  readonly #cluster: Pick<Cluster, 'peers'>
+  readonly #samples: Sample[] = []
+  /** By name, since when the tables of a peer were never found equal with ours. */
+  readonly #apart = new Map<string, number>()
+  #staleSinceMs: number | null = null
+  #cancel: Cancel | undefined
+
+  constructor(parts: Parts, cluster: Pick<Cluster, 'peers'>) {
+    this.#parts = parts
+    this.#cluster = cluster
+  }
+
+  start(): void {
+    this.#cancel = this.#parts.clock.every(LOOK_MS, () => this.look())
+    this.look()
+  }
+
+  stop(): void {
+    this.#cancel?.()
+  }
+
+  look(): void {
+    this.#samples.push(this.#sample())
+    if (this.#samples.length > SAMPLES_MAX) this.#samples.shift()
+    this.#note()
+  }
+
+  /** What lasts. */
+  #note(): void {
+    const nowMs = this.#parts.clock.nowMs()
+    const differing = this.#parts.state.link === null ? []
+      : this.#cluster.peers().filter(({ state, tables }) => state === 'alive' && tables === 'differ')
+    const names = new Set(differing.map(({ name }) => name))
+    for (const name of this.#apart.keys()) if (!names.has(name)) this.#apart.delete(name)
+    for (const name of names) if (!this.#apart.has(name)) this.#apart.set(name, nowMs)
+    this.#staleSinceMs = this.#parts.plane.publisher.isCurrent ? null : this.#staleSinceMs ?? nowMs
+  }
+
+  /** null: this daemon is too young to tell. */
+  growth(): Growth | null {
+    const now = this.#sample()
+    const before = this.#samples.findLast(({ atMs }) => now.atMs - atMs >= GROWTH_MS)
+    return before === undefined ? null : growthOf(before, now)
+  }
+
+  /** Peers whose tables differ from ours for so long. */
+  apartFor(forMs: number): string[] {
+    this.#note()
+    return [...this.#apart].filter(([, sinceMs]) => this.#parts.clock.nowMs() - sinceMs >= forMs).map(([name]) => name)
+  }
+
+  /** How long the packet workers have not had the tables of now. */
+  staleMs(): number {
+    this.#note()
+    return this.#staleSinceMs === null ? 0 : this.#parts.clock.nowMs() - this.#staleSinceMs
+  }
+
+  #sample(): Sample {
+    const { datapath, queueDrops } = this.#parts.plane
+    return {
+      atMs: this.#parts.clock.nowMs(), counters: datapath.counts(),
+      drops: { ...datapath.drops(), tap_queue_full: queueDrops.total },
+      strayed: strayedOf(readOrEmpty('/proc/net/netstat')), workersMs: workersOf('/proc/self/task'),
+    }
+  }
+}
+
+export function growthOf(before: Sample, now: Sample): Growth {
+  const passedMs = now.atMs - before.atMs
+  const since = (of: (sample: Sample) => Readonly<Record<string, number>>) => (name: string): number =>
+    Math.max(0, (of(now)[name] ?? 0) - (of(before)[name] ?? 0))
+  const loads = [...now.workersMs].map(([thread, ms]) => (ms - (before.workersMs.get(thread) ?? ms)) / passedMs)
+  return {
+    seconds: Math.round(passedMs / 1000), drops: since(({ drops }) => drops),
+    counter: since(({ counters }) => counters), strayed: now.strayed - before.strayed, load: Math.max(0, ...loads),
+  }
+}
+
+/** @param netstat what /proc/net/netstat says: a line of names, then one of numbers */
+export function strayedOf(netstat: string): number {
+  const [names = [], numbers = []] = netstat.split('\n').filter(line => line.startsWith('TcpExt:'))
+    .map(line => line.split(' '))
+  return Number(numbers[names.indexOf('IPReversePathFilter')] ?? 0)
+}
+
+/** Threads that Node made for workers; the packet workers are by far the busiest of them. */
+function workersOf(directory: string): Map<string, number> {
+  return new Map(listOrEmpty(directory).flatMap(thread => {
+    const [, name = '', rest = ''] = /^\d+ \((.*)\) (.*)/.exec(readOrEmpty(`${directory}/${thread}/stat`)) ?? []
+    if (name !== 'WorkerThread') return []
+    const fields = rest.split(' ')
+    return [[thread, (Number(fields[11]) + Number(fields[12])) * TICK_MS] as const]
+  }))
+}

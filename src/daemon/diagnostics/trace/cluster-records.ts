@@ -1,0 +1,347 @@
+// Records of packets of all nodes as one stream: each node is asked again and again for what it has noted, and
+// a node that cannot be asked is named. On a worker there is only its own.
+import { randomUUID } from 'node:crypto'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { NotFoundError, TapmeshError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { REQUEST_OCTETS_MAX } from '../../../cluster/rpc/protocol.ts'
+import { machineClock, type MachineClock } from '../../../kernel/machine-clock.ts'
+import { HOPS, type PacketFilter, type PacketRecord } from '../../../path/trace/reader.ts'
+import type { Config } from '../../common/config.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { Gathering, type NodeClock, type NodeRecord } from './gathering.ts'
+import { isWanted, OwnRecords, type RecordAnswer, type RecordQuestion } from './own-records.ts'
+
+export type { NodeClock, NodeRecord } from './gathering.ts'
+
+type Parts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'>
+
+const RECORDS_SUBJECT = 'packets'
+/** Pause between two questions to a node, and between two batches of the stream. */
+const POLL_MS = 100
+/** The same after an answer that had no room for more. */
+const MORE_MS = 30
+/** Requests at the start of a session that only measure the clocks; on a slow link, as many as fit into POLL_MS. */
+const CLOCK_ROUNDS = 8
+/** One connection is used for so long; the other side ends it after CONNECTION_TIMEOUT_MS. */
+const SESSION_MS = 8000
+/** A node that did not answer is called again after this. */
+const CALL_AGAIN_MS = 2000
+/** Nodes are told that nobody looks any more; who does not answer in this time finds it out himself. */
+const FAREWELL_MS = 1000
+/** Packets are marked when all nodes listen, or hops would be missing; for a silent one the others wait so long. */
+export const LISTEN_WAIT_MS = 3000
+/** What a request has besides its question. */
+const REQUEST_FRAME_OCTETS = 256
+
+export type ClusterRecords = Readonly<{
+  /** In time order, except for the records of a node that stalled or fell behind. */
+  records: readonly NodeRecord[]
+  /** Noted, and written over before they were read. */
+  missed: number
+  /** What is missing and why, each once: nodes that cannot be asked. */
+  notes: readonly string[]
+  clocks: readonly NodeClock[]
+  /** Nodes that have neither answered nor failed yet: they do not watch yet. */
+  awaited: readonly string[]
+  /** Of flight recorders. */
+  past?: readonly PastOfNode[]
+}>
+/** @property reachesMs how far back; null: it has no records */
+export type PastOfNode = Readonly<{ node: string; hasRecorder: boolean; reachesMs: number | null }>
+
+export type ClusterWatch = Readonly<{
+  /** Without any: what others follow. */
+  filters: readonly PacketFilter[]
+  /** Names, ids, or "self". */
+  nodes: 'all' | readonly string[]
+  /** What flight recorders have, and not what comes. */
+  past?: boolean | undefined
+}> & Pick<RecordQuestion, 'hops' | 'program'>
+
+/** What it takes to watch; the daemon has one of it. */
+export type ClusterRecordsParts = Readonly<{
+  config: Pick<Config, 'node'>
+  state: Pick<NodeState, 'link'>
+  own: OwnRecords
+  clock: MachineClock
+  timers: Clock
+}>
+
+/** What the daemon watches packets with; other nodes may ask it from now on. */
+export function makeClusterRecords(parts: Parts): ClusterRecordsParts {
+  const own = new OwnRecords({ source: parts.plane.tunnel.watches, clock: parts.clock,
+    monotonicMs: () => machineClock.monotonicMs() })
+  parts.handlers.observe(RECORDS_SUBJECT, body => own.answer(body))
+  return { config: parts.config, state: parts.state, own, clock: machineClock, timers: parts.clock }
+}
+
+/**
+ * Watch packets until the signal fires or nobody reads any more; of flight recorders, until all is read. The first
+ * batch comes at once, the others when there is something new, some 200 ms after it happened.
+ * @throws NotFoundError no such node; ConflictError other nodes are asked for on a worker; LimitError
+ */
+export function watchCluster(parts: ClusterRecordsParts, watch: ClusterWatch, signal: AbortSignal,
+): AsyncGenerator<ClusterRecords> {
+  const watcher = new Watcher(parts, watch)
+  watcher.follow()
+  // Also when nobody ever reads.
+  signal.addEventListener('abort', () => watcher.end(), { once: true })
+  return batchesOf(parts.timers, watcher, signal)
+}
+
+async function* batchesOf(timers: Clock, watcher: Watcher, signal: AbortSignal): AsyncGenerator<ClusterRecords> {
+  try {
+    while (!signal.aborted) {
+      const batch = watcher.next()
+      if (batch !== null) yield batch
+      if (watcher.isOver) return
+      await sleep(timers, POLL_MS, signal)
+    }
+  } finally {
+    watcher.end()
+  }
+}
+
+/** When a node is asked again. */
+type Next = 'never' | number
+
+class Watcher {
+  readonly #parts: ClusterRecordsParts
+  readonly #watch: ClusterWatch
+  #question: RecordQuestion
+  /** Until then at most, nodes are asked without filters; null: they are asked with them. */
+  #listenUntilMs: number | null
+  readonly #gathering: Gathering
+  /** Nobody reads any more. */
+  readonly #over = new AbortController()
+  /** Connections are cut. */
+  readonly #cut = new AbortController()
+  readonly #asked = new Map<string, Promise<void>>()
+  readonly #awaited = new Map<string, string>()
+  readonly #heard = new Map<string, string>()
+  /** By node: what was said of it last. */
+  readonly #said = new Map<string, string>()
+  readonly #past = new Map<string, PastOfNode>()
+  #notes: string[] = []
+  #failure: unknown = null
+  #lastAwaited: string | null = null
+  #isOver = false
+
+  constructor(parts: ClusterRecordsParts, watch: ClusterWatch) {
+    this.#parts = parts
+    this.#watch = watch
+    const { filters, hops, past, program } = watch
+    const marks = past !== true && filters.some(({ kind }) => kind === 'trace')
+    this.#listenUntilMs = marks ? parts.clock.monotonicMs() + LISTEN_WAIT_MS : null
+    this.#question = { watch: randomUUID(), filters: marks ? [] : [...filters], ...hops === undefined ? {} : { hops },
+      ...program === undefined ? {} : { program }, ...past === true ? { past } : {} }
+    this.#gathering = new Gathering(this.#ownId, past)
+  }
+
+  get #ownId(): string {
+    return this.#parts.state.link?.nodeId ?? 'self'
+  }
+
+  /** All has been handed over that there was. */
+  get isOver(): boolean {
+    return this.#isOver
+  }
+
+  /** What is new since the last time, or null. */
+  next(): ClusterRecords | null {
+    if (this.#failure !== null) throw this.#failure
+    const isPast = this.#watch.past === true
+    if (!isPast) this.follow()
+    this.#markWhenAllListen()
+    // Of the past the first records may come last.
+    if (isPast && this.#asked.size > 0) return null
+    this.#isOver = isPast
+    const { clock } = this.#parts
+    const { missed, records } = this.#gathering.next(clock.monotonicMs(), clock.wallOffsetMs())
+    const notes = this.#notes
+    const awaited = [...this.#awaited.values()]
+    const isSame = awaited.join() === this.#lastAwaited
+    if (records.length === 0 && missed === 0 && notes.length === 0 && isSame && !isPast) return null
+    this.#notes = []
+    this.#lastAwaited = awaited.join()
+    return { records, missed, notes, awaited, clocks: this.#gathering.clocks, ...isPast ? { past: [...this.#past.values()] } : {} }
+  }
+
+  /** Does not wait: whoever leaves has no time for that. */
+  end(): void {
+    this.#over.abort()
+    const cancel = this.#parts.timers.after(FAREWELL_MS, () => this.#cut.abort())
+    void Promise.allSettled(this.#asked.values()).then(cancel)
+  }
+
+  /** Begin with nodes that are wanted and not asked yet. */
+  follow(): void {
+    for (const [id, name] of this.#wanted()) {
+      if (this.#asked.has(id)) continue
+      this.#awaited.set(id, name)
+      const asking = id === this.#ownId ? this.#askHere(id, name, this.#askOnce(id, name)) : this.#askThere(id, name)
+      this.#asked.set(id, asking.catch(error => { this.#failure ??= error }).finally(() => {
+        this.#awaited.delete(id)
+        this.#asked.delete(id)
+        this.#gathering.stopWaitingFor(id)
+      }))
+    }
+  }
+
+  #markWhenAllListen(): void {
+    if (this.#listenUntilMs === null) return
+    if (this.#awaited.size > 0 && this.#parts.clock.monotonicMs() < this.#listenUntilMs) return
+    this.#listenUntilMs = null
+    for (const [id, name] of this.#awaited) {
+      this.#say(id, `${name} has not responded in ${LISTEN_WAIT_MS / 1000} s: its hops are missing until it does`)
+    }
+    this.#question = { ...this.#question, filters: [...this.#watch.filters] }
+    for (const [id, name] of this.#heard) if (this.#asked.has(id)) this.#awaited.set(id, name)
+  }
+
+  /** Nodes by id, with their names. */
+  #wanted(): [id: string, name: string][] {
+    const { config, state: { link } } = this.#parts
+    const { nodes } = this.#watch
+    const own = { id: this.#ownId, name: config.node.name }
+    const all = link === null ? [own] : [...link.records.nodes].map(([id, { name }]) => ({ id, name }))
+    if (nodes === 'all') {
+      if (link === null || link.isManager) return this.#present(all)
+      this.#say(own.id, 'this node is a worker: only its own packets are shown; '
+        + 'run the command on a manager to see all nodes')
+      return [[own.id, own.name]]
+    }
+    const named = nodes.map(which => which === 'self' ? own : findNamed('node', all, which))
+    if (named.some(({ id }) => id !== own.id)) link?.checkManager('capture or trace packets on other nodes')
+    return this.#present(named)
+  }
+
+  #present(nodes: readonly { id: string; name: string }[]): [id: string, name: string][] {
+    const { link } = this.#parts.state
+    return nodes.flatMap(({ id, name }) => {
+      if (id === this.#ownId || link?.records.nodes.get(id)?.hidden !== true) return [[id, name]]
+      this.#say(id, `${name} is down: its packets are missing`)
+      return []
+    })
+  }
+
+  #say(id: string, note: string): void {
+    if (this.#said.get(id) === note) return
+    this.#said.set(id, note)
+    this.#notes.push(note)
+  }
+
+  /** @returns whether it is to be asked again, and when; @throws LimitError */
+  #askOnce(nodeId: string, node: string): Next {
+    const { clock, own } = this.#parts
+    const isLast = this.#over.signal.aborted
+    const askedMs = clock.monotonicMs()
+    const answer = own.ask(isLast ? { ...this.#question, isLast } : this.#question)
+    this.#take(this.#question, { nodeId, node, askedMs, answeredMs: clock.monotonicMs(), answer, isForClock: false })
+    return isLast || answer.isOver ? 'never' : this.#next(answer)
+  }
+
+  async #askHere(nodeId: string, node: string, next: Next): Promise<void> {
+    while (next !== 'never') {
+      if (next > 0) await this.#pause(next)
+      next = this.#askOnce(nodeId, node)
+    }
+  }
+
+  /** @returns in how many milliseconds: the past waits for nobody, once it is found */
+  #next({ isFull, records }: RecordAnswer): number {
+    if (this.#watch.past === true && records.length > 0) return 0
+    return isFull ? MORE_MS : POLL_MS
+  }
+
+  /** Calls the node again and again. */
+  async #askThere(nodeId: string, node: string): Promise<void> {
+    const { link } = this.#parts.state
+    while (!this.#over.signal.aborted && link !== null) {
+      try {
+        const { signal } = this.#cut
+        const isOver = await link.rpc.node(nodeId, line => this.#session(nodeId, node, line.observe), { signal })
+        if (isOver) return
+        this.#said.delete(nodeId)
+      } catch (error) {
+        if (this.#over.signal.aborted) return
+        if (!(error instanceof TapmeshError)) throw error
+        // It was forgotten: that is no failure of this watch.
+        if (error instanceof NotFoundError && this.#watch.nodes === 'all') return
+        this.#say(nodeId, `packets from ${node} are missing: ${error.message}`)
+        this.#awaited.delete(nodeId)
+        this.#gathering.stopWaitingFor(nodeId)
+        if (this.#watch.past === true) return
+        await this.#pause(CALL_AGAIN_MS)
+      }
+    }
+  }
+
+  /** @returns whether nothing is left to ask for */
+  async #session(nodeId: string, node: string, ask: (subject: string, body: unknown) => Promise<unknown>,
+  ): Promise<boolean> {
+    const { clock } = this.#parts
+    const startMs = clock.monotonicMs()
+    for (let round = 0; clock.monotonicMs() < startMs + SESSION_MS; round++) {
+      const whole = this.#question
+      const { program, ...short } = whole
+      // What does not fit into a request is sorted out here.
+      const isSent = JSON.stringify(whole).length + REQUEST_FRAME_OCTETS <= REQUEST_OCTETS_MAX
+      const question = isSent ? whole : short
+      const isLast = this.#over.signal.aborted
+      const askedMs = clock.monotonicMs()
+      const isForClock = round < CLOCK_ROUNDS && askedMs < startMs + POLL_MS && !isLast
+      const body = await ask(RECORDS_SUBJECT, { ...question, ...isLast ? { isLast } : {}, ...isForClock ? { isForClock } : {} })
+      const answeredMs = clock.monotonicMs()
+      const answer = answerIn(body)
+      const records = isSent ? answer.records : answer.records.filter(record => isWanted({ program }, record))
+      this.#take(whole, { nodeId, node, askedMs, answeredMs, answer: { ...answer, records }, isForClock })
+      if (isLast || answer.isOver) return true
+      const pauseMs = isForClock ? 0 : this.#next(answer)
+      if (pauseMs > 0) await this.#pause(pauseMs)
+    }
+    return false
+  }
+
+  #take(asked: RecordQuestion, exchange: Parameters<Gathering['take']>[0]): void {
+    const { answer, node, nodeId } = exchange
+    this.#gathering.take(exchange)
+    this.#heard.set(nodeId, node)
+    if (asked === this.#question) this.#awaited.delete(nodeId)
+    const { hasRecorder, sinceMs } = answer
+    if (this.#watch.past !== true || (this.#past.get(nodeId)?.reachesMs ?? null) !== null) return
+    this.#past.set(nodeId, { node, hasRecorder, reachesMs: sinceMs === null ? null : answer.monotonicMs - sinceMs })
+  }
+
+  async #pause(ms: number): Promise<void> {
+    await sleep(this.#parts.timers, ms, this.#over.signal)
+  }
+}
+
+/** What another node has answered; records that are not understood are left out. */
+function answerIn(body: unknown): RecordAnswer {
+  const { hasRecorder, isFull, isOver, missed, monotonicMs, records, sinceMs } = body as Record<keyof RecordAnswer, unknown>
+  return {
+    records: Array.isArray(records) ? records.flatMap(recordIn) : [],
+    missed: numberIn(missed), monotonicMs: numberIn(monotonicMs), isOver: isOver === true, isFull: isFull === true,
+    sinceMs: typeof sinceMs === 'number' ? sinceMs : null, hasRecorder: hasRecorder === true,
+  }
+}
+
+function recordIn(value: unknown): PacketRecord[] {
+  const record = value as Readonly<Record<keyof PacketRecord, unknown>> | null
+  const hop = HOPS.find(one => one === record?.hop)
+  if (record === null || hop === undefined || typeof record.head !== 'string') return []
+  return [{
+    worker: numberIn(record.worker), hop, monotonicMs: numberIn(record.monotonicMs), traceId: numberIn(record.traceId),
+    isAnswer: record.isAnswer === true, portId: numberIn(record.portId), vtep: textIn(record.vtep),
+    reason: textIn(record.reason), lengthOctets: numberIn(record.lengthOctets), vni: numberIn(record.vni),
+    generation: numberIn(record.generation), copies: numberIn(record.copies), isNewFlow: record.isNewFlow === true,
+    isLearned: record.isLearned === true, head: Buffer.from(record.head, 'base64'),
+  }]
+}
+
+const numberIn = (value: unknown): number => typeof value === 'number' ? value : 0
+const textIn = (value: unknown): string => typeof value === 'string' ? value : ''

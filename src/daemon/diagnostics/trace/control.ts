@@ -1,0 +1,18 @@
+// What can be asked of traces: real packets that are followed, and one that is only thought through.
+import type { Needs } from '../../network/parts.ts'
+import { type ClusterRecordsParts, watchCluster } from './cluster-records.ts'
+import { namesOf } from './names.ts'
+import { Traces } from './traces.ts'
+import type { TraceSpec } from './views.ts'
+import { makeWhatIf } from './what-if.ts'
+
+type TraceParts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'> & Readonly<{
+  records: ClusterRecordsParts
+}>
+
+export function makeTrace(parts: TraceParts) {
+  const { clock, records } = parts
+  const traces = new Traces({ clock, names: () => namesOf(parts),
+    watch: (filters, signal) => watchCluster(records, { filters, nodes: 'all' }, signal) })
+  return { follow: (spec: TraceSpec, signal: AbortSignal) => traces.follow(spec, signal), whatIf: makeWhatIf(parts) }
+}

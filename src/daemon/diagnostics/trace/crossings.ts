@@ -1,0 +1,71 @@
+// Frames that two nodes have written down, one as it left and one as it came: each tells how far their
+// clocks are apart (clocks.ts). A followed frame is known by its trace. Any other by what stays as it is on
+// the way and is different in each packet: identification, ports, sequence numbers, payload.
+import { putLast } from '../../../base/lru.ts'
+import type { PacketRecord } from '../../../path/trace/reader.ts'
+import { ETHERTYPE_IPV4 } from '../../../wire/ether.ts'
+import { PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import type { Crossing } from './clocks.ts'
+
+/** Frames that left or came, and whose other side was not heard of. */
+const WAITING_MAX = 8192
+/** By any clock, a frame is on its way for no longer; the same octets later are another one. */
+const JOINED_MS = 10_000
+
+/** @property isTwice the same octets left, or came, more than once: who could say which is which? */
+type Side = Readonly<{ node: string; ms: number; arrivedMs: number; isTwice: boolean }>
+
+const ETHERNET_OCTETS = 14
+const TYPE_AT = 12
+
+export class Crossings {
+  readonly #sentHop: PacketRecord['hop']
+  readonly #sent = new Map<string, Side>()
+  readonly #received = new Map<string, Side>()
+
+  /** @param sentHop at which a frame leaves its node, as far as is known */
+  constructor(sentHop: 'to-tunnel' | 'from-task' = 'to-tunnel') {
+    this.#sentHop = sentHop
+  }
+
+  /** @param nowMs monotonic, when the record arrived here; @returns what it shows together with an earlier one */
+  take(node: string, record: PacketRecord, nowMs: number): Crossing | null {
+    const { hop, monotonicMs } = record
+    if (hop !== this.#sentHop && hop !== 'from-tunnel') return null
+    const key = keyOf(record)
+    if (key === '') return null
+    const [own, others] = hop === this.#sentHop ? [this.#sent, this.#received] : [this.#received, this.#sent]
+    const other = others.get(key)
+    if (other === undefined || other.node === node || nowMs - other.arrivedMs > JOINED_MS) {
+      const before = own.get(key)
+      const isTwice = before !== undefined && nowMs - before.arrivedMs <= JOINED_MS
+      putLast(own, key, { node, ms: monotonicMs, arrivedMs: nowMs, isTwice }, WAITING_MAX)
+      return null
+    }
+    if (other.isTwice) return null
+    others.delete(key)
+    return hop === this.#sentHop
+      ? { from: node, sentMs: monotonicMs, to: other.node, receivedMs: other.ms }
+      : { from: other.node, sentMs: other.ms, to: node, receivedMs: monotonicMs }
+  }
+}
+
+/** '': it cannot be known again. */
+function keyOf({ copies, head, isAnswer, traceId, vni }: PacketRecord): string {
+  if (traceId !== 0) return `${traceId} ${isAnswer}`
+  // Flooded, it arrives at many nodes; cut, it arrives as many frames.
+  if (copies > 1) return ''
+  const view = new DataView(head.buffer, head.byteOffset, head.length)
+  if (head.length < ETHERNET_OCTETS + 28 || view.getUint16(TYPE_AT) !== ETHERTYPE_IPV4) return ''
+  const l4At = ETHERNET_OCTETS + (view.getUint8(ETHERNET_OCTETS) & 0x0f) * 4
+  const protocol = view.getUint8(ETHERNET_OCTETS + 9)
+  const octets = Buffer.from(head.buffer, head.byteOffset, head.length)
+  // Lengths and checksums depend on offloads, and congestion marks on the way.
+  const identification = view.getUint16(ETHERNET_OCTETS + 4)
+  const addresses = octets.toString('latin1', ETHERNET_OCTETS + 12, ETHERNET_OCTETS + 20)
+  const begin = `${vni} ${protocol} ${identification} ${addresses}`
+  if (protocol === PROTOCOL_TCP) return begin + octets.toString('latin1', l4At, l4At + 12)
+  if (protocol === PROTOCOL_UDP) return begin + octets.toString('latin1', l4At, l4At + 4) + octets.toString('latin1', l4At + 8)
+  if (protocol === PROTOCOL_ICMP) return begin + octets.toString('latin1', l4At, l4At + 1) + octets.toString('latin1', l4At + 4)
+  return ''
+}

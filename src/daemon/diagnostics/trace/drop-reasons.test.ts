@@ -1,0 +1,16 @@
+// Trace describes every drop from the registry and suggests what to check.
+import test from 'ava'
+import { DROP_NAMES } from '../../../path/counters.ts'
+import { DROP_REASONS, dropReason } from './drop-reasons.ts'
+
+for (const name of DROP_NAMES) {
+  test(`${name} in words`, t => {
+    const { lookAt, text } = dropReason(name)
+    t.is(text, DROP_REASONS[name].description)
+    t.regex(lookAt({ sender: 'tapmesh inspect a', to: 'b', service: null, network: 'mynet' }), /^\S+ .+/)
+  })
+}
+
+test('a counter of a newer release is named', t => {
+  t.is(dropReason('brand_new').text, 'counted as brand_new')
+})

@@ -1,0 +1,117 @@
+// Merges the packet records of all nodes into one ordered stream. Traffic between the nodes aligns their clocks,
+// and a record is held until every node has reported everything that can precede it.
+import type { PacketRecord } from '../../../path/trace/reader.ts'
+import { boundMs, Clocks, middleMs } from './clocks.ts'
+import { Crossings } from './crossings.ts'
+import type { RecordAnswer } from './own-records.ts'
+
+export type NodeRecord = PacketRecord & Readonly<{
+  /** Name of the node that noted it. */
+  node: string
+  nodeId: string
+  /** Milliseconds since 1970-01-01 UTC, by the clock of the node that was asked first. */
+  wallMs: number
+}>
+
+/** How far times of a node may be wrong beside those of the node that was asked; null: nobody can tell. */
+export type NodeClock = Readonly<{ node: string; boundMicros: number | null }>
+
+/** Records that wait for whoever reads them; more are counted as missed, so that nobody falls far behind. */
+export const GATHERED_MAX = 32_768
+/** The same of flight recorders, which come in one go. */
+export const GATHERED_PAST_MAX = 262_144
+/** How long records wait for a stalled node; less than the silence after which a trace reports a lost packet. */
+const STALL_MS = 1500
+/** A larger change of the wall clock's offset means that the clock was set. */
+const CLOCK_STEP_MS = 1
+
+/** One request and its response, timed by the requesting node. A request that is only for the clock gets no records. */
+export type Exchange = Readonly<{
+  nodeId: string; node: string; askedMs: number; answeredMs: number; answer: RecordAnswer; isForClock: boolean
+}>
+
+/** @property isLate it arrived after newer records had been released */
+type Noted = Readonly<{ record: PacketRecord; node: string; nodeId: string; arrivedMs: number; isLate: boolean }>
+
+export class Gathering {
+  readonly #ownId: string
+  readonly #gatheredMax: number
+  readonly #clocks: Clocks
+  readonly #crossings: Crossings
+  /** By id: name, and when its clock said what. */
+  readonly #nodes = new Map<string, { node: string; lastMs: number }>()
+  /** By id of a node that is being polled: the local time up to which it has reported its records. */
+  readonly #reportedMs = new Map<string, number>()
+  #held: Noted[] = []
+  /** Local time up to which records have been released. */
+  #releasedMs = -Infinity
+  /** The time of the newest released record, and the wall clock offset of the last release. */
+  #lastWallMs = -Infinity
+  #wallOffsetMs = 0
+  #missed = 0
+
+  /** @param ownId the node that asks, whose clock counts; @param isPast records are those of a flight recorder */
+  constructor(ownId: string, isPast = false) {
+    this.#ownId = ownId
+    this.#gatheredMax = isPast ? GATHERED_PAST_MAX : GATHERED_MAX
+    this.#clocks = new Clocks(ownId)
+    // The recorder notes only what comes in.
+    this.#crossings = new Crossings(isPast ? 'from-task' : 'to-tunnel')
+  }
+
+  take({ answer, answeredMs, askedMs, isForClock, node, nodeId }: Exchange): void {
+    const known = this.#nodes.get(nodeId)
+    if (known !== undefined && answer.monotonicMs < known.lastMs) this.#clocks.forget(nodeId)
+    this.#nodes.set(nodeId, { node, lastMs: answer.monotonicMs })
+    // A question and its answer are also on their way between two clocks, if slower than packets.
+    const [own, its] = [this.#ownId, nodeId]
+    this.#clocks.note({ from: own, sentMs: askedMs, to: its, receivedMs: answer.monotonicMs }, answeredMs)
+    this.#clocks.note({ from: its, sentMs: answer.monotonicMs, to: own, receivedMs: answeredMs }, answeredMs)
+    if (!isForClock || !this.#reportedMs.has(nodeId)) this.#reportedMs.set(nodeId, askedMs)
+    this.#missed += answer.missed
+    const releasedThereMs = this.#releasedMs + this.#clocks.of(nodeId).leastMs
+    for (const record of answer.records) {
+      const crossing = this.#crossings.take(nodeId, record, answeredMs)
+      if (crossing !== null) this.#clocks.note(crossing, answeredMs)
+      const isLate = record.monotonicMs < releasedThereMs
+      if (this.#held.length < this.#gatheredMax) this.#held.push({ record, node, nodeId, arrivedMs: answeredMs, isLate })
+      else this.#missed += 1
+    }
+  }
+
+  /** Stops waiting for a node until it responds again. */
+  stopWaitingFor(nodeId: string): void {
+    this.#reportedMs.delete(nodeId)
+  }
+
+  /**
+   * Releases, in order, the records that no unreported record can precede, whatever the error of the clocks.
+   * @param wallOffsetMs what this node's wall clock is ahead of its monotonic one
+   */
+  next(nowMs: number, wallOffsetMs: number): { records: NodeRecord[]; missed: number } {
+    this.#releasedMs = Math.max(Math.min(nowMs, ...this.#reportedMs.values()), nowMs - STALL_MS)
+    const { due = [], held = [] } = Object.groupBy(this.#held, ({ arrivedMs, nodeId, record }) =>
+      Math.min(arrivedMs, record.monotonicMs - this.#clocks.of(nodeId).leastMs) <= this.#releasedMs ? 'due' : 'held')
+    this.#held = held
+    if (Math.abs(wallOffsetMs - this.#wallOffsetMs) > CLOCK_STEP_MS) this.#lastWallMs = -Infinity
+    this.#wallOffsetMs = wallOffsetMs
+    const wallMsOf = ({ nodeId, record }: Noted): number =>
+      record.monotonicMs + wallOffsetMs - (middleMs(this.#clocks.of(nodeId)) ?? 0)
+    const records = due.map(noted => ({ noted, wallMs: wallMsOf(noted) }))
+      .sort((one, other) => one.wallMs - other.wallMs)
+      // A better estimate of a clock must not move its records in front of those that were already released.
+      .map(({ noted: { isLate, node, nodeId, record }, wallMs }): NodeRecord =>
+        ({ ...record, node, nodeId, wallMs: isLate ? wallMs : Math.max(wallMs, this.#lastWallMs) }))
+    this.#lastWallMs = Math.max(this.#lastWallMs, records.at(-1)?.wallMs ?? -Infinity)
+    const missed = this.#missed
+    this.#missed = 0
+    return { records, missed }
+  }
+
+  get clocks(): NodeClock[] {
+    return [...this.#nodes].map(([id, { node }]) => {
+      const ms = boundMs(this.#clocks.of(id))
+      return { node, boundMicros: ms === null ? null : Math.ceil(ms * 1000) }
+    })
+  }
+}

@@ -1,0 +1,160 @@
+// Who has which address, for the words of a trace: tasks, services, nodes and networks, as they are
+// at this moment.
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import type { Scheduler } from '../../../path/fib/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import { servedFacts } from '../../store/records/facts.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
+
+type Parts = Needs<'config' | 'state' | 'plane'>
+
+export type NamedTask = Readonly<{
+  /** "web.1", or the name that `tapmesh run` gave */
+  name: string
+  /** With the id of a service's task: "web.1.<25 digits>". */
+  fullName: string
+  /** Name of the service whose task it is; null: it was started by hand. */
+  service: string | null
+  /** Id of the task as its node has it, 64 digits. */
+  id: string
+  /** Name of its node. */
+  node: string
+  /** Of its network. */
+  vni: number
+  address: string
+}>
+
+export type NamedService = Readonly<{
+  id: string
+  name: string
+  scheduler: Scheduler
+  /** Its virtual addresses by VNI. */
+  vips: ReadonlyMap<number, string>
+  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target' | 'hostIp'>[]
+}>
+
+export type Names = Readonly<{
+  /** This node. */
+  node: string
+  /** Endpoints of all tasks; one with several networks is there several times. */
+  tasks: readonly NamedTask[]
+  services: readonly NamedService[]
+  /** Underlay addresses by name of the node. */
+  nodes: ReadonlyMap<string, string>
+  /** VNIs by name. */
+  networks: ReadonlyMap<string, number>
+  /** "10.0.1.0/24" by VNI. */
+  subnets: ReadonlyMap<number, string>
+  /** Tasks of all nodes are among them: this node is in a cluster. */
+  isWhole: boolean
+}>
+
+/** What a node itself is called as an endpoint, in the network of published ports. */
+const HOST_TASK_ID = 'ingress'
+const SHORT_ID_DIGITS = 12
+
+export function namesOf(parts: Parts): Names {
+  const { config, plane: { underlay }, state } = parts
+  const { link } = state
+  const own = { node: config.node.name }
+  const isWhole = link !== null
+  const vnis = new Map(state.networks.list().map(({ id, vni }) => [id, vni]))
+  if (link === null) {
+    return {
+      ...own, isWhole,
+      tasks: state.tasks.list().flatMap(({ endpoints, id, name }) => endpoints.map(({ address, network }) =>
+        ({ ...own, id, name, fullName: name, service: null, address, vni: vnis.get(network) ?? 0 }))),
+      services: [],
+      nodes: new Map([[own.node, underlay.address]]),
+      networks: new Map(state.networks.list().map(({ name, vni }) => [name, vni])),
+      subnets: new Map(state.networks.list().map(({ subnet, vni }) => [vni, subnet])),
+    }
+  }
+  const { endpoints, networks, nodes } = link.records
+  const vniOf = (network: string): number => networks.get(network)?.vni ?? vnis.get(network) ?? 0
+  const nodeName = (id: string): string => nodes.get(id)?.name ?? id
+  return {
+    ...own, isWhole,
+    tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
+      .map(({ address, key, network, task, taskId }) => {
+        const node = nodeName(ownerOf(key))
+        const named = taskId === HOST_TASK_ID ? { name: node, service: null } : shortName(task, node)
+        return { address, id: taskId, fullName: task, node, vni: vniOf(network), ...named }
+      }),
+    services: servedFacts(link.records).map(({ id, spec, vips }) => ({
+      id, name: spec.name, scheduler: spec.scheduler, ports: spec.ports,
+      vips: new Map([...vips].map(([network, address]) => [vniOf(network), address])),
+    })),
+    nodes: new Map([...nodes.values()].map(({ address, name }) => [name, address])),
+    networks: new Map([...networks.values(), ...state.networks.list()].map(({ name, vni }) => [name, vni])),
+    subnets: new Map([...networks.values(), ...state.networks.list()].map(({ subnet, vni }) => [vni, subnet])),
+  }
+}
+
+/** "web.1.<25 digits>" -> "web.1"; of a service that has one task on each node "web.node2". */
+function shortName(task: string, node: string): Pick<NamedTask, 'name' | 'service'> {
+  const [, service, slot] = /^(.+)\.(\d+|[0-9a-z]{25})\.[0-9a-z]{25}$/.exec(task) ?? []
+  if (service === undefined) return { name: task, service: null }
+  return { name: `${service}.${/^\d+$/.test(slot!) ? slot : node}`, service }
+}
+
+/** Looks addresses up, for one story or many. */
+export class NameBook {
+  readonly names: Names
+  readonly #tasks: ReadonlyMap<string, NamedTask>
+  readonly #services: ReadonlyMap<string, NamedService>
+  readonly #nodes: ReadonlyMap<string, string>
+  readonly #networks: ReadonlyMap<number, string>
+
+  constructor(names: Names) {
+    this.names = names
+    this.#tasks = new Map(names.tasks.map(task => [`${task.vni} ${task.address}`, task]))
+    this.#services = new Map(names.services.flatMap(service =>
+      [...service.vips].map(([vni, address]) => [`${vni} ${address}`, service] as const)))
+    this.#nodes = new Map([...names.nodes].map(([name, address]) => [address, name]))
+    this.#networks = new Map([...names.networks].map(([name, vni]) => [vni, name]))
+  }
+
+  task(vni: number, address: string): NamedTask | undefined {
+    return this.#tasks.get(`${vni} ${address}`)
+  }
+
+  /** The service with this virtual address. */
+  service(vni: number, address: string): NamedService | undefined {
+    return this.#services.get(`${vni} ${address}`)
+  }
+
+  /** The service that this port leads to at this address of a node. */
+  published(protocol: string, address: string, port: number): NamedService | undefined {
+    return this.names.services.find(({ ports }) =>
+      ports.some(one => one.protocol === protocol && one.published === port && (one.hostIp ?? address) === address))
+  }
+
+  /** Name of the node whose tunnels begin there. */
+  node(address: string): string | undefined {
+    return this.#nodes.get(address)
+  }
+
+  network(vni: number): string {
+    return this.#networks.get(vni) ?? `VNI ${vni}`
+  }
+
+  /**
+   * A command about the task with this address: "tapmesh inspect b, on node3".
+   * @param more words behind its name
+   */
+  command(word: 'exec' | 'inspect', vni: number, address: string, more = ''): string | null {
+    const task = this.task(vni, address)
+    if (task === undefined) return null
+    const { id, name, node, service } = task
+    return `tapmesh ${word} ${service === null ? name : id.slice(0, SHORT_ID_DIGITS)}${more}`
+      + (node === this.names.node ? '' : `, on ${node}`)
+  }
+
+  /** A task, service or node by its address, else the address. */
+  who(vni: number, address: string): string {
+    return this.task(vni, address)?.name ?? this.service(vni, address)?.name
+      ?? (vni === VNI_INGRESS ? this.node(address) : undefined) ?? address
+  }
+}

@@ -1,0 +1,143 @@
+// The packet path of one worker over memory: the same code over copies of its tables, so that a packet which
+// is only thought of goes the way that a real one would. Nothing is sent, and nothing of the worker changes.
+import { type Clock, systemClock } from '../../../base/clock.ts'
+import { formatIpv4 } from '../../../base/text.ts'
+import {
+  makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
+} from '../../../kernel/io/memory-port.ts'
+import { MemoryQueue } from '../../../kernel/io/memory-wire.ts'
+import { makeRing, type Ring } from '../../../kernel/io/ring.ts'
+import { SHARD_NOW_SECONDS } from '../../../path/conntrack/memory.ts'
+import type { FlowShards } from '../../../path/conntrack/table.ts'
+import { makeCounters } from '../../../path/counters.ts'
+import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from '../../../path/engine.ts'
+import { learn } from '../../../path/fdb/fdb.ts'
+import type { LearnedRow } from '../../../path/fdb/rows.ts'
+import { MEMBER_ADDRESS, NETWORK_LEARNED_MAX, NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
+import { memberWord, networkWord, portWord, type Tables } from '../../../path/fib/tables.ts'
+import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
+import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
+import { type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
+import { ETHER_HEADER_OCTETS } from '../../../wire/ether.ts'
+import { ARP_REPLY, arpOperation, arpSenderMacHigh, arpSenderMacLow } from '../../../wire/arp.ts'
+import type { Mac } from './made-frame.ts'
+
+/** 3 MiB: what the packet path needs for some frames. */
+const RING_PAGES = 48
+
+export type WorkerCopy = Readonly<{
+  /** It belongs to the rehearsal from now on. */
+  tables: Tables
+  /** Of copyFlows() with this seed. */
+  flows: FlowShards
+  seed: number
+  learned: readonly LearnedRow[]
+  /** Address of this node's tunnels. */
+  underlay: number
+}>
+
+export type Rehearsed = Readonly<{
+  records: readonly PacketRecord[]
+  /** What would go to other nodes. */
+  onward: readonly Readonly<{ vtep: string; datagram: Uint8Array }>[]
+}>
+
+/** It takes memory that is seldom freed, and so is used again: of two rehearsals only the later one works. */
+let lastRing: WeakRef<Ring> | null = null
+
+export class Rehearsal {
+  readonly tables: Tables
+  readonly #plane: Plane
+  readonly #waiter = new MemoryWaiter()
+  readonly #ports = new Map<number, MemoryFramePort>()
+  readonly #wires = new Map<number, MemoryQueue>()
+  readonly #inbound: MemoryQueue
+  readonly #reader: TraceReader
+  /** In the time of the worker's flows. */
+  readonly #nowSeconds: number
+
+  constructor({ flows, learned, seed, tables, underlay }: WorkerCopy) {
+    const ring = lastRing?.deref()
+      ?? makeRing(new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES }), 0)
+    lastRing = new WeakRef(ring)
+    ring.reserved[0] = 0
+    ring.taken[0] = 0
+    const memory = { control: makeTraceControl(), ring: makeTraceRing() }
+    new TraceFilters(memory.control).add({ kind: 'capture' })
+    this.#reader = new TraceReader(memory.ring, flows.mine)
+    const port = new MemoryUnderlay(ring, underlay, this.#wires)
+    this.#inbound = port.inbound
+    this.#waiter.makeWatched(TOKEN_UNDERLAY, port.inbound)
+    const clock: Clock = { ...systemClock, nowMs: () => this.#nowSeconds * 1000, wallMs: () => 0 }
+    this.#plane = makePlane({
+      ring, underlay: port, counters: makeCounters(), clock, inheritDscp: false, folds: false,
+      offload: { tcp: true, udp: true }, seed, flows, trace: makeTrace(memory, 0, seed),
+    })
+    this.#nowSeconds = this.#plane.flows.own.head[SHARD_NOW_SECONDS]!
+    this.tables = tables
+    this.#open(makeMemoryArea(ring))
+    adoptTables(this.#plane, this.tables)
+    for (const row of learned) this.#learn(row)
+  }
+
+  /** What the switch answers to the ARP request of a port, as its kernel would ask it; null: nothing. */
+  macOf(slot: number, question: Uint8Array): { mac: Mac | null; rehearsed: Rehearsed } {
+    const rehearsed = this.fromPort(slot, question)
+    const answer = this.#ports.get(slot)?.outbound.shift()?.octets
+    if (answer === undefined) return { mac: null, rehearsed }
+    const view = new DataView(answer.buffer, answer.byteOffset, answer.byteLength)
+    const at = ETHER_HEADER_OCTETS
+    const isReply = arpOperation(view, at, answer.length - at) === ARP_REPLY
+    return { mac: isReply ? [arpSenderMacHigh(view, at), arpSenderMacLow(view, at)] : null, rehearsed }
+  }
+
+  /** A frame of the task, or the host, whose port has this slot. */
+  fromPort(slot: number, octets: Uint8Array): Rehearsed {
+    this.#ports.get(slot)?.inbound.push({ octets, source: 0, tos: 0, flow: 0 })
+    return this.#breathe(slot)
+  }
+
+  /** A datagram from the tunnel. @param source address of its VTEP */
+  fromTunnel(source: number, octets: Uint8Array): Rehearsed {
+    this.#inbound.push({ octets, source: source | 0, tos: 0, flow: 0 })
+    return this.#breathe(-1)
+  }
+
+  #breathe(slot: number): Rehearsed {
+    const port = this.#ports.get(slot)
+    if (port !== undefined) this.#waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)
+    breathe(this.#plane, this.#waiter, 0)
+    const onward = [...this.#wires].flatMap(([address, wire]) => {
+      if (wire === this.#inbound) return []
+      const sent: Rehearsed['onward'][number][] = []
+      for (let next = wire.shift(); next !== undefined; next = wire.shift()) {
+        sent.push({ vtep: formatIpv4(address >>> 0), datagram: next.octets })
+      }
+      return sent
+    })
+    return { records: this.#reader.read().records, onward }
+  }
+
+  #open(area: number): void {
+    const { tables } = this
+    for (let slot = 0; slot < tables.slotCount; slot++) {
+      if (portWord(tables, slot, PORT_NETWORK) < 0) continue
+      const port = new MemoryFramePort(this.#plane.ring, area)
+      this.#plane.ports[slot] = port
+      this.#ports.set(slot, port)
+    }
+    for (let member = 0; member < tables.memberCount; member++) {
+      const address = memberWord(tables, member, MEMBER_ADDRESS)
+      if (!this.#wires.has(address)) this.#wires.set(address, new MemoryQueue())
+    }
+  }
+
+  #learn({ address, macHigh, macLow, port, vni }: LearnedRow): void {
+    const { tables } = this
+    for (let network = 0; network < tables.networkCount; network++) {
+      if (networkWord(tables, network, NETWORK_VNI) !== vni) continue
+      learn(this.#plane.learned, vni, networkWord(tables, network, NETWORK_LEARNED_MAX), macHigh, macLow,
+        port, address, this.#nowSeconds)
+    }
+  }
+}

@@ -1,0 +1,141 @@
+// Follows packets for people: asks all nodes for records of what is meant, joins them, and tells each packet.
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { LimitError } from '../../../base/errors.ts'
+import { plural } from '../../../base/text.ts'
+import { type ClusterRecords, LISTEN_WAIT_MS } from './cluster-records.ts'
+import { hintsOf } from './hints.ts'
+import { Joiner, SILENCE_MS } from './joiner.ts'
+import { NameBook, type Names } from './names.ts'
+import type { Seen } from './order.ts'
+import { packetOf } from './packet.ts'
+import { tellStory } from './story.ts'
+import type { TraceLineView, TraceSpec } from './views.ts'
+import { type Wanted, type WantedFilter, wantedOf } from './wanted.ts'
+
+/** Each has some of the filters of every node. */
+export const TRACES_MAX = 4
+/** How often it is looked whether a packet has been silent for long enough. */
+const LOOK_MS = 50
+/** Packets besides those that are wanted, for some may not be told. */
+const SPARE = 8
+
+export type Observed = Omit<ClusterRecords, 'records' | 'past'> & Readonly<{ records: readonly Seen[] }>
+
+export type TraceFilter = WantedFilter & Readonly<{ kind: 'trace' | 'dropped'; count?: number }>
+
+type TracesParts = Readonly<{
+  clock: Clock
+  names(): Names
+  /** Records of all nodes that fit any of the filters; nothing is watched after the signal. */
+  watch(filters: readonly TraceFilter[], signal: AbortSignal): AsyncIterable<Observed>
+}>
+
+export class Traces {
+  readonly #parts: TracesParts
+  #running = 0
+
+  constructor(parts: TracesParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Follows packets until there were `count`, `timeoutMs` have passed, or the signal fires.
+   * @throws NotFoundError, UsageError, LimitError at once, and not when the first line is read
+   */
+  follow(spec: TraceSpec, signal: AbortSignal): AsyncGenerator<TraceLineView> {
+    const book = new NameBook(this.#parts.names())
+    const wanted = wantedOf(spec, book)
+    if (this.#running >= TRACES_MAX) {
+      throw new LimitError(`too many traces on this node (limit ${TRACES_MAX}); wait for one to finish`)
+    }
+    return this.#follow({ spec, wanted, book, signal })
+  }
+
+  async* #follow(asked: Asked): AsyncGenerator<TraceLineView> {
+    this.#running += 1
+    try {
+      yield* follow(this.#parts, asked)
+    } finally {
+      this.#running -= 1
+    }
+  }
+}
+
+type Asked = Readonly<{ spec: TraceSpec; wanted: Wanted; book: NameBook; signal: AbortSignal }>
+
+async function* follow({ clock, watch }: TracesParts, { book, signal, spec, wanted }: Asked,
+): AsyncGenerator<TraceLineView> {
+  const over = new AbortController() // when nobody reads any more
+  const either = AbortSignal.any([signal, over.signal])
+  const watched = new Set<string>()
+  const join = new Joiner(vtep => book.node(vtep), watched)
+  let endMs = clock.nowMs() + LISTEN_WAIT_MS + spec.timeoutMs
+  const observed = watch(filtersOf(spec, wanted), either)[Symbol.asyncIterator]()
+  const told = new Set<string>()
+  let clocks: Observed['clocks'] = []
+  let seen = 0
+  let missed = 0
+  let isWatching = false
+  let next = observed.next()
+  const wait = () => sleep(clock, LOOK_MS, either).then(() => {
+    either.throwIfAborted()
+    return null
+  })
+  let tick = wait()
+  try {
+    for (let isOver = false; !isOver;) {
+      const part = await Promise.race([next, tick])
+      const nowMs = clock.nowMs()
+      if (part === null) tick = wait()
+      else if (part.done === true) isOver = true
+      else {
+        next = observed.next()
+        clocks = part.value.clocks
+        missed += part.value.missed
+        for (const { node } of clocks) watched.add(node)
+        for (const note of part.value.notes) {
+          if (!told.has(note)) yield { note }
+          told.add(note)
+        }
+        if (!isWatching && part.value.awaited.length === 0) {
+          isWatching = true
+          endMs = Math.min(endMs, nowMs + spec.timeoutMs)
+          yield { watching: wanted.text, nodes: [...watched].sort() }
+        }
+        for (const record of part.value.records) join.add(record, nowMs)
+      }
+      isOver ||= nowMs >= endMs + SILENCE_MS || (nowMs >= endMs && join.size === 0)
+      for (const records of join.take(nowMs, isOver)) {
+        if (!isMeant(records, spec, wanted)) continue
+        seen += 1
+        yield tellStory(records, { book, watched, clocks })
+        if (seen >= spec.count) return yield { ended: 'count', seen, hints: [] }
+      }
+    }
+    missed += join.overflown
+    if (missed > 0) yield { note: `${plural(missed, 'packet record')} overwritten; traces may be incomplete` }
+    yield { ended: 'timeout', seen, hints: seen > 0 ? [] : hintsOf(spec, book) }
+  } finally {
+    over.abort()
+    // Both end with the signal; how, matters to nobody any more.
+    tick.catch(() => {})
+    next.catch(() => {})
+    await observed.return?.()
+  }
+}
+
+function filtersOf({ count, isDropped }: TraceSpec, { filters, isExact }: Wanted): TraceFilter[] {
+  if (isDropped) return filters.map(filter => ({ ...filter, kind: 'dropped' }))
+  return filters.map(filter => ({ ...filter, kind: 'trace', ...isExact ? { count: count + SPARE } : {} }))
+}
+
+/** Others may follow packets at the same time, and what a filter cannot say is looked at here. */
+function isMeant(records: readonly Seen[], { isDropped }: TraceSpec, { fits }: Wanted): boolean {
+  const drop = records.find(({ hop }) => hop === 'dropped')
+  const first = records.find(({ hop, isAnswer }) => hop === 'from-task' && !isAnswer) ?? drop
+  if (first === undefined || (isDropped && drop === undefined)) return false
+  const packet = packetOf(first.head, first.lengthOctets)
+  // Kernels greet all the time groups that nobody is in.
+  if (isDropped && packet.isGroup && packet.protocol !== 'arp') return false
+  return fits(packet, first.vni)
+}

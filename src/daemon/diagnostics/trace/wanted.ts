@@ -1,0 +1,160 @@
+// Which packets are meant: words of a person (names of tasks, services, nodes, or addresses) as
+// filters for the packet path, and as a question for what comes back, which may be more.
+import { NotFoundError, UsageError } from '../../../base/errors.ts'
+import { isAddress } from '../../../base/ip.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import type { PacketFilter } from '../../../path/trace/reader.ts'
+import type { NameBook, Names } from './names.ts'
+import type { Packet } from './packet.ts'
+import type { TraceSpec } from './views.ts'
+
+/** Names that an error lists of each kind. */
+const LISTED_MAX = 12
+/** Filters of one trace: what would need more is asked for more widely, and looked at here. */
+const FILTERS_MAX = 8
+const PROTOCOLS = { icmp: 1, tcp: 6, udp: 17 } as const
+
+/** What is followed. */
+const BEGINNINGS = { icmp: 'pings', tcp: 'new connections', udp: 'datagrams',
+  all: 'new connections, datagrams and pings' } as const
+
+export type WantedFilter = Pick<PacketFilter, 'vni' | 'protocol' | 'from' | 'to' | 'port'>
+
+export type Wanted = Readonly<{
+  filters: readonly WantedFilter[]
+  /** Whatever passes a filter is meant. */
+  isExact: boolean
+  /** Whether a packet, as its sender wrote it, is meant. */
+  fits(packet: Packet, vni: number): boolean
+  /** "tcp from a to web, port 80, network mynet" */
+  text: string
+}>
+
+type HostPort = Readonly<{ protocol: 'tcp' | 'udp'; port: number; hostIp: string | undefined }>
+
+/** Ends of a packet that one word means. */
+type Side = Readonly<{
+  addresses: readonly string[]
+  /** Ports of the host that lead to the service. */
+  published: readonly HostPort[]
+  /** The address at which published ports may be reached, if the word is an address or a node. */
+  host: string | undefined
+}>
+
+/** @throws NotFoundError that says what there is */
+export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: NameBook): Wanted {
+  const { from, isDropped, network, port, protocol, to } = spec
+  if (port !== undefined && protocol === 'icmp') {
+    throw new UsageError('ICMP has no ports: omit the port, or specify tcp or udp')
+  }
+  const { names } = book
+  const vni = network === undefined ? undefined : vniOf(network, names)
+  const source = from === undefined ? undefined : sideOf(from, names, vni)
+  const target = to === undefined ? undefined : sideOf(to, names, vni)
+  // Filters see a packet as its sender wrote it, so a target port is found by the published ports that lead to it.
+  const translated = (vni ?? VNI_INGRESS) !== VNI_INGRESS ? [] : names.services.flatMap(({ ports }) => ports)
+    .filter(one => one.target === port && one.published !== port && (protocol ?? one.protocol) === one.protocol)
+    .map((one): HostPort => ({ protocol: one.protocol, port: one.published, hostIp: one.hostIp }))
+  const rest = { ...vni === undefined ? {} : { vni }, ...port === undefined ? {} : { port },
+    ...protocol === undefined ? {} : { protocol: PROTOCOLS[protocol] } }
+  const fitsPort = (packet: Packet, packetVni: number): boolean =>
+    (port ?? packet.toPort) === packet.toPort || isFor(translated, packet, packetVni)
+  // Who has an unknown address is asked by ARP, and that question is what is dropped.
+  const isByName = isDropped && (source ?? target) !== undefined
+  const where = [...from === undefined ? [] : [`from ${from}`], ...to === undefined ? [] : [`to ${to}`]]
+  return {
+    ...isByName ? { isExact: false, filters: [vni === undefined ? {} : { vni }] }
+      : filtersOf(rest, source, target, translated),
+    fits: (packet, packetVni) => (vni === undefined || vni === packetVni)
+      && ((isByName && packet.protocol === 'arp')
+        || ((protocol ?? packet.protocol) === packet.protocol && fitsPort(packet, packetVni)))
+      && (source === undefined || source.addresses.includes(packet.from))
+      && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)),
+    text: [isDropped ? `${protocol === undefined ? '' : `${protocol} `}drops` : BEGINNINGS[protocol ?? 'all'],
+      ...where, ...port === undefined ? [] : [`for port ${port}`],
+      network === undefined ? 'in all networks' : `in network ${network}`].join(' '),
+  }
+}
+
+function isFor(ports: readonly HostPort[], { protocol, to, toPort }: Packet, vni: number): boolean {
+  return vni === VNI_INGRESS
+    && ports.some(one => one.protocol === protocol && one.port === toPort && (one.hostIp ?? to) === to)
+}
+
+/** @throws NotFoundError */
+export function vniOf(network: string, { networks }: Names): number {
+  const vni = networks.get(network)
+  if (vni !== undefined) return vni
+  throw new NotFoundError(`network "${network}" not found; ${listed('networks', networks.keys())}`, { network })
+}
+
+function sideOf(word: string, names: Names, vni: number | undefined): Side {
+  if (isAddress(word)) return { addresses: [word], published: [], host: word }
+  const isThere = (of: number): boolean => vni === undefined || vni === of
+  const tasks = names.tasks.filter(task => task.name === word || task.fullName === word
+    || (word.length >= 12 && task.id.startsWith(word)))
+  const services = names.services.filter(({ id, name }) => name === word || id === word)
+  const node = names.nodes.get(word)
+  if (tasks.length + services.length === 0 && node === undefined) throw unknownName(word, names)
+  const ofServices = names.tasks.filter(({ service }) => services.some(({ name }) => name === service))
+  const vips = services.flatMap(({ vips: all }) => [...all].filter(([of]) => isThere(of))
+    .map(([, address]) => address))
+  const addresses = [...tasks, ...ofServices].filter(task => isThere(task.vni))
+    .map(({ address }) => address)
+  const all = [...new Set([...vips, ...addresses, ...node === undefined ? [] : [node]])]
+  if (all.length === 0 && services.length === 0) {
+    const of = names.tasks.filter(({ name }) => name === word).map(task => networkName(task.vni, names))
+    throw new NotFoundError(`${word} has no address in this network; ${listed('its networks', of)}`,
+      { name: word })
+  }
+  return {
+    addresses: all, host: node,
+    published: services.flatMap(({ ports }) => ports.map(({ hostIp, protocol, published }) =>
+      ({ hostIp, protocol, port: published }))),
+  }
+}
+
+function networkName(vni: number, { networks }: Names): string {
+  return [...networks].find(([, one]) => one === vni)?.[0] ?? `VNI ${vni}`
+}
+
+/** Says what there is. */
+export function unknownName(word: string, { nodes, services, tasks }: Names): NotFoundError {
+  const things = [
+    listed('tasks', tasks.map(({ name }) => name).filter(name => !nodes.has(name))),
+    listed('services', services.map(({ name }) => name)),
+    listed('nodes', nodes.keys()),
+  ]
+  return new NotFoundError(`task, service or node "${word}" not found; ${things.join('; ')}`, { name: word })
+}
+
+/** "tasks: a, b" */
+function listed(what: string, names: Iterable<string>): string {
+  const all = [...new Set(names)].sort()
+  const more = all.length - LISTED_MAX
+  return `${what}: ${all.slice(0, LISTED_MAX).join(', ') || 'none'}`
+    + (more > 0 ? ` and ${more} more` : '')
+}
+
+function filtersOf(rest: WantedFilter, source: Side | undefined, target: Side | undefined,
+  translated: readonly HostPort[]): Pick<Wanted, 'filters' | 'isExact'> {
+  const froms = source === undefined ? [{}] : source.addresses.map(from => ({ from }))
+  const direct: WantedFilter[] = target === undefined ? [{}]
+    : [...target.addresses.map(to => ({ to })),
+      ...target.published.map(({ port }) => ({ port, vni: VNI_INGRESS }))]
+        .filter(one => rest.port === undefined || !('port' in one) || one.port === rest.port)
+        .filter(one => rest.vni === undefined || !('vni' in one) || one.vni === rest.vni)
+  const indirect = translated
+    .filter(one => target === undefined || target.host !== undefined
+      || target.published.some(({ port, protocol }) => port === one.port && protocol === one.protocol))
+    .map(({ port, protocol }): WantedFilter =>
+      ({ vni: VNI_INGRESS, protocol: PROTOCOLS[protocol], port, ...target?.host !== undefined && { to: target.host } }))
+  const { port, ...portless } = rest
+  const common = indirect.length === 0 ? rest : portless
+  const tos = [...direct.map(one => port === undefined ? one : { ...one, port }), ...indirect]
+  const isExact = froms.length * tos.length <= FILTERS_MAX
+  const chosen = isExact ? froms.flatMap(from => tos.map(to => ({ ...from, ...to })))
+    : froms.length <= FILTERS_MAX && source !== undefined ? froms
+    : tos.length <= FILTERS_MAX && target !== undefined ? tos : [{}]
+  return { isExact, filters: chosen.map(one => ({ ...common, ...one })) }
+}

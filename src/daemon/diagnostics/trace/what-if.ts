@@ -1,0 +1,192 @@
+// What would happen to a packet: on each node of its way the packet path thinks it through, over copies of its
+// tables. A manager asks the next node; a worker tells how far it knows.
+import { z } from 'zod'
+import { NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
+import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../../base/text.ts'
+import { copyFlows } from '../../../path/conntrack/copy.ts'
+import type { LearnedRow } from '../../../path/fdb/rows.ts'
+import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
+import { workerOf } from '../../../path/steering.ts'
+import { HOPS, type PacketRecord } from '../../../path/trace/reader.ts'
+import { VXLAN_HEADER_OCTETS } from '../../../wire/vxlan.ts'
+import type { Needs } from '../../network/parts.ts'
+import { makeFrame, makeQuestion, type Mac } from './made-frame.ts'
+import { NameBook, namesOf } from './names.ts'
+import type { Seen } from './order.ts'
+import { packetOf } from './packet.ts'
+import { Rehearsal, type Rehearsed } from './rehearsal.ts'
+import { tellStory } from './story.ts'
+import { type Thought, thoughtOf } from './thought.ts'
+import type { TraceView } from './views.ts'
+
+type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'>
+
+const SUBJECT = 'what-if'
+/** A packet goes from one node to one other; the way back is not thought through. */
+const NODES_MAX = 3
+const DATAGRAM_LETTERS_MAX = 4096
+/** Of the copies' hashes: nobody outside meets them. */
+const SEED = 1
+const NO_MAC: Mac = [0, 0]
+
+const number32 = z.int().min(0).max(0xffffffff)
+const port = z.int().min(0).max(65_535)
+const question = z.union([
+  z.strictObject({
+    vni: z.int(), isFromHost: z.boolean(),
+    packet: z.strictObject({ protocol: z.enum(['icmp', 'tcp', 'udp']), from: number32, to: number32,
+      fromPort: port, toPort: port }),
+  }),
+  /** As another node would send it. */
+  z.strictObject({ vtep: z.ipv4(), datagram: z.base64().max(DATAGRAM_LETTERS_MAX) }),
+])
+type Question = z.output<typeof question>
+
+const answer = z.object({
+  records: z.array(z.object({
+    worker: z.int(), hop: z.enum(HOPS), monotonicMs: z.number(), traceId: z.int(), isAnswer: z.boolean(),
+    portId: z.int(), vtep: z.string(), reason: z.string(), lengthOctets: z.int(), vni: z.int(),
+    generation: z.int(), copies: z.int(), isNewFlow: z.boolean(), isLearned: z.boolean(), head: z.base64(),
+  })).max(1000),
+  onward: z.array(z.object({ vtep: z.ipv4(), datagram: z.base64() })).max(10_000),
+})
+type Answer = z.output<typeof answer>
+
+/** Other nodes may ask this one from now on. */
+export function makeWhatIf(parts: Parts): (text: string, network?: string) => Promise<TraceView> {
+  const { handlers } = parts
+  handlers.observe(SUBJECT, async body => {
+    const asked = question.safeParse(body)
+    if (!asked.success) throw new UsageError('this version does not support the what-if request')
+    return answerHere(parts, asked.data)
+  })
+  return (text, network) => whatIf(parts, text, network)
+}
+
+async function whatIf(parts: Parts, text: string, network: string | undefined): Promise<TraceView> {
+  const { plane } = parts
+  const book = new NameBook(namesOf(parts))
+  const thought = thoughtOf(text, book, network)
+  const end = endOutside(parts, thought, book)
+  if (end !== null) return end
+  const { isFromHost, packet, vni } = thought
+  const seen: Seen[] = []
+  let node: string | undefined = thought.node
+  let asked: Question = { isFromHost, packet, vni }
+  for (let nodes = 0; node !== undefined && nodes < NODES_MAX; nodes++) {
+    const given = await answerOf(parts, node, asked, nodes > 0)
+    if (given === null) break
+    for (const { head, ...record } of given.records) {
+      seen.push({ ...record, node, wallMs: seen.length, head: Buffer.from(head, 'base64') })
+    }
+    const [onward, ...others] = given.onward
+    if (onward === undefined || others.length > 0) break
+    const own = book.names.nodes.get(node)
+    node = book.node(onward.vtep)
+    asked = { vtep: own ?? plane.underlay.address, datagram: onward.datagram }
+  }
+  return tellStory(seen, { book, watched: new Set(), isThought: true })
+}
+
+/** @param isOptional null is answered where the node cannot be asked */
+async function answerOf(parts: Parts, name: string, asked: Question,
+  isOptional: boolean): Promise<Answer | null> {
+  const { config, state: { link } } = parts
+  if (name === config.node.name || link === null) return answerHere(parts, asked)
+  const id = [...link.records.nodes].find(([, node]) => node.name === name)?.[0]
+  if (isOptional && (!link.isManager || id === undefined)) return null
+  link.checkManager(`simulate packets that start on another node (${name})`)
+  try {
+    return answer.parse(await link.rpc.node(id ?? '', line => line.observe(SUBJECT, asked)))
+  } catch (error) {
+    if (isOptional && (error instanceof TapmeshError || error instanceof z.ZodError)) return null
+    throw error
+  }
+}
+
+/** What does not go through the packet path at all; null: it does. */
+function endOutside({ plane: { balancing } }: Parts, { isFromHost, isOutside, node, packet, vni }: Thought,
+  book: NameBook): TraceView | null {
+  const { protocol, toPort } = packet
+  const to = formatIpv4(packet.to)
+  const isPublished = book.published(protocol, to, toPort) !== undefined || balancing.all.some(({ ports }) =>
+    ports.some(one => one.protocol === protocol && one.published === toPort && (one.hostIp ?? to) === to))
+  if (!isOutside && (!isFromHost || isPublished)) return null
+  const frame = makeFrame(packet, NO_MAC, NO_MAC)
+  const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
+    reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
+    head: frame }], { book, watched: new Set(), isThought: true })
+  const outcome = isOutside ? `would leave through egress on ${node}, bypassing the tunnel`
+    : `would be handled by the host ${node}: no service publishes this port`
+  return { ...view, title: `${view.about}: ${outcome}`, outcome,
+    lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
+}
+
+async function answerHere(parts: Parts, asked: Question): Promise<Answer> {
+  const rehearsed = 'datagram' in asked
+    ? await fromTunnel(parts, parseIpv4(asked.vtep), Buffer.from(asked.datagram, 'base64'))
+    : await fromPort(parts, asked)
+  return {
+    records: rehearsed.records.map(record => ({ ...record, head: Buffer.from(record.head).toString('base64') })),
+    onward: rehearsed.onward.map(({ datagram, vtep }) =>
+      ({ vtep, datagram: Buffer.from(datagram).toString('base64') })),
+  }
+}
+
+async function fromTunnel(parts: Parts, source: number, datagram: Uint8Array): Promise<Rehearsed> {
+  const head = datagram.subarray(VXLAN_HEADER_OCTETS)
+  const { from, to } = packetOf(head, head.length)
+  const ends = [from, to].flatMap(address => address === '' ? [] : [parseIpv4(address)])
+  const learned = await parts.plane.datapath.learned()
+  return rehearsalOf(parts, learned, 0, ends).fromTunnel(source, datagram)
+}
+
+async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Question, { datagram: string }>,
+): Promise<Rehearsed> {
+  const address = formatIpv4(packet.from)
+  const networks = new Map(parts.state.networks.list().map(one => [one.id, one.vni]))
+  const endpoint = isFromHost ? parts.state.host : parts.state.tasks.list().flatMap(({ endpoints }) => endpoints)
+    .find(one => one.address === address && networks.get(one.network) === vni)
+  const tap = endpoint == null ? undefined : parts.state.taps.get(endpoint.portId)
+  if (endpoint == null || tap === undefined) {
+    throw new NotFoundError(isFromHost ? `${parts.config.node.name} currently has no published ports`
+      : `no task on ${parts.config.node.name} has address ${address}`, { address })
+  }
+  const mac = parseMac(endpoint.mac)
+  const worker = tap.isMultiQueue ? steeredTo(parts, makeFrame(packet, mac, NO_MAC))
+    : endpoint.portId % parts.plane.datapath.workers
+  const learned = await parts.plane.datapath.learned()
+  const rehearsal = rehearsalOf(parts, learned, worker, [packet.from, packet.to])
+  // What the kernel routes to the way to the host asks for nobody: both MACs are the device's.
+  if (isFromHost) return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, mac))
+  const { mac: target, rehearsed } = rehearsal.macOf(endpoint.slot, makeQuestion(mac, packet.from, packet.to))
+  if (target !== null) return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, target))
+  const isAskedOn = rehearsed.records.every(({ hop }) => hop !== 'dropped')
+  if (isAskedOn) {
+    // Somebody elsewhere may answer: a task of tapmesh has a MAC that follows from its address.
+    return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, parseMac(macOfAddress(packet.to))))
+  }
+  // Nobody answers for the address, so the packet itself is never sent: what becomes of the question, becomes of it.
+  const head = makeFrame(packet, mac, NO_MAC)
+  return { onward: [], records: rehearsed.records.map((record): PacketRecord =>
+    ({ ...record, lengthOctets: head.length, head })) }
+}
+
+/** The worker that the kernel gives this frame of a shared device. */
+function steeredTo({ plane: { datapath, tunnel: { sockets } } }: Parts, octets: Uint8Array): number {
+  const view = new DataView(octets.buffer, octets.byteOffset, octets.byteLength)
+  const frame = makeParsed()
+  parseFrame(view, 0, octets.length, frame)
+  return workerOf(flowHash(view, frame), datapath.workers, sockets.ports.length)
+}
+
+/** All rehearsals share their memory: use it at once, and never behind an await. */
+function rehearsalOf(parts: Parts, learned: readonly LearnedRow[], worker: number, ends: readonly number[],
+): Rehearsal {
+  const { plane: { datapath, underlay }, state: { host } } = parts
+  const addresses = new Set([...ends, ...host === null ? [] : [parseIpv4(host.address)]].map(one => one | 0))
+  return new Rehearsal({
+    tables: parts.plane.publisher.tablesOf(worker), learned, seed: SEED, underlay: parseIpv4(underlay.address),
+    flows: copyFlows(datapath.flows, SEED, worker, addresses),
+  })
+}

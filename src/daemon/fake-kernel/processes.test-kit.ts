@@ -1,0 +1,85 @@
+// Processes under the fake kernel. None is started: a task's process runs until a signal or the test ends it.
+import { writeFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { createInterface } from 'node:readline'
+import { copyDescriptor } from '../../kernel/descriptor.ts'
+import type { Listener, Ran, SpawnSpec } from '../../kernel/process/spawn.ts'
+import { logPath } from '../runtime/tasks/log-files.ts'
+import { LogWriter } from '../runtime/tasks/log-writer.ts'
+import type { OutputName } from '../runtime/tasks/views.ts'
+import { runPodman } from './podman.test-kit.ts'
+
+/** Above PID_MAX_LIMIT of linux/threads.h, so that no real process has one of these. */
+let lastPid = 1 << 22
+/** Those that run, by pid. */
+export const processes = new Map<number, FakeProcess>()
+
+export class FakeProcess {
+  readonly pid = lastPid += 1
+  /** All that it has received. Only SIGTERM and SIGKILL end it. */
+  readonly signals: (NodeJS.Signals | number)[] = []
+  readonly notified = Promise.resolve(true)
+  readonly #ended = Promise.withResolvers<number>()
+  readonly ended = this.#ended.promise
+  /** Of its task, if it has one. */
+  readonly #directory: string | undefined
+
+  constructor(argv: readonly string[]) {
+    this.#directory = argv.find(word => /\/tasks\/[0-9a-f]{64}$/.test(word))
+    processes.set(this.pid, this)
+  }
+
+  /** The output is in the task's log on return. */
+  write(text: string, stream: OutputName = 'stdout'): void {
+    const writer = new LogWriter(logPath(this.#directory!), () => Infinity)
+    writer.write(stream, Buffer.from(text))
+    writer.close()
+  }
+
+  exit(code: number): void {
+    if (this.#directory !== undefined) writeFileSync(`${this.#directory}/status`, `${code}\n`)
+    processes.delete(this.pid)
+    this.#ended.resolve(code)
+  }
+
+  signal(signal: NodeJS.Signals | number): void {
+    this.signals.push(signal)
+    if (signal === 'SIGTERM' || signal === 15) this.exit(143)
+    if (signal === 'SIGKILL' || signal === 9) this.exit(137)
+  }
+}
+
+function spawnProgram(spec: SpawnSpec): FakeProcess {
+  const child = new FakeProcess(spec.argv)
+  if (spec.argv.some(word => word.endsWith('/log-copier-main.ts'))) serveCopier(child, spec as never)
+  return child
+}
+
+/** The log copier has nothing to copy, so it confirms every request at once. */
+function serveCopier(child: FakeProcess, { input, output }: { input: number; output: number }): void {
+  const requests = new Socket({ fd: copyDescriptor(input), readable: true, writable: false })
+  const answers = new Socket({ fd: copyDescriptor(output), readable: false, writable: true }).on('error', () => {})
+  createInterface(requests).on('line', line => {
+    for (const { id } of JSON.parse(line).end ?? []) answers.write(`${id}\n`)
+  }).on('close', () => {
+    answers.destroy()
+    child.exit(0)
+  })
+}
+
+async function runProgram({ argv }: SpawnSpec, _timeoutMs: number, _bytesMax: number, _kill: unknown,
+  listener: Listener = {}): Promise<Ran> {
+  const at = argv.findIndex(word => word.endsWith('/podman'))
+  const ran = at < 0 ? { exitCode: 0, output: '' } : runPodman(argv.slice(at + 1))
+  listener.wrote?.(Buffer.from(ran.output))
+  return ran
+}
+
+export const spawnFakes = { spawnProgram, runProgram }
+export const processFakes = {
+  processStart: (pid: number) => processes.has(pid) ? '1' : null,
+  isProcess: (pid: number) => processes.has(pid),
+  signalProcess: (pid: number, signal: NodeJS.Signals | number) => processes.get(Math.abs(pid))?.signal(signal),
+  childrenOf: () => [],
+  pidsInNetns: () => [],
+}

@@ -1,0 +1,45 @@
+// The daemon's threads under the fake kernel. A packet worker forwards no frames, but delivers tunnel probes.
+import { createSocket, type Socket } from 'node:dgram'
+import { EventEmitter } from 'node:events'
+import { formatIpv4 } from '../../base/text.ts'
+import { DROP_BAD_FLAGS, GAUGE_GENERATION } from '../../path/counters.ts'
+import type { ToWorker, WorkerSpec } from '../network/dataplane/packet-worker.ts'
+
+/** By underlay address. */
+const packetWorkers = new Map<number, FakeWorker>()
+
+export class FakeWorker extends EventEmitter {
+  #address = 0
+  #socket: Socket | undefined
+
+  constructor(url: URL, { workerData }: { workerData: WorkerSpec & { sockets: { address: number; port: number } } }) {
+    super()
+    if (url.pathname.endsWith('/mounts-thread.ts')) {
+      this.#send({ tasks: [], faults: [] })
+      return
+    }
+    const { counters, nice, sockets: { address, port } } = workerData
+    this.#address = address
+    packetWorkers.set(address, this)
+    counters[GAUGE_GENERATION] = Number.MAX_SAFE_INTEGER // it is never behind
+    // A joining node watches this counter for the datagrams with which a manager tests its VXLAN port.
+    this.#socket = createSocket('udp4').on('message', () => void counters[DROP_BAD_FLAGS]!++)
+      .bind(port, formatIpv4(address), () => this.#send({ type: 'ready', nice, uringFault: null }))
+  }
+
+  postMessage(message: ToWorker): void {
+    if ('ask' in message) this.#send({ type: 'answer', ask: message.ask, rows: [] })
+    if (message.type === 'probes') {
+      const probes = message.contents.map(content => ({ source: this.#address, content }))
+      const peer = packetWorkers.get(message.address)
+      if (peer !== undefined) peer.#send({ type: 'probes', probes, isFull: false })
+    }
+    if (message.type !== 'stop') return
+    packetWorkers.delete(this.#address)
+    this.#socket!.close(() => this.emit('exit', 0))
+  }
+
+  #send(message: object): void {
+    setImmediate(() => this.emit('message', message))
+  }
+}

@@ -1,0 +1,81 @@
+// The networks of this node in the forwarding tables.
+import { isDeepStrictEqual } from 'node:util'
+import { parseIpv4 } from '../../../base/text.ts'
+import { WatchedMap } from '../../../base/watched-map.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { FDB_NETWORK_MAX } from '../../../path/fdb/fdb.ts'
+import type { TableEditor } from '../../../path/fib/editor.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { drain } from '../directory/sources.ts'
+import { networkMtu } from '../networks/mtu.ts'
+
+/** What the other rows of a network depend on. */
+export type PlacedNetwork = Readonly<{
+  /** The number of its row. */
+  index: number
+  vni: number
+  /** It belongs to the cluster that this node is in. */
+  strict: boolean
+  isIngress: boolean
+  isSealed: boolean
+}>
+
+export class NetworkRows {
+  /** By network ID. An entry is set only when it differs. */
+  readonly placed = new WatchedMap<PlacedNetwork>()
+  readonly #state: NodeState
+  readonly #editor: TableEditor
+  readonly #stale = new Set<string>()
+  /** Row numbers of removed networks. */
+  readonly #free: number[] = []
+  /** By network ID. */
+  readonly #portCounts = new Map<string, number>()
+  #underlayMtu = 0
+
+  constructor(state: NodeState, editor: TableEditor) {
+    this.#state = state
+    this.#editor = editor
+    state.networks.watch(id => this.#stale.add(id))
+    state.watch('link', () => this.#touchAll())
+    state.watch('pathMtu', () => this.#touchAll())
+  }
+
+  /** Ports take room from the learned addresses of their network. */
+  countPort(id: string, more: 1 | -1): void {
+    const count = (this.#portCounts.get(id) ?? 0) + more
+    if (count === 0) this.#portCounts.delete(id)
+    else this.#portCounts.set(id, count)
+    if (this.placed.has(id)) this.#place(id)
+  }
+
+  update(underlayMtu: number): void {
+    if (underlayMtu !== this.#underlayMtu) this.#touchAll()
+    this.#underlayMtu = underlayMtu
+    for (const id of this.#stale) {
+      const index = this.placed.get(id)?.index
+      if (this.#state.networks.get(id) !== undefined || index === undefined) continue
+      this.#editor.setNetwork(index, null)
+      this.#free.push(index)
+      this.placed.delete(id)
+    }
+    for (const id of drain(this.#stale)) this.#place(id)
+  }
+
+  #touchAll(): void {
+    for (const id of this.placed.keys()) this.#stale.add(id)
+  }
+
+  #place(id: string): void {
+    const { link, networks, pathMtu } = this.#state
+    const network = networks.get(id)
+    if (network === undefined) return
+    const { encrypted: isSealed = false, gateway, mtu, scope, vni } = network
+    const before = this.placed.get(id)
+    const placed = { index: before?.index ?? this.#free.pop() ?? this.placed.size, vni, isSealed,
+      strict: link !== null && scope === 'swarm', isIngress: vni === VNI_INGRESS }
+    this.#editor.setNetwork(placed.index, { ...placed, gateway: parseIpv4(gateway),
+      mtu: networkMtu(mtu, this.#underlayMtu, pathMtu, isSealed),
+      learnedMax: FDB_NETWORK_MAX - (this.#portCounts.get(id) ?? 0) })
+    if (!isDeepStrictEqual(placed, before)) this.placed.set(id, placed)
+  }
+}

@@ -1,0 +1,206 @@
+// Entry of the packet worker: opens the kernel's ports over one arena, then breathes until it is
+// told to stop. It never returns to its event loop; messages are taken when the wake descriptor is
+// ready.
+import { flushCompileCache } from 'node:module'
+import { getPriority, setPriority } from 'node:os'
+import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
+import { assert } from '../../../base/assert.ts'
+import { sharedClockOffsetMicros, systemClock } from '../../../base/clock.ts'
+import { KernelError } from '../../../base/errors.ts'
+import { makeArena } from '../../../kernel/io/arena.ts'
+import { Epoll } from '../../../kernel/io/epoll.ts'
+import { makeStamp } from '../../../kernel/io/stamp.ts'
+import { makeTapArea, TapPort } from '../../../kernel/io/tap.ts'
+import { BatchedReads, BatchedWrites } from '../../../kernel/io/tap-batches.ts'
+import { UdpPort } from '../../../kernel/io/udp-port.ts'
+import { Uring, URING_ENTRIES } from '../../../kernel/io/uring.ts'
+import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
+import { AesOcb } from '../../../kernel/libcrypto.ts'
+import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../../path/engine.ts'
+import { PlaneFaults } from '../../../path/faults/plane-faults.ts'
+import { forget } from '../../../path/fdb/fdb.ts'
+import { makeLearnedRows } from '../../../path/fdb/rows.ts'
+import { makeNews } from '../../../path/fdb/updates.ts'
+import type { TableUpdate } from '../../../path/fib/editor.ts'
+import { applyPatch } from '../../../path/fib/heap.ts'
+import { NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
+import { findNetwork, makeTables, networkWord, portWord } from '../../../path/fib/tables.ts'
+import { errorFromHost } from '../../../path/lb/published-ports.ts'
+import { adoptTables, makePlane, makeWritesWait } from '../../../path/plane.ts'
+import { sendProbes } from '../../../path/probes.ts'
+import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
+import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.ts'
+import { makeTrace } from '../../../path/trace/memory.ts'
+import { warmTrace } from '../../../path/trace/warm.ts'
+import type { FromWorker, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
+
+/** An idle worker looks at its clock this often, to let learned entries age. */
+const IDLE_MS = 1000
+
+assert(parentPort !== null, 'packet-thread.ts is started as a worker')
+const control = parentPort
+const spec = workerData as WorkerSpec
+
+const ring = makeArena()
+const tapArea = makeTapArea(ring)
+const plane = makePlane({
+  ring,
+  underlay: new UdpPort(ring, spec.sockets, spec.worker),
+  counters: spec.counters,
+  clock: systemClock,
+  stamp: makeStamp(ring),
+  inheritDscp: spec.inheritDscp,
+  folds: spec.folds,
+  offload: spec.offload,
+  seed: spec.seed,
+  news: makeNews(spec.news, spec.worker),
+  workers: spec.workers,
+  flows: spec.flows,
+  traffic: spec.traffic,
+  trace: makeTrace(spec.trace, Number(process.hrtime.bigint()) / 1e6 - systemClock.nowMs(), spec.seed + spec.worker),
+})
+const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
+const epoll = new Epoll(ring, spec.spinMicros)
+/** The TAPs that this worker owns, by descriptor, and those of them that are in use, by slot. */
+const taps = new Map<number, TapPort>()
+const ports = new Map<number, { portId: number; tap: TapPort }>()
+let uring: Uring | null = null
+
+epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
+epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
+say({ type: 'ready', nice: takePriority(), uringFault: openUring() })
+flushCompileCache() // the next start need not load the TypeScript compiler
+run()
+
+function run(): void {
+  for (;;) {
+    const woken = breathe(plane, epoll, faults.waitMs(IDLE_MS))
+    faults.letGo()
+    if (plane.deadSlot >= 0) buryPort(plane.deadSlot, plane.deadErrno)
+    if (plane.probes.count > 0) tellProbes()
+    if (woken && !takeMessages()) return
+  }
+}
+
+/** Answers why there is none, though one is wanted. */
+function openUring(): string | null {
+  if (!spec.uring.reads && !spec.uring.writes) return null
+  try {
+    uring = new Uring(openUringQueues(URING_ENTRIES), ring.base)
+  } catch (error) {
+    if (error instanceof KernelError) return error.message
+    throw error
+  }
+  if (spec.uring.writes) {
+    tapArea.writes = new BatchedWrites(ring, uring)
+    makeWritesWait(plane, tapArea.writes)
+  }
+  if (spec.uring.reads) tapArea.reads = new BatchedReads(ring, uring)
+  return null
+}
+
+/** The nice value that this thread has got: for Linux a thread is what others call a process. */
+function takePriority(): number {
+  try {
+    setPriority(spec.nice)
+  } catch {
+    // Without CAP_SYS_NICE it stays as it is, which the daemon logs.
+  }
+  return getPriority()
+}
+
+/** Answers false when it is time to stop. */
+function takeMessages(): boolean {
+  epoll.drain(spec.wakeFd)
+  for (;;) {
+    const received = receiveMessageOnPort(control) as { message: ToWorker } | undefined
+    if (received === undefined) return true
+    const { message } = received
+    if (message.type === 'stop') return stop()
+    if (message.type === 'tables') adopt(message.update, message.taps, message.tunnels)
+    else if (message.type === 'error') errorFromHost(plane, message.packet)
+    else if (message.type === 'warm-trace') warmTrace(plane)
+    else if (message.type === 'faults') faults.set(message.rules)
+    else if (message.type === 'probes') {
+      const { address, contents, flow, isTrain, port, sizeOctets } = message
+      sendProbes(plane, address, port, flow, contents, sizeOctets, isTrain)
+    } else {
+      const rows = message.type === 'alive' ? []
+        : makeLearnedRows(plane.learned, plane.nowSeconds)
+      say({ type: 'answer', ask: message.ask, rows })
+    }
+  }
+}
+
+function tellProbes(): void {
+  const { probes } = plane
+  const heard = Array.from({ length: probes.count }, (_, n) => {
+    const at = probes.in + n * PROBE_CONTENT_MAX
+    return { source: probes.source[n]!, content: ring.octets.slice(at, at + probes.lengthOctets[n]!) }
+  })
+  say({ type: 'probes', probes: heard, isFull: probes.isFull })
+  probes.count = 0
+  probes.isFull = false
+}
+
+/** Runs between two batches of packets, so these see all of an update or nothing of it. */
+function adopt(update: TableUpdate, { attached, closed, detached }: WorkerTaps, tunnels: readonly SealedTunnel[] | null,
+): void {
+  const before = plane.tables
+  const vnis = update.networks.filter(n => n < before.networkCount).map(n => networkWord(before, n, NETWORK_VNI))
+  for (const slot of detached) detach(slot)
+  for (const fd of closed) {
+    taps.get(fd)?.close()
+    taps.delete(fd)
+  }
+  for (const { fd, isRead, portId, slot } of attached) {
+    const tap = taps.get(fd) ?? new TapPort(ring, tapArea, fd)
+    if (isRead) epoll.makeWatched(fd, TOKEN_FIRST_PORT + slot)
+    taps.set(fd, tap)
+    ports.set(slot, { portId, tap })
+    plane.ports[slot] = tap
+  }
+  const tables = makeTables(applyPatch(before.words, update), spec.worker)
+  // What was learned in a network goes with it.
+  for (const vni of vnis) if (vni !== 0 && findNetwork(tables, vni) < 0) forget(plane.learned, vni, -1)
+  adoptTables(plane, tables, update)
+  faults.follow()
+  if (tunnels === null) return plane.sealing?.follow(tables, update.members)
+  if (tunnels.length > 0) {
+    plane.sealing ??= new Sealing({ ring, cipher: new AesOcb(ring), counters: spec.counters, worker: spec.worker,
+      sourcePorts: spec.sockets.senders.length })
+  }
+  plane.sealing?.adopt(tables, tunnels)
+}
+
+/** Nothing is read from the TAP in this slot or written to it any more. It stays open. */
+function detach(slot: number): void {
+  const held = ports.get(slot)
+  if (held === undefined) return
+  forget(plane.learned, networkWord(plane.tables, portWord(plane.tables, slot, PORT_NETWORK), NETWORK_VNI), slot)
+  epoll.makeUnwatched(held.tap.fd)
+  ports.delete(slot)
+  plane.ports[slot] = undefined
+}
+
+/** The kernel has taken the device away, with its namespace perhaps; the control side decides. */
+function buryPort(slot: number, errno: number): void {
+  const held = ports.get(slot)
+  plane.deadSlot = -1
+  if (held === undefined) return
+  detach(slot)
+  say({ type: 'port-dead', portId: held.portId, fd: held.tap.fd, errno })
+}
+
+function stop(): false {
+  for (const tap of taps.values()) tap.close()
+  uring?.close()
+  plane.sealing?.adopt(plane.tables, [])
+  epoll.close()
+  control.close()
+  return false
+}
+
+function say(message: FromWorker): void {
+  control.postMessage(message)
+}

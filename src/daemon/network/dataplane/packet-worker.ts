@@ -1,0 +1,198 @@
+// The control side of one packet worker: starts its thread, updates its tables, asks it, stops it.
+import { Worker } from 'node:worker_threads'
+import { TapmeshError } from '../../../base/errors.ts'
+import type { TapFeatures } from '../../../kernel/device/features.ts'
+import { makeWake, wake } from '../../../kernel/io/eventfd.ts'
+import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
+import type { FlowShards } from '../../../path/conntrack/table.ts'
+import { type Counters, makeCounters } from '../../../path/counters.ts'
+import type { FaultRule } from '../../../path/faults/rules.ts'
+import type { LearnedRow } from '../../../path/fdb/rows.ts'
+import type { TableUpdate } from '../../../path/fib/editor.ts'
+import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { TraceMemory } from '../../../path/trace/memory.ts'
+import type { Traffic } from '../../../path/traffic.ts'
+
+export const ANSWER_TIMEOUT_MS = 5000
+/** For a sign of life, which a worker that is only slow gives, too. */
+const ALIVE_TIMEOUT_MS = 20_000
+
+/** What of TAPs goes by io_uring. */
+export type UringUse = Readonly<{ reads: boolean; writes: boolean }>
+
+/** What all workers of a daemon have in common. */
+export type PlaneSpec = {
+  sockets: UnderlaySockets
+  inheritDscp: boolean
+  folds: boolean
+  offload: TapFeatures
+  uring: UringUse
+  spinMicros: number
+  /** Nice value of the worker's thread. */
+  nice: number
+  seed: number
+}
+
+/** What a worker is started with. */
+export type WorkerSpec = PlaneSpec & {
+  /** Which of how many it is. */
+  worker: number
+  workers: number
+  wakeFd: number
+  counters: Counters
+  /** The lists by which the workers tell each other what they learned; none for one worker. */
+  news: SharedArrayBuffer[]
+  flows: FlowShards
+  traffic: Traffic
+  trace: TraceMemory
+}
+
+/** The TapChanges of ports.ts, with the descriptors of one worker. */
+export type WorkerTaps = Readonly<{
+  detached: readonly number[]
+  closed: readonly number[]
+  attached: readonly Readonly<{ slot: number; portId: number; fd: number; isRead: boolean }>[]
+}>
+
+export type ToWorker =
+  /** `tunnels` null: as before. */
+  | { type: 'tables'; update: TableUpdate; taps: WorkerTaps; tunnels: readonly SealedTunnel[] | null }
+  | { type: 'error'; packet: Uint8Array }
+  | { type: 'faults'; rules: readonly FaultRule[] }
+  | ProbesToSend & { type: 'probes' }
+  | { type: 'learned' | 'alive'; ask: number }
+  | { type: 'warm-trace' }
+  | { type: 'stop' }
+
+export type FromWorker =
+  | { type: 'ready'; nice: number; uringFault: string | null }
+  | { type: 'answer'; ask: number; rows: LearnedRow[] }
+  | { type: 'port-dead'; portId: number; fd: number; errno: number }
+  | HeardProbes & { type: 'probes' }
+
+/** Probes of tunnels, sealed, for one VTEP: see path/probes.ts. */
+export type ProbesToSend = Readonly<{
+  address: number
+  port: number
+  /** Chooses the source port. */
+  flow: number
+  contents: readonly Uint8Array[]
+  /** Octets of each datagram, 0: no more than it needs. */
+  sizeOctets: number
+  isTrain: boolean
+}>
+
+/** Probes that came in one breath. Nobody has looked yet whether they are what they seem. */
+export type HeardProbes = Readonly<{
+  probes: readonly Readonly<{ source: number; content: Uint8Array }>[]
+  /** There were more, which are lost. */
+  isFull: boolean
+}>
+
+/** The device of a port is gone from the kernel, says the worker that held it as `fd`. */
+export type OnPortDead = (dead: Readonly<{
+  worker: number; portId: number; fd: number; errno: number
+}>) => void
+
+export class PacketWorker {
+  readonly counters: Counters
+  /** The nice value that its thread has got. */
+  nice = 0
+  /** Why it has no io_uring, though it was to. */
+  uringFault: string | null = null
+  onProbes: (heard: HeardProbes) => void = () => {}
+  /** Rejects when the worker dies by itself. */
+  readonly failed: Promise<never>
+  readonly #worker: Worker
+  readonly #wakeFd: number
+  readonly #asks = new Map<number, (rows: LearnedRow[]) => void>()
+  readonly #exited: Promise<void>
+  #tunnels: readonly SealedTunnel[] = []
+  #lastAsk = 0
+  #stopping = false
+
+  private constructor(worker: Worker, spec: WorkerSpec) {
+    this.#worker = worker
+    this.#wakeFd = spec.wakeFd
+    this.counters = spec.counters
+    this.#exited = new Promise(resolve => worker.once('exit', () => resolve()))
+    this.failed = new Promise((_, reject) => {
+      worker.once('error', error => reject(error))
+      worker.once('exit', code => {
+        if (this.#stopping) return
+        reject(new TapmeshError('TM_PLANE', `a packet worker exited unexpectedly (exit code ${code})`))
+      })
+    })
+    this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
+  }
+
+  /** Start the thread and wait until it serves. It reads its sockets and owns its descriptors. */
+  static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
+    onPortDead: OnPortDead): Promise<PacketWorker> {
+    const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
+    const thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec })
+    const worker = new PacketWorker(thread, spec)
+    const ready = new Promise<void>(resolve => {
+      thread.on('message', (message: FromWorker) => {
+        if (message.type === 'ready') {
+          worker.nice = message.nice
+          worker.uringFault = message.uringFault
+          resolve()
+        } else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
+        else if (message.type === 'probes') worker.onProbes(message)
+        else worker.#answer(message.ask, message.rows)
+      })
+    })
+    await Promise.race([ready, worker.failed])
+    return worker
+  }
+
+  send(message: ToWorker): void {
+    this.#worker.postMessage(message)
+    wake(this.#wakeFd)
+  }
+
+  publish(update: TableUpdate, taps: WorkerTaps, tunnels = this.#tunnels): void {
+    this.send({ type: 'tables', update, taps, tunnels: tunnels === this.#tunnels ? null : tunnels })
+    this.#tunnels = tunnels
+  }
+
+  /** What the worker knows of learned MACs. */
+  learned(): Promise<LearnedRow[]> {
+    return this.#askFor('learned')
+  }
+
+  /** Settles when the worker has said that it lives; rejects when it does not say so in time. */
+  async alive(): Promise<void> {
+    await this.#askFor('alive', ALIVE_TIMEOUT_MS)
+  }
+
+  async stop(): Promise<void> {
+    if (this.#stopping) return this.#exited
+    this.#stopping = true
+    this.send({ type: 'stop' })
+    const late = setTimeout(() => { void this.#worker.terminate() }, ANSWER_TIMEOUT_MS)
+    await this.#exited
+    clearTimeout(late)
+  }
+
+  #askFor(type: 'learned' | 'alive', timeoutMs = ANSWER_TIMEOUT_MS): Promise<LearnedRow[]> {
+    const ask = ++this.#lastAsk
+    return new Promise((resolve, reject) => {
+      const late = setTimeout(() => {
+        this.#asks.delete(ask)
+        reject(new TapmeshError('TM_PLANE', 'timed out waiting for a packet worker'))
+      }, timeoutMs)
+      this.#asks.set(ask, rows => {
+        clearTimeout(late)
+        resolve(rows)
+      })
+      this.send({ type, ask })
+    })
+  }
+
+  #answer(ask: number, rows: LearnedRow[]): void {
+    this.#asks.get(ask)?.(rows)
+    this.#asks.delete(ask)
+  }
+}

@@ -1,0 +1,60 @@
+// The data plane as the control plane sees it: the tunnel with its packet workers, and the tables that they are given.
+import type { Log } from '../../../base/log.ts'
+import type { TapKind } from '../../../kernel/device/features.ts'
+import type { AddressWatch } from '../../../kernel/netlink/address-watch.ts'
+import type { Config } from '../../common/config.ts'
+import type { Datapath } from './datapath.ts'
+import { Publisher } from './publisher.ts'
+import { QueueDrops } from './queue-drops.ts'
+import type { Tunnel } from './tunnel.ts'
+import type { Balancing } from '../lb/services.ts'
+import { networkMtu } from '../networks/mtu.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import type { NetworkRecord } from '../../store/state.ts'
+import type { UnderlayAddress } from '../underlay/address.ts'
+
+type Parts = Readonly<{ config: Config; log: Log; state: NodeState }>
+  & Pick<DataPlane, 'addressWatch' | 'tapKind' | 'tunnel' | 'underlayFault'>
+
+export class DataPlane {
+  readonly tunnel: Tunnel
+  readonly tapKind: TapKind
+  /** Tells when a device of this machine gets or loses an address. */
+  readonly addressWatch: AddressWatch
+  /** Why the underlay has no address, or not the one that it had; null: all is well. */
+  underlayFault: string | null
+  readonly queueDrops = new QueueDrops()
+  readonly publisher: Publisher
+  readonly #state: NodeState
+
+  constructor(parts: Parts) {
+    this.tunnel = parts.tunnel
+    this.tapKind = parts.tapKind
+    this.addressWatch = parts.addressWatch
+    this.underlayFault = parts.underlayFault
+    this.#state = parts.state
+    const { plane, underlay } = parts.config
+    this.publisher = new Publisher({ ...parts, remoteChecksum: plane.remoteChecksum && underlay.udpChecksum })
+  }
+
+  get underlay(): UnderlayAddress {
+    return this.tunnel.underlay
+  }
+
+  get datapath(): Datapath {
+    return this.tunnel.datapath
+  }
+
+  get balancing(): Balancing {
+    return this.publisher.balancing
+  }
+
+  /** The network as its tasks have it: with the MTU that fits the underlay and its paths now. */
+  inUse(network: NetworkRecord): NetworkRecord {
+    return { ...network, mtu: networkMtu(network.mtu, this.underlay.mtu, this.#state.pathMtu, network.encrypted) }
+  }
+
+  networksInUse(): NetworkRecord[] {
+    return this.#state.networks.list().map(network => this.inUse(network))
+  }
+}

@@ -1,0 +1,153 @@
+// Passes changes of the local state and of the cluster's rows on to the packet workers, and changes of the local
+// endpoints on to the cluster. Each part notes its changed keys, so the work depends only on the size of the change.
+import { randomInt } from 'node:crypto'
+import type { Log } from '../../../base/log.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { TableEditor } from '../../../path/fib/editor.ts'
+import { MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS } from '../../../path/fib/image.ts'
+import { findMember, findNetwork, makeTables, type Tables } from '../../../path/fib/tables.ts'
+import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { Directory } from '../directory/directory.ts'
+import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
+import { Balancing } from '../lb/services.ts'
+import type { Datapath } from './datapath.ts'
+import { NetworkRows } from './networks.ts'
+import { OwnRows } from './own-rows.ts'
+import { PortRows } from './ports.ts'
+import { RemoteRows } from './remotes.ts'
+import type { TrafficTable } from './traffic.ts'
+
+export type PublisherParts = Readonly<{
+  log: Log
+  state: NodeState
+  /** Its workers are replaced when the underlay address changes. */
+  tunnel: Readonly<{
+    datapath: Pick<Datapath, 'generation' | 'publish'>
+    underlay: Readonly<{ mtu: number }>
+    traffic: TrafficTable
+  }>
+  /** This node completes inner checksums. */
+  remoteChecksum: boolean
+}>
+
+export class Publisher {
+  readonly directory: Directory
+  readonly balancing: Balancing
+  readonly #parts: PublisherParts
+  readonly #editor = new TableEditor(randomInt(0, 2 ** 31))
+  readonly #networks: NetworkRows
+  readonly #ports: PortRows
+  readonly #remotes: RemoteRows
+  readonly #own: OwnRows
+  readonly #once = new LogOnce()
+  #generation = 0
+  /** The workers that got the last update. */
+  #datapath: object | null = null
+  #tunnels: readonly SealedTunnel[] = []
+  #areKeysStale = true
+  #isDue = false
+
+  constructor(parts: PublisherParts) {
+    const { remoteChecksum, state, tunnel: { traffic } } = parts
+    const editor = this.#editor
+    const touchKeys = (): void => { this.#areKeysStale = true }
+    this.#parts = parts
+    this.#networks = new NetworkRows(state, editor)
+    const networks = this.#networks.placed
+    this.#ports = new PortRows(state, editor, this.#networks)
+    this.#remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
+    this.#own = new OwnRows(state, touchKeys)
+    this.directory = new Directory(state)
+    this.balancing = new Balancing(this.directory.services, networks, editor)
+    networks.watch((_, after, before) => {
+      if (before !== undefined && before.vni !== after?.vni) traffic.forget(before.vni)
+      touchKeys()
+    })
+    watchRows(state, records => records.networks, touchKeys)
+    watchRows(state, ({ nodes }) => nodes, touchKeys)
+    watchRows(state, ({ sealings }) => sealings, touchKeys)
+    state.watch('link', touchKeys)
+    // The first turn of this node is the number of nodes with a lower ID, so each starts with another backend.
+    const lower = new Set<string>()
+    watchRows(state, ({ nodes }) => nodes, presence(({ hidden }, isPresent, id) => {
+      if (isPresent && !hidden && id < state.link!.nodeId) lower.add(id)
+      else lower.delete(id)
+      editor.setFirstTurn(lower.size)
+    }))
+    const soon = (): void => this.#publishSoon()
+    watchLocalEndpoints(state, soon)
+    state.networks.watch(soon)
+    state.vteps.watch(soon)
+    state.watch('pathMtu', soon)
+  }
+
+  get generation(): number {
+    return this.#generation
+  }
+
+  /** The packet workers use the last update, and no local change is waiting. */
+  get isCurrent(): boolean {
+    return !this.#isDue && this.#parts.tunnel.datapath.generation >= this.#generation
+  }
+
+  /** A copy of a worker's tables, for simulated packets. These are not encrypted where the worker has a key. */
+  tablesOf(worker: number): Tables {
+    this.publish()
+    const tables = makeTables(this.#editor.copy(), worker)
+    for (const { address, outbound, vni } of this.#tunnels) {
+      const member = findMember(tables, findNetwork(tables, vni), address | 0)
+      if (member >= 0 && outbound !== null) tables.words[tables.members + member * MEMBER_WORDS + MEMBER_SEALED] = 0
+    }
+    for (let n = 0; n < tables.networkCount; n++) tables.words[tables.networks + n * NETWORK_WORDS + NETWORK_SEALED] = 0
+    return tables
+  }
+
+  /** The keys of encrypted networks have changed, or what this node announces about them. */
+  publishKeys(): void {
+    this.#areKeysStale = true
+    this.publish()
+  }
+
+  /**
+   * Sends the workers one update with all changes so far, if there are any. Local changes cause this by themselves; the
+   * membership calls it after each batch of rows.
+   */
+  publish(): void {
+    const { state: { link }, tunnel: { datapath, underlay } } = this.#parts
+    const areNew = datapath !== this.#datapath
+    this.#isDue = false
+    this.#areKeysStale ||= areNew
+    this.#networks.update(underlay.mtu)
+    const writes = this.#own.endpointWrites()
+    const refusal = link && this.#own.write(link, writes, this.#areKeysStale)
+    if (refusal === null) this.#once.forget('refused')
+    else if (this.#once.isNew('refused')) {
+      this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
+    }
+    const taps = this.#ports.update(datapath, areNew)
+    this.#remotes.update()
+    this.directory.update()
+    this.balancing.update(link?.nodeId ?? '')
+    this.#reportLeftOut()
+    if (!this.#editor.isChanged && !this.#areKeysStale && Object.values(taps).every(list => list.length === 0)) return
+    this.#generation += 1
+    if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
+    this.#areKeysStale = false
+    this.#datapath = datapath
+    datapath.publish(this.#editor.commit(this.#generation, areNew), taps, this.#tunnels)
+  }
+
+  /** Changes that are made without an `await` between them reach the workers together. */
+  #publishSoon(): void {
+    if (!this.#isDue) queueMicrotask(() => { if (this.#isDue) this.publish() })
+    this.#isDue = true
+  }
+
+  #reportLeftOut(): void {
+    const leftOut = { ...this.#remotes.leftOut, services: this.balancing.leftOut }
+    const counts = Object.values(leftOut)
+    if (!this.#once.isNew('left out', counts.join()) || counts.every(count => count === 0)) return
+    this.#parts.log.warn({ leftOut }, 'forwarding tables are full; some cluster entries were omitted')
+  }
+}

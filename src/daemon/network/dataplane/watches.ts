@@ -1,0 +1,122 @@
+// What somebody looks at of the packets of this node: filters and records of all packet workers, which outlive
+// the workers themselves.
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { LimitError } from '../../../base/errors.ts'
+import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../../path/trace/memory.ts'
+import { FILTERS_MAX, type PacketFilter, type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
+import { RecordChoice } from './record-choice.ts'
+
+/** How often the rings are read while somebody looks. */
+const READ_MS = 20
+/**
+ * Records of a ring without a recorder, 4 MiB, of which the kernel gives none before somebody looks: they last for
+ * 300 ms of 100,000 frames a second, because on a busy machine the main thread may wait so long.
+ */
+const WATCHED_RECORDS = 32_768
+/** Records of the past that are read without a pause: some 10 ms. */
+const TURN_RECORDS = 8192
+
+export type TakeRecords = (records: readonly PacketRecord[], missed: number) => void
+
+/** @property sinceMs from when on all that was wanted is there; null: there is nothing */
+export type Recent = Readonly<{ records: readonly PacketRecord[]; sinceMs: number | null }>
+
+type Watch = Readonly<{ choice: RecordChoice; take: TakeRecords }>
+
+export class Watches {
+  /** One for each worker. */
+  readonly memories: readonly TraceMemory[]
+  readonly hasRecorder: boolean
+  readonly #filters: TraceFilters
+  readonly #watches = new Set<Watch>()
+  #readers: readonly TraceReader[] = []
+  #timer: NodeJS.Timeout | undefined
+  /** Called when the first one begins to look. */
+  onFirst: () => void = () => {}
+
+  /** @param recorderOctets for the headers of the last frames of all workers; 0: none are kept */
+  constructor(workers: number, recorderOctets: number) {
+    const control = makeTraceControl()
+    const most = recorderOctets / workers / (RECORD_WORDS * 4)
+    const records = recorderOctets === 0 ? WATCHED_RECORDS
+      : Math.max(RECORDS_LEAST, 2 ** Math.floor(Math.log2(Math.max(1, most))))
+    this.memories = Array.from({ length: workers }, () => ({ control, ring: makeTraceRing(records) }))
+    this.hasRecorder = recorderOctets > 0
+    if (this.hasRecorder) new Int32Array(control)[CONTROL_ON] = ON_RECORDER
+    this.#filters = new TraceFilters(control)
+  }
+
+  /**
+   * Look at packets from now on, until the answer is called. Without filters come those that other nodes follow.
+   * @param take called with what is new, in the order of each worker
+   * @throws LimitError too many filters are in use
+   */
+  watch(filters: readonly PacketFilter[], take: TakeRecords): () => void {
+    if (filters.length > this.#filters.free) {
+      throw new LimitError(`this node's limit of ${FILTERS_MAX} packet filters is reached; stop another trace or capture first`)
+    }
+    if (this.#watches.size === 0) this.#begin()
+    const rows = filters.map(filter => this.#filters.add(filter))
+    const watch = { choice: new RecordChoice(filters), take }
+    this.#watches.add(watch)
+    return () => {
+      if (!this.#watches.has(watch)) return
+      for (const row of rows) this.#filters.remove(row)
+      this.read()
+      this.#watches.delete(watch)
+      if (this.#watches.size === 0) clearInterval(this.#timer)
+    }
+  }
+
+  /**
+   * What the flight recorder has, oldest first: of all that `isWanted` the last `most`. It may have millions of
+   * records, so others get their turn meanwhile.
+   */
+  async recent(isWanted: (record: PacketRecord) => boolean, most: number): Promise<Recent> {
+    let wanted: PacketRecord[] = []
+    let isCut = false
+    let sinceMs = Infinity
+    for (const [worker, { ring }] of (this.hasRecorder ? this.memories : []).entries()) {
+      const reader = new TraceReader(ring, worker, true)
+      for (;;) {
+        const { missed, records } = reader.read(TURN_RECORDS)
+        // A ring that was never full begins with places that were never written.
+        if (records.length + missed === 0) break
+        sinceMs = Math.min(sinceMs, records[0]?.monotonicMs ?? Infinity)
+        for (const record of records) if (isWanted(record)) wanted.push(record)
+        if (wanted.length > 2 * most) {
+          wanted = lastOf(wanted, most)
+          isCut = true
+        }
+        await nextTurn()
+      }
+    }
+    isCut ||= wanted.length > most
+    wanted = lastOf(wanted, most)
+    return { records: wanted, sinceMs: isCut ? wanted[0]!.monotonicMs : sinceMs === Infinity ? null : sinceMs }
+  }
+
+  #begin(): void {
+    this.onFirst()
+    this.#readers = this.memories.map(({ ring }, worker) => new TraceReader(ring, worker))
+    this.#timer = setInterval(() => this.read(), READ_MS)
+    this.#timer.unref()
+  }
+
+  /** Delivers new records to all watches. */
+  read(): void {
+    if (this.#watches.size === 0) return
+    for (const reader of this.#readers) {
+      const { missed, records } = reader.read()
+      if (records.length === 0 && missed === 0) continue
+      for (const { choice, take } of this.#watches) {
+        const chosen = choice.choose(records)
+        if (chosen.length > 0 || missed > 0) take(chosen, missed)
+      }
+    }
+  }
+}
+
+function lastOf(records: PacketRecord[], most: number): PacketRecord[] {
+  return records.sort((a, b) => a.monotonicMs - b.monotonicMs).slice(-most)
+}

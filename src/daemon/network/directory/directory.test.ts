@@ -1,0 +1,97 @@
+// Who is found where: which tasks count, in which order, and what a network knows of a service.
+import test from 'ava'
+import { TestNode } from '../dataplane/node.test-kit.ts'
+
+const NETWORKS = [{ id: 'net', aliases: ['www'] }]
+
+/** The service "web" in the network "net". */
+function cluster(task = {}, more = {}): TestNode {
+  const node = new TestNode().join()
+  node.network('net', 4097)
+  node.network('other', 4098)
+  node.service('web', { networks: NETWORKS, ...task }, more)
+  node.put('lease', 'net/vip/web', { address: '10.0.1.2' })
+  return node
+}
+
+function addTask(node: TestNode, slot: string, state: string, container: string | null = slot.repeat(64)): TestNode {
+  node.task(`n1/task${slot}`, 'web', slot, state, container)
+  node.endpoint(`n1/${slot}`, 'net', `10.0.1.${slot}`, { task: `web.${slot}.task${slot}`, taskId: slot.repeat(64) })
+  return node
+}
+
+const servicesOf = (node: TestNode) => node.publisher.directory.update().services
+const tasksOf = (node: TestNode) => [...node.publisher.directory.update().tasks.values()]
+
+test('a service has its VIP, its aliases, and its tasks by slot', t => {
+  const services = servicesOf(addTask(addTask(cluster(), '4', 'running'), '3', 'draining'))
+  t.deepEqual([...services.keys()], ['net/web'])
+  const web = services.get('net/web')!
+  t.like(web, { name: 'web', vip: '10.0.1.2', aliases: ['www'] })
+  t.deepEqual(web.tasks.map(one => [one.name, one.address, one.isTaking]),
+    [['web.3.task3', '10.0.1.3', false], ['web.4.task4', '10.0.1.4', true]])
+  t.is(web.tasks[0]!.shortId, '333333333333')
+})
+
+for (const state of ['assigned', 'starting', 'failed', 'shutdown'] as const) {
+  test(`a task that is ${state} is not found`, t => {
+    const node = addTask(cluster(), '3', state)
+    t.deepEqual([tasksOf(node), servicesOf(node).get('net/web')!.tasks], [[], []])
+  })
+}
+
+test('no node speaks for the task of another', t => {
+  const node = addTask(cluster(), '3', 'running')
+  node.endpoint('n2/1', 'net', '10.0.1.9', { taskId: '3'.repeat(64) })
+  t.deepEqual(tasksOf(node).map(({ address }) => address), ['10.0.1.3'])
+})
+
+test('a task of run is found by its own name, and a service without VIP has none', t => {
+  const node = cluster({}, { endpointMode: 'dnsrr' })
+  node.endpoint('n1/7', 'net', '10.0.1.7', { task: 'db' })
+  t.like(tasksOf(node), [{ name: 'db', address: '10.0.1.7', isTaking: true }])
+  t.is(servicesOf(node).get('net/web')!.vip, null)
+})
+
+test('a change of one service leaves the entries of the others alone', t => {
+  const node = addTask(cluster(), '3', 'running')
+  node.service('shop', { networks: NETWORKS })
+  const shop = servicesOf(node).get('net/shop')
+  node.service('web', { networks: NETWORKS }, { name: 'site' })
+  t.is(tasksOf(node)[0]!.name, 'site.3.task3')
+  t.is(servicesOf(node).get('net/shop'), shop)
+})
+
+const withStarting = (node: TestNode) => addTask(addTask(node, '4', 'starting', null), '5', 'starting', null)
+
+test('the tasks of a service find its starting tasks, and no other task does', t => {
+  const starting = ['10.0.1.4', '10.0.1.5']
+  const node = withStarting(cluster())
+  for (const name of ['tasks.web', 'web', 'www']) {
+    t.deepEqual(['web', 'other', undefined].map(own => node.resolve('net', name, own)), [starting, [], []], name)
+  }
+  addTask(node, '3', 'running')
+  t.deepEqual(node.resolve('net', 'tasks.web', 'web'), ['10.0.1.3', ...starting])
+  t.deepEqual(node.resolve('net', 'web', 'web'), ['10.0.1.2'], 'the VIP, once it leads to a task')
+  node.service('web', { networks: NETWORKS }, { endpointMode: 'dnsrr' })
+  t.deepEqual(node.resolve('net', 'web', 'web'), ['10.0.1.3', ...starting])
+})
+
+test('members with a host name per slot still learn from tasks.NAME whether any of them is healthy', t => {
+  t.deepEqual(withStarting(cluster({ hostname: 'db-{{.Task.Slot}}' })).resolve('net', 'tasks.web', 'web'), [])
+})
+
+test('a removed service keeps its names and backends, but yields aliases and ports to other services', t => {
+  const port = (published: number) => ({ protocol: 'tcp', mode: 'ingress', published, target: 80, source: 'node' })
+  const networks = [...NETWORKS, { id: 'ingress', aliases: [] }]
+  const node = addTask(cluster(), '3', 'draining')
+  node.network('ingress', 4096)
+  node.endpoint('n1/9', 'ingress', '10.0.0.3', { taskId: '3'.repeat(64) })
+  node.service('web', { networks }, { ports: [port(80), port(81)] }, { isRemoved: true })
+  t.deepEqual(node.resolve('net', 'www'), ['10.0.1.2'])
+  node.service('next', { networks }, { ports: [port(81)] })
+  t.deepEqual(['web', 'tasks.web', 'www'].map(name => node.resolve('net', name)), [['10.0.1.2'], ['10.0.1.3'], []])
+  t.like(servicesOf(node).get('ingress/web'), { ports: [port(80)], tasks: [{ address: '10.0.0.3', isTaking: false }] })
+  addTask(node, '3', 'shutdown')
+  t.is(node.resolve('net', 'web'), undefined)
+})

@@ -1,0 +1,152 @@
+// The services and tasks of each network of the cluster, derived from its rows. Watchers of the rows only note what is
+// out of date; update() recomputes those entries. DNS and the load balancer watch the result.
+import { isDeepStrictEqual } from 'node:util'
+import { MultiMap } from '../../../base/multi-map.ts'
+import { compareText } from '../../../base/text.ts'
+import { WatchedMap } from '../../../base/watched-map.ts'
+import { isHeld } from '../../../cluster/leases/allocator.ts'
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
+import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
+import { leaseKey, taskName } from '../../../cluster/services/rows.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { ClusterRecords, type Known } from '../../store/records/records.ts'
+import { type EndpointRow, ownerOf } from '../../store/records/shapes.ts'
+import { ServiceDefinitions } from './definitions.ts'
+import { drain, presence, watchRows } from './sources.ts'
+
+/** `service` is null for a task of `tapmesh run`. A task that is not in service yet has only `startingIn`. */
+export type ListedTask = DirectoryTask & Readonly<{
+  service: string | null
+  startingIn: string | null
+  id: string
+  /** NaN if its slot is a node. */
+  slotNumber: number
+}>
+
+const STATES_IN_SERVICE = ['running', 'draining']
+const STATES_STARTING = ['preparing', 'starting']
+const SLOT_TEMPLATE = /\{\{\s*\.Task\.Slot\s*\}\}/
+const NO_RECORDS = new ClusterRecords()
+
+export class Directory {
+  /** By the key of the endpoint. */
+  readonly tasks = new WatchedMap<ListedTask>()
+  /** By "NETWORK/SERVICE". */
+  readonly services = new WatchedMap<DirectoryService>()
+  readonly #state: NodeState
+  readonly #definitions: ServiceDefinitions
+  /** By the key of their service. */
+  readonly #members = new MultiMap<string, ListedTask>()
+  /** Keys of task rows, by container ID. */
+  readonly #containers = new MultiMap<string, string>()
+  /** Keys of endpoints, by container ID and by the key of the task row that their name refers to. */
+  readonly #endpoints = new MultiMap<string, string>()
+  readonly #staleTasks = new Set<string>()
+  readonly #staleServices = new Set<string>()
+
+  constructor(state: NodeState) {
+    this.#state = state
+    this.#definitions = new ServiceDefinitions(state)
+    watchRows(state, ({ endpoints }) => endpoints, presence((row, isPresent, key) => {
+      this.#endpoints.toggle(row.taskId, key, isPresent)
+      this.#endpoints.toggle(namedTaskKey(row), key, isPresent)
+      this.#staleTasks.add(key)
+    }))
+    watchRows(state, ({ tasks }) => tasks, presence(({ container, hidden }, isPresent, key) => {
+      if (container !== null && !hidden) this.#containers.toggle(container, key, isPresent)
+      this.#touchEndpoints(container ?? key)
+    }))
+    watchRows(state, ({ leases }) => leases, key => {
+      if (key.includes('/vip/')) this.#staleServices.add(key.replace('/vip/', '/'))
+    })
+    watchRows(state, ({ networks }) => networks, id => {
+      for (const service of this.#definitions.attachedTo(id)) this.#staleServices.add(`${id}/${service}`)
+    })
+    this.tasks.watch(presence((task, isPresent) => {
+      const service = task.service ?? task.startingIn
+      if (service === null) return
+      this.#members.toggle(`${task.network}/${service}`, task, isPresent)
+      this.#staleServices.add(`${task.network}/${service}`)
+    }))
+  }
+
+  /** Call it before reading `tasks` or `services`. */
+  update(): this {
+    const records = this.#state.link?.records ?? NO_RECORDS
+    for (const { after, before, id } of this.#definitions.update(records)) {
+      for (const one of [before, after]) {
+        for (const network of one?.spec.task.networks ?? []) this.#staleServices.add(`${network.id}/${id}`)
+      }
+      if (after?.spec.name === before?.spec.name) continue
+      for (const key of this.#definitions.liveTasksOf(id)) {
+        this.#touchEndpoints(records.tasks.get(key)!.container ?? key)
+      }
+    }
+    for (const key of drain(this.#staleTasks)) {
+      const task = this.#taskAt(records, key)
+      if (task === null) this.tasks.delete(key)
+      else if (!isDeepStrictEqual(task, this.tasks.get(key))) this.tasks.set(key, task)
+    }
+    for (const key of drain(this.#staleServices)) {
+      const service = this.#serviceAt(records, key)
+      if (service === null) this.services.delete(key)
+      else this.services.set(key, service)
+    }
+    return this
+  }
+
+  #touchEndpoints(containerOrTaskKey: string): void {
+    for (const key of this.#endpoints.get(containerOrTaskKey)) this.#staleTasks.add(key)
+  }
+
+  /** Null if the endpoint belongs to a task of a service that is not in service. */
+  #taskAt(records: ClusterRecords, key: string): ListedTask | null {
+    const endpoint = records.endpoints.get(key)
+    if (endpoint === undefined || endpoint.hidden) return null
+    const task = endpointTask(endpoint, ownerOf(key), endpoint.stamp)
+    const claims = this.#containers.get(endpoint.taskId)
+    if (claims.length === 0) {
+      const row = records.tasks.get(namedTaskKey(endpoint))
+      const isStarting = row?.container === null && !row.hidden && row.desired === 'running'
+        && STATES_STARTING.includes(row.state)
+      return { ...task, service: null, startingIn: isStarting ? row.service : null, id: endpoint.taskId, slotNumber: 0 }
+    }
+    // No node speaks for the task of another.
+    const [claim = ''] = claims.filter(one => ownerOf(one) === task.node).sort()
+    const row = records.tasks.get(claim)
+    const name = this.#definitions.get(row?.service ?? '')?.spec.name
+    if (row === undefined || name === undefined || !STATES_IN_SERVICE.includes(row.state)) return null
+    const id = claim.slice(task.node.length + 1)
+    return { ...task, name: taskName(name, row.slot, id), slot: row.slot, isTaking: row.state === 'running',
+      service: row.service, startingIn: null, id, slotNumber: Number(row.slot) }
+  }
+
+  #serviceAt(records: ClusterRecords, key: string): DirectoryService | null {
+    const [network = '', id = ''] = key.split('/')
+    const definition = this.#definitions.get(id)
+    const attachment = definition?.spec.task.networks.find(one => one.id === network)
+    const networkName = records.networks.get(network)?.name
+    if (definition === undefined || attachment === undefined || networkName === undefined) return null
+    const { isRemoved, ports, spec: { endpointMode, name, scheduler, task: template, weights } } = definition
+    const lease = records.leases.get(leaseKey(network, { kind: 'vip', service: id }))
+    const members = this.#members.get(key).sort(bySlot)
+    const tasks = members.filter(task => task.service !== null)
+    // Members with a host name per slot find each other by it, and learn from tasks.NAME whether any is healthy.
+    const starting = SLOT_TEMPLATE.test(template.hostname ?? '') ? [] : members.filter(task => task.service === null)
+    return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
+      isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null,
+      // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from
+      // other tasks to the end. Published ports only keep their open connections.
+      tasks: isRemoved ? tasks.map(task => ({ ...task, isTaking: networkName !== INGRESS_NETWORK })) : tasks }
+  }
+}
+
+/** The row of a task names its container only once it is in service, but the container's name ends in the task's id. */
+function namedTaskKey({ key, task }: Known<EndpointRow>): string {
+  return `${ownerOf(key)}/${task.slice(task.lastIndexOf('.') + 1)}`
+}
+
+function bySlot(a: ListedTask, b: ListedTask): number {
+  return a.slotNumber - b.slotNumber || compareText(a.slot, b.slot) || compareText(a.id, b.id)
+    || compareText(a.node, b.node) || compareText(a.address, b.address)
+}

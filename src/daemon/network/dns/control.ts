@@ -1,0 +1,74 @@
+// Names as people see them: why a name is answered as it is, and which names there are.
+import dnsPacket, { type Answer } from 'dns-packet'
+import { UsageError } from '../../../base/errors.ts'
+import { isAddress } from '../../../base/ip.ts'
+import {
+  MESSAGE_OCTETS_MAX, type Query, rcodeText, readQuery,
+} from '../../../cluster/dns/message.ts'
+import { lookUp, namesIn, type NetworkNames, servicesCalled } from '../../../cluster/dns/names.ts'
+import type { NamedTask } from './directory.ts'
+import type { DnsServers } from './servers.ts'
+import type { DnsControl, DnsNameView, DnsWhySpec, DnsWhyView } from './views.ts'
+
+/** No answer is cut: people see all of it. */
+const WAY = { isTcp: false, limitOctets: MESSAGE_OCTETS_MAX }
+
+export function makeDnsControl(dns: DnsServers, tasks: { find(which: string): NamedTask }): DnsControl {
+  const networksOf = (which: string | undefined): readonly NetworkNames[] => which === undefined
+    ? dns.directory.networks() : dns.directory.askerOf(tasks.find(which)).networks
+  return {
+    why: async spec => {
+      const networks = networksOf(spec.task)
+      const task = { ...spec.task === undefined ? {} : tasks.find(spec.task),
+        endpoints: networks.map(({ id }) => ({ network: id })) }
+      return why(dns, spec, task, networks.map(({ name }) => name))
+    },
+    names: which => networksOf(which).flatMap(nameViews),
+  }
+}
+
+async function why(dns: DnsServers, spec: DnsWhySpec, task: NamedTask, networks: string[],
+): Promise<DnsWhyView> {
+  const name = isAddress(spec.name) ? `${spec.name.split('.').reverse().join('.')}.in-addr.arpa` : spec.name
+  const type = spec.type ?? (isAddress(spec.name) ? 'PTR' : 'A')
+  const steps: string[] = []
+  const beganMs = performance.now()
+  const reply = await dns.namesFor(task).reply(queryOf(name, type), WAY, step => steps.push(step))
+  const tookMs = performance.now() - beganMs
+  const { answers = [] } = dnsPacket.decode(reply)
+  const rcode = rcodeText(reply.readUInt8(3) & 0xf)
+  return {
+    name, type, task: spec.task ?? null, networks, steps, rcode, tookMs,
+    answers: answers.map(answer => ({
+      type: answer.type, data: dataText(answer),
+      ttlSeconds: 'ttl' in answer ? answer.ttl ?? 0 : 0,
+    })),
+  }
+}
+
+function queryOf(name: string, type: NonNullable<DnsWhySpec['type']>): Query {
+  const octets = dnsPacket.encode({ id: 0, flags: dnsPacket.RECURSION_DESIRED,
+    questions: [{ name, type: type as 'A' }] })
+  const reading = readQuery(octets)
+  if (reading.kind === 'query') return reading.query
+  throw new UsageError(
+    `invalid DNS name "${name}": each label must be 1 to 63 bytes, and the whole name at most 253`, { name })
+}
+
+function dataText(answer: Answer): string {
+  if (!('data' in answer)) return ''
+  const { data } = answer
+  if (typeof data === 'string') return data
+  if (answer.type === 'SRV') return `${answer.data.target} port ${answer.data.port}`
+  return Buffer.isBuffer(data) ? data.toString('hex') : Array.isArray(data)
+    ? data.map(String).join(' ') : JSON.stringify(data)
+}
+
+function nameViews(network: NetworkNames): DnsNameView[] {
+  return namesIn(network).map(name => {
+    const services = servicesCalled(network, name)
+    const kind = services.length === 0 ? 'task'
+      : services.some(one => one.name.toLowerCase() === name) ? 'service' : 'alias'
+    return { network: network.name, name, kind, addresses: [...lookUp(network, name)?.addresses ?? []] }
+  })
+}

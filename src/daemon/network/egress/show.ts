@@ -1,0 +1,100 @@
+// How the gateway network of a node is shown: among its networks as Docker shows docker_gwbridge,
+// and in `status` with the reason when tasks do not get out.
+import { ConflictError } from '../../../base/errors.ts'
+import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
+import { parsePrefix } from '../../../base/ip.ts'
+import type { ObstacleView } from '../host/views.ts'
+import type { PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import type { NetworkView } from '../networks/views.ts'
+import type { Needs } from '../parts.ts'
+import { GATEWAY_DEVICE, WAY_OUT_MTU_OCTETS } from './devices.ts'
+import type { PlugView, WayOutView } from './views.ts'
+import { gatewayOf, type WayOut } from './way-out.ts'
+
+type Parts = Needs<'config' | 'state'>
+
+/** As Docker's docker_gwbridge, but ours. No other network may have the name. */
+const GATEWAY_NETWORK = 'tapmesh_gwbridge'
+/** It is found by this name, too, unless a network has it. */
+const DOCKER_NAME = 'docker_gwbridge'
+
+/** @param obstacles what the host keeps from getting through */
+export function wayOutView({ config, state }: Parts, wayOut: WayOut,
+  obstacles: readonly ObstacleView[]): WayOutView {
+  const tasks = state.tasks.list().filter(task => task.wayOut !== null).length
+  const [first] = obstacles.filter(({ hinders }) => hinders === 'way out')
+  const reason = wayOut.faults.reason ?? first?.reason ?? null
+  const isOff = !config.wayOut.enabled && tasks === 0
+  return {
+    state: isOff ? 'off' : reason === null ? 'open' : 'closed',
+    reason,
+    subnet: state.wayOut?.subnet ?? null,
+    gateway: state.wayOut === null ? null : gatewayOf(state.wayOut).address,
+    device: GATEWAY_DEVICE,
+    tasks,
+    opened: [...state.wayOut?.opened ?? []],
+  }
+}
+
+export function plugView(plug: PlugRecord, wayOut: WayOutRecord): PlugView {
+  return {
+    ...plug,
+    network: GATEWAY_NETWORK,
+    prefix: parsePrefix(wayOut.subnet).length,
+    gateway: gatewayOf(wayOut).address,
+    mtu: WAY_OUT_MTU_OCTETS,
+  }
+}
+
+/** The gateway network, if it is there. */
+export function gatewayNetworks({ state: { tasks, wayOut } }: Parts): NetworkView[] {
+  if (wayOut === null || !wayOut.isStanding) return []
+  return [{
+    id: wayOut.id,
+    name: GATEWAY_NETWORK,
+    driver: 'bridge',
+    scope: 'local',
+    createdAt: wayOut.createdAt,
+    subnet: wayOut.subnet,
+    gateway: gatewayOf(wayOut).address,
+    vni: 0,
+    mtu: WAY_OUT_MTU_OCTETS,
+    labels: {},
+    attachable: false,
+    internal: false,
+    ingress: false,
+    skipped: [],
+    endpoints: tasks.list().flatMap(task => task.wayOut === null ? [] : [containerOf(task, wayOut)]),
+    peers: [],
+    vteps: [],
+  }]
+}
+
+/** Docker's names for what stands in this network. */
+function containerOf(task: TaskRecord, wayOut: WayOutRecord): NetworkView['endpoints'][number] {
+  const { gateway: _, device: __, ...shown } = plugView(task.wayOut!, wayOut)
+  return { ...shown, task: `gateway_${task.id.slice(0, HOSTNAME_DIGITS)}`, taskId: task.id,
+    ipv6: '', promiscuous: false }
+}
+
+/** The gateway network when it is what `which` names: its name, its id, or twelve digits of it. */
+export function gatewayNetwork(parts: Parts, which: string): NetworkView | undefined {
+  const isDockers = which === DOCKER_NAME && !parts.state.networks.list().some(({ name }) => name === which)
+  return gatewayNetworks(parts).find(({ id, name }) => name === which || isDockers
+    || (which.length >= HOSTNAME_DIGITS && id.startsWith(which)))
+}
+
+/** @throws ConflictError when a network of people would have this name */
+export function checkNetworkName(name: string): void {
+  if (name !== GATEWAY_NETWORK) return
+  throw new ConflictError(
+    `the network name "${name}" is reserved for the egress network; choose another name`, { name })
+}
+
+/** @throws ConflictError for the one network that belongs to the node itself */
+export function checkNotGateway(parts: Parts, which: string): void {
+  const network = gatewayNetwork(parts, which)
+  if (network === undefined) return
+  throw new ConflictError(`"${network.name}" is a pre-defined network and cannot be removed; `
+    + 'to disable it, set egress.enabled: false in the configuration file', { network: network.name })
+}

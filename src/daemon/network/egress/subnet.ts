@@ -1,0 +1,33 @@
+// Which subnet the gateway network of a node has: the one that was set, or the first that nothing
+// on this machine uses, in the order of Docker's. Pure.
+import { ConflictError, LimitError } from '../../../base/errors.ts'
+import { parsePrefix } from '../../../base/ip.ts'
+import { obstaclesOf, type Taken } from '../../../cluster/networks/subnets.ts'
+
+/** 172.18.0.0/16 to 172.31.0.0/16, and then 192.168.0.0/16 in sixteen parts. */
+export const CANDIDATES: readonly string[] = [
+  ...Array.from({ length: 14 }, (_, n) => `172.${18 + n}.0.0/16`),
+  ...Array.from({ length: 16 }, (_, n) => `192.168.${16 * n}.0/20`),
+]
+
+/**
+ * @param taken what this machine uses itself
+ * @param wanted the one that was set
+ * @throws ConflictError the one that was set is in use
+ * @throws LimitError    none is free
+ */
+export function chooseWayOutSubnet(taken: readonly Taken[], wanted: string | undefined): string {
+  const obstacles = obstaclesOf(taken)
+  const obstacleOf = (subnet: string) =>
+    obstacles.find(({ cidr }) => cidr.overlaps(parsePrefix(subnet)))
+  if (wanted !== undefined) {
+    const obstacle = obstacleOf(wanted)
+    if (obstacle === undefined) return wanted
+    throw new ConflictError(`egress.subnet ${wanted} overlaps ${obstacle.reason}; choose another subnet`,
+      { subnet: wanted })
+  }
+  const free = CANDIDATES.find(candidate => obstacleOf(candidate) === undefined)
+  if (free !== undefined) return free
+  throw new LimitError(`no subnet from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)} is available on this host; `
+    + 'set egress.subnet to an unused subnet')
+}

@@ -1,0 +1,28 @@
+// What the daemon shows of the way out of the cluster.
+import { z } from 'zod'
+import { count } from '../../common/view-parts.ts'
+
+export const plugShape = z.strictObject({
+  network: z.string(),
+  interface: z.string(),
+  address: z.string().describe('"172.18.0.3"'),
+  prefix: z.int(),
+  gateway: z.string(),
+  mac: z.string(),
+  mtu: z.int(),
+  device: z.string().describe('Name of the host-side interface'),
+}).meta({ id: 'Plug' })
+/** The interface of a task in the gateway network of its node. */
+export interface PlugView extends z.output<typeof plugShape> {}
+
+export const wayOutShape = z.strictObject({
+  state: z.enum(['open', 'closed', 'off']),
+  reason: z.string().nullable().describe('Why egress is closed'),
+  subnet: z.string().nullable().describe('Egress subnet; null if none has been selected yet'),
+  gateway: z.string().nullable(),
+  device: z.string().describe('Host interface that holds the gateway address'),
+  tasks: count,
+  opened: z.array(z.string()).describe('Interfaces on which tapmesh enabled IP forwarding'),
+}).meta({ id: 'WayOut' })
+/** `state`: "closed" when packets are not let through, "off" by setting. */
+export interface WayOutView extends z.output<typeof wayOutShape> {}

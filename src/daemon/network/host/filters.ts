@@ -1,0 +1,124 @@
+// Firewalls of this host, beside the table of our own: what they drop of that which tapmesh needs,
+// and the words that let it through.
+import { hasLegacyFilter, type IptablesKind, savedFilter } from '../../../kernel/firewall/iptables.ts'
+import { listNft, nftRule, type NftCommand } from '../../../kernel/firewall/nft.ts'
+import {
+  type BaseChain, droppingRule, type FilterTable, type Hook, isDropped, type Packet,
+} from './firewall.ts'
+import { iptablesTable } from './firewall-iptables.ts'
+import { nftBases, nftTable } from './firewall-nft.ts'
+import type { ObstacleView } from './views.ts'
+
+/** Packets that have to get through one hook. */
+export type Need = Readonly<{
+  hinders: ObstacleView['hinders']
+  hook: Hook
+  /** One for each port that matters, or a single one without. */
+  cases: readonly Readonly<{
+    port: number | null
+    /** Ways that such a packet may take: one that is open is enough. */
+    packets: readonly Packet[]
+  }>[]
+  /** How to speak of these ports. */
+  wordsFor: (ports: readonly number[]) => NeedWords
+}>
+
+export type NeedWords = Readonly<{
+  /** To end a sentence with: "what tasks send out". */
+  what: string
+  /** The rule that lets it through, as each command has it. */
+  nft: string
+  iptables: string
+}>
+
+export type HostFilter = Readonly<{
+  table: FilterTable
+  base: BaseChain
+  /** "chain FORWARD of iptables-nft" */
+  title: string
+  /** Of nftables: "inet filter" */
+  name?: string
+  /** The command that lets it through. */
+  helpFor: (words: NeedWords) => string
+}>
+
+/** Docker asks this chain first, and leaves it to people. */
+const DOCKER_CHAIN = 'DOCKER-USER'
+
+/**
+ * Those of nftables.
+ * @param own name of our table
+ * @throws as listNft
+ */
+export async function nftFilters(own: string): Promise<HostFilter[]> {
+  const bases = nftBases(await listNft('chains')).filter(({ table }) => table !== own)
+  const tables = new Set(bases.map(({ family, table }) => `${family} ${table}`))
+  const filters: HostFilter[] = []
+  for (const name of tables) {
+    const kept = name === 'ip filter' ? await iptablesFilters('iptables-nft') : []
+    filters.push(...kept.length > 0 ? kept : filtersOf(name, await listNft('table',
+      ...name.split(' '))))
+  }
+  return filters
+}
+
+/** Those of the older iptables, which nftables does not show. */
+export async function legacyFilters(): Promise<HostFilter[]> {
+  return hasLegacyFilter() ? iptablesFilters('iptables-legacy') : []
+}
+
+/** What these filters keep from getting through, one entry for each chain and what it hinders. */
+export function filteredOut(filters: readonly HostFilter[], needs: readonly Need[],
+): ObstacleView[] {
+  return filters.flatMap(({ base, helpFor, table, title }) => {
+    const dropped = needs.filter(({ hook }) => hook === base.hook).flatMap(need => {
+      const cases = need.cases.filter(({ packets }) =>
+        packets.every(packet => isDropped(table, base, packet)))
+      const ports = cases.flatMap(({ port }) => port ?? [])
+      return cases.length === 0 ? [] : [{ hinders: need.hinders, words: need.wordsFor(ports) }]
+    })
+    return [...Map.groupBy(dropped, ({ hinders }) => hinders)].map(([hinders, group]) => ({
+      hinders,
+      reason: `${title} drops ${group.map(({ words }) => words.what).join(' and ')}`,
+      help: group.map(({ words }) => helpFor(words)),
+    }))
+  })
+}
+
+/**
+ * Which rule drops a packet that came in and is known to be dropped, and what lets it through; null: none
+ * of these.
+ */
+export async function whatDrops(filters: readonly HostFilter[], packet: Packet, words: NeedWords,
+): Promise<Readonly<{ rule: string; help: string }> | null> {
+  for (const { base, helpFor, name = '', table, title } of filters) {
+    const found = base.hook === 'input' ? droppingRule(table, base, packet) : null
+    if (found === null) continue
+    const text = found === 'policy' ? null
+      : found.text ?? (found.place === undefined ? null : await nftRule(name, found.place.chain, found.place.handle))
+    return { rule: text === null ? `the policy of ${title}` : `rule "${text}" of ${title}`, help: helpFor(words) }
+  }
+  return null
+}
+
+function filtersOf(name: string, entries: readonly NftCommand[]): HostFilter[] {
+  const table = nftTable(entries)
+  return table.bases.map(base => ({
+    table, base, name, title: `chain ${base.name} of nftables table ${name}`,
+    helpFor: ({ nft }) => `nft insert rule ${name} ${base.name} ${nft}`,
+  }))
+}
+
+async function iptablesFilters(kind: IptablesKind): Promise<HostFilter[]> {
+  const text = await savedFilter(kind)
+  if (text === null) return []
+  const table = iptablesTable(text)
+  return table.bases.map(base => {
+    const chain = base.hook === 'forward' && table.chains.has(DOCKER_CHAIN) ? DOCKER_CHAIN
+      : base.name
+    return {
+      table, base, title: `chain ${base.name} of ${kind}`,
+      helpFor: ({ iptables }) => `${kind} -I ${chain} ${iptables}`,
+    }
+  })
+}

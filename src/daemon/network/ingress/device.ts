@@ -1,0 +1,123 @@
+// What the kernel of the host needs so that published ports come to us: a device, a routing table
+// that leads every address of the host there, and for each port a rule that asks this table first.
+// Each step looks first and changes only what differs, so all of it can be done again at any time.
+import { parsePrefix } from '../../../base/ip.ts'
+import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
+import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { addresses, setAddress } from '../../../kernel/netlink/address.ts'
+import { linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
+import { deleteRoute, routes, setRoute } from '../../../kernel/netlink/route.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import type { HostEndpoint, NetworkRecord } from '../../store/state.ts'
+import { type RuleChanges, rulesForPorts, rulesWithoutPorts } from './port-rules.ts'
+import { type Steered, steeredRanges } from './steered-ports.ts'
+
+export const INGRESS_DEVICE = 'tm-ingress'
+/** Its number is that of the network's VNI; so it is on the host, and in tasks. */
+export const INGRESS_TABLE = 4096
+/**
+ * Where a host asks whence packets come (rp_filter), fragments and errors from tasks pass only by a
+ * device with an address: fib_validate_source() of the kernel. This one is of no use to anybody.
+ */
+const OWN_ADDRESS = '127.0.16.0/32'
+const SETTINGS = { accept_local: 1, forwarding: 1, route_localnet: 1, rp_filter: 2 } as const
+const LOOPBACK_PREFIX = 8
+const HOST_PREFIX = 32
+
+/** The device goes with its descriptors, and the routes with it: nothing leads to a dead daemon. */
+export async function openIngress(host: Rtnetlink, kind: TapKind): Promise<Tap> {
+  const offload = tapOffload(kind.offload)
+  const tap = makeTap({ ...kind, name: INGRESS_DEVICE, offload, isPassing: true })
+  try {
+    const link = await linkByName(host, INGRESS_DEVICE)
+    if (link !== null) await setNoArp(host, link)
+    return tap
+  } catch (error) {
+    closeTap(tap)
+    throw error
+  }
+}
+
+/** Others may set them, too: udev(7) applies the files of sysctl.d(5) to each new device. */
+function configureIngress(): void {
+  switchIpv6Off(INGRESS_DEVICE)
+  for (const [knob, value] of Object.entries(SETTINGS)) {
+    const path = ['ipv4', 'conf', INGRESS_DEVICE, knob as keyof typeof SETTINGS] as const
+    if (readSysctl(path) !== value) writeSysctl(path, value)
+  }
+}
+
+/** Whether the host passes packets on; it has to, and does not always by itself. */
+export function isForwarding(): boolean {
+  return readSysctl(['ipv4', 'conf', 'all', 'forwarding']) === 1
+}
+
+export function beginForwarding(): void {
+  writeSysctl(['ipv4', 'conf', 'all', 'forwarding'], 1)
+}
+
+/** Lead these ports, and no others, to the device. */
+export async function steer(host: Rtnetlink, { mac }: HostEndpoint, { mtu }: NetworkRecord,
+  ports: readonly Steered[]): Promise<void> {
+  await setLink(host, INGRESS_DEVICE, { mac, mtu, up: true })
+  configureIngress()
+  await routeAddresses(host)
+  const changes = await changesFor(host, ports)
+  await changeRules(host, changes)
+  // The kernel takes a rule for all addresses for a duplicate of the rule for one address that it replaces.
+  if (changes.remove.some(rule => rule.destination != null)) await changeRules(host, await changesFor(host, ports))
+}
+
+/** Rules that these ports need, and that are not there. */
+export async function missingRules(host: Rtnetlink, ports: readonly Steered[]): Promise<readonly RuleSpec[]> {
+  return ports.length === 0 ? [] : (await changesFor(host, ports)).add
+}
+
+async function changesFor(host: Rtnetlink, ports: readonly Steered[]): Promise<RuleChanges> {
+  const wanted = steeredRanges(ports).map(({ protocol, first, last, hostIp }) => ({
+    table: INGRESS_TABLE, destination: hostIp ?? null, port: first, lastPort: last === first ? null : last,
+    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP,
+  }))
+  return rulesForPorts(await rules(host), wanted, INGRESS_TABLE)
+}
+
+/** Take all of it away again, also what a daemon has left that was killed. */
+export async function unsteer(host: Rtnetlink): Promise<void> {
+  await changeRules(host, rulesWithoutPorts(await rules(host), INGRESS_TABLE))
+}
+
+async function changeRules(host: Rtnetlink, { add, remove }: RuleChanges): Promise<void> {
+  for (const rule of add) await addRule(host, rule)
+  for (const rule of remove) await deleteRule(host, rule)
+}
+
+/** A route to the device for each address of the host; whoever asks from here has it as source. */
+async function routeAddresses(host: Rtnetlink): Promise<void> {
+  const link = await linkByName(host, INGRESS_DEVICE)
+  if (link === null) return // taken away this moment; it is made again
+  const device = link.index
+  await setAddress(host, device, OWN_ADDRESS)
+  const wanted = new Map((await addresses(host))
+    .filter(one => !one.address.includes(':') && one.index !== device)
+    .map(({ address }) => [destinationOf(address), address]))
+  const seen = (await routes(host)).filter(({ table }) => table === INGRESS_TABLE)
+  for (const route of seen) {
+    if (route.device === device && wanted.get(route.destination) === route.source) {
+      wanted.delete(route.destination)
+    } else if (route.device !== null) {
+      await deleteRoute(host, { ...route, device: route.device })
+    }
+  }
+  for (const [destination, source] of wanted) {
+    await setRoute(host, { destination, device, table: INGRESS_TABLE, source })
+  }
+}
+
+/** All of 127.0.0.0/8 is this host. */
+function destinationOf(address: string): string {
+  const prefix = address.startsWith('127.') ? LOOPBACK_PREFIX : HOST_PREFIX
+  return parsePrefix(`${address}/${prefix}`).toString()
+}

@@ -1,0 +1,93 @@
+// Ports that programs of the machines of the cluster have. Each node tells the others its own, so
+// that none of them is published: where a program has it the node could not serve it.
+import type { Cancel } from '../../../base/clock.ts'
+import { ConflictError } from '../../../base/errors.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
+import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import {
+  encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_LETTERS_MAX, TABLE_PORTS,
+} from '../../store/records/shapes.ts'
+import type { Needs } from '../parts.ts'
+import { isLoopback, portKey, type Steered } from './steered-ports.ts'
+
+type Parts = Needs<'config' | 'clock' | 'state'>
+
+/** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
+const PORT_OF_THE_MOMENT = 32_768
+
+/** @throws ConflictError when a program of another node that is here has the port */
+export function checkElsewhere(records: ClusterRecords, self: string, wanted: Steered): void {
+  for (const [id, { hidden, ports }] of records.ports) {
+    const isThere = wanted.hostIp === undefined || isLoopback(wanted) || records.nodes.get(id)?.address === wanted.hostIp
+    if (hidden || id === self || !isThere) continue
+    const found = ports.find(({ port, protocol }) =>
+      port === wanted.published && protocol === wanted.protocol)
+    if (found === undefined) continue
+    const node = records.nodes.get(id)?.name ?? 'another node'
+    const key = portKey(wanted)
+    throw new ConflictError(`port ${key} is in use on ${node} by ${found.program}; stop that `
+      + 'program, or publish another port', { port: key, node })
+  }
+}
+
+/** Warnings about host addresses that may be mistyped, and about nodes that do not support them. */
+export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
+  const known = new Set([...records.nodes.values()].map(({ address }) => address))
+  const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
+  const old = [...records.nodes.values()].filter(({ labels }) => !can(labels, 'standby')).map(({ name }) => name)
+  return [
+    ...[...named].filter(address => !known.has(address)).map(address =>
+      `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
+    ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
+      : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
+  ]
+}
+
+export class HostPorts {
+  readonly #parts: Parts
+  #link: ClusterLink | null = null
+  #cancel: Cancel | undefined
+  #seen = ''
+  #own: PortsRow['ports'] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Rows have changed. */
+  follow(link: ClusterLink): void {
+    if (link === this.#link) return
+    this.#link = link
+    this.#cancel?.()
+    const { clock, config } = this.#parts
+    this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#look(link))
+    this.#look(link)
+  }
+
+  #look(link: ClusterLink): void {
+    if (this.#parts.state.link !== link) return this.#cancel?.() // it was left
+    const held = heldPorts().filter(({ port }) => port < PORT_OF_THE_MOMENT)
+    // Who has them is looked for only when they are others: all processes have to be asked.
+    const seen = JSON.stringify(held)
+    if (seen !== this.#seen) this.#own = ownPorts(held)
+    this.#seen = seen
+    const value = encodeRow({ ports: this.#own })
+    const known = link.records.ports.get(link.nodeId)
+    if (known !== undefined && encodeRow({ ports: known.ports }).join() === value.join()) return
+    link.write([{ table: TABLE_PORTS, key: nodeKey(link.nodeId), value }])
+  }
+}
+
+/** Those of others than this process, each once. */
+function ownPorts(held: ReturnType<typeof heldPorts>): PortsRow['ports'] {
+  const programs = programsOf(new Set(held.map(({ inode }) => inode)))
+  const rows = new Map(held.flatMap(({ inode, port, protocol }) => {
+    const program = programs.get(inode) ?? 'another program'
+    return program.endsWith(`(pid ${process.pid})`) ? []
+      : [[`${port}/${protocol}`,
+        { protocol, port, program: program.slice(0, PROGRAM_LETTERS_MAX) }] as const]
+  }))
+  return [...rows.values()].sort((a, b) => a.port - b.port).slice(0, PORTS_TOLD_MAX)
+}

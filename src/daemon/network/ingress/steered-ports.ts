@@ -1,0 +1,49 @@
+// Published ports as the host's kernel has to know them: many neighbours are one range, so that a
+// thousand ports of a media server need one rule and no socket.
+import { compareText } from '../../../base/text.ts'
+import { portLabel } from '../../../cluster/services/port-claims.ts'
+
+export type Steered = Readonly<{ protocol: 'tcp' | 'udp'; published: number; hostIp?: string | undefined }>
+
+/** From `first` to `last`, both in it. */
+export type SteeredRange = Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number; hostIp: string | undefined }>
+
+/** Neighbours up to this number are steered, and held by a socket, one by one. */
+export const SINGLE_PORTS_MAX = 32
+
+/** "8080/tcp" */
+export function portKey({ protocol, published }: Steered): string {
+  return `${published}/${protocol}`
+}
+
+export function isLoopback({ hostIp }: Steered): boolean {
+  return hostIp?.startsWith('127.') === true
+}
+
+/** Ports, in any order, as ranges of more than SINGLE_PORTS_MAX, and others one by one. */
+export function steeredRanges(ports: readonly Steered[]): SteeredRange[] {
+  return [...Map.groupBy(ports, port => port.hostIp)].flatMap(([hostIp, own]) => rangesAt(hostIp, own))
+}
+
+function rangesAt(hostIp: string | undefined, ports: readonly Steered[]): SteeredRange[] {
+  const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
+  const runs: (Omit<SteeredRange, 'last'> & { last: number })[] = []
+  for (const { protocol, published } of sorted) {
+    const run = runs.at(-1)
+    if (run?.protocol === protocol && published === run.last + 1) run.last = published
+    else runs.push({ protocol, first: published, last: published, hostIp })
+  }
+  return runs.flatMap(run => isWide(run) ? [run]
+    : Array.from({ length: run.last - run.first + 1 }, (_, n) =>
+      ({ ...run, first: run.first + n, last: run.first + n })))
+}
+
+/** Those that are part of a range, by portLabel(). */
+export function widePorts(ports: readonly Steered[]): ReadonlySet<string> {
+  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, hostIp, last, protocol }) =>
+    Array.from({ length: last - first + 1 }, (_, n) => portLabel({ hostIp, protocol, published: first + n }))))
+}
+
+function isWide({ first, last }: SteeredRange): boolean {
+  return last - first + 1 > SINGLE_PORTS_MAX
+}

@@ -1,0 +1,95 @@
+// Load balancing on this node as people see it: what stands in the forwarding tables, and the flows that
+// the workers keep in shared memory.
+import { NotFoundError } from '../../../base/errors.ts'
+import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { PHASE_NAMES } from '../../../path/conntrack/memory.ts'
+import { type FlowRow, flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
+import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
+import { steeredRanges } from '../ingress/steered-ports.ts'
+import type { Needs } from '../parts.ts'
+import type { Balanced } from './services.ts'
+import type { BackendView, BalancedView, FlowsView, FlowView, LbRuleView } from './views.ts'
+
+type Parts = Needs<'state' | 'plane'>
+
+export function makeLb(parts: Parts) {
+  return {
+    services: () => parts.plane.balancing.all.map(one => balancedView(parts, one))
+      .sort((a, b) => a.mark - b.mark),
+    rules: () => parts.plane.balancing.all.flatMap(one => rulesOf(parts, one))
+      .sort((a, b) => a.mark - b.mark),
+    flows: (service: string | undefined, most: number) => flowsOf(parts, service, most),
+  }
+}
+
+/** Open connections through this node to the task of this name, in all its networks. */
+export function flowsTo({ plane: { balancing, datapath } }: Parts, task: string): number {
+  return balancing.all.flatMap(({ row, service }) => {
+    const addresses = new Set(service.tasks.filter(({ name }) => name === task)
+      .map(({ address }) => parseIpv4(address)))
+    return row.backends.filter(({ address }) => addresses.has(address))
+  }).reduce((sum, { id }) => sum + flowsOfBackend(datapath.flows, id).active, 0)
+}
+
+function rulesOf(parts: Parts, { row, networkId, service, ports }: Balanced): LbRuleView[] {
+  const rest = { network: networkName(parts, networkId), mark: row.mark, service: service.name }
+  return [
+    ...steeredRanges(ports).map(({ protocol, first, last, hostIp }): LbRuleView => ({ kind: 'published',
+      address: hostIp ?? '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
+      ...rest })),
+    ...row.address === null ? [] : [{ kind: 'vip' as const, address: formatIpv4(row.address),
+      protocols: 'tcp,udp', ports: 'all', ...rest }],
+  ]
+}
+
+function balancedView(parts: Parts, { row, networkId, service }: Balanced): BalancedView {
+  const names = new Map(service.tasks.map(task => [task.address, task]))
+  const backends = row.backends.map(({ id, address, weight }): BackendView => {
+    const task = names.get(formatIpv4(address))
+    const node = task?.node ?? ''
+    return {
+      task: task?.name ?? '', node: parts.state.link?.records.nodes.get(node)?.name ?? node,
+      address: formatIpv4(address), weight, ...flowsOfBackend(parts.plane.datapath.flows, id),
+    }
+  })
+  return {
+    mark: row.mark, service: service.name, network: networkName(parts, networkId),
+    vip: addressText(row.address), scheduler: row.scheduler, backends,
+  }
+}
+
+/** At most `most` flows, of one service or of all. @throws NotFoundError no such service is balanced here */
+function flowsOf(parts: Parts, which: string | undefined, most: number): FlowsView {
+  const all = parts.plane.balancing.all
+  const wanted = all.filter(({ service }) => which === undefined || service.name === which
+    || service.id === which)
+  if (which !== undefined && wanted.length === 0) {
+    throw new NotFoundError(`service "${which}" not found in the load balancer of this node; `
+      + 'run `tapmesh lb ls`', { service: which })
+  }
+  const byMark = new Map(wanted.map(one => [one.row.mark, one]))
+  const rows = makeFlowRows(parts.plane.datapath.flows, mark => byMark.has(mark), most)
+  return {
+    flows: rows.map(row => flowView(parts, row, byMark.get(row.mark)!)),
+    ...flowsInUse(parts.plane.datapath.flows),
+  }
+}
+
+function flowView(parts: Parts, row: FlowRow, { networkId, service }: Balanced): FlowView {
+  return {
+    protocol: row.protocol === PROTOCOL_TCP ? 'tcp' : 'udp',
+    service: service.name, network: networkName(parts, networkId), mark: row.mark,
+    client: `${formatIpv4(row.client)}:${row.clientPort}`,
+    vip: `${formatIpv4(row.virtual)}:${row.virtualPort}`,
+    backend: `${formatIpv4(row.backend)}:${row.backendPort}`,
+    state: PHASE_NAMES[row.phase]!, idleMs: row.idleSeconds * 1000,
+  }
+}
+
+function networkName(parts: Parts, id: string): string {
+  return parts.state.networks.get(id)?.name ?? id
+}
+
+function addressText(address: number | null): string {
+  return address === null ? '' : formatIpv4(address)
+}

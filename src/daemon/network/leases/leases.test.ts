@@ -1,0 +1,244 @@
+// Addresses from the question to the answer: a node asks by a row, a manager gives by a row, and
+// both follow what becomes of the task. The tables are one map that both nodes see at once.
+import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
+import test, { type ExecutionContext } from 'ava'
+import { pino } from 'pino'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { runFileInVirtualTime } from '../../../base/virtual-time.test-kit.ts'
+import { FREE_DELAY_MS } from '../../../cluster/leases/allocator.ts'
+import { LeaseBook } from '../../../cluster/leases/book.ts'
+import { TABLE_LEASE, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { specOf } from '../../../cluster/services/services.test-kit.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import { Exclusive } from '../../common/exclusive.ts'
+import type { Networks } from '../networks/networks.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { ClusterRecords } from '../../store/records/records.ts'
+import { encodeRow, nodeKey, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
+import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import { memoryState } from '../../store/node-state.test-kit.ts'
+import { LEASE_WRITES_MAX, Leases } from './leases.ts'
+
+runFileInVirtualTime()
+
+const COUNTER_BITS = 16n
+const REST_SECONDS = 60
+const REQUEST_WAIT_MS = 500
+
+class World {
+  readonly records = new ClusterRecords()
+  readonly clock = new FakeClock(1_700_000_000_000)
+  readonly nodes = new Map<string, Node>()
+  /** How many leases were written together, each time. */
+  readonly batches: number[] = []
+  #counter = 0n
+  #isFollowing = false
+
+  constructor(t: ExecutionContext, subnet: string, roles: Record<string, 'manager' | 'worker'>) {
+    this.write('m', [{ table: TABLE_NETWORK, key: 'net', value: encodeRow({
+      name: 'mynet', subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097, mtu: null,
+      labels: {}, createdAt: '' }) }])
+    for (const [id, role] of Object.entries(roles)) {
+      this.write(id, [{ table: TABLE_NODE, key: nodeKey(id), value: encodeRow({ name: `node-${id}`,
+        role, version: '', address: '10.9.0.1', port: 4789, meshPort: 7946, joinedAt: id,
+        remoteChecksum: false, labels: {} }) }])
+      this.nodes.set(id, new Node(this, id, role))
+    }
+    t.teardown(() => { for (const { leases } of this.nodes.values()) leases.close() })
+  }
+
+  write(by: string, writes: readonly Write[], hidden = false): void {
+    for (const { key, table, value } of writes) {
+      this.#counter += 1n
+      const stamp = (BigInt(this.clock.wallMs()) << COUNTER_BITS) + this.#counter
+      this.records.apply({ table, key, value, hidden, stamp, writer: by })
+    }
+    if (writes[0]?.table === TABLE_LEASE) this.batches.push(writes.length)
+    if (writes.length === 0 || this.#isFollowing) return
+    this.#isFollowing = true
+    setImmediate(() => {
+      this.#isFollowing = false
+      for (const { leases } of this.nodes.values()) leases.follow()
+    })
+  }
+
+  /** Time passes, and everybody looks. */
+  async pass(ms: number): Promise<void> {
+    this.clock.advance(ms)
+    for (const { leases } of this.nodes.values()) leases.follow()
+    for (let n = 0; n < 6; n += 1) await turn()
+  }
+
+  held(): Record<string, string> {
+    return Object.fromEntries([...this.records.leases.values()].filter(({ freed }) => !freed)
+      .map(({ address, key }) => [key, address]))
+  }
+}
+
+class Node {
+  readonly leases: Leases
+  readonly state = memoryState()
+  isCaughtUp = true
+
+  constructor(world: World, nodeId: string, role: string) {
+    const node = this
+    const link = {
+      nodeId, records: { ...world.records, leaseBook: new LeaseBook(world.records.facts, world.records) },
+      isManager: role === 'manager',
+      get isCaughtUp() { return node.isCaughtUp },
+      write: (writes: readonly Write[]) => world.write(nodeId, writes),
+    } as unknown as ClusterLink
+    this.state.set({ link })
+    const parts = { log: pino({ level: 'silent' }), state: this.state, clock: world.clock,
+      config: { addresses: { restSeconds: REST_SECONDS } } }
+    const networks = { find: () => ({ id: 'net', name: 'mynet', scope: 'swarm' }) }
+    this.leases = new Leases(parts, networks as unknown as Networks, new Exclusive(), REQUEST_WAIT_MS)
+  }
+
+  /** As `tapmesh run` does it; answers the address. */
+  run(address?: string): Promise<string> {
+    return this.leases.client.with([{ network: 'mynet', address }], async ([given]) => {
+      const endpoint = { ...this.state.nextPort(), network: 'net', address: given!.address, lease: given!.lease }
+      this.state.tasks.add({ id: `task${endpoint.portId}`, endpoints: [endpoint as EndpointRecord] } as TaskRecord)
+      return given!.address!
+    })
+  }
+}
+
+const MANAGERS = { m: 'manager', o: 'manager', w: 'worker' } as const
+
+test('nodes ask at the same time, and all addresses differ and follow one another', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const all = await Promise.all(Array.from({ length: 30 }, (_, i) =>
+    world.nodes.get('mow'[i % 3]!)!.run()))
+  t.deepEqual(all.map(text => Number(text.split('.')[3])).sort((a, b) => a - b),
+    Array.from({ length: 30 }, (_, i) => i + 2))
+  t.is(world.records.requests.size, 30)
+})
+
+test('a task that goes takes its request with it, and its address rests', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  t.is(await node.run(), '10.0.1.2')
+  t.is(await node.run(), '10.0.1.3')
+  node.state.tasks.delete(node.state.tasks.list()[0]!)
+  await world.pass(0)
+  t.is(world.records.requests.size, 1)
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(Object.values(world.held()), ['10.0.1.3'])
+  t.is(world.records.leases.size, 2)
+  await world.pass(REST_SECONDS * 1000)
+  t.is(world.records.leases.size, 1)
+})
+
+test('a backward step of the wall clock does not delay freeing by that step', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  await node.run()
+  node.state.tasks.delete(node.state.tasks.list()[0]!)
+  await world.pass(0)
+  world.clock.wallMs = () => world.clock.nowMs() - 3_600_000
+  await world.pass(FREE_DELAY_MS)
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(world.held(), {})
+})
+
+test('a change that fails gives back what was asked for', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const { client } = world.nodes.get('w')!.leases
+  await t.throwsAsync(client.with([{ network: 'mynet' }], () => Promise.reject(new Error('no'))),
+    { message: 'no' })
+  await world.pass(0)
+  await world.pass(FREE_DELAY_MS)
+  t.is(world.records.requests.size, 0)
+  t.deepEqual(world.held(), {})
+})
+
+test('an address that is named is given, or it is said why not', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  t.is(await node.run('10.0.1.77'), '10.0.1.77')
+  await t.throwsAsync(world.nodes.get('m')!.run('10.0.1.77'),
+    { code: 'TM_CONFLICT', message: /address 10\.0\.1\.77 is already in use; choose another/ })
+  t.is(await node.run(), '10.0.1.2')
+})
+
+test('the address of a removed task can be named again at once', async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const node = world.nodes.get('w')!
+  await node.run('10.0.1.77')
+  node.state.tasks.delete(node.state.tasks.list().at(-1)!)
+  await world.pass(0)
+  const again = node.run('10.0.1.77').catch(String)
+  await delay(REQUEST_WAIT_MS - 100)
+  await world.pass(FREE_DELAY_MS)
+  t.is(await again, '10.0.1.77')
+})
+
+test('a full network says so on every node, and has room again after the rest', async t => {
+  const world = new World(t, '10.0.1.0/29', MANAGERS)
+  const node = world.nodes.get('o')!
+  for (let n = 0; n < 5; n += 1) await node.run()
+  await t.throwsAsync(world.nodes.get('w')!.run(),
+    { message: /^no available addresses in 10\.0\.1\.0\/29: of 5 addresses, 5 in use and 0 waiting/ })
+  node.state.tasks.delete(node.state.tasks.list().at(-1)!)
+  await world.pass(0)
+  await world.pass(FREE_DELAY_MS)
+  await t.throwsAsync(node.run(), { message: /4 in use and 1 waiting/ })
+  await world.pass(REST_SECONDS * 1000)
+  t.is(await node.run(), '10.0.1.6')
+})
+
+test('who gives addresses and does not answer is named, and so is that nobody does', async t => {
+  const world = new World(t, '10.0.1.0/24', { m: 'manager', w: 'worker' })
+  world.nodes.get('m')!.isCaughtUp = false
+  await t.throwsAsync(world.nodes.get('w')!.run(),
+    { message: /^timed out after .* waiting for node node-m to allocate an address on network "mynet"/ })
+  const { nodes } = world.records
+  nodes.set('m', { ...nodes.get('m')!, hidden: true })
+  await t.throwsAsync(world.nodes.get('w')!.run(),
+    { message: /^no manager is reachable to allocate an address on network mynet/ })
+})
+
+test('a node that starts again asks for what it has', async t => {
+  const world = new World(t, '10.0.1.0/24', { m: 'manager', w: 'worker' })
+  const node = world.nodes.get('w')!
+  await node.run()
+  await node.run()
+  world.records.requests.clear()
+  world.records.leases.clear() // and even where no manager knows anything any more
+  await world.pass(0)
+  t.deepEqual(Object.values(world.held()).sort(), ['10.0.1.2', '10.0.1.3'])
+  t.is(world.records.leaseBook.lacksOf('net', world.clock.wallMs()).size, 0)
+})
+
+/** A service of so many tasks, or none any more. */
+function scale(world: World, replicas: number | null): void {
+  const spec = specOf('many', replicas, { networks: [{ id: 'net', aliases: [] }] }, { endpointMode: 'dnsrr' })
+  world.write('m', [{ table: TABLE_SERVICE, key: 'many',
+    value: replicas === null ? null : encodeRow({ spec, version: 1, generation: 1, createdAt: 1, updatedAt: 1 }) }])
+}
+
+test('hundreds of addresses are given in order and freed, a few in each step', async t => {
+  const world = new World(t, '10.0.0.0/20', { m: 'manager' })
+  const count = 3 * LEASE_WRITES_MAX + 5
+  const batches = [LEASE_WRITES_MAX, LEASE_WRITES_MAX, LEASE_WRITES_MAX, 5]
+  scale(world, count)
+  await world.pass(0)
+  t.deepEqual(world.batches.splice(0), batches)
+  t.deepEqual(Object.values(world.held()), Array.from({ length: count }, (_, n) => `10.0.0.${n + 2}`))
+  scale(world, null)
+  await world.pass(0)
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(world.batches, batches)
+  t.deepEqual(world.held(), {})
+})
+
+test('a command does not wait for the addresses of a large service', async t => {
+  const world = new World(t, '10.0.0.0/20', { m: 'manager' })
+  scale(world, 1000)
+  await world.nodes.get('m')!.run()
+  t.true(world.records.leases.size < 500)
+  for (let n = 0; n < 4; n += 1) await world.pass(0)
+  t.is(new Set(Object.values(world.held())).size, 1001)
+})

@@ -1,0 +1,166 @@
+// The kernel objects of an endpoint: a TAP in the task's network namespace, with its addresses.
+// Each step looks first and changes only what differs, so all of it can be done again at any time.
+import { ConflictError, KernelError } from '../../../base/errors.ts'
+import { parsePrefix } from '../../../base/ip.ts'
+import { linkLocalOfMac } from '../../../base/text.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
+import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
+import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
+import { deleteLink, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
+import { openRtnetlink, type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { datagramPorts, routeAnswers, routeDatagrams } from '../ingress/task.ts'
+import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
+import type { EndpointView } from './views.ts'
+
+/** Beginning of every namespace name of ours, so that people see whose it is. */
+const NETNS_PREFIX = 'tm-'
+
+export const netnsOf = (task: Pick<TaskRecord, 'name'>): string => `${NETNS_PREFIX}${task.name}`
+
+export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
+  network: NetworkRecord): EndpointView {
+  return {
+    task: task.name,
+    taskId: task.id,
+    network: network.name,
+    interface: endpoint.interface,
+    address: endpoint.address,
+    prefix: parsePrefix(network.subnet).length,
+    mac: endpoint.mac,
+    ipv6: hasIpv6(network) ? linkLocalOfMac(endpoint.mac) : '',
+    mtu: network.mtu,
+    promiscuous: task.promiscuous,
+  }
+}
+
+export async function setLoopbackUp(netns: string): Promise<void> {
+  await withRtnetlink(netns, rt => setLink(rt, 'lo', { up: true }))
+}
+
+/**
+ * Open the endpoint's TAP, new or kept from before, and give it its addresses.
+ * @returns its descriptors, one for each packet worker, who take them over
+ */
+export async function openEndpoint(netns: string, endpoint: EndpointRecord,
+  network: NetworkRecord, kind: TapKind): Promise<Tap> {
+  const tap = openTap(netns, endpoint, kind)
+  try {
+    await configureEndpoint(netns, endpoint, network)
+    return tap
+  } catch (error) {
+    closeTap(tap)
+    throw error
+  }
+}
+
+/** The same without a look at its addresses. */
+export function openTap(netns: string, endpoint: EndpointRecord, kind: TapKind): Tap {
+  return withNetns(netns, () => makeTap({ ...kind, name: endpoint.interface, offload: tapOffload(kind.offload) }))
+}
+
+/** Set what the endpoint's device must have. */
+export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
+  network: NetworkRecord): Promise<void> {
+  const device = endpoint.interface
+  // Before it is up, so that the kernel makes no address of its own; but a device that was too
+  // narrow for IPv6 has these settings only once it is wide enough.
+  const isReady = withNetns(netns, () => prepareIpv6(device))
+  const prefix = parsePrefix(network.subnet).length
+  await withRtnetlink(netns, async rt => {
+    await setLink(rt, device, { mac: endpoint.mac, mtu: network.mtu, up: true })
+    const link = await linkByName(rt, device)
+    if (link === null) return // taken away this moment; the worker tells, and it is made again
+    await setAddress(rt, link.index, `${endpoint.address}/${prefix}`)
+    if (network.vni === VNI_INGRESS) await routeAnswers(rt, link.index, endpoint, network)
+    if (!hasIpv6(network) || !(isReady || withNetns(netns, () => prepareIpv6(device)))) return
+    await setAddress(rt, link.index, `${linkLocalOfMac(endpoint.mac)}/64`, { noDad: true })
+  })
+}
+
+/** RFC 8200 section 5: the kernel takes IPv6 from a device that is narrower. */
+export function hasIpv6({ mtu }: Pick<NetworkRecord, 'mtu'>): boolean {
+  return mtu >= IPV6_MTU_MIN_OCTETS
+}
+
+/**
+ * The link-local address is ours to give, and on an overlay there is no router to ask for.
+ * @returns false: the task has switched IPv6 off, or there is none on this device or in this kernel
+ */
+function prepareIpv6(device: string): boolean {
+  try {
+    writeSysctl(['ipv6', 'conf', device, 'addr_gen_mode'], 1)
+    writeSysctl(['ipv6', 'conf', device, 'accept_ra'], 0)
+    writeSysctl(['ipv6', 'conf', device, 'router_solicitations'], 0)
+    return readSysctl(['ipv6', 'conf', device, 'disable_ipv6']) === 0
+  } catch (error) {
+    if (error instanceof KernelError && error.errnoName === 'ENOENT') return false
+    throw error
+  }
+}
+
+/** Set the MTU of an endpoint's device, which exists; with enough of it IPv6 comes back. */
+export async function setEndpointMtu(netns: string, endpoint: EndpointRecord,
+  network: NetworkRecord): Promise<void> {
+  const device = endpoint.interface
+  const wasNarrow = await withRtnetlink(netns, async rt => {
+    const link = await linkByName(rt, device)
+    await setLink(rt, device, { mtu: network.mtu })
+    return link !== null && !hasIpv6(link)
+  })
+  if (wasNarrow && hasIpv6(network)) await configureEndpoint(netns, endpoint, network)
+}
+
+/** See routeDatagrams(); a task without an endpoint in the network of published ports needs none. */
+export async function answerDatagrams(parts: Readonly<{ state: NodeState }>, task: TaskRecord): Promise<void> {
+  const ingress = parts.state.networks.list().find(({ vni }) => vni === VNI_INGRESS)?.id
+  const ports = task.endpoints.some(({ network }) => network === ingress)
+    ? datagramPorts(parts.state, task) : null
+  if (ports !== null) await withRtnetlink(netnsOf(task), rt => routeDatagrams(rt, ports))
+}
+
+/** Take an address from the endpoint's device; one that is not there is no error. */
+export async function dropAddress(netns: string, device: string, cidr: string): Promise<void> {
+  await withRtnetlink(netns, async rt => {
+    const link = await linkByName(rt, device)
+    if (link !== null) await deleteAddress(rt, link.index, cidr)
+  })
+}
+
+/** Take the endpoint's device away, whoever holds it; one that is not there is no error. */
+export async function removeEndpoint(netns: string, endpoint: EndpointRecord): Promise<void> {
+  await withRtnetlink(netns, rt => deleteLink(rt, endpoint.interface))
+}
+
+/** Take a TAP away; a device of another kind that is called so is somebody else's. */
+export async function removeTap(netns: string, device: string): Promise<void> {
+  await withRtnetlink(netns, async rt => {
+    if ((await linkByName(rt, device))?.kind === 'tun') await deleteLink(rt, device)
+  })
+}
+
+/**
+ * @param netns its name, or a descriptor of it
+ * @throws ConflictError when the namespace has a device of one of these names
+ */
+export async function checkNoDevice(netns: string | number, names: readonly string[]): Promise<void> {
+  await withRtnetlink(netns, async rt => {
+    const there = (await links(rt)).find(({ name }) => names.includes(name))
+    if (there === undefined) return
+    throw new ConflictError(`interface "${there.name}" already exists in the network namespace; specify another name`,
+      { device: there.name })
+  })
+}
+
+export async function withRtnetlink<T>(netns: string | number, fn: (rt: Rtnetlink) => Promise<T>): Promise<T> {
+  const rt = withNetns(netns, openRtnetlink)
+  try {
+    return await fn(rt)
+  } finally {
+    rt.close()
+  }
+}

@@ -1,0 +1,403 @@
+// Networks of this node: their subnet, VNI and MTU, and the addresses given in them.
+import type { Clock } from '../../../base/clock.ts'
+import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { makeObjectId } from '../../../base/ids.ts'
+import { fromUint32, parseAddress, parsePrefix, toUint32 } from '../../../base/ip.ts'
+import { hasLabel } from '../../../base/labels.ts'
+import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
+import { AddressPool } from '../../../cluster/networks/ipam.ts'
+import {
+  checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
+  takenByNetwork, VNI_INGRESS,
+} from '../../../cluster/networks/subnets.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
+import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { NETWORKS_MAX } from '../../../path/fib/image.ts'
+import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
+import type { DirectoryTask } from '../../../cluster/services/directory.ts'
+import { vtepsOf } from '../dataplane/remotes.ts'
+import { checkMembers } from '../dataplane/vteps.ts'
+import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import { encodeRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK } from '../../store/records/shapes.ts'
+import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
+import type { Needs } from '../parts.ts'
+import { endpointView } from './endpoints.ts'
+import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
+import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
+import { MTU_MIN_OCTETS } from './mtu.ts'
+
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+
+export class Networks {
+  readonly #parts: Parts
+  readonly #host: Rtnetlink
+  readonly #pools = new Map<string, AddressPool>()
+
+  /** @param host a netlink socket in the machine's own namespace */
+  constructor(parts: Parts, host: Rtnetlink) {
+    this.#parts = parts
+    this.#host = host
+    for (const network of parts.state.networks.list()) {
+      if (network.scope === 'local') this.#pools.set(network.id, poolOf(parts, network))
+    }
+  }
+
+  list(): NetworkView[] {
+    return this.#parts.state.networks.list().map(network => this.view(network))
+  }
+
+  find(which: string): NetworkRecord {
+    return this.#parts.state.networks.find(which)
+  }
+
+  async create(spec: NetworkSpec): Promise<NetworkView> {
+    // The only await comes first: the cluster's networks change outside the queue of changes.
+    const ofHost = await hostSubnets(this.#host)
+    const { state, state: { link: cluster } } = this.#parts
+    checkNetworkName(spec.name)
+    const isIngress = spec.name === INGRESS_NETWORK
+    if (spec.encrypted === true) checkSealable(cluster)
+    else if (isIngress) {
+      throw new ConflictError(
+        `the network name "${spec.name}" is reserved for the routing mesh; choose another name`, { name: spec.name })
+    }
+    if (state.networks.named(spec.name) !== undefined) {
+      throw new ConflictError(`network with name "${spec.name}" already exists`, { name: spec.name })
+    }
+    checkNotReserved(spec.name)
+    if (state.networks.size >= NETWORKS_MAX) {
+      throw new LimitError(`this node has reached the limit of ${NETWORKS_MAX} networks`)
+    }
+    const network = this.#plan(isIngress ? { ...spec, attachable: false, internal: false } : spec, ofHost)
+    if (cluster !== null) {
+      cluster.checkManager('create networks')
+      cluster.checkDisk()
+      cluster.write([{ table: TABLE_NETWORK, key: network.id,
+        value: encodeRow(sharedRow(network, spec)) }])
+      return this.view(this.find(network.id)) // following the tables has made it ours
+    }
+    checkMembers(state.networks.size + 1, state.vteps.list())
+    const pool = poolOf(this.#parts, network)
+    state.networks.add(network)
+    this.#pools.set(network.id, pool)
+    this.#parts.log.info({ network: network.name, vni: network.vni, subnet: network.subnet },
+      'network created')
+    return this.view(network)
+  }
+
+  /** The network of published ports, which the first one of a cluster brings with it. */
+  async makeIngress(): Promise<void> {
+    if (!lacksIngress(this.#parts.state.link)) return
+    const ofHost = await hostSubnets(this.#host)
+    const { log, state: { link: cluster } } = this.#parts
+    if (!lacksIngress(cluster)) return // created meanwhile, possibly encrypted
+    const spec = { name: INGRESS_NETWORK, labels: {}, attachable: false, internal: false }
+    const network = this.#plan(spec, ofHost)
+    cluster.write([{ table: TABLE_NETWORK, key: network.id,
+      value: encodeRow(sharedRow(network, spec)) }])
+    log.info({ network: network.name, subnet: network.subnet }, 'ingress network created')
+  }
+
+  remove(which: string): void {
+    checkNotGateway(this.#parts, which)
+    const network = this.find(which)
+    checkUnused(this.#parts, network)
+    const { link: cluster } = this.#parts.state
+    if (network.scope === 'swarm' && cluster !== null) {
+      cluster.checkManager('remove networks')
+      return cluster.write([{ table: TABLE_NETWORK, key: network.id, value: null }])
+    }
+    this.drop(network)
+  }
+
+  /** A network of the cluster's tables becomes one of this node, or has changed there. */
+  adopt(record: Omit<NetworkRecord, 'lastGiven'>): void {
+    const { networks } = this.#parts.state
+    const known = networks.get(record.id)
+    if (known === undefined) networks.adopt({ ...record, lastGiven: null })
+    else networks.update(known, record)
+  }
+
+  /** A network of the cluster becomes one of this node alone, with the addresses that it has. */
+  own(network: NetworkRecord): void {
+    const { state } = this.#parts
+    state.networks.update(network, { scope: 'local' })
+    for (const one of state.endpointsIn(network.id).values()) state.updateEndpoint(one, { lease: null })
+    this.#pools.set(network.id, poolOf(this.#parts, network))
+  }
+
+  /** Forget a network that nothing uses here. */
+  drop(network: NetworkRecord): void {
+    const { state } = this.#parts
+    for (const vtep of state.vteps.list()) if (vtep.network === network.id) state.vteps.delete(vtep)
+    state.networks.delete(network)
+    this.#pools.delete(network.id)
+    this.#parts.log.info({ network: network.name, vni: network.vni }, 'network removed')
+  }
+
+  /**
+   * Take an address of a network of this node alone, the one asked for or the next;
+   * releaseAddress() gives it back. In a network of the cluster it must have been given by a lease.
+   */
+  takeAddress(network: NetworkRecord, wanted: Pick<Attachment, 'address' | 'lease'>,
+  ): Pick<EndpointRecord, 'address' | 'lease'> {
+    const { address: named, lease } = wanted
+    const pool = this.#pools.get(network.id)
+    if (pool === undefined) {
+      if (named !== undefined && lease !== undefined) return { address: named, lease }
+      throw new ConflictError(
+        `network "${network.name}" has just become a cluster network; try again`, { network: network.name })
+    }
+    if (named !== undefined) {
+      pool.claim(parseAddress(named))
+      return { address: named, lease: null }
+    }
+    const address = pool.allocate(this.#parts.clock.nowMs())
+    this.#parts.state.networks.update(network, { lastGiven: toUint32(address) })
+    return { address: address.toString(), lease: null }
+  }
+
+  releaseAddress(networkId: string, address: string): void {
+    this.#pools.get(networkId)?.release(parseAddress(address), this.#parts.clock.nowMs())
+  }
+
+  view(record: NetworkRecord): NetworkView {
+    const { state } = this.#parts
+    const { link: cluster } = state
+    const network = this.#parts.plane.inUse(record)
+    const { lastGiven: _, ...shown } = network
+    return {
+      ...shown,
+      driver: 'overlay',
+      ingress: network.vni === VNI_INGRESS,
+      peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
+      ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
+        && { sealing: cluster.sealing.view(network.id) },
+      endpoints: [...state.endpointsIn(network.id).values()]
+        .map(({ endpoint, task }) => endpointView(task, endpoint, network)),
+      vteps: vtepsOf(state.vteps.list(), network).map(({ address }) => address),
+    }
+  }
+
+  #plan(spec: NetworkSpec, ofHost: readonly Taken[]): NetworkRecord {
+    const { plane: { underlay }, state } = this.#parts
+    const isIngress = spec.name === INGRESS_NETWORK
+    const taken = this.#taken(ofHost)
+    const vnis = state.networks.list().map(network => network.vni)
+    const { link: cluster } = this.#parts.state
+    // Halves of a split that create the same network are to agree: then both follow its name.
+    const derived = cluster !== null && cluster.isSplit
+    const overheadOctets = tunnelOverheadOctets(spec.encrypted)
+    const mtuMax = underlay.mtu - overheadOctets
+    const mtu = spec.mtu ?? mtuMax
+    if (mtu < MTU_MIN_OCTETS || mtu > mtuMax) {
+      throw new UsageError(`invalid --mtu ${mtu}: must be from ${MTU_MIN_OCTETS} to ${mtuMax}, because underlay `
+        + `interface ${underlay.device} has MTU ${underlay.mtu} and `
+        + `${spec.encrypted === true ? 'encrypted ' : ''}VXLAN adds ${overheadOctets} bytes`, { mtu })
+    }
+    if (spec.vni !== undefined) {
+      checkVni(spec.vni, state.networks.list().map(({ vni, name }) => ({ vni, network: name })))
+    }
+    if (spec.subnet !== undefined) checkSubnet(spec.subnet, taken)
+    const choice = spec.subnet === undefined
+      ? isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
+      : { subnet: parsePrefix(spec.subnet).toString(), skipped: [] }
+    return {
+      id: cluster === null ? makeObjectId() : networkIdOf(spec.name),
+      name: spec.name,
+      scope: cluster === null ? 'local' : 'swarm',
+      createdAt: new Date(this.#parts.clock.wallMs()).toISOString(),
+      subnet: choice.subnet,
+      gateway: gatewayOf(choice.subnet, spec.gateway),
+      vni: isIngress ? VNI_INGRESS : spec.vni
+        ?? (derived ? deriveVni(spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
+      mtu,
+      labels: spec.labels,
+      attachable: spec.attachable,
+      internal: spec.internal,
+      skipped: [...choice.skipped],
+      lastGiven: null,
+    }
+  }
+
+  /** Subnets that cannot be used here or on another node, each with the reason. */
+  #taken(ofHost: readonly Taken[]): Taken[] {
+    const { state } = this.#parts
+    const { link: cluster } = state
+    const own = state.networks.list().map(one => takenByNetwork(one.subnet, one.name))
+    const elsewhere = cluster === null ? [] : subnetsElsewhere(cluster.records, cluster.nodeId)
+    return [...own, ...ofHost, ...elsewhere]
+  }
+}
+
+/** Docker's predefined networks. An overlay with such a name would not do what a Docker user expects of it. */
+const RESERVED_NAMES: ReadonlyMap<string, string> = new Map([
+  ['host', 'tapmesh has no host network (publish ports with mode=host instead)'],
+  ['bridge', 'tapmesh has no default bridge (a task without --network has egress anyway)'],
+  ['none', 'tapmesh has no "none" network (an --internal network has no egress)'],
+])
+
+/** @throws ConflictError */
+function checkNotReserved(name: string): void {
+  const reason = RESERVED_NAMES.get(name)
+  if (reason === undefined) return
+  throw new ConflictError(`the network name "${name}" is reserved: ${reason}; choose another name`, { name })
+}
+
+function lacksIngress(cluster: ClusterLink | null): cluster is ClusterLink {
+  return cluster !== null && !cluster.records.networks.has(networkIdOf(INGRESS_NETWORK))
+}
+
+function gatewayOf(subnet: string, wanted: string | undefined): string {
+  const prefix = parsePrefix(subnet)
+  const address = wanted === undefined ? prefix.first.plus(1) : parseAddress(wanted)
+  if (prefix.hasHost(address)) return address.toString()
+  throw new UsageError(`gateway ${address} is not a host address in subnet ${subnet}`)
+}
+
+function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
+  const taken = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint }) => parseAddress(endpoint.address))
+  const subnet = parsePrefix(network.subnet)
+  const last = network.lastGiven === null ? subnet.first : fromUint32(network.lastGiven)
+  return new AddressPool(subnet, parseAddress(network.gateway), { last, taken },
+    parts.config.addresses.restSeconds * 1000)
+}
+
+/** What goes into the tables when a network is created. */
+function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
+  const { name, subnet, gateway, vni, labels, createdAt, attachable, internal } = network
+  const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null }
+  return spec.encrypted === true ? { sealed: row } : row
+}
+
+/** @throws ConflictError that says why there can be no sealed network here */
+function checkSealable(cluster: ClusterLink | null): void {
+  if (cluster === null) {
+    throw new ConflictError(
+      'encrypted networks require a cluster, and this node is not part of one; run `tapmesh init` first')
+  }
+  if (cluster.identity.cluster.insecure) {
+    throw new ConflictError(
+      'encrypted networks require cluster keys, and this cluster has none; create a cluster without --insecure')
+  }
+  const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !can(labels, 'sealing'))
+  if (old.length === 0) return
+  throw new ConflictError('encrypted networks are not supported by these managers: '
+    + `${old.map(({ name }) => name).join(', ')}; upgrade all managers first, and run none in FIPS mode`)
+}
+
+// ---- who uses a network, on this node and on all others ----
+
+const NAMES_SHOWN_MAX = 5
+
+/** The nodes with endpoints in a network. */
+function peersOf(cluster: ClusterLink, networkId: string): NetworkView['peers'] {
+  const owners = new Set(cluster.records.endpointsOf(networkId).map(({ key }) => ownerOf(key)))
+  return [...owners].flatMap(id => {
+    const node = cluster.records.nodes.get(id)
+    return node === undefined ? [] : [{ node: node.name, id, address: node.address }]
+  })
+}
+
+/** Who uses a network, on all nodes: services, and tasks that belong to none. */
+export function usersOf({ state, state: { link: cluster } }: Parts, network: NetworkRecord): string[] {
+  const here = [...state.endpointsIn(network.id).values()].map(({ task }) => task)
+  if (cluster === null || network.scope === 'local') return here.map(task => task.name)
+  const { nodes, services, tasks } = cluster.records
+  const users = [...services].filter(([key, { spec }]) =>
+    !key.includes('/') && spec.task.networks.some(({ id }) => id === network.id))
+  const ofServices = new Set([...tasks.values()].map(({ container }) => container))
+  const elsewhere = cluster.records.endpointsOf(network.id)
+    .filter(({ key, taskId }) => ownerOf(key) !== cluster.nodeId && !ofServices.has(taskId))
+  return [
+    ...users.map(([, { spec }]) => `service ${spec.name}`),
+    ...here.filter(task => !ofServices.has(task.id)).map(task => task.name),
+    ...elsewhere.map(({ key, task }) =>
+      `${task} on ${nodes.get(ownerOf(key))?.name ?? 'another node'}`),
+  ]
+}
+
+/** @throws ConflictError that names who uses the network */
+export function checkUnused(parts: Parts, network: NetworkRecord): void {
+  const users = usersOf(parts, network)
+  if (users.length === 0) return
+  const more = users.length - NAMES_SHOWN_MAX
+  const names = users.slice(0, NAMES_SHOWN_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '')
+  const isService = users[0]!.startsWith('service ')
+  const next = network.vni === VNI_INGRESS
+    ? 'remove all published ports with `tapmesh service update --publish-rm`, and retry when the tasks have stopped'
+    : `remove them first with \`tapmesh ${isService ? 'service rm' : 'rm'}\``
+  throw new ConflictError(`network "${network.name}" is in use by ${names}; ${next}`, { network: network.name })
+}
+
+/** Services and tasks of a network on all nodes, those that belong to no service at the end. */
+export function networkServices(parts: Parts, network: NetworkRecord): NetworkServiceView[] {
+  const { plane: { underlay }, state: { link: cluster } } = parts
+  if (cluster === null || network.scope === 'local') {
+    const tasks = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint: { address, portId }, task }) =>
+      ({ name: task.name, endpoint: String(portId), address, host: underlay.address }))
+    return tasks.length === 0 ? [] : [{ name: '', vip: null, ports: [], tasks }]
+  }
+  const { records } = cluster
+  const directory = parts.plane.publisher.directory.update()
+  const isHere = (one: { network: string }): boolean => one.network === network.id
+  const keys = new Map(records.endpointsOf(network.id)
+    .map(({ key, address }) => [`${ownerOf(key)} ${address}`, key]))
+  const viewOf = ({ name, node, address }: DirectoryTask) => ({
+    name, address, endpoint: keys.get(`${node} ${address}`) ?? '',
+    host: records.nodes.get(node)?.address ?? '',
+  })
+  const others = [...directory.tasks.values()].filter(task => isHere(task) && task.slot === '')
+  return [
+    ...[...directory.services.values()].filter(isHere).map(({ id, name, vip, tasks }) => ({
+      name, vip, tasks: tasks.map(viewOf),
+      ports: (records.services.get(id)?.spec.ports ?? [])
+        .map(({ published, target, protocol }) => ({ published, target, protocol })),
+    })),
+    ...others.length === 0 ? [] : [{ name: '', vip: null, ports: [], tasks: others.map(viewOf) }],
+  ]
+}
+
+/**
+ * Removes networks that no task and no service has, and answers their names. The network of
+ * published ports is nobody's to remove.
+ * @throws ConflictError on a worker when one of them is the cluster's
+ */
+export function pruneNetworks(parts: Parts, networks: Networks,
+  { untilMs, labels, labelsNot }: PruneSpec): string[] {
+  const unused = parts.state.networks.list().filter(network =>
+    usersOf(parts, network).length === 0 && !networks.view(network).ingress
+    && (untilMs === undefined || Date.parse(network.createdAt) < untilMs)
+    && labels.every(label => hasLabel(network.labels, label))
+    && !labelsNot.some(label => hasLabel(network.labels, label)))
+  for (const network of unused) networks.remove(network.id)
+  return unused.map(network => network.name)
+}
+
+/** Who is to have an address of a network and has none: what `network inspect` shows of it. */
+export function networkLacks({ config, state: { link } }: Pick<Parts, 'config' | 'state'>,
+  { id, scope }: Pick<NetworkRecord, 'id' | 'scope'>, clock: Clock,
+): NonNullable<NetworkView['lacks']> {
+  if (link === null || scope === 'local') return []
+  const { records } = link
+  const restMs = config.addresses.restSeconds * 1000
+  return [...records.leaseBook.lacksOf(id, clock.wallMs(), restMs)].flatMap(([key, reason]) => {
+    const holder = parseLeaseKey(key)?.holder
+    return holder === undefined ? [] : [{ holder: holderName(records, holder), reason }]
+  })
+}
+
+/** "web", "web.3", "a task of node2", "node2" */
+function holderName({ nodes, services }: ClusterRecords, holder: Holder): string {
+  const nodeName = (id: string): string => nodes.get(id)?.name ?? id
+  const serviceName = (id: string): string => services.get(id)?.spec.name ?? id
+  switch (holder.kind) {
+    case 'node': return nodeName(holder.node)
+    case 'ask': return `a task on ${nodeName(holder.node)}`
+    case 'vip': return serviceName(holder.service)
+    case 'slot': return `${serviceName(holder.service)}.${holder.slot}`
+  }
+}

@@ -1,0 +1,26 @@
+// How an endpoint of a running task gets another address.
+import { macOf, parsePrefix } from '../../../base/ip.ts'
+import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import type { Needs } from '../parts.ts'
+import { configureEndpoint, dropAddress, netnsOf } from './endpoints.ts'
+import { routeMulticast } from './multicast.ts'
+import type { Networks } from './networks.ts'
+
+type Parts = Needs<'log' | 'state'>
+
+/** Give an endpoint another address; its task goes on running. */
+export async function renumber(parts: Parts, networks: Networks, task: TaskRecord,
+  old: EndpointRecord, address: string): Promise<void> {
+  const network = networks.find(old.network)
+  const before = old.address
+  const endpoint = { ...old, address, mac: macOf(address) }
+  parts.state.updateEndpoint({ task, endpoint: old }, endpoint)
+  if (task.handedOver === undefined) {
+    await dropAddress(netnsOf(task), endpoint.interface,
+      `${before}/${parsePrefix(network.subnet).length}`)
+    await configureEndpoint(netnsOf(task), endpoint, network)
+    await routeMulticast(parts, task) // the kernel removed the routes with the old address
+  }
+  parts.log.warn({ task: task.name, network: network.name, before, address },
+    'duplicate address; the task was assigned a new one')
+}

@@ -1,0 +1,32 @@
+// A sealed network on this node, when its row becomes that of a plain one.
+import test from 'ava'
+import { ClusterRecords } from '../../store/records/records.ts'
+import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
+import { Networks } from './networks.ts'
+import { memoryState } from '../../store/node-state.test-kit.ts'
+import { SharedNetworks } from './shared-networks.ts'
+
+const ROW = { name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' }
+
+test('tasks that began sealed never speak in clear', t => {
+  const parts = { state: memoryState(), plane: { underlay: { mtu: 1500 } } }
+  const shared = new SharedNetworks(parts, new Networks(parts))
+  const records = new ClusterRecords()
+  const after = row => {
+    records.apply({ table: TABLE_NETWORK, key: 'id', value: encodeRow(row), hidden: false, stamp: 1n, writer: '' })
+    shared.follow({ records })
+    return parts.state.networks.get('id')
+  }
+  t.like(after({ sealed: ROW }), { encrypted: true, mtu: 1416 })
+  parts.state.tasks.add({ id: 'a', endpoints: [{ network: 'id' }] })
+  t.like(after(ROW), { encrypted: true, mtu: 1416 })
+  parts.state.tasks.delete(parts.state.tasks.get('a'))
+  t.like(after(ROW), { encrypted: false, mtu: 1450 })
+})
+
+test('none is made while a manager could not serve it', async t => {
+  const nodes = new Map([['id', { name: 'elder', role: 'manager', labels: {} }]])
+  const parts = { state: memoryState({ link: { identity: { cluster: { insecure: false } }, records: { nodes } } }) }
+  await t.throwsAsync(new Networks(parts, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
+    { message: /these managers: elder; upgrade all managers/ })
+})

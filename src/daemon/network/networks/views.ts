@@ -1,0 +1,116 @@
+// API shapes of networks, their endpoints and VTEPs.
+import { z } from 'zod'
+import { labels, time } from '../../common/view-parts.ts'
+import { sealingShape } from '../../store/records/views.ts'
+
+export const endpointShape = z.strictObject({
+  task: z.string().describe('Task name'),
+  taskId: z.string(),
+  network: z.string().describe('Network name'),
+  interface: z.string().describe('Interface name inside the task, such as "eth0"'),
+  address: z.string().describe('IPv4 address without the prefix length, such as "10.0.1.8"'),
+  prefix: z.int(),
+  mac: z.string(),
+  ipv6: z.string().describe('Link-local address; empty if the MTU is below 1280'),
+  mtu: z.int(),
+  promiscuous: z.boolean().describe('The task may use any source address and receives unknown-unicast frames'),
+}).meta({ id: 'Endpoint' })
+/** The interface of a task in a network. */
+export interface EndpointView extends z.output<typeof endpointShape> {}
+
+export const networkShape = z.strictObject({
+  id: z.string().describe('25 base-36 digits; 64 hex digits for a "bridge" network'),
+  name: z.string(),
+  driver: z.string().describe('"overlay", or "bridge" for the node\'s gateway network, which has no VNI'),
+  scope: z.string().describe('"swarm": cluster-wide; "local": this node only'),
+  createdAt: time,
+  subnet: z.string().describe('"10.0.1.0/24"'),
+  gateway: z.string(),
+  vni: z.int(),
+  mtu: z.int().describe('MTU of task interfaces, in bytes'),
+  labels,
+  attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
+  internal: z.boolean().describe('The network provides no egress'),
+  encrypted: z.boolean().optional().describe('Traffic between nodes is encrypted; absent if it is not'),
+  sealing: sealingShape.optional().describe('Encryption state of an encrypted cluster network'),
+  ingress: z.boolean().describe('This is the ingress network, which carries the routing mesh'),
+  skipped: z.array(z.strictObject({ subnet: z.string(), reason: z.string() }))
+    .describe('Subnets skipped during automatic allocation'),
+  endpoints: z.array(endpointShape).describe('Endpoints on this node'),
+  peers: z.array(z.strictObject({
+    node: z.string(), id: z.string(), address: z.string().describe('VTEP address'),
+  })).describe('Cluster nodes with endpoints in the network'),
+  vteps: z.array(z.string()),
+  lacks: z.array(z.strictObject({
+    holder: z.string().describe('"web.3", "a task of node2"'), reason: z.string(),
+  })).optional().describe('Tasks and services still waiting for an address; omitted in lists'),
+}).meta({ id: 'Network' })
+export interface NetworkView extends z.output<typeof networkShape> {}
+
+export const vtepShape = z.strictObject({
+  address: z.string(),
+  port: z.int(),
+  network: z.string().nullable().describe('null: all networks'),
+  remoteChecksum: z.boolean().describe('The VTEP completes inner checksums'),
+}).meta({ id: 'Vtep' })
+export interface VtepView extends z.output<typeof vtepShape> {}
+
+export const learnedShape = z.strictObject({
+  network: z.string(),
+  mac: z.string(),
+  via: z.string().describe('Address of the VTEP'),
+  ageMs: z.number(),
+}).meta({ id: 'Learned' })
+export interface LearnedView extends z.output<typeof learnedShape> {}
+
+export type NetworkSpec = {
+  name: string
+  subnet?: string | undefined
+  gateway?: string | undefined
+  vni?: number | undefined
+  mtu?: number | undefined
+  labels: Record<string, string>
+  attachable: boolean
+  internal: boolean
+  encrypted?: boolean | undefined
+}
+
+export const networkServiceShape = z.strictObject({
+  name: z.string().describe('Service name; empty for standalone tasks'),
+  vip: z.string().nullable(),
+  ports: z.array(z.strictObject({
+    published: z.int(), target: z.int(), protocol: z.string(),
+  })),
+  tasks: z.array(z.strictObject({
+    name: z.string(),
+    endpoint: z.string().describe("NODE/PORT, the key of the endpoint's table row"),
+    address: z.string(),
+    host: z.string().describe('Underlay address of its node'),
+  })).describe('Tasks on all nodes'),
+}).meta({ id: 'NetworkService' })
+/** What a network knows of a service; name "": tasks that belong to none. */
+export interface NetworkServiceView extends z.output<typeof networkServiceShape> {}
+
+export type ConnectSpec = { task: string; address?: string | undefined; interface?: string | undefined }
+export type PruneSpec = {
+  /** Only those created before, milliseconds since 1970. */
+  untilMs?: number | undefined
+  /** "KEY" or "KEY=VALUE": only those with all of these, and none of the others. */
+  labels: string[]
+  labelsNot: string[]
+}
+
+export type VtepSpec = {
+  address: string
+  network?: string | undefined
+  remoteChecksum?: boolean | undefined
+}
+
+/** One network of a task that is to be started; with address and lease once they are given. */
+export type Attachment = Readonly<{
+  network: string
+  address?: string | undefined
+  lease?: string | undefined
+  /** What the task calls its device; absent: the next of eth0, eth1, … */
+  interface?: string | undefined
+}>

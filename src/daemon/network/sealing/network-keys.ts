@@ -1,0 +1,231 @@
+// Keys of sealed networks on this node: made if it is a manager, else fetched from one; kept on disk; told of to the
+// other nodes; and handed to the packet workers. cluster/sealing/key-holder.ts decides which.
+import { randomBytes } from 'node:crypto'
+import { ConflictError, messageOf } from '../../../base/errors.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { parseIpv4 } from '../../../base/text.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import { Turns } from '../../../base/turns.ts'
+import { noticeOf } from '../../../cluster/identity/keyring.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { RpcError } from '../../../cluster/rpc/error.ts'
+import type { Handler } from '../../../cluster/rpc/handlers.ts'
+import { refuse } from '../../../cluster/rpc/protocol.ts'
+import { KeyHolder, type SealedFact } from '../../../cluster/sealing/key-holder.ts'
+import { keyStorePath, loadNetworkKeys, saveNetworkKeys } from '../../../cluster/sealing/key-store.ts'
+import { deriveNetworkKey, type NetworkKey } from '../../../cluster/sealing/keys.ts'
+import { mayHaveKey } from '../../../cluster/sealing/rights.ts'
+import { FAULT_LETTERS_MAX, SALT_OCTETS, type SealingRow, sealingRowKey } from '../../../cluster/sealing/rows.ts'
+import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import { rightsFacts } from '../../store/records/facts.ts'
+import type { ClusterLink, SealingLink } from '../../store/records/link.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
+import { Saver } from '../../store/saver.ts'
+import type { DataPlane } from '../dataplane/plane.ts'
+import type { Needs } from '../parts.ts'
+import { NO_CIPHER, probeCipher } from './cipher.ts'
+import { sealingView } from './show.ts'
+import { SealedTunnels } from './tunnels.ts'
+import type { SealingView } from '../../store/records/views.ts'
+
+/** How often a new ring is looked for, and keys that may go, while this node has or wants any. */
+const LOOK_MS = 1000
+/** Between two calls for one key. The first may have overtaken the row that entitles to it. */
+const AGAIN_MS = { first: 100, max: 5000 }
+const CALL_MS = 3000
+const CALLS_AT_ONCE = 4
+/** A task waits so long for the key of its network. */
+const KEY_WAIT_MS = 8000
+
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+type Link = Pick<ClusterLink, 'identity' | 'nodeId' | 'records' | 'rpc'>
+/** `atMs`: when it is asked for next; Infinity while it is. */
+type Lack = { atMs: number; gapMs: number; fault: string | null }
+
+export class NetworkKeys implements SealingLink {
+  /** Without it this node holds no key, so the packet workers drop the frames of encrypted networks. */
+  readonly hasCipher: boolean
+  readonly #parts: Parts
+  readonly #link: Link
+  readonly #path: string
+  readonly #holder: KeyHolder
+  readonly #tunnels = new SealedTunnels()
+  readonly #saver: Saver
+  readonly #looks: Throttle
+  readonly #calls = new Turns(CALLS_AT_ONCE)
+  readonly #closing = new AbortController()
+  readonly #lacks = new Map<string, Lack>()
+  readonly #waiting = new Set<Readonly<{ network: string; resolve: () => void }>>()
+  #saved: readonly NetworkKey[]
+  /** The keys that the packet workers were given last, with the first image that had them; Infinity: they have it. */
+  #handed: { keys: readonly NetworkKey[]; generation: number } | null = null
+  #served: ReadonlySet<string> = new Set()
+  /** Whose salts the holder has. */
+  #datapath: DataPlane['datapath'] | null = null
+
+  /** @throws ConfigError that names a damaged file of keys */
+  constructor(parts: Parts, link: Link, hasCipher = probeCipher()) {
+    const { clock, config, log, state: { unsaved } } = parts
+    this.hasCipher = hasCipher
+    this.#parts = parts
+    this.#link = link
+    this.#path = keyStorePath(config.paths.state)
+    this.#saved = hasCipher ? loadNetworkKeys(this.#path) : []
+    this.#holder = new KeyHolder(this.#saved, () => randomBytes(SALT_OCTETS).toString('hex'))
+    this.#saver = new Saver({ path: this.#path, clock, log, unsaved,
+      write: () => saveNetworkKeys(config.paths.state, this.#holder.keys) })
+    this.#looks = new Throttle(clock, () => {
+      const hasInstalled = this.#noteInstalled()
+      if (this.#step() || hasInstalled) parts.plane.publisher.publishKeys()
+    })
+  }
+
+  /** This node has endpoints in these networks now. Answers its rows, by key. */
+  serve(networks: ReadonlySet<string>): Map<string, SealingRow> {
+    const { datapath, tunnel: { sockets } } = this.#parts.plane
+    if (datapath !== this.#datapath) this.#holder.restart()
+    this.#datapath = datapath
+    this.#served = networks
+    this.#step()
+    return new Map(this.#facts().filter(({ use }) => use === 'served').map(network =>
+      [sealingRowKey(this.#link.nodeId, network.id), {
+        salt: this.#holder.saltOf(network.id)!, lanes: datapath.workers * sockets.senders.length,
+        keys: this.#holder.announced(network).map(({ id }) => id), fault: this.#faultOf(network.id),
+      }]))
+  }
+
+  tunnels(generation: number): readonly SealedTunnel[] {
+    const { nodeId, records } = this.#link
+    const { plane: { datapath }, state } = this.#parts
+    if (this.#handed?.keys !== this.#holder.keys) this.#handed = { keys: this.#holder.keys, generation }
+    // Workers that count from zero never get the keys of those before them.
+    return this.#tunnels.compile(datapath !== this.#datapath ? [] : this.#facts().flatMap(network => {
+      const salt = this.#holder.saltOf(network.id)
+      const vni = state.networks.get(network.id)?.vni
+      if (salt === undefined || vni === undefined) return []
+      const peers = network.peers.map(peer => ({ ...peer, address: parseIpv4(records.nodes.get(peer.node)!.address) }))
+      return [{ vni, own: { node: nodeId, salt }, keys: this.#holder.keysOf(network), peers }]
+    }))
+  }
+
+  async awaitKey(network: string): Promise<void> {
+    if (this.hasCipher && await this.#keyArrives(network)) return
+    const { identity, records } = this.#link
+    const name = records.networks.get(network)?.name ?? network
+    throw new ConflictError(`${identity.certificate.nodeName} has no key for encrypted network "${name}": `
+      + `${this.#faultOf(network) ?? 'no manager has responded'}; run \`tapmesh doctor\``, { network: name })
+  }
+
+  view(id: string): SealingView {
+    const { identity, records } = this.#link
+    const [network] = this.#facts([id])
+    return sealingView(network, { name: identity.certificate.nodeName, file: this.#path, fault: this.#faultOf(id),
+      keys: network === undefined ? [] : this.#holder.keysOf(network) }, records)
+  }
+
+  /** For another member. */
+  readonly give: Handler<'network-key'> = ({ network: id }, { member }) => {
+    const { identity: { authorityKey, ring }, records } = this.#link
+    const network = records.networks.get(id)
+    if (authorityKey === null || network?.encrypted !== true) {
+      return refuse('no-content', `encrypted network ${id} not found on this manager`)
+    }
+    const requesters = [...records.requests.values()].filter(row => row.network === id).map(({ key }) => ownerOf(key))
+    if (!mayHaveKey(member, { ...network, id, requesters }, rightsFacts(records, member.nodeId))) {
+      return refuse('not-entitled', `${member.nodeName} has no task on encrypted network ${id}`)
+    }
+    return { key: deriveNetworkKey(authorityKey, ring, id, network.createdAt) }
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#looks.close()
+    this.#saver.close()
+  }
+
+  #keyArrives(network: string): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const waiter = { network, resolve }
+    this.#waiting.add(waiter)
+    this.#looks.callIn(0)
+    return settlesWithin(promise, KEY_WAIT_MS).finally(() => this.#waiting.delete(waiter))
+  }
+
+  #faultOf(network: string): string | null {
+    return this.hasCipher ? this.#lacks.get(network)?.fault ?? null : NO_CIPHER
+  }
+
+  #facts(ids: Iterable<string> = this.#link.records.networks.keys()): SealedFact[] {
+    const { nodeId, records } = this.#link
+    const awaited = new Set([...this.#waiting].map(({ network }) => network))
+    return [...ids].flatMap((id): SealedFact[] => {
+      const network = records.networks.get(id)
+      if (network?.encrypted !== true) return []
+      const peers = [...records.nodes].flatMap(([node, { hidden }]) => {
+        const row = records.sealings.get(sealingRowKey(node, id))
+        return row === undefined || node === nodeId ? [] : [{ ...row, node, isHere: !hidden && !row.hidden }]
+      })
+      const use = this.#served.has(id) ? 'served' : awaited.has(id) || network.vni === VNI_INGRESS ? 'awaited' : 'none'
+      return [{ id, createdAt: network.createdAt, use, peers }]
+    })
+  }
+
+  /** Answers whether the packet workers have taken keys since the last look. */
+  #noteInstalled(): boolean {
+    if (this.#handed === null || this.#parts.plane.datapath.generation < this.#handed.generation) return false
+    this.#holder.markInstalled(this.#handed.keys)
+    this.#handed.generation = Infinity
+    return true
+  }
+
+  /** Answers whether keys have come or gone. */
+  #step(): boolean {
+    const holder = this.#holder
+    const { authorityKey, ring } = this.#link.identity
+    const notice = noticeOf(ring)
+    const networks = this.#facts()
+    const lacking = networks.filter(network => this.hasCipher && holder.lacks(network, notice))
+    for (const id of this.#lacks.keys()) if (!lacking.some(network => network.id === id)) this.#lacks.delete(id)
+    for (const network of lacking) {
+      if (authorityKey === null) void this.#fetch(network)
+      else holder.take(deriveNetworkKey(authorityKey, ring, network.id, network.createdAt))
+    }
+    holder.step(this.#parts.clock.nowMs(), networks, notice)
+    for (const { network, resolve } of this.#waiting) if (holder.keys.some(key => key.network === network)) resolve()
+    if (holder.keys.length + lacking.length > 0) this.#looks.callIn(LOOK_MS)
+    if (holder.keys === this.#saved) return false
+    this.#saved = holder.keys
+    this.#saver.saveSurely()
+    return true
+  }
+
+  async #fetch(network: SealedFact): Promise<void> {
+    const { clock, log, plane } = this.#parts
+    const link = this.#link
+    const { signal } = this.#closing
+    const lack = this.#lacks.get(network.id) ?? { atMs: -Infinity, gapMs: AGAIN_MS.first, fault: null }
+    this.#lacks.set(network.id, lack)
+    if (clock.nowMs() < lack.atMs) return this.#looks.callIn(lack.atMs - clock.nowMs())
+    lack.atMs = Infinity
+    try {
+      await this.#calls.run(() => link.rpc.anyManager(async line => {
+        const { key } = await line.call('network-key', { network: network.id })
+        if (key.network !== network.id) throw line.unclear()
+        this.#holder.take(key)
+        if (!this.#holder.lacks(network, noticeOf(link.identity.ring))) return
+        throw new RpcError('no-manager', `${line.peer.nodeName} has no newer key yet`)
+      }, { signal, timeoutMs: CALL_MS }))
+    } catch (error) {
+      const fault = messageOf(error).replaceAll(/[^ -~]/g, '?').slice(0, FAULT_LETTERS_MAX)
+      if (!signal.aborted && lack.gapMs > AGAIN_MS.first && fault !== lack.fault) {
+        lack.fault = fault
+        log.warn({ network: link.records.networks.get(network.id)?.name, reason: fault },
+          'failed to fetch the key of an encrypted network from a manager; will retry')
+        plane.publisher.publishKeys()
+      }
+    }
+    lack.atMs = clock.nowMs() + lack.gapMs
+    lack.gapMs = Math.min(AGAIN_MS.max, 2 * lack.gapMs)
+    this.#looks.callIn(0)
+  }
+}

@@ -1,0 +1,129 @@
+// Keeps the tunnels and the mesh at the address that the underlay has now: DHCP may give another one
+// while the daemon runs, or the first one long after it has started.
+import type { Cancel } from '../../../base/clock.ts'
+import { AbsentError, ConfigError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import type { Settings } from '../../store/state.ts'
+import type { Needs } from '../parts.ts'
+import {
+  type Advertised, findUnderlay, type Named, NO_UNDERLAY, type UnderlayAddress,
+} from './address.ts'
+import { type Attacher, moveTunnels } from './advertise.ts'
+
+/** A change of address is often two: the old one goes, the new one comes. */
+const GATHER_MS = 100
+
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
+  tasks: Attacher
+  /** The tunnels have moved: what else is bound to the address has to follow. */
+  onMoved: () => Promise<void>
+}>
+
+/**
+ * Where the tunnels begin when the daemon starts, and what is wrong with it; null: nothing. While
+ * there is no address the daemon does without, so that its tasks run and people can ask it.
+ * @throws ConfigError when the configuration contradicts itself
+ */
+export async function firstUnderlay(host: Rtnetlink, named: Named, state: Settings, log: Log,
+): Promise<{ underlay: UnderlayAddress; fault: string | null }> {
+  try {
+    return { underlay: await findUnderlay(host, named, advertisedOf(state)), fault: null }
+  } catch (error) {
+    if (!(error instanceof AbsentError)) throw error
+    log.warn({ reason: error.message }, 'waiting for the underlay address')
+    return { underlay: NO_UNDERLAY, fault: error.message }
+  }
+}
+
+export class UnderlayFollower {
+  readonly #parts: Parts
+  #stopListening: () => void = () => {}
+  #cancel: Cancel | undefined
+  #isLooking = false
+  #isStopped = false
+  readonly #once = new LogOnce()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  start(): void {
+    this.#stopListening = this.#parts.plane.addressWatch.listen(() => this.#lookIn(GATHER_MS))
+    this.#lookIn(0)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancel?.()
+    this.#stopListening()
+  }
+
+  #lookIn(ms: number): void {
+    this.#cancel?.()
+    if (!this.#isStopped) this.#cancel = this.#parts.clock.after(ms, () => void this.#look())
+  }
+
+  async #look(): Promise<void> {
+    if (this.#isLooking) return this.#lookIn(GATHER_MS)
+    this.#isLooking = true
+    const { changes, log, onMoved, plane } = this.#parts
+    try {
+      const found = await this.#find()
+      if (found !== null && !this.#isFollowed(found)) {
+        await changes.runSurely(async () => this.#follow(await this.#find()))
+      }
+      await onMoved()
+      this.#once.forget('fault')
+    } catch (error) {
+      if (this.#once.isNew('fault', String(error)) && !changes.isClosed) {
+        log.error({ err: error, underlay: plane.underlay.address },
+          'failed to switch to the new underlay address; will retry')
+      }
+    } finally {
+      this.#isLooking = false
+      // Address notifications from the kernel can be lost.
+      this.#lookIn(this.#parts.config.timers.reconcileSeconds * 1000)
+    }
+  }
+
+  /** Where the tunnels are to begin now; null: there is no address, and the fault says why. */
+  async #find(): Promise<UnderlayAddress | null> {
+    const { config, host, log, plane: { underlay }, state } = this.#parts
+    const current = underlay === NO_UNDERLAY ? null : underlay
+    try {
+      const found = await findUnderlay(host, config.underlay, advertisedOf(state), current)
+      if (found.address === underlay.address) this.#parts.plane.underlayFault = null
+      return found
+    } catch (error) {
+      if (!(error instanceof AbsentError || error instanceof ConfigError)) throw error
+      if (this.#parts.plane.underlayFault !== error.message) {
+        log.warn({ reason: error.message }, 'waiting for the underlay address')
+      }
+      this.#parts.plane.underlayFault = error.message
+      return null
+    }
+  }
+
+  #isFollowed({ address, device }: UnderlayAddress): boolean {
+    const { config, plane: { underlay }, state } = this.#parts
+    const isNamed = config.underlay.address !== undefined || config.underlay.device !== undefined
+    const isKept = isNamed || state.advertise === null
+      || (state.advertise === address && state.advertiseDevice === device)
+    return isKept && address === underlay.address
+  }
+
+  /** In the queue of changes: `init` and `join` move the tunnels, too. */
+  async #follow(found: UnderlayAddress | null): Promise<void> {
+    const { plane, state, tasks } = this.#parts
+    if (found === null || this.#isFollowed(found)) return
+    if (found.address !== plane.underlay.address) await moveTunnels(this.#parts, tasks, found)
+    plane.underlayFault = null
+    if (state.advertise !== null) state.set({ advertise: found.address, advertiseDevice: found.device })
+  }
+}
+
+function advertisedOf({ advertise, advertiseDevice }: Settings): Advertised {
+  return { address: advertise, device: advertiseDevice }
+}

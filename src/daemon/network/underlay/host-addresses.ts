@@ -1,0 +1,37 @@
+// The IPv4 addresses of this machine by which other machines may reach it: one for each device, those
+// of tapmesh itself, of Docker and of containers left out.
+import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
+import { GATEWAY_DEVICE } from '../egress/devices.ts'
+import { HOST_END_PREFIX } from '../egress/rules.ts'
+import { INGRESS_DEVICE } from '../ingress/device.ts'
+
+export type HostAddress = Readonly<{ device: string; address: string }>
+
+/** The host's ends of containers, and the bridges and tunnels between them. */
+const OF_CONTAINERS = new RegExp(`^(?:${[
+  'docker\\d+$', 'docker_gwbridge$', 'br-[0-9a-f]{12}$', 'podman\\d+$', 'cni-podman', 'nerdctl',
+  'veth', 'lxc', 'lxdbr', 'incusbr', 'virbr', 'vnet\\d', 'cni\\d', 'cali', 'vxlan\\.calico$',
+  'tunl\\d', 'flannel', 'cilium_', 'kube-', 'nodelocaldns$', 'weave$',
+].join('|')})`)
+const LINK_LOCAL = '169.254.'
+const LOOPBACK = '127.'
+
+/** @param there all addresses of this machine, of each device the main one first */
+export function hostAddresses(there: readonly AddressedDevice[]): HostAddress[] {
+  const found = new Map<string, HostAddress>()
+  for (const { address, device, isUp } of there) {
+    const isOurs = [INGRESS_DEVICE, GATEWAY_DEVICE].includes(device)
+      || device.startsWith(HOST_END_PREFIX)
+    const isLocal = address.startsWith(LOOPBACK) || address.startsWith(LINK_LOCAL)
+    if (!isUp || isOurs || isLocal || OF_CONTAINERS.test(device) || found.has(device)) continue
+    found.set(device, { device, address })
+  }
+  return [...found.values()]
+}
+
+/** "10.0.2.15 (eth0) and 192.168.56.11 (eth1)" */
+export function addressesText(found: readonly HostAddress[]): string {
+  const texts = found.map(({ address, device }) => `${address} (${device})`)
+  const last = texts.pop() ?? 'none'
+  return texts.length === 0 ? last : `${texts.join(', ')} and ${last}`
+}

@@ -1,0 +1,42 @@
+// Replaces this node's certificate before it expires, and when the node's address has changed.
+import { certify } from '../../../cluster/identity/ca.ts'
+import { makeKeyPair, renewalDueMs } from '../../../cluster/identity/certificates.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { requestRenewal } from '../../../cluster/identity/join-answers.ts'
+import type { TrustParts } from './trust-parts.ts'
+
+/** Between two requests: a manager that refused one does so for some time. */
+const RENEW_EVERY_MS = 10_000
+
+export class CertificateRenewal {
+  readonly #parts: TrustParts
+  #renewAfterMs = 0
+
+  constructor(parts: TrustParts) {
+    this.#parts = parts
+  }
+
+  /** @returns whether there is a new certificate @throws RpcError no manager gives one */
+  async renewIfDue(): Promise<boolean> {
+    const { cluster, host: { clock, log }, identity } = this.#parts
+    const { certificate } = identity.current
+    const hasMoved = cluster.node.transport.isListening && certificate.address !== cluster.address.host
+    const isDue = hasMoved || clock.wallMs() >= renewalDueMs(certificate)
+    if (!isDue || clock.nowMs() < this.#renewAfterMs) return false
+    this.#renewAfterMs = clock.nowMs() + RENEW_EVERY_MS
+    const renewed = await this.#obtain()
+    identity.update(renewed)
+    log.info({ until: new Date(renewed.certificate.notAfterMs).toISOString() }, 'certificate renewed')
+    return true
+  }
+
+  /** A worker asks a manager. A manager has the CA key, and may be the only one. */
+  async #obtain(): Promise<Pick<Identity, 'certificate' | 'privateKey'>> {
+    const { cluster: { address, rpc }, host: { clock }, identity } = this.#parts
+    const { authority, authorityKey, certificate: { nodeId, nodeName, role } } = identity.current
+    const member = { nodeId, nodeName, role, address: address.host }
+    if (authorityKey === null) return rpc.anyManager(line => requestRenewal(line, member, address.port))
+    const { publicKey, privateKey } = makeKeyPair()
+    return { certificate: await certify(authority, authorityKey, member, publicKey, clock.wallMs()), privateKey }
+  }
+}

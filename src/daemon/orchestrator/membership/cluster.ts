@@ -1,0 +1,485 @@
+// The cluster as people and programs of this node see it: begin one, join one, leave it, look
+// into it. One membership at a time; between two of them there is none, and then what it takes
+// (certificates, gossip, store) is not loaded either.
+import { rmSync } from 'node:fs'
+import type { Clock } from '../../../base/clock.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { isThere } from '../../../base/storage-error.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { OBJECT_ID } from '../../../cluster/identity/member.ts'
+import { formatMeshAddress, type MeshAddress } from '../../../cluster/mesh/address.ts'
+import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
+import { Exclusive } from '../../common/exclusive.ts'
+import { notInCluster } from '../../store/records/link.ts'
+import { encodeRow } from '../../store/records/shapes.ts'
+import { namedServices, serviceTaskViews } from '../services/show.ts'
+import type { ServiceTaskView } from '../services/views.ts'
+import { peerSealing } from '../../network/sealing/show.ts'
+import { removeVault } from '../../runtime/secrets/vault.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import type { LastCluster } from '../../store/state.ts'
+import { setPathMtu } from '../../network/underlay/path-mtu.ts'
+import { addressForInit, addressForJoin, type WayBack } from './address.ts'
+import type { ClusterHost } from './host.ts'
+import { clusterView, tableRows, tableSums } from './inspect.ts'
+import type { ClusterLife } from './life.ts'
+import type { Gone } from './revocations.ts'
+import { nodeViews, specVersionOf } from './show.ts'
+import type { TunnelFault } from './tunnel-words.ts'
+import type {
+  ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
+  NodeRole, NodeView, PeerView, PingView, TableRowView, TableView, TokenView, TriedDatagrams,
+} from './views.ts'
+import { Watchers } from './watch.ts'
+
+const CLUSTER_NAME = 'tapmesh'
+const JOIN_TIMEOUT_MS = 15_000
+
+const hasIdentity = (stateDirectory: string): boolean => isThere(`${stateDirectory}/identity`)
+
+/** Load now what a member will need, while something else is waited for. What fails is told by start(). */
+export async function preloadCluster(stateDirectory: string): Promise<void> {
+  try {
+    if (hasIdentity(stateDirectory)) await Promise.all([import('../../../cluster/identity/files.ts'), import('./life.ts')])
+  } catch {
+    // It is tried again there.
+  }
+}
+
+export class Cluster {
+  readonly #host: ClusterHost
+  readonly #turns = new Exclusive()
+  readonly #watchers: Watchers
+  #life: ClusterLife | null = null
+  /** Id that this node has in the cluster that it is about to leave, or has left last. */
+  #parting = ''
+
+  constructor(host: Omit<ClusterHost, 'notify'>) {
+    this.#watchers = new Watchers(host.clock)
+    this.#host = { ...host, notify: event => this.#watchers.notify(event) }
+  }
+
+  /** It was in a cluster when it stopped, or is. */
+  get isMember(): boolean {
+    return hasIdentity(this.#stateDirectory)
+  }
+
+  /**
+   * Go on where this node was when it stopped.
+   * @throws ConfigError when its identity or its store is damaged
+   */
+  start(): Promise<void> {
+    return this.#turns.run(async () => {
+      if (!this.isMember) {
+        await release(this.#host)
+        return this.#forgetPaths()
+      }
+      const { loadIdentity } = await import('../../../cluster/identity/files.ts')
+      const identity = loadIdentity(this.#stateDirectory)
+      if (identity !== null) await this.#begin(identity, [])
+    })
+  }
+
+  async stop(): Promise<void> {
+    const life = this.#life
+    this.#life = null
+    this.#host.state.set({ link: null })
+    await life?.close()
+  }
+
+  /** The underlay may have another address now. */
+  move(): Promise<void> {
+    return this.#turns.run(async () => this.#life?.move())
+  }
+
+  /** null: this node is in no cluster */
+  view(): ClusterView | null {
+    return this.#life === null ? null : clusterView(this.#life)
+  }
+
+  /** Why this node is in no cluster any more, when nobody here wanted that. */
+  last(): LastCluster | null {
+    return this.#life === null ? this.#host.state.lastCluster : null
+  }
+
+  /** @throws ConflictError when this node is in a cluster already */
+  init(spec: InitSpec): Promise<{ cluster: ClusterView; worker: TokenView }> {
+    return this.#turns.run(async () => {
+      this.#checkAlone()
+      const { clock, config, plane } = this.#host
+      const { createCluster } = await import('../../../cluster/identity/identity.ts')
+      const goBack = await addressForInit(this.#host, spec.advertise)
+      const identity = await createCluster({
+        clusterName: spec.name ?? CLUSTER_NAME, insecure: spec.insecure,
+        nodeName: config.node.name, address: plane.underlay.address,
+      }, clock.wallMs())
+      const life = await this.#becomeOr(goBack, () => this.#become(identity, []))
+      return { cluster: clusterView(life), worker: life.trust.token('worker') }
+    })
+  }
+
+  /** @throws ConflictError in a cluster already, or what the others refuse */
+  join(spec: JoinSpec): Promise<JoinedView> {
+    return this.#turns.run(async () => {
+      this.#checkAlone()
+      const { joinCluster, targetsOf } = await import('./join.ts')
+      const goBack = await addressForJoin(this.#host, targetsOf(spec.seeds), spec.advertise)
+      return this.#becomeOr(goBack, async () => {
+        const { identity, place, seeds } = await joinCluster(this.#host, spec)
+        const life = await this.#become(identity, seeds)
+        await this.#untilJoined(life)
+        return { ...clusterView(life), through: place }
+      })
+    })
+  }
+
+  /** @throws ConflictError when the last manager leaves without `force` */
+  leave(force: boolean): Promise<void> {
+    return this.#turns.run(async () => {
+      const life = this.#needed()
+      if (!force) checkLeave(life, this.nodes(), this.#host.state)
+      this.#parting = life.nodeId
+      await release(this.#host)
+      this.#host.state.set({ link: null }) // our rows go with the goodbye, and are not written again
+      const last = await sayGoodbye(life, this.#host.clock)
+      if (last !== null) {
+        this.#host.log.warn({ id: last.nodeId, until: last.certificateUntil },
+          'no manager acknowledged that this node left; its certificate remains valid')
+      }
+      await this.#end(last)
+    })
+  }
+
+  /** @throws ConflictError on a worker */
+  token(role: NodeRole): TokenView {
+    return this.#needed().trust.token(role)
+  }
+
+  async rotateToken(role: NodeRole): Promise<TokenView> {
+    return this.#needed().trust.rotateToken(role)
+  }
+
+  async rotateKeys(): Promise<ClusterView> {
+    const life = this.#needed()
+    life.trust.keys.rotate()
+    return clusterView(life)
+  }
+
+  nodes(): NodeView[] {
+    const life = this.#needed()
+    const { epoch } = life.node
+    return nodeViews({ records: life.records, nodeId: life.nodeId, epoch,
+      members: life.health.members() })
+  }
+
+  node(which: string): NodeView {
+    const nodes = this.nodes()
+    if (which === 'self') return nodes.find(node => node.self)!
+    return findNamed('node', nodes, which)
+  }
+
+  /** @throws ConflictError on a worker, or for another role: that stands in its certificate */
+  async updateNode(which: string, change: NodeChange): Promise<NodeView> {
+    const { id } = this.node(which)
+    updateNode(this.#needed(), this.node(id), change)
+    return this.node(id)
+  }
+
+  /** The tasks of services on a node, by service and slot. */
+  nodeTasks(which: string): ServiceTaskView[] {
+    const { records } = this.#needed()
+    const { id } = this.node(which)
+    return namedServices(records).flatMap(one => serviceTaskViews(records, one)).filter(task => task.node?.id === id)
+  }
+
+  /** @throws ConflictError for a node that is alive, unless `force` is true */
+  async removeNode(which: string, force: boolean): Promise<void> {
+    const life = this.#needed()
+    const node = findRemovable(life, this.nodes(), which, force)
+    if ('status' in node) removeNode(life, node, force)
+    else life.trust.revoke(node)
+  }
+
+  peers(): PeerView[] {
+    const life = this.#needed()
+    const sealed = [...life.records.networks].filter(([, { encrypted }]) => encrypted === true)
+      .map(([id, { name }]) => ({ name, sealing: life.sealing.view(id) }))
+    return life.health.peers()
+      .map(peer => sealed.length === 0 ? peer : { ...peer, sealed: peerSealing(peer.name, sealed) })
+  }
+
+  /** Find out now whether the tunnels to a node, or to all, are open. It takes 3 seconds at most. */
+  async lookAtTunnels(which?: string): Promise<void> {
+    const { tunnels } = this.#needed().health
+    await tunnels.look(which === undefined ? undefined : this.node(which).name)
+  }
+
+  /** What is wrong with tunnels that begin or end here. */
+  tunnelFaults(): TunnelFault[] {
+    return this.#needed().health.tunnels.allFaults()
+  }
+
+  /** How many of the datagrams of each kind get to a node through its tunnel; null: it does not say. */
+  tryTunnel(which: string, kinds: readonly TriedDatagrams[]): Promise<number[] | null> {
+    return this.#needed().health.tunnels.tryOut(this.node(which).name, kinds)
+  }
+
+  tables(): TableView[] {
+    return tableSums(this.#needed())
+  }
+
+  table(name: string): TableRowView[] {
+    return tableRows(this.#needed(), name)
+  }
+
+  /** Changes from now on, until the signal fires. */
+  watch(signal: AbortSignal): AsyncIterable<ClusterChangeView> {
+    this.#needed()
+    return this.#watchers.watch(signal)
+  }
+
+  async ping(which: string, count: number, signal: AbortSignal): Promise<PingView> {
+    const life = this.#needed()
+    const node = this.node(which)
+    if (node.self) throw new UsageError(`"${which}" is this node; specify another node`)
+    return life.health.ping(node, count, signal)
+  }
+
+  get #stateDirectory(): string {
+    return this.#host.config.paths.state
+  }
+
+  #needed(): ClusterLife {
+    if (this.#life !== null) return this.#life
+    throw notInCluster()
+  }
+
+  #checkAlone(): void {
+    if (this.#life === null) return
+    throw new ConflictError(
+      `this node is already part of cluster "${this.#life.identity.cluster.name}"; run \`tapmesh leave\` first`)
+  }
+
+  /** Who is in no cluster in the end has the address that it had before. */
+  async #becomeOr<T>(goBack: WayBack, become: () => Promise<T>): Promise<T> {
+    try {
+      return await become()
+    } catch (error) {
+      await goBack().catch(err => this.#host.log.error({ err }, 'failed to restore the previous underlay address'))
+      throw error
+    }
+  }
+
+  async #untilJoined(life: ClusterLife): Promise<void> {
+    try {
+      await life.node.joined(JOIN_TIMEOUT_MS)
+    } catch (error) {
+      await this.#end()
+      const { port } = this.#host.config.mesh
+      throw new ConflictError(
+        `the cluster admitted this node, but gossip on TCP and UDP port ${port} failed: ${(error as Error).message}`)
+    }
+  }
+
+  /** On disk first: a daemon that dies at any later line is a member at its next start. */
+  async #become(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
+    const { createIdentity } = await import('../../../cluster/identity/files.ts')
+    removeStore(this.#stateDirectory)
+    removeVault(this.#stateDirectory)
+    createIdentity(this.#stateDirectory, identity)
+    this.#host.state.set({ lastCluster: null })
+    try {
+      return await this.#begin(identity, seeds)
+    } catch (error) {
+      await this.#end()
+      throw error
+    }
+  }
+
+  async #begin(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
+    const { ClusterLife } = await import('./life.ts')
+    const life = new ClusterLife(this.#host, identity,
+      by => this.#removed(identity.certificate.nodeId, by))
+    this.#life = life
+    this.#host.state.set({ link: life })
+    try {
+      await life.open(seeds)
+    } catch (error) {
+      await this.stop()
+      throw error
+    }
+    const { cluster, certificate } = identity
+    this.#host.log.info({ cluster: cluster.name, id: cluster.id, role: certificate.role },
+      'cluster membership active')
+    return life
+  }
+
+  /**
+   * Be in no cluster any more. Its networks that tasks still have become this node's own.
+   * @param last what `status` is to say of it
+   */
+  async #end(last: LastCluster | null = null): Promise<void> {
+    const { removeIdentity } = await import('../../../cluster/identity/files.ts')
+    await release(this.#host)
+    await this.stop()
+    this.#host.state.set({ lastCluster: last })
+    removeIdentity(this.#stateDirectory)
+    removeStore(this.#stateDirectory)
+    removeVault(this.#stateDirectory)
+    this.#host.shared.release()
+    await this.#forgetPaths()
+    this.#host.log.info('not part of a cluster')
+  }
+
+  /** Nobody measures the paths to the other nodes any more. */
+  #forgetPaths(): Promise<void> {
+    return this.#host.changes.run(() => setPathMtu(this.#host, null))
+  }
+
+  /** The cluster has said that it does not know this node, which has `nodeId` there, any more. */
+  #removed(nodeId: string, by: string): void {
+    const { clock, log } = this.#host
+    if (this.#parting === nodeId) return // by itself, or this was said before
+    this.#parting = nodeId
+    void this.#turns.run(async () => {
+      if (this.#life?.nodeId !== nodeId) return
+      const last = lastCluster(this.#life, 'removed', by, clock.wallMs())
+      log.error({ by: last.by, again: last.again },
+        'this node was removed by a manager; leaving the cluster')
+      await this.#end(last)
+    }).catch(error => log.error({ err: error }, 'failed to leave the cluster'))
+  }
+}
+
+// ---- leaving: what speaks against it, and what goes with it ----
+
+/** The others hear the goodbye within this time, or find out by themselves. */
+const LEAVE_TIMEOUT_MS = 2000
+/** A manager says within this time that the certificate of this node counts no more. */
+const OUT_TIMEOUT_MS = 5000
+
+/** @throws ConflictError when something would be lost that is not to be lost by mistake */
+function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: NodeState): void {
+  const used = state.networks.list().filter(network => network.scope === 'swarm'
+    && state.tasks.list().some(task => task.service === null
+      && task.endpoints.some(endpoint => endpoint.network === network.id)))
+  if (used.length > 0) {
+    throw new ConflictError('tasks on this node are connected to cluster networks '
+      + `(${used.map(({ name }) => name).join(', ')}); remove the tasks with \`tapmesh rm\`, or use --force`)
+  }
+  const managers = nodes.filter(node => node.role === 'manager' && node.status === 'Ready')
+  const isLast = life.identity.certificate.role === 'manager' && managers.length === 1
+  if (!isLast) return
+  const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
+  throw new ConflictError(
+    `this node is the last manager: leaving erases the cluster state${rest}; use --force to leave anyway`)
+}
+
+/**
+ * Say goodbye to the others.
+ * @returns what is to be remembered of the cluster: null when all is well
+ */
+async function sayGoodbye(life: ClusterLife, clock: Clock): Promise<LastCluster | null> {
+  const hasManagers = (all: boolean) => life.managers(all).some(({ id }) => id !== life.nodeId)
+  let isOut = !hasManagers(true) // nobody is left who would believe the certificate
+  const isHere = hasManagers(false)
+  await life.node.leave(LEAVE_TIMEOUT_MS, async () => {
+    if (isHere) isOut = await settlesWithin(life.trust.isOut, OUT_TIMEOUT_MS, clock)
+  })
+  return isOut ? null : lastCluster(life, 'left', null, clock.wallMs())
+}
+
+/** @param by id or name of the manager that removed this node */
+function lastCluster(life: ClusterLife, end: LastCluster['end'], by: string | null,
+  wallMs: number): LastCluster {
+  const { certificate, cluster } = life.identity
+  const manager = life.managers(true).find(({ id }) => id !== certificate.nodeId)
+  const place = manager === undefined ? 'MANAGER' : formatMeshAddress(manager.address)
+  return {
+    name: cluster.name, nodeId: certificate.nodeId, role: certificate.role, end,
+    by: by === null ? null : life.records.nodes.get(by)?.name ?? by,
+    at: new Date(wallMs).toISOString(),
+    again: `tapmesh join --token TOKEN ${place}`,
+    certificateUntil: new Date(certificate.notAfterMs).toISOString(),
+  }
+}
+
+/** What this node has only as a member of its cluster goes. */
+async function release({ leavers }: ClusterHost): Promise<void> {
+  for (const leave of leavers) await leave()
+}
+
+/** The tables on disk. */
+function removeStore(stateDirectory: string): void {
+  for (const ending of ['', '-wal', '-shm', '-journal']) {
+    rmSync(`${stateDirectory}/cluster.db${ending}`, { force: true })
+  }
+}
+
+// ---- what managers decide about nodes: availability, labels, and that one is to be forgotten ----
+// It stands in the table `node-spec`, apart from what each node says of itself.
+
+/** @throws ConflictError on a worker, or for another role */
+export function updateNode(life: ClusterLife, node: NodeView, change: NodeChange): void {
+  life.checkManager('update nodes')
+  life.checkDisk()
+  const { availability, labelsAdd = {}, labelsRemove = [], role } = change
+  if (role !== undefined && role !== node.role) {
+    throw new ConflictError(`cannot change the role of node ${node.name} in place, because its certificate and keys `
+      + `depend on the role; on ${node.name}, run \`tapmesh leave\`, `
+      + `then \`tapmesh join\` with the token from \`tapmesh join-token ${role}\``,
+    { node: node.name })
+  }
+  const before = life.records.nodeSpecs.get(node.id)
+  const version = specVersionOf(before)
+  if (change.specVersion !== undefined && change.specVersion !== version) {
+    throw new ConflictError(`update out of sequence: node ${node.name} is at spec version ${version}, `
+      + `not ${change.specVersion}; inspect the node again and retry`, { node: node.name, version })
+  }
+  const labels = { ...before?.labels, ...labelsAdd }
+  for (const key of labelsRemove) delete labels[key]
+  const spec: NodeSpecRow = {
+    availability: availability ?? before?.availability ?? 'active', labels, version: version + 1,
+  }
+  life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }])
+}
+
+/**
+ * The node that is to be removed. By force also one that is in no list any more: who has a copy of
+ * its identity could otherwise come back.
+ * @throws ConflictError on a worker; NotFoundError
+ */
+function findRemovable(life: ClusterLife, nodes: readonly NodeView[], which: string,
+  force: boolean): NodeView | Gone {
+  life.checkManager('remove nodes')
+  try {
+    return findNamed('node', nodes, which)
+  } catch (error) {
+    if (!(error instanceof NotFoundError)) throw error
+    const gone = life.trust.revocations.find(which)
+      ?? (OBJECT_ID.test(which) ? { id: which, name: which, role: null } : null)
+    if (gone === null) throw error
+    if (force) return gone
+    throw new NotFoundError(`node "${which}" is no longer in the cluster; `
+      + 'use --force to revoke its certificate and rotate any keys it holds', { which })
+  }
+}
+
+/** @throws ConflictError for a node that is alive unless `force` is true */
+function removeNode(life: ClusterLife, node: NodeView, force: boolean): void {
+  if (node.self) {
+    throw new ConflictError('a node cannot remove itself; run `tapmesh leave` instead',
+      { node: node.name })
+  }
+  if (node.status === 'Ready' && !force) {
+    throw new ConflictError(`node ${node.name} is not down and cannot be removed; `
+      + 'run `tapmesh leave` on that node, or use --force', { node: node.name })
+  }
+  life.checkDisk() // new keys must come there, which nobody else has yet
+  if (life.records.nodeSpecs.has(node.id)) {
+    life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: null }])
+  }
+  life.trust.revoke(node, node.epoch)
+}

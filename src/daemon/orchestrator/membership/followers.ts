@@ -1,0 +1,97 @@
+// The parts of the daemon that act on cluster rows, and which changes each of them is run for.
+import { isDeepStrictEqual } from 'node:util'
+import type { Watcher } from '../../../base/watched-map.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+
+type Source<V, K> = Readonly<{ watch(watcher: Watcher<V, K>): () => void }>
+type Input = Readonly<{ watch(onChange: () => void): () => void }>
+
+export type Follower = Readonly<{
+  follow: (link: ClusterLink) => void
+  /**
+   * It runs in the first pass, and then in each pass after one of these has changed. Without inputs it runs in every
+   * pass, so it must track the changed keys itself.
+   */
+  inputs?: (link: ClusterLink) => readonly Input[]
+}>
+
+/** The changes of a map that meet a condition. */
+export function where<V, K>(source: Source<V, K>, matters: (...change: Parameters<Watcher<V, K>>) => boolean): Input {
+  return { watch: onChange => source.watch((...change) => { if (matters(...change)) onChange() }) }
+}
+
+/** Runs followers in their order, in one pass for all changes of a turn of the event loop. */
+export class Followers {
+  readonly #link: ClusterLink
+  readonly #all: readonly Follower[]
+  readonly #due: Set<Follower>
+  #unwatch: (() => void)[] | null = null
+  #pass: NodeJS.Immediate | undefined
+  #isStopped = false
+
+  constructor(link: ClusterLink, all: readonly Follower[]) {
+    this.#link = link
+    this.#all = all
+    this.#due = new Set(all)
+  }
+
+  get isScheduled(): boolean {
+    return this.#pass !== undefined
+  }
+
+  /** Runs the first pass at once, unless `stop` was called. */
+  start(): void {
+    if (this.#isStopped) return
+    this.#unwatch = this.#all.flatMap(follower => (follower.inputs?.(this.#link) ?? []).map(input => input.watch(() => {
+      this.#due.add(follower)
+      this.schedule()
+    })))
+    this.#run()
+  }
+
+  schedule(): void {
+    if (this.#unwatch === null) return
+    this.#pass ??= setImmediate(() => {
+      this.#pass = undefined
+      this.#run()
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const unwatch of this.#unwatch ?? []) unwatch()
+    this.#unwatch = null
+    clearImmediate(this.#pass)
+  }
+
+  #run(): void {
+    for (const follower of this.#all) {
+      if (this.#due.delete(follower) || follower.inputs === undefined) follower.follow(this.#link)
+    }
+  }
+}
+
+type Parts = Readonly<Record<'agent' | 'ingress' | 'keeper' | 'leases' | 'ports' | 'services' | 'subnets',
+  Pick<Follower, 'follow'>> & {
+  /** The networks of this node, and the ports that its load balancer publishes. */
+  networks: Input
+  published: Input
+}>
+
+/** Those that run after the networks and the forwarding tables have followed the rows. */
+export function daemonFollowers(parts: Parts): Follower[] {
+  const follower = (part: Pick<Follower, 'follow'>, inputs?: Follower['inputs']): Follower =>
+    ({ follow: link => part.follow(link), inputs })
+  return [
+    follower(parts.leases),
+    follower(parts.agent),
+    follower(parts.subnets, ({ records }) => [records.subnets, parts.networks]),
+    follower(parts.ports, () => []),
+    follower(parts.ingress, ({ nodeId, records }) => [parts.published, parts.networks,
+      where(records.leases, key => key.endsWith(`/node/${nodeId}`)),
+      where(records.facts.services, (_, after, before) =>
+        !isDeepStrictEqual(after?.spec.ports ?? [], before?.spec.ports ?? []))]),
+    follower(parts.keeper, ({ records }) => Object.values(records.contents)),
+    follower(parts.services),
+  ]
+}

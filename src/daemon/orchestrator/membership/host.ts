@@ -1,0 +1,33 @@
+// What the cluster needs of the daemon that it lives in.
+import type { Networks } from '../../network/networks/networks.ts'
+import type { SharedNetworks } from '../../network/networks/shared-networks.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import type { HostAddress } from '../../network/underlay/host-addresses.ts'
+import type { Follower } from './followers.ts'
+
+export type ClusterEvent = Readonly<{ what: string; name: string; detail: unknown }>
+
+export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'changes'> & Readonly<{
+  networks: Networks
+  shared: SharedNetworks
+  version: string
+  /**
+   * Have the tunnels begin at an address or device of this machine; a change, said in its turn.
+   * Answers the way back, which takes its turn itself.
+   */
+  advertise: (wanted: string) => Promise<() => Promise<void>>
+  /** By which others may reach this machine. */
+  addresses: () => Promise<HostAddress[]>
+  /** Called when rows have changed, after networks, addresses and the packet path followed them. */
+  followers: readonly Follower[]
+  /**
+   * A message about tasks that are about to stop has come.
+   * @param from id of the node at whose address it began, null where there is none
+   */
+  onDrain: (cluster: ClusterLink, from: string | null, octets: Uint8Array) => void
+  /** Called before this node leaves its cluster, and when it starts in none. */
+  leavers: (() => Promise<void>)[]
+  /** To whoever watches. */
+  notify: (event: ClusterEvent) => void
+}>

@@ -1,0 +1,76 @@
+// Joining: the nodes that were named are asked one after the other, until one answers.
+import { UsageError } from '../../../base/errors.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
+import {
+  formatMeshAddress, MESH_PORT, type MeshAddress, type Target,
+} from '../../../cluster/mesh/address.ts'
+import { RpcError } from '../../../cluster/rpc/error.ts'
+import { reachHint } from './address.ts'
+import type { ClusterHost } from './host.ts'
+import { listenError } from './node.ts'
+import type { JoinSpec } from './views.ts'
+
+/** Of Docker Swarm's managers: who comes from there names it by habit. */
+const SWARM_PORT = 2377
+/** A node of the same name that has just died is given up by the others within this time. */
+export const NAME_WAIT_MS = 20_000
+/** Of the version in a join request, which older managers refuse if it has a new field: this node reads large rows. */
+export const LARGE_ROWS_SUFFIX = '+large-rows'
+/** After these the next of the named nodes may still help. */
+const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
+
+/**
+ * @returns also `place`, the one of the named nodes that answered: "192.168.56.11:7946"
+ * @throws UsageError, RpcError, ConflictError: nothing was changed
+ */
+export async function joinCluster(host: ClusterHost, spec: JoinSpec,
+): Promise<{ identity: Identity; seeds: readonly MeshAddress[]; place: string }> {
+  const targets = targetsOf(spec.seeds)
+  for (const [n, target] of targets.entries()) {
+    try {
+      return { ...await joinOne(host, spec, target), place: formatMeshAddress(target) }
+    } catch (error) {
+      const isLast = n === targets.length - 1
+      if (isLast || !(error instanceof RpcError) || !NOBODY_THERE.has(error.reason)) throw error
+      host.log.warn({ err: error }, 'join failed; trying the next address')
+    }
+  }
+  throw new UsageError('specify the address of at least one cluster node')
+}
+
+async function joinOne(host: ClusterHost, spec: JoinSpec, target: Target): Promise<Joined> {
+  const { clock, config, log, plane, version } = host
+  const { mesh, node, underlay } = config
+  const { address } = plane.underlay
+  // What a manager sends to see whether it arrives is dropped there, and counted so.
+  const strangeFrames = (): number => plane.datapath.drops()['bad_flags'] ?? 0
+  const before = strangeFrames()
+  return joinThrough({
+    target, token: spec.token, nodeName: node.name, address, clock, version: version + LARGE_ROWS_SUFFIX,
+    port: mesh.port, waitMs: NAME_WAIT_MS,
+    reach: {
+      tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before,
+      hint: reachHint(host, await host.addresses()),
+      explain: error => listenError(error, { host: address, port: mesh.port }),
+    },
+    onWait: text => log.warn({ reason: text }, 'waiting to join'),
+  })
+}
+
+/** Where Swarm's port was named, and no tapmesh is there, ours is asked. */
+export function targetsOf(seeds: readonly string[]): Target[] {
+  return seeds.map(targetOf).flatMap(target =>
+    target.port === SWARM_PORT ? [target, { ...target, port: MESH_PORT }] : [target])
+}
+
+/** "node1", "192.168.56.11:7946" or "[fd00::1]:7946" */
+function targetOf(text: string): Target {
+  const found = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text)
+  const port = Number(found?.[3] ?? MESH_PORT)
+  const host = found?.[1] ?? found?.[2]
+  if (host === undefined || port < 1 || port > 65_535) {
+    throw new UsageError(`invalid address "${text}": expected HOST or HOST:PORT`)
+  }
+  return { host, port }
+}

@@ -1,0 +1,206 @@
+// The gossip keys and join secrets: a manager rotates them and announces that in a row, and the others fetch them.
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { ConflictError } from '../../../base/errors.ts'
+import { type Identity, makeGossipKey, makeGossipKeys } from '../../../cluster/identity/identity.ts'
+import { keysIn, type SharedKeys } from '../../../cluster/identity/join-answers.ts'
+import {
+  adopt, compareNotices, decodeNotice, encodeNotice, EPOCH_GRACE_MS, EPOCH_SWITCH_MS, forgetFormer, isReplacementDue,
+  type KeyRing, keysForMesh, keysWhileSwitching, nextLamport, noticeOf, replaceKeys, rotate, rotationDueMs,
+  rotationWaitMs,
+} from '../../../cluster/identity/keyring.ts'
+import { digestOfSecrets, type JoinSecrets } from '../../../cluster/identity/token.ts'
+import type { MeshKeys } from '../../../cluster/mesh/events.ts'
+import { RpcError } from '../../../cluster/rpc/error.ts'
+import type { Tables } from '../../../cluster/tables/tables.ts'
+import { decodeRow, encodeRow, KEY_RING, KEY_SECRETS, secretsRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { isPresent } from './show.ts'
+import type { TrustParts } from './trust-parts.ts'
+
+/** Between two calls to managers that may not respond. */
+const FETCH_EVERY_MS = 5000
+/** A timer may end a little before the clock says so. */
+const TIMER_SLACK_MS = 20
+
+export class KeyRotation {
+  readonly #parts: TrustParts
+  readonly #clock: Clock
+  /**
+   * When all keys were replaced. For a while an old key still encrypts, so that the other nodes learn of the new ones
+   * and fetch them; the old keys decrypt for somewhat longer.
+   */
+  #replacedAtMs = -Infinity
+  #mustFetch = true
+  #mustAnnounce = false
+  #fetchAfterMs = 0
+
+  constructor(parts: TrustParts) {
+    this.#parts = parts
+    this.#clock = parts.host.clock
+  }
+
+  get isPending(): boolean {
+    return this.#mustFetch || this.#mustAnnounce
+  }
+
+  meshKeys(): MeshKeys {
+    const { cluster, ring } = this.#identity
+    if (cluster.insecure) return { primary: null, all: [] }
+    const all = this.#ageMs < EPOCH_SWITCH_MS ? keysWhileSwitching(ring) : keysForMesh(ring)
+    return { primary: all[0]!, all }
+  }
+
+  /** The first manager of a cluster announces the keys in use. */
+  begin(): void {
+    const { certificate, cluster } = this.#identity
+    if (certificate.role !== 'manager' || cluster.insecure) return
+    if (this.#node.tables.get(TABLE_CLUSTER, KEY_RING) === null) this.#announceRing()
+  }
+
+  /** The row KEY_RING or KEY_SECRETS has changed. */
+  follow(): void {
+    const { tables } = this.#node
+    // A partition may have left the older notice: whoever has the newer ring announces it again.
+    if (announcedOrder(tables, this.#identity.ring) < 0) this.#mustAnnounce = true
+    if (!lacksKeys(tables, this.#identity)) return
+    this.#mustFetch = true
+    this.#fetchAfterMs = 0
+  }
+
+  /** @throws ConflictError on a worker, in an insecure cluster, too soon after the last time */
+  rotate(): void {
+    this.#parts.cluster.checkManager('rotate keys')
+    const { cluster, ring } = this.#identity
+    if (cluster.insecure) throw new ConflictError('this cluster was created with --insecure and has no keys to rotate')
+    const waitMs = this.#rotationWaitMs()
+    if (waitMs > 0) {
+      throw new ConflictError('the previous key rotation is still propagating to all nodes; '
+        + `try again in ${Math.ceil(waitMs / 1000)} s`, { waitMs })
+    }
+    this.#beginRing(rotate(ring, makeGossipKey(), nextLamport(ring), this.#clock.wallMs()))
+  }
+
+  /** Replaces all keys, because a removed node has them. */
+  replace(): void {
+    const { removedMembers } = this.#parts.revocations
+    this.#beginRing(replaceKeys(this.#identity.ring, makeGossipKeys(), removedMembers, this.#clock.wallMs()))
+  }
+
+  rotateIfDue(): void {
+    const { ring } = this.#identity
+    const { revocations } = this.#parts
+    if (isReplacementDue(ring, revocations.removedMembers)) return this.replace()
+    const isDue = this.#clock.wallMs() >= rotationDueMs(ring) || revocations.isOpenToAny(ring)
+    if (isDue && this.#rotationWaitMs() === 0) this.rotate()
+  }
+
+  /** The other managers fetch them. @throws ConfigError the disk refuses, and nothing has changed */
+  changeSecrets(secrets: JoinSecrets): void {
+    this.#parts.identity.saveNewSecrets(secrets)
+    this.#parts.identity.update({ secrets })
+    const value = encodeRow({ digest: digestOfSecrets(secrets) })
+    this.#node.write([{ table: TABLE_CLUSTER, key: KEY_SECRETS, value }])
+  }
+
+  /** After a replacement, switches to the new keys and later forgets the old ones. */
+  advance(): void {
+    if (this.#replacedAtMs === -Infinity || this.#ageMs < EPOCH_SWITCH_MS) return
+    if (this.#ageMs < EPOCH_GRACE_MS) return this.#node.setKeys(this.meshKeys())
+    this.#replacedAtMs = -Infinity
+    this.#keepRing(forgetFormer(this.#identity.ring))
+  }
+
+  /** Right after a node was removed an old key still encrypts, which a joining node does not get. */
+  async untilSwitched(): Promise<void> {
+    const waitMs = EPOCH_SWITCH_MS - this.#ageMs
+    if (waitMs > 0) await sleep(this.#clock, waitMs + TIMER_SLACK_MS, this.#parts.closing)
+    if (waitMs > -EPOCH_GRACE_MS && !this.#parts.closing.aborted) this.#node.setKeys(this.meshKeys())
+  }
+
+  /** Announces or fetches keys if that is pending. @throws RpcError */
+  async synchronize(): Promise<void> {
+    const { cluster } = this.#parts
+    const { nodeId, role } = this.#identity.certificate
+    if (this.#mustAnnounce && role === 'manager') this.#announceRing()
+    this.#mustAnnounce = false
+    // Alone although others are known: perhaps they have keys that this node has missed.
+    if (!this.#node.members().some(isPresent)) this.#mustFetch = true
+    if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
+    if (cluster.managers(true).every(({ id }) => id === nodeId)) return
+    this.#fetchAfterMs = this.#clock.nowMs() + FETCH_EVERY_MS
+    await cluster.rpc.anyManager(async line => {
+      this.#take(keysIn(await line.call('keys', {}), line))
+      // That manager may have learned of the new keys just now, as this node has.
+      if (this.#lacksKeys()) throw new RpcError('no-manager', `${line.peer.nodeName} has no newer keys yet`)
+    }, { includeDown: true })
+    this.#mustFetch = this.#lacksKeys()
+  }
+
+  get #identity(): Identity {
+    return this.#parts.identity.current
+  }
+
+  get #node(): TrustParts['cluster']['node'] {
+    return this.#parts.cluster.node
+  }
+
+  get #ageMs(): number {
+    return this.#clock.nowMs() - this.#replacedAtMs
+  }
+
+  #lacksKeys(): boolean {
+    return lacksKeys(this.#node.tables, this.#identity)
+  }
+
+  #rotationWaitMs(): number {
+    const gapMs = this.#parts.host.config.timers.keyRotationGapSeconds * 1000
+    return rotationWaitMs(this.#identity.ring, this.#clock.wallMs(), gapMs)
+  }
+
+  #take({ ring: theirs, secrets }: SharedKeys): void {
+    const ring = adopt(this.#identity.ring, theirs)
+    if (ring.current !== this.#identity.ring.current) this.#keepRing(ring)
+    if (secrets !== null && areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
+  }
+
+  #beginRing(ring: KeyRing): void {
+    this.#parts.identity.saveNewRing(ring)
+    this.#keepRing(ring)
+    this.#announceRing()
+  }
+
+  #keepRing(ring: KeyRing): void {
+    if (ring.epoch !== this.#identity.ring.epoch) this.#replacedAtMs = this.#clock.nowMs()
+    this.#parts.identity.update({ ring })
+    this.#node.setKeys(this.meshKeys())
+  }
+
+  #announceRing(): void {
+    this.#node.write([{ table: TABLE_CLUSTER, key: KEY_RING, value: encodeNotice(this.#identity.ring) }])
+  }
+}
+
+// ---- what the shared rows say of the keys, held against those that this node has ----
+// A row tells that there are others, never the keys themselves; managers hand those over.
+
+type Rows = Pick<Tables, 'get'>
+
+/** Above zero when a newer ring than this was announced, below when the row is the older one. */
+export function announcedOrder(rows: Rows, ring: KeyRing): number {
+  const value = rows.get(TABLE_CLUSTER, KEY_RING)?.value ?? null
+  const notice = value === null ? null : decodeNotice(value)
+  return notice === null ? 0 : compareNotices(notice, noticeOf(ring))
+}
+
+/** Whether these are the join secrets in force: those that were announced last, or the first. */
+export function areInForce(rows: Rows, secrets: JoinSecrets): boolean {
+  const value = rows.get(TABLE_CLUSTER, KEY_SECRETS)?.value ?? null
+  const announced = value === null ? null : decodeRow(secretsRow, value)
+  return announced === null || announced.digest === digestOfSecrets(secrets)
+}
+
+/** Whether managers are to be asked. A worker has no secrets and needs none. */
+export function lacksKeys(
+  rows: Rows, { ring, secrets }: Pick<Identity, 'ring' | 'secrets'>,
+): boolean {
+  return announcedOrder(rows, ring) > 0 || (secrets !== null && !areInForce(rows, secrets))
+}

@@ -1,0 +1,75 @@
+// A membership that has not opened its sockets: which rows it accepts, what it counts, and what it refuses to change.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { pino } from 'pino'
+import { ConflictError } from '../../../base/errors.ts'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { createIdentity } from '../../../cluster/identity/files.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { makeCluster, makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
+import { signRow } from '../../../cluster/identity/signature.ts'
+import type { Row } from '../../../cluster/tables/rows.ts'
+import { encodeRow, nodeKey, type NodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
+import { NO_UNDERLAY } from '../../network/underlay/address.ts'
+import type { ClusterHost } from './host.ts'
+import { clusterView } from './inspect.ts'
+import { ClusterLife } from './life.ts'
+
+const manager = await makeCluster()
+const worker = await makeMember(manager)
+
+function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): ClusterLife {
+  const state = mkdtempSync(join(tmpdir(), 'tapmesh-life-'))
+  createIdentity(state, manager)
+  const log = pino({ level: 'silent' })
+  const parts = { state: { pathMtu: null, unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
+    config: { paths: { state }, mesh: { port: 7946 }, timers: {} } }
+  const host = { ...parts, log, clock, followers: [], notify() {} } as unknown as ClusterHost
+  const life = new ClusterLife(host, manager, () => {})
+  t.teardown(async () => {
+    await life.close()
+    rmSync(state, { recursive: true })
+  })
+  return life
+}
+
+/** The signer's own node row; null: its deletion. */
+function nodeRowOf(signer: Identity, change: Partial<NodeRow> | null): Row {
+  const { address, nodeId, nodeName: name, role } = signer.certificate
+  const value = change && encodeRow({ name, role, address, version: '', port: 4789, meshPort: 7946, joinedAt: '',
+    remoteChecksum: false, labels: {}, ...change })
+  const stamp = { ms: NOW_MS, counter: 0, node: nodeId, epoch: 1 }
+  const row = { table: TABLE_NODE, key: nodeKey(nodeId), value, stamp }
+  return { ...row, proof: signRow(signer, row) }
+}
+
+test('a node row must have the name and role of its signer\'s certificate', t => {
+  const { trust } = lifeOf(t)
+  t.is(trust.faultOf(nodeRowOf(worker, { role: 'manager' })), 'wrong-role')
+  t.is(trust.faultOf(nodeRowOf(manager, { role: 'worker' })), 'wrong-role')
+  t.is(trust.faultOf(nodeRowOf(worker, { name: 'node-1' })), 'wrong-name')
+  t.is(trust.faultOf(nodeRowOf(worker, {})), null)
+  t.is(trust.faultOf(nodeRowOf(manager, {})), null)
+  t.is(trust.faultOf(nodeRowOf(worker, null)), null)
+  t.is(trust.faultOf(nodeRowOf(worker, { address: '192.168.56.99' })), null, 'a node moves before it renews')
+})
+
+test('counters are listed before their first event', t => {
+  t.like(clusterView(lifeOf(t)).counters, { 'joins.not-entitled': 0, 'tables.refusedByCheck': 0, 'tunnels.refused': 0 })
+})
+
+test('a manager that is leaving refuses changes, which it could no longer publish', async t => {
+  t.plan(2)
+  const clock = new FakeClock(NOW_MS)
+  const life = lifeOf(t, clock)
+  const left = life.node.leave(0, async () => {
+    for (const change of [() => life.checkManager('update nodes'), () => life.trust.rotateToken('worker')]) {
+      t.throws(change, { instanceOf: ConflictError, message: /^this node is leaving the cluster/ })
+    }
+  })
+  await new Promise(setImmediate)
+  clock.advance(0)
+  await left
+})

@@ -1,0 +1,270 @@
+// One membership of this node in a cluster, from its start to its end: rows of the tables become
+// networks, addresses and table images here, and what this node has becomes rows there.
+import { cpus, totalmem } from 'node:os'
+import { ConflictError } from '../../../base/errors.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { ReachCaller } from '../../../cluster/identity/reach.ts'
+import type { MeshAddress } from '../../../cluster/mesh/address.ts'
+import { type Contact, contactOf } from '../../../cluster/mesh/contact.ts'
+import { RpcClient } from '../../../cluster/rpc/client.ts'
+import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { makeDrainCounters } from '../../../cluster/services/drains.ts'
+import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import type { Change, Write } from '../../../cluster/tables/events.ts'
+import { tasksOf } from '../../store/records/facts.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { ClusterRecords, recordOf } from '../../store/records/records.ts'
+import {
+  encodeRow, nodeKey, type NodeRow, SHARED_TABLES, TABLE_NETWORK,
+  TABLE_NODE,
+} from '../../store/records/shapes.ts'
+import { ownLabels } from '../../network/sealing/cipher.ts'
+import { NetworkKeys } from '../../network/sealing/network-keys.ts'
+import { openStore, type Store } from '../../store/store.ts'
+import { StoreKeeper } from '../../store/store-keeper.ts'
+import { NO_UNDERLAY } from '../../network/underlay/address.ts'
+import { Followers, where } from './followers.ts'
+import type { ClusterHost } from './host.ts'
+import { ClusterNode } from './node.ts'
+import { PeerHealth } from './peer-health.ts'
+import { ClusterTrust } from './trust.ts'
+
+const meshAddressOf = (node: NodeRow): MeshAddress => ({ host: node.address, port: node.meshPort })
+
+export class ClusterLife implements ClusterLink {
+  readonly records = new ClusterRecords()
+  readonly rpc: RpcClient
+  readonly trust: ClusterTrust
+  readonly sealing: NetworkKeys
+  readonly node: ClusterNode
+  readonly health: PeerHealth
+  readonly restoredTasks: ReadonlyMap<string, ServiceTaskRow>
+  readonly drainCounters = makeDrainCounters()
+  /** Calls newcomers back. */
+  readonly reachCaller = new ReachCaller((to, octets) => this.node.transport.send(to, octets),
+    () => this.address.host)
+  readonly #host: ClusterHost
+  readonly #store: Store
+  readonly #keeper: StoreKeeper
+  readonly #followers: Followers
+  /** Changes that the packet path does not have yet. */
+  readonly #pending: Change[] = []
+  #isFirst = false
+
+  constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void) {
+    const { clock, config, log, plane } = host
+    this.#host = host
+    this.sealing = new NetworkKeys(host, this)
+    const path = `${config.paths.state}/cluster.db`
+    this.#store = openStore(path, clock.wallMs())
+    this.#keeper = new StoreKeeper(this.#store, { path, unsaved: host.state.unsaved, clock, log })
+    this.rpc = new RpcClient(this, host)
+    const handlers = new RpcHandlers(host.handlers)
+    handlers.register('network-key', this.sealing.give)
+    this.trust = new ClusterTrust(host, identity, this, handlers, onRemoved)
+    this.node = new ClusterNode({
+      nodeId: identity.certificate.nodeId, name: identity.certificate.nodeName,
+      label: identity.cluster.id, keys: this.trust.keys.meshKeys(), address: this.address,
+      isAddressAbsent: plane.underlay === NO_UNDERLAY, store: this.#keeper, clock,
+      log: log.child({ room: 'cluster' }),
+      failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
+      check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
+      onTls: socket => this.trust.server.accept(socket),
+      onOther: octets => this.reachCaller.hear(octets),
+      onRows: changes => this.#changed(changes),
+      onMembers: left => this.#membersChanged(left),
+      onTunnel: (from, octets) => this.health.tunnels.spoken(from, octets),
+      onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
+      onEvent: (what, name, detail) => host.notify({ what, name, detail }),
+    })
+    this.health = new PeerHealth(host, this, identity.certificate.nodeName)
+    const { state } = host
+    this.#followers = new Followers(this, [
+      { follow: () => host.shared.follow(this), inputs: ({ records }) => [records.networks, state.networks,
+        // A removed network stays until its last endpoint here is gone.
+        where(state.endpoints, (_, after, before) =>
+          after === undefined && state.endpointsIn(before!.endpoint.network).size === 0)] },
+      { follow: () => this.#publish() },
+      ...host.followers,
+      { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes] },
+    ])
+    const { tables } = this.node
+    for (const { name } of SHARED_TABLES) {
+      for (const { row, isShown } of tables.allRows(name)) {
+        const change = { table: name, key: row.key, new: row, isShown }
+        this.records.apply(recordOf(change))
+        this.trust.follow(change)
+      }
+    }
+    this.restoredTasks = tasksOf(this.records, this.nodeId)
+  }
+
+  get identity(): Identity {
+    return this.trust.identity
+  }
+
+  get nodeId(): string {
+    return this.identity.certificate.nodeId
+  }
+
+  /** Where this node's gossip arrives, or is to arrive as soon as the underlay has an address. */
+  get address(): MeshAddress {
+    const { config, plane: { underlay } } = this.#host
+    const host = underlay === NO_UNDERLAY ? this.identity.certificate.address : underlay.address
+    return { host, port: config.mesh.port }
+  }
+
+  /** Managers that are here, this node perhaps among them. @param all also those that are not */
+  managers(all = false): { id: string; address: MeshAddress }[] {
+    return [...this.records.nodes]
+      .filter(([, node]) => node.role === 'manager' && (all || !node.hidden))
+      .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
+  }
+
+  addressOf(nodeId: string): MeshAddress | undefined {
+    const node = this.records.nodes.get(nodeId)
+    return node && meshAddressOf(node)
+  }
+
+  /** Where gossip of this node and of the others that are here arrives. */
+  places(): MeshAddress[] {
+    return [...this.records.nodes.values()].filter(node => !node.hidden).map(meshAddressOf)
+  }
+
+  isRemoved(nodeId: string): boolean {
+    return this.trust.revocations.has(nodeId)
+  }
+
+  get isManager(): boolean {
+    return this.identity.certificate.role === 'manager'
+  }
+
+  get isSplit(): boolean {
+    return this.node.members().some(member => member.state === 'dead' && member.id !== null)
+  }
+
+  get isCaughtUp(): boolean {
+    return this.#isFirst || this.node.tables.peers().some(peer => peer.isEqual === true)
+  }
+
+  get isFollowed(): boolean {
+    return !this.#followers.isScheduled
+  }
+
+  /** @throws ConflictError when the address cannot be had */
+  async open(seeds: readonly MeshAddress[]): Promise<void> {
+    this.#isFirst = seeds.length + this.#knownPlaces().length === 0
+    await this.node.open([...seeds, ...this.#knownPlaces()])
+    this.node.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId),
+      value: encodeRow(this.#ownNode()) }])
+    this.trust.begin()
+    this.health.start()
+    this.#followers.start()
+  }
+
+  /**
+   * Follow the underlay to the address that it has now. Nothing happens when it has the same.
+   * @throws ConflictError when gossip cannot listen there
+   */
+  async move(): Promise<void> {
+    if (this.#host.plane.underlay === NO_UNDERLAY) return
+    this.#host.shared.follow(this) // the MTU of networks depends on that of the underlay
+    if (this.node.isAt(this.address)) return
+    await this.node.move(this.address, this.#knownPlaces())
+    this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value: encodeRow(this.#ownNode()) }])
+    this.health.move()
+  }
+
+  write(writes: readonly Write[]): void {
+    this.node.write([...writes])
+  }
+
+  send(to: string, octets: Uint8Array): void {
+    this.node.send(this.records.nodes.get(to)?.name ?? '', octets)
+  }
+
+  contact(nodeId: string): Contact | null {
+    return contactOf(this.node.mesh, this.records.nodes.get(nodeId)?.name ?? '')
+  }
+
+  callAll(): void {
+    this.node.callAll()
+  }
+
+  /** @throws ConflictError on a worker, and once this node has announced that it leaves: its writes are dropped */
+  checkManager(what: string): void {
+    if (this.node.tables.hasLeft) {
+      throw new ConflictError(
+        `this node is leaving the cluster, and only managers can ${what}; run this command on another manager`)
+    }
+    if (this.isManager) return
+    const managers = [...this.records.nodes.values()]
+      .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
+    throw new ConflictError(`this node is a worker, and only managers can ${what}; `
+      + `run this command on a manager${managers.length > 0 ? `: ${managers.join(', ')}` : ''}`)
+  }
+
+  checkDisk(): void {
+    this.#keeper.check()
+  }
+
+  async close(): Promise<void> {
+    this.#followers.stop()
+    this.trust.close()
+    this.sealing.close()
+    this.health.close()
+    await this.node.close()
+    this.#keeper.close()
+    this.#store.close()
+  }
+
+  #ownNode(): NodeRow {
+    const { clock, config, version } = this.#host
+    const { nodeName, role } = this.identity.certificate
+    const before = this.records.nodes.get(this.nodeId)
+    return {
+      name: nodeName, role, version, address: this.address.host,
+      port: config.underlay.port, meshPort: config.mesh.port,
+      joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
+      remoteChecksum: config.plane.remoteChecksum && config.underlay.udpChecksum,
+      labels: ownLabels(before?.labels, this.sealing.hasCipher),
+      resources: { memoryOctets: totalmem(), nanoCpus: cpus().length * 1e9 },
+    }
+  }
+
+  /** Where the others were when they were seen last. */
+  #knownPlaces(): MeshAddress[] {
+    return [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => meshAddressOf(node))
+  }
+
+  #changed(changes: readonly Change[]): void {
+    let acts = false
+    for (const change of changes) {
+      acts = this.records.apply(recordOf(change)) || acts
+      this.trust.follow(change)
+    }
+    this.#pending.push(...changes)
+    // Who creates a network is shown it in the same breath.
+    if (changes.some(({ table }) => table === TABLE_NETWORK)) this.#host.shared.follow(this)
+    if (acts) this.#followers.schedule()
+    if (this.isFollowed) this.#pending.splice(0).forEach(change => this.#notify(change))
+  }
+
+  #notify({ table, key, old, new: row, wasShown, isShown }: Change): void {
+    const change = row === null || row.value === null ? 'delete'
+      : old !== row || wasShown === isShown ? 'set' : isShown ? 'show' : 'hide'
+    const detail = row === null ? null : { writtenAt: new Date(row.stamp.ms).toISOString() }
+    this.#host.notify({ what: change, name: `${table}/${key}`, detail })
+  }
+
+  #publish(): void {
+    this.#host.plane.publisher.publish()
+    this.#pending.splice(0).forEach(change => this.#notify(change)) // the packet path has them, too
+  }
+
+  #membersChanged(left: string | null): void {
+    if (left !== null) this.trust.server.freeName(left)
+    this.health.follow()
+    this.#followers.schedule()
+  }
+}

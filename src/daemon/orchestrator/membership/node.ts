@@ -1,0 +1,355 @@
+// This node in its cluster: the mesh brings messages and says who lives, the tables keep what all
+// nodes know, and each feeds the other. Nothing is decided here of networks or tasks.
+import { randomBytes, randomInt } from 'node:crypto'
+import type { Socket } from 'node:net'
+import { z } from 'zod'
+import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
+import { ConflictError } from '../../../base/errors.ts'
+import { makeRandom } from '../../../base/prng.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { formatMeshAddress, type MeshAddress, sameAddress } from '../../../cluster/mesh/address.ts'
+import { MeshDriver } from '../../../cluster/mesh/driver.ts'
+import type { MeshKeys, MeshNews } from '../../../cluster/mesh/events.ts'
+import { failureDetectionTimings } from '../../../cluster/mesh/failure-detection.ts'
+import { Mesh } from '../../../cluster/mesh/mesh.ts'
+import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
+import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
+import { DRAIN_MESSAGE } from '../../../cluster/services/drain-message.ts'
+import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
+import type { MemberView } from '../../../cluster/swim/members.ts'
+import { TABLES_MESSAGE } from '../../../cluster/tables/codec.ts'
+import type {
+  Change, Notice, Peer, TablesEffect, TablesEvent, Write,
+} from '../../../cluster/tables/events.ts'
+import type { Row } from '../../../cluster/tables/rows.ts'
+import { Tables } from '../../../cluster/tables/tables.ts'
+import type { Needs } from '../../network/parts.ts'
+import { SHARED_TABLES } from '../../store/records/shapes.ts'
+import type { Store } from '../../store/store.ts'
+
+/** What SWIM knows of another member. */
+export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'heardMs' | 'roundTripMs'> & Readonly<{
+  /** Node id, from its metadata; null for a foreign member. */
+  id: string | null
+  epoch: number
+  /** Why it is not alive; may be empty. */
+  reason: string
+}>
+
+type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
+  nodeId: string
+  name: string
+  /** Label of every packet: the cluster's id. */
+  label: string
+  keys: MeshKeys
+  address: MeshAddress
+  /** The address is not this machine's yet: `move` says when it is. */
+  isAddressAbsent: boolean
+  /** It keeps rows also while the disk does not take them: saving never fails. */
+  store: Pick<Store, 'epoch' | 'restored' | 'save'>
+  /** See `failureDetectionTimings`; absent: 1. */
+  failureDetectionMultiplier?: number
+  /** Why a row that came from elsewhere is not taken; null when it is. */
+  check: (row: Row) => string | null
+  prove: (row: Row) => Uint8Array
+  /** A connection that begins with TLS: somebody wants to join, or asks for keys. */
+  onTls: (socket: Socket) => void
+  /** A datagram of another protocol, perhaps; false: it is for the mesh. */
+  onOther?: (octets: Uint8Array) => boolean
+  onRows: (changes: readonly Change[]) => void
+  /** @param from id of the node at whose address it began, null where there is none */
+  onDrain: (from: string | null, octets: Uint8Array) => void
+  /** A message about the tunnels between that member and this node. */
+  onTunnel: (from: string | null, octets: Uint8Array) => void
+  /** @param left name of the member that has just said goodbye, if one has */
+  onMembers: (left: string | null) => void
+  /** A manager has taken this node out of the cluster. */
+  onRemoved: (by: string) => void
+  onEvent: (what: string, name: string, detail: unknown) => void
+}>
+
+export class ClusterNode {
+  readonly tables: Tables
+  readonly mesh: Mesh
+  readonly transport: NodeTransport
+  readonly #parts: ClusterNodeParts
+  readonly #driver: MeshDriver
+  readonly #alarm: Alarm
+  readonly #reasons = new Map<string, string>()
+  readonly #joined = Promise.withResolvers<void>()
+  readonly #gone = Promise.withResolvers<void>()
+  readonly #waiting: TablesEvent[] = []
+  readonly #crowded: RateLimitedLog
+  readonly #conflicts: RateLimitedLog
+  readonly #twins: RateLimitedLog
+  #isBusy = false
+  #joinFailure = 'no node responded'
+  #epoch: number
+  #isClosed = false
+
+  constructor(parts: ClusterNodeParts) {
+    const { address, clock, isAddressAbsent, keys, label, name, nodeId, onTls } = parts
+    const { epoch, restored } = parts.store
+    this.#parts = parts
+    this.#alarm = makeAlarm(clock)
+    this.#epoch = epoch
+    const random = makeRandom(randomInt(2 ** 32))
+    this.mesh = new Mesh({
+      nowMs: clock.nowMs(), random, randomOctets: octets => randomBytes(octets), name, address,
+      epoch, meta: encodeMeta({ id: nodeId, epoch }), label, keys,
+      bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
+      hasKeepAlive: member => decodeMeta(member.meta) !== null,
+      ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
+    })
+    const limited = (sentence: string) => new RateLimitedLog(parts.log, clock, sentence)
+    this.#crowded = limited('gossip connection limit reached, mostly by one source address')
+    this.#conflicts = limited('node name conflict; the newer node must wait')
+    this.#twins = limited(NOTICES.twin)
+    this.transport = new NodeTransport({ address: isAddressAbsent ? null : address, onTls,
+      ...parts.onOther === undefined ? {} : { onOther: parts.onOther },
+      onCrowd: source => this.#crowded.warn(source, { limit: STREAMS_MAX }) })
+    this.#driver = new MeshDriver({
+      mesh: this.mesh, transport: this.transport, clock, onNews: news => this.#heard(news),
+    })
+    this.tables = new Tables({
+      name, node: nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
+      check: parts.check, prove: parts.prove,
+      ...restored === null ? {} : { restored },
+    }, clock.nowMs())
+  }
+
+  get epoch(): number {
+    return this.#epoch
+  }
+
+  /** @throws ConflictError when the address is in use or is not this machine's */
+  async open(seeds: readonly MeshAddress[]): Promise<void> {
+    await this.#driver.open()
+      .catch(error => Promise.reject(listenError(error, this.#parts.address)))
+    this.#step({ type: 'start' })
+    this.#driver.handle({ type: 'join', seeds })
+  }
+
+  /** Whether its gossip is received there. */
+  isAt(address: MeshAddress): boolean {
+    return sameAddress(this.transport.address, address) && this.transport.isListening
+  }
+
+  /**
+   * Be at another address from now on, and look for the others from there.
+   * @throws ConflictError when it cannot be had; this node stays where it was
+   */
+  async move(address: MeshAddress, seeds: readonly MeshAddress[]): Promise<void> {
+    await this.transport.move(address)
+      .catch(error => Promise.reject(listenError(error, address)))
+    this.#driver.handle({ type: 'address', address })
+    this.#driver.handle({ type: 'join', seeds })
+  }
+
+  /** Settles when somebody has answered; rejects with the last reason when the time is over. */
+  async joined(timeoutMs: number): Promise<void> {
+    if (!await settlesWithin(this.#joined.promise, timeoutMs, this.#parts.clock)) throw new Error(this.#joinFailure)
+  }
+
+  write(writes: readonly Write[]): void {
+    if (writes.length > 0) this.#step({ type: 'write', writes })
+  }
+
+  /** To a member; with `isReliable` in a stream, else it may be lost. */
+  send(to: string, octets: Uint8Array, isReliable = false): void {
+    this.#driver.handle({ type: 'send', to, octets, reliable: isReliable })
+  }
+
+  /** Ask all members that were not heard for a moment for a sign of life. */
+  callAll(): void {
+    this.#driver.handle({ type: 'call' })
+  }
+
+  /** Everything of a node that is gone for good goes, up to its boot `epoch`. */
+  remove(node: string, epoch: number, name: string): void {
+    this.#step({ type: 'remove', node, epoch })
+    this.#driver.handle({ type: 'forget', name })
+  }
+
+  setKeys(keys: MeshKeys): void {
+    this.#driver.handle({ type: 'keys', keys })
+  }
+
+  /** Other nodes, and foreign members of the mesh. */
+  members(): GossipMember[] {
+    return this.mesh.swim.members().filter(({ name }) => name !== this.#parts.name).map(member => {
+      const { address, heardMs, name, roundTripMs, state } = member
+      const { epoch = 0, id = null } = decodeMeta(member.meta) ?? {}
+      return { name, id, epoch, address, state, heardMs, roundTripMs, reason: this.#reasons.get(name) ?? '' }
+    })
+  }
+
+  /**
+   * Say goodbye, and wait until that was told, but not for long.
+   * @param isHeard until then the others go on to speak to this node
+   */
+  async leave(timeoutMs: number, isHeard?: () => Promise<unknown>): Promise<void> {
+    this.#step({ type: 'leave' })
+    await isHeard?.()
+    this.#driver.handle({ type: 'leave' })
+    await settlesWithin(this.#gone.promise, timeoutMs, this.#parts.clock)
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#step({ type: 'stop' })
+    this.#isClosed = true
+    this.#alarm.clear()
+    for (const limited of [this.#crowded, this.#conflicts, this.#twins]) limited.close()
+    await this.#driver.close()
+  }
+
+  #heard(news: MeshNews): void {
+    const { log, onDrain, onEvent, onMembers, onTunnel } = this.#parts
+    switch (news.type) {
+      case 'user':
+        if (news.octets[0] === TABLES_MESSAGE) {
+          this.#step({ type: 'message', from: news.from, octets: news.octets })
+        } else if (news.octets[0] === DRAIN_MESSAGE) {
+          onDrain(memberId(this.mesh, news.from), news.octets)
+        } else if (news.octets[0] === TUNNEL_MESSAGE) onTunnel(news.from, news.octets)
+        return
+      case 'member': {
+        const { change, member, reason } = news
+        const isHere = member.state === 'alive' || change === 'forgotten'
+        if (isHere) this.#reasons.delete(member.name)
+        else this.#reasons.set(member.name, reason)
+        log.info({ member: member.name, change, reason, mesh: formatMeshAddress(member.address) },
+          'member state changed')
+        this.#step({ type: 'peers', peers: tablePeers(this.mesh, this.#parts.name) })
+        onEvent('member', member.name, { change, reason })
+        return onMembers(change === 'left' ? member.name : null)
+      }
+      case 'doubt':
+        log.info({ member: news.name, doubt: news.reason, silentMs: news.silentMs },
+          news.reason === null ? 'tunnel keepalives restored' : 'tunnel keepalives missed')
+        return onEvent('tunnel', news.name, { doubt: news.reason })
+      case 'joined':
+        log.info({ by: formatMeshAddress(news.by), members: news.members }, 'joined the gossip cluster')
+        return this.#joined.resolve()
+      case 'join-failed':
+        this.#joinFailure = `${formatMeshAddress(news.by)}: ${news.reason}`
+        return log.warn({ by: formatMeshAddress(news.by), reason: news.reason }, 'failed to join the gossip cluster')
+      case 'conflict':
+        return this.#conflicts.warn(news.there.host, { member: news.name, role: news.role,
+          here: formatMeshAddress(news.here), there: formatMeshAddress(news.there) })
+      case 'refusal':
+        return log.warn({ ...news }, 'gossip message rejected')
+      case 'undelivered':
+        return log.debug({ to: news.to, reason: news.reason }, 'message not delivered')
+      case 'gone': return this.#gone.resolve()
+    }
+  }
+
+  /** One after the other, also when an effect leads to the next event. */
+  #step(event: TablesEvent): void {
+    if (this.#isClosed) return
+    this.#waiting.push(event)
+    if (this.#isBusy) return
+    this.#isBusy = true
+    const { clock } = this.#parts
+    try {
+      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+        if (next.type === 'write' && this.tables.hasLeft) continue // by who has not heard of it
+        for (const effect of this.tables.step(clock.nowMs(), next)) this.#do(effect)
+      }
+    } finally {
+      this.#isBusy = false
+    }
+    this.#alarm.set(this.tables.nextMs() - clock.nowMs(), () => this.#step({ type: 'tick' }))
+  }
+
+  #do(effect: TablesEffect): void {
+    const { log, nodeId, onRows, store } = this.#parts
+    switch (effect.type) {
+      case 'persist': return store.save(effect.change)
+      case 'send': return this.send(effect.to, effect.octets, effect.reliable)
+      case 'changed': return onRows(effect.changes)
+      case 'epoch':
+        this.#epoch = effect.epoch
+        return this.#driver.handle({ type: 'meta',
+          meta: encodeMeta({ id: nodeId, epoch: effect.epoch }) })
+      case 'notice': return this.#notice(effect.notice)
+      default: return log.warn({ effect }, 'unknown table effect')
+    }
+  }
+
+  #notice(notice: Notice): void {
+    if (notice.what === 'twin') return this.#twins.warn(notice.table, { notice })
+    this.#parts.log.warn({ notice }, NOTICES[notice.what])
+    if (notice.what === 'removed') this.#parts.onRemoved(notice.by)
+  }
+}
+
+// ---- members of the mesh in the words of the tables and of people ----
+
+/** What of the tables is said in the log. */
+const NOTICES: Readonly<Record<Notice['what'], string>> = {
+  stale: 'this node was offline too long; resynchronizing the cluster tables',
+  removed: 'a manager has removed this node from the cluster',
+  twin: "another node is running with this node's ID",
+  excluded: 'ignoring nodes of an older release, which cannot read services over 4 KiB; upgrade them',
+  'epoch-raised': 'system clock moved backwards; boot epoch raised past the previous one',
+}
+
+/** What to say when the mesh's port cannot be had. */
+export function listenError(error: NodeJS.ErrnoException, address: MeshAddress): ConflictError {
+  const place = formatMeshAddress(address)
+  const hint = error.code === 'EADDRINUSE'
+    ? 'another process is using the port; stop it, or change mesh.port on all nodes' : 'check mesh.port'
+  return new ConflictError(
+    `cannot listen for gossip on ${place} (UDP and TCP): ${error.code ?? error.message}; ${hint}`, { address: place })
+}
+
+/** Members that keep tables, as these want to know them. @param self left out */
+function tablePeers(mesh: Mesh, self: string): Peer[] {
+  return mesh.swim.members().flatMap((member): Peer[] => {
+    const meta = decodeMeta(member.meta)
+    if (meta === null || member.name === self) return []
+    const state = member.state === 'left' ? 'left' : member.state === 'dead' ? 'failed' : 'alive'
+    return [{ name: member.name, node: meta.id, epoch: meta.epoch, state, isLegacy: meta.large !== true }]
+  })
+}
+
+/** Id of the node of that name; null when it is no member, or no node of ours. */
+function memberId(mesh: Mesh, name: string | null): string | null {
+  const member = name === null ? undefined : mesh.swim.member(name)
+  return member === undefined ? null : decodeMeta(member.meta)?.id ?? null
+}
+
+// ---- what a node says of itself in every gossip message about it ----
+// memberlist carries up to 512 octets for the program above. Here they tie the member's name to the
+// node id of the tables.
+
+const META_OCTETS_MAX = 512
+
+const shape = z.object({
+  tapmesh: z.literal(1),
+  id: z.string().regex(/^[0-9a-z]{25}$/),
+  /** Unix seconds of its start, higher than those of any start before. */
+  epoch: z.int().min(1).max(0xffff_ffff),
+  /** It reads large rows. */
+  large: z.boolean().optional(),
+})
+
+type NodeMeta = Readonly<{ id: string; epoch: number; large?: boolean }>
+
+function encodeMeta({ id, epoch }: NodeMeta): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true }))
+}
+
+/** null: this member is no node of ours, but another program that speaks the same gossip. */
+function decodeMeta(octets: Uint8Array): NodeMeta | null {
+  if (octets.length === 0 || octets.length > META_OCTETS_MAX) return null
+  try {
+    return shape.parse(JSON.parse(Buffer.from(octets).toString('utf8')))
+  } catch {
+    return null
+  }
+}

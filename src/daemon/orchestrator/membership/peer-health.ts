@@ -1,0 +1,117 @@
+// The health of the other nodes, combined from four kinds of probe. Everything that shows a peer reads it here.
+// - SWIM decides whether a node is alive.
+// - Keepalives on the gossip port notice silence, in either direction, within a second.
+// - ICMP echoes measure the MTU of the underlay path.
+// - Tunnel probes on the VXLAN port find out whether frames get through.
+import { randomInt } from 'node:crypto'
+import { makeRandom } from '../../../base/prng.ts'
+import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
+import { setPathMtu } from '../../network/underlay/path-mtu.ts'
+import { PathProber } from '../../network/underlay/path-prober.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import type { ClusterHost } from './host.ts'
+import type { ClusterNode, GossipMember } from './node.ts'
+import { pingMesh, pingUnderlay } from './ping.ts'
+import { isPresent } from './show.ts'
+import { ClusterTunnels } from './tunnels.ts'
+import type { NodeView, PeerView, PingView } from './views.ts'
+
+type Cluster = Readonly<{ node: ClusterNode; records: ClusterRecords; isRemoved(nodeId: string): boolean }>
+
+export class PeerHealth {
+  readonly tunnels: ClusterTunnels
+  readonly #host: ClusterHost
+  readonly #cluster: Cluster
+  #paths: PathProber
+
+  /** @param name of this node */
+  constructor(host: ClusterHost, cluster: Cluster, name: string) {
+    this.#host = host
+    this.#cluster = cluster
+    this.#paths = makeProber(host)
+    this.tunnels = new ClusterTunnels(host, cluster.node, name)
+  }
+
+  start(): void {
+    this.#paths.start([])
+    this.tunnels.start()
+  }
+
+  /** Members or node rows have changed. Only the nodes that are present are probed. */
+  follow(): void {
+    const { node, records } = this.#cluster
+    const present = node.members().filter(member => member.id !== null && isPresent(member))
+    this.#paths.setMembers(present.map(({ address, name }) => ({ name, address: address.host })))
+    this.tunnels.follow(present.flatMap(({ id, name }) => {
+      const row = records.nodes.get(id!)
+      return row === undefined ? [] : [{ name, address: row.address, port: row.port, meshPort: row.meshPort }]
+    }))
+  }
+
+  /** The underlay has another address, so all paths are new. */
+  move(): void {
+    this.#paths.close()
+    this.#paths = makeProber(this.#host)
+    this.#paths.start([])
+    this.follow()
+  }
+
+  /** A removed node that still gossips, for example from a backup of its identity, counts as gone. */
+  members(): GossipMember[] {
+    return this.#cluster.node.members().map(member =>
+      member.id === null || !isPresent(member) || !this.#cluster.isRemoved(member.id) ? member
+        : { ...member, state: 'left', reason: 'no longer in the cluster; being notified' })
+  }
+
+  peers(): PeerView[] {
+    const { mesh, tables } = this.#cluster.node
+    const nowMs = this.#host.clock.nowMs()
+    const replicas = new Map(tables.peers().map(peer => [peer.name, peer]))
+    return this.members().map(({ address, heardMs, id, name, reason, roundTripMs, state }): PeerView => {
+      const keepAlive = mesh.keepAliveOf(name)
+      const doubt = keepAlive?.doubt ?? null
+      const { clockAheadMs = null, isEqual = null } = replicas.get(name) ?? {}
+      const tunnel = this.tunnels.view(name)
+      return {
+        name, id, mesh: formatMeshAddress(address), state,
+        reason: state === 'left' ? reason : doubt ?? reason, doubtful: doubt !== null,
+        // Keepalives are more frequent than the probes of SWIM.
+        rttMs: keepAlive?.roundTripMs ?? roundTripMs,
+        tables: isEqual === null ? 'unknown' : isEqual ? 'equal' : 'differ',
+        lastSeenMsAgo: Number.isFinite(heardMs) ? Math.max(0, nowMs - heardMs) : null,
+        pathMtuOctets: this.#paths.mtuOctets(name), clockAheadMs, ...tunnel !== null && { tunnel },
+      }
+    }).sort((a, b) => a.name < b.name ? -1 : 1)
+  }
+
+  /** Measures one node now. */
+  async ping({ address, name }: NodeView, count: number, signal: AbortSignal): Promise<PingView> {
+    const { clock, plane } = this.#host
+    const run = { clock, count, signal, notes: [] as string[] }
+    const { absent } = this.#paths
+    if (absent !== null) run.notes.push(`underlay latency not measured: ${absent}`)
+    this.#paths.rise(name)
+    const [underlay, mesh] = await Promise.all([
+      absent === null ? pingUnderlay(run, plane.underlay.address, address) : null,
+      pingMesh(run, () => this.#cluster.node.mesh.keepAliveOf(name)), this.tunnels.look(name),
+    ])
+    const tunnel = this.tunnels.view(name)
+    return { node: name, underlay, mesh, pathMtuOctets: this.#paths.mtuOctets(name),
+      notes: [...run.notes, ...tunnel?.faults ?? []], ...tunnel !== null && { tunnel } }
+  }
+
+  close(): void {
+    this.#paths.close()
+    this.tunnels.close()
+  }
+}
+
+function makeProber(host: ClusterHost): PathProber {
+  const { changes, clock, log, plane, state } = host
+  return new PathProber({
+    clock, random: makeRandom(randomInt(2 ** 32)), log: log.child({ room: 'paths' }),
+    underlay: plane.underlay, beforeOctets: state.pathMtu,
+    onPathMtu: octets => void changes.runSurely(() => setPathMtu(host, octets))
+      .catch(error => log.warn({ err: error }, 'failed to apply the path MTU')),
+  })
+}

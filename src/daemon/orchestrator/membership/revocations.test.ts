@@ -1,0 +1,94 @@
+// Whose certificates count no more: what managers write, what others read of it, and when it goes.
+import test from 'ava'
+import { makeGossipKey } from '../../../cluster/identity/identity.ts'
+import {
+  FORMER_KEYS_MAX, CURRENT_KEYS, isReplacementDue, makeRing, nextLamport, replaceKeys, rotate,
+} from '../../../cluster/identity/keyring.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import { encodeRow, removedKey } from '../../store/records/shapes.ts'
+import { REVOCATION_MS, Revocations, REVOCATIONS_MAX } from './revocations.ts'
+
+const NOW_MS = Date.UTC(2026, 11, 18)
+const ring = makeRing([makeGossipKey(), makeGossipKey(), makeGossipKey()], NOW_MS)
+const gone = (id: string, name = `node-${id}`) => ({ id, name, role: 'worker' as const })
+
+/** As if the writes had gone through the tables. */
+function take(list: Revocations, writes: readonly Write[]): void {
+  for (const { key, value } of writes) list.follow(key, value)
+}
+
+test('a node that is gone is found by id and name, until its last certificate has ended', t => {
+  const list = new Revocations()
+  take(list, [list.write(gone('a'), NOW_MS, null), list.write(gone('b'), NOW_MS + 1, ring)])
+  t.deepEqual([list.has('a'), list.has('b'), list.has('c')], [true, true, false])
+  t.is(list.atMs('b'), NOW_MS + 1)
+  t.deepEqual(list.find('node-b'), gone('b'))
+  t.deepEqual(list.find('a'), gone('a'))
+  t.is(list.find('node-c'), null)
+  t.deepEqual(list.writeEnds(NOW_MS + REVOCATION_MS - 1), [])
+  take(list, list.writeEnds(NOW_MS + REVOCATION_MS))
+  t.deepEqual([list.has('a'), list.has('b')], [false, true])
+})
+
+test('of two nodes that had one name the last is meant', t => {
+  const list = new Revocations()
+  take(list, [list.write(gone('b', 'web'), NOW_MS + 5, null),
+    list.write(gone('a', 'web'), NOW_MS, null)])
+  t.is(list.find('web')?.id, 'b')
+})
+
+test('said again, it does not make good what the node wrote in between', t => {
+  const list = new Revocations()
+  take(list, [list.write(gone('a'), NOW_MS, ring)])
+  take(list, [list.write(gone('a'), NOW_MS + 1000, null)])
+  t.is(list.atMs('a'), NOW_MS)
+})
+
+test('rows of the version before are understood, and go after their time, too', t => {
+  const list = new Revocations()
+  const old = encodeRow({ id: 'a', name: 'node-a', at: NOW_MS })
+  list.follow(removedKey('b'), old)
+  t.false(list.has('b'), 'a row is only about its own key')
+  list.follow(removedKey('a'), old)
+  t.is(list.atMs('a'), NOW_MS)
+  t.is(list.removedMembers, 1)
+  take(list, list.writeEnds(NOW_MS + REVOCATION_MS))
+  t.false(list.has('a'))
+})
+
+test('keys are replaced for who was removed, also when earlier rows are gone', t => {
+  const list = new Revocations()
+  take(list, [list.write(gone('a'), NOW_MS, null)])
+  t.true(isReplacementDue(ring, list.removedMembers))
+  const keys = [makeGossipKey(), makeGossipKey(), makeGossipKey()]
+  const after = replaceKeys(ring, keys, list.removedMembers, NOW_MS)
+  t.false(isReplacementDue(after, list.removedMembers))
+  take(list, list.writeEnds(NOW_MS + REVOCATION_MS))
+  t.false(list.has('a'))
+  t.is(list.removedMembers, 1)
+  take(list, [list.write(gone('b'), NOW_MS + REVOCATION_MS, null)])
+  t.true(isReplacementDue(after, list.removedMembers))
+})
+
+test('for who has left they are rotated until it has none that opens anything', t => {
+  const list = new Revocations()
+  let now = ring
+  t.false(list.isOpenToAny(now))
+  take(list, [list.write(gone('a'), NOW_MS, now)])
+  t.false(isReplacementDue(now, list.removedMembers), 'nobody is hurried')
+  let rotations = 0
+  for (; list.isOpenToAny(now) && rotations < 100; rotations += 1) {
+    now = rotate(now, makeGossipKey(), nextLamport(now), NOW_MS)
+  }
+  t.is(rotations, CURRENT_KEYS + FORMER_KEYS_MAX)
+})
+
+test('there is an end to how many are remembered: those that end next go', t => {
+  const list = new Revocations()
+  for (let i = 0; i < REVOCATIONS_MAX + 2; i += 1) {
+    take(list, [list.write(gone(`n${i}`), NOW_MS + i, ring)])
+  }
+  take(list, list.writeEnds(NOW_MS + REVOCATIONS_MAX))
+  t.is(list.cut, 2)
+  t.deepEqual([list.has('n0'), list.has('n1'), list.has('n2')], [false, false, true])
+})

@@ -1,0 +1,105 @@
+// Whose certificates count no more although they have not ended: those of nodes that managers took
+// out, and of nodes that have left. The signed rows of this list go to all nodes, and each row goes
+// when no certificate of its node can be valid any longer.
+import { MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
+import { isOpenTo, type KeyRing, noticeOf } from '../../../cluster/identity/keyring.ts'
+import type { Role } from '../../../cluster/identity/member.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import {
+  decodeRow, encodeRow, forgottenRow, KEY_FORGOTTEN, removedKey, type RemovedRow, removedRow,
+  TABLE_CLUSTER,
+} from '../../store/records/shapes.ts'
+
+/**
+ * A manager that has not heard of it renews the certificate of a node that is gone. Splits may last
+ * for so long without such a certificate outliving the row.
+ */
+const UNHEARD_MS = 7 * 86_400_000
+/** How long the row of a node that is gone is kept. */
+export const REVOCATION_MS = MEMBER_LIFE_MS + UNHEARD_MS
+/** Rows of nodes that are gone. Of more, those that would go next go at once. */
+export const REVOCATIONS_MAX = 16_384
+
+export type Gone = Readonly<{ id: string; name: string; role: Role | null }>
+
+export class Revocations {
+  /** Rows that went before their time, because there were too many. */
+  cut = 0
+  readonly #rows = new Map<string, RemovedRow>()
+  #forgotten = 0
+
+  /** When the certificates of a node ended, in milliseconds since 1970; null: they have not. */
+  atMs(nodeId: string): number | null {
+    return this.#rows.get(nodeId)?.at ?? null
+  }
+
+  has(nodeId: string): boolean {
+    return this.#rows.has(nodeId)
+  }
+
+  /** By id or name. Of several that had one name the last. */
+  find(which: string): Gone | null {
+    const known = this.#rows.get(which)
+      ?? [...this.#rows.values()].filter(({ name }) => name === which)
+        .reduce<RemovedRow | null>((a, b) => a === null || b.at > a.at ? b : a, null)
+    return known === null ? null : { id: known.id, name: known.name, role: known.role }
+  }
+
+  /** Of all times, but for those that have left by themselves: see isReplacementDue(). */
+  get removedMembers(): number {
+    return this.#forgotten + [...this.#rows.values()].filter(({ knows }) => knows === null).length
+  }
+
+  /** Whether somebody who has left still has keys of this ring. */
+  isOpenToAny(ring: KeyRing): boolean {
+    return [...this.#rows.values()].some(({ knows }) => knows !== null && isOpenTo(ring, knows))
+  }
+
+  /** A row of TABLE_CLUSTER that was signed by a manager. */
+  follow(key: string, value: Uint8Array | null): void {
+    if (key === KEY_FORGOTTEN) {
+      this.#forgotten = value === null ? 0 : decodeRow(forgottenRow, value)?.count ?? 0
+    } else if (value === null) {
+      this.#rows.delete(key.slice(removedKey('').length))
+    } else {
+      const row = decodeRow(removedRow, value)
+      if (row !== null && removedKey(row.id) === key) this.#rows.set(row.id, row)
+    }
+  }
+
+  /**
+   * The row by which a node is out.
+   * @param knows the ring whose keys it may have, when they are to be rotated out; null: they are
+   *   replaced at once
+   */
+  write({ id, name, role }: Gone, atMs: number, knows: KeyRing | null): Write {
+    // Said again it must not make good what the node has said in between.
+    const at = Math.min(atMs, this.atMs(id) ?? Infinity)
+    const notice = knows === null ? null : noticeOf(knows)
+    return { table: TABLE_CLUSTER, key: removedKey(id), value: encodeRow({
+      id, name, at, until: atMs + REVOCATION_MS, role,
+      knows: notice === null ? null : { epoch: notice.epoch, lamport: notice.lamport },
+    }) }
+  }
+
+  /** What has to be written because rows have had their time. */
+  writeEnds(wallMs: number): Write[] {
+    const byEnd = [...this.#rows.values()].sort((a, b) => untilMs(a) - untilMs(b))
+    const over = byEnd.filter(row => untilMs(row) <= wallMs).length
+    const surplus = Math.max(0, byEnd.length - over - REVOCATIONS_MAX)
+    this.cut += surplus
+    const going = byEnd.slice(0, over + surplus)
+    if (going.length === 0) return []
+    const removed = going.filter(({ knows }) => knows === null).length
+    return [
+      ...going.map(({ id }) => ({ table: TABLE_CLUSTER, key: removedKey(id), value: null })),
+      ...removed === 0 ? [] : [{ table: TABLE_CLUSTER, key: KEY_FORGOTTEN,
+        value: encodeRow({ count: this.#forgotten + removed }) }],
+    ]
+  }
+}
+
+/** Rows of earlier versions do not say it. */
+function untilMs({ at, until }: RemovedRow): number {
+  return until ?? at + REVOCATION_MS
+}

@@ -1,0 +1,84 @@
+// The RPC server of one membership, with the rules for admitting a node.
+import type { Socket } from 'node:net'
+import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { type Candidate, JoinAuthority, type Objection } from '../../../cluster/identity/join-authority.ts'
+import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
+import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
+import { LARGE_ROWS_SUFFIX } from './join.ts'
+import type { KeyRotation } from './key-rotation.ts'
+import { isPresent } from './show.ts'
+import type { TrustParts } from './trust-parts.ts'
+
+/** A node that went without a word counts as alive for some seconds more. */
+const NAME_RETRY_MS = 2000
+
+export type ClusterServer = Readonly<{
+  accept(socket: Socket): void
+  /** Present the current certificate from now on. */
+  renew(): void
+  /** A member with this name has left the cluster. */
+  freeName(nodeName: string): void
+  counters(): Readonly<Record<string, number>>
+  close(): void
+}>
+
+export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRotation): ClusterServer {
+  const { cluster, host: { clock, log, version }, revocations } = parts
+  const identity = (): Identity => parts.identity.current
+  const isRemoved = (nodeId: string): boolean => revocations.has(nodeId)
+  const refused = new RateLimitedLog(log, clock, 'join request rejected')
+  const crowded = new RateLimitedLog(log, clock, 'join connection limit reached, mostly by one source address')
+  const authority = new JoinAuthority(handlers, {
+    clock, identity, isRemoved,
+    seeds: () => cluster.places(),
+    reach: request => cluster.reachCaller.reach(request),
+    objection: async candidate => {
+      if (!candidate.isRenewal) await keys.untilSwitched()
+      return objectionTo(candidate, cluster, identity())
+    },
+    onCertified: ({ isRenewal, nodeName, role, source }) =>
+      log.info({ member: nodeName, role, source }, isRenewal ? 'node renewed' : 'node joined'),
+  })
+  const dispatcher = new RpcDispatcher({
+    clock, version, handlers, identity, isRemoved,
+    managers: () => cluster.managers().map(({ address }) => address),
+    onRefusal: (source, refusal) => refused.warn(source, refusal),
+  })
+  const server = new RpcServer(
+    { dispatcher, identity: identity(), onCrowd: source => crowded.warn(source, { limit: JOIN_CONNECTIONS_MAX }) })
+  return {
+    accept: socket => server.accept(socket),
+    renew: () => server.renew(identity()),
+    freeName: nodeName => authority.freeName(nodeName),
+    counters: () => ({ ...dispatcher.counters, ...server.counters }),
+    close: () => [refused, crowded, server].forEach(part => part.close()),
+  }
+}
+
+/**
+ * No two live nodes have one name, or one underlay address. A removed node holds neither, although the mesh lists it
+ * as alive until failure detection ends.
+ */
+function objectionTo(candidate: Candidate, { address: own, health, node }: TrustParts['cluster'],
+  { certificate }: Identity): Objection | null {
+  if (!candidate.isRenewal && node.tables.hasLargeRows && !candidate.version.includes(LARGE_ROWS_SUFFIX)) {
+    return { reason: 'not-admitted', retryAfterMs: null, text: `${candidate.nodeName} runs an older release that `
+      + 'cannot read the services over 4 KiB in this cluster; upgrade it, then join again' }
+  }
+  const here = health.members().filter(isPresent).map(({ address, id, name }) => ({ id, name, address: address.host }))
+  here.push({ id: certificate.nodeId, name: certificate.nodeName, address: own.host })
+  for (const { address, id, name } of here) {
+    if (id === candidate.nodeId) continue
+    if (name === candidate.nodeName) {
+      return { reason: 'name-in-use', retryAfterMs: NAME_RETRY_MS,
+        text: `the name ${name} is already in use by a live node; change node.name on one of the two nodes` }
+    }
+    if (address === candidate.address) {
+      return { reason: 'not-admitted', retryAfterMs: NAME_RETRY_MS,
+        text: `the address ${address} is already in use by live node ${name}` }
+    }
+  }
+  return null
+}

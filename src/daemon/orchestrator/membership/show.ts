@@ -1,0 +1,58 @@
+// How nodes are shown: their rows, joined with their health.
+import { rendezvousFirst } from '../../../base/rendezvous.ts'
+import { withoutOwnLabels } from '../../../cluster/services/capabilities.ts'
+import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
+import type { ClusterRecords, Known } from '../../store/records/records.ts'
+import type { NodeRow } from '../../store/records/shapes.ts'
+import type { GossipMember } from './node.ts'
+import type { NodeView } from './views.ts'
+
+const AVAILABILITY = { active: 'Active', pause: 'Pause', drain: 'Drain' } as const
+
+type Whole = Readonly<{
+  records: ClusterRecords
+  nodeId: string
+  epoch: number
+  members: readonly GossipMember[]
+}>
+
+export function nodeViews(whole: Whole): NodeView[] {
+  const leader = leaderOf(whole)
+  return [...whole.records.nodes]
+    .map(([id, row]) => nodeView(whole, id, row, leader))
+    .sort((a, b) => a.name < b.name ? -1 : a.name > b.name ? 1 : a.id < b.id ? -1 : 1)
+}
+
+/** The manager on which derived work falls: all nodes that see the same members find the same. */
+function leaderOf({ records, nodeId, members }: Whole): string | null {
+  const present = new Set(members.filter(isPresent).map(({ id }) => id)).add(nodeId)
+  const managers = [...records.nodes]
+    .filter(([id, row]) => row.role === 'manager' && present.has(id)).map(([id]) => id)
+  return rendezvousFirst('leader', managers)
+}
+
+export function isPresent({ state }: Pick<GossipMember, 'state'>): boolean {
+  return state === 'alive' || state === 'suspect'
+}
+
+/** 0 until a manager changes the node. */
+export function specVersionOf(spec: NodeSpecRow | undefined): number {
+  return spec === undefined ? 0 : spec.version ?? 1
+}
+
+function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string | null): NodeView {
+  const self = id === whole.nodeId
+  const spec = whole.records.nodeSpecs.get(id)
+  const member = whole.members.find(one => one.id === id)
+  const ready = self || (member !== undefined && isPresent(member))
+  return {
+    id, self, name: row.name, role: row.role, status: ready ? 'Ready' : 'Down',
+    availability: AVAILABILITY[spec?.availability ?? 'active'],
+    managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
+      : id === leader ? 'Leader' : 'Reachable',
+    version: row.version, address: row.address, mesh: `${row.address}:${row.meshPort}`,
+    joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 
+    labels: { ...withoutOwnLabels(row.labels), ...spec?.labels },
+    resources: row.resources ?? null, specVersion: specVersionOf(spec),
+  }
+}

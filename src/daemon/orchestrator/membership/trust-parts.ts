@@ -1,0 +1,31 @@
+// What key rotation, certificate renewal and the RPC server need from a cluster membership.
+import type { ReachCaller } from '../../../cluster/identity/reach.ts'
+import type { MeshAddress } from '../../../cluster/mesh/address.ts'
+import type { RpcClient } from '../../../cluster/rpc/client.ts'
+import type { ClusterHost } from './host.ts'
+import type { ClusterNode } from './node.ts'
+import type { OwnIdentity } from './own-identity.ts'
+import type { PeerHealth } from './peer-health.ts'
+import type { Revocations } from './revocations.ts'
+
+/** Implemented by ClusterLife. */
+export interface ClusterAccess {
+  readonly node: Pick<ClusterNode,
+    'members' | 'remove' | 'setKeys' | 'tables' | 'transport' | 'write'>
+  /** Where this node's gossip arrives. */
+  readonly address: MeshAddress
+  readonly isCaughtUp: boolean
+  readonly health: Pick<PeerHealth, 'members'>
+  readonly rpc: RpcClient
+  readonly reachCaller: Pick<ReachCaller, 'reach'>
+  /** Managers that are here, this node perhaps among them. @param all also those that are not */
+  managers(all?: boolean): { id: string; address: MeshAddress }[]
+  /** Where gossip of this node and of the others that are here arrives. */
+  places(): MeshAddress[]
+  /** @throws ConflictError on a worker */
+  checkManager(what: string): void
+}
+
+export type TrustParts = Readonly<{
+  host: ClusterHost; cluster: ClusterAccess; identity: OwnIdentity; revocations: Revocations; closing: AbortSignal
+}>

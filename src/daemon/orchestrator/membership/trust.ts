@@ -1,0 +1,236 @@
+// Which nodes this node trusts: its own identity, the revoked certificates, and the schedule of key rotation and
+// certificate renewal.
+import type { Cancel } from '../../../base/clock.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { renewalDueMs } from '../../../cluster/identity/certificates.ts'
+import { type Identity, joinToken } from '../../../cluster/identity/identity.ts'
+import { isRotator } from '../../../cluster/identity/keyring.ts'
+import { makeTrust, signerOf, type Trust } from '../../../cluster/identity/signature.ts'
+import { rotateSecret } from '../../../cluster/identity/token.ts'
+import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
+import { RpcError } from '../../../cluster/rpc/error.ts'
+import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
+import type { Change, Write } from '../../../cluster/tables/events.ts'
+import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
+import { KEY_RING, KEY_SECRETS, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { CertificateRenewal } from './certificate-renewal.ts'
+import type { ClusterHost } from './host.ts'
+import { KeyRotation } from './key-rotation.ts'
+import { OwnIdentity } from './own-identity.ts'
+import { type Gone, Revocations } from './revocations.ts'
+import { proofOf, rowFault } from './row-verification.ts'
+import { type ClusterServer, makeServer } from './server.ts'
+import type { ClusterAccess } from './trust-parts.ts'
+import type { NodeRole, TokenView } from './views.ts'
+
+/** How often what is due is looked for: a rotation, a renewal, keys that could not be fetched. */
+const LOOK_MS = 2000
+/** How often rows of nodes that are gone are looked through for those that may go, too. */
+const SWEEP_EVERY_MS = 60_000
+
+export class ClusterTrust {
+  readonly revocations = new Revocations()
+  readonly keys: KeyRotation
+  readonly server: ClusterServer
+  readonly #host: ClusterHost
+  readonly #cluster: ClusterAccess
+  readonly #identity: OwnIdentity
+  readonly #renewal: CertificateRenewal
+  /** What rows are held to. */
+  readonly #held: Trust
+  readonly #onRemoved: (by: string) => void
+  readonly #out = Promise.withResolvers<void>()
+  readonly #once = new LogOnce()
+  readonly #closing = new AbortController()
+  readonly #cancelLooks: Cancel
+  #cancelSoon: Cancel | undefined
+  #isBusy = false
+  #sweepAfterMs = 0
+  #hasCaughtUp = false
+
+  /** @param onRemoved the cluster says that this node is none of it any more; said once */
+  constructor(host: ClusterHost, identity: Identity, cluster: ClusterAccess, handlers: RpcHandlers,
+    onRemoved: (by: string) => void) {
+    this.#host = host
+    this.#onRemoved = onRemoved
+    this.#cluster = cluster
+    this.#identity = new OwnIdentity(host, identity)
+    this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId))
+    const parts = { host, cluster, identity: this.#identity, revocations: this.revocations,
+      closing: this.#closing.signal }
+    this.keys = new KeyRotation(parts)
+    this.#renewal = new CertificateRenewal(parts)
+    this.server = makeServer(parts, handlers, this.keys)
+    this.#cancelLooks = host.clock.every(LOOK_MS, () => this.#reconcile())
+  }
+
+  get identity(): Identity {
+    return this.#identity.current
+  }
+
+  get counters(): Readonly<Record<string, number>> {
+    return { ...this.server.counters(), revocationsCut: this.revocations.cut }
+  }
+
+  /** Settles when the cluster has said that the certificate of this node counts no more. */
+  get isOut(): Promise<void> {
+    return this.#out.promise
+  }
+
+  faultOf(row: Row): string | null {
+    return rowFault(this.#held, row)
+  }
+
+  proofOf(row: Row): Uint8Array {
+    return proofOf(this.identity, row)
+  }
+
+  /** A row of ours or of others has changed. */
+  follow({ table, key, new: row }: Pick<Change, 'table' | 'key' | 'new'>): void {
+    // One that has left is seen to when all changes are taken up, for it may have been a manager.
+    if (table === EPOCHS_TABLE) this.#cancelSoon ??= this.#host.clock.after(0, () => this.#endDeparted(false))
+    if (table !== TABLE_CLUSTER || row === null) return
+    if (key === KEY_RING || key === KEY_SECRETS) {
+      if (row.value === null) return
+      this.keys.follow()
+    } else {
+      this.revocations.follow(key, row.value)
+      if (this.revocations.has(this.identity.certificate.nodeId)) this.#removed(row.stamp.node)
+    }
+    if (this.keys.isPending) this.#reconcile()
+  }
+
+  /** @throws ConflictError on a worker */
+  token(role: NodeRole): TokenView {
+    this.#cluster.checkManager('view join tokens')
+    const token = joinToken(this.identity, role)!
+    const place = formatMeshAddress(this.#cluster.address)
+    return { role, token, command: `tapmesh join --token ${token} ${place}` }
+  }
+
+  rotateToken(role: NodeRole): TokenView {
+    this.#cluster.checkManager('rotate join tokens')
+    this.keys.changeSecrets(rotateSecret(this.identity.secrets!, role))
+    return this.token(role)
+  }
+
+  /**
+   * Nothing that a node says counts any more, and it cannot read what the others say.
+   * @param epoch its latest boot that is known
+   */
+  revoke(node: Gone, epoch = 0): void {
+    const wallMs = this.#host.clock.wallMs()
+    this.#cluster.node.write([this.revocations.write(node, wallMs, null)])
+    this.#cluster.node.remove(node.id, Math.max(epoch, Math.floor(wallMs / 1000)), node.name)
+    if (node.role === 'manager') {
+      this.keys.changeSecrets(rotateSecret(rotateSecret(this.identity.secrets!, 'worker'), 'manager'))
+    }
+    if (!this.identity.cluster.insecure) this.keys.replace()
+  }
+
+  begin(): void {
+    this.keys.begin()
+    this.#reconcile()
+  }
+
+  close(): void {
+    this.#closing.abort()
+    this.#cancelLooks()
+    this.#cancelSoon?.()
+    this.server.close()
+    this.#identity.close()
+  }
+
+  #reconcile(): void {
+    this.keys.advance()
+    this.#endDeparted(true)
+    if (this.#isBusy) return
+    this.#isBusy = true
+    void this.#attend()
+      .catch(error => this.#failed(error as Error))
+      .finally(() => { this.#isBusy = false })
+  }
+
+  async #attend(): Promise<void> {
+    const { certificate: { nodeId, role }, cluster } = this.identity
+    if (role === 'manager' && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
+      this.#forgetEnded(this.#host.clock.wallMs())
+      try {
+        if (!cluster.insecure) this.keys.rotateIfDue()
+      } catch (error) {
+        // Perhaps the disk is full. The rotation stays due, and the other work does not wait for it.
+        this.#failed(error as Error)
+      }
+    }
+    await this.keys.synchronize()
+    if (await this.#renewal.renewIfDue()) this.server.renew()
+  }
+
+  /**
+   * Requests for keys and certificates are retried, so most failures are not logged. But a certificate that is due
+   * locks this node out when it expires: that is logged, once for each reason.
+   */
+  #failed(error: Error): void {
+    const { clock, log } = this.#host
+    const { certificate } = this.identity
+    // This refusal can come only from a manager that has presented its certificate: see RpcClient.anyManager().
+    if (error instanceof RpcError && error.reason === 'removed-member') this.#removed(String(error.facts['from'] ?? ''))
+    else if (clock.wallMs() < renewalDueMs(certificate) || !this.#once.isNew('renewal', error.message)) {
+      log.debug({ err: error }, 'failed to fetch keys; will retry')
+    } else {
+      log.warn({ err: error, until: new Date(certificate.notAfterMs).toISOString() },
+        'failed to renew the node certificate')
+    }
+  }
+
+  #removed(by: string): void {
+    this.#out.resolve()
+    this.#onRemoved(by)
+  }
+
+  /**
+   * The certificate of a node ends when it says that it leaves. One manager writes that down; those
+   * of earlier versions do not, so every manager sees to what is still left after a while.
+   */
+  #endDeparted(isLate: boolean): void {
+    this.#cancelSoon?.()
+    this.#cancelSoon = undefined
+    const { nodeId, role } = this.identity.certificate
+    // Before that others may have written it down already.
+    this.#hasCaughtUp ||= this.#cluster.isCaughtUp
+    if (role !== 'manager' || !this.#hasCaughtUp) return
+    if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
+    try {
+      const { node } = this.#cluster
+      node.write([...node.tables.allRows(EPOCHS_TABLE)].flatMap(({ row }) => this.#endOf(row)))
+    } catch (error) {
+      this.#host.log.debug({ err: error }, 'failed to record departed nodes; will retry')
+    }
+  }
+
+  /** The row that ends a certificate, when `row` is a goodbye to which there is none yet. */
+  #endOf(row: Row): Write[] {
+    const id = ownerOfKey(row.key)
+    const { nodeId } = this.identity.certificate
+    // Where a manager has taken a node out, it has written that row itself.
+    const isGoodbye = row.stamp.node === id && decodeOwnerEpoch(row)?.isActive === false
+    if (!isGoodbye || id === nodeId || this.revocations.has(id)) return []
+    const { nodeName = id, role = null } = signerOf(this.#held, row) ?? {}
+    // The goodbye itself is to count.
+    const atMs = Math.max(this.#host.clock.wallMs(), row.stamp.ms + 1)
+    return [this.revocations.write({ id, name: nodeName, role }, atMs, this.identity.ring)]
+  }
+
+  /** Certificates end by themselves, too. */
+  #forgetEnded(wallMs: number): void {
+    const nowMs = this.#host.clock.nowMs()
+    if (nowMs < this.#sweepAfterMs) return
+    this.#sweepAfterMs = nowMs + SWEEP_EVERY_MS
+    const { cut } = this.revocations
+    this.#cluster.node.write(this.revocations.writeEnds(wallMs))
+    if (this.revocations.cut === cut) return
+    this.#host.log.warn({ nodes: this.revocations.cut - cut },
+      'revocation list is full, so certificates of some departed nodes are valid again; rotate the keys')
+  }
+}

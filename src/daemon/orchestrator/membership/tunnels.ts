@@ -1,0 +1,224 @@
+// Whether the tunnels to the other nodes are open, both ways: probes go through them as frames do, and
+// what becomes of them is told by the mesh. It is logged when one closes, and when it opens again.
+import { randomInt } from 'node:crypto'
+import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
+import type { Cancel } from '../../../base/clock.ts'
+import { makeRandom } from '../../../base/prng.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { parseIpv4 } from '../../../base/text.ts'
+import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tunnel-message.ts'
+import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
+import type { HeardProbes, ProbesToSend } from '../../network/dataplane/packet-worker.ts'
+import type { ClusterHost } from './host.ts'
+import type { ClusterNode } from './node.ts'
+import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from './tunnel-words.ts'
+import { Unanswered } from './unanswered.ts'
+import type { PeerView, TriedDatagrams } from './views.ts'
+
+/** Who asks is told what was so at most this long ago. */
+const FRESH_MS = 1000
+/** And waits no longer than this: longer than it takes to find a closed port. */
+const LOOK_MS_MAX = 2500
+/** So often it is looked at who does not answer frames. */
+const TRAFFIC_MS = 5000
+/** After a flood of what looks like probes nobody can say what was not heard. */
+const FLOODED_MS = 5000
+/** Datagrams that are tried out have so long to arrive. */
+const ARRIVE_MS = 200
+
+type Waiting = Readonly<{ sinceMs: number; name: string | undefined; done: () => void }>
+
+export class ClusterTunnels {
+  readonly #host: ClusterHost
+  readonly #node: ClusterNode
+  readonly #name: string
+  readonly #probe: TunnelProbe
+  readonly #alarm: Alarm
+  /** The other nodes by name, and the address from which they have been probed. */
+  #ends = new Map<string, TunnelEnd>()
+  #ownAddress = ''
+  /** Faults that were logged, by name of the other node. */
+  readonly #told = new Map<string, string>()
+  readonly #waiting = new Set<Waiting>()
+  #floodedMs = -Infinity
+  /** Chooses the source port: all have their turn. */
+  #flow = 0
+  #isClosed = false
+  readonly #unanswered = new Unanswered()
+  #stopLooking: Cancel | undefined
+
+  constructor(host: ClusterHost, node: ClusterNode, name: string) {
+    this.#host = host
+    this.#node = node
+    this.#alarm = makeAlarm(host.clock)
+    this.#name = name
+    this.#probe = new TunnelProbe({ name, epoch: node.epoch, random: makeRandom(randomInt(2 ** 32)) })
+  }
+
+  get counts(): Record<string, number> {
+    return this.#probe.counts
+  }
+
+  start(): void {
+    this.#host.plane.tunnel.hearProbes(heard => this.#arrived(heard))
+    this.#stopLooking = this.#host.clock.every(TRAFFIC_MS, () => this.#lookAtSilent())
+  }
+
+  /** Probe the tunnels to these nodes. */
+  follow(ends: readonly TunnelEnd[]): void {
+    const before = this.#ends
+    const hasMoved = this.#ownAddress !== this.#own.address
+    this.#ownAddress = this.#own.address
+    this.#ends = new Map(ends.map(end => [end.name, end]))
+    for (const name of this.#told.keys()) if (!this.#ends.has(name)) this.#told.delete(name)
+    this.#do(this.#probe.setPeers(this.#nowMs, [...this.#ends.keys()]))
+    for (const { address, name } of ends) {
+      const old = before.get(name)
+      if (old !== undefined && (hasMoved || old.address !== address)) this.#do(this.#probe.moved(this.#nowMs, name))
+    }
+  }
+
+  /** A message has come by the mesh. */
+  spoken(from: string | null, octets: Uint8Array): void {
+    const message = decodeTunnel(octets)
+    if (message?.kind === 'word' && from !== null) this.#do(this.#probe.spoken(this.#nowMs, from, message))
+  }
+
+  /** null: that node is not here. */
+  view(name: string): NonNullable<PeerView['tunnel']> | null {
+    const view = this.#probe.view(name)
+    return view === null ? null : { out: view.out, in: view.in, faults: this.faults(name).map(tunnelSentence) }
+  }
+
+  /** What is wrong with the tunnels to another node. */
+  faults(name: string): TunnelFault[] {
+    const view = this.#probe.view(name)
+    const other = this.#ends.get(name)
+    return view === null || other === undefined ? [] : tunnelFaults(this.#own, other, view)
+  }
+
+  allFaults(): TunnelFault[] {
+    return [...this.#ends.keys()].flatMap(name => this.faults(name))
+  }
+
+  /** See now how it is, with one node or with all. It takes some milliseconds, where all is open. */
+  async look(name?: string): Promise<void> {
+    const sinceMs = this.#nowMs - FRESH_MS
+    const found = Promise.withResolvers<void>()
+    const waiting = { sinceMs, name, done: found.resolve }
+    this.#waiting.add(waiting)
+    this.#do(this.#probe.look(this.#nowMs, sinceMs, name))
+    await settlesWithin(found.promise, LOOK_MS_MAX, this.#host.clock)
+    this.#waiting.delete(waiting)
+  }
+
+  /**
+   * How many datagrams of each kind get to that node, which are sent apart from the others; 30 at most.
+   * null: it does not answer.
+   */
+  async tryOut(name: string, kinds: readonly TriedDatagrams[]): Promise<number[] | null> {
+    const numbers: number[][] = []
+    for (const { count, isTrain, sizeOctets } of kinds) {
+      const signs = Array.from({ length: count }, () => this.#probe.sign(name)).filter(sign => sign !== null)
+      if (signs.length < count) return null
+      numbers.push(signs.map(({ number }) => number))
+      this.#send(name, signs.map(({ octets }) => octets), { sizeOctets, isTrain })
+    }
+    const last = numbers.at(-1)?.at(-1) ?? 0
+    const answered = Promise.withResolvers<void>()
+    const stopAsking = this.#host.clock.every(ARRIVE_MS, () => {
+      if (this.#probe.answered(name) >= last) answered.resolve()
+      else this.#do([{ type: 'turn', to: name, purpose: 'question', about: last }])
+    })
+    const isAnswered = await settlesWithin(answered.promise, LOOK_MS_MAX, this.#host.clock)
+    stopAsking()
+    return isAnswered ? numbers.map(kind => kind.filter(one => this.#probe.hasHeard(name, one)).length) : null
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#alarm.clear()
+    this.#stopLooking?.()
+    this.#host.plane.tunnel.hearProbes(() => {})
+  }
+
+  /** Probe the tunnels to nodes that are sent frames and send none. */
+  #lookAtSilent(): void {
+    for (const address of this.#unanswered.look(this.#host.plane.tunnel.traffic.rows())) {
+      const name = [...this.#ends.values()].find(end => end.address === address)?.name
+      if (name !== undefined) this.#do(this.#probe.look(this.#nowMs, this.#nowMs - FRESH_MS, name))
+    }
+  }
+
+  get #nowMs(): number {
+    return this.#host.clock.nowMs()
+  }
+
+  get #own(): TunnelEnd {
+    const { config, plane: { underlay } } = this.#host
+    return { name: this.#name, address: underlay.address, port: config.underlay.port, meshPort: config.mesh.port }
+  }
+
+  /** What has come through the tunnel: strangers cannot seal, and get no answer. */
+  #arrived({ isFull, probes }: HeardProbes): void {
+    if (isFull) this.#floodedMs = this.#nowMs
+    const opened = probes.flatMap(({ content, source }): { sign: TunnelSign; source: number }[] => {
+      const octets = this.#node.mesh.unseal(content)
+      const sign = octets === null ? null : decodeTunnel(octets)
+      if (sign?.kind === 'probe') return [{ sign, source }]
+      this.#probe.counts.refused += 1
+      return []
+    })
+    this.#do(this.#probe.arrived(this.#nowMs, opened))
+  }
+
+  #do(effects: readonly TunnelEffect[]): void {
+    if (this.#isClosed) return
+    for (const effect of effects) {
+      if (effect.type === 'probe') this.#send(effect.to, [effect.octets])
+      else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
+      else if (effect.type === 'turn') void this.#takeTurn(effect)
+    }
+    for (const effect of effects) if (effect.type === 'change') this.#tell(effect.name)
+    for (const waiting of this.#waiting) {
+      if (this.#probe.isFound(waiting.sinceMs, waiting.name)) waiting.done()
+    }
+    this.#alarm.set(this.#probe.nextMs() - this.#nowMs, () => this.#do(this.#probe.tick(this.#nowMs)))
+  }
+
+  #send(to: string, contents: readonly Uint8Array[],
+    how: Partial<Pick<ProbesToSend, 'sizeOctets' | 'isTrain'>> = {}): void {
+    const end = this.#ends.get(to)
+    if (end === undefined) return
+    this.#flow += 1
+    this.#host.plane.tunnel.datapath.sendProbes({ address: parseIpv4(end.address), port: end.port, flow: this.#flow,
+      contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })
+  }
+
+  async #takeTurn({ about, purpose, to }: Extract<TunnelEffect, { type: 'turn' }>): Promise<void> {
+    try {
+      await this.#host.plane.tunnel.datapath.alive()
+    } catch {
+      return // of a worker that is that slow nothing can be said
+    }
+    if (purpose === 'answer' && this.#nowMs - this.#floodedMs < FLOODED_MS) return
+    this.#do(this.#probe.say(this.#nowMs, to, purpose, about))
+  }
+
+  #tell(name: string): void {
+    const { log } = this.#host
+    const view = this.#probe.view(name)
+    const before = this.#told.get(name) ?? ''
+    // An address that differs is so for a moment whenever a node gets another one.
+    const now = this.faults(name).filter(({ source }) => source === null).map(tunnelSentence).join(' ')
+    // Of what is not known nothing is said: it may be as it was.
+    if (now === before || (now === '' && [view?.in, view?.out].includes('unknown'))) return
+    if (now === '') {
+      this.#told.delete(name)
+      log.info({ member: name }, 'tunnel connectivity restored')
+    } else {
+      this.#told.set(name, now)
+      log.warn({ member: name, reason: now }, 'tunnel connectivity lost')
+    }
+  }
+}

@@ -1,0 +1,37 @@
+// Nodes to whom frames go and from whom none come: their tunnel may be closed, and is worth a probe.
+import type { TrafficRow } from '../../network/dataplane/traffic.ts'
+
+/** Between two looks. A task that begins says a few things to all, which nobody answers. */
+const FRAMES_MIN = 5
+/** Looks in a row. */
+const LOOKS = 2
+/** A stream may go one way for hours: after it was named, a node is left alone for so many looks. */
+const PAUSE_LOOKS = 12
+
+type Seen = { in: number; out: number; silent: number; pause: number }
+
+export class Unanswered {
+  /** By address of the VTEP. */
+  #seen = new Map<string, Seen>()
+
+  /** Answers addresses, each once for a while. @param rows sums since the start, by network and VTEP */
+  look(rows: readonly TrafficRow[]): string[] {
+    const now = new Map<string, Seen>()
+    for (const { address, inFrames, outFrames } of rows) {
+      const sum = now.get(address) ?? { in: 0, out: 0, silent: 0, pause: 0 }
+      now.set(address, { ...sum, in: sum.in + inFrames, out: sum.out + outFrames })
+    }
+    const named: string[] = []
+    for (const [address, sum] of now) {
+      const before = this.#seen.get(address) ?? { ...sum, silent: 0, pause: 0 }
+      const isSilent = sum.in === before.in && sum.out - before.out >= FRAMES_MIN
+      sum.pause = Math.max(0, before.pause - 1)
+      sum.silent = isSilent ? before.silent + 1 : 0
+      if (sum.silent < LOOKS || sum.pause > 0) continue
+      sum.pause = PAUSE_LOOKS
+      named.push(address)
+    }
+    this.#seen = now
+    return named
+  }
+}

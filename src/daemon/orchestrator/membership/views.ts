@@ -1,0 +1,166 @@
+// What the daemon shows of its cluster, and what it can be asked to do with it. As in views.ts,
+// nothing here is a live object.
+import { z } from 'zod'
+import { peerSealingShape } from '../../store/records/views.ts'
+import { count, counters, labels, time } from '../../common/view-parts.ts'
+
+export const role = z.enum(['manager', 'worker'])
+export type NodeRole = z.output<typeof role>
+
+export const clusterShape = z.strictObject({
+  id: z.string().describe('Cluster ID: 25 base-36 digits'),
+  name: z.string(),
+  nodeId: z.string().describe('ID of this node'),
+  nodeName: z.string(),
+  role: role.describe('Role of this node'),
+  insecure: z.boolean().describe('Whether gossip is unencrypted'),
+  address: z.string().describe('Gossip address of this node, such as "192.168.56.11:7946"'),
+  members: count.describe('Number of live nodes, including this one'),
+  keys: z.strictObject({ generation: count, rotatedAt: time }).nullable()
+    .describe('Key ring generation and time of the last rotation; null in an insecure cluster'),
+  certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
+  tunnelFaults: z.array(z.string()).optional()
+    .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),
+  counters: counters.describe('Gossip counters, by name'),
+}).meta({ id: 'Cluster' })
+export interface ClusterView extends z.output<typeof clusterShape> {}
+
+export const lastClusterShape = z.strictObject({
+  name: z.string(),
+  nodeId: z.string().describe('ID that this node had in that cluster'),
+  role,
+  end: z.enum(['removed', 'left'])
+    .describe('"left": the node left, but no manager confirmed that its certificate was revoked'),
+  by: z.string().nullable().describe('Manager that removed the node'),
+  at: time,
+  again: z.string().describe('Command to rejoin the cluster, with TOKEN as a placeholder'),
+  certificateUntil: time,
+}).meta({ id: 'LastCluster' })
+/** Why this node is in no cluster any more, when nobody here wanted that. */
+export interface LastClusterView extends z.output<typeof lastClusterShape> {}
+
+export const joinedShape = clusterShape.extend({
+  through: z.string().describe('The specified node address that responded'),
+}).meta({ id: 'Joined' })
+export interface JoinedView extends z.output<typeof joinedShape> {}
+
+export const nodeShape = z.strictObject({
+  id: z.string(),
+  name: z.string(),
+  self: z.boolean(),
+  role,
+  status: z.enum(['Ready', 'Down']),
+  availability: z.enum(['Active', 'Pause', 'Drain'])
+    .describe('Whether the node accepts new service tasks (Active), only keeps its tasks (Pause), '
+      + 'or has them moved away (Drain)'),
+  managerStatus: z.enum(['Leader', 'Reachable', 'Unreachable', ''])
+    .describe('"Leader" is a label computed from the list of live managers; there is no election'),
+  version: z.string(),
+  address: z.string().describe("Underlay address of the node's VTEP"),
+  mesh: z.string().describe('Gossip address of the node'),
+  joinedAt: time,
+  epoch: count.describe("Time of the node's last start, in Unix seconds"),
+  labels,
+  resources: z.strictObject({ memoryOctets: count, nanoCpus: count.describe('CPU capacity; 1000000000 is one CPU') })
+    .nullable().describe("Resources available to tasks; null if the node's version does not report them"),
+  specVersion: count.describe("Incremented when the node's availability or labels change"),
+}).meta({ id: 'Node' })
+export interface NodeView extends z.output<typeof nodeShape> {}
+
+/** What is absent stays. */
+export type NodeChange = {
+  /** The change is refused unless the node has this one. */
+  specVersion?: number | undefined
+  availability?: 'active' | 'pause' | 'drain' | undefined
+  labelsAdd?: Record<string, string> | undefined
+  labelsRemove?: string[] | undefined
+  role?: NodeRole | undefined
+}
+
+const tunnelWay = z.enum(['open', 'closed', 'unknown'])
+const tunnelShape = z.strictObject({
+  out: tunnelWay.describe('State of the direction from this node to the peer'),
+  in: tunnelWay,
+  faults: z.array(z.string()).describe('Tunnel problems and their fixes'),
+}).describe('VXLAN connectivity (UDP 4789 by default); absent if the peer is not probed')
+
+export const peerShape = z.strictObject({
+  name: z.string(),
+  id: z.string().nullable(),
+  mesh: z.string(),
+  state: z.enum(['alive', 'suspect', 'dead', 'left']),
+  reason: z.string().describe('Reason for the current state; may be empty'),
+  doubtful: z.boolean().describe('Whether recent keepalives to or from the peer were lost'),
+  rttMs: z.number().nullable(),
+  tables: z.enum(['equal', 'differ', 'unknown'])
+    .describe("Whether the peer's table digest matched this node's at the last comparison"),
+  lastSeenMsAgo: z.number().nullable(),
+  pathMtuOctets: z.int().nullable(),
+  clockAheadMs: z.int().nullable().optional()
+    .describe("How far the peer's clock is ahead of this node's; null if the peer has been silent for a minute"),
+  tunnel: tunnelShape.optional(),
+  sealed: z.array(peerSealingShape).optional()
+    .describe('Encrypted networks that both nodes serve, or that the peer cannot join; absent if the cluster has none'),
+}).meta({ id: 'Peer' })
+/** `rttMs`: the round trip of the mesh's own probes. */
+export interface PeerView extends z.output<typeof peerShape> {}
+
+export const tokenShape = z.strictObject({
+  role,
+  token: z.string(),
+  command: z.string().describe('Command to run on the joining node'),
+}).meta({ id: 'Token' })
+export interface TokenView extends z.output<typeof tokenShape> {}
+
+export const tableShape = z.strictObject({
+  table: z.string(), rows: count, hidden: count, digest: z.string(),
+}).meta({ id: 'Table' })
+export interface TableView extends z.output<typeof tableShape> {}
+
+export const rowShape = z.strictObject({
+  table: z.string(),
+  key: z.string(),
+  value: z.unknown().describe('Stored value; null for a deleted row'),
+  deleted: z.boolean(),
+  hidden: z.boolean().describe('Whether the row is inactive because it was deleted or its node is absent'),
+  node: z.string().describe('Name or ID of the node that wrote the row'),
+  writtenAt: time,
+  stamp: z.string(),
+}).meta({ id: 'TableRow' })
+export interface TableRowView extends z.output<typeof rowShape> {}
+
+export const changeShape = z.strictObject({
+  at: time,
+  what: z.enum(['member', 'row']),
+  change: z.string()
+    .describe('For a member, its new state; for a row, "set", "delete", "hide" or "show"'),
+  name: z.string(),
+  detail: z.unknown(),
+}).meta({ id: 'ClusterChange' })
+export interface ClusterChangeView extends z.output<typeof changeShape> {}
+
+export const pingLineShape = z.strictObject({
+  sent: count, received: count, minMs: z.number(), avgMs: z.number(), maxMs: z.number(),
+}).meta({ id: 'PingLine' })
+export interface PingLine extends z.output<typeof pingLineShape> {}
+
+export const pingShape = z.strictObject({
+  node: z.string(),
+  underlay: pingLineShape.nullable(),
+  mesh: pingLineShape.nullable(),
+  pathMtuOctets: z.int().nullable(),
+  tunnel: tunnelShape.optional(),
+  notes: z.array(z.string()).describe('Problems found, and reasons for missing measurements'),
+}).meta({ id: 'Ping' })
+export interface PingView extends z.output<typeof pingShape> {}
+
+export type InitSpec = {
+  /** An address or a device of this machine; absent: the underlay's. */
+  advertise?: string | undefined
+  name?: string | undefined
+  insecure: boolean
+}
+export type JoinSpec = { token: string; seeds: string[]; advertise?: string | undefined }
+
+/** Datagrams of one length, with their VXLAN header; 0: as short as they can be. */
+export type TriedDatagrams = Readonly<{ count: number; sizeOctets: number; isTrain: boolean }>

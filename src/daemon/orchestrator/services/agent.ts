@@ -1,0 +1,399 @@
+// What makes the orchestrator's orders true on this node: it takes a step when rows have changed,
+// writes its rows, and has local tasks started, stopped and removed.
+import { setMaxListeners } from 'node:events'
+import { sleep } from '../../../base/clock.ts'
+import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { makeObjectId } from '../../../base/ids.ts'
+import { printableLine } from '../../../base/text.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
+import { UNHEALTHY } from '../../../cluster/services/claims.ts'
+import { givenHealth } from '../../../cluster/services/given-health.ts'
+import { Orchestrator } from '../../../cluster/services/orchestrator.ts'
+import { fillPlaceholders } from '../../../cluster/services/placeholders.ts'
+import type { LocalEvent, Now, RestoredTask, StartOrder, Surroundings } from '../../../cluster/services/orders.ts'
+import { type ServiceTaskRow, taskName } from '../../../cluster/services/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import { ImageError } from '../../runtime/images/failure.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { checkTask } from '../../runtime/tasks/plan.ts'
+import type { Tasks } from '../../runtime/tasks/tasks.ts'
+import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
+import { hasEnded } from '../../store/task-record.ts'
+import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
+
+/** After a failure that is not a task's own, such as full tables. */
+const FAILED_GAP_MS = 1000
+/** An address that the task before it has not let go of yet is asked for again for so long. */
+const ADDRESS_WAIT_MS = 3000
+const ADDRESS_LOOK_MS = 100
+/** A task that is not in service after this says why. */
+const LATE_MS = 10_000
+/** What of an error's text gets into a row. */
+const ERROR_LETTERS_MAX = 1000
+
+type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readonly<{
+  tasks: Tasks
+  /** What is in the secrets and configs of a task. @throws TapmeshError that says which cannot be had */
+  contentsOf: (link: ClusterLink, files: readonly PlacedFile[]) => Promise<FilledFile[]>
+}>
+
+export class ServiceAgent {
+  readonly #parts: AgentParts
+  readonly #local = new Map<string, string>()
+  /** Standby tasks that are ready, each with the function that lets it go on. */
+  readonly #standby = new Map<string, () => void>()
+  #link: ClusterLink | null = null
+  /** Its rows change while this node leaves it, and are nothing to act on any more. */
+  #left: ClusterLink | null = null
+  #machine: Orchestrator | null = null
+  #events: LocalEvent[] = []
+  /** Ends the waits for the tasks of `#link`. */
+  #waits = new AbortController()
+  readonly #steps: Throttle
+  /** After a failed step: when to try again. */
+  #retryAtMs = -Infinity
+  #isStopped = false
+  /** Tasks of which it is being found out where they listen. */
+  #learning = 0
+
+  constructor(parts: AgentParts) {
+    this.#parts = parts
+    this.#steps = new Throttle(parts.clock, () => this.#step())
+  }
+
+  /** Rows have changed. */
+  follow(link: ClusterLink): void {
+    if (this.#isStopped || this.#parts.state.link !== link || link === this.#left) return
+    if (link !== this.#link) this.#begin(link)
+    this.#step()
+  }
+
+  /** A message about tasks that are about to stop has come. */
+  hear(link: ClusterLink, from: string | null, octets: Uint8Array): void {
+    const nowMs = this.#parts.clock.nowMs()
+    if (link !== this.#link || this.#machine?.hear(nowMs, from, octets) !== true) return
+    this.#steps.callIn(0)
+  }
+
+  /** This node is about to leave its cluster, or is in none: no task of a service stays. */
+  async leave(): Promise<void> {
+    this.#rest()
+    const { state } = this.#parts
+    this.#left = state.link
+    await Promise.all(state.tasks.list().filter(task => task.service !== null)
+      .map(task => this.#remove(task.id)))
+  }
+
+  /** Tasks go on, and a later daemon takes them up. */
+  stop(): void {
+    this.#isStopped = true
+    this.#rest()
+  }
+
+  #rest(): void {
+    this.#steps.cancel()
+    this.#waits.abort()
+    this.#link = null
+    this.#machine = null
+    this.#events = []
+    this.#local.clear()
+    this.#release([...this.#standby.keys()])
+  }
+
+  #begin(link: ClusterLink): void {
+    const { log, state } = this.#parts
+    this.#rest()
+    this.#link = link
+    this.#waits = new AbortController()
+    setMaxListeners(0, this.#waits.signal)
+    const local = new Map(state.tasks.list().filter(task => task.service !== null)
+      .map(task => [task.service!.taskId, task]))
+    const restored = [...link.restoredTasks].map(([id, row]): RestoredTask => {
+      const task = local.get(id)
+      return { id, row, local: task === undefined ? 'none' : localState(task, row),
+        container: task?.id ?? null, exitCode: task?.exitCode ?? null, error: task?.error ?? null }
+    })
+    this.#machine = new Orchestrator({ node: link.nodeId, makeId: makeObjectId, restored, facts: link.records.facts,
+      drainCounters: link.drainCounters }, this.#now())
+    for (const [id, task] of local) {
+      if (!link.restoredTasks.has(id)) {
+        log.warn({ task: task.name }, 'removing service task that has no cluster record')
+        void this.#remove(task.id)
+      } else {
+        this.#local.set(id, task.id)
+        if (hasEnded(task)) continue
+        this.#watch(id, task.id)
+        const row = link.restoredTasks.get(id)!
+        const awaited = awaitedOf(link.records.services.get(row.service)?.spec ?? {}, null)
+        if (task.health !== null) void this.#followHealth(id, task.id)
+        else if (row.state === 'starting') void this.#followPorts(id, task.id, awaited)
+        else void this.#learn(id, this.#portsOf(task.id, awaited), row.listens)
+      }
+    }
+  }
+
+  #step(): void {
+    const { clock, log, state } = this.#parts
+    const link = this.#link
+    const machine = this.#machine
+    if (link === null || machine === null || state.link !== link) return
+    if (clock.nowMs() < this.#retryAtMs) return this.#steps.callIn(this.#retryAtMs - clock.nowMs())
+    const events = this.#events
+    this.#events = []
+    try {
+      const orders = machine.step(this.#now(), this.#surroundings(link), events)
+      if (orders.writes.length > 0) link.write(orders.writes)
+      for (const { to, octets } of orders.words) link.send(to, octets)
+      if (orders.isCalling) link.callAll()
+      for (const order of orders.starts) void this.#start(order, link)
+      this.#release([...this.#standby.keys()].filter(id => !machine.isLive(id) || machine.isReleased(id)))
+      for (const id of orders.stops) void this.#stop(id)
+      for (const [task, nodes] of orders.unheard) {
+        log.warn({ task, nodes }, 'stopping task before all nodes acknowledged the drain')
+      }
+      for (const id of orders.forgets) this.#forget(id)
+      this.#steps.callIn(orders.wakeAtMs - clock.nowMs())
+    } catch (error) {
+      log.error({ err: error }, 'failed to reconcile services; retrying')
+      machine.doubt()
+      this.#retryAtMs = clock.nowMs() + FAILED_GAP_MS
+      this.#steps.callIn(FAILED_GAP_MS)
+    }
+  }
+
+  #surroundings(link: ClusterLink): Surroundings {
+    const { clock, config, plane } = this.#parts
+    const restMs = config.addresses.restSeconds * 1000
+    const lacks = new Map<string, ReadonlyMap<string, string>>()
+    return {
+      isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
+      contact: id => link.contact(id),
+      lackOf(network, key) {
+        if (!lacks.has(network)) lacks.set(network, link.records.leaseBook.lacksOf(network, clock.wallMs(), restMs))
+        return lacks.get(network)!.get(key) ?? null
+      },
+    }
+  }
+
+  #tell(link: ClusterLink | null, event: LocalEvent): void {
+    if (link !== this.#link || link === null) return
+    this.#events.push(event)
+    this.#steps.callIn(0)
+  }
+
+  async #start(order: StartOrder, link: ClusterLink): Promise<void> {
+    const { log, tasks } = this.#parts
+    try {
+      const contents = await this.#parts.contentsOf(link, filesOf(order.service.spec.task))
+      for (const { id } of order.service.spec.task.networks) {
+        if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
+      }
+      const spec = { ...taskSpecOf(order), contents }
+      const task = await tasks.withFiles(spec, async ready => {
+        if (order.isStandby) await this.#standBy(ready, link, order.task)
+        return this.#run(ready, link, order.task)
+      })
+      // It was taken back in its last moment before it began.
+      if (this.#machine?.isLive(order.task) === false) return void this.#remove(task.id)
+      this.#local.set(order.task, task.id)
+      this.#watch(order.task, task.id)
+      this.#tell(link, { type: 'started', task: order.task, container: task.id })
+      void (task.health === null
+        ? this.#followPorts(order.task, task.id, awaitedOf(order.service.spec, order.listens))
+        : this.#followHealth(order.task, task.id))
+    } catch (error) {
+      log.warn({ service: order.service.spec.name, slot: order.slot, err: error },
+        'failed to start service task')
+      this.#tell(link, { type: 'refused', task: order.task,
+        error: String((error as Error).message).slice(0, ERROR_LETTERS_MAX),
+        isForGood: [AbsentError, ImageError, UsageError].some(kind => error instanceof kind) })
+    }
+  }
+
+  /** Checks a task, and waits with its image and secrets until the old task has ended or this one is withdrawn. */
+  async #standBy(spec: TaskSpec, link: ClusterLink, id: string): Promise<void> {
+    await checkTask(spec)
+    if (link !== this.#link) return
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#standby.set(id, resolve)
+    this.#tell(link, { type: 'prepared', task: id })
+    await promise
+  }
+
+  #release(ids: readonly string[]): void {
+    for (const id of ids) {
+      this.#standby.get(id)?.()
+      this.#standby.delete(id)
+    }
+  }
+
+  /** An address may have to be waited for. */
+  async #run(spec: TaskSpec, link: ClusterLink, id: string): Promise<TaskView> {
+    const { clock, tasks } = this.#parts
+    const untilMs = clock.nowMs() + ADDRESS_WAIT_MS
+    for (;;) {
+      try {
+        return await tasks.start(spec, () => {
+          if (link !== this.#link) throw new NotFoundError('this node has left the cluster')
+          if (this.#machine?.isLive(id) !== true) throw new NotFoundError('task was shut down before it started')
+        })
+      } catch (error) {
+        if (!(error instanceof ConflictError) || clock.nowMs() >= untilMs) throw error
+        await sleep(clock, ADDRESS_LOOK_MS)
+      }
+    }
+  }
+
+  /** Tell when a task without a check takes connections. */
+  async #followPorts(id: string, container: string, awaited: Awaited): Promise<void> {
+    const link = this.#link
+    const openPorts = this.#portsOf(container, awaited)
+    const ready = untilReady(openPorts, awaited, this.#parts.clock, this.#waits.signal)
+    void this.#explain(id, ready, () => lackText(openPorts() ?? new Set(), awaited))
+    const found = await ready
+    if (found === null) return
+    const listens = found < 0 ? undefined : found
+    this.#tell(link, { type: 'running', task: id, container, listens })
+    if (link === this.#link) await this.#learn(id, openPorts, listens)
+  }
+
+  /** Tell on how many ports a task listens, unless that is `known`. */
+  async #learn(id: string, openPorts: OpenPorts, known: number | undefined): Promise<void> {
+    const link = this.#link
+    await this.#parts.tasks.recovered
+    this.#learning += 1
+    const listens = await listeningPorts(openPorts, this.#parts.clock, this.#waits.signal, () => this.#learning - 1)
+    this.#learning -= 1
+    if (listens !== null && listens !== known) this.#tell(link, { type: 'listening', task: id, listens })
+  }
+
+  /** Tell why a task is not in service, where `ready` takes long to settle. */
+  async #explain(id: string, ready: Promise<unknown>, why: () => string): Promise<void> {
+    const link = this.#link
+    const late = sleep(this.#parts.clock, LATE_MS, this.#waits.signal)
+    const isLate = await Promise.race([ready.then(() => false), late.then(() => true)])
+    if (isLate && link === this.#link) {
+      this.#tell(link, { type: 'late', task: id, error: why().slice(0, ERROR_LETTERS_MAX) })
+    }
+  }
+
+  /** The last line of what the last check of a task has said. */
+  #saidOf(container: string): string {
+    return printableLine(this.#parts.tasks.health.of(container)?.output.trim().split('\n').at(-1) ?? '')
+  }
+
+  #portsOf(container: string, { published }: Awaited): OpenPorts {
+    const link = this.#link
+    return () => link === this.#link && link !== null ? this.#parts.tasks.openPorts(container, published) : null
+  }
+
+  /** Tell when a task with a check takes connections, and when it is not well any more. */
+  async #followHealth(id: string, container: string): Promise<void> {
+    const { log, tasks } = this.#parts
+    const link = this.#link
+    const known = tasks.reaches(container, 'healthy', 'unhealthy')
+    void this.#explain(id, known, () => `not healthy yet${colon(this.#saidOf(container))}`)
+    let status = await known
+    if (status === 'healthy') {
+      this.#tell(link, { type: 'running', task: id, container })
+      status = await tasks.reaches(container, 'unhealthy')
+    }
+    if (status !== 'unhealthy') return
+    const said = this.#saidOf(container)
+    log.warn({ task: id, said }, 'service task is unhealthy')
+    this.#tell(link, { type: 'unhealthy', task: id,
+      error: `${UNHEALTHY}${colon(said)}`.slice(0, ERROR_LETTERS_MAX) })
+  }
+
+  #watch(id: string, container: string): void {
+    const { log, tasks } = this.#parts
+    const link = this.#link
+    void tasks.ended(container).then(({ error, exitCode }) => {
+      if (!this.#isStopped) this.#tell(link, { type: 'ended', task: id, exitCode, error })
+    }).catch(error => log.error({ task: id, err: error }, 'failed to wait for task exit'))
+  }
+
+  async #stop(id: string): Promise<void> {
+    const { log, tasks } = this.#parts
+    const link = this.#link
+    const container = this.#local.get(id)
+    try {
+      if (container !== undefined) await tasks.stop(container)
+    } catch (error) {
+      if (!(error instanceof NotFoundError)) {
+        log.error({ task: id, err: error }, 'failed to stop service task')
+      }
+      this.#tell(link, { type: 'ended', task: id, exitCode: null })
+    }
+  }
+
+  #forget(id: string): void {
+    const container = this.#local.get(id)
+    this.#local.delete(id)
+    if (container !== undefined) void this.#remove(container)
+  }
+
+  async #remove(container: string): Promise<void> {
+    const { log, tasks } = this.#parts
+    try {
+      await tasks.stop(container)
+      await tasks.remove(container, true, true, true)
+    } catch (error) {
+      if (error instanceof NotFoundError || this.#isStopped) return
+      log.error({ task: container, err: error }, 'failed to remove service task')
+    }
+  }
+
+  #now(): Now {
+    const { clock } = this.#parts
+    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+  }
+}
+
+const colon = (text: string): string => text === '' ? '' : `: ${text}`
+
+/** One that was not in service yet has still to show that it is well. */
+function localState(task: TaskRecord, row: ServiceTaskRow): RestoredTask['local'] {
+  if (hasEnded(task)) return 'ended'
+  return row.state === 'starting' ? 'starting' : 'running'
+}
+
+// ---- the local task that a slot of a service becomes ----
+
+/** The names that Docker gives them: `ps --filter label=…` is used with these. */
+const LABEL = 'com.docker.swarm'
+
+/** @throws UsageError when a template in it cannot be filled */
+function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSpec {
+  const { name, task: template } = service.spec
+  const fullName = taskName(name, slot, task)
+  const values = {
+    '.Service.ID': service.id,
+    '.Service.Name': name,
+    '.Task.ID': task,
+    '.Task.Name': fullName,
+    '.Task.Slot': slot,
+    '.Node.ID': node.id,
+    '.Node.Hostname': node.name,
+  }
+  return {
+    ...template, ...fillPlaceholders(template, values),
+    name: fullName,
+    networks: networks.map(({ network, address }) => ({ network, address })),
+    labels: {
+      [`${LABEL}.node.id`]: node.id,
+      [`${LABEL}.service.id`]: service.id,
+      [`${LABEL}.service.name`]: name,
+      [`${LABEL}.task.id`]: task,
+      [`${LABEL}.task.name`]: fullName,
+    },
+    health: template.health && givenHealth(template.health),
+    stdin: 'none',
+    awaitsClient: false,
+    service: { service: service.id, slot, taskId: task },
+    promiscuous: false,
+    remove: false,
+  }
+}

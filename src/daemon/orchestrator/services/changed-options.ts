@@ -1,0 +1,36 @@
+// How an update changes the options that are lists or mappings, with the rules of `docker service update`.
+import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/task-options.ts'
+import type { ServiceChange } from '../../../cluster/services/requests.ts'
+
+type Collection = readonly string[] | Readonly<Record<string, string>>
+
+/** Applies FIELDRemove, then FIELDAdd. An entry of `hosts` can be removed by its name alone. */
+export function changedOptions(before: ServiceOptions, change: Omit<ServiceChange, 'image'>): ServiceOptions {
+  const [options, edits] = [{ ...before, ...change }, change] as Readonly<Record<string, Collection | undefined>>[]
+  const changed = Object.keys(serviceOptions.shape).flatMap(field => {
+    const added = edits![`${field}Add`]
+    const removed = (edits![`${field}Remove`] ?? []) as readonly string[]
+    const current = options![field]
+    if (added === undefined && (removed.length === 0 || current === undefined)) return []
+    const isKept = (entry: string): boolean =>
+      !removed.some(key => entry === (field === 'hosts' ? storedHost(key) : key) || entry.split(':')[0] === key)
+    return [[field, Array.isArray(added ?? current)
+      ? [...new Set([...Object.values(current ?? []).filter(isKept), ...Object.values(added ?? [])])]
+      : { ...Object.fromEntries(Object.entries(current ?? {}).filter(([key]) => !removed.includes(key))), ...added }]]
+  })
+  return { ...Object.fromEntries(changed), ...changedCapabilities(before, change) }
+}
+
+/** Adding a dropped capability, or dropping an added one, restores its default. "RESET" empties its list first. */
+function changedCapabilities(before: ServiceOptions,
+  { capAdd = [], capDrop = [] }: Pick<ServiceChange, 'capAdd' | 'capDrop'>): ServiceOptions {
+  const added = new Set(capAdd.includes('RESET') ? [] : before.capAdd)
+  const dropped = new Set(capDrop.includes('RESET') ? [] : before.capDrop)
+  for (const name of new Set(capDrop)) {
+    if (name !== 'RESET' && !capAdd.includes(name) && !added.delete(name)) dropped.add(name)
+  }
+  for (const name of new Set(capAdd)) {
+    if (name !== 'RESET' && !dropped.delete(name)) added.add(name)
+  }
+  return { capAdd: [...added], capDrop: [...dropped] }
+}

@@ -1,0 +1,48 @@
+// Plans several services as if they were written in order, and writes nothing.
+import { TapmeshError } from '../../../base/errors.ts'
+import { withTag } from '../../../cluster/services/image-names.ts'
+import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import { networkIdOf } from '../../store/records/shapes.ts'
+import { type PlanFacts, planService } from './plan.ts'
+import type { ServiceProblem, ServicesCheck } from './views.ts'
+
+/** The image is not pulled, but its digest takes space in the row. */
+const ANY_DIGEST = `@sha256:${'0'.repeat(64)}`
+
+/** @param checkOnNodes throws for what depends on the state of the nodes */
+export async function dryRun(check: ServicesCheck, present: PlanFacts,
+  checkOnNodes: (spec: ServiceSpec, before: ServiceSpec | undefined) => Promise<void>): Promise<ServiceProblem[]> {
+  const facts = withCreated(present, check)
+  const services = new Map(present.services.map(service => [service.spec.name, service]))
+  for (const name of check.remove) services.delete(name)
+  const problems: ServiceProblem[] = []
+  for (const input of check.services) {
+    const { name, image } = input
+    const before = services.get(name)?.spec
+    try {
+      const pinned = image === undefined ? undefined
+        : { name: withTag(image), reference: image.includes('@') ? image : image + ANY_DIGEST }
+      const spec = planService(name, { ...input, image: pinned },
+        { ...facts, services: [...services.values()] }, before)
+      services.set(name, { id: serviceIdOf(name), spec })
+      await checkOnNodes(spec, before)
+    } catch (error) {
+      if (!(error instanceof TapmeshError)) throw error
+      problems.push({ service: name, message: error.message })
+    }
+  }
+  return problems
+}
+
+function withCreated(facts: PlanFacts, { configs, networks, secrets }: ServicesCheck): PlanFacts {
+  const added = <T extends { name: string }>(present: readonly T[], more: readonly T[]): T[] =>
+    [...present, ...more.filter(({ name }) => !present.some(one => one.name === name))]
+  const named = (names: readonly string[]) => names.map(name => ({ id: name, name }))
+  return {
+    ...facts,
+    networks: added(facts.networks, networks.map(network => ({ ...network, id: networkIdOf(network.name) }))),
+    contents: {
+      secret: added(facts.contents.secret, named(secrets)), config: added(facts.contents.config, named(configs)),
+    },
+  }
+}

@@ -1,0 +1,408 @@
+// What a service is to be, from what was asked: names become ids, what is left open is chosen, and
+// everything is checked before anything is written.
+import { createHash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { present } from '../../../base/present.ts'
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
+import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
+import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/given-health.ts'
+import { cleanPath, type TaskMount } from '../../../cluster/services/mounts.ts'
+import { fillPlaceholders } from '../../../cluster/services/placeholders.ts'
+import {
+  canCoexist, type HostPort, PortClaims, type PortConflict, portLabel,
+} from '../../../cluster/services/port-claims.ts'
+import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/port-ranges.ts'
+import { changeResources } from '../../../cluster/services/resources.ts'
+import {
+  HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
+  serviceIdOf, type ServiceSpec, type ServiceTemplate, type UpdatePolicy,
+} from '../../../cluster/services/rows.ts'
+import { ownConstraints, serviceSpec, storedSpec, withIdentity } from '../../../cluster/services/service-codec.ts'
+import { serviceOptions } from '../../../cluster/services/task-options.ts'
+import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
+import { encodeRow, networkIdOf } from '../../store/records/shapes.ts'
+import { changedFiles, checkFiles, type KnownContents, plannedFiles } from '../../runtime/secrets/plan.ts'
+import { changedOptions } from './changed-options.ts'
+import {
+  type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
+} from '../../../cluster/services/requests.ts'
+import { checkLength } from './size.ts'
+
+/** Of a task: the kernel's devices are eth0 to eth7. */
+export const SERVICE_NETWORKS_MAX = 8
+/** A label of a host name: RFC 1035 section 2.3.1, with "_" as Docker allows it. */
+const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
+
+export type PlanFacts = Readonly<{
+  networks: readonly Readonly<{ id: string; name: string; encrypted?: boolean | undefined }>[]
+  services: readonly Readonly<{ id: string; spec: ServiceSpec }>[]
+  contents: KnownContents
+  /** Ports of every node that belong to the cluster itself: "7946/tcp". */
+  reserved: readonly string[]
+  portConflicts?: readonly PortConflict[]
+}>
+
+/** An image as all nodes are to have it. `name`: as people say it. */
+export type ServiceImage = Readonly<{ name: string; reference: string }>
+type WithImage<T> = Omit<T, 'image' | 'orImage'> & { image?: ServiceImage | undefined }
+
+/**
+ * @param before the service that the new one replaces
+ * @throws TapmeshError that says what cannot be
+ */
+export function planService(name: string, input: WithImage<ServiceInput>, facts: PlanFacts, before?: ServiceSpec,
+): ServiceSpec {
+  checkName(name)
+  if (before === undefined && facts.services.some(({ spec }) => spec.name === name)) {
+    throw new ConflictError(`service "${name}" already exists; choose another --name, or `
+      + `run \`tapmesh service update ${name}\``, { name })
+  }
+  const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health, ...task }
+    = input
+  if (before !== undefined && mode !== before.mode) {
+    throw new ConflictError(`service "${name}" cannot change mode from ${before.mode} to ${mode}; remove it first`,
+      { name })
+  }
+  return checked({
+    name, labels, mode, endpointMode, ports, update, rollback, scheduler, weights,
+    replicas: mode === 'global' ? replicas : replicas ?? 1,
+    task: {
+      ...present(task), image: image?.reference, imageName: image?.name,
+      health: health == null ? undefined
+        : keptHealth(before?.task.health, plannedHealth(name, health, image !== undefined)),
+      resources: changeResources(undefined, task.resources ?? {}),
+      secrets: plannedFiles('secret', task.secrets ?? [], facts.contents),
+      configs: plannedFiles('config', task.configs ?? [], facts.contents),
+      networks: task.networks.map(one => attachmentOf(one, facts)),
+      force: before?.task.force ?? 0,
+    },
+  }, before, facts)
+}
+
+/** @throws TapmeshError that says what cannot be changed so */
+export function changeService(before: ServiceSpec, change: WithImage<ServiceChange>, facts: PlanFacts): ServiceSpec {
+  if (change.replicas !== undefined && before.mode === 'global') {
+    throw new UsageError(`service "${before.name}" is global and runs one task on each node; `
+      + 'replicas can only be used with replicated mode', { name: before.name })
+  }
+  const { replicas = before.replicas, endpointMode = before.endpointMode, scheduler = before.scheduler } = change
+  return checked({
+    ...before, replicas, endpointMode, scheduler,
+    labels: { ...without(before.labels, change.labelsRemove), ...change.labelsAdd },
+    ports: changedPorts(before, change),
+    update: { ...before.update, ...change.update },
+    rollback: { ...before.rollback, ...change.rollback },
+    weights: { ...before.weights, ...change.weights },
+    task: changedTemplate(before, change, facts),
+  }, before, facts)
+}
+
+/** @throws UsageError when times are given, and neither the user nor an image has a check */
+function checkedHealth(name: string, health: ServiceHealth, isStartAlone: boolean): ServiceHealth {
+  // A start period alone is the time that tasks have to listen on their ports.
+  if (health.given !== undefined || isChecked(health) || isStartAlone) return health
+  throw new UsageError(`service "${name}" has no health check for these options to apply to; `
+    + 'specify --health-cmd or --health-tcp', { name })
+}
+
+function plannedHealth(name: string, parts: Partial<HealthCheck>, hasImage: boolean): ServiceHealth {
+  const health = storedHealth(parts, hasImage)
+  return checkedHealth(name, health, isDeepStrictEqual({ ...health, startPeriodMs: 0 }, HEALTH_DEFAULTS))
+}
+
+function changedHealth({ name, task: { health: before, image } }: ServiceSpec, change: WithImage<ServiceChange>,
+): ServiceHealth | undefined {
+  const { health } = change
+  if (health === undefined) return before
+  if (health === null) return undefined
+  const { command, tcpPort } = health
+  const parts = { ...before === undefined ? {} : givenHealth(before), ...health,
+    ...command !== undefined && command.length > 0 ? { tcpPort: null } : {},
+    ...tcpPort !== undefined && tcpPort !== null ? { command: [] } : {} }
+  const isStartAlone = Object.keys(health).every(key => key === 'startPeriodMs')
+  const next = storedHealth(parts, (change.image ?? image) !== undefined)
+  return keptHealth(before, checkedHealth(name, next, isStartAlone))
+}
+
+/** One that is added takes the place of another with its target. */
+function changedMounts({ name, task: { mounts = [] } }: ServiceSpec,
+  { mountsAdd = [], mountsRemove = [] }: WithImage<ServiceChange>): TaskMount[] {
+  const gone = mountsRemove.map(cleanPath)
+  const missing = gone.find(target => !mounts.some(one => one.target === target))
+  if (missing !== undefined) {
+    throw new ConflictError(`service "${name}" has no mount at ${missing}`, { target: missing })
+  }
+  const added = new Set(mountsAdd.map(({ target }) => target))
+  return [...mounts.filter(({ target }) => !gone.includes(target) && !added.has(target)), ...mountsAdd]
+}
+
+/** @throws TapmeshError when what stood there once is not possible any more */
+export function restoreService(spec: ServiceSpec, facts: PlanFacts): ServiceSpec {
+  for (const { id } of spec.task.networks) findNamed('network', facts.networks, id)
+  plannedFiles('secret', spec.task.secrets ?? [], facts.contents)
+  plannedFiles('config', spec.task.configs ?? [], facts.contents)
+  return checked(spec, spec, facts)
+}
+
+function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, facts: PlanFacts,
+): ServiceTemplate {
+  const { name, task } = before
+  const { image, health, noHealthcheck } = change
+  if (change.entrypoint !== undefined && (image ?? task.image) === undefined) {
+    throw new UsageError(`service "${name}" has no image, so it cannot have an entrypoint; also specify --image`,
+      { name })
+  }
+  const gone = new Set((change.networksRemove ?? []).map(which => {
+    const { id } = findNamed('network', facts.networks, which)
+    if (task.networks.some(one => one.id === id)) return id
+    throw new ConflictError(`service "${name}" is not attached to network "${which}"`, { network: which })
+  }))
+  const removed = new Set(change.envRemove)
+  const env = task.env.filter(entry => !removed.has(nameOf(entry)))
+  const constraints = ownConstraints(task)
+    .filter(one => change.constraintsRemove?.map(storedConstraint).includes(one) !== true)
+  const replaced = Object.entries(change)
+    .filter(([key, value]) => (key in taskTemplate.shape || key in serviceOptions.shape) && value !== undefined)
+  const files = (kind: 'secret' | 'config') => changedFiles(name, kind,
+    { before: task[`${kind}s`], add: change[`${kind}sAdd`], remove: change[`${kind}sRemove`] }, facts.contents)
+  return {
+    ...task,
+    // A program of the hosts is not an argument for an image.
+    ...image !== undefined && task.image === undefined && { command: [] },
+    ...Object.fromEntries(replaced.map(([key, value]) => [key, value ?? undefined])),
+    ...image && { image: image.reference, imageName: image.name },
+    ...changedOptions(task, change),
+    noHealthcheck: noHealthcheck ?? (health == null && task.noHealthcheck),
+    health: changedHealth(before, change),
+    resources: changeResources(task.resources, change.resources ?? {}),
+    secrets: files('secret'),
+    configs: files('config'),
+    mounts: changedMounts(before, change),
+    env: [...env, ...change.envAdd ?? []],
+    networks: [...task.networks.filter(({ id }) => !gone.has(id)),
+      ...(change.networksAdd ?? []).map(one => attachmentOf(one, facts))],
+    restart: { ...task.restart, ...change.restart },
+    constraints: [...constraints, ...change.constraintsAdd ?? []],
+    force: task.force + (change.force === true ? 1 : 0),
+  }
+}
+
+/** One that is added takes the place of another of the same target. */
+function changedPorts({ name, ports }: ServiceSpec, change: WithImage<ServiceChange>): PortInput[] {
+  const removed = (change.portsRemove ?? []).flatMap(({ hostIp, protocol, target }) => {
+    const found = ports.filter(one => one.target === target && one.protocol === protocol
+      && (hostIp === undefined || (one.hostIp ?? '0.0.0.0') === hostIp))
+    if (found.length > 0) return found
+    const meant = ports.find(one => one.published === target && one.protocol === protocol && one.target !== target)
+    throw new ConflictError(`service "${name}" has no published port with target ${target}/${protocol}`
+      + (hostIp === undefined ? '' : ` on ${hostIp}`)
+      + (meant === undefined ? '' : `; to remove ${target}:${meant.target}, specify its target port, ${meant.target}`),
+    { target, protocol })
+  })
+  const kept = ports.filter(port => !removed.includes(port))
+  const added = (change.portsAdd ?? []).filter(port => !kept.some(one =>
+    one.published === port.published && one.protocol === port.protocol
+      && one.target === port.target && one.mode === port.mode && one.hostIp === port.hostIp))
+  return [...kept, ...added]
+}
+
+type Draft = Omit<ServiceSpec, 'ports'> & { ports: PortInput[] }
+
+function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts): ServiceSpec {
+  const { name, mode, replicas, endpointMode, task } = draft
+  if (mode === 'global' && replicas !== null) {
+    throw new UsageError('--replicas requires --mode replicated: a global service runs one task on each node')
+  }
+  if (mode === 'global' && (task.maxReplicasPerNode || task.placementPrefs?.length)) {
+    throw new UsageError('--replicas-max-per-node and --placement-pref require --mode replicated: a global service '
+      + 'runs one task on each node')
+  }
+  if (replicas !== null && (replicas < 0 || replicas > REPLICAS_MAX)) {
+    throw new LimitError(`replicas must be between 0 and ${REPLICAS_MAX}, got ${replicas}`,
+      { replicas })
+  }
+  const labels = Object.keys(draft.labels).length
+  if (labels > SERVICE_LABELS_MAX) {
+    throw new LimitError(`service "${name}" would have ${labels} labels, limit ${SERVICE_LABELS_MAX}; `
+      + 'remove some with --label-rm', { name })
+  }
+  const constraints = [...new Set(task.constraints.map(storedConstraint))]
+  for (const constraint of constraints) checkConstraint(constraint)
+  if (!hasProcess(task)) throw new UsageError('a service needs a command or an image')
+  if (task.image !== undefined && task.rootfs !== undefined) {
+    throw new UsageError('an image and --rootfs cannot be used together; specify only one')
+  }
+  checkFiles(task)
+  fillPlaceholders(task)
+  const networks = withIngress(task, draft.ports)
+  checkNetworks(name, networks)
+  if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
+    throw new ConflictError('a port published in ingress mode requires a VIP and cannot be used with '
+      + '--endpoint-mode dnsrr; publish it as host,PORT:TARGET', { name })
+  }
+  if (task.runtime === 'crun' && task.rootfs === undefined) {
+    throw new UsageError('--runtime crun requires --rootfs, the root directory of the container')
+  }
+  if (task.runtime === 'process' && task.rootfs !== undefined) {
+    throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
+  }
+  const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
+  const template = { ...task, constraints, networks, env: uniqueEnv(task.env) }
+  return specOf({ ...draft, task: withIdentity(template, before?.task, isSealed ? ['sealing'] : []),
+    update: policyOf(draft.update), rollback: policyOf(draft.rollback),
+    ports: planPorts(serviceIdOf(name), name, draft.ports, facts) })
+}
+
+/** As it is written: a ratio that says nothing is absent, as it is in rows of older releases. */
+function policyOf({ maxFailureRatio = 0, ...policy }: UpdatePolicy): UpdatePolicy {
+  return maxFailureRatio === 0 ? policy : { ...policy, maxFailureRatio }
+}
+
+/**
+ * The spec as every node will decode it.
+ * @throws LimitError that names what is longer, or more, than all nodes can take in
+ */
+function specOf(draft: ServiceSpec): ServiceSpec {
+  const result = serviceSpec.safeParse(storedSpec(draft))
+  if (result.success) return result.data
+  checkLength(draft.name, encodeRow(storedSpec(draft)))
+  const { message, path } = result.error.issues[0]!
+  const [part, at] = path[0] === 'task' ? path.slice(1) : path
+  const what = typeof at === 'number' ? `${String(part)}, entry ${at + 1}` : path.join('.')
+  throw new LimitError(`service "${draft.name}" cannot be stored: ${what}: ${message}`,
+    { service: draft.name })
+}
+
+/** Who publishes a port is reached over the network of published ports, after its own. */
+function withIngress({ networks }: ServiceTemplate, ports: readonly PortInput[],
+): ServiceTemplate['networks'] {
+  const id = networkIdOf(INGRESS_NETWORK)
+  const own = networks.filter(one => one.id !== id)
+  return ports.length === 0 ? own : [...own, { id, aliases: [] }]
+}
+
+function checkNetworks(name: string, networks: ServiceTemplate['networks']): void {
+  if (networks.length > SERVICE_NETWORKS_MAX) {
+    throw new LimitError(`service "${name}" is attached to ${networks.length} networks; `
+      + `the limit is ${SERVICE_NETWORKS_MAX}`, { name })
+  }
+  if (new Set(networks.map(({ id }) => id)).size < networks.length) {
+    throw new UsageError(`a network is specified more than once for service "${name}"`, { name })
+  }
+}
+
+/** The words are right; it is the thing to constrain by that nodes do not have. */
+function checkConstraint(text: string): void {
+  try {
+    parseConstraint(text)
+  } catch (error) {
+    throw error instanceof UsageError ? new NotFoundError(error.message, error.facts) : error
+  }
+}
+
+function checkName(name: string): void {
+  if (name.length <= SERVICE_NAME_MAX && SERVICE_NAME.test(name)) return
+  throw new UsageError(`invalid service name "${name}": must be a DNS label of 1 to ${SERVICE_NAME_MAX} letters, `
+    + 'digits, "-" and "_" that starts and ends with a letter or digit',
+  { name })
+}
+
+function attachmentOf({ network, aliases }: ServiceInput['networks'][number], { networks }: PlanFacts) {
+  const { id } = findNamed('network', networks, network)
+  if (id === networkIdOf(INGRESS_NETWORK)) {
+    throw new UsageError(`network "${network}" is reserved for the routing mesh; `
+      + 'use --publish to attach a service to it', { network })
+  }
+  return { id, aliases }
+}
+
+/** Of two entries for a variable the later one counts. */
+function uniqueEnv(entries: readonly string[]): string[] {
+  return [...new Map(entries.map(entry => [nameOf(entry), entry])).values()]
+}
+
+function nameOf(entry: string): string {
+  return entry.slice(0, entry.indexOf('='))
+}
+
+function without<T>(record: Readonly<Record<string, T>>, keys: readonly string[] = []) {
+  return Object.fromEntries(Object.entries(record).filter(([key]) => !keys.includes(key)))
+}
+
+// ---- published ports: on each address a port belongs to one service, and one that nobody named is chosen ----
+
+/** Ports that are chosen, first and last: the range of Swarm. */
+export const PORT_CHOSEN_MIN = 30_000
+export const PORT_CHOSEN_MAX = 32_767
+
+const SPAN = PORT_CHOSEN_MAX - PORT_CHOSEN_MIN + 1
+
+/**
+ * The ports of a service, none of which overlaps that of another service.
+ * @param self id of the service
+ * @throws ConflictError that names the service that has the port
+ */
+function planPorts(self: string, name: string, wanted: readonly PortInput[],
+  { portConflicts = [], reserved, services }: PlanFacts): PublishedPort[] {
+  if (wanted.length > PUBLISHED_PORTS_MAX) {
+    throw new LimitError(`service "${name}" publishes ${wanted.length} ports; `
+      + `the limit is ${PUBLISHED_PORTS_MAX}`)
+  }
+  // A port that another service has lost to this one must not block updates of this one.
+  const won = new Set(portConflicts.filter(({ holder }) => holder === name).map(({ port }) => port))
+  const others = services.filter(({ id }) => id !== self)
+    .flatMap(({ spec }) => spec.ports.filter(port => !won.has(port)).map(port => ({ ...port, owner: spec.name })))
+  const taken = new PortClaims(others)
+  const numbers = new Set(others.map(keyOf))
+  const own = new PortClaims()
+  for (const port of wanted.filter(hasNumber)) {
+    const key = keyOf(port)
+    if (reserved.includes(key)) {
+      throw new ConflictError(`port ${key} is reserved for cluster traffic; choose another port`, { port: key })
+    }
+    if (own.overlapping(port).length > 0) {
+      throw new ConflictError(`port ${portLabel(port)} is published twice; remove one entry, or give each its own `
+        + 'host address', { port: key })
+    }
+    const other = taken.overlapping(port).find(claim => !canCoexist(claim, port))
+    if (other !== undefined) throw portTaken(port, other)
+    own.add(port)
+    numbers.add(key)
+  }
+  // The order in which the row stores them.
+  return wanted.toSorted((a, b) => Number(a.hostIp !== undefined) - Number(b.hostIp !== undefined)).map(port => {
+    const published = port.published ?? choose(name, port, numbers)
+    numbers.add(keyOf({ ...port, published }))
+    const { hostIp, protocol, mode, target, source = 'node' } = port
+    return { protocol, mode, published, target, source, ...hostIp === undefined ? {} : { hostIp } }
+  })
+}
+
+function hasNumber(port: PortInput): port is PortInput & HostPort {
+  return port.published !== undefined
+}
+
+function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string }): ConflictError {
+  const where = hostIp === port.hostIp ? '' : ` on ${hostIp ?? 'all addresses'}`
+  return new ConflictError(`port ${portLabel(port)} is already published by service "${owner}"${where}; `
+    + `choose another port${hostIp === undefined ? '' : ' or address'}`, { port: keyOf(port), service: owner })
+}
+
+/** The search begins where the name says, so that managers who choose at once seldom meet. */
+function choose(name: string, { protocol, target }: PortInput, numbers: ReadonlySet<string>): number {
+  const digest = createHash('sha256').update(`port ${name} ${target} ${protocol}`).digest()
+  const first = digest.readUInt32BE(0) % SPAN
+  for (let n = 0; n < SPAN; n++) {
+    const published = PORT_CHOSEN_MIN + (first + n) % SPAN
+    if (!numbers.has(keyOf({ protocol, published }))) return published
+  }
+  throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
+    + 'specify a published port')
+}
+
+/** "8080/tcp" */
+function keyOf({ published, protocol }: HostPort): string {
+  return `${published}/${protocol}`
+}

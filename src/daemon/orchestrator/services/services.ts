@@ -1,0 +1,377 @@
+// Services as people and programs of this node ask for them. A service is nothing but its row: what
+// is written here all nodes read, and the tasks follow from it.
+import { isDeepStrictEqual } from 'node:util'
+import type { Clock } from '../../../base/clock.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import * as changes from '../../../cluster/services/changes.ts'
+import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/image-names.ts'
+import { planRebalance } from '../../../cluster/services/rebalance.ts'
+import {
+  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName,
+} from '../../../cluster/services/rows.ts'
+import { encodeService } from '../../../cluster/services/service-codec.ts'
+import { portLabel } from '../../../cluster/services/port-claims.ts'
+import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { PinnedImage } from '../../runtime/images/images.ts'
+import { checkElsewhere, unservedAddresses } from '../../network/ingress/host-ports.ts'
+import type { IngressPorts } from '../../network/ingress/ports.ts'
+import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables } from '../../store/records/facts.ts'
+import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
+import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { checkUndoesNothing, checkVersion } from './conflicts.ts'
+import { dryRun } from './dry-run.ts'
+import { type LogReader, serviceLogs } from './logs.ts'
+import { LostChanges } from './lost-changes.ts'
+import { makeServiceName } from './names.ts'
+import { changeService, planService, restoreService, type PlanFacts, type ServiceImage } from './plan.ts'
+import { lackOfRoom } from './room.ts'
+import {
+  awayNodes, awayTasks, type NamedService, namedServices, serviceTaskViews, serviceView,
+} from './show.ts'
+import { checkLength } from './size.ts'
+import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
+import { unusedHealth } from './unused-health.ts'
+import type {
+  ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
+  ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
+} from './views.ts'
+
+type Parts = Needs<'config' | 'log' | 'clock'> & Readonly<{
+  state: Readonly<{ link: ClusterLink | null }>
+  /** Of tasks of this node. */
+  readLog: LogReader['readLog']
+  /** The network of published ports is there when this settles. */
+  makeIngress: () => Promise<void>
+  /** Ports of this host. */
+  hostPorts: Pick<IngressPorts, 'check'>
+  /** Pulls the newest one of this name. */
+  pinImage: (name: string) => Promise<PinnedImage>
+  /** Whether this node has the image, and it has no health check. */
+  lacksHealthcheck: (reference: string) => Promise<boolean>
+  /** Open connections through this node to a task of this name. */
+  flowsTo: (task: string) => number
+}>
+
+export class Services {
+  readonly #parts: Parts
+  readonly #clock: Clock
+  readonly #lost: LostChanges
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#clock = parts.clock
+    this.#lost = new LostChanges(parts.log)
+  }
+
+  /** Rows have changed. */
+  follow(link: ClusterLink): void {
+    if (link.isManager) this.#lost.follow(link)
+  }
+
+  list(): ServiceView[] {
+    const { records } = this.#needed()
+    return namedServices(records).map(service => serviceView(records, service))
+  }
+
+  get(which: string): ServiceView {
+    return serviceView(this.#needed().records, this.#find(which))
+  }
+
+  /** By slot, the newest of each first. */
+  tasks(which: string): ServiceTaskView[] {
+    const service = this.#find(which)
+    return serviceTaskViews(this.#needed().records, service).map(task => task.state === 'draining'
+      ? { ...task, flows: this.#parts.flowsTo(taskName(service.name, task.slot, task.id)) } : task)
+  }
+
+  /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
+  async create(input: ServiceInput, known?: PinnedImage): Promise<ServiceChanged> {
+    const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
+    const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name)))
+    this.#managing('create services').checkDisk()
+    const said = await this.#imageIn(name, input)
+    // All else is looked at before an image is pulled, which may take long.
+    const planned = planService(name, { ...input, ...said, image: provisional(said.image) }, facts())
+    const missing = said.image === undefined ? await this.#missingProgram(planned) : null
+    this.#checkPorts(planned)
+    const pinned = await this.#pin(said.image, known)
+    const { image, note } = imageOf(pinned, input.image === undefined ? said.image : undefined)
+    note.push(...await this.#unusedHealth(planned, image))
+    if (planned.ports.length > 0) await this.#parts.makeIngress()
+    // No await from here on: the plan must still hold when it is written.
+    const spec = planService(name, { ...input, ...said, image }, facts())
+    const link = this.#needed()
+    const id = serviceIdOf(name)
+    this.#write(link, changes.creation(serviceTables(link.records), id, spec, this.#clock.wallMs()))
+    this.#parts.log.info({ service: name, id }, 'service created')
+    const pending = spec.mode === 'replicated' ? [] : awayNodes(link.records, spec)
+      .map(node => `${node} is down: its ${name} task will start when the node returns`)
+    return { service: this.get(id), pending: [...note, ...pending, ...warningsOf(link, spec)],
+      ...missing === null ? {} : { missing }, ...pinned && { pinned } }
+  }
+
+  /** Why these services could not be written. It changes nothing. */
+  check(check: ServicesCheck): Promise<ServiceProblem[]> {
+    const link = this.#managing('update services')
+    link.checkDisk()
+    return dryRun(check, this.#facts(link), async (spec, before) => {
+      this.#checkLength(spec.name, encodeService(firstVersion(spec, this.#clock.wallMs())))
+      this.#checkPorts(spec, before)
+      if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
+    })
+  }
+
+  /** All of it is as `input` says from now on, but for name and mode, which it keeps. */
+  replace(which: string, input: ServiceInput, version?: number, known?: PinnedImage): Promise<ServiceChanged> {
+    return this.#change(which, { version, image: input.image, known, isCommandNew: true,
+      planned: ({ name, spec }, image, facts) => planService(name, { ...input, image }, facts, spec) })
+  }
+
+  /** @param version in every write: a ConflictError refuses it unless the service has this version */
+  update(which: string, change: ServiceChange, version?: number): Promise<ServiceChanged> {
+    return this.#change(which, { version, image: change.image, isCommandNew: change.command !== undefined,
+      isForced: change.force,
+      planned: ({ spec }, image, facts) => changeService(spec, { ...change, image }, facts) })
+  }
+
+  /** Plans twice: to refuse before an image is pulled, and afterwards against the service as it is then. */
+  async #change(which: string, { image: name, isCommandNew, isForced, known, planned, version }: Readonly<{
+    version: number | undefined
+    image: string | undefined
+    known?: PinnedImage | undefined
+    isCommandNew: boolean
+    isForced?: boolean | undefined
+    planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
+  }>): Promise<ServiceChanged> {
+    const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
+    this.#managing('update services')
+    const base = this.#find(which)
+    checkVersion(base, version)
+    const first = planned(base, provisional(name), facts())
+    if (isCommandNew && first.task.image === undefined) await this.#missingProgram(first)
+    this.#checkPorts(first, base.spec)
+    const pinned = await this.#pin(name, known)
+    const { image, note } = imageOf(pinned, undefined, base.spec)
+    note.push(...await this.#unusedHealth(first, image))
+    if (addedPorts(first, base.spec).length > 0) await this.#parts.makeIngress()
+    // No await from here on.
+    const link = this.#needed()
+    const service = namedServices(link.records).find(({ id }) => id === base.id)
+    if (service?.createdAt !== base.createdAt) {
+      throw new ConflictError(`service "${base.name}" was not updated: it was removed while this update was pending`,
+        { service: base.name })
+    }
+    checkVersion(service, version)
+    const spec = planned(service, image, facts())
+    checkUndoesNothing(base.spec, service.spec, spec)
+    if (!isDeepStrictEqual(spec, service.spec)) {
+      const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
+      link.checkDisk()
+      this.#write(link, next)
+      this.#tell(service, next.row, 'service updated')
+    }
+    return { service: this.get(service.id), pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec)],
+      ...pinned && { pinned } }
+  }
+
+  /** Go back to the spec from before the last update. @throws ConflictError when there is none */
+  async rollback(which: string, version?: number): Promise<ServiceChanged> {
+    const link = this.#managing('roll back services')
+    const service = this.#find(which)
+    checkVersion(service, version)
+    const previous = link.records.services.get(previousKey(service.id))
+    if (previous === undefined) {
+      throw new ConflictError(`service "${service.name}" does not have a previous spec: it has never `
+        + 'been updated', { service: service.name })
+    }
+    const spec = restoreService(previous.spec, this.#facts(link))
+    const next = changes.rollback(serviceTables(link.records), service.id, spec, this.#clock.wallMs())
+    link.checkDisk()
+    this.#write(link, next)
+    this.#tell(service, next.row, 'service rolled back')
+    return { service: this.get(service.id), pending: pendingOf(link, service) }
+  }
+
+  /** Move the fewest tasks that spread it evenly. @throws ConflictError when its tasks cannot move */
+  rebalance(which: string): ServiceRebalanced {
+    const link = this.#managing('rebalance services')
+    const { id, name } = this.#find(which)
+    const { records } = link
+    const facts = { nodes: nodeFacts(records), services: serviceFacts(records), ...serviceTables(records) }
+    const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
+    if (row !== null) {
+      link.checkDisk()
+      link.write([changes.rolloutWrite(id, row)])
+      this.#parts.log.info({ service: name, id, moves }, 'service rebalance started')
+    }
+    return { service: this.get(id), moves }
+  }
+
+  /** @returns what must wait for nodes that are down */
+  async remove(which: string, version?: number): Promise<{ pending: string[] }> {
+    const link = this.#managing('remove services')
+    const service = this.#find(which)
+    checkVersion(service, version)
+    const pending = pendingOf(link, service)
+    const { id, name } = service
+    link.write([...changes.removal(serviceTables(link.records), id, this.#clock.wallMs()),
+      ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
+    this.#parts.log.info({ service: name, id }, 'service removed')
+    return { pending }
+  }
+
+  /** Of the tasks of a service, or of one task by its id, until the signal fires or all is said. */
+  logs(which: string, spec: ServiceLogsSpec, signal: AbortSignal): AsyncIterable<ServiceLogLine> {
+    const link = this.#managing('read service logs')
+    const { clock, readLog } = this.#parts
+    return serviceLogs({ link, readLog, clock, spec, signal }, this.#tasksFor(which))
+  }
+
+  /** What `which` has at the time of the call, oldest first: a service, or one task of any. */
+  #tasksFor(which: string): () => ServiceTaskView[] | null {
+    const { records } = this.#needed()
+    const services = namedServices(records)
+    const ofService = (id: string): ServiceTaskView[] | null => {
+      const service = namedServices(records).find(one => one.id === id)
+      return service === undefined ? null : serviceTaskViews(records, service).reverse()
+    }
+    const tasks = services.flatMap(service => serviceTaskViews(records, service))
+      .filter(({ id }) => id !== '' && id.startsWith(which))
+    if (tasks.length === 1) {
+      const { id, service } = tasks[0]!
+      return () => ofService(service)?.filter(task => task.id === id) ?? null
+    }
+    const { id } = findNamed('service or task', services, which)
+    return () => ofService(id)
+  }
+
+  /**
+   * What to say when no node has the program of a service.
+   * @throws NotFoundError when that cannot be a program
+   */
+  async #missingProgram(spec: ServiceSpec): Promise<string | null> {
+    const missing = await missingProgram(spec, this.#needed())
+    if (missing !== null && isSurelyImage(spec.task.command[0] ?? '')) {
+      throw new NotFoundError(missing, { service: spec.name })
+    }
+    return missing
+  }
+
+  /** The image that was asked for, and what its entrypoint is given. A word that no program has may be one. */
+  async #imageIn(name: string, input: ServiceInput): Promise<Pick<ServiceInput, 'command' | 'image'>> {
+    const { command, orImage = false } = input
+    const [first = '', ...args] = command
+    if (input.image !== undefined || !orImage || input.rootfs != null || !isImageName(first)) {
+      return { command, image: input.image }
+    }
+    const planned = planService(name, { ...input, image: undefined, health: null }, this.#facts(this.#needed()))
+    const isProgram = await isProgramThere(planned, this.#needed())
+      ?? hasProgram({ program: first, path: null, workdir: input.workdir ?? null, rootfs: null })
+    return isProgram ? { command, image: undefined } : { command: args, image: first }
+  }
+
+  /** @param known the result for an earlier service of the same deploy */
+  async #pin(name: string | undefined, known: PinnedImage | undefined): Promise<PinnedImage | undefined> {
+    if (known === undefined) return name === undefined ? undefined : this.#parts.pinImage(name)
+    if (name !== undefined && known.name === withTag(name)) return known
+    throw new UsageError(`"pinned" describes image ${known.name}, which the service does not use; omit it`)
+  }
+
+  #unusedHealth(spec: ServiceSpec, pinned: ServiceImage | undefined): Promise<string[]> {
+    return unusedHealth(spec, () => this.#parts.lacksHealthcheck(pinned?.reference ?? spec.task.image!))
+  }
+
+  /** @throws ConflictError when a program of a node has one of the ports that `before` did not publish */
+  #checkPorts(spec: ServiceSpec, before?: ServiceSpec): void {
+    const added = addedPorts(spec, before).filter(({ mode }) => mode === 'ingress')
+    if (added.length === 0) return
+    const { nodeId, records } = this.#needed()
+    this.#parts.hostPorts.check(added, this.#parts.config.node.name)
+    for (const port of added) checkElsewhere(records, nodeId, port)
+  }
+
+  /** A service that is large already stays writable, so that it can be shortened for an older node. */
+  #checkLength(name: string, value: Uint8Array): void {
+    const { nodes, services } = this.#needed().records
+    const id = serviceIdOf(name)
+    const wasLarge = largeOctetsOf(value) > 0 && [services.get(id), services.get(previousKey(id))]
+      .some(row => row !== undefined && largeOctetsOf(encodeService(row)) > 0)
+    checkLength(name, value, wasLarge ? [] : nodes.values())
+  }
+
+  /** @throws LimitError when a row would be too long */
+  #write(link: ClusterLink, { row, writes }: changes.RowChange): void {
+    for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
+    this.#lost.follow(link)
+    link.write(writes)
+    this.#lost.follow(link)
+  }
+
+  #facts({ records }: ClusterLink): PlanFacts {
+    const { mesh, underlay } = this.#parts.config
+    const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
+    const networks = [...records.networks].map(([id, { encrypted, name }]) => ({ id, name, encrypted }))
+    return { networks, services: namedServices(records), reserved,
+      contents: contentFacts(records), portConflicts: portConflictsOf(records) }
+  }
+
+  #needed(): ClusterLink {
+    if (this.#parts.state.link === null) throw notInCluster()
+    return this.#parts.state.link
+  }
+
+  #managing(what: string): ClusterLink {
+    const link = this.#needed()
+    link.checkManager(what)
+    return link
+  }
+
+  #find(which: string): NamedService {
+    return findNamed('service', namedServices(this.#needed().records), which)
+  }
+
+  #tell({ id, name }: NamedService, { version, generation }: ServiceRow, what: string): void {
+    this.#parts.log.info({ service: name, id, version, generation }, what)
+  }
+}
+
+/**
+ * The image as all nodes are to have it, with a warning if no registry knows it.
+ * @param program the word that was taken for an image because no node has such a program
+ * @param before keeps its digest if it has the same image name and the registry does not answer
+ */
+function imageOf(image: PinnedImage | undefined, program: string | undefined, before?: ServiceSpec,
+): { image: ServiceImage | undefined; note: string[] } {
+  if (image === undefined || image.fault === null) return { image, note: [] }
+  const { fault, name } = image
+  const recorded = before?.task.imageName === name ? before.task.image : undefined
+  if (recorded?.includes('@') === true) {
+    return { image: { name, reference: recorded }, note: [`image ${name} could not be accessed on `
+      + `a registry${fault === '' ? '' : ` (${fault})`}. The service keeps its recorded digest`] }
+  }
+  return { image, note: [(program === undefined ? '' : `executable "${program}" not found on any node, and `)
+    + `image ${name} could not be accessed on a registry to record its digest`
+    + ` (${fault === '' ? 'not found' : fault}). Each node will access it independently, possibly leading to different `
+    + 'nodes running different versions of the image'] }
+}
+
+/** As long as its digest is not known. */
+function provisional(name: string | undefined): ServiceImage | undefined {
+  return name === undefined ? undefined : { name: withTag(name), reference: name }
+}
+
+function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
+  const known = new Set(before?.ports.map(portLabel))
+  return ports.filter(port => !known.has(portLabel(port)))
+}
+
+function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
+  return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports)]
+}
+
+function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
+  return awayTasks(records, id).map(({ node, slots }) => `${node} is down: its tasks of ${name} `
+    + `(${slots.map(slot => `${name}.${slot}`).join(', ')}) will be reconciled when the node returns`)
+}

@@ -1,0 +1,191 @@
+// How services and their tasks are shown: rows of the tables, joined at this moment.
+import { parsePrefix } from '../../../base/ip.ts'
+import { compareText } from '../../../base/text.ts'
+import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { meetsAll } from '../../../cluster/services/constraints.ts'
+import { withDigest } from '../../../cluster/services/image-names.ts'
+import { decide } from '../../../cluster/services/decide.ts'
+import type { NodeFact, TaskFact } from '../../../cluster/services/facts.ts'
+import { existingServices } from '../../../cluster/services/removals.ts'
+import {
+  leaseKey, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
+} from '../../../cluster/services/rows.ts'
+import { hashedTaskOf, shownSpec } from '../../../cluster/services/service-codec.ts'
+import type { SlotPlan } from '../../../cluster/services/slot-plans.ts'
+import { isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
+import { nodeFacts, taskFacts } from '../../store/records/facts.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import { lostKey } from '../../store/records/shapes.ts'
+import type { ServiceTaskView, ServiceUpdateView, ServiceView } from './views.ts'
+
+/** A service with the id that its row stands under. */
+export type NamedService = ServiceRow & Readonly<{ id: string; name: string }>
+
+/** All services by name, without their previous specs. */
+export function namedServices(records: ClusterRecords): NamedService[] {
+  return existingServices(records.services)
+    .map(([id, { spec, version, generation, spreads, createdAt, updatedAt, lineage }]) =>
+      ({ id, name: spec.name, spec, version, generation, spreads, createdAt, updatedAt, lineage }))
+    .sort((a, b) => compareText(a.name, b.name))
+}
+
+export function serviceView(records: ClusterRecords, service: NamedService): ServiceView {
+  const { id, name, spec, version, generation } = service
+  const rollout = records.rollouts.get(id)
+  const previous = records.services.get(previousKey(id))
+  const tasks = tasksOf(records, id).filter(task => !task.isHidden)
+  const completed = new Set(tasks.filter(task => task.state === 'complete').map(one => one.slot))
+  return {
+    id, name, version, generation, spec: shownSpec(spec),
+    createdAt: moment(service.createdAt),
+    updatedAt: moment(service.updatedAt),
+    previous: previous === undefined ? null : shownSpec(previous.spec),
+    networks: spec.task.networks.filter(one => !isIngress(records, one.id)).map(({ id: network }) =>
+      ({ id: network, name: records.networks.get(network)?.name ?? network })),
+    vips: vipsOf(records, id),
+    running: tasks.filter(task => task.state === 'running' && task.desired === 'running').length,
+    wanted: wantedSlots(service, nodeFacts(records).filter(node => node.isAlive)).length,
+    completed: completed.size,
+    update: rollout === undefined ? null : updateView(rollout),
+    ...lostChangeOf(records, service),
+  }
+}
+
+function lostChangeOf(records: ClusterRecords, { createdAt, id }: NamedService): Pick<ServiceView, 'lostChange'> {
+  const lost = records.lostChanges.get(lostKey(id))
+  if (lost?.createdAt !== createdAt) return {}
+  const { at, fields, node, version, winner } = lost
+  return { lostChange: { at: moment(at), fields, node, version, winner } }
+}
+
+/** Its tasks by slot, the newest of each first; a slot without a task waits. */
+export function serviceTaskViews(records: ClusterRecords, service: NamedService,
+): ServiceTaskView[] {
+  const nodes = nodeFacts(records)
+  const plans = plansOf(records, service)
+  // Of slots that are not wanted any more a row says where they were: nobody needs to see that.
+  const unwanted = new Set(plans.filter(plan => !plan.isWanted).map(plan => plan.slot))
+  const shown = tasksOf(records, service.id)
+    .filter(task => isLive(task) || !unwanted.has(task.slot))
+    .map(task => taskView(service, task, nodes, records))
+  const waiting = plans
+    .filter(plan => plan.isVacant && plan.delayMs !== null)
+    .map(plan => waitingView(service, plan))
+  return [...shown, ...waiting].sort(bySlotAndAge)
+}
+
+/** What all nodes find out from the rows as they are now. Other services matter only to a slot that needs a node. */
+function plansOf(records: ClusterRecords, { id }: NamedService): readonly SlotPlan[] {
+  const { rollouts, services } = records.facts
+  const nodes = nodeFacts(records)
+  const alone = decide({ nodes, rollouts, services: [services.get(id)!], tasks: tasksOf(records, id) }).get(id)!
+  return !alone.some(plan => plan.isVacant && plan.delayMs !== null) ? alone
+    : decide({ nodes, rollouts, services: [...services.values()], tasks: taskFacts(records) }).get(id)!
+}
+
+/** Nodes that are down and have tasks of the service that would have to change. */
+export function awayTasks(records: ClusterRecords, serviceId: string): { node: string
+  slots: string[] }[] {
+  const tasks = tasksOf(records, serviceId).filter(task => task.isHidden && isLive(task))
+  return [...Map.groupBy(tasks, task => task.node)].map(([node, own]) => ({
+    node: records.nodes.get(node)?.name ?? node, slots: own.map(({ slot }) => slot).sort(),
+  }))
+}
+
+/** Nodes that a global service is for, and that are down. */
+export function awayNodes(records: ClusterRecords, spec: ServiceSpec): string[] {
+  return nodeFacts(records).filter(node => !node.isAlive && node.availability === 'active'
+    && meetsAll(spec.task.constraints, node)).map(({ name }) => name).sort()
+}
+
+function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {
+  return [...records.facts.tasksOf(serviceId).values()]
+}
+
+function taskView(service: NamedService, task: TaskFact, nodes: readonly NodeFact[],
+  records: ClusterRecords): ServiceTaskView {
+  const { id, slot, generation, state, error, exitCode, container, isHidden } = task
+  const node = nodes.find(one => one.id === task.node)
+  return {
+    id, slot, generation, state, error, exitCode, container,
+    service: service.id,
+    name: `${service.name}.${slot}`,
+    node: { id: task.node, name: node?.name ?? task.node },
+    ...commandOf(service, generation, records),
+    // What a node that is down should do has been given to another one, and what has ended is over.
+    desired: isHidden || !isLive(task) ? 'shutdown' : task.desired,
+    createdAt: moment(task.createdAt),
+    stateAt: moment(task.stateAt),
+    ports: isLive(task) && !isHidden ? service.spec.ports.filter(port => port.mode === 'host') : [],
+    addresses: isLive(task) && !isHidden ? addressesOf(service, task, records) : [],
+    isAway: isHidden,
+    flows: null,
+  }
+}
+
+/** Those that are given to its side of its slot. */
+function addressesOf({ id, spec }: NamedService, { side, slot }: TaskFact, { leases, networks }: ClusterRecords,
+): ServiceTaskView['addresses'] {
+  return spec.task.networks.flatMap(({ id: network }) => {
+    const lease = leases.get(leaseKey(network, { kind: 'slot', service: id, slot: leaseSlot(slot, side) }))
+    const row = networks.get(network)
+    if (lease === undefined || row === undefined) return []
+    return [{ network: row.name, address: `${lease.address}/${parsePrefix(row.subnet).length}` }]
+  })
+}
+
+function waitingView(service: NamedService, plan: SlotPlan): ServiceTaskView {
+  const { id, name, spec, generation, updatedAt } = service
+  const since = moment(Math.max(updatedAt, ...plan.ended.map(task => task.stateAt)))
+  return {
+    id: '', service: id, slot: plan.slot, name: `${name}.${plan.slot}`, node: null, generation,
+    ...commandIn(spec), desired: 'running', state: 'pending',
+    error: plan.reason,
+    exitCode: null, container: null, createdAt: since, stateAt: since, ports: [], addresses: [], isAway: false,
+    flows: null,
+  }
+}
+
+/** Of the generation that the task is of; of one that is forgotten, what stands now. */
+function commandOf({ id, spec, generation }: NamedService, of: number,
+  records: ClusterRecords): ReturnType<typeof commandIn> {
+  const previous = records.services.get(previousKey(id))
+  const row = of !== generation && previous?.generation === of ? previous : { spec }
+  return commandIn(row.spec)
+}
+
+function commandIn({ task }: ServiceSpec): Pick<ServiceTaskView, 'command' | 'image'> {
+  const { image: reference, imageName = '' } = task
+  return { command: hashedTaskOf(task).command,
+    image: reference === undefined ? null : withDigest(imageName, { reference }) }
+}
+
+/** It comes with published ports: nobody has named it. */
+function isIngress({ networks }: ClusterRecords, id: string): boolean {
+  return networks.get(id)?.vni === VNI_INGRESS
+}
+
+/** Also the one on the ingress network. */
+function vipsOf(records: ClusterRecords, service: string): ServiceView['vips'] {
+  return [...records.networks].flatMap(([network, { subnet }]) => {
+    const lease = records.leases.get(leaseKey(network, { kind: 'vip', service }))
+    if (lease === undefined) return []
+    return [{ network, address: `${lease.address}/${parsePrefix(subnet).length}` }]
+  })
+}
+
+function updateView(rollout: RolloutRow): ServiceUpdateView {
+  const { generation, state, startedAt, finishedAt, message } = rollout
+  return { generation, state, message, startedAt: moment(startedAt),
+    finishedAt: finishedAt === null ? null : moment(finishedAt) }
+}
+
+function moment(wallMs: number): string {
+  return new Date(wallMs).toISOString()
+}
+
+function bySlotAndAge(a: ServiceTaskView, b: ServiceTaskView): number {
+  return Number(a.slot) - Number(b.slot) || compareText(a.slot, b.slot)
+    || Number(b.state === 'pending') - Number(a.state === 'pending')
+    || compareText(b.createdAt, a.createdAt) || compareText(b.id, a.id)
+}

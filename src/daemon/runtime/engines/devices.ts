@@ -1,0 +1,107 @@
+// The devices that a container engine is given. Each is a TAP of ours that is made in the host's own namespace and
+// waits there, without an address and switched off, until the engine moves it into that of a container. At the end
+// the engine brings it back.
+import { closeSync, fstatSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
+import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { deleteLink, type Link, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
+import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { namespaceOf, pidsInNetns } from '../../../kernel/process/processes.ts'
+import { withRtnetlink } from '../../network/networks/endpoints.ts'
+import type { EndpointRecord } from '../../store/state.ts'
+import { isHostNetns } from '../tasks/netns.ts'
+
+/** With these digits of the engine's id the name is as long as may be. */
+const PREFIX = 'tmd'
+const ID_DIGITS = 12
+const NAME = new RegExp(`^${PREFIX}[0-9a-f]{${ID_DIGITS}}$`)
+
+type Wanted = Pick<EndpointRecord, 'mac'> & Readonly<{ mtu: number }>
+
+export const deviceOf = (engineId: string): string => `${PREFIX}${engineId.slice(0, ID_DIGITS)}`
+
+/** Those that stand in the host's namespace now. @param host a netlink socket there */
+export async function waitingDevices(host: Rtnetlink): Promise<string[]> {
+  return (await links(host)).filter(({ kind, name }) => kind === 'tun' && NAME.test(name)).map(({ name }) => name)
+}
+
+/** Make it, or take up the one that is there. */
+export async function openWaiting(host: Rtnetlink, device: string, { mac, mtu }: Wanted, kind: TapKind): Promise<Tap> {
+  const tap = makeTap({ ...kind, name: device, offload: tapOffload(kind.offload) })
+  try {
+    await setLink(host, device, { mac, mtu })
+    return tap
+  } catch (error) {
+    closeTap(tap)
+    await deleteLink(host, device)
+    throw error
+  }
+}
+
+/**
+ * Take it up if it still waits. The engine may move it at any moment, and then the kernel makes a new one of the same
+ * name: that is told by its number, and goes.
+ */
+export async function reopenWaiting(host: Rtnetlink, device: string, wanted: Wanted, kind: TapKind): Promise<Tap | null> {
+  const before = await linkByName(host, device)
+  if (before?.mac !== wanted.mac) return null
+  const tap = makeTap({ ...kind, name: device, offload: tapOffload(kind.offload) })
+  const now = await linkByName(host, device)
+  if (now === null || now.index === before.index) return tap
+  closeTap(tap)
+  await deleteLink(host, device)
+  return null
+}
+
+/** The TAP with this MAC; null: there is none. @param fd of a network namespace */
+export async function tapIn(fd: number, mac: string): Promise<Link | null> {
+  return withRtnetlink(fd, async rt => (await links(rt)).find(link => link.kind === 'tun' && link.mac === mac) ?? null)
+}
+
+/**
+ * Look for a TAP in the namespaces of all processes, for the engine's own names of them may not be seen from here.
+ * @returns a descriptor of its namespace, which the caller closes; null: it is in none of them
+ */
+export async function findNetnsOf(mac: string): Promise<number | null> {
+  const seen = new Set<string>()
+  for (const name of readdirSync('/proc')) {
+    const pid = Number(name)
+    const netns = pid > 0 ? namespaceOf(pid, 'net') : null
+    if (netns === null || seen.has(netns)) continue
+    seen.add(netns)
+    const fd = openElsewhere(`/proc/${pid}/ns/net`)
+    if (fd === null) continue
+    if (await tapIn(fd, mac) !== null) return fd
+    closeSync(fd)
+  }
+  return null
+}
+
+/**
+ * Id of the container that lives in a network namespace: engines call its control group so.
+ * @param fd of the namespace
+ */
+export function containerIn(fd: number): string | undefined {
+  for (const pid of pidsInNetns(`/proc/self/fd/${fd}`)) {
+    try {
+      const [id] = /[0-9a-f]{64}/.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? []
+      if (id !== undefined) return id
+    } catch {
+      // It has ended this moment.
+    }
+  }
+  return undefined
+}
+
+/** null: it is the host's, or it has ended this moment. */
+function openElsewhere(path: string): number | null {
+  let fd: number
+  try {
+    fd = openSync(path, 'r')
+  } catch {
+    return null
+  }
+  if (!isHostNetns(fstatSync(fd).ino)) return fd
+  closeSync(fd)
+  return null
+}

@@ -1,0 +1,311 @@
+// Endpoints of container engines that ask a driver for each step, as Docker's does: an address, a device, and the
+// end of both. The engine makes the container's namespace only after it was given the device, and says nobody where.
+// So the endpoint is "handed over" at first: a task without a namespace, whose device waits in the host's. When the
+// engine has moved and set up the device, the namespace around it is the task's, as one that was given with `netns`.
+//
+// Each step may come twice, or for what is gone; and what the engine has not said while no daemon ran is found out.
+import { closeSync, fstatSync } from 'node:fs'
+import type { Cancel } from '../../../base/clock.ts'
+import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
+import { openNetnsOfTap } from '../../../kernel/device/tap-device.ts'
+import { listNetns } from '../../../kernel/namespace/netns.ts'
+import { deleteLink } from '../../../kernel/netlink/link.ts'
+import type { WayOut } from '../../network/egress/way-out.ts'
+import type { AddressClient } from '../../network/leases/client.ts'
+import type { Needs } from '../../network/parts.ts'
+import { checkAttachable } from '../tasks/attachments.ts'
+import type { Networks } from '../../network/networks/networks.ts'
+import type { TaskEndpoint } from '../../store/node-state.ts'
+import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { netnsOf } from '../../network/networks/endpoints.ts'
+import { adoptNetns, isHostNetns } from '../tasks/netns.ts'
+import { planTask } from '../tasks/plan.ts'
+import type { Tasks } from '../tasks/tasks.ts'
+import type { Attachment } from '../../network/networks/views.ts'
+import type { TaskSpec } from '../tasks/views.ts'
+import { containerIn, deviceOf, findNetnsOf, openWaiting, reopenWaiting, tapIn, waitingDevices } from './devices.ts'
+
+/** Between two looks at devices that an engine is about to move: names are to be answered when the container begins. */
+const WATCH_MS = 10
+/** An engine that has not gone on after this has died. */
+export const HANDOVER_MS_MAX = 300_000
+const NAME_DIGITS = 12
+/** Whose container a task is, as with other engines. */
+const CONTAINER_LABEL = 'tapmesh.container'
+
+type HandedOver = NonNullable<TaskRecord['handedOver']>
+
+export type EngineEndpointsParts = Needs<'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
+  networks: Networks
+  tasks: Tasks
+  wayOut: WayOut
+  addresses: AddressClient
+}>
+
+/** What the engine needs to know of a device that it is given. */
+export type HandedDevice = Readonly<{ device: string; isInternal: boolean }>
+
+export class EngineEndpoints {
+  readonly #parts: EngineEndpointsParts
+  #stopWatching: Cancel | undefined
+  /** Ids of tasks whose device is looked at in its turn. */
+  readonly #looking = new Set<string>()
+
+  constructor(parts: EngineEndpointsParts) {
+    this.#parts = parts
+  }
+
+  stop(): void {
+    this.#stopWatching?.()
+    this.#stopWatching = undefined
+  }
+
+  /**
+   * Keep an address of the network, the one asked for or the next.
+   * @param isReserved nobody is to have it
+   * @throws ConflictError with the reason when it is not given
+   */
+  async hold(network: string, address: string | undefined, isReserved: boolean): Promise<string> {
+    const { addresses, changes, networks } = this.#parts
+    checkAttachable(networks, network)
+    return addresses.with([{ network, address }], ([given]) => changes.run(() => {
+      checkAttachable(networks, network) // it may have been replaced meanwhile
+      return this.#hold(given!, isReserved)
+    }))
+  }
+
+  /** The engine has an endpoint by this id at an address from hold(). @returns its MAC */
+  async claim(engineId: string, address: string): Promise<string> {
+    return this.#parts.changes.run(() => {
+      const known = this.#find(engineId)
+      if (known?.endpoint.address === address) return known.endpoint.mac
+      const held = this.#parts.state.tasks.list().find(({ endpoints: [one], handedOver }) =>
+        handedOver !== undefined && one?.address === address && one.engineId === undefined)
+      const endpoint = held?.endpoints[0]
+      if (known !== undefined || held?.handedOver === undefined || endpoint === undefined) {
+        throw new ConflictError(`address ${address} was not allocated to this container by tapmesh`, { address })
+      }
+      this.#parts.state.tasks.commit(held,
+        { handedOver: { ...held.handedOver, isReserved: false }, endpoints: [{ ...endpoint, engineId }] })
+      return endpoint.mac
+    })
+  }
+
+  /**
+   * Make the device, for the engine to take.
+   * @param sandbox where the engine will show the container's namespace; one container, one path
+   * @param name    of the container
+   */
+  async handOver(engineId: string, sandbox: string, name: string | undefined): Promise<HandedDevice> {
+    return this.#parts.changes.run(async () => {
+      const { plane, state } = this.#parts
+      const found = this.#find(engineId)
+      if (found === undefined) throw new NotFoundError(`endpoint ${engineId} not found`, { engineId })
+      const { endpoint, task } = found
+      if (task.handedOver === undefined) {
+        throw new ConflictError(`endpoint ${engineId} is already attached to container "${task.name}"`, { engineId })
+      }
+      const device = deviceOf(engineId)
+      state.tasks.commit(task,
+        { name: this.#nameFor(task, name, engineId), handedOver: { ...task.handedOver, device, sandbox } })
+      const network = this.#networkOf(endpoint)
+      if (!state.taps.has(endpoint.portId)) {
+        state.taps.set(endpoint.portId, await openWaiting(this.#parts.host, device,
+          { mac: endpoint.mac, mtu: network.mtu }, plane.tapKind))
+      }
+      this.#watch()
+      return { device, isInternal: network.internal }
+    })
+  }
+
+  /** The container leaves. The device stays until remove(), for the engine brings it back. */
+  async leave(engineId: string): Promise<void> {
+    await this.#parts.changes.run(async () => {
+      const found = this.#find(engineId)
+      if (found !== undefined) await this.#letGo(found.task, found.endpoint)
+    })
+  }
+
+  async remove(engineId: string): Promise<void> {
+    await this.leave(engineId)
+    await deleteLink(this.#parts.host, deviceOf(engineId))
+  }
+
+  /**
+   * An address that no container has got is free again. That nobody has it is no error; and who has a device by now
+   * is another one than the engine speaks of, for that leaves first.
+   */
+  async release(network: string, address: string): Promise<void> {
+    const { changes, networks, state } = this.#parts
+    await changes.run(async () => {
+      const { id } = networks.find(network)
+      const found = [...state.endpointsIn(id).values()].find(({ endpoint }) => endpoint.address === address)
+      if (found?.task.handedOver?.device === null) await this.#letGo(found.task, found.endpoint)
+    })
+  }
+
+  /**
+   * A change: devices in the host's namespace that nobody waits for go. Their containers have left, and either the
+   * engine has not said so, or nobody heard it.
+   */
+  async sweep(): Promise<void> {
+    const { host, log, state } = this.#parts
+    for (const device of await waitingDevices(host)) {
+      const found = [...state.endpoints.values()]
+        .find(({ endpoint: { engineId } }) => engineId !== undefined && deviceOf(engineId) === device)
+      if (found?.task.handedOver !== undefined) continue
+      if (found !== undefined) await this.#letGo(found.task, found.endpoint)
+      await deleteLink(host, device)
+      log.info({ device, task: found?.task.name }, 'removed stale container interface')
+    }
+  }
+
+  /**
+   * A change: see what has become of a task that was handed over.
+   * @returns whether it still has no namespace, or is gone
+   */
+  async look(task: TaskRecord): Promise<boolean> {
+    const { clock, log, state } = this.#parts
+    const { handedOver } = task
+    if (handedOver === undefined) return false
+    const isLate = clock.wallMs() - Date.parse(task.createdAt) > HANDOVER_MS_MAX
+    const [endpoint] = task.endpoints
+    if (endpoint !== undefined && handedOver.device !== null) {
+      const fd = await this.#netnsAround(endpoint, handedOver.device)
+      try {
+        if (typeof fd === 'number' && await this.#arrive(task, endpoint, handedOver, fd)) return !state.tasks.has(task)
+        if (fd !== 'none' && !isLate) return true
+      } finally {
+        if (typeof fd === 'number') closeSync(fd)
+      }
+    } else if (!isLate || handedOver.isReserved) return true
+    log.warn({ task: task.name, address: endpoint?.address }, 'container never started; removing its endpoint')
+    if (endpoint === undefined) await this.#parts.tasks.discard(task)
+    else await this.#letGo(task, endpoint)
+    return true
+  }
+
+  #hold(given: Attachment, isReserved: boolean): string {
+    const { clock, networks, state, tasks, wayOut } = this.#parts
+    const task = planTask(this.#parts, networks, wayOut, specOf(given), clock.wallMs())
+    const [{ address }] = task.endpoints as [EndpointRecord]
+    const name = `address-${address}` // until the container's is known
+    tasks.add({ ...task, name: state.tasks.named(name) === undefined ? name : task.name, complete: true,
+      handedOver: { device: null, sandbox: null, isReserved } })
+    return address
+  }
+
+  #find(engineId: string): TaskEndpoint | undefined {
+    return [...this.#parts.state.endpoints.values()].find(({ endpoint }) => endpoint.engineId === engineId)
+  }
+
+  /** As the task will have it: with the MTU that fits the paths. */
+  #networkOf({ network }: EndpointRecord): NetworkRecord {
+    const { networks, plane } = this.#parts
+    return plane.inUse(networks.find(network))
+  }
+
+  /** The container's own as far as that is free and can name a task; the second network of a container joins the first. */
+  #nameFor(task: TaskRecord, name: string | undefined, engineId: string): string {
+    const isFree = (one: string) => (this.#parts.state.tasks.named(one) ?? task) === task
+    const namespaces = new Set(listNetns())
+    return [name, `container-${engineId.slice(0, NAME_DIGITS)}`].find(one => one !== undefined
+      && /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,62}$/.test(one) && isFree(one) && !namespaces.has(netnsOf({ name: one })))
+      ?? task.name
+  }
+
+  /** Look again and again until no device waits any more. What is late is left to the reconciler. */
+  #watch(): void {
+    this.#stopWatching ??= this.#parts.clock.every(WATCH_MS, () => {
+      const waiting = this.#parts.state.tasks.list().filter(({ handedOver }) => typeof handedOver?.device === 'string')
+      if (waiting.length === 0) this.stop()
+      for (const task of waiting) if (!this.#looking.has(task.id) && this.#isMoved(task)) this.#lookSoon(task)
+    })
+  }
+
+  #isMoved({ endpoints }: TaskRecord): boolean {
+    const fd = this.#netnsOfHeld(endpoints[0])
+    if (fd === null) return false
+    const { ino } = fstatSync(fd)
+    closeSync(fd)
+    return !isHostNetns(ino)
+  }
+
+  #lookSoon(task: TaskRecord): void {
+    const { changes, log, state } = this.#parts
+    this.#looking.add(task.id)
+    changes.run(async () => state.tasks.has(task) && this.look(task))
+      .catch(err => log.warn({ task: task.name, err }, 'failed to connect container; retrying'))
+      .finally(() => this.#looking.delete(task.id))
+  }
+
+  #netnsOfHeld(endpoint: EndpointRecord | undefined): number | null {
+    const queue = this.#parts.state.taps.get(endpoint?.portId ?? -1)?.fds[0]
+    return queue === undefined ? null : openNetnsOfTap(queue)
+  }
+
+  /**
+   * The namespace into which the engine has moved the device.
+   * @returns a descriptor that the caller closes; "host": it still waits; "none": there is no such device
+   */
+  async #netnsAround(endpoint: EndpointRecord, device: string): Promise<number | 'host' | 'none'> {
+    const { host, plane, state } = this.#parts
+    const held = this.#netnsOfHeld(endpoint)
+    if (held !== null) {
+      if (!isHostNetns(fstatSync(held).ino)) return held
+      closeSync(held)
+      return 'host'
+    }
+    // Nobody has held it since the last daemon.
+    const { mtu } = this.#networkOf(endpoint)
+    const tap = await reopenWaiting(host, device, { mac: endpoint.mac, mtu }, plane.tapKind)
+    if (tap === null) return await findNetnsOf(endpoint.mac) ?? 'none'
+    state.taps.set(endpoint.portId, tap)
+    this.#watch()
+    return 'host'
+  }
+
+  /**
+   * The namespace is the task's from now on; or that of a task that the container has already, which gets the endpoint.
+   * @returns false: the engine is still at it, and would stumble over addresses that are not its own
+   */
+  async #arrive(task: TaskRecord, endpoint: EndpointRecord, { device, sandbox }: HandedOver, fd: number): Promise<boolean> {
+    const { log, state, tasks } = this.#parts
+    const link = await tapIn(fd, endpoint.mac)
+    if (link === null || link.name === device || !link.up) return false
+    const { ino } = fstatSync(fd)
+    const other = state.tasks.list().find(one => one.givenNetns?.inode === ino && one.endpoints.length > 0)
+    const arrived = { ...endpoint, interface: link.name }
+    if (other === undefined) {
+      const givenNetns = adoptNetns(task, fd, sandbox ?? '')
+      const container = containerIn(fd)
+      state.tasks.update(task, { givenNetns, handedOver: undefined, endpoints: [arrived],
+        ...container !== undefined
+          && { hostname: container.slice(0, HOSTNAME_DIGITS), labels: { [CONTAINER_LABEL]: container } } })
+    } else {
+      state.tasks.delete(task) // first, because a port belongs to one task
+      state.tasks.update(other, { endpoints: [...other.endpoints, arrived] })
+    }
+    const { id, name } = other ?? task
+    log.info({ task: name, id, device: link.name, address: endpoint.address }, 'container connected')
+    await tasks.attach(other ?? task)
+    return true
+  }
+
+  /** With its last endpoint the task ends. The device is the engine's to bring back. */
+  async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
+    const { log, networks, plane, state, tasks } = this.#parts
+    plane.queueDrops.end(netnsOf(task), [endpoint])
+    state.tasks.update(task, { endpoints: task.endpoints.filter(one => one.portId !== endpoint.portId) })
+    state.taps.delete(endpoint.portId)
+    networks.releaseAddress(endpoint.network, endpoint.address)
+    if (task.endpoints.length === 0) await tasks.discard(task)
+    log.info({ task: task.name, address: endpoint.address }, 'container disconnected')
+  }
+}
+
+const specOf = (given: Attachment): TaskSpec => ({
+  networks: [given], isHandedOver: true, command: [], env: [], stopGraceMs: 0, labels: {}, runtime: 'process', tty: false,
+  stdin: 'none', awaitsClient: false, promiscuous: false, remove: true,
+})

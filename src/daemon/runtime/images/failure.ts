@@ -1,0 +1,37 @@
+// Why there is no image, in the words of Docker: podman's own are many.
+import { NotFoundError } from '../../../base/errors.ts'
+
+/** A task cannot begin for want of its image; later it may. */
+export class ImageError extends NotFoundError {}
+
+/** @param name as people say it; @param output what podman wrote when it failed to pull it */
+export function noSuchImage(name: string, output: string): ImageError {
+  const reason = pullFailure(name, output)
+  return new ImageError(`No such image: ${name}${reason === '' ? '' : ` (${reason})`}`, { image: name })
+}
+
+const REASON_LENGTH_MAX = 300
+
+/** "": a registry has answered that there is none. */
+export function pullFailure(name: string, output: string): string {
+  const lines = output.split('\n').map(line => line.trim()).filter(line => /^(?:Error:|\*)/.test(line))
+  const text = (lines.at(-1) ?? output.trim().split('\n').at(-1) ?? '').replace(/^(?:Error:|\*)\s*/, '')
+  const [registry = ''] = name.split('/')
+  if (/unauthorized|authentication required|denied/i.test(text)) {
+    const shown = /[.:]/.test(registry) ? registry : 'REGISTRY'
+    return `pull access denied; run \`tapmesh login ${shown}\` on this node or on a manager`
+  }
+  if (/processing tar file.*operation not permitted/i.test(text)) {
+    return 'the image contains device files, which the tapmesh systemd unit is not permitted to create; '
+      + 'see docs/how-to/install.md'
+  }
+  if (/no space left on device/i.test(text)) return 'no space left on device'
+  if (/did not resolve to an alias|no unqualified-search registries/i.test(text)) {
+    return `the name has no registry; specify docker.io/library/${name}, or set `
+      + 'unqualified-search-registries = ["docker.io"] in /etc/containers/registries.conf'
+  }
+  if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
+  // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"
+  return text.replace(/^(?:initializing source|copying system image from manifest list|reading manifest) [^ ]+: /, '')
+    .slice(0, REASON_LENGTH_MAX)
+}

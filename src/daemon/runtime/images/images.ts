@@ -1,0 +1,248 @@
+// The images of this node: podman pulls, keeps and mounts them, and tasks run upon them. All of it is
+// asynchronous, and is done before a task has its turn.
+import { existsSync, statSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { Turns } from '../../../base/turns.ts'
+import { digestOf, isImageName, repositoryOf, withTag } from '../../../cluster/services/image-names.ts'
+import { UsageError } from '../../../base/errors.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { TaskSpec } from '../tasks/views.ts'
+import { ImageError, noSuchImage, pullFailure } from './failure.ts'
+import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
+import { sweepLayers } from './layers.ts'
+import { Logins } from './logins.ts'
+import { Podman, PodmanError } from './podman.ts'
+import { pulledDigest, storedConfig } from './stored-documents.ts'
+import type { PullView } from './views.ts'
+
+type Parts = Needs<'config' | 'log' | 'state'>
+
+/** More wait for their turn. */
+export const PULLS_AT_ONCE = 3
+/** Of a pull that has begun and breaks off, and what lies between. */
+export const PULL_TRIES_MAX = 5
+const PULL_PAUSE_MS = 3000
+
+/** What a service says of an image. */
+export type PinnedImage = Readonly<{
+  /** As people say it, with its tag. */
+  name: string
+  reference: string
+  /** Why it has no digest; null: it has one. */
+  fault: string | null
+}>
+
+type Unpacked = Readonly<{ facts: ImageFacts; folder: string }>
+
+export class Images {
+  readonly #parts: Parts
+  readonly #clock: Clock
+  readonly podman: Podman
+  readonly logins: Logins
+  readonly #turns = new Turns(PULLS_AT_ONCE)
+  readonly #pulls = new Map<string, Readonly<{ view: { layers: number } & PullView; done: Promise<string> }>>()
+  /** By the reference, as long as the mount stands. */
+  readonly #unpacked = new Map<string, Promise<Unpacked>>()
+  /** Images of tasks that are about to begin. */
+  readonly #awaited: string[] = []
+  /** Settles when all removals that have begun are over. Each removal replaces it. */
+  #removals: Promise<unknown> = Promise.resolve()
+
+  constructor(parts: Parts, clock: Clock) {
+    this.#clock = clock
+    this.#parts = parts
+    const { run, state } = parts.config.paths
+    this.podman = new Podman(state, run, clock)
+    this.logins = new Logins(this.podman)
+    sweepLayers(state, new Set(parts.state.tasks.list().map(({ id }) => id)))
+      .catch(error => parts.log.warn({ err: error }, 'failed to delete layers of removed tasks'))
+  }
+
+  /** What is being pulled. */
+  pulls(): PullView[] {
+    return [...this.#pulls.values()].map(({ view }) => ({ ...view }))
+  }
+
+  /** Names of the tasks that have it, ended ones too. */
+  usersOf(id: string): string[] {
+    return this.#parts.state.tasks.list().filter(({ image }) => image?.id === id).map(({ name }) => name)
+  }
+
+  /** Whether a task has it, or is about to. */
+  isUsed(id: string): boolean {
+    return this.#awaited.includes(id) || this.usersOf(id).length > 0
+  }
+
+  /**
+   * Make the change that starts a task, with its image there and mounted. It may take as long as a pull.
+   * @throws ImageError in Docker's words
+   */
+  async withImage<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
+    if (spec.image === undefined) return change(spec)
+    const removals = this.#removals
+    await removals
+    const { facts, folder } = await this.#unpack(spec.image, spec.imageName ?? withTag(spec.image))
+    if (removals !== this.#removals) return this.withImage(spec, change) // that removal did not see it as used
+    this.#awaited.push(facts.Id)
+    try {
+      return await change(inImage(spec, facts, folder))
+    } finally {
+      this.#awaited.splice(this.#awaited.indexOf(facts.Id), 1)
+    }
+  }
+
+  /**
+   * The newest image of this name, as all nodes are to have it.
+   * @throws AbsentError without podman; UsageError for what is no name
+   */
+  async pin(said: string): Promise<PinnedImage> {
+    checkImageName(said)
+    const name = withTag(said)
+    try {
+      const pulling = this.pull(name)
+      const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
+      const pulled = await pulling
+      const { Id, RepoDigests } = await this.inspect(pulled)
+      const repository = repositoryOf(pulled)
+      const digests = (RepoDigests ?? []).filter(one => repositoryOf(one) === repository).map(digestOf)
+      const digest = digestOf(name) || await pulledDigest(this.podman.store, Id, digests, sinceMs)
+      return { name, reference: digest === undefined ? pulled : `${repository}@${digest}`, fault: null }
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      return { name, reference: name, fault: pullFailure(name, error.message) }
+    }
+  }
+
+  /**
+   * Ask the registry, and take what is missing. One pull of an image is under way at a time.
+   * @returns its name with the registry
+   * @throws PodmanError
+   */
+  pull(name: string): Promise<string> {
+    const known = this.#pulls.get(name)
+    if (known !== undefined) return known.done
+    const view = { name, layers: 0, since: new Date(this.#clock.wallMs()).toISOString() }
+    const done = this.#turns.run(async () => {
+      let source = name
+      const { log } = this.#parts
+      log.info({ image: name }, 'pulling image')
+      const onLine = (line: string): void => {
+        const [, tried] = /^Trying to pull (\S+?)\.{3}$/.exec(line) ?? []
+        if (tried !== undefined) source = tried
+        if (line.startsWith('Copying blob')) view.layers += 1
+      }
+      for (let tries = 1; ; tries += 1) {
+        try {
+          await this.logins.pull(name, onLine)
+          break
+        } catch (error) {
+          // What has begun was there, and may be again soon. Layers that are whole are not pulled anew.
+          if (view.layers === 0 || tries === PULL_TRIES_MAX || !isBrokenOff(error)) throw error
+          log.warn({ image: name, reason: pullFailure(name, error.message) }, 'image pull interrupted; retrying')
+          await sleep(this.#clock, PULL_PAUSE_MS)
+        }
+      }
+      log.info({ image: name }, 'image pulled')
+      this.#forgetTags()
+      return source
+    }).finally(() => this.#pulls.delete(name))
+    this.#pulls.set(name, { view, done })
+    return done
+  }
+
+  /** @throws PodmanError it is not here */
+  async inspect(name: string): Promise<ImageFacts> {
+    const [found] = await this.podman.ask(['image', 'inspect', '--', name]) as unknown[]
+    const facts = imageFacts.parse(found)
+    return withRawConfig(facts, await storedConfig(this.podman.store, facts.Id))
+  }
+
+  /** Whether the image is on this node and has no health check. */
+  lacksHealthcheck(name: string): Promise<boolean> {
+    return this.inspect(name).then(facts => !hasHealthcheck(facts), () => false)
+  }
+
+  /** A tag may belong to another image than before. */
+  #forgetTags(): void {
+    for (const reference of this.#unpacked.keys()) {
+      if (digestOf(reference) === '') this.#unpacked.delete(reference)
+    }
+  }
+
+  /** Runs a removal that isUsed() has just allowed. No task takes an image until it is over. */
+  removing(work: () => Promise<unknown>): Promise<unknown> {
+    const done = work().finally(() => this.#unpacked.clear())
+    this.#removals = Promise.allSettled([this.#removals, done]).then(() => {})
+    return done
+  }
+
+  async #unpack(reference: string, name: string): Promise<Unpacked> {
+    checkImageName(reference)
+    const known = await this.#unpacked.get(reference)?.catch(() => undefined)
+    if (known !== undefined && isMountpoint(known.folder)) return known
+    const unpacking = this.#mount(reference, name)
+    this.#unpacked.set(reference, unpacking)
+    unpacking.catch(() => this.#unpacked.delete(reference))
+    return unpacking
+  }
+
+  async #mount(reference: string, name: string): Promise<Unpacked> {
+    const facts = await this.#ensure(reference, name)
+    const fault = platformFault(facts, process.arch, existsSync)
+    if (fault !== null) throw new ImageError(fault, { image: name })
+    try {
+      await this.#guard(facts.Id)
+      const folder = (await this.podman.run(['image', 'mount', facts.Id])).trim().split('\n').at(-1)!
+      return { facts, folder }
+    } catch (error) {
+      throw error instanceof PodmanError ? noSuchImage(name, error.message) : error
+    }
+  }
+
+  async #ensure(reference: string, name: string): Promise<ImageFacts> {
+    try {
+      return await this.inspect(reference)
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+    }
+    try {
+      return await this.inspect(await this.pull(reference))
+    } catch (error) {
+      throw error instanceof PodmanError ? noSuchImage(name, error.message) : error
+    }
+  }
+
+  /**
+   * podman removes an image that is only mounted, and tasks lose their files. One that a container has it
+   * leaves alone, so there is one that never runs.
+   */
+  async #guard(id: string): Promise<void> {
+    try {
+      await this.podman.run(['create', '--pull=never', '--network=none', '--image-volume=ignore',
+        '--name', guardOf(id), id, 'guard'])
+    } catch (error) {
+      if (!(error instanceof PodmanError) || !/already in use/.test(error.message)) throw error
+    }
+  }
+}
+
+/** The container that keeps an image. */
+export const guardOf = (id: string): string => `tapmesh-${id.slice(0, 12)}`
+
+/** @throws UsageError */
+export function checkImageName(name: string): void {
+  if (isImageName(name)) return
+  throw new UsageError(`invalid reference format: "${name}"; specify an image such as nginx:latest or `
+    + 'registry.example:5000/app:2')
+}
+
+/** Not where there is no room, or nobody knows us. */
+function isBrokenOff(error: unknown): error is PodmanError {
+  return error instanceof PodmanError && !/no space left|unauthorized|denied|manifest unknown/i.test(error.message)
+}
+
+function isMountpoint(folder: string): boolean {
+  const [own, above] = [folder, dirname(folder)].map(path => statSync(path, { throwIfNoEntry: false })?.dev)
+  return own !== undefined && own !== above
+}

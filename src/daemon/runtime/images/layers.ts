@@ -1,0 +1,81 @@
+// What a task writes upon its image: a folder for each, the upper one of an overlay that its shim mounts in
+// the mount namespace of the task (files.ts). So nothing is mounted on the host, and it goes with the task.
+import {
+  chmodSync, chownSync, existsSync, lstatSync, readdirSync, renameSync, type Stats, statSync, symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { errnoName } from '../../../base/storage-error.ts'
+import { makeDirectory } from '../../../kernel/directory.ts'
+
+const REMOVE_TRIES_MAX = 10
+const REMOVE_PAUSE_MS = 100
+/** No id of a task begins so. */
+const GONE = '.gone-'
+
+const layersFolder = (state: string): string => `${state}/images/layers`
+
+/** The folder of a task's layer. @param state the state folder of the daemon */
+export function layerOf(state: string, task: string): string {
+  return `${layersFolder(state)}/${task}`
+}
+
+/** Where the task's whole file system is mounted, as it sees it. */
+export const rootIn = (layer: string): string => `${layer}/root`
+
+/** @returns the line of fstab(5) that mounts it upon `image`. */
+export function prepareLayer(layer: string, image: string): string {
+  const upper = `${layer}/upper`
+  for (const part of ['work', 'root']) makeDirectory(`${layer}/${part}`, 0o755)
+  makeLike(upper, statSync(image))
+  addDockerFiles(upper, image)
+  return `overlay ${rootIn(layer)} overlay nodev,lowerdir=${image},upperdir=${upper},workdir=${layer}/work 0 0\n`
+}
+
+/** Programs recognize a container by /.dockerenv, and older ones read their mounts from /etc/mtab. */
+function addDockerFiles(upper: string, image: string): void {
+  const find = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false })
+  writeFileSync(`${upper}/.dockerenv`, '')
+  const etc = find(`${image}/etc`)
+  // A directory in the upper layer would hide an /etc that is a link.
+  if (etc?.isDirectory() === false || (find(`${image}/etc/mtab`) ?? find(`${upper}/etc/mtab`)) !== undefined) return
+  makeLike(`${upper}/etc`, etc ?? { uid: 0, gid: 0, mode: 0o755 })
+  symlinkSync('/proc/mounts', `${upper}/etc/mtab`)
+}
+
+function makeLike(directory: string, { gid, mode, uid }: Pick<Stats, 'gid' | 'mode' | 'uid'>): void {
+  makeDirectory(directory, 0o755)
+  chownSync(directory, uid, gid)
+  chmodSync(directory, mode & 0o7777)
+}
+
+/** Its name is gone when this returns; its files go then, as many as there may be. */
+export async function removeLayer(state: string, task: string): Promise<void> {
+  const gone = `${layersFolder(state)}/${GONE}${task}`
+  try {
+    renameSync(layerOf(state, task), gone)
+  } catch (error) {
+    if (errnoName(error) === 'ENOENT') return
+    throw error
+  }
+  await clear(gone)
+}
+
+/** Take away what a daemon that was killed has left. @param tasks ids of those that there are */
+export async function sweepLayers(state: string, tasks: ReadonlySet<string>): Promise<void> {
+  let names: string[] = []
+  try {
+    names = readdirSync(layersFolder(state))
+  } catch (error) {
+    if (errnoName(error) !== 'ENOENT') throw error
+  }
+  for (const name of names) {
+    if (name.startsWith(GONE)) await clear(`${layersFolder(state)}/${name}`)
+    // A task whose record was lost still has its directory, and may still run.
+    else if (!tasks.has(name) && !existsSync(`${state}/tasks/${name}`)) await removeLayer(state, name)
+  }
+}
+
+function clear(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true, maxRetries: REMOVE_TRIES_MAX, retryDelay: REMOVE_PAUSE_MS })
+}

@@ -1,0 +1,116 @@
+// Registry logins: those of this node, which podman keeps in a file, and those that managers share.
+import { readFile } from 'node:fs/promises'
+import { z } from 'zod'
+import { ConflictError } from '../../../base/errors.ts'
+import { isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
+import { type Podman, PodmanError } from './podman.ts'
+import type { Login } from './views.ts'
+
+const authFile = z.object({ auths: z.record(z.string(), z.object({ auth: z.string().default('') })) })
+
+/** By scope, as in containers-auth.json(5). `auth` is "USER:PASSWORD" in base64. */
+export type Auths = z.output<typeof authFile>['auths']
+
+export interface ClusterLogins {
+  /** This node is a manager. */
+  readonly canShare: boolean
+  /** The registries, or namespaces in them, that have a shared login. */
+  scopes(): string[]
+  share(scope: string, auth: string): Promise<void>
+  withdraw(scope: string): Promise<void>
+  /** The shared logins that this node may use for an image. They are held in memory only. */
+  authsFor(image: string): Promise<Auths>
+}
+
+export class Logins {
+  readonly #podman: Podman
+  /** Set once the daemon has its secrets. */
+  cluster: ClusterLogins | null = null
+
+  constructor(podman: Podman) {
+    this.#podman = podman
+  }
+
+  /** A manager shares the login unless it is `local`. @throws ConflictError the registry refuses it */
+  async logIn({ local = false, password, registry, username }: Login): Promise<void> {
+    const podman = this.#podman
+    try {
+      await podman.run(['login', '--authfile', podman.authFile, '--username', username, '--password-stdin', '--',
+        registry], { input: password, isPull: true })
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      throw new ConflictError(error.message.replace(/^Error: /, ''), { registry })
+    }
+    if (local || this.cluster?.canShare !== true) return
+    await this.cluster.share(scopeOf(registry), Buffer.from(`${username}:${password}`).toString('base64'))
+    // A copy here would outlast a logout on another manager.
+    await this.#forget(registry)
+  }
+
+  /** A manager also removes the shared login, whichever manager made it. */
+  async logOut(registry: string): Promise<void> {
+    const scope = scopeOf(registry)
+    if (this.cluster?.canShare === true && this.cluster.scopes().includes(scope)) {
+      await this.cluster.withdraw(scope)
+      if (!Object.hasOwn(await this.#own(), scope)) return
+    }
+    await this.#forget(registry)
+  }
+
+  async #forget(registry: string): Promise<void> {
+    try {
+      await this.#podman.run(['logout', ...this.#podman.authWords(), '--', registry])
+    } catch (error) {
+      if (!(error instanceof PodmanError)) throw error
+      throw new ConflictError(error.message.replace(/^Error: /, ''), { registry })
+    }
+  }
+
+  /**
+   * Share this node's login for an image, unless one is shared already: that one may be newer.
+   * @returns the scope of the shared login; null if there is none
+   * @throws ConflictError this node is not a manager
+   */
+  async shareFor(image: string): Promise<string | null> {
+    const { cluster } = this
+    if (cluster?.canShare !== true) {
+      throw new ConflictError('this node is not a manager, so it cannot share registry logins; use a manager')
+    }
+    const own = await this.#own()
+    const shared = cluster.scopes()
+    // As in podman, the longest scope counts.
+    const [scope] = [...shared, ...Object.keys(own).filter(key => own[key]!.auth !== '')]
+      .filter(one => isInScope(image, one)).sort((a, b) => b.length - a.length)
+    if (scope !== undefined && !shared.includes(scope)) await cluster.share(scope, own[scope]!.auth)
+    return scope ?? null
+  }
+
+  /** Run `podman pull` with the shared login, and with this node's own if the registry refuses that one. */
+  async pull(image: string, onLine: (line: string) => void): Promise<void> {
+    const podman = this.#podman
+    const auths = await this.cluster?.authsFor(image) ?? {}
+    if (Object.keys(auths).length > 0) {
+      try {
+        // The standard input is a file in memory, so the login is on no disk and in no command line.
+        await podman.run(['pull', '--authfile', '/proc/self/fd/0', '--', image],
+          { isPull: true, onLine, input: JSON.stringify({ auths }) })
+        return
+      } catch (error) {
+        if (!(error instanceof PodmanError) || !REFUSED.test(error.message)) throw error
+      }
+    }
+    await podman.run(['pull', ...podman.authWords(), '--', image], { isPull: true, onLine })
+  }
+
+  async #own(): Promise<Auths> {
+    try {
+      const { auths } = authFile.parse(JSON.parse(await readFile(this.#podman.authFile, 'utf8')))
+      return Object.fromEntries(Object.entries(auths).map(([key, value]) => [scopeOf(key), value]))
+    } catch {
+      return {}
+    }
+  }
+}
+
+/** Some registries answer "not found" to a user who may not see an image. */
+const REFUSED = /unauthorized|authentication required|denied|forbidden|invalid username|unknown|not found/i

@@ -1,0 +1,183 @@
+// Runs podman(1) upon a store of our own: what people do with theirs does not touch it, nor the other way
+// round. Always by both --root and --runroot, else podman finds that its database does not fit.
+import { existsSync } from 'node:fs'
+import type { Cancel, Clock } from '../../../base/clock.ts'
+import { AbsentError, TapmeshError } from '../../../base/errors.ts'
+import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
+import { makeDirectory } from '../../../kernel/directory.ts'
+import { octetsMovedBy, signalProcess } from '../../../kernel/process/processes.ts'
+import { runProgram } from '../../../kernel/process/spawn.ts'
+import { hostProgram } from '../tasks/rootfs.ts'
+
+/** A question is quick, but another podman may hold the store while it unpacks a layer. */
+const QUERY_MS_MAX = 300_000
+/** A pull takes this long at most. */
+export const PULL_MS_MAX = 3_600_000
+/** For so long a pull may neither read nor write anything; where others work, it may wait for them. */
+export const SILENT_MS_MAX = 30_000
+export const SILENT_BESIDE_MS_MAX = 300_000
+const LOOK_MS = 1000
+/** Its own threads always say some octets to each other. */
+const SIGN_OCTETS = 4096
+const OUTPUT_OCTETS_MAX = 16 << 20
+/** By which podman finds proxies, certificates, and what people have logged in to. */
+const PASSED_ON = /^(?:HOME|PATH|TMPDIR|SSL_CERT_\w+|(?:https?|all|no)_proxy)$/i
+
+/** podman has said why it does not do what it was asked for. */
+export class PodmanError extends TapmeshError {
+  constructor(output: string, words: readonly string[]) {
+    super('TM_PODMAN', output, { command: words[0] })
+  }
+}
+
+type Options = Readonly<{
+  /** Something that is read or written while it works: its silence ends it. */
+  isPull?: boolean
+  /** Goes to its stdin. */
+  input?: string
+  /** Each whole line that it writes. */
+  onLine?: (line: string) => void
+}>
+
+export class Podman {
+  readonly #folder: string
+  readonly #runroot: string
+  readonly #clock: Clock
+  readonly #working = new Map<number, number>()
+
+  /** @param state and `run`: the folders of the daemon */
+  constructor(state: string, run: string, clock: Clock) {
+    this.#clock = clock
+    this.#folder = `${state}/images`
+    this.#runroot = `${run}/images`
+  }
+
+  /** Where `login` keeps what registries are told. */
+  get authFile(): string {
+    return `${this.#folder}/auth.json`
+  }
+
+  /** For commands that speak to registries: without the file podman looks in its usual places. */
+  authWords(): string[] {
+    return existsSync(this.authFile) ? ['--authfile', this.authFile] : []
+  }
+
+  /** podman's --root. */
+  get store(): string {
+    return `${this.#folder}/store`
+  }
+
+  /** Whether images were ever used here. */
+  get hasStore(): boolean {
+    return existsSync(this.store)
+  }
+
+  /**
+   * @returns what it wrote
+   * @throws AbsentError podman is not installed; PodmanError it fails, or takes too long
+   */
+  async run(words: readonly string[], options: Options = {}): Promise<string> {
+    const { input, isPull = false, onLine } = options
+    const podman = podmanPath()
+    makeDirectory(this.#folder, 0o700)
+    const handed = input === undefined ? undefined : openMemory(Buffer.from(input))
+    const watch = new Watch(this.#working, isPull, this.#clock)
+    let rest = ''
+    try {
+      const { exitCode, output } = await runProgram({
+        // Without a daemon nobody would end a pull that hangs.
+        argv: [hostProgram('setpriv'), '--pdeathsig', 'KILL', '--', podman, '--root', this.store,
+          '--runroot', this.#runroot, '--storage-driver', 'overlay', '--log-level', 'error', ...words],
+        cwd: '/', env: Object.fromEntries(Object.entries(process.env)
+          .flatMap(([name, value]) => PASSED_ON.test(name) && value !== undefined ? [[name, value]] : [])),
+        input: handed,
+      }, isPull ? PULL_MS_MAX : QUERY_MS_MAX, OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'), {
+        started: pid => watch.begin(pid),
+        wrote: octets => {
+          const lines = (rest + octets.toString()).split('\n')
+          rest = lines.pop()!
+          for (const line of lines) {
+            watch.hear(line)
+            onLine?.(line)
+          }
+        },
+      })
+      if (exitCode === 0) return output
+      throw new PodmanError(watch.hasEnded ? `no response for ${SILENT_MS_MAX / 1000} seconds`
+        : exitCode === null ? 'podman timed out' : output.trim(), words)
+    } finally {
+      watch.end()
+      if (handed !== undefined) closeDescriptor(handed)
+    }
+  }
+
+  /** The JSON that a command prints. Complaints may stand before it. */
+  async ask(words: readonly string[]): Promise<unknown> {
+    const output = await this.run(words)
+    return JSON.parse(output.slice(Math.max(0, output.search(/^[[{]/m)))) as unknown
+  }
+}
+
+/** Ends a pull that does nothing any more: a registry may take a connection and never answer. */
+class Watch {
+  /** Those that work, and when each has last read or written something. */
+  readonly #working: Map<number, number>
+  readonly #isPull: boolean
+  readonly #clock: Clock
+  #cancel: Cancel | undefined
+  #pid = 0
+  #isAsking = false
+  hasEnded = false
+
+  constructor(working: Map<number, number>, isPull: boolean, clock: Clock) {
+    this.#clock = clock
+    this.#working = working
+    this.#isPull = isPull
+  }
+
+  begin(pid: number): void {
+    this.#pid = pid
+    this.#working.set(pid, this.#clock.nowMs())
+    let seen = 0
+    this.#cancel = this.#clock.every(LOOK_MS, () => {
+      const octets = octetsMovedBy(pid) ?? seen
+      if (octets - seen >= SIGN_OCTETS) {
+        this.#working.set(pid, this.#clock.nowMs())
+        seen = octets
+      }
+      if (this.#isPull && this.#isSilent()) {
+        this.#cancel?.()
+        this.hasEnded = true
+        signalProcess(-pid, 'SIGKILL')
+      }
+    })
+  }
+
+  end(): void {
+    this.#cancel?.()
+    this.#working.delete(this.#pid)
+  }
+
+  /** What it waits for after that, a registry has to say. */
+  hear(line: string): void {
+    this.#isAsking = line.startsWith('Trying to pull')
+  }
+
+  /** Else it may wait for another one that holds the store. */
+  #isSilent(): boolean {
+    const nowMs = this.#clock.nowMs()
+    const silentMs = (pid: number): number => nowMs - (this.#working.get(pid) ?? nowMs)
+    const isAnyBusy = [...this.#working.keys()].some(pid => silentMs(pid) < SILENT_MS_MAX)
+    return silentMs(this.#pid) >= (isAnyBusy && !this.#isAsking ? SILENT_BESIDE_MS_MAX : SILENT_MS_MAX)
+  }
+}
+
+/** @throws AbsentError that says what to install */
+function podmanPath(): string {
+  try {
+    return hostProgram('podman')
+  } catch {
+    throw new AbsentError('images require podman, which is not installed on this node; '
+      + 'run `apt install podman crun`')
+  }
+}

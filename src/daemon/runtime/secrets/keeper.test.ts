@@ -1,0 +1,146 @@
+// Managers that get copies from one another, and a worker that asks them, over real connections on
+// loopback. The rows are memory.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { pino } from 'pino'
+import { systemClock } from '../../../base/clock.ts'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import { createIdentity } from '../../../cluster/identity/files.ts'
+import {
+  clientOf, makeCluster, makeMember, NOW_MS, startedFor, until,
+} from '../../../cluster/identity/join.test-kit.ts'
+import type { Target } from '../../../cluster/mesh/address.ts'
+import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { loginSecretName, SCOPE_LABEL } from '../../../cluster/secrets/registry-logins.ts'
+import { contentId, filesOf } from '../../../cluster/secrets/rows.ts'
+import { firstVersion, serviceIdOf, TABLE_SERVICE, TABLE_TASK } from '../../../cluster/services/rows.ts'
+import { specOf } from '../../../cluster/services/services.test-kit.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { ClusterRecords } from '../../store/records/records.ts'
+import { encodeRow } from '../../store/records/shapes.ts'
+import { SecretKeeper } from './keeper.ts'
+import { Vault } from './vault.ts'
+
+const CONTENT = Buffer.from('correct horse')
+const first = await makeCluster()
+const second = await makeMember(first, { nodeId: 'm'.repeat(25), nodeName: 'node-3', role: 'manager' })
+const worker = await makeMember(first)
+
+/** A node with its keeper. All of a test share `records`, and know where `managers` are. */
+function nodeOf(t: ExecutionContext, identity: Identity, records: ClusterRecords, managers: { id: string; address: Target }[]) {
+  const state = mkdtempSync(join(tmpdir(), 'tapmesh-keeper-'))
+  createIdentity(state, identity)
+  const { nodeId, role } = identity.certificate
+  const link = { identity, nodeId, records, isManager: role === 'manager', isCaughtUp: true,
+    managers: () => managers, rpc: clientOf(identity, [], { managers: () => managers }) } as unknown as ClusterLink
+  const handlers = new RpcHandlers()
+  const parts = { state: { link }, handlers, config: { paths: { state } }, log: pino({ level: 'silent' }) }
+  const clock = Object.assign(new FakeClock(NOW_MS), { after: systemClock.after })
+  const keeper = new SecretKeeper({ ...parts, clock })
+  t.teardown(() => {
+    keeper.close()
+    rmSync(state, { recursive: true, force: true })
+  })
+  return { handlers, keeper, link, state }
+}
+
+/** A manager that has the secret "key", of which there is a row, and answers others. */
+async function bench(t: ExecutionContext) {
+  const records = new ClusterRecords()
+  const managers: { id: string; address: Target }[] = []
+  const put = (table: string, key: string, value: object) =>
+    records.apply({ table, key, value: encodeRow({ ...value }), hidden: false, stamp: 1n, writer: 'a' })
+  const maker = nodeOf(t, first, records, managers)
+  const digest = maker.keeper.put(maker.link, 'secret', 'key', CONTENT)
+  put('secret', contentId('secret', 'key'), { name: 'key', digest, octets: CONTENT.length, labels: {}, createdAt: 0 })
+  const member = await startedFor(t, first, { handlers: maker.handlers })
+  managers.push({ id: first.certificate.nodeId, address: member.target as Target })
+  return { ...maker, digest, managers, member, put, records }
+}
+
+test('another manager gets a copy by itself, and the first one knows', async t => {
+  const { digest, keeper, managers, member, records } = await bench(t)
+  const copied = keeper.isCopied('secret', 'key', digest, 30_000)
+  const other = nodeOf(t, second, records, managers)
+  other.keeper.follow(other.link)
+  t.true(await copied)
+  await until(() => member.server.counters.answered === 1)
+  managers.length = 0
+  t.true(await until(() => {
+    other.keeper.follow(other.link)
+    return true
+  }))
+  t.deepEqual(Buffer.from(await other.keeper.content(other.link, 'secret', 'key')), CONTENT)
+})
+
+test('a worker gets it when it has a task that uses it', async t => {
+  const { managers, put, records } = await bench(t)
+  const node = nodeOf(t, worker, records, managers)
+  const web = serviceIdOf('web')
+  const spec = { ...specOf('web', 1), secrets: [{ name: 'key', target: 'own' }] }
+  put(TABLE_SERVICE, web, firstVersion(spec, 0))
+  put(TABLE_TASK, `${worker.certificate.nodeId}/task1`, { service: web, slot: '1', generation: 1, desired: 'running',
+    state: 'preparing', error: '', exitCode: null, container: null, createdAt: 0, stateAt: 0 })
+  const [file, same] = await Promise.all([1, 2].map(() => node.keeper.filled(node.link, filesOf(spec))))
+  t.like(file![0], { target: '/run/secrets/own', mode: 0o444 })
+  t.deepEqual([file![0]!.content, same![0]!.content].map(one => Buffer.from(one)), [CONTENT, CONTENT])
+})
+
+test('what cannot be had is named', async t => {
+  const { managers, records } = await bench(t)
+  const node = nodeOf(t, worker, records, managers)
+  await t.throwsAsync(node.keeper.content(node.link, 'config', 'key'), { message: 'config "key" no longer exists' })
+  managers.length = 0
+  await t.throwsAsync(node.keeper.content(node.link, 'secret', 'key'),
+    { message: /^cannot fetch secret "key" from any manager: .*no known managers/ })
+})
+
+test('a secret that is removed while its copy is being fetched is not written to disk', async t => {
+  const { handlers, managers, records } = await bench(t)
+  const other = nodeOf(t, second, records, managers)
+  const last = contentId('config', 'last')
+  records.apply({ table: 'config', key: last, hidden: false, stamp: 1n, writer: 'a',
+    value: encodeRow({ name: 'last', digest: '0'.repeat(64), octets: 1, labels: {}, createdAt: 0 }) })
+  let isCopied = false
+  const member = await startedFor(t, first)
+  member.handlers.register('content', async (request, caller) => {
+    const content = await handlers.get('content')!(request, caller)
+    records.apply({ table: 'secret', key: contentId('secret', 'key'), value: null, hidden: false, stamp: 2n,
+      writer: 'a' })
+    isCopied = request.name === 'last' // copies are made one after the other
+    return content
+  })
+  managers[0]!.address = member.target
+  other.keeper.follow(other.link)
+  t.true(await until(() => isCopied))
+  t.deepEqual([...new Vault(other.state).entries], [])
+})
+
+test('a worker gets a registry login only while it has a task with an image of that registry', async t => {
+  const { handlers, keeper, link, put } = await bench(t)
+  const name = loginSecretName('a.example')
+  const digest = keeper.put(link, 'secret', name, CONTENT)
+  put('secret', contentId('secret', name),
+    { name, digest, octets: CONTENT.length, labels: { [SCOPE_LABEL]: 'a.example' }, createdAt: 0 })
+  const { nodeId } = worker.certificate
+  let nowMs = 0
+  // Its clock leaps, so that it does not wait for rows before it refuses.
+  const impatient = new RpcHandlers()
+  void new SecretKeeper({ state: { link }, handlers: impatient, config: { paths: { state: '/none' } },
+    clock: { nowMs: () => (nowMs += 10_000), wallMs: () => 0 } })
+  const ask = async (table: RpcHandlers, secret: string) =>
+    table.get('content')!({ kind: 'secret', name: secret }, { member: worker.certificate } as never)
+  const service = serviceIdOf('web')
+  const runs = (reference: string) =>
+    put(TABLE_SERVICE, service, firstVersion({ ...specOf('web', 1), image: { reference } }, 0))
+  put(TABLE_TASK, `${nodeId}/${'t'.repeat(25)}`, { service, slot: '1', generation: 1, desired: 'running',
+    state: 'preparing', error: '', exitCode: null, container: null, createdAt: 0, stateAt: 0 })
+  runs('b.example/app:1')
+  t.like(await ask(impatient, name), { reason: 'not-entitled' })
+  runs('a.example/app:1')
+  t.deepEqual(await ask(handlers, name), { octets: CONTENT })
+  t.like(await ask(impatient, 'key'), { reason: 'not-entitled' })
+})

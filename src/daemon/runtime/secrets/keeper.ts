@@ -1,0 +1,238 @@
+// The content of secrets and configs, where it is needed: managers keep all of it and get from one
+// another what they lack; a node whose tasks need some asks a manager for it, and keeps nothing.
+import { sleep } from '../../../base/clock.ts'
+import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { Throttle } from '../../../base/throttle.ts'
+import { Turns } from '../../../base/turns.ts'
+import type { Member } from '../../../cluster/identity/member.ts'
+import { RpcError } from '../../../cluster/rpc/error.ts'
+import type { Handler } from '../../../cluster/rpc/handlers.ts'
+import { refuse } from '../../../cluster/rpc/protocol.ts'
+import { CONTENT_KINDS, type ContentKind } from '../../../cluster/secrets/limits.ts'
+import { loginScopeOf, mayHaveLogin } from '../../../cluster/secrets/registry-logins.ts'
+import { mayHave } from '../../../cluster/secrets/rights.ts'
+import { contentId, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
+import { digestOf } from '../../../cluster/secrets/seal.ts'
+import type { Needs } from '../../network/parts.ts'
+import { rightsFacts } from '../../store/records/facts.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { entryOf, Vault } from './vault.ts'
+
+/** From a change of rows to the look at what is lacking. */
+const GATHER_MS = 50
+/** What no manager gave is asked for again after this. */
+const AGAIN_MS = 5000
+/**
+ * A content without a row is kept for so long: a node that was away for long drops its rows, and has
+ * them again a moment later.
+ */
+export const SURPLUS_MS = 30_000
+/** Connections to managers at one time: they have few, and somebody else wants some, too. */
+const CALLS_AT_ONCE = 4
+/** The row of a task may come to a manager after the node that asks for it. */
+const ROW_WAIT_MS = 2000
+const ROW_LOOK_MS = 50
+
+type KeeperParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'>
+
+type Wanted = Readonly<{ kind: ContentKind; name: string; digest: string; entry: string }>
+
+export class SecretKeeper {
+  readonly #parts: KeeperParts
+  readonly #looks: Throttle
+  readonly #calls = new Turns(CALLS_AT_ONCE)
+  /** What is being asked for, so that many tasks that begin at once ask once. */
+  readonly #asked = new Map<string, Promise<Uint8Array>>()
+  /** Since when an entry has no row. */
+  readonly #surplus = new Map<string, number>()
+  /** Who waits until another manager has taken an entry. */
+  readonly #copied = new Map<string, () => void>()
+  readonly #once = new LogOnce()
+  #link: ClusterLink | null = null
+  #vault: Vault | null = null
+  #isFetching = false
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts
+    this.#looks = new Throttle(parts.clock, () => this.#look())
+    parts.handlers.register('content', this.#give)
+  }
+
+  /** Rows have changed. */
+  follow(link: ClusterLink): void {
+    if (link.isManager) this.#looks.callIn(GATHER_MS)
+  }
+
+  close(): void {
+    this.#looks.close()
+  }
+
+  /** What tells a content apart from others of this name. */
+  digestOf(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): string {
+    return digestOf(link.identity.authorityKey!, contentId(kind, name), content)
+  }
+
+  /** Keep a content for which there is no row yet. @returns the digest for the row */
+  put(link: ClusterLink, kind: ContentKind, name: string, content: Uint8Array): string {
+    const id = contentId(kind, name)
+    const digest = this.digestOf(link, kind, name, content)
+    const entry = entryOf(id, digest)
+    this.#surplus.delete(entry)
+    this.#vaultOf(link).save(entry, content)
+    return digest
+  }
+
+  /** Whether another manager has taken it within the time. */
+  isCopied(kind: ContentKind, name: string, digest: string, timeoutMs: number): Promise<boolean> {
+    const entry = entryOf(contentId(kind, name), digest)
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#copied.set(entry, resolve)
+    return settlesWithin(promise, timeoutMs, this.#parts.clock).finally(() => this.#copied.delete(entry))
+  }
+
+  /** Its row is gone, and so is what this manager has. */
+  drop(link: ClusterLink, kind: ContentKind, name: string): void {
+    const vault = this.#vaultOf(link)
+    const id = contentId(kind, name)
+    for (const entry of vault.entries) if (entry.startsWith(`${id}-`)) vault.remove(entry)
+  }
+
+  /** @throws NotFoundError there is no such one any more; ConflictError no manager that answers has it */
+  async content(link: ClusterLink, kind: ContentKind, name: string): Promise<Uint8Array> {
+    const row = link.records.contents[kind].get(contentId(kind, name))
+    if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
+    const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest) }
+    const kept = link.isManager ? this.#vaultOf(link).read(wanted.entry) : null
+    if (kept !== null) return kept
+    this.follow(link) // a manager that lacks it gets it again
+    try {
+      return await this.#fetch(link, wanted)
+    } catch (error) {
+      if (!(error instanceof TapmeshError)) throw error
+      throw new ConflictError(`cannot fetch ${kind} "${name}" from any manager: ${error.message}`, { name })
+    }
+  }
+
+  /** What a task is to have, all of it. @throws as content() */
+  filled(link: ClusterLink, files: readonly PlacedFile[]): Promise<FilledFile[]> {
+    return Promise.all(files.map(async file =>
+      ({ ...file, content: await this.content(link, file.kind, file.name) })))
+  }
+
+  readonly #give: Handler<'content'> = async ({ kind, name }, { member }) => {
+    const missing = refuse('no-content', `${kind} ${name} not found on this manager`)
+    const { link } = this.#parts.state
+    if (link === null || !link.isManager) return missing
+    if (!await this.#isEntitled(link, kind, name, member)) {
+      return refuse('not-entitled', `${member.nodeName} runs no task of a service that uses ${kind} ${name}`)
+    }
+    const row = link.records.contents[kind].get(contentId(kind, name))
+    const entry = row === undefined ? '' : entryOf(contentId(kind, name), row.digest)
+    const content = this.#vaultOf(link).read(entry)
+    if (content === null) return missing
+    if (member.role === 'manager') this.#copied.get(entry)?.()
+    return { octets: content }
+  }
+
+  async #isEntitled(link: ClusterLink, kind: ContentKind, name: string, member: Member): Promise<boolean> {
+    const { clock } = this.#parts
+    const untilMs = clock.nowMs() + ROW_WAIT_MS
+    for (;;) {
+      const facts = rightsFacts(link.records, member.nodeId)
+      const row = kind === 'secret' ? link.records.contents.secret.get(contentId(kind, name)) : undefined
+      const scope = row === undefined ? null : loginScopeOf(row)
+      if (mayHave(member, kind, name, facts) || (scope !== null && mayHaveLogin(member, scope, facts))) return true
+      if (clock.nowMs() >= untilMs) return false
+      await sleep(clock, ROW_LOOK_MS)
+    }
+  }
+
+  /** A manager makes sure that it is the right content; a worker cannot, and believes managers. */
+  #fetch(link: ClusterLink, { kind, name, digest, entry }: Wanted): Promise<Uint8Array> {
+    const asked = this.#asked.get(entry)
+    if (asked !== undefined) return asked
+    const { authorityKey } = link.identity
+    const fetched = this.#calls.run(() => link.rpc.anyManager(async line => {
+      const { octets } = await line.call('content', { kind, name })
+      if (authorityKey === null || digestOf(authorityKey, contentId(kind, name), octets) === digest) return octets
+      throw new RpcError('no-content', `${line.peer.nodeName} returned different content for ${kind} ${name}`)
+    })).finally(() => this.#asked.delete(entry))
+    this.#asked.set(entry, fetched)
+    return fetched
+  }
+
+  // ---- the copies of a manager ----
+
+  #vaultOf(link: ClusterLink): Vault {
+    if (this.#link !== link) {
+      this.#vault = null
+      this.#surplus.clear()
+    }
+    this.#link = link
+    return this.#vault ??= new Vault(this.#parts.config.paths.state)
+  }
+
+  #look(): void {
+    const { log, state: { link } } = this.#parts
+    if (link === null || !link.isManager) return
+    try {
+      const vault = this.#vaultOf(link)
+      const wanted = wantedOf(link)
+      this.#sweep(link, vault, new Set(wanted.map(({ entry }) => entry)))
+      const lacking = wanted.filter(({ entry }) => !vault.entries.has(entry))
+      if (lacking.length > 0 && !this.#isFetching) void this.#copy(link, lacking)
+    } catch (error) {
+      if (this.#once.isNew('look', String(error))) log.error({ err: error }, 'failed to sync secret store; retrying')
+      this.#looks.callIn(AGAIN_MS)
+    }
+  }
+
+  #sweep(link: ClusterLink, vault: Vault, wanted: ReadonlySet<string>): void {
+    const nowMs = this.#parts.clock.nowMs()
+    for (const entry of vault.entries) {
+      if (wanted.has(entry) || !link.isCaughtUp) {
+        this.#surplus.delete(entry)
+        continue
+      }
+      const sinceMs = this.#surplus.get(entry) ?? nowMs
+      this.#surplus.set(entry, sinceMs)
+      if (nowMs - sinceMs >= SURPLUS_MS) {
+        vault.remove(entry)
+        this.#surplus.delete(entry)
+      }
+    }
+    const due = Math.min(...this.#surplus.values()) + SURPLUS_MS
+    if (due < Infinity) this.#looks.callIn(due - nowMs)
+    else if (!link.isCaughtUp) this.#looks.callIn(AGAIN_MS)
+  }
+
+  async #copy(link: ClusterLink, lacking: readonly Wanted[]): Promise<void> {
+    const { log, state } = this.#parts
+    this.#isFetching = true
+    let failures = 0
+    for (const wanted of lacking) {
+      const { entry, kind, name } = wanted
+      try {
+        const content = await this.#fetch(link, wanted)
+        if (state.link !== link) break
+        const row = link.records.contents[kind].get(contentId(kind, name))
+        if (row?.digest !== wanted.digest) continue // removed meanwhile
+        this.#vaultOf(link).save(entry, content)
+        this.#once.forget(entry)
+      } catch (error) {
+        failures += 1
+        if (!this.#once.isNew(entry, String(error))) continue
+        log.warn({ kind, name, err: error }, 'failed to replicate secret or config to this manager; retrying')
+      }
+    }
+    this.#isFetching = false
+    this.#looks.callIn(failures > 0 ? AGAIN_MS : 0)
+  }
+}
+
+function wantedOf({ records }: ClusterLink): Wanted[] {
+  return CONTENT_KINDS.flatMap(kind => [...records.contents[kind]].map(([id, { digest, name }]) =>
+    ({ kind, name, digest, entry: entryOf(id, digest) })))
+}

@@ -1,0 +1,51 @@
+// Which secrets and configs the tasks of a service are to have, from what was asked.
+import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { type ContentKind, CONTENTS_PER_TASK_MAX } from '../../../cluster/secrets/limits.ts'
+import { type ContentFile, type ContentFiles, filesOf } from '../../../cluster/secrets/rows.ts'
+
+/** All that there are. */
+export type KnownContents = Readonly<Record<ContentKind, readonly Readonly<{ id: string; name: string }>[]>>
+
+/** By their names, also where an id was said; undefined for none. @throws NotFoundError */
+export function plannedFiles(kind: ContentKind, files: readonly ContentFile[], known: KnownContents,
+): ContentFile[] | undefined {
+  if (files.length === 0) return undefined
+  return files.map(file => ({ ...file, name: findNamed(kind, known[kind], file.name).name }))
+}
+
+type FilesChange = Readonly<{
+  before: readonly ContentFile[] | undefined
+  add: readonly ContentFile[] | undefined
+  /** By name or id. */
+  remove: readonly string[] | undefined
+}>
+
+/** What goes makes room for what comes. @throws ConflictError that one is not there */
+export function changedFiles(service: string, kind: ContentKind, { add = [], before = [], remove = [] }: FilesChange,
+  known: KnownContents): ContentFile[] | undefined {
+  const gone = remove.map(which => {
+    const name = known[kind].find(({ id }) => id === which)?.name ?? which
+    if (before.some(file => file.name === name)) return name
+    throw new ConflictError(`service "${service}" does not use the ${kind} "${which}"`, { name: which })
+  })
+  return plannedFiles(kind, [...before.filter(({ name }) => !gone.includes(name)), ...add], known)
+}
+
+/** @throws UsageError, ConflictError, LimitError */
+export function checkFiles(files: ContentFiles): void {
+  const placed = filesOf(files)
+  if (placed.length > CONTENTS_PER_TASK_MAX) {
+    throw new LimitError(`too many secrets and configs: ${placed.length} (maximum ${CONTENTS_PER_TASK_MAX} per task)`)
+  }
+  const targets = new Map<string, string>()
+  for (const { kind, name, target } of placed) {
+    const other = targets.get(target)
+    if (target === '/') throw new UsageError(`invalid target "/" for ${kind} "${name}"; specify a file path`)
+    if (other !== undefined) {
+      throw new ConflictError(`${other} and ${kind} "${name}" have a conflicting target: ${target}; `
+        + 'specify another with source=NAME,target=FILE', { target })
+    }
+    targets.set(target, `${kind} "${name}"`)
+  }
+}

@@ -1,0 +1,150 @@
+// Secrets and configs as people and programs of this node ask for them: rows that all nodes read, and
+// content that the keeper has.
+import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import {
+  CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind, CONTENTS_MAX,
+} from '../../../cluster/secrets/limits.ts'
+import { uses } from '../../../cluster/secrets/rights.ts'
+import { CONTENT_NAME, contentId, type ContentRow } from '../../../cluster/secrets/rows.ts'
+import { previousKey } from '../../../cluster/services/rows.ts'
+import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
+import { encodeRow } from '../../store/records/shapes.ts'
+import type { SecretKeeper } from './keeper.ts'
+import type { ConfigView, SecretInput, SecretView } from './views.ts'
+
+/** For so long `create` waits until a second manager has a copy. */
+export const COPY_WAIT_MS = 3000
+
+type Parts = Needs<'log' | 'clock' | 'state'> & Readonly<{
+  keeper: Pick<SecretKeeper, 'content' | 'digestOf' | 'drop' | 'isCopied' | 'put'>
+}>
+
+type Named = ContentRow & Readonly<{ id: string }>
+
+export class Secrets {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  list(kind: ContentKind): SecretView[] {
+    const link = this.#needed()
+    return namedOf(link, kind).map(one => viewOf(link, kind, one))
+  }
+
+  get(kind: ContentKind, which: string): SecretView {
+    const link = this.#needed()
+    return viewOf(link, kind, findNamed(kind, namedOf(link, kind), which))
+  }
+
+  /** With its content; of a secret nobody is shown that. */
+  async config(which: string): Promise<ConfigView> {
+    const link = this.#managing('read config data')
+    const view = this.get('config', which)
+    const content = await this.#parts.keeper.content(link, 'config', view.name)
+    return { ...view, data: Buffer.from(content).toString('base64') }
+  }
+
+  /** @throws ConflictError the name is taken, on a worker, or outside a cluster; LimitError */
+  async create(kind: ContentKind, input: SecretInput): Promise<SecretView> {
+    const { content, keep = false, labels, name, replace = false } = input
+    const link = this.#managing(`create ${kind}s`)
+    const { clock, keeper, log } = this.#parts
+    checkInput(kind, name, content)
+    const known = namedOf(link, kind)
+    const before = known.find(one => one.name === name)
+    if (keep && before?.digest === keeper.digestOf(link, kind, name, content)) return this.get(kind, before.id)
+    if (before !== undefined && !replace) {
+      throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
+        + 'with another name and update the services to use it', { name })
+    }
+    if (before === undefined && known.length >= CONTENTS_MAX) {
+      throw new LimitError(`limit of ${CONTENTS_MAX} ${kind}s reached; run \`tapmesh ${kind} rm\` to remove some`)
+    }
+    link.checkDisk()
+    const row = { name, octets: content.length, labels, createdAt: clock.wallMs() }
+    checkRow(kind, row)
+    const digest = keeper.put(link, kind, name, content)
+    const others = link.managers().length - 1
+    const copied = others === 0 ? null : keeper.isCopied(kind, name, digest, COPY_WAIT_MS)
+    const id = contentId(kind, name)
+    link.write([{ table: kind, key: id, value: encodeRow({ ...row, digest }) }])
+    log.info({ kind, name, id }, 'secret or config created')
+    const view = this.get(kind, id) // it may be removed during the wait
+    if (copied !== null && !await copied) {
+      log.warn({ kind, name }, 'secret or config not yet replicated to another manager')
+    }
+    return view
+  }
+
+  /** @throws ConflictError that names the services that use it */
+  async remove(kind: ContentKind, which: string): Promise<void> {
+    const link = this.#managing(`remove ${kind}s`)
+    const { id, name, services } = this.get(kind, which)
+    if (services.length > 0) {
+      const [first] = services
+      throw new ConflictError(`${kind} "${name}" is in use by ${services.length === 1 ? 'service' : 'services'} `
+        + `${services.join(', ')}; run \`tapmesh service update --${kind}-rm ${name} ${first}\` first`,
+      { name })
+    }
+    link.write([{ table: kind, key: id, value: null }])
+    this.#parts.keeper.drop(link, kind, name)
+    this.#parts.log.info({ kind, name, id }, 'secret or config removed')
+  }
+
+  #needed(): ClusterLink {
+    const { link } = this.#parts.state
+    if (link === null) throw notInCluster()
+    return link
+  }
+
+  #managing(what: string): ClusterLink {
+    const link = this.#needed()
+    link.checkManager(what)
+    return link
+  }
+}
+
+function namedOf({ records }: ClusterLink, kind: ContentKind): Named[] {
+  return [...records.contents[kind]].map(([id, row]) => ({ ...row, id }))
+    .sort((a, b) => a.name < b.name ? -1 : 1)
+}
+
+function viewOf(link: ClusterLink, kind: ContentKind, { createdAt, id, labels, name, octets }: Named): SecretView {
+  return { id, name, labels, octets, createdAt: new Date(createdAt).toISOString(),
+    services: usersOf(link, kind, name) }
+}
+
+/** While an update is under way, its service may go back to what it used before. */
+function usersOf({ records }: ClusterLink, kind: ContentKind, name: string): string[] {
+  return [...records.services].filter(([key]) => !key.includes('/')).filter(([id, { spec }]) => {
+    const state = records.rollouts.get(id)?.state ?? 'completed'
+    const isOver = state === 'completed' || state === 'rollback_completed'
+    const before = isOver ? undefined : records.services.get(previousKey(id))?.spec
+    return uses(spec, kind, name) || before !== undefined && uses(before, kind, name)
+  }).map(([, { spec }]) => spec.name).sort()
+}
+
+function checkInput(kind: ContentKind, name: string, content: Uint8Array): void {
+  if (!CONTENT_NAME.test(name)) {
+    throw new UsageError(`invalid ${kind} name "${name}": use 1 to ${CONTENT_NAME_MAX} letters, digits, "-", `
+      + '"_" and ".", starting and ending with a letter or digit', { name })
+  }
+  const most = CONTENT_OCTETS_MAX[kind]
+  if (content.length === 0) throw new UsageError(`${kind} "${name}" is empty`, { name })
+  if (content.length > most) {
+    throw new LimitError(`${kind} "${name}" is too large: ${content.length} bytes (maximum ${most})`, { name })
+  }
+}
+
+/** @throws LimitError its labels are too long */
+function checkRow(kind: ContentKind, row: Omit<ContentRow, 'digest'>): void {
+  const { length } = encodeRow({ ...row, digest: '0'.repeat(64) })
+  if (length <= VALUE_OCTETS_MAX) return
+  throw new LimitError(`metadata of ${kind} "${row.name}" is too large: ${length} bytes `
+    + `(maximum ${VALUE_OCTETS_MAX}); shorten its labels`, { name: row.name })
+}

@@ -1,0 +1,89 @@
+// The content of secrets and configs on the disk of a manager: a sealed file for each, below
+// <paths.state>/secrets. The name of a file says what is in it: ID-DIGEST, as in the row.
+import { readdirSync, rmSync } from 'node:fs'
+import { removeDirectory, replaceFile } from '../../../base/atomic-files.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
+import { errnoName, unwritable } from '../../../base/storage-error.ts'
+import { sealingKey } from '../../../cluster/identity/sealing-key.ts'
+import { seal, unseal } from '../../../cluster/secrets/seal.ts'
+import { makeDirectory } from '../../../kernel/directory.ts'
+
+const NAME = /^[0-9a-z]{25}-[0-9a-f]{64}$/
+const FORMAT = '1'
+
+/** The name of the file with this content. @param digest of its row */
+export const entryOf = (id: string, digest: string): string => `${id}-${digest}`
+
+export class Vault {
+  readonly #state: string
+  readonly #directory: string
+  readonly #entries: Set<string>
+  #key: Uint8Array | null = null
+
+  /** @throws StorageError the folder cannot be read */
+  constructor(stateDirectory: string) {
+    this.#state = stateDirectory
+    this.#directory = vaultDirectory(stateDirectory)
+    this.#entries = new Set(namesIn(this.#directory))
+  }
+
+  /** What is there, as entryOf() names it. */
+  get entries(): ReadonlySet<string> {
+    return this.#entries
+  }
+
+  /** On disk when this returns. @throws StorageError the disk refuses; ConfigError its key is damaged */
+  save(entry: string, content: Uint8Array): void {
+    const text = `${FORMAT} ${seal(this.#sealingKey(), content, entry).toString('base64')}\n`
+    try {
+      makeDirectory(this.#directory, 0o700)
+      replaceFile(this.#directory, { name: entry, text, mode: 0o600 })
+    } catch (error) {
+      throw unwritable(`${this.#directory}/${entry}`, error)
+    }
+    this.#entries.add(entry)
+  }
+
+  /**
+   * The content, or null when it is not there. A file that does not open counts as none from then on, so
+   * that another manager is asked for it.
+   * @throws ConfigError its key is damaged
+   */
+  read(entry: string): Uint8Array | null {
+    if (!this.#entries.has(entry)) return null
+    const key = this.#sealingKey()
+    const content = unsealed(key, readOrEmpty(`${this.#directory}/${entry}`), entry)
+    if (content === null) this.#entries.delete(entry)
+    return content
+  }
+
+  remove(entry: string): void {
+    rmSync(`${this.#directory}/${entry}`, { force: true })
+    this.#entries.delete(entry)
+  }
+
+  #sealingKey(): Uint8Array {
+    return this.#key ??= sealingKey(this.#state)
+  }
+}
+
+const vaultDirectory = (stateDirectory: string): string => `${stateDirectory}/secrets`
+
+/** This node is no manager of its cluster any more. */
+export function removeVault(stateDirectory: string): void {
+  removeDirectory(vaultDirectory(stateDirectory))
+}
+
+function unsealed(key: Uint8Array, text: string, entry: string): Uint8Array | null {
+  const [format, octets = ''] = text.trimEnd().split(' ')
+  return format === FORMAT ? unseal(key, Buffer.from(octets, 'base64'), entry) : null
+}
+
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory).filter(name => NAME.test(name))
+  } catch (error) {
+    if (errnoName(error) === 'ENOENT') return []
+    throw unwritable(directory, error)
+  }
+}

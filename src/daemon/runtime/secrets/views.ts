@@ -1,0 +1,30 @@
+// What the daemon shows of secrets and configs, and what it can be asked to do with them. As in
+// views.ts, nothing here is a live object.
+import { z } from 'zod'
+import { count, labels, time } from '../../common/view-parts.ts'
+
+export const secretShape = z.strictObject({
+  id: z.string().describe('25 base-36 characters, derived from the name'),
+  name: z.string(),
+  labels,
+  octets: count.describe('Size of the data in bytes'),
+  createdAt: time,
+  services: z.array(z.string()).describe('Names of the services that use it. It cannot be removed while in use'),
+}).meta({ id: 'Secret' })
+/** A secret or config, without its content. */
+export interface SecretView extends z.output<typeof secretShape> {}
+
+export const configShape = secretShape.extend({
+  data: z.base64().describe('Config data, base64-encoded'),
+}).meta({ id: 'Config' })
+export interface ConfigView extends z.output<typeof configShape> {}
+
+export type SecretInput = {
+  name: string
+  labels: Record<string, string>
+  content: Uint8Array
+  /** One that holds the same already will do. */
+  keep?: boolean
+  /** Replace one that has another content. Only for registry logins, which no task has as a file. */
+  replace?: boolean
+}

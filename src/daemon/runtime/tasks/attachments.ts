@@ -1,0 +1,169 @@
+// Networks that a living task gets or loses. What it is to have is written down first, so that a
+// daemon that is killed meanwhile finishes a connect at its next start; a disconnect takes the
+// device away first, and is then either done or not begun.
+import { ConflictError, LimitError, NotFoundError } from '../../../base/errors.ts'
+import { macOf } from '../../../base/ip.ts'
+import { leadOutside } from '../../network/egress/outside.ts'
+import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { EndpointRecord, NetworkRecord, PlugRecord, TaskRecord } from '../../store/state.ts'
+import { checkNoDevice, netnsOf, removeEndpoint } from '../../network/networks/endpoints.ts'
+import { hasEnded } from '../../store/task-record.ts'
+import { writeTaskFiles } from './files.ts'
+import { WAY_OUT_APART } from './plan.ts'
+import type { Tasks } from './tasks.ts'
+import type { Attachment } from '../../network/networks/views.ts'
+import type { TaskView } from './views.ts'
+import { routeMulticast } from '../../network/networks/multicast.ts'
+import type { Networks } from '../../network/networks/networks.ts'
+
+type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
+
+const NETWORKS_PER_TASK_MAX = 8
+
+export class Attachments {
+  readonly #parts: Parts
+  readonly #networks: Networks
+  readonly #tasks: Tasks
+  readonly #wayOut: WayOut
+
+  constructor(parts: Parts, networks: Networks, tasks: Tasks, wayOut: WayOut) {
+    this.#parts = parts
+    this.#networks = networks
+    this.#tasks = tasks
+    this.#wayOut = wayOut
+    parts.state.endpoints.watch((_, after, before) => {
+      if (after !== undefined && before !== undefined && after.endpoint.address !== before.endpoint.address) {
+        this.#renumbered(after.task)
+      }
+    })
+  }
+
+  /** @throws ConflictError for a network that only tasks of services may join */
+  checkAttachable(which: string): void {
+    checkAttachable(this.#networks, which)
+  }
+
+  /** A change: it is called in its turn. */
+  async connect(which: string, name: string, wanted: Attachment): Promise<TaskView> {
+    const network = this.#networks.find(which)
+    this.checkAttachable(network.id)
+    const task = this.#livingTask(name)
+    if (task.endpoints.some(endpoint => endpoint.network === network.id)) {
+      throw new ConflictError(`task "${task.name}" is already connected to network "${network.name}"`,
+        { task: task.name, network: network.name })
+    }
+    if (task.endpoints.length >= NETWORKS_PER_TASK_MAX) {
+      throw new LimitError(
+        `task "${task.name}" has reached the limit of ${NETWORKS_PER_TASK_MAX} networks`, { task: task.name })
+    }
+    const device = wanted.interface ?? freeInterface(task)
+    if (interfacesOf(task).has(device)) {
+      throw new ConflictError(
+        `task "${task.name}" already has an interface named "${device}"`, { task: task.name, device })
+    }
+    if (task.givenNetns !== null) await checkNoDevice(netnsOf(task), [device])
+    const endpoint = this.#plan(network, wanted, device)
+    const endpoints = [...task.endpoints, endpoint]
+    let plug: PlugRecord | null = null
+    try {
+      if (task.wayOut === null && this.#wayOut.isFor([network])) {
+        plug = this.#wayOut.plan(task.id,
+          task.givenNetns === null ? freeInterface({ ...task, endpoints }) : WAY_OUT_APART)
+      }
+      this.#parts.state.tasks.commit(task, { endpoints, wayOut: task.wayOut ?? plug })
+      await this.#tasks.attach(task)
+    } catch (error) {
+      if (task.wayOut === null) this.#wayOut.release(plug)
+      await this.#letGo(task, endpoint)
+      throw error
+    }
+    this.#parts.log.info({ task: task.name, network: network.name, device: endpoint.interface,
+      address: endpoint.address }, 'task connected to a network')
+    return this.#tasks.view(task.id)
+  }
+
+  /** A change: it is called in its turn. */
+  async disconnect(which: string, name: string): Promise<TaskView> {
+    const network = this.#networks.find(which)
+    const task = this.#livingTask(name)
+    const endpoint = task.endpoints.find(one => one.network === network.id)
+    if (endpoint === undefined) {
+      throw new NotFoundError(`task "${task.name}" is not connected to network "${network.name}"`,
+        { task: task.name, network: network.name })
+    }
+    await this.#letGo(task, endpoint)
+    await routeMulticast(this.#parts, task)
+    this.#parts.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
+    return this.#tasks.view(task.id)
+  }
+
+  /** Its hosts file names its addresses. */
+  #renumbered(task: TaskRecord): void {
+    try {
+      if (task.handedOver === undefined) writeTaskFiles(this.#parts, task)
+    } catch (err) {
+      this.#parts.log.warn({ task: task.name, err }, 'failed to update the hosts file of a task; will retry')
+    }
+  }
+
+  #livingTask(name: string): TaskRecord {
+    const task = this.#tasks.find(name)
+    if (task.service !== null) {
+      throw new ConflictError(`task "${task.name}" belongs to a service; `
+        + 'run `tapmesh service update` with --network-add or --network-rm instead',
+      { task: task.name })
+    }
+    if (task.handedOver !== undefined) {
+      throw new ConflictError(
+        `the container of task "${task.name}" has not started yet; try again`, { task: task.name })
+    }
+    if (hasEnded(task)) {
+      throw new ConflictError(`task "${task.name}" has exited and is no longer connected to any network`,
+        { task: task.name })
+    }
+    return task
+  }
+
+  #plan(network: NetworkRecord, wanted: Attachment, device: string): EndpointRecord {
+    const port = this.#parts.state.nextPort()
+    const { address, lease } = this.#networks.takeAddress(network, wanted)
+    return {
+      ...port, address, lease, network: network.id, interface: device,
+      mac: macOf(address),
+    }
+  }
+
+  async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
+    this.#parts.plane.queueDrops.end(netnsOf(task), [endpoint])
+    await removeEndpoint(netnsOf(task), endpoint)
+    const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
+    // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.
+    const left = others().flatMap(({ network }) => this.#parts.state.networks.get(network) ?? [])
+    if (!leadOutside(left)) await this.#wayOut.detach(task)
+    this.#parts.state.tasks.update(task, { endpoints: others() })
+    this.#parts.state.taps.delete(endpoint.portId)
+    this.#networks.releaseAddress(endpoint.network, endpoint.address)
+    writeTaskFiles(this.#parts, task) // its hosts file names its addresses
+  }
+}
+
+/** @throws ConflictError for a network that only tasks of services may join */
+export function checkAttachable(networks: Networks, which: string): void {
+  const network = networks.find(which)
+  if (network.attachable && !networks.view(network).ingress) return
+  throw new ConflictError(`network "${network.name}" is not manually attachable: only service tasks can connect to it`,
+    { network: network.name })
+}
+
+/** The first of eth0, eth1, … that the task does not have. */
+function freeInterface(task: TaskRecord): string {
+  const used = interfacesOf(task)
+  let n = 0
+  while (used.has(`eth${n}`)) n++
+  return `eth${n}`
+}
+
+function interfacesOf({ endpoints, wayOut }: TaskRecord): ReadonlySet<string> {
+  return new Set([...endpoints, ...wayOut === null ? [] : [wayOut]].map(one => one.interface))
+}

@@ -1,0 +1,116 @@
+// The control groups of tasks: one for each, below a slice that systemd knows. Limits of a task are those of
+// its group; where controllers are in hierarchies of version 1 it has a group of the same path in each.
+import { dirname } from 'node:path'
+import { AbsentError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { TaskResources } from '../../../cluster/services/resources.ts'
+import { makeCgroup, moveCgroup, openCgroupRoot, removeCgroup } from '../../../kernel/process/cgroup.ts'
+import {
+  type Controller, CONTROLLERS, enableControllers, findHierarchies, type GroupLimits, type Hierarchies, oomKillsIn,
+  settingsOf, writeSettings,
+} from '../../../kernel/process/cgroup-limits.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import type { TaskGroup } from './cgroup-view.ts'
+
+/** What holds for all tasks of this host together is said of this slice. */
+const TASKS_SLICE = 'tapmesh.slice'
+/** A unit that systemd knows holds their groups, so that it ends them in time when the host stops. */
+const TASKS_UNIT = 'tapmesh-tasks.service'
+const TASKS_PATH = `${TASKS_SLICE}/${TASKS_UNIT}`
+
+type Task = Pick<TaskRecord, 'id' | 'resources'>
+
+export class TaskCgroups {
+  readonly #log: Log
+  /** null where the kernel or the host has none for us. */
+  readonly #root = openCgroupRoot(TASKS_PATH)
+  /** Found when the first limit asks for it. */
+  #hierarchies: Hierarchies | null = null
+
+  constructor(log: Log) {
+    this.#log = log
+  }
+
+  /** Path of the task's control group. Ids are in no two hosts the same, names may be. */
+  pathOf(task: Pick<TaskRecord, 'id'>): string | null {
+    return this.#root === null ? null : `${this.#root}/${task.id}`
+  }
+
+  /** Its groups in hierarchies of version 1, which it has for limits alone. */
+  limitingOf({ id, resources }: Task): string[] {
+    return [...new Set(controllersFor(resources).flatMap(name => {
+      const found = this.#found()[name]
+      return typeof found === 'string' || found.version === 2 ? [] : [`${found.mount}/${TASKS_PATH}/${id}`]
+    }))]
+  }
+
+  /** All groups of a task. */
+  groupsOf(task: Task): TaskGroup[] {
+    const own = this.pathOf(task)
+    return [...own === null ? [] : [own], ...this.limitingOf(task)]
+      .map(path => ({ path, hierarchy: path.slice(0, -`/${TASKS_PATH}/${task.id}`.length) }))
+  }
+
+  /**
+   * Make the groups of a task that has limits, and write those down, before anybody is in them.
+   * @throws AbsentError this host cannot keep one of them
+   */
+  limit({ id, resources }: Task): void {
+    const limits = groupLimitsOf(resources)
+    for (const name of controllersFor(resources)) {
+      const found = this.#found()[name]
+      if (typeof found === 'string') {
+        if (name === 'memory' && limits.memoryOctets === undefined) continue // what is reserved is a matter of placement
+        throw new AbsentError(`cannot set a ${NOUNS[name]} limit on this host: ${found}; or omit the limit`,
+          { controller: name })
+      }
+      const { mount, version } = found
+      const group = `${mount}/${TASKS_PATH}/${id}`
+      makeCgroup(dirname(group))
+      if (version === 2) enableControllers(mount, TASKS_PATH, [name])
+      makeCgroup(group)
+      writeSettings(group, settingsOf(name, version, limits))
+    }
+  }
+
+  /** Whether the kernel has ended a process of the task because its memory was full. */
+  wasOutOfMemory({ id, resources }: Task): boolean {
+    if (resources?.limitMemoryOctets === undefined) return false
+    const found = this.#found().memory
+    return typeof found !== 'string' && oomKillsIn(`${found.mount}/${TASKS_PATH}/${id}`, found.version) > 0
+  }
+
+  /** They are empty. */
+  remove(task: Task): void {
+    for (const { path } of this.groupsOf(task)) removeCgroup(path)
+  }
+
+  /** Tasks of a daemon that had no unit for them are brought into it. */
+  gather(task: Pick<TaskRecord, 'id'>): void {
+    if (this.#root === null) return
+    try {
+      moveCgroup(`${dirname(this.#root)}/${task.id}`, `${this.#root}/${task.id}`)
+    } catch (error) {
+      this.#log.warn({ task: task.id, err: error }, 'failed to move task cgroup into the systemd unit')
+    }
+  }
+
+  #found(): Hierarchies {
+    return this.#hierarchies ??= findHierarchies()
+  }
+}
+
+const NOUNS: Readonly<Record<Controller, string>> = { cpu: 'CPU', memory: 'memory', pids: 'PID' }
+
+function groupLimitsOf(resources: TaskResources | null): GroupLimits {
+  return {
+    memoryOctets: resources?.limitMemoryOctets, memoryReservedOctets: resources?.reserveMemoryOctets,
+    nanoCpus: resources?.limitNanoCpus, pids: resources?.limitPids,
+  }
+}
+
+/** Those that have something to keep. */
+function controllersFor(resources: TaskResources | null): Controller[] {
+  const limits = groupLimitsOf(resources)
+  return CONTROLLERS.filter(name => settingsOf(name, 2, limits).length > 0)
+}

@@ -1,0 +1,23 @@
+// What a command beside a task begins with: the task's user, folder and environment, as far as nothing
+// else is said.
+import type { TaskRecord } from '../../store/state.ts'
+import type { ExecPlaceView } from './views.ts'
+import { hostCapabilities } from './capabilities.ts'
+import { environmentOf, searchPathOf } from './processes.ts'
+import { userOf } from './user.ts'
+
+/**
+ * @param user "NAME[:GROUP]" or numbers, as the task's file system knows them; null: root
+ * @throws UsageError there is no such user or group
+ */
+export function execPlaceOf(task: TaskRecord, user = task.user): ExecPlaceView {
+  const who = userOf({ ...task, user })
+  const capabilities = task.rootfs === null ? hostCapabilities(task) : null
+  const env = { ...environmentOf({ ...task, tty: false }, who.home), PATH: searchPathOf(task) }
+  return {
+    env: Object.entries(env).map(([name, value]) => `${name}=${value}`),
+    workdir: task.workdir ?? '/',
+    user: { uid: who.uid, gid: who.gid, groups: [...who.groups] },
+    ...capabilities === null ? {} : { capabilities },
+  }
+}

@@ -1,0 +1,157 @@
+// The files that a task has of its own in /etc: who answers names, its host name, and who it is
+// itself. They stand in the task's folder and are mounted upon those of the host, in the task's
+// mount namespace only. So they are written in place: a new file would not be seen.
+import { existsSync, writeFileSync } from 'node:fs'
+import { readOrEmpty } from '../../../base/read-file.ts'
+import { makeDirectory } from '../../../kernel/directory.ts'
+import { HOST_RESOLV_CONF, renderResolvConf } from '../../network/dns/resolv-conf.ts'
+import { chosenOf } from '../../network/egress/outside.ts'
+import type { Needs } from '../../network/parts.ts'
+import { prepareLayer } from '../images/layers.ts'
+import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { prepareCgroupView, type TaskGroup } from './cgroup-view.ts'
+import { writeGenerated } from './generated-files.ts'
+import { inOrder, mountAbove, type OwnMount, ownMount, ownMounts } from './own-mounts.ts'
+import { type Covering, HOST_ROOT, inRoot, withoutLinks } from './rootfs.ts'
+import { hostnameOf } from './view.ts'
+
+type Parts = Needs<'config' | 'state'>
+
+/** Folder where log, exit status and files of a task are kept. */
+export function taskDirectory(parts: Pick<Parts, 'config'>, task: Pick<TaskRecord, 'id'>): string {
+  return `${parts.config.paths.state}/tasks/${task.id}`
+}
+
+const HOST_NSSWITCH = '/etc/nsswitch.conf'
+/** A cache of names for the whole host: its answers would be those of other networks. */
+const HOST_NAME_CACHE = '/run/nscd'
+/** The empty folder that hides it. */
+const NO_NAME_CACHE = 'nscd'
+
+/** Files of a task that take the place of the host's, and how each of them is filled. */
+export const TASK_FILES = {
+  'resolv.conf': HOST_RESOLV_CONF,
+  'hosts': '/etc/hosts',
+  'hostname': '/etc/hostname',
+} as const
+
+/** Write the files whose generated text has changed: addresses may change, and so may the host's files. */
+export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
+  const directory = taskDirectory(parts, task)
+  makeDirectory(directory, 0o700)
+  const hostname = hostnameOf(task)
+  writeGenerated(directory, {
+    'resolv.conf': renderResolvConf(readOrEmpty(HOST_RESOLV_CONF), task.dnsSearch),
+    'hosts': renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), task.hosts),
+    'hostname': `${hostname}\n`,
+    ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory),
+  })
+}
+
+function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<string, string> {
+  makeDirectory(`${directory}/${NO_NAME_CACHE}`, 0o755)
+  const mounts = ownMounts(parts, task, directory)
+  return {
+    'nsswitch.conf': renderNsswitch(readOrEmpty(HOST_NSSWITCH)),
+    'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts)),
+  }
+}
+
+/** What the shim mounts for crun: the view of the task's cgroups, and its layer if it has an image. */
+export function prepareContainer(rootfs: string, directory: string, layer: string | null,
+  groups: readonly TaskGroup[]): void {
+  const view = prepareCgroupView(directory, groups)
+    .map(({ source, target }) => `${escaped(source)} ${escaped(target)} none bind,ro,nosuid,nodev,noexec 0 0\n`)
+  writeFileSync(`${directory}/fstab`, view.join('') + CRUN_FSTAB + (layer === null ? '' : prepareLayer(layer, rootfs)))
+}
+
+/**
+ * Where the task's own name leads: programs tell the others what they find there. They are not to
+ * tell the address in the network of published ports, which only nodes reach.
+ */
+export function namedAddresses({ endpoints }: Pick<TaskRecord, 'endpoints'>,
+  networks: readonly Pick<NetworkRecord, 'id' | 'vni'>[]): string[] {
+  const found = endpoints.map(({ address, network }) =>
+    ({ address, vni: networks.find(({ id }) => id === network)?.vni ?? 0 }))
+  return chosenOf(found).map(({ address }) => address)
+}
+
+/**
+ * What stands in every hosts file, and the task's own name for each of its addresses.
+ * @param extra from --host: "NAME:ADDRESS"
+ */
+export function renderHosts(hostname: string, addresses: readonly string[], extra: readonly string[] = []): string {
+  const [first = ''] = hostname.split('.')
+  const names = first === hostname ? hostname : `${hostname} ${first}`
+  return [
+    '127.0.0.1\tlocalhost',
+    '::1\tlocalhost ip6-localhost ip6-loopback',
+    'ff02::1\tip6-allnodes',
+    'ff02::2\tip6-allrouters',
+    ...extra.map(entry => entry.replace(/^(.*?):(.*)$/, '$2\t$1')),
+    ...addresses.map(address => `${address}\t${names}`),
+    '',
+  ].join('\n')
+}
+
+/**
+ * Names of hosts are asked for by files and DNS alone: other ways, such as the socket of
+ * systemd-resolved, lead past the task's network to the host.
+ */
+export function renderNsswitch(hostText: string): string {
+  return hostText.replace(/^hosts:.*$/m, 'hosts: files dns')
+}
+
+/**
+ * What is mounted in the mount namespace of a task, by one mount(8): fstab(5). A fresh sysfs shows
+ * the devices of this network namespace, not those of the machine. Nothing is mounted where the
+ * host has no such file: there is nothing to mount it on.
+ */
+export function renderFstab(directory: string, exists: (path: string) => boolean): string {
+  return [
+    'task /sys sysfs defaults 0 0',
+    ...mountedFiles(HOST_ROOT, directory).filter(({ target }) => exists(target))
+      .map(({ source, target }) => `${escaped(source)} ${target} none bind 0 0`),
+    '',
+  ].join('\n')
+}
+
+/**
+ * What of a task's folder is seen in place of what its file system has.
+ * @param root the task's file system: of an unpacked one fewer files are covered
+ */
+export function mountedFiles(root: string, directory: string,
+): Readonly<{ source: string; target: string }>[] {
+  const files = root === HOST_ROOT ? { ...TASK_FILES, 'nsswitch.conf': HOST_NSSWITCH,
+    [NO_NAME_CACHE]: HOST_NAME_CACHE } : TASK_FILES
+  return Object.entries(files).map(([name, target]) => ({ source: `${directory}/${name}`, target }))
+}
+
+/** The same for a plain command with mounts of its own, as one of these. @param mounts in their order */
+export function mountedAmong(mounts: readonly OwnMount[], directory: string, readOnly: boolean): OwnMount[] {
+  // Often /etc/resolv.conf is a link to /run, which may be the task's own.
+  const isMade = (target: string) => target.startsWith('/etc/') && !mounts.some(mount => mount.target === target)
+    && mountAbove(withoutLinks(HOST_ROOT, target) ?? target, mounts)?.takesFolders === true
+  const files = mountedFiles(HOST_ROOT, directory)
+    .filter(({ target }) => canCover(HOST_ROOT, target, mounts) || isMade(target))
+  return inOrder(HOST_ROOT, [...files.map(({ source, target }) =>
+    ownMount({ type: 'bind', source, target, readOnly }, name => name)), ...mounts])
+}
+
+/** Whether a file of the task's folder can lie there: it has a place, and nothing that the task was given. */
+export function canCover(root: string, target: string, mounts: readonly Covering[]): boolean {
+  if (mounts.some(mount => mount.target === target)) return false
+  if (root !== HOST_ROOT) return withoutLinks(root, target, mounts) !== null // the runtime makes a place
+  const at = inRoot(root, target, mounts)
+  return at !== null && existsSync(at)
+}
+
+/**
+ * crun looks at the control groups of the host, and refuses those that mix both versions. It needs
+ * none: tasks have theirs from us. So it sees none.
+ */
+const CRUN_FSTAB = 'task /sys/fs/cgroup tmpfs ro,mode=555 0 0\n'
+
+function escaped(path: string): string {
+  return path.replace(/[\s\\]/g, sign => `\\${sign.charCodeAt(0).toString(8).padStart(3, '0')}`)
+}

@@ -1,0 +1,140 @@
+// Whether tasks are well: a command beside each, or a port on which it is to listen, is looked at
+// again and again. Who gives out connections, updates services or shows tasks asks here.
+import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
+import type { Clock } from '../../../base/clock.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { Turns } from '../../../base/turns.ts'
+import type { HealthCheck } from '../../../cluster/services/rows.ts'
+
+export type HealthStatus = 'starting' | 'healthy' | 'unhealthy'
+
+/** `output`: what the check has said, or why it did not come to that. */
+export type Verdict = Readonly<{ isWell: boolean; output: string }>
+
+export type TaskHealth = Readonly<{
+  status: HealthStatus
+  /** Checks that have failed since the last good one, and count. */
+  failures: number
+  /** Of the last check. */
+  output: string
+}>
+
+/** Until a task is healthy it is looked at more often than later: it is waited for. */
+const STARTING_GAP_MS = 250
+const STARTING_GAP_MAX_MS = 2000
+/** Checks that run at one time; others wait, so that a thousand tasks do not stop the host. */
+export const CHECKS_AT_ONCE = 16
+/** A check that takes longer is taken to be waiting for something, and no longer counts as running. */
+export const SLOW_CHECK_MS = 1000
+
+type Watched = {
+  readonly spec: HealthCheck
+  readonly check: () => Promise<Verdict>
+  readonly alarm: Alarm
+  health: TaskHealth
+  /** Until it has been healthy, a failure before this time does not count. */
+  countsAtMs: number
+  gapMs: number
+  /** Its last check took longer than SLOW_CHECK_MS. */
+  isSlow: boolean
+  /** Those who wait for one of the states. */
+  awaited: { statuses: readonly HealthStatus[]; tell: (status: HealthStatus | null) => void }[]
+}
+
+export class HealthMonitor {
+  readonly #clock: Clock
+  readonly #watched = new Map<string, Watched>()
+  readonly #turns = new Turns(CHECKS_AT_ONCE)
+  /** Slow checks queue apart, so that any number of them delays no other. */
+  readonly #slowTurns = new Turns(CHECKS_AT_ONCE)
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** @param check does one check, bounded in time; it never rejects */
+  watch(id: string, spec: HealthCheck, check: () => Promise<Verdict>): void {
+    this.end(id)
+    const one: Watched = {
+      spec, check, alarm: makeAlarm(this.#clock), awaited: [], gapMs: STARTING_GAP_MS, isSlow: false,
+      health: { status: 'starting', failures: 0, output: '' },
+      countsAtMs: this.#clock.nowMs() + Math.max(spec.startPeriodMs, spec.intervalMs),
+    }
+    this.#watched.set(id, one)
+    this.#next(id, one)
+  }
+
+  /** The task is watched no more; who waits for it hears that. */
+  end(id: string): void {
+    const one = this.#watched.get(id)
+    this.#watched.delete(id)
+    one?.alarm.clear()
+    for (const { tell } of one?.awaited ?? []) tell(null)
+  }
+
+  close(): void {
+    for (const id of this.#watched.keys()) this.end(id)
+  }
+
+  /** null: nothing is looked at. */
+  of(id: string): TaskHealth | null {
+    return this.#watched.get(id)?.health ?? null
+  }
+
+  /** The first of these states that it is in, now or later; null when it is watched no more. */
+  async reaches(id: string, ...statuses: HealthStatus[]): Promise<HealthStatus | null> {
+    const one = this.#watched.get(id)
+    if (one === undefined) return null
+    if (statuses.includes(one.health.status)) return one.health.status
+    return new Promise(tell => one.awaited.push({ statuses, tell }))
+  }
+
+  #next(id: string, one: Watched): void {
+    const isStarting = one.health.status === 'starting'
+    const gapMs = isStarting ? Math.min(one.gapMs, one.spec.intervalMs) : one.spec.intervalMs
+    this.#lookAt(this.#clock.nowMs() + gapMs, id, one)
+    if (isStarting) one.gapMs = Math.min(STARTING_GAP_MAX_MS, one.gapMs * 2)
+  }
+
+  /** An alarm rings early when it is set for more than a minute. */
+  #lookAt(dueMs: number, id: string, one: Watched): void {
+    one.alarm.set(dueMs - this.#clock.nowMs(), () => {
+      if (this.#clock.nowMs() < dueMs) this.#lookAt(dueMs, id, one)
+      else void (one.isSlow ? this.#slowTurns : this.#turns).run(() => this.#takeTurn(id, one))
+    })
+  }
+
+  /** Settles when the check has ended, or has turned out to be slow. */
+  async #takeTurn(id: string, one: Watched): Promise<void> {
+    if (this.#watched.get(id) !== one) return
+    one.isSlow = false
+    if (!await settlesWithin(this.#look(id, one), SLOW_CHECK_MS, this.#clock)) one.isSlow = true
+  }
+
+  async #look(id: string, one: Watched): Promise<void> {
+    const verdict = await one.check()
+    if (this.#watched.get(id) !== one) return
+    this.#judge(one, verdict)
+    this.#next(id, one)
+  }
+
+  #judge(one: Watched, { isWell, output }: Verdict): void {
+    const { status, failures } = one.health
+    if (isWell) return this.#enter(one, { status: 'healthy', failures: 0, output })
+    const nowMs = this.#clock.nowMs()
+    if (status === 'starting' && nowMs < one.countsAtMs) {
+      one.health = { status, failures, output }
+      return
+    }
+    one.countsAtMs = nowMs + one.spec.intervalMs
+    const isOver = failures + 1 >= one.spec.retries
+    this.#enter(one, { status: isOver ? 'unhealthy' : status, failures: failures + 1, output })
+  }
+
+  #enter(one: Watched, health: TaskHealth): void {
+    one.health = health
+    const isTold = one.awaited.filter(({ statuses }) => statuses.includes(health.status))
+    one.awaited = one.awaited.filter(waiting => !isTold.includes(waiting))
+    for (const { tell } of isTold) tell(health.status)
+  }
+}

@@ -1,0 +1,256 @@
+// The pipes that lead to the logs of tasks, and the one process that empties them: log-copier-main.ts. It outlives the
+// daemon, so tasks never wait for one. It is outside their namespaces and control groups, so their limits and signals
+// do not reach it. Each daemon starts its own copier, which takes over from the previous one.
+import { constants, fchmodSync, fstatSync, openSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { overwriteFile } from '../../../base/atomic-files.ts'
+import type { Cancel } from '../../../base/clock.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
+import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
+import { makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
+import { isProcess, processStart } from '../../../kernel/process/processes.ts'
+import { spawnProgram } from '../../../kernel/process/spawn.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { OutputName } from './views.ts'
+import { joinWords } from './processes.ts'
+import { hostPath, hostProgram } from './rootfs.ts'
+import { ordinarySchedule } from './schedule.ts'
+
+const MAIN = fileURLToPath(new URL('./log-copier-main.ts', import.meta.url))
+const NODE_FLAGS = ['--max-semi-space-size=1', '--single-threaded', '--v8-pool-size=1', '--disable-sigusr1']
+/** The descriptors by which task-shim.sh keeps the pipes open for reading. */
+const STREAMS = [{ stream: 'stdout', shimFd: 6 }, { stream: 'stderr', shimFd: 7 }] as const
+/** How long the copier may take for the rest after a task has ended. */
+const LOG_DRAIN_MS_MAX = 10_000
+const RESTART_DELAY_MS = 1000
+
+/** The ends to write to. */
+export type LogPipes = Readonly<{ output: number; errors: number }>
+export type CopierProcess = Readonly<{ pid: number; start: string }>
+/** `paths`: where in /proc the pipe may be opened. */
+export type PipeAddress = Readonly<{ stream: OutputName; inode: number; paths: readonly string[] }>
+/** Each `path` is that of a log. */
+export type CopierRequest = Readonly<{
+  /** The size at which a file of a log is rotated. */
+  bytesMax: number
+  /** Logs that are being copied already are skipped. */
+  open?: readonly Readonly<{ path: string; pipes: readonly PipeAddress[] }>[]
+  /** Copiers that must exit before this one writes. */
+  predecessors?: readonly CopierProcess[]
+  /** Each is answered with its id when the log is complete. */
+  end?: readonly Readonly<{ id: number; path: string }>[]
+}>
+
+export type CopierParts = Needs<'log' | 'clock'> & Readonly<{
+  /** Lists the copiers that may be running, one "PID START" per line. All releases must agree on it, and on SIGURG. */
+  pidPath: string
+  cgroup: string | null
+  bytesMax: () => number
+  /** The running tasks of an earlier daemon: the path of each log, and the pid of the shim. */
+  earlier: () => readonly Readonly<{ path: string; shim: number }>[]
+}>
+
+/** `fds`: our ends to read from. They keep the output until a copier has opened the pipes. */
+type Source = { fds: number[]; shim: number | null }
+type Running = Readonly<{ requests: Socket; ended: Promise<unknown> }>
+
+export class LogCopier {
+  readonly #parts: CopierParts
+  readonly #once = new LogOnce()
+  /** By the path of the log. */
+  readonly #sources = new Map<string, Source>()
+  readonly #unanswered = new Map<number, Readonly<{ path: string; resolve: () => void }>>()
+  #lastId = 0
+  #running: Running | null = null
+  #takenOver: Promise<void> | null = null
+  #cancelRestart: Cancel | undefined
+
+  constructor(parts: CopierParts) {
+    this.#parts = parts
+  }
+
+  /** Takes over from the copier of an earlier daemon, once. Settles when that has written everything it read. */
+  takeOver(): Promise<void> {
+    if (this.#takenOver !== null) return this.#takenOver
+    for (const { path, shim } of this.#parts.earlier()) {
+      const fds: number[] = []
+      try {
+        for (const { shimFd } of STREAMS) {
+          fds.push(openSync(`/proc/${shim}/fd/${shimFd}`, constants.O_RDONLY | constants.O_NONBLOCK))
+        }
+        this.#sources.set(path, { fds, shim })
+      } catch (error) {
+        fds.forEach(closeDescriptor)
+        if (processStart(shim) !== null) this.#parts.log.error({ path, err: error }, 'failed to open task pipes')
+      }
+    }
+    const isNeeded = this.#sources.size > 0 || this.#livingCopiers().length > 0
+    return this.#takenOver = (isNeeded ? this.#drain('') : Promise.resolve()).then(() => this.#stopIfIdle())
+  }
+
+  /** Starts copying from new pipes to the log at `path`. The caller closes the ends that it gets. */
+  open(path: string): LogPipes {
+    void this.takeOver()
+    const source: Source = { fds: [], shim: null }
+    const targets: number[] = []
+    this.#sources.set(path, source)
+    try {
+      while (targets.length < STREAMS.length) {
+        const { from, to } = openPipe()
+        source.fds.push(from)
+        targets.push(to)
+        // Opening /dev/stdout checks the mode of the pipe, and the task may change to any user.
+        fchmodSync(to, 0o666)
+      }
+      if (this.#running === null) this.#start()
+      else this.#send({ open: [addressOf(path, source)] })
+      return { output: targets[0]!, errors: targets[1]! }
+    } catch (error) {
+      targets.forEach(closeDescriptor)
+      this.#forget(path)
+      throw error
+    }
+  }
+
+  /** The task's shim holds the pipes too, so the copier finds them even if the daemon is killed first. */
+  setShim(path: string, shim: number): void {
+    const source = this.#sources.get(path)!
+    source.shim = shim
+    this.#send({ open: [addressOf(path, source)] })
+  }
+
+  applyLimit(): void {
+    this.#send({})
+  }
+
+  /** The task has ended. Settles when all of its output is in the log and, after the last task, the copier is gone. */
+  async end(path: string): Promise<void> {
+    await this.takeOver()
+    if (this.#sources.has(path)) await this.#drain(path)
+    this.#forget(path)
+    await this.#stopIfIdle()
+  }
+
+  /** Lets go of the copier once it has opened all pipes. It goes on until they are closed. */
+  async close(): Promise<void> {
+    if (this.#running !== null) await this.#drain('')
+    this.#cancelRestart?.()
+    for (const path of this.#sources.keys()) this.#forget(path)
+    this.#running?.requests.destroy()
+    this.#running = null
+  }
+
+  #forget(path: string): void {
+    this.#sources.get(path)?.fds.forEach(closeDescriptor)
+    this.#sources.delete(path)
+  }
+
+  /** @param path of the log to complete; '': only wait until the earlier requests are done */
+  async #drain(path: string): Promise<void> {
+    const id = this.#lastId += 1
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#unanswered.set(id, { path, resolve })
+    if (this.#running === null) this.#restart()
+    else this.#send({ end: [{ id, path }] })
+    if (!await settlesWithin(promise, LOG_DRAIN_MS_MAX, this.#parts.clock)) {
+      this.#parts.log.warn({ path }, 'log copier did not respond; the end of the task log may be missing')
+    }
+    this.#unanswered.delete(id)
+  }
+
+  async #stopIfIdle(): Promise<void> {
+    if (this.#isNeeded()) return
+    const running = this.#running
+    this.#running = null
+    running?.requests.destroy()
+    if (running !== null) await settlesWithin(running.ended, LOG_DRAIN_MS_MAX, this.#parts.clock)
+    if (this.#running === null && this.#parts.cgroup !== null) removeCgroup(this.#parts.cgroup)
+  }
+
+  #isNeeded(): boolean {
+    return this.#sources.size > 0 || this.#unanswered.size > 0
+  }
+
+  #send(request: Omit<CopierRequest, 'bytesMax'>): void {
+    this.#running?.requests.write(`${JSON.stringify({ ...request, bytesMax: this.#parts.bytesMax() })}\n`)
+  }
+
+  #start(): void {
+    const { cgroup, log, pidPath } = this.#parts
+    const predecessors = this.#livingCopiers()
+    if (cgroup !== null) makeCgroup(cgroup)
+    const fds: number[] = []
+    const pipe = () => {
+      const ends = openPipe()
+      fds.push(ends.from, ends.to)
+      return ends
+    }
+    try {
+      const [requests, answers] = [pipe(), pipe()]
+      const cache = process.env['NODE_COMPILE_CACHE']
+      const { ended, pid } = spawnProgram({
+        argv: [...joinWords(cgroup === null ? [] : [cgroup]), hostProgram('env'), ...ordinarySchedule(),
+          process.execPath, ...NODE_FLAGS, MAIN],
+        cwd: '/', env: { PATH: hostPath(), ...cache === undefined ? {} : { NODE_COMPILE_CACHE: cache } },
+        input: requests.from, output: answers.to,
+      })
+      // A copier that is not listed gets no request, and exits.
+      overwriteFile(pidPath, [{ pid, start: processStart(pid) }, ...predecessors]
+        .map(one => `${one.pid} ${one.start}\n`).join(''), 0o600)
+      fds.splice(0, fds.length, requests.from, answers.to)
+      const input = new Socket({ fd: answers.from, readable: true, writable: false }).unref()
+      createInterface({ input }).on('error', () => {}).on('line', line => this.#hear(line))
+      const running = this.#running = {
+        ended, requests: new Socket({ fd: requests.to, readable: false, writable: true }).on('error', () => {}).unref(),
+      }
+      void ended.then(exitCode => {
+        if (this.#running !== running) return
+        running.requests.destroy()
+        this.#running = null
+        if (this.#once.isNew('exit', String(exitCode))) log.warn({ exitCode }, 'log copier exited; restarting it')
+        this.#restartLater()
+      })
+    } finally {
+      fds.forEach(closeDescriptor)
+    }
+    this.#send({ predecessors, open: [...this.#sources].map(([path, source]) => addressOf(path, source)),
+      end: [...this.#unanswered].map(([id, { path }]) => ({ id, path })) })
+  }
+
+  #hear(line: string): void {
+    if (/^\d+$/.test(line)) {
+      this.#unanswered.get(Number(line))?.resolve()
+      this.#once.clear()
+    } else if (this.#once.isNew(line)) this.#parts.log.warn({ output: line }, 'log copier reported an error')
+  }
+
+  /** The delay keeps a copier that fails at once from using the CPU. */
+  #restartLater(): void {
+    this.#cancelRestart?.()
+    this.#cancelRestart = this.#parts.clock.after(RESTART_DELAY_MS, () => this.#restart())
+  }
+
+  #restart(): void {
+    if (this.#running !== null || !this.#isNeeded()) return
+    try {
+      this.#start()
+    } catch (err) {
+      if (this.#once.isNew('start', String(err))) this.#parts.log.error({ err }, 'failed to start log copier')
+      this.#restartLater()
+    }
+  }
+
+  #livingCopiers(): CopierProcess[] {
+    return [...readOrEmpty(this.#parts.pidPath).matchAll(/^(\d+) (\d+)$/gm)]
+      .map(([, pid, start = '']) => ({ pid: Number(pid), start })).filter(({ pid, start }) => isProcess(pid, start))
+  }
+}
+
+function addressOf(path: string, { fds, shim }: Source): { path: string; pipes: PipeAddress[] } {
+  return { path, pipes: STREAMS.map(({ shimFd, stream }, n) => ({ stream, inode: fstatSync(fds[n]!).ino,
+    paths: [`/proc/${process.pid}/fd/${fds[n]}`, ...shim === null ? [] : [`/proc/${shim}/fd/${shimFd}`]] })) }
+}

@@ -1,0 +1,119 @@
+// Limits plain logs: those of tasks that an earlier release started. Such a task writes to the file itself, so the end
+// is copied to a second file and the log is truncated. Writers append, so they go on at zero.
+import { statSync } from 'node:fs'
+import { type FileHandle, open, rename, rm, truncate } from 'node:fs/promises'
+import type { Cancel, Clock } from '../../../base/clock.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { errnoName } from '../../../base/storage-error.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { taskDirectory } from './files.ts'
+import { logPath } from './log-files.ts'
+import { isPlain } from './streams.ts'
+
+type Parts = Needs<'config' | 'log' | 'state'>
+
+/** How often the length of logs is looked at: a task may write some hundred MB in a second. */
+const LOG_LOOK_MS = 1000
+/** Of a log for whose copy the disk has no room, so much of its end is kept. */
+const LOG_REST_OCTETS = 1 << 20
+const CHUNK_OCTETS = 1 << 20
+
+export class LogCutter {
+  readonly #parts: Parts
+  readonly #clock: Clock
+  #cancel: Cancel | undefined
+  #isBusy = false
+  readonly #once = new LogOnce()
+
+  constructor(parts: Parts, clock: Clock) {
+    this.#clock = clock
+    this.#parts = parts
+  }
+
+  start(): void {
+    const plain = this.#parts.state.tasks.list().filter(task => isPlain(taskDirectory(this.#parts, task)))
+    if (plain.length > 0) this.#cancel = this.#clock.every(LOG_LOOK_MS, () => void this.#look(plain))
+  }
+
+  stop(): void {
+    this.#cancel?.()
+  }
+
+  async #look(tasks: readonly TaskRecord[]): Promise<void> {
+    if (this.#isBusy) return
+    this.#isBusy = true
+    const { config, log } = this.#parts
+    for (const task of tasks.filter(({ pid }) => pid !== null)) {
+      try {
+        const octets = await cutLog(logPath(taskDirectory(this.#parts, task)),
+          config.tasks.logOctetsMax)
+        if (octets > 0) log.info({ task: task.name, octets }, 'task log rotated')
+      } catch (error) {
+        const isGone = errnoName(error) === 'ENOENT' // with its task, this moment
+        if (!isGone && this.#once.isNew(task.id, String(error))) {
+          log.warn({ task: task.name, err: error }, 'failed to rotate task log')
+        }
+      }
+    }
+    this.#isBusy = false
+  }
+}
+
+/**
+ * Cut the log `path` if it is longer than `octetsMax`: so much of its end is then in `path`.1, or
+ * LOG_REST_OCTETS where the disk has no room for more.
+ * @returns how long it was, octets; 0: it is as it was
+ */
+export async function cutLog(path: string, octetsMax: number): Promise<number> {
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0
+  if (size <= octetsMax) return 0
+  const log = await open(path, 'r')
+  try {
+    await copyEnd(log, size - octetsMax, `${path}.new`)
+    await rename(`${path}.new`, `${path}.1`)
+    await truncate(path)
+  } catch (error) {
+    await rm(`${path}.new`, { force: true })
+    if (!['ENOSPC', 'EDQUOT'].includes(errnoName(error) ?? '')) throw error
+    await cutWithoutRoom(path, log)
+  } finally {
+    await log.close()
+  }
+  return size
+}
+
+/** Copy what there is from `from` on, also what is written meanwhile, but not for ever. */
+async function copyEnd(log: FileHandle, from: number, target: string): Promise<void> {
+  const copy = await open(target, 'w', 0o600)
+  try {
+    const { size } = await log.stat()
+    const chunk = Buffer.allocUnsafe(CHUNK_OCTETS)
+    for (let at = from; at < size + CHUNK_OCTETS;) {
+      const { bytesRead } = await log.read(chunk, 0, chunk.length, at)
+      if (bytesRead === 0) return
+      await copy.writeFile(chunk.subarray(0, bytesRead))
+      at += bytesRead
+    }
+  } finally {
+    await copy.close()
+  }
+}
+
+/** The end waits in memory until the log itself has made room for it. */
+async function cutWithoutRoom(path: string, log: FileHandle): Promise<void> {
+  await rm(`${path}.1`, { force: true })
+  const { size } = await log.stat()
+  const rest = Buffer.alloc(Math.min(size, LOG_REST_OCTETS))
+  const { bytesRead } = await log.read(rest, 0, rest.length, size - rest.length)
+  await truncate(path)
+  const copy = await open(`${path}.1`, 'w', 0o600)
+  try {
+    await copy.writeFile(rest.subarray(0, bytesRead))
+  } catch (error) {
+    // Others were quicker to fill the disk. The log is cut, which is what counts.
+    if (errnoName(error) !== 'ENOSPC') throw error
+  } finally {
+    await copy.close()
+  }
+}

@@ -1,0 +1,98 @@
+// What a task is to mount is looked for before it begins, and new volumes are filled.
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import type { TaskMount } from '../../../cluster/services/mounts.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import type { TaskSpec } from './views.ts'
+import { Volumes } from '../volumes/volumes.ts'
+import { memoryState } from '../../store/node-state.test-kit.ts'
+import { withMounts } from './mount-sources.ts'
+
+/** A host of some files, whose tasks begin as soon as their mounts are there. */
+function hostOf(t: ExecutionContext) {
+  const at = mkdtempSync(join(tmpdir(), 'tapmesh-mounts-'))
+  t.teardown(() => rmSync(at, { recursive: true, force: true }))
+  for (const folder of ['folder/below', 'target', 'box/data']) mkdirSync(`${at}/${folder}`, { recursive: true })
+  for (const file of ['file', 'target/.keep', 'box/data/first']) writeFileSync(`${at}/${file}`, 'text')
+  symlinkSync('/etc', `${at}/folder/away`)
+  const { tasks } = memoryState()
+  const volumes = new Volumes({ config: { paths: { state: `${at}/state` } }, state: { tasks } })
+  const start = (mounts: TaskMount[], rootfs?: string) =>
+    withMounts(volumes, 'node1', { mounts, rootfs } as TaskSpec, async ({ mounts: ready, prepared }) => {
+      const name = `task-${tasks.size}`
+      const task = { id: name, name, endpoints: [], createdAt: '2026-01-02T03:04:05.000Z', mounts: ready } as TaskRecord
+      tasks.add(task)
+      volumes.settleFor(task, prepared!.volumes)
+      return task
+    })
+  return { at, start, tasks, volumes }
+}
+
+test('what is not there, or of another kind, is named with its node', async t => {
+  const { at, start } = hostOf(t)
+  const refused = (mounts: TaskMount[], message: RegExp, rootfs?: string) =>
+    t.throwsAsync(start(mounts, rootfs), { code: 'TM_USAGE', message })
+  const target = `${at}/target`
+  await refused([{ type: 'bind', source: `${at}/none`, target }], /source path does not exist on node1: .*\/none$/)
+  await refused([{ type: 'bind', source: `${at}/file`, target }], /file is a file, but .*target is not/)
+  await refused([{ type: 'tmpfs', target: `${at}/file` }], /a tmpfs is a directory, but .*file is not/)
+  await refused([{ type: 'tmpfs', target: `${at}/file/none` }], /directory .*\/none does not exist on node1/)
+  await refused([{ type: 'tmpfs', target: '/dev/none' }], /directory \/dev\/none does not exist on node1/)
+  await t.notThrowsAsync(start([{ type: 'tmpfs', target: `${at}/none` }]))
+  await refused([{ type: 'volume', source: 'a/b', target }], /invalid volume name/)
+  await refused([{ type: 'bind', source: `${at}/folder`, target }, { type: 'tmpfs', target: `${target}/none` }],
+    /directory .*target\/none does not exist/)
+  await refused([{ type: 'bind', source: `${at}/folder`, target }, { type: 'tmpfs', target: `${target}/away/a` }],
+    /traverses a symlink in another mount/)
+  await refused([{ type: 'tmpfs', target: '/sys/fs' }], /cannot mount at \/sys\/fs without an image or --rootfs/)
+  t.false(existsSync(`${at}/none`))
+})
+
+test('below what is its own, and in a root file system, there need be nothing', async t => {
+  const { at, start } = hostOf(t)
+  await t.notThrowsAsync(start([{ type: 'tmpfs', target: `${at}/target` }, { type: 'tmpfs', target: `${at}/target/a/b` }]))
+  await t.notThrowsAsync(start([{ type: 'tmpfs', target: '/a/b' }], `${at}/box`))
+  await start([{ type: 'bind', source: `${at}/made/here`, target: `${at}/target`, createSource: true }])
+  t.true(existsSync(`${at}/made/here`))
+})
+
+test('a new volume takes in what a root file system has, but not while somebody uses it', async t => {
+  const { at, start, tasks, volumes } = hostOf(t)
+  const files = (name: string) => readdirSync(volumes.dataOf(name))
+  const data: TaskMount = { type: 'volume', source: 'data', target: '/data' }
+  await start([data], `${at}/box`)
+  t.deepEqual(files('data'), ['first'])
+  await start([{ ...data, source: 'plain', target: `${at}/box/data` }])
+  t.deepEqual(files('plain'), [], 'those of the host are in use')
+  await start([{ ...data, source: 'bare', noCopy: true }], `${at}/box`)
+  await start([{ ...data, source: 'bare' }], `${at}/box`)
+  t.deepEqual(files('bare'), [])
+  for (const task of tasks.list()) tasks.delete(task)
+  await start([{ ...data, source: 'bare' }], `${at}/box`)
+  t.deepEqual(files('bare'), ['first'])
+})
+
+test('one without a name is made for the task, and goes with it', async t => {
+  const { at, start, tasks, volumes } = hostOf(t)
+  const task = await start([{ type: 'volume', target: `${at}/target` }])
+  t.like(task.mounts[0], { isOwn: true })
+  t.regex(task.mounts[0]!.source!, /^[0-9a-f]{64}$/)
+  t.throws(() => volumes.remove(task.mounts[0]!.source!), { code: 'TM_CONFLICT', message: /in use by task "task-0"/ })
+  for (const task of tasks.list()) tasks.delete(task)
+  volumes.removeOwn(task)
+  t.deepEqual(volumes.list(), [])
+})
+
+test('a volume cannot be removed between the preparation of a task and its start', async t => {
+  const { at, start, tasks, volumes } = hostOf(t)
+  const mounts: TaskMount[] = [{ type: 'volume', source: 'data', target: '/data' }]
+  await start(mounts, `${at}/box`)
+  for (const task of tasks.list()) tasks.delete(task)
+  await withMounts(volumes, 'node1', { mounts, rootfs: `${at}/box` } as TaskSpec, async () => {
+    t.throws(() => volumes.remove('data'), { message: /^volume "data" is in use by a task that is starting/ })
+    t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), [])
+  })
+  t.deepEqual(volumes.prune({ all: true, labels: [], labelsNot: [] }), ['data'])
+})

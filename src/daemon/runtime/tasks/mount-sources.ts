@@ -1,0 +1,121 @@
+// Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
+// take in what the task's file system has there; that may take long, so it is done beforehand.
+import { existsSync, opendirSync, statSync } from 'node:fs'
+import { UsageError } from '../../../base/errors.ts'
+import { makeTaskId } from '../../../base/ids.ts'
+import { StorageError } from '../../../base/storage-error.ts'
+import type { TaskMount } from '../../../cluster/services/mounts.ts'
+import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
+import type { TaskSpec } from './views.ts'
+import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
+import { inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
+import { HOST_ROOT, inRoot, isBelow, withoutLinks } from './rootfs.ts'
+
+/** Of a plain command; the second is a place to work in while its mounts are made (task-mounts.sh). */
+const KERNEL_FOLDERS = ['/proc', '/sys']
+/** Each entry of a mirrored directory is one mount: task-mounts.sh. */
+export const MIRRORED_ENTRIES_MAX = 1024
+/** As Docker makes a source that is missing. */
+const SOURCE_MODE = 0o755
+
+/**
+ * Have all that a task mounts, and make the change that starts it. It copies files, so not in a turn.
+ * @param node its name, for errors
+ * @throws UsageError that names what is missing on this node
+ */
+export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSpec,
+  change: (ready: TaskSpec) => Promise<T>): Promise<T> {
+  if (spec.mounts === undefined || spec.mounts.length === 0) return change(spec)
+  const mounts = spec.mounts.map(named)
+  const root = spec.rootfs ?? HOST_ROOT
+  const prepared = new Map<string, string>()
+  const release = volumes.reserve(mounts)
+  try {
+    for (const mount of mounts) {
+      if (mount.type === 'bind') checkSource(mount, node)
+      if (mount.type !== 'volume') continue
+      const { source = '' } = mount
+      checkVolumeName(source)
+      const folder = volumes.isNew(source) && !prepared.has(source) ? await firstFiles(volumes, mount, root) : null
+      if (folder !== null) prepared.set(source, folder)
+    }
+    const dataOf = (name: string): string => volumes.dataOf(name, prepared.get(name))
+    const placed = inOrder(root, mounts.map(mount => ownMount(mount, dataOf)))
+    for (const mount of placed) checkTarget(mount, placed, root, node)
+    return await change({ ...spec, mounts, prepared: { volumes: prepared, mounts: placed } })
+  } finally {
+    release()
+    for (const folder of prepared.values()) volumes.drop(folder)
+  }
+}
+
+/** A volume without a name is the task's own, and gets one that nobody else has. */
+function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
+  return mount.type === 'volume' && mount.source === undefined ? { ...mount, source: makeTaskId(), isOwn: true }
+    : mount
+}
+
+function checkSource({ createSource = false, source = '' }: TaskMount, node: string): void {
+  if (!source.startsWith('/')) throw new UsageError(`invalid mount: source path "${source}" must be absolute`)
+  if (existsSync(source)) return
+  if (!createSource) {
+    throw new UsageError(`invalid mount: bind source path does not exist on ${node}: ${source}`, { source })
+  }
+  makeDirectory(source, SOURCE_MODE)
+}
+
+/** Whether there is something to mount upon, of the same kind. The runtime of a root file system makes it. */
+function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string, node: string): void {
+  const { source, target } = mount
+  if (root === HOST_ROOT && KERNEL_FOLDERS.some(folder => isBelow(target, folder))) {
+    throw new UsageError(`invalid mount: cannot mount at ${target} without an image or --rootfs: ${
+      KERNEL_FOLDERS.join(' and ')} are kernel file systems`, { target })
+  }
+  const others = mounts.filter(one => !isBelow(one.target, target))
+  const kind = isFile(source) ? 'file' : 'directory'
+  if (withoutLinks(root, target, others) !== target) {
+    throw new UsageError(`invalid mount: target ${target} traverses a symlink in another mount`, { target })
+  }
+  const at = inRoot(root, target, others)
+  const found = at === null ? undefined : statSync(at, { throwIfNoEntry: false })
+  if (found === undefined) {
+    if (root !== HOST_ROOT || mountAbove(target, mounts)?.takesFolders === true) return
+    const mirrored = mirroredFor(target, mounts)
+    if (mirrored !== null && canMirror(mirrored)) return
+    throw new UsageError(`invalid mount: target ${kind} ${target} does not exist on ${node}; create it, choose `
+      + 'another target, or mount a volume or tmpfs above it', { target })
+  }
+  if (found.isDirectory() === (kind === 'directory')) return
+  throw new UsageError(`invalid mount: ${source ?? 'a tmpfs'} is a ${kind}, but ${target} is not`, { target })
+}
+
+/** Not /dev: terminals cannot be opened through a bind mount of /dev/ptmx. */
+function canMirror(directory: string): boolean {
+  if (directory === '/dev' || !isDirectory(directory)) return false
+  const entries = opendirSync(directory)
+  try {
+    for (let count = 0; count <= MIRRORED_ENTRIES_MAX; count += 1) if (entries.readSync() === null) return true
+    return false
+  } finally {
+    entries.closeSync()
+  }
+}
+
+/**
+ * Of a root file system a new volume takes in all that is at its target, of the host only owner and
+ * permissions: those files are in use.
+ * @returns the folder of VolumeStore; null: there is nothing to begin with
+ */
+async function firstFiles(volumes: Volumes, { noCopy = false, source = '', target }: TaskMount, root: string,
+): Promise<string | null> {
+  const at = noCopy ? null : inRoot(root, target)
+  const found = at === null ? undefined : statSync(at, { throwIfNoEntry: false })
+  if (found?.isDirectory() !== true) return null
+  if (root === HOST_ROOT) return volumes.store.prepare(found)
+  try {
+    return await volumes.store.copy(at!)
+  } catch (error) {
+    throw new StorageError(`cannot populate volume "${source}" from ${at}: ${
+      (error as Error).message}`, at!, null, error)
+  }
+}

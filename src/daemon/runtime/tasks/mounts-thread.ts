@@ -1,0 +1,52 @@
+// A thread that looks what tasks see where files of their own were mounted, mounts again what is
+// lost, and ends. Why a thread: kernel/namespace/mount.ts.
+import { readdirSync, readFileSync } from 'node:fs'
+import { parentPort, workerData } from 'node:worker_threads'
+import { messageOf } from '../../../base/errors.ts'
+import { coverIn, type Cover, fileIdentity, leaveSharedFolder } from '../../../kernel/namespace/mount.ts'
+import { namespaceOf } from '../../../kernel/process/processes.ts'
+import type { MountedTask, MountsHealed } from './mounts.ts'
+import { HOST_ROOT, inRoot } from './rootfs.ts'
+
+const home = leaveSharedFolder()
+const ours = namespaceOf(process.pid, 'mnt')
+const tasks = new Map((workerData as MountedTask[]).map(task => [`net:[${task.netnsInode}]`, task]))
+const healed: MountsHealed = { tasks: [], faults: [] }
+const visited = new Set([ours])
+
+// Not only the first process of a task: `exec` into a bare one, and programs that shut themselves
+// in, have mount namespaces of their own, with copies of the mounts.
+for (const name of readdirSync('/proc')) {
+  const pid = Number(name)
+  const task = Number.isInteger(pid) ? tasks.get(namespaceOf(pid, 'net') ?? '') : undefined
+  const namespace = task === undefined ? null : namespaceOf(pid, 'mnt')
+  if (task === undefined || namespace === null || visited.has(namespace)) continue
+  try {
+    if (!hasTaskFiles(task, pid, namespace)) continue
+    visited.add(namespace)
+    if (coverIn(home, pid, coversOf(task)) > 0) healed.tasks.push(task.name)
+  } catch (error) {
+    if (namespaceOf(pid, 'mnt') === null) continue // it has ended meanwhile
+    healed.faults.push(`${task.name}: ${messageOf(error)}`)
+  }
+}
+parentPort!.postMessage(healed)
+
+/** What is seen in place of the task's file is the very file of its file system. */
+function coversOf({ files, root }: MountedTask): Cover[] {
+  return files.flatMap(({ source, target }) => {
+    const covered = inRoot(root, target)
+    const instead = covered === null ? null : fileIdentity(covered)
+    return instead === null ? [] : [{ source, target, instead }]
+  })
+}
+
+/**
+ * Somebody of the host who only looks into the task's network (nsenter, ip netns exec) has the
+ * host's files, and so has the shim around a task that has a root of its own.
+ */
+function hasTaskFiles({ pid: first, root }: MountedTask, pid: number, namespace: string): boolean {
+  if (root !== HOST_ROOT) return fileIdentity(`/proc/${pid}/root/`) === fileIdentity(root)
+  return first !== null && namespace === namespaceOf(first, 'mnt')
+    || / \/sys .* - sysfs task /.test(readFileSync(`/proc/${pid}/mountinfo`, 'utf8'))
+}

@@ -1,0 +1,18 @@
+// Refuses task options that this node, or this kind of task, cannot apply.
+import { UsageError } from '../../../base/errors.ts'
+import { checkCapabilities } from './capabilities.ts'
+import { initProgram } from './init.ts'
+import { checkSysctls } from './sysctls.ts'
+import type { TaskSpec } from './views.ts'
+
+/** @throws UsageError or AbsentError */
+export function checkOptions(spec: TaskSpec): void {
+  const isContainer = spec.runtime === 'crun'
+  if (spec.netns !== undefined && [spec.hosts, spec.dnsSearch].some(list => list !== undefined && list.length > 0)) {
+    throw new UsageError(`--host and --dns-search do not reach the processes in ${spec.netns}; `
+      + 'configure them where that namespace was created')
+  }
+  if (spec.init === true) initProgram()
+  checkCapabilities(spec, isContainer)
+  checkSysctls(spec, isContainer)
+}

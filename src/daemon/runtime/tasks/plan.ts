@@ -1,0 +1,196 @@
+// Planning a task: what it is to have is checked and chosen before anything of it exists.
+import { readFileSync } from 'node:fs'
+import { cpus } from 'node:os'
+import { AbsentError, ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { makeTaskId } from '../../../base/ids.ts'
+import { macOf } from '../../../base/ip.ts'
+import { parseSignal } from '../../../base/signals.ts'
+import { changeResources, type TaskResources } from '../../../cluster/services/resources.ts'
+import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../../cluster/services/rows.ts'
+import { leaseSlot } from '../../../cluster/services/slots.ts'
+import { isDirectory } from '../../../kernel/directory.ts'
+import { hasNetnsName } from '../../../kernel/namespace/netns.ts'
+import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Networks } from '../../network/networks/networks.ts'
+import type { Needs } from '../../network/parts.ts'
+import { newTaskRecord, type EndpointRecord, type PlugRecord, type TaskRecord } from '../../store/task-record.ts'
+import type { TaskSpec } from './views.ts'
+import { netnsOf } from '../../network/networks/endpoints.ts'
+import { crunWords, searchPathOf } from './processes.ts'
+import { findGivenNetns } from './netns.ts'
+import { checkOptions } from './option-checks.ts'
+import { HOST_ROOT, isBelow, resolveProgram } from './rootfs.ts'
+import { missingPlaces } from './secret-files.ts'
+import { userOf } from './user.ts'
+
+type Parts = Needs<'log' | 'state'>
+
+export const TASKS_MAX = 1024
+const WAY_OUT_INTERFACE = 'eth1'
+/** Where engines count eth0, eth1 and so on by themselves. */
+export const WAY_OUT_APART = 'tm-out'
+const OPEN_FILES_MAX = '/proc/sys/fs/nr_open'
+/** See leaseSlot(). */
+const SIDES = [0, 1]
+
+/**
+ * The record of a new task. Its addresses are taken from their networks; nothing else is touched.
+ * @param wallMs when it is created, milliseconds since 1970
+ * @throws LimitError, ConflictError or UsageError; no address stays taken then
+ */
+export function planTask(
+  parts: Parts, networks: Networks, wayOut: WayOut, spec: TaskSpec, wallMs: number,
+): TaskRecord {
+  const { tasks } = parts.state
+  if (tasks.size >= TASKS_MAX) {
+    throw new LimitError(`limit of ${TASKS_MAX} tasks on this node reached; run \`tapmesh rm\` to remove some`)
+  }
+  const { contents = [], mounts = [] } = spec
+  const id = makeTaskId()
+  const name = spec.name ?? `task-${id.slice(0, 6)}`
+  if (tasks.named(name) !== undefined) {
+    throw new ConflictError(`task name "${name}" is already in use; run \`tapmesh rm ${name}\` to reuse it`,
+      { name })
+  }
+  const netns = netnsOf({ name })
+  if (hasNetnsName(netns)) {
+    throw new ConflictError(`network namespace "${netns}" already exists and is not managed by tapmesh; `
+      + `run \`ip netns del ${netns}\` to remove it`, { netns })
+  }
+  checkTask(spec)
+  const task = newTaskRecord({
+    ...spec, id, name, image: imageOf(spec), health: healthOf(spec), contents: [...contents],
+    resources: changeResources(undefined, spec.resources ?? {}),
+    labels: { ...spec.containerLabels, ...spec.labels },
+    stopSignal: parseSignal(spec.stopSignal ?? '') ?? spec.unpacked?.stopSignal,
+    givenNetns: spec.netns === undefined ? null : findGivenNetns(parts, spec.netns),
+    ...spec.isHandedOver === true ? { handedOver: { device: null, sandbox: null, isReserved: false } } : {},
+    places: spec.runtime === 'process' ? missingPlaces(contents.filter(({ target }) =>
+      !mounts.some(mount => isBelow(target, mount.target)))) : [],
+    state: 'created', complete: false, error: null, pid: null, pidStart: null, exitCode: null,
+    createdAt: new Date(wallMs).toISOString(), startedAt: null, finishedAt: null, endpoints: [],
+  })
+  return { ...task, ...planEndpoints(parts, networks, wayOut, id, spec) }
+}
+
+/**
+ * Checks that this node can run the task, without changing anything.
+ * @param spec as Tasks.withFiles() passes it on
+ * @throws UsageError or AbsentError
+ */
+export function checkTask(spec: TaskSpec): void {
+  try {
+    checkParts(spec)
+  } catch (error) {
+    throw error instanceof UsageError ? ofImage(error, spec) : error
+  }
+  checkHost(changeResources(undefined, spec.resources ?? {}) ?? null, spec.service != null)
+}
+
+/** People know the image, and not where it is mounted. */
+function ofImage({ facts, message }: UsageError, { image = '', imageName = image, rootfs, unpacked }: TaskSpec): UsageError {
+  return new UsageError(unpacked === undefined ? message
+    : message.replaceAll(`${rootfs}/`, `${imageName}:/`).replaceAll(rootfs!, `the image ${imageName}`), facts)
+}
+
+function imageOf({ image = '', imageName = image, unpacked }: TaskSpec): TaskRecord['image'] {
+  return unpacked === undefined ? null : { name: imageName, id: unpacked.id }
+}
+
+/** The image's check is merged in already. A service may have a start period without a check: readiness.ts. */
+function healthOf({ health, image, imageName = image, service }: TaskSpec): HealthCheck | null {
+  const complete = { ...HEALTH_DEFAULTS, ...health }
+  if (isChecked(complete)) return complete
+  if (health === undefined || service != null) return null
+  throw new UsageError(`health options require --health-cmd or --health-tcp${
+    image === undefined ? '' : `: image ${imageName} has no health check`}`)
+}
+
+/** What a task is made of must be there: its file system, user, program, and who runs it. */
+function checkParts(spec: TaskSpec): void {
+  const { command, contents, env, prepared, rootfs, runtime, unpacked, workdir = '/' } = spec
+  if (rootfs !== undefined && !isDirectory(rootfs)) {
+    throw new UsageError(`root file system ${rootfs} is not a directory; `
+      + 'specify a directory that contains an unpacked image', { rootfs })
+  }
+  if (runtime === 'crun') checkCrun()
+  const root = rootfs ?? HOST_ROOT
+  userOf(spec)
+  checkOptions(spec)
+  const [program] = command
+  const path = searchPathOf({ env, rootfs: rootfs ?? null })
+  if (program === undefined) return
+  // Images name folders that their layers do not have; runtimes make them.
+  resolveProgram(program, { root, workdir, path, mounts: prepared?.mounts ?? [], files: contents ?? [],
+    makesWorkdir: unpacked !== undefined })
+}
+
+/** What no process of this host can have. */
+function checkHost(resources: TaskResources | null, isOfService: boolean): void {
+  if (resources === null) return
+  const count = cpus().length
+  if (!isOfService && (resources.limitNanoCpus ?? 0) > count * 1e9) {
+    throw new UsageError(`the range of CPUs is from 0.01 to ${count}, as there are only ${count} CPUs available`)
+  }
+  const files = resources.ulimits?.find(({ name }) => name === 'nofile')?.hard ?? 0
+  const most = Number(readFileSync(OPEN_FILES_MAX, 'utf8'))
+  if (files >= 0 && files <= most) return
+  throw new UsageError(`ulimit nofile: this host allows at most ${most} open files per process; raise the sysctl `
+    + 'fs.nr_open, or specify a lower limit')
+}
+
+function checkCrun(): void {
+  try {
+    crunWords('')
+  } catch {
+    throw new AbsentError('the runtime "crun" is not installed on this node; '
+      + 'run `apt install crun`')
+  }
+}
+
+/**
+ * Its interfaces, as Docker has them: eth1 is the way out, if it gets one; the networks have eth0,
+ * eth2, eth3 and so on. Without a network the way out is eth0.
+ */
+function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: string, spec: TaskSpec,
+): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
+  const endpoints: EndpointRecord[] = []
+  // Engines lead their containers outside by themselves.
+  const hasWayOut = spec.isHandedOver !== true
+    && wayOut.isFor(spec.networks.map(({ network }) => networks.find(network)))
+  try {
+    for (const [n, wanted] of spec.networks.entries()) {
+      const network = networks.find(wanted.network)
+      if (endpoints.some(endpoint => endpoint.network === network.id)) {
+        throw new UsageError(`network "${network.name}" is specified multiple times`)
+      }
+      const device = wanted.interface ?? `eth${hasWayOut && n > 0 ? n + 1 : n}`
+      if (endpoints.some(endpoint => endpoint.interface === device)) {
+        throw new UsageError(`duplicate interface name "${device}"; specify a distinct name for each interface`)
+      }
+      const { address, lease } = networks.takeAddress(network, { ...wanted,
+        lease: wanted.lease ?? slotLease(parts, network.id, wanted.address, spec) })
+      endpoints.push({
+        portId: 0, slot: 0, network: network.id, address,
+        interface: device,
+        mac: macOf(address), lease,
+      })
+      Object.assign(endpoints.at(-1)!, parts.state.nextPort(endpoints.slice(0, -1)))
+    }
+    const isApart = spec.netns !== undefined || endpoints.some(one => one.interface === WAY_OUT_INTERFACE)
+    const device = endpoints.length === 0 ? 'eth0' : isApart ? WAY_OUT_APART : WAY_OUT_INTERFACE
+    return { endpoints, wayOut: hasWayOut ? wayOut.plan(id, device) : null }
+  } catch (error) {
+    for (const { network, address } of endpoints) networks.releaseAddress(network, address)
+    throw error
+  }
+}
+
+/** The lease by which a service's task has its address: that of one of the sides of its slot. */
+function slotLease({ state: { link } }: Parts, network: string, address: string | undefined,
+  { service }: TaskSpec): string | undefined {
+  if (link === null || service == null) return undefined
+  return SIDES.map(side => leaseKey(network, { kind: 'slot', service: service.service,
+    slot: leaseSlot(service.slot, side) }))
+    .find(key => link.records.leases.get(key)?.address === address)
+}

@@ -1,0 +1,164 @@
+// The terminals, pipes and logs of all tasks.
+import { existsSync } from 'node:fs'
+import type { Clock } from '../../../base/clock.ts'
+import { ConflictError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { closeDescriptor } from '../../../kernel/descriptor.ts'
+import { isProcess } from '../../../kernel/process/processes.ts'
+import type { Streams } from '../../../kernel/process/spawn.ts'
+import { resizeBelow, type WindowSize } from '../../../kernel/process/terminal.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import type { Table } from '../../store/table.ts'
+import type { AttachedClient, TaskSpec, TaskStdio } from './views.ts'
+import { type CopierParts, LogCopier } from './log-copier.ts'
+import { logPath } from './log-files.ts'
+import { fileSink, type LogSink, pipeSink } from './log-sink.ts'
+import type { Home, Started } from './processes.ts'
+import { closeEnds, endKeeper, hasStreams, openStreams, type StreamEnds, takeUpEnds } from './stream-ends.ts'
+import { TaskStreams } from './task-streams.ts'
+
+type Parts = Omit<CopierParts, 'earlier'> & Readonly<{
+  /** All tasks of this node. */
+  tasks: Table<TaskRecord>
+  directoryOf: (task: TaskRecord) => string
+}>
+
+export class StreamsOfTasks {
+  readonly #log: Log
+  readonly #clock: Clock
+  readonly #records: Table<TaskRecord>
+  readonly #tasks = new Map<string, TaskStreams>()
+  readonly #copier: LogCopier
+
+  constructor({ directoryOf, tasks, ...parts }: Parts) {
+    this.#log = parts.log
+    this.#clock = parts.clock
+    this.#records = tasks
+    this.#copier = new LogCopier({ ...parts, earlier: () => tasks.list().flatMap(task => {
+      const { pid, pidStart } = task
+      const directory = directoryOf(task)
+      const hasPipes = pid !== null && isProcess(pid, pidStart ?? '') && !hasStreams(task) && !isPlain(directory)
+      return hasPipes ? [{ path: logPath(directory), shim: pid }] : []
+    }) })
+  }
+
+  /** Start a task with what it is to have. */
+  around(task: TaskRecord, home: Home, { awaitsClient, window }: Pick<TaskSpec, 'awaitsClient' | 'window'>,
+    start: (given: Streams) => Started): Started {
+    if (!hasStreams(task)) {
+      const path = logPath(home.directory)
+      const given = this.#copier.open(path)
+      try {
+        const started = start(given)
+        this.#copier.setShim(path, started.pid)
+        return started
+      } finally {
+        Object.values(given).forEach(closeDescriptor)
+      }
+    }
+    const { closeGiven, given, keepers, ours } = openStreams(task, home, window ?? null)
+    let sink: LogSink | undefined
+    try {
+      sink = this.#sinkOf(home)
+      const started = start(given)
+      this.#records.update(task, { keepers })
+      this.#serve(task, ours, sink, awaitsClient ? started.setUp : null)
+      return started
+    } catch (error) {
+      sink?.close()
+      closeEnds(ours)
+      keepers.forEach(endKeeper)
+      throw error
+    } finally {
+      closeGiven()
+    }
+  }
+
+  /** Of a task from before a restart, also of one that has ended since: it may have written more. */
+  takeUp(task: TaskRecord, home: Home): void {
+    void this.#copier.takeOver()
+    if (!hasStreams(task)) return
+    let sink: LogSink | undefined
+    try {
+      sink = this.#sinkOf(home)
+      this.#serve(task, takeUpEnds(task.keepers), sink, null)
+    } catch (error) {
+      sink?.close()
+      this.#log.error({ task: task.name, err: error }, 'failed to reattach to task terminal or pipes; '
+        + 'the task may block when their buffers fill')
+    }
+  }
+
+  applyLogLimit(): void {
+    this.#copier.applyLimit()
+  }
+
+  /** @throws ConflictError it has ended, or has neither terminal nor stdin */
+  attach(task: TaskRecord, client: AttachedClient): TaskStdio {
+    const streams = this.#tasks.get(task.id)
+    if (streams === undefined) {
+      throw new ConflictError(hasStreams(task)
+        ? `task "${task.name}" ${task.pid === null ? 'is not running' : 'cannot be attached to; see the daemon log'}`
+        : `task "${task.name}" has neither a terminal nor an open stdin; `
+          + `run \`tapmesh logs -f ${task.name}\` to read its output`, { task: task.name })
+    }
+    const { endInput, ...stdio } = streams.attach(client)
+    const resize = (window: WindowSize): void => {
+      stdio.resize(window)
+      // crun copies between our terminal and one of its own, which it does not resize before version 1.8.7.
+      if (task.rootfs !== null && task.pid !== null) resizeBelow(task.pid, window)
+    }
+    return { ...stdio, resize, input: octets => task.stdin === 'none' ? Promise.resolve() : stdio.input(octets),
+      endInput: () => {
+        if (task.stdin !== 'once') return
+        task.keepers.filter(({ holds }) => holds === 'input').forEach(endKeeper)
+        endInput()
+      } }
+  }
+
+  /** Settles when the end of the task may be told: who started it to be attached has come, or will not. */
+  async met({ id }: Pick<TaskRecord, 'id'>): Promise<void> {
+    await this.#tasks.get(id)?.met
+  }
+
+  /** Its process has ended: what it has written last is ours to read, and nobody else need hold it. */
+  release(task: TaskRecord): void {
+    task.keepers.forEach(endKeeper)
+    this.#records.update(task, { keepers: [] })
+  }
+
+  /** Its process has ended. Settles when what that wrote is in the log, unless the daemon reads it: see end(). */
+  async flush(task: TaskRecord, home: Home): Promise<void> {
+    if (!this.#tasks.has(task.id)) await this.#copier.end(logPath(home.directory))
+  }
+
+  /** No process of the task is left. */
+  async end(task: TaskRecord, home: Home): Promise<void> {
+    const streams = this.#tasks.get(task.id)
+    this.#tasks.delete(task.id)
+    const { error, exitCode, state } = task
+    await streams?.end({ error, exitCode, state })
+    this.release(task)
+    await this.#copier.end(logPath(home.directory))
+  }
+
+  /** Tasks live on. Those with a terminal or stdin wait when they have written more than it holds. */
+  async close(): Promise<void> {
+    const all = [...this.#tasks.values()]
+    this.#tasks.clear()
+    await Promise.all(all.map(streams => streams.close()))
+    await this.#copier.close()
+  }
+
+  #sinkOf({ directory }: Home): LogSink {
+    return isPlain(directory) ? fileSink(logPath(directory)) : pipeSink(this.#copier.open(logPath(directory)))
+  }
+
+  #serve({ id, name }: TaskRecord, ends: StreamEnds, sink: LogSink, clientAfter: Promise<unknown> | null): void {
+    const log = this.#log.child({ task: name })
+    this.#tasks.set(id, new TaskStreams({ ends, sink, log, clock: this.#clock, clientAfter }))
+  }
+}
+
+/** A task that an earlier release started keeps its plain log: see log-files.ts. */
+export const isPlain = (directory: string): boolean => existsSync(logPath(directory))

@@ -1,0 +1,181 @@
+// The terminal of a task, or its stdin, stdout and stderr as pipes: what it writes goes to its log and to
+// all who are attached, and what they type to it. The slowest of them sets the pace, the task waits then.
+import { Socket } from 'node:net'
+import { ReadStream } from 'node:tty'
+import { type Clock, sleep } from '../../../base/clock.ts'
+import { ConflictError, LimitError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { copyDescriptor } from '../../../kernel/descriptor.ts'
+import { CrunOutput } from '../../../kernel/process/crun-output.ts'
+import { setWindow, writeWhatFits } from '../../../kernel/process/terminal.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { AttachedClient, OutputName, TaskStdio, WaitView } from './views.ts'
+import type { LogSink } from './log-sink.ts'
+import { closeEnds, type StreamEnds } from './stream-ends.ts'
+
+/** Of one task at one time. */
+export const ATTACHED_MAX = 16
+/** Who starts a task to be attached to it is not waited for any longer. */
+export const FIRST_CLIENT_MS = 10_000
+/** What is left in pipes is read at once when nobody writes any more. */
+const REST_MS = 2000
+/** The log takes what has been read by then, unless its copier hangs. */
+const SINK_MS_MAX = 10_000
+/** A terminal does not say when there is room for more input. */
+const FULL_TERMINAL_LOOK_MS = 5
+
+type Parts = Needs<'log' | 'clock'> & Readonly<{
+  ends: StreamEnds
+  sink: LogSink
+  /**
+   * Unless null, nothing is read before a client is attached, so that it misses nothing. It can attach once this has
+   * settled.
+   */
+  clientAfter: Promise<unknown> | null
+}>
+
+export class TaskStreams {
+  readonly #ends: StreamEnds
+  readonly #clients = new Set<AttachedClient>()
+  readonly #log: Log
+  readonly #clock: Clock
+  readonly #sink: LogSink
+  readonly #once = new LogOnce()
+  readonly #input: Socket | null
+  readonly #sources = new Map<OutputName, ReadStream | Socket>()
+  readonly #met = Promise.withResolvers<void>()
+  readonly #ending = Promise.withResolvers<void>()
+  readonly #isRead: Promise<unknown>
+  #kept: Promise<void> = Promise.resolve()
+  #isClosed = false
+
+  constructor({ clientAfter, clock, ends, log, sink }: Parts) {
+    this.#ends = ends
+    this.#log = log
+    this.#clock = clock
+    this.#sink = sink
+    this.#input = ends.input === null ? null : new Socket({ fd: ends.input, readable: false, writable: true })
+    this.#input?.on('error', () => {}).unref() // the task reads no more
+    ends.input = null
+    if (clientAfter === null) this.#met.resolve()
+    else void clientAfter.then(() => settlesWithin(this.met, FIRST_CLIENT_MS, clock)).then(() => this.#met.resolve())
+    this.#isRead = this.#met.promise.then(() => this.#isClosed ? undefined : Promise.all([
+      this.#read('stdout', ends.terminal === null ? ends.output : copyDescriptor(ends.terminal)),
+      this.#read('stderr', ends.errors),
+    ]))
+    this.#isRead.catch(error => this.#complain(error))
+  }
+
+  /** Settles when nobody is waited for any more who is to see all from the beginning. */
+  get met(): Promise<void> {
+    return this.#met.promise
+  }
+
+  /** @throws LimitError */
+  attach(client: AttachedClient): TaskStdio {
+    if (this.#isClosed) throw new ConflictError('cannot attach to a stopped task')
+    if (this.#clients.size >= ATTACHED_MAX) {
+      throw new LimitError(`limit of ${ATTACHED_MAX} clients attached to this task reached; detach one first`)
+    }
+    this.#clients.add(client)
+    this.#met.resolve()
+    return {
+      input: octets => this.#type(client, octets),
+      endInput: () => void this.#input?.end(),
+      resize: window => {
+        if (this.#ends.terminal !== null) setWindow(this.#ends.terminal, window)
+      },
+      leave: () => void this.#clients.delete(client),
+    }
+  }
+
+  /** No process of the task is left: pass on what it wrote last, and tell who is attached. */
+  async end(how: WaitView): Promise<void> {
+    this.#met.resolve()
+    this.#ending.resolve()
+    await this.#waitFor(this.#isRead, REST_MS, 'reading remaining task output')
+    for (const client of this.#clients) client.ended(how)
+    await this.close()
+  }
+
+  /** Let go of it; the task lives on. What was read and not passed on yet is still in its log. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#met.resolve()
+    this.#ending.resolve()
+    this.#clients.clear()
+    this.#input?.destroy()
+    for (const [from, source] of this.#sources) {
+      const octets = source.destroyed ? null : source.pause().read() as Buffer | null
+      source.destroy()
+      if (octets !== null) void this.#keep(from, octets)
+    }
+    closeEnds(this.#ends)
+    await this.#waitFor(this.#kept, SINK_MS_MAX, 'writing task output to log')
+    this.#sink.close()
+  }
+
+  async #waitFor(work: Promise<unknown>, timeoutMs: number, what: string): Promise<void> {
+    if (!await settlesWithin(work, timeoutMs, this.#clock)) this.#log.warn(`timed out ${what}`)
+  }
+
+  /** Settles when nobody writes there any more. */
+  async #read(from: OutputName, fd: number | null): Promise<void> {
+    if (fd === null) return
+    const isTerminal = this.#ends.terminal !== null
+    if (from === 'stderr') this.#ends.errors = null
+    else if (!isTerminal) this.#ends.output = null
+    const source = isTerminal ? new ReadStream(fd) : new Socket({ fd, readable: true, writable: false })
+    this.#sources.set(from, source)
+    source.unref()
+    const closed = Promise.withResolvers<void>()
+    let passing = Promise.resolve()
+    const crun = isTerminal ? new CrunOutput() : null
+    source.on('error', () => {}) // EIO is the end of a terminal
+      .on('close', () => closed.resolve())
+      .on('data', octets => {
+        source.pause()
+        passing = passing.then(() => this.#pass(from, crun?.take(octets) ?? octets)).then(() => void source.resume())
+      })
+    await closed.promise
+    await passing
+    if (crun !== null) await this.#pass(from, crun.rest)
+  }
+
+  /** Settles when all have taken it; once the task has ended only the log is waited for. */
+  async #pass(from: OutputName, octets: Buffer): Promise<void> {
+    if (octets.length === 0) return
+    const taken = Promise.all([...this.#clients].map(client => client.output(from, octets)))
+    await this.#keep(from, octets)
+    await Promise.race([taken, this.#ending.promise])
+  }
+
+  /** In the log, in the order in which it came. */
+  #keep(from: OutputName, octets: Buffer): Promise<void> {
+    this.#kept = this.#kept.then(() => this.#sink.write(from, octets)).catch(error => this.#complain(error))
+    return this.#kept
+  }
+
+  async #type(client: AttachedClient, octets: Uint8Array): Promise<void> {
+    const input = this.#input
+    if (input !== null) {
+      if (input.writable) await new Promise<void>(resolve => input.write(octets, () => resolve()))
+      return
+    }
+    for (let rest = octets; rest.length > 0 && this.#ends.terminal !== null && this.#clients.has(client);) {
+      const taken = writeWhatFits(this.#ends.terminal, rest)
+      rest = rest.subarray(taken)
+      if (taken === 0) await sleep(this.#clock, FULL_TERMINAL_LOOK_MS)
+    }
+  }
+
+  /** Who is attached sees all, also when the disk takes nothing. */
+  #complain(error: unknown): void {
+    if (!this.#isClosed && this.#once.isNew('log', String(error))) {
+      this.#log.warn({ err: error }, 'failed to write task output to log')
+    }
+  }
+}

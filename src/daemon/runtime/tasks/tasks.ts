@@ -1,0 +1,503 @@
+// The life of tasks: a namespace with endpoints, and in most of them a process. What a task is to
+// have is written down before the kernel is touched, so a daemon that is killed at any line leaves
+// nothing unknown.
+import { rmSync } from 'node:fs'
+import type { Clock } from '../../../base/clock.ts'
+import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { Turns } from '../../../base/turns.ts'
+import { SETUP_MS_MAX } from '../../../cluster/services/limits.ts'
+import { outOfMemoryText } from '../../../cluster/services/resources.ts'
+import type { HealthCheck } from '../../../cluster/services/rows.ts'
+import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { deleteNetns } from '../../../kernel/namespace/netns.ts'
+import { untilEnded } from '../../../kernel/process/adopted.ts'
+import { isProcess } from '../../../kernel/process/processes.ts'
+import { openPorts, socketCount } from '../../../kernel/socket/port-holders.ts'
+import type { DnsServers } from '../../network/dns/servers.ts'
+import type { WayOut } from '../../network/egress/way-out.ts'
+import type { Exclusive } from '../../common/exclusive.ts'
+import type { Needs } from '../../network/parts.ts'
+import { hasEnded } from '../../store/task-record.ts'
+import { Images } from '../images/images.ts'
+import { layerOf, removeLayer } from '../images/layers.ts'
+import { routeMulticast } from '../../network/networks/multicast.ts'
+import type { Networks } from '../../network/networks/networks.ts'
+import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } from './views.ts'
+import { Volumes } from '../volumes/volumes.ts'
+import { backgroundReason } from './background.ts'
+import { TaskCgroups } from './cgroups.ts'
+import { answerDatagrams, netnsOf, openEndpoint, openTap } from '../../network/networks/endpoints.ts'
+import { execPlaceOf } from './exec-place.ts'
+import { ExitWatcher } from './exits.ts'
+import { prepareContainer, taskDirectory, writeTaskFiles } from './files.ts'
+import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
+import { logPath } from './log-files.ts'
+import { withMounts } from './mount-sources.ts'
+import { ensureNetns, isAbandoned, leaveGivenNetns, restoreNetns } from './netns.ts'
+import { ownMounts } from './own-mounts.ts'
+import { planTask } from './plan.ts'
+import { checkPort } from './port-check.ts'
+import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess } from './processes.ts'
+import { leavePlaces, makePlaces } from './secret-files.ts'
+import { StreamsOfTasks } from './streams.ts'
+import { setNetworkSysctls } from './sysctls.ts'
+import { taskView } from './view.ts'
+
+const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
+/** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
+export const STARTS_AT_ONCE = 4
+
+export type TaskParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> & Readonly<{
+  networks: Networks
+  /** What each task has beside its endpoints: names, and a way out of the cluster. */
+  dns: DnsServers
+  wayOut: WayOut
+}>
+
+type Created = Readonly<{ task: TaskRecord; setUp: Promise<void> | null }>
+
+export class Tasks {
+  readonly #parts: TaskParts
+  readonly #changes: Exclusive
+  readonly #clock: Clock
+  readonly #cgroups: TaskCgroups
+  readonly #exits: ExitWatcher
+  readonly #serviceStarts = new Turns(STARTS_AT_ONCE)
+  readonly health: HealthMonitor
+  readonly images: Images
+  readonly volumes: Volumes
+  readonly #streams: StreamsOfTasks
+  /** Settles when the ends of tasks from before a restart are watched: what waits for one needs it. */
+  readonly #recovered = Promise.withResolvers<void>()
+
+  constructor(parts: TaskParts, cgroups = new TaskCgroups(parts.log)) {
+    const { changes, clock, config, log, state } = parts
+    this.#parts = parts
+    this.#changes = changes
+    this.#clock = clock
+    this.#cgroups = cgroups
+    this.#exits = new ExitWatcher(changes, log)
+    this.health = new HealthMonitor(clock)
+    this.images = new Images(parts, clock)
+    this.volumes = new Volumes(parts)
+    this.#streams = new StreamsOfTasks({
+      log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
+      pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
+      tasks: state.tasks, directoryOf: task => taskDirectory(parts, task),
+    })
+  }
+
+  /** All tasks from before a restart. */
+  areRecovered(): void {
+    this.#recovered.resolve()
+  }
+
+  /** Settles when all tasks from before the start are taken up. */
+  get recovered(): Promise<void> {
+    return this.#recovered.promise
+  }
+
+  list(): TaskView[] {
+    return this.#parts.state.tasks.list().map(task => this.#viewOf(task))
+  }
+
+  find(which: string): TaskRecord {
+    return this.#parts.state.tasks.find(which)
+  }
+
+  view(which: string): TaskView {
+    return this.#viewOf(this.find(which))
+  }
+
+  /** The first of these states of health that it reaches; null when it has ended, or has no check. */
+  async reaches(id: string, ...statuses: HealthStatus[]): Promise<HealthStatus | null> {
+    await this.#recovered.promise
+    return this.health.reaches(id, ...statuses)
+  }
+
+  /** Ports at which the network reaches it, "80/tcp"; null when it has ended. @param served see openPorts() */
+  openPorts(id: string, served: readonly string[]): ReadonlySet<string> | null {
+    const task = this.#parts.state.tasks.get(id)
+    if (task === undefined || task.pid === null || !isProcess(task.pid, task.pidStart ?? '')) return null
+    // The name server has one socket of each protocol there.
+    return this.#parts.dns.serves(id) && socketCount(task.pid) === 2 ? new Set() : openPorts(task.pid, served)
+  }
+
+  logPathOf(which: string): string {
+    return logPath(taskDirectory(this.#parts, this.find(which)))
+  }
+
+  /** The configuration has been reloaded. */
+  applyLogLimit(): void {
+    this.#streams.applyLogLimit()
+  }
+
+  /** Whether the task has ended and all of its output is in its log. */
+  isLogComplete(which: string): boolean {
+    const task = this.find(which)
+    return hasEnded(task) && this.#exits.of(task) === undefined
+  }
+
+  /** The task when its process has ended; at once when it has ended already, or never had one. */
+  async ended(which: string): Promise<Pick<TaskRecord, 'error' | 'exitCode' | 'state'>> {
+    const task = this.find(which)
+    await this.#untilWatched(task)
+    await this.#exits.of(task)
+    return task
+  }
+
+  /** A task is listed before it has its process, both during its start and after a restart of the daemon. */
+  async #untilWatched(task: TaskRecord): Promise<void> {
+    await this.#recovered.promise
+    if (!task.complete) await this.#changes.run(() => {})
+  }
+
+  execPlace(which: string, user?: string): ExecPlaceView {
+    return execPlaceOf(this.find(which), user)
+  }
+
+  attachClient(which: string, client: AttachedClient): TaskStdio {
+    return this.#streams.attach(this.find(which), client)
+  }
+
+  /** Tasks live on, and keep their terminals. */
+  closeStreams(): Promise<void> {
+    return this.#streams.close()
+  }
+
+  /** Have the image of a task and all that it mounts, and make the change that runs it. It may take long, so not in a turn. */
+  async withFiles<T>(spec: TaskSpec, change: (ready: TaskSpec) => Promise<T>): Promise<T> {
+    return this.images.withImage(spec, inImage =>
+      withMounts(this.volumes, this.#parts.config.node.name, inImage, change))
+  }
+
+  /**
+   * Creates a task, and waits until it is set up or has ended. It takes its own turns, and holds none while the shim
+   * works.
+   * @param spec  of withFiles()
+   * @param check called in the turn that creates the task; it throws to call the start off
+   */
+  start(spec: TaskSpec, check: () => void): Promise<TaskView> {
+    const create = () => {
+      check()
+      return this.#create(spec)
+    }
+    return spec.service == null ? this.#untilSetUp(this.#changes.run(create))
+      : this.#serviceStarts.run(() => this.#untilSetUp(this.#changes.runSurely(create)))
+  }
+
+  async #create(spec: TaskSpec): Promise<Created> {
+    const task = planTask(this.#parts, this.#parts.networks, this.#parts.wayOut, spec, this.#clock.wallMs())
+    this.add(task)
+    try {
+      this.volumes.settleFor(task, spec.prepared?.volumes ?? new Map())
+      await this.attach(task)
+      if (task.command.length > 0) return { task, setUp: this.#spawn(task, spec) }
+      this.#parts.state.tasks.commit(task, { complete: true })
+      return { task, setUp: null }
+    } catch (error) {
+      await this.discard(task)
+      throw error
+    }
+  }
+
+  async #untilSetUp(creating: Promise<Created>): Promise<TaskView> {
+    const { setUp, task } = await creating
+    try {
+      if (setUp !== null && !await settlesWithin(setUp, SETUP_MS_MAX, this.#clock)) {
+        throw new LimitError(`task "${task.name}" was not set up within ${SETUP_MS_MAX / 1000} seconds; `
+          + 'check that the file systems that it mounts respond', { task: task.name })
+      }
+    } catch (error) {
+      await this.#changes.runSurely(() => this.discard(task))
+      throw error
+    }
+    this.#parts.log.info({ task: task.name, id: task.id, pid: task.pid }, 'task started')
+    return this.#viewOf(task)
+  }
+
+  /** Store a task from planTask(). @throws if the disk refuses; its addresses are free again then */
+  add(task: TaskRecord): void {
+    try {
+      this.#parts.state.tasks.add(task)
+    } catch (error) {
+      for (const { address, network } of task.endpoints) this.#parts.networks.releaseAddress(network, address)
+      this.#parts.wayOut.release(task.wayOut)
+      throw error
+    }
+  }
+
+  /**
+   * Make the namespace and every endpoint that is not held yet, and publish them.
+   * @param isKept its namespace is there: only what went with the last daemon is made, devices held and names served
+   */
+  async attach(task: TaskRecord, isKept = false): Promise<void> {
+    if (task.handedOver !== undefined) return // it has none yet
+    const netns = netnsOf(task)
+    if (!isKept) writeTaskFiles(this.#parts, task)
+    const isNew = !isKept && await ensureNetns(this.#parts, task)
+    const opened = new Map<number, Tap>()
+    try {
+      for (const endpoint of task.endpoints) {
+        if (this.#parts.state.taps.has(endpoint.portId)) continue
+        const network = this.#parts.plane.inUse(this.#parts.networks.find(endpoint.network))
+        const tap = isKept ? openTap(netns, endpoint, this.#parts.plane.tapKind)
+          : await openEndpoint(netns, endpoint, network, this.#parts.plane.tapKind)
+        opened.set(endpoint.portId, tap)
+        this.#noteKind(task, endpoint, tap)
+      }
+      if (!isKept) {
+        await answerDatagrams(this.#parts, task)
+        await routeMulticast(this.#parts, task)
+        await this.#parts.wayOut.attach(task)
+      }
+      if (isNew) setNetworkSysctls(netns, task)
+      this.#parts.dns.look(task, isKept)
+    } catch (error) {
+      for (const tap of opened.values()) closeTap(tap)
+      throw error
+    }
+    if (opened.size === 0) return
+    this.#parts.plane.queueDrops.look(netns, task.endpoints)
+    for (const [portId, tap] of opened) this.#parts.state.taps.set(portId, tap)
+  }
+
+  /** A device keeps the kind that it was made with. */
+  #noteKind(task: TaskRecord, endpoint: EndpointRecord, tap: Tap): void {
+    const { count, steering } = this.#parts.plane.tapKind
+    if (tap.isMultiQueue || count === 1 || steering < 0) return
+    this.#parts.log.info({ task: task.name, device: endpoint.interface },
+      'existing TAP device is single-queue; one packet worker serves it until the task is recreated')
+  }
+
+  /**
+   * Take up a task from before a restart: its process may live, or have ended meanwhile.
+   * @param isHurried what the kernel has kept of it is looked at by the next reconciling
+   */
+  async recover(task: TaskRecord, isHurried: boolean): Promise<void> {
+    this.#cgroups.gather(task)
+    const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
+    this.#streams.takeUp(task, this.#homeOf(task))
+    if (await this.endAbandoned(task)) return
+    if (task.command.length > 0 && !lives) return this.#finish(task)
+    if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
+    await this.attach(task, isHurried && task.givenNetns === null && restoreNetns(this.#parts, task))
+    if (!lives) return
+    this.#watchExit(task, untilEnded(task.pid!, task.pidStart!))
+    this.#watchHealth(task)
+  }
+
+  /**
+   * A change. A task without a process of ours ends with the namespace that somebody else has made for it.
+   * @returns whether that is so
+   */
+  async endAbandoned(task: TaskRecord): Promise<boolean> {
+    if (!isAbandoned(this.#parts, task)) return false
+    this.#update(task, { state: 'exited', exitCode: 0, finishedAt: new Date(this.#clock.wallMs()).toISOString(),
+      error: `network namespace ${task.givenNetns?.path} no longer exists` })
+    await this.#detach(task)
+    this.#parts.log.info({ task: task.name, path: task.givenNetns?.path }, 'task exited: network namespace removed')
+    if (task.remove) await this.discard(task)
+    return true
+  }
+
+  /** A task that had ended before a restart holds nothing in the kernel. */
+  async tidy(task: TaskRecord): Promise<void> {
+    await this.#detach(task)
+    await this.#streams.end(task, this.#homeOf(task))
+    if (task.remove) await this.discard(task)
+  }
+
+  signal(which: string, signal: NodeJS.Signals): void {
+    const task = this.find(which)
+    if (task.pid === null || task.pidStart === null) {
+      throw new ConflictError(`task "${task.name}" is not running`, { task: task.name })
+    }
+    this.#signal(task, signal)
+  }
+
+  /**
+   * Its stop signal, and KILL for what is left after `graceMs`, by default the task's own. A task that is still
+   * being set up is killed at once. It waits for an end, so not in a turn.
+   */
+  async stop(which: string, graceMs?: number): Promise<TaskView> {
+    const task = this.find(which)
+    await this.#untilWatched(task)
+    const ending = this.#exits.of(task)
+    if (ending !== undefined && task.pid !== null) {
+      const hasBegun = task.state !== 'created'
+      this.#update(task, { state: 'stopping' })
+      if (hasBegun) this.#signal(task, task.stopSignal)
+      if (!hasBegun || !await settlesWithin(ending, graceMs ?? task.stopGraceMs, this.#clock)) {
+        this.#signal(task, 'SIGKILL')
+        await ending
+      }
+    }
+    return this.#viewOf(task)
+  }
+
+  /**
+   * It waits for an end, so not in a turn; the removal itself takes one.
+   * @param volumes also those of its own
+   * @param isOwn   the daemon does it by itself, and nobody waits
+   */
+  async remove(which: string, force: boolean, volumes: boolean, isOwn = false): Promise<void> {
+    const task = this.find(which)
+    const withVolumes = volumes || task.remove
+    await this.#recovered.promise
+    const ending = this.#exits.of(task)
+    if (ending !== undefined) {
+      if (!force) throw runningError(task)
+      this.#update(task, { remove: false }) // it is being removed right here
+      this.#signal(task, 'SIGKILL')
+      await ending
+    }
+    const discard = (): Promise<void> => {
+      // It was being started when we looked first.
+      if (!force && this.#exits.of(task) !== undefined) throw runningError(task)
+      return this.discard(task, withVolumes)
+    }
+    await (isOwn ? this.#exits.cleanUp(task, discard) : this.#changes.run(discard))
+    this.#parts.log.info({ task: task.name, id: task.id }, 'task removed')
+  }
+
+  /**
+   * Undo all of a task, whatever of it is there.
+   * @param withVolumes also volumes of its own: of one that never began, or is not kept, too
+   */
+  async discard(task: TaskRecord, withVolumes = task.remove || isHalfMade(task)): Promise<void> {
+    if (!this.#parts.state.tasks.has(task)) return // its namespace's name may belong to a new task by now
+    // It has no process whose end would tell the next daemon to finish this.
+    if (task.command.length === 0) this.#update(task, { state: 'exited', remove: true })
+    await this.#detach(task)
+    await this.#streams.end(task, this.#homeOf(task))
+    // First, for its output may be what has filled the disk.
+    rmSync(taskDirectory(this.#parts, task), { recursive: true, force: true })
+    if (task.image !== null) {
+      removeLayer(this.#parts.config.paths.state, task.id)
+        .catch(error => this.#parts.log.warn({ task: task.name, err: error }, 'failed to delete layer of removed task'))
+    }
+    this.#parts.state.tasks.delete(task)
+    if (withVolumes) this.volumes.removeOwn(task)
+  }
+
+  /** @returns settles when the task is recorded as running, or has ended before that */
+  #spawn(task: TaskRecord, spec: TaskSpec): Promise<void> {
+    this.#cgroups.limit(task)
+    makePlaces(task)
+    const home = this.#homeOf(task)
+    if (task.rootfs !== null) prepareContainer(task.rootfs, home.directory, home.layer, this.#cgroups.groupsOf(task))
+    const mounts = ownMounts(this.#parts, task, home.directory)
+    const started = this.#streams.around(task, home, spec, stdio =>
+      startProcess(task, home, { mounts, contents: spec.contents ?? [], stdio, window: spec.window }))
+    this.#update(task, { complete: true, pid: started.pid, pidStart: started.pidStart,
+      startedAt: new Date(this.#clock.wallMs()).toISOString() })
+    const setUp = started.setUp.then(async isSetUp => {
+      if (isSetUp) await this.#changes.runSurely(() => this.#markRunning(task))
+    })
+    this.#watchExit(task, Promise.allSettled([setUp, started.ended]))
+    return setUp
+  }
+
+  #markRunning(task: TaskRecord): void {
+    const { tasks } = this.#parts.state
+    if (!tasks.has(task) || task.state !== 'created') return
+    tasks.commit(task, { state: 'running' })
+    this.#watchHealth(task)
+  }
+
+  #update(task: TaskRecord, patch: Partial<TaskRecord>): void {
+    this.#parts.state.tasks.update(task, patch)
+  }
+
+  #signal(task: TaskRecord, signal: NodeJS.Signals | number): void {
+    signalTask(task, taskDirectory(this.#parts, task), signal)
+  }
+
+  #watchExit(task: TaskRecord, ended: Promise<unknown>): void {
+    this.#exits.watch(task, ended.then(() => this.#streams.met(task)), () => this.#finish(task))
+  }
+
+  #watchHealth(task: TaskRecord): void {
+    const { health } = task
+    if (health !== null) this.health.watch(task.id, health, () => this.#check(task, health))
+  }
+
+  async #check(task: TaskRecord, { command, tcpPort, timeoutMs }: HealthCheck): Promise<Verdict> {
+    if (tcpPort !== null) return checkPort(task.pid ?? 0, this.#cgroups.pathOf(task), tcpPort)
+    try {
+      const { exitCode, output } = await runBeside(task, this.#homeOf(task), command, timeoutMs)
+      return exitCode === null
+        ? { isWell: false, output: `health check exceeded timeout (${timeoutMs / 1000}s)` }
+        : { isWell: exitCode === 0, output: output === '' && exitCode !== 0 ? `exit code ${exitCode}` : output }
+    } catch (error) {
+      return { isWell: false, output: messageOf(error) }
+    }
+  }
+
+  /** The process has ended: write down how, and let go of what it held. */
+  async #finish(task: TaskRecord): Promise<void> {
+    // Undone already; the namespace of its name may be somebody else's by now.
+    if (!this.#parts.state.tasks.has(task)) return
+    const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? KILLED_EXIT_CODE
+    const finishedAt = new Date(this.#clock.wallMs()).toISOString()
+    this.#streams.release(task)
+    const reason = await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)
+    await this.#streams.flush(task, this.#homeOf(task))
+    this.#update(task, { state: 'exited', pid: null, pidStart: null, exitCode, finishedAt, error: reason })
+    if (exitCode !== 0 && task.resources !== null && (task.oomKilled || this.#cgroups.wasOutOfMemory(task))) {
+      this.#update(task, { oomKilled: true, error: outOfMemoryText(task.resources) })
+    }
+    await this.#detach(task)
+    await this.#streams.end(task, this.#homeOf(task))
+    const { error, name } = task
+    this.#parts.log.info({ task: name, exitCode, ...error === null ? {} : { error } }, 'task exited')
+    if (task.remove && task.complete) await this.discard(task)
+  }
+
+  /** Addresses, ports, leftover processes and the namespace of a task go. */
+  async #detach(task: TaskRecord): Promise<void> {
+    this.health.end(task.id)
+    if (task.complete) restoreNetns(this.#parts, task) // what is left in it is found by its name
+    await leaveGivenNetns(task)
+    const endpoints = task.endpoints
+    this.#update(task, { endpoints: [] })
+    this.#parts.plane.queueDrops.end(netnsOf(task), endpoints)
+    this.#parts.dns.end(task)
+    await this.#parts.wayOut.detach(task)
+    for (const endpoint of endpoints) {
+      this.#parts.networks.releaseAddress(endpoint.network, endpoint.address)
+      this.#parts.state.taps.delete(endpoint.portId)
+    }
+    const home = this.#homeOf(task)
+    const isShared = task.givenNetns !== null || task.handedOver !== undefined // with processes of others
+    if (!isShared) await killRest(home, isHalfMade(task), this.#clock)
+    if (task.places.length > 0) {
+      const others = this.#parts.state.tasks.list().filter(one => one !== task && !hasEnded(one))
+      leavePlaces(task, others, (one, places) => this.#update(one, { places }))
+    }
+    this.#cgroups.remove(task)
+    deleteNetns(home.netns)
+  }
+
+  #homeOf(task: TaskRecord): Home {
+    return { netns: netnsOf(task), directory: taskDirectory(this.#parts, task),
+      layer: task.image === null ? null : layerOf(this.#parts.config.paths.state, task.id),
+      cgroup: this.#cgroups.pathOf(task), limiting: this.#cgroups.limitingOf(task) }
+  }
+
+  #viewOf(task: TaskRecord): TaskView {
+    const { cgroup, directory, limiting } = this.#homeOf(task)
+    const cgroups = task.pid === null ? [] : [...cgroup === null ? [] : [cgroup], ...limiting]
+    return taskView(task, this.#parts.plane.networksInUse(), this.#parts.state.wayOut, { directory, cgroups,
+      health: this.health.of(task.id), dataOf: name => this.volumes.dataOf(name) },
+    this.#parts.state.link?.records.services)
+  }
+}
+
+function runningError(task: TaskRecord): ConflictError {
+  return new ConflictError(`task "${task.name}" is running; stop it before removing, or run \`tapmesh rm -f\``,
+    { task: task.name })
+}

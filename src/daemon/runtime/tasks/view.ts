@@ -1,0 +1,76 @@
+// How tasks are shown.
+import { constants } from 'node:os'
+import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
+import type { ServiceRow } from '../../../cluster/services/rows.ts'
+import { optionsOf } from '../../../cluster/services/task-options.ts'
+import { plugView } from '../../network/egress/show.ts'
+import type { NetworkRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import { hasEnded, recordedOptions } from '../../store/task-record.ts'
+import type { TaskView } from './views.ts'
+import { endpointView, netnsOf } from '../../network/networks/endpoints.ts'
+import type { TaskHealth } from './health.ts'
+import { ownMount } from './own-mounts.ts'
+
+export const hostnameOf = (task: Pick<TaskRecord, 'hostname' | 'id'>): string =>
+  task.hostname ?? task.id.slice(0, HOSTNAME_DIGITS)
+
+/** What does not stand in its record. */
+type Now = Readonly<{
+  /** Where log and files of the task are kept. */
+  directory: string
+  health: TaskHealth | null
+  /** Folders of its control groups. */
+  cgroups: readonly string[]
+  /** Where the files of a volume are. */
+  dataOf: (volume: string) => string
+}>
+
+/** @param services of the cluster, by id */
+export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], wayOut: WayOutRecord | null,
+  { cgroups, dataOf, directory, health }: Now, services: ReadonlyMap<string, Pick<ServiceRow, 'spec'>> = new Map(),
+): TaskView {
+  return {
+    id: task.id,
+    name: task.name,
+    state: task.state,
+    error: task.error,
+    pid: task.pid,
+    exitCode: task.exitCode,
+    hostname: hostnameOf(task),
+    netns: netnsOf(task),
+    givenNetns: task.givenNetns?.path ?? null,
+    directory,
+    command: task.command,
+    user: task.user,
+    runtime: task.runtime,
+    rootfs: task.image === null ? task.rootfs : null,
+    image: task.image?.name ?? null,
+    mounts: task.mounts.map(mount => ({
+      type: mount.type, name: mount.type === 'volume' ? mount.source ?? null : null,
+      source: ownMount(mount, dataOf).source ?? '', target: mount.target, readOnly: mount.readOnly === true,
+    })),
+    readOnly: task.readOnly,
+    ...optionsOf(recordedOptions, task),
+    ...task.stopSignal !== constants.signals.SIGTERM && { stopSignal: task.stopSignal },
+    stopGraceMs: task.stopGraceMs,
+    health,
+    resources: task.resources,
+    oomKilled: task.oomKilled,
+    cgroups: [...cgroups],
+    tty: task.tty,
+    stdin: task.stdin,
+    labels: task.labels,
+    service: task.service,
+    ports: hasEnded(task) ? [] : services.get(task.service?.service ?? '')?.spec.ports ?? [],
+    createdAt: task.createdAt,
+    startedAt: task.startedAt,
+    finishedAt: task.finishedAt,
+    promiscuous: task.promiscuous,
+    remove: task.remove,
+    endpoints: task.endpoints.flatMap(endpoint => {
+      const network = networks.find(one => one.id === endpoint.network)
+      return network === undefined ? [] : [endpointView(task, endpoint, network)]
+    }),
+    wayOut: task.wayOut === null || wayOut === null ? null : plugView(task.wayOut, wayOut),
+  }
+}

@@ -1,0 +1,167 @@
+// Volumes on disk: VOLUMES/NAME/_data has the files, volume.json beside it what is known of them. One
+// is made elsewhere and then gets its name, so whatever has a name is whole; and it loses that first.
+import {
+  chmodSync, chownSync, mkdirSync, opendirSync, readdirSync, readFileSync, renameSync, type Stats, statSync,
+} from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { z } from 'zod'
+import { replaceFile, syncDirectory } from '../../../base/atomic-files.ts'
+import { LimitError } from '../../../base/errors.ts'
+import { makeTaskId } from '../../../base/ids.ts'
+import { errnoName } from '../../../base/storage-error.ts'
+import { VOLUME_NAME } from '../../../cluster/services/mounts.ts'
+import { makeDirectory } from '../../../kernel/directory.ts'
+import { signalProcess } from '../../../kernel/process/processes.ts'
+import { runProgram } from '../../../kernel/process/spawn.ts'
+
+/** Of one node. */
+export const VOLUMES_MAX = 4096
+/** How long files may be copied into a new volume. */
+export const COPY_MS_MAX = 600_000
+const COPY_OUTPUT_OCTETS_MAX = 1000
+/** Whoever copied for a daemon that was killed may still be at it. */
+const REMOVE_TRIES_MAX = 10
+const REMOVE_PAUSE_MS = 100
+const DATA = '_data'
+const FACTS = 'volume.json'
+/** No name of a volume begins so: here they are made and taken apart. */
+const WORKSHOP = '.work'
+
+const facts = z.object({
+  createdAt: z.string(),
+  labels: z.record(z.string(), z.string()).default({}),
+  /** Nobody has named it: it goes with its task. */
+  isOwn: z.boolean().default(false),
+})
+export type VolumeFacts = z.output<typeof facts>
+
+const volumesFolder = (state: string): string => `${state}/volumes`
+
+/** The folder that tasks see. @param state the state folder of the daemon */
+export function volumeData(state: string, name: string): string {
+  return dataIn(`${volumesFolder(state)}/${name}`)
+}
+
+/** @param folder of a volume, or one that is prepared for one */
+export const dataIn = (folder: string): string => `${folder}/${DATA}`
+
+export class VolumeStore {
+  readonly #state: string
+  readonly #folder: string
+
+  constructor(state: string) {
+    this.#state = state
+    this.#folder = volumesFolder(state)
+  }
+
+  names(): string[] {
+    try {
+      return readdirSync(this.#folder).filter(name => VOLUME_NAME.test(name)).sort()
+    } catch (error) {
+      if (errnoName(error) === 'ENOENT') return []
+      throw error
+    }
+  }
+
+  dataOf(name: string): string {
+    return volumeData(this.#state, name)
+  }
+
+  /** null: there is no such volume. */
+  find(name: string): VolumeFacts | null {
+    const found = VOLUME_NAME.test(name) ? statSync(`${this.#folder}/${name}`, { throwIfNoEntry: false }) : undefined
+    if (found === undefined) return null
+    try {
+      return facts.parse(JSON.parse(readFileSync(`${this.#folder}/${name}/${FACTS}`, 'utf8')))
+    } catch {
+      // Somebody has put it there by hand.
+      return { createdAt: found.birthtime.toISOString(), labels: {}, isOwn: false }
+    }
+  }
+
+  isEmpty(name: string): boolean {
+    return isEmptyFolder(this.dataOf(name))
+  }
+
+  /** A folder of the same owner and permissions, as long as it has no name. @returns its path */
+  prepare({ gid, mode, uid }: Pick<Stats, 'gid' | 'mode' | 'uid'>): string {
+    const at = this.#makeWorkFolder()
+    mkdirSync(dataIn(at))
+    chownSync(dataIn(at), uid, gid)
+    chmodSync(dataIn(at), mode & 0o7777)
+    return at
+  }
+
+  /** The same with all files of `source`. @throws Error by cp(1), or when it takes too long */
+  async copy(source: string): Promise<string> {
+    const at = this.#makeWorkFolder()
+    const { exitCode, output } = await runProgram({
+      argv: ['/bin/sh', '-c', 'cp -aT -- "$1" "$2" && sync -f -- "$2"', 'sh', source, dataIn(at)],
+      cwd: '/', env: { PATH: process.env['PATH'] ?? '' },
+    }, COPY_MS_MAX, COPY_OUTPUT_OCTETS_MAX, pid => signalProcess(-pid, 'SIGKILL'))
+    if (exitCode === 0) return at
+    void this.drop(at)
+    throw new Error(exitCode === null ? `copy timed out after ${COPY_MS_MAX / 60_000} minutes` : output.trim())
+  }
+
+  /**
+   * Make a volume, or fill an empty one; what has files stays as it is.
+   * @param prepared of prepare() or copy()
+   * @throws LimitError there are VOLUMES_MAX
+   */
+  settle(name: string, about: VolumeFacts, prepared: string): void {
+    if (this.find(name) !== null) {
+      try {
+        renameSync(dataIn(prepared), this.dataOf(name))
+      } catch (error) {
+        // It has files, or has been given these already.
+        if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes(errnoName(error) ?? '')) throw error
+      }
+      return
+    }
+    if (this.names().length >= VOLUMES_MAX) {
+      throw new LimitError(`limit of ${VOLUMES_MAX} volumes on this node reached; `
+        + 'run `tapmesh volume prune --all` to remove unused volumes', { name })
+    }
+    replaceFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
+    renameSync(prepared, `${this.#folder}/${name}`)
+    syncDirectory(this.#folder)
+  }
+
+  /** Its name is gone when this returns; its files go then, as many as there may be. */
+  remove(name: string): Promise<void> {
+    const at = this.#makeWorkFolder()
+    renameSync(`${this.#folder}/${name}`, `${at}/gone`)
+    syncDirectory(this.#folder)
+    return this.drop(at)
+  }
+
+  /** Take away what has no name. */
+  async drop(prepared: string): Promise<void> {
+    await rm(prepared, { recursive: true, force: true, maxRetries: REMOVE_TRIES_MAX, retryDelay: REMOVE_PAUSE_MS })
+  }
+
+  /** What a daemon before left half-made. */
+  async sweep(): Promise<void> {
+    const workshop = `${this.#folder}/${WORKSHOP}`
+    const left = statSync(workshop, { throwIfNoEntry: false }) === undefined ? [] : readdirSync(workshop)
+    for (const name of left) await this.drop(`${workshop}/${name}`)
+  }
+
+  #makeWorkFolder(): string {
+    const at = `${this.#folder}/${WORKSHOP}/${makeTaskId()}`
+    makeDirectory(at, 0o700)
+    return at
+  }
+}
+
+/** Also one that is not there. */
+function isEmptyFolder(path: string): boolean {
+  if (statSync(path, { throwIfNoEntry: false }) === undefined) return true
+  const folder = opendirSync(path)
+  try {
+    return folder.readSync() === null
+  } finally {
+    folder.closeSync()
+  }
+}

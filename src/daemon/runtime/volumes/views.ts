@@ -1,0 +1,36 @@
+// What the daemon shows of volumes, and what it can be asked to do with them.
+import { z } from 'zod'
+import { labels, time } from '../../common/view-parts.ts'
+
+export const volumeShape = z.strictObject({
+  name: z.string(),
+  createdAt: time,
+  mountpoint: z.string().describe('Directory on this node that holds the volume data'),
+  labels,
+  isOwn: z.boolean().describe('Whether this is an anonymous volume, created for one task'),
+  tasks: z.array(z.string()).describe('Names of the tasks on this node that use the volume, including stopped ones'),
+}).meta({ id: 'Volume' })
+/** A folder that outlives tasks, on this node. */
+export interface VolumeView extends z.output<typeof volumeShape> {}
+
+export type VolumeSpec = { name?: string | undefined; labels: Record<string, string> }
+
+export type VolumePruneSpec = {
+  /** Also those with a name. */
+  all: boolean
+  /** "KEY" or "KEY=VALUE": only those with all of these, and none of the others. */
+  labels: string[]
+  labelsNot: string[]
+}
+
+/** Everything that can be asked about the volumes of this node. */
+export interface VolumeControl {
+  list(): VolumeView[]
+  get(name: string): VolumeView
+  /** One that is there already stays as it is. */
+  create(spec: VolumeSpec): Promise<VolumeView>
+  /** @throws ConflictError that names who uses it */
+  remove(name: string): Promise<void>
+  /** Removes volumes that no task has, and answers their names. */
+  prune(spec: VolumePruneSpec): Promise<string[]>
+}

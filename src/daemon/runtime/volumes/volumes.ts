@@ -1,0 +1,183 @@
+// The volumes of this node: who uses them, and what people ask of them.
+import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { makeTaskId } from '../../../base/ids.ts'
+import { hasLabel } from '../../../base/labels.ts'
+import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/mounts.ts'
+import type { Exclusive } from '../../common/exclusive.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { dataIn, type VolumeFacts, VolumeStore } from './store.ts'
+import type { VolumeControl, VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
+
+type Parts = Needs<'config' | 'log' | 'state'>
+
+/** Of a volume that nobody has prepared: Docker's. */
+const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
+
+export class Volumes {
+  readonly #parts: Parts
+  readonly store: VolumeStore
+  /** The volumes of each task that is being prepared. */
+  readonly #reserved = new Set<readonly string[]>()
+  /** The names of the tasks that mount each volume. */
+  readonly #users = new Map<string, Set<string>>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.store = new VolumeStore(parts.config.paths.state)
+    this.#clear(this.store.sweep())
+    parts.state.tasks.watch((_, after, before) => {
+      if (before === undefined) {
+        for (const name of volumesOf(after!)) {
+          this.#users.set(name, (this.#users.get(name) ?? new Set<string>()).add(after!.name))
+        }
+      } else if (after === undefined) {
+        for (const name of volumesOf(before)) this.#release(name, before.name)
+      }
+    })
+  }
+
+  #release(volume: string, task: string): void {
+    const users = this.#users.get(volume)
+    users?.delete(task)
+    if (users?.size === 0) this.#users.delete(volume)
+  }
+
+  list(): VolumeView[] {
+    return this.store.names().flatMap(name => this.#viewOf(name) ?? [])
+  }
+
+  get(name: string): VolumeView {
+    const view = this.#viewOf(name)
+    if (view === null) throw new NotFoundError(`no such volume on this node: ${name}`, { name })
+    return view
+  }
+
+  /** Where its files are; while it has no name, in the folder that was prepared for it. */
+  dataOf(name: string, prepared?: string): string {
+    return prepared === undefined ? this.store.dataOf(name) : dataIn(prepared)
+  }
+
+  /** It has no files, and no task that could be about to write some. */
+  isNew(name: string): boolean {
+    return this.store.find(name) === null || !this.#users.has(name) && this.store.isEmpty(name)
+  }
+
+  /**
+   * Make the volumes of a task that is about to begin, or let them be. In its turn, when the task is
+   * written down.
+   * @param prepared folders by volume
+   */
+  settleFor(task: TaskRecord, prepared: ReadonlyMap<string, string>): void {
+    for (const { isOwn = false, labels = {}, source = '', type } of task.mounts) {
+      const isReplaced = prepared.has(source) && this.usersOf(source).every(name => name === task.name)
+      if (type !== 'volume' || this.store.find(source) !== null && !isReplaced) continue
+      this.settle(source, { labels, isOwn, createdAt: task.createdAt }, prepared.get(source) ?? null)
+    }
+  }
+
+  /** Keeps a starting task's volumes from being removed: it would get empty ones. @returns the release */
+  reserve(mounts: TaskRecord['mounts']): () => void {
+    const names = volumesOf({ mounts })
+    this.#reserved.add(names)
+    return () => void this.#reserved.delete(names)
+  }
+
+  #isReserved(name: string): boolean {
+    return [...this.#reserved].some(names => names.includes(name))
+  }
+
+  /** Names of the tasks that have it, ended ones too. */
+  usersOf(name: string): string[] {
+    return [...this.#users.get(name) ?? []]
+  }
+
+  create({ labels, name = makeTaskId() }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
+    checkVolumeName(name)
+    if (this.store.find(name) === null) {
+      this.settle(name, { labels, isOwn, createdAt: new Date(wallMs).toISOString() }, null)
+    }
+    return this.get(name)
+  }
+
+  /** @param prepared null: it is to be empty */
+  settle(name: string, about: VolumeFacts, prepared: string | null): void {
+    const folder = prepared ?? this.store.prepare(EMPTY_FOLDER)
+    try {
+      this.store.settle(name, about, folder)
+    } finally {
+      this.drop(folder)
+    }
+  }
+
+  remove(name: string): void {
+    const { tasks } = this.get(name)
+    if (tasks.length > 0) {
+      throw new ConflictError(`volume "${name}" is in use by ${listOf(tasks)}; remove the tasks that use it first, `
+        + 'including stopped ones', { name })
+    }
+    if (this.#isReserved(name)) {
+      throw new ConflictError(`volume "${name}" is in use by a task that is starting; remove that task first`, { name })
+    }
+    this.#clear(this.store.remove(name))
+  }
+
+  /** What was made for this task alone goes with it. */
+  removeOwn(task: Pick<TaskRecord, 'mounts'>): void {
+    const own = task.mounts.filter(({ isOwn, type }) => type === 'volume' && isOwn === true)
+    for (const { source = '' } of own) {
+      if (this.store.find(source) !== null && !this.#users.has(source)) this.#clear(this.store.remove(source))
+    }
+  }
+
+  prune({ all, labels, labelsNot }: VolumePruneSpec): string[] {
+    const gone = this.list().filter(volume => volume.tasks.length === 0 && (all || volume.isOwn)
+      && !this.#isReserved(volume.name)
+      && labels.every(label => hasLabel(volume.labels, label)) && !labelsNot.some(label => hasLabel(volume.labels, label)))
+    for (const { name } of gone) this.remove(name)
+    return gone.map(({ name }) => name)
+  }
+
+  #viewOf(name: string): VolumeView | null {
+    const found = this.store.find(name)
+    return found === null ? null : { name, ...found, mountpoint: this.store.dataOf(name), tasks: this.usersOf(name) }
+  }
+
+  /** Take away what was prepared, if no volume has it. */
+  drop(prepared: string): void {
+    this.#clear(this.store.drop(prepared))
+  }
+
+  /** Files that have no name any more: the next daemon tries again. */
+  #clear(going: Promise<void>): void {
+    going.catch(error => this.#parts.log.warn({ err: error }, 'failed to delete data of removed volume'))
+  }
+}
+
+/** @throws UsageError */
+export function checkVolumeName(name: string): void {
+  if (VOLUME_NAME.test(name)) return
+  throw new UsageError(`invalid volume name "${name}": use 1 to ${VOLUME_NAME_MAX} letters, digits, "_", "." `
+    + 'and "-", starting with a letter or digit; for a host directory, use an absolute path', { name })
+}
+
+export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: () => number): VolumeControl {
+  return {
+    list: () => volumes.list(),
+    get: name => volumes.get(name),
+    create: spec => changes.run(() => volumes.create(spec, spec.name === undefined, wallMs())),
+    remove: name => changes.run(() => volumes.remove(name)),
+    prune: spec => changes.run(() => volumes.prune(spec)),
+  }
+}
+
+function volumesOf({ mounts }: Pick<TaskRecord, 'mounts'>): string[] {
+  return mounts.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : [])
+}
+
+const TOLD_MAX = 3
+
+function listOf(tasks: readonly string[]): string {
+  const told = tasks.slice(0, TOLD_MAX).map(name => `"${name}"`).join(', ')
+  return `task ${told}${tasks.length > TOLD_MAX ? ` and ${tasks.length - TOLD_MAX} more` : ''}`
+}

@@ -1,0 +1,63 @@
+// The cluster's records as the machines of cluster/services/ take them.
+import { isHeld } from '../../../cluster/leases/allocator.ts'
+import type { ContentKind } from '../../../cluster/secrets/limits.ts'
+import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
+import type { ServiceTables } from '../../../cluster/services/changes.ts'
+import type { NetworkFact, NodeFact, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
+import { type PortConflict, portConflicts } from '../../../cluster/services/port-claims.ts'
+import { leaseKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import type { ClusterRecords } from './records.ts'
+
+/** All nodes that are known, those that are not here among them. */
+export function nodeFacts(records: ClusterRecords): NodeFact[] {
+  return [...records.facts.nodes.values()]
+}
+
+/** Names of secrets and configs. */
+export function contentFacts({ contents }: ClusterRecords): Record<ContentKind, NetworkFact[]> {
+  const named = (kind: ContentKind) => [...contents[kind]].map(([id, { name }]) => ({ id, name }))
+  return { secret: named('secret'), config: named('config') }
+}
+
+export function serviceFacts(records: ClusterRecords): ServiceFact[] {
+  return [...records.facts.services.values()]
+}
+
+/** What the rows that a command writes depend on. */
+export function serviceTables(records: ClusterRecords): ServiceTables {
+  return { rows: records.facts.rows, rollouts: records.facts.rollouts, tasks: taskFacts(records) }
+}
+
+/** By which is decided what a node is handed. */
+export function rightsFacts(records: ClusterRecords, nodeId: string): RightsFacts {
+  return { services: records.services, rollouts: records.rollouts, tasks: taskFacts(records),
+    nodeSpec: records.nodeSpecs.get(nodeId), nodeLabels: records.nodes.get(nodeId)?.labels ?? {} }
+}
+
+/** Rows of the tasks of one node, by task id. */
+export function tasksOf(records: ClusterRecords, nodeId: string): Map<string, ServiceTaskRow> {
+  return new Map(taskFacts(records).filter(task => task.node === nodeId)
+    .map(({ id, node: _, isHidden: __, ...row }) => [id, row]))
+}
+
+/** Tasks of all nodes, those of nodes that are not here among them. */
+export function taskFacts(records: ClusterRecords): TaskFact[] {
+  return [...records.facts.tasks.values()]
+}
+
+/** Published ports that are not served because concurrent changes gave them to two services. */
+export function portConflictsOf({ facts }: ClusterRecords): PortConflict[] {
+  return portConflicts(facts.publishing.map(({ id, spec }) => ({ id, spec, createdAt: facts.rows.get(id)!.createdAt })))
+}
+
+/** The services with their addresses by network id, and without the ports that they have lost to another. */
+export function servedFacts(records: ClusterRecords): (ServiceFact & { vips: ReadonlyMap<string, string> })[] {
+  const lost = new Set(portConflictsOf(records).map(({ port }) => port))
+  return serviceFacts(records).map(({ spec, ...service }) => ({
+    ...service, spec: { ...spec, ports: spec.ports.filter(port => !lost.has(port)) },
+    vips: new Map(spec.task.networks.flatMap(({ id: network }) => {
+      const lease = records.leases.get(leaseKey(network, { kind: 'vip', service: service.id }))
+      return isHeld(lease) ? [[network, lease.address]] : []
+    })),
+  }))
+}

@@ -1,0 +1,65 @@
+// What the daemon's own tables (networks, tasks) need of the cluster: its rows, and a way to write
+// those that are this node's to write.
+import { ConflictError } from '../../../base/errors.ts'
+import type { Identity } from '../../../cluster/identity/identity.ts'
+import type { MeshAddress } from '../../../cluster/mesh/address.ts'
+import type { Contact } from '../../../cluster/mesh/contact.ts'
+import type { RpcClient } from '../../../cluster/rpc/client.ts'
+import type { SealingRow } from '../../../cluster/sealing/rows.ts'
+import type { DrainCounters } from '../../../cluster/services/drains.ts'
+import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { SealingView } from './views.ts'
+import type { ClusterRecords } from './records.ts'
+
+/** Sealed networks, by their ids. */
+export interface SealingLink {
+  /** For a task that is to join it. @throws ConflictError that says why this node has none */
+  awaitKey(network: string): Promise<void>
+  /** This node has endpoints in these networks now. Returns its sealing rows, by key. */
+  serve(networks: ReadonlySet<string>): Map<string, SealingRow>
+  /** For the packet workers, with the image of this number; the same list as long as nothing is different. */
+  tunnels(generation: number): readonly SealedTunnel[]
+  view(network: string): SealingView
+}
+
+export interface ClusterLink {
+  readonly nodeId: string
+  /** By which other nodes know this one, and it them. */
+  readonly identity: Identity
+  readonly records: ClusterRecords
+  readonly sealing: SealingLink
+  readonly rpc: RpcClient
+  /** It may write signed rows. */
+  readonly isManager: boolean
+  /** A member is missing: it may live on, and decide things on its side of a split. */
+  readonly isSplit: boolean
+  /** The tables were found equal with those of another node, or this one begins the cluster. */
+  readonly isCaughtUp: boolean
+  /** The packet path was given all that the rows say. */
+  readonly isFollowed: boolean
+  /** Rows of tasks of services that this node wrote before it was stopped, by task id. */
+  readonly restoredTasks: ReadonlyMap<string, ServiceTaskRow>
+  /** What was said about tasks that are about to stop. */
+  readonly drainCounters: DrainCounters
+  /** Managers that are here, this node perhaps among them. */
+  managers(): { id: string; address: MeshAddress }[]
+  /** Rows that are this node's to write, all at once. Signed tables: see checkManager(). */
+  write(writes: readonly Write[]): void
+  /** A message that fits into a datagram, to the node of this id. It may be lost. */
+  send(to: string, octets: Uint8Array): void
+  /** How well this node hears that of this id; null when it has not met it. */
+  contact(nodeId: string): Contact | null
+  /** Ask all nodes that were not heard for a moment for a sign of life. */
+  callAll(): void
+  /** @throws ConflictError on a worker; @param what what only managers do: "create networks" */
+  checkManager(what: string): void
+  /** @throws StorageError when rows that are written now would not outlive a restart */
+  checkDisk(): void
+}
+
+export function notInCluster(): ConflictError {
+  return new ConflictError(
+    'this node is not part of a cluster; run `tapmesh init` to create one, or `tapmesh join` to join one')
+}

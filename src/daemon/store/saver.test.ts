@@ -1,0 +1,61 @@
+// What must outlive the daemon while the disk refuses: people are told, the rest waits for it.
+import test from 'ava'
+import { pino } from 'pino'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { SAVE_AGAIN_MS, Saver, type UnsavedFiles } from './saver.ts'
+
+/** A disk that refuses on demand, and a clock that rings when it is told to. */
+function world() {
+  const disk = { isFull: false, value: 0, saved: 0, tries: 0 }
+  const unsaved: UnsavedFiles = new Map()
+  const clock = new FakeClock(77)
+  const saver = new Saver({
+    path: '/a/b', unsaved, clock, log: pino({ level: 'silent' }),
+    write: () => {
+      disk.tries += 1
+      if (disk.isFull) throw new Error('disk full')
+      disk.saved = disk.value
+    },
+  })
+  return { disk, saver, unsaved, ring: () => clock.advance(SAVE_AGAIN_MS) }
+}
+
+test('what is asked for is refused while the disk is full, and not after it', t => {
+  const { disk, saver, unsaved } = world()
+  disk.isFull = true
+  t.throws(() => saver.save(), { message: 'disk full' })
+  t.deepEqual([...unsaved.values()], [{ path: '/a/b', error: 'disk full', sinceMs: 77 }])
+  disk.isFull = false
+  disk.value = 2
+  saver.save()
+  t.is(disk.saved, 2)
+  t.is(unsaved.size, 0)
+})
+
+test('what has happened waits for the disk, and comes there as it is then', t => {
+  const { disk, ring, saver, unsaved } = world()
+  disk.isFull = true
+  for (disk.value = 1; disk.value < 5; disk.value += 1) saver.saveSurely()
+  t.is(disk.tries, 1, 'a full disk is not asked at each change')
+  ring()
+  t.is(disk.tries, 2)
+  disk.isFull = false
+  ring()
+  t.is(disk.saved, 5)
+  t.is(unsaved.size, 0)
+  ring()
+  t.is(disk.tries, 3, 'and then it is left alone')
+})
+
+test('who ends tries once more, and then never again', t => {
+  const { disk, ring, saver, unsaved } = world()
+  disk.isFull = true
+  saver.saveSurely()
+  saver.close()
+  t.is(disk.tries, 2)
+  t.is(unsaved.size, 0)
+  disk.isFull = false
+  ring()
+  saver.saveSurely()
+  t.is(disk.tries, 2)
+})

@@ -1,0 +1,87 @@
+// Keeps one thing on disk that must outlive the daemon. What people ask for is refused while the disk
+// does not take it; what has happened by itself is kept in memory and saved as soon as it does.
+import { type Alarm, makeAlarm } from '../../base/alarm.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+
+/** How often the disk is asked again. */
+export const SAVE_AGAIN_MS = 1000
+
+/** What is not on disk, and why. */
+type Unsaved = Readonly<{ path: string; error: string; sinceMs: number }>
+
+/** Of all savers of a daemon: by path. */
+export type UnsavedFiles = Map<string, Unsaved>
+
+export type SaverParts = Readonly<{
+  /** The file that it is about. */
+  path: string
+  /** Bring all of it to disk, or throw and leave there what was there. */
+  write: () => void
+  unsaved: UnsavedFiles
+  clock: Clock
+  log: Log
+}>
+
+export class Saver {
+  readonly #parts: SaverParts
+  readonly #alarm: Alarm
+  #isClosed = false
+
+  constructor(parts: SaverParts) {
+    this.#parts = parts
+    this.#alarm = makeAlarm(parts.clock)
+  }
+
+  get isWaiting(): boolean {
+    return this.#parts.unsaved.has(this.#parts.path)
+  }
+
+  /** Save, for somebody who is told when that cannot be. @throws whatever `write` does */
+  save(): void {
+    const { path, unsaved, write } = this.#parts
+    try {
+      write()
+    } catch (error) {
+      this.#failed(error as Error)
+      throw error
+    }
+    if (!unsaved.delete(path)) return
+    this.#alarm.clear()
+    this.#parts.log.info({ path }, 'state saved after earlier failure')
+  }
+
+  /** Save what has happened already: now, or when the disk takes it. */
+  saveSurely(): void {
+    if (!this.isWaiting && !this.#isClosed) this.#try()
+  }
+
+  /** The last attempt; nothing is saved after it. */
+  close(): void {
+    if (this.isWaiting) this.#try()
+    this.#isClosed = true
+    this.#alarm.clear()
+    const { log, path, unsaved } = this.#parts
+    const left = unsaved.get(path)
+    if (left !== undefined) log.error({ path, reason: left.error }, 'failed to save state; changes are lost')
+    unsaved.delete(path)
+  }
+
+  #try(): void {
+    try {
+      this.save()
+    } catch {
+      // It is told, and tried again.
+    }
+  }
+
+  #failed(error: Error): void {
+    const { clock, log, path, unsaved } = this.#parts
+    const before = unsaved.get(path)
+    unsaved.set(path, { path, error: error.message, sinceMs: before?.sinceMs ?? clock.wallMs() })
+    if (before?.error !== error.message) {
+      log.error({ path, err: error }, 'failed to save state; retrying every second')
+    }
+    this.#alarm.set(SAVE_AGAIN_MS, () => this.#try())
+  }
+}

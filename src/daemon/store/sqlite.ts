@@ -1,0 +1,171 @@
+// An SQLite file that is created whole or not at all, has one user, and is left as it is when it is corrupt.
+import { accessSync, closeSync, constants, openSync, rmSync, statfsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { DatabaseSync, type StatementSync } from 'node:sqlite'
+import { replaceWith } from '../../base/atomic-files.ts'
+import { ConfigError, TapmeshError } from '../../base/errors.ts'
+import { errnoName, isThere, StorageError, unwritable } from '../../base/storage-error.ts'
+import { makeDirectory } from '../../kernel/directory.ts'
+
+/** Primary result codes of SQLite, and what it was that the system refused. */
+const SQLITE_BUSY = 5
+const DAMAGED = [11, 26]
+const REFUSED: Readonly<Record<number, string>> = {
+  3: 'EACCES', 7: 'ENOMEM', 8: 'EROFS', 10: 'EIO', 13: 'ENOSPC', 14: 'EACCES',
+}
+/** A file that ends too early (an extended code of 10). */
+const SQLITE_IOERR_SHORT_READ = 522
+const FORMAT = 1
+
+export type DatabaseKind = Readonly<{
+  /** PRAGMA application_id, so that no other file is mistaken for this one. */
+  applicationId: number
+  schema: string
+  /** What to do about a corrupt file if there is no backup. */
+  remedy: (path: string) => string
+}>
+
+export class Database {
+  readonly path: string
+  readonly #kind: DatabaseKind
+  readonly #sqlite: DatabaseSync
+
+  /**
+   * Opens the file, or creates it if there is none.
+   * @throws ConfigError if it is corrupt, of another kind or format, or in use
+   * @throws StorageError if it cannot be written at all; an existing file opens on a full disk
+   */
+  constructor(path: string, kind: DatabaseKind, { mustExist = false } = {}) {
+    this.path = path
+    this.#kind = kind
+    let sqlite: DatabaseSync | undefined
+    try {
+      if (!isThere(path)) {
+        if (mustExist) throw this.corrupt('the file is missing')
+        if (isThere(`${path}-wal`)) throw this.corrupt(`the file is missing, but ${path}-wal exists`)
+        makeDirectory(dirname(path), 0o700)
+        replaceWith(path, fresh => create(fresh, kind))
+      }
+      this.#sqlite = sqlite = new DatabaseSync(path)
+      this.#configure()
+    } catch (error) {
+      sqlite?.close()
+      throw this.explain(error)
+    }
+  }
+
+  prepare(sql: string): StatementSync {
+    return this.#sqlite.prepare(sql)
+  }
+
+  /** @throws ConfigError */
+  all(sql: string): Record<string, unknown>[] {
+    try {
+      return this.prepare(sql).all()
+    } catch (error) {
+      throw this.explain(error)
+    }
+  }
+
+  /**
+   * All or nothing, and on disk when this returns.
+   * @param isSynced false: it survives the process, but may not survive a power failure
+   * @throws StorageError
+   */
+  transaction(work: () => void, isSynced = true): void {
+    try {
+      this.#sqlite.exec(`PRAGMA synchronous = ${isSynced ? 'FULL' : 'NORMAL'}; BEGIN IMMEDIATE`)
+      work()
+      this.#sqlite.exec('COMMIT')
+    } catch (error) {
+      if (this.#sqlite.isTransaction) this.#sqlite.exec('ROLLBACK')
+      throw this.explain(error, what =>
+        new StorageError(`cannot write the store ${this.path}: ${what}`, this.path, null, error))
+    }
+  }
+
+  close(): void {
+    this.#sqlite.close()
+  }
+
+  corrupt(what: string, cause?: unknown): ConfigError {
+    const { path } = this
+    return new ConfigError(`the store ${path} is corrupt (${what}); restore it from a backup, or `
+      + this.#kind.remedy(path), { path }, cause)
+  }
+
+  /**
+   * Translates an error of SQLite or the system.
+   * @param otherwise for an error that is neither the disk's refusal nor another process's lock
+   */
+  explain(error: unknown, otherwise = (what: string): TapmeshError => this.corrupt(what, error)): TapmeshError {
+    if (error instanceof TapmeshError) return error
+    const { path } = this
+    const { errcode = 0, message } = error as Error & { errcode?: number }
+    const code = errcode & 0xff
+    if (code === SQLITE_BUSY) {
+      return new ConfigError(`the store ${path} is in use by another process; is another daemon running?`,
+        { path }, error)
+    }
+    if (DAMAGED.includes(code) || errcode === SQLITE_IOERR_SHORT_READ) return this.corrupt(message, error)
+    const refused = errnoName(error) ?? (REFUSED[code] === undefined ? null : refusalOf(path) ?? REFUSED[code])
+    return refused === null ? otherwise(message) : unwritable(path, error, refused)
+  }
+
+  /**
+   * WAL, because a commit is one append and one fsync, and a torn one is recognised by its checksum;
+   * FULL, because only then is it on disk at once; EXCLUSIVE keeps a second daemon out and needs no
+   * shared memory (SQLite, "Write-Ahead Logging" sections 2 and 8).
+   */
+  #configure(): void {
+    const { path } = this
+    const pragma = (text: string): unknown => Object.values(this.prepare(`PRAGMA ${text}`).get() ?? {})[0]
+    this.#sqlite.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA cell_size_check = ON')
+    if (pragma('application_id') !== this.#kind.applicationId) throw this.corrupt('not a tapmesh database')
+    const format = Number(pragma('user_version'))
+    if (format !== FORMAT) {
+      throw new ConfigError(`the store ${path} has format ${format}, but this version supports format ${FORMAT}; use `
+        + 'the version of tapmesh that wrote it', { path, format })
+    }
+    const mode = pragma('journal_mode = WAL')
+    if (mode !== 'wal') throw this.corrupt(`unexpected journal mode ${String(mode)}`)
+    // The first write takes the lock, which is kept from then on.
+    this.#sqlite.exec('PRAGMA synchronous = FULL; BEGIN IMMEDIATE; COMMIT')
+    const faults = this.all('PRAGMA quick_check(3)').map(fault => fault['quick_check']).join('; ')
+    if (faults !== 'ok') throw this.corrupt(faults)
+  }
+}
+
+/** Removes a database that nobody has open. There may be none. @throws StorageError */
+export function removeDatabase(path: string): void {
+  try {
+    for (const ending of ['-wal', '-journal', '']) rmSync(`${path}${ending}`, { force: true })
+  } catch (error) {
+    throw unwritable(path, error)
+  }
+}
+
+function create(path: string, { applicationId, schema }: DatabaseKind): void {
+  removeDatabase(path)
+  // SQLite gives its other files the mode of this one.
+  closeSync(openSync(path, 'wx', 0o600))
+  const sqlite = new DatabaseSync(path)
+  try {
+    sqlite.exec(`PRAGMA synchronous = EXTRA; BEGIN; ${schema}
+      PRAGMA application_id = ${applicationId}; PRAGMA user_version = ${FORMAT}; COMMIT`)
+  } finally {
+    sqlite.close()
+  }
+}
+
+/** SQLite keeps to itself what the system said; here it is asked once more. */
+function refusalOf(path: string): string | null {
+  const directory = dirname(path)
+  try {
+    accessSync(directory, constants.W_OK)
+    if (isThere(path)) accessSync(path, constants.W_OK) // opening and closing it would release SQLite's lock
+    return statfsSync(directory).bfree === 0 ? 'ENOSPC' : null
+  } catch (error) {
+    return errnoName(error)
+  }
+}

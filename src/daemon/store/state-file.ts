@@ -1,0 +1,260 @@
+// The local state on disk: state.db has one JSON row for each record and each setting.
+//
+// Releases up to 3c06d54 keep all of it in state.json, so that file says which of the two is valid. With format 1 it
+// holds the state, and any state.db is a leftover. With format 2 it is a marker, which those releases refuse to load.
+// Migration and export write the new copy first and replace state.json last, so they can be interrupted anywhere.
+import { readFileSync } from 'node:fs'
+import type { StatementSync } from 'node:sqlite'
+import { z } from 'zod'
+import { replaceFile } from '../../base/atomic-files.ts'
+import type { Clock } from '../../base/clock.ts'
+import { ConfigError, LimitError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { errnoName, isThere, storageText, unwritable } from '../../base/storage-error.ts'
+import { damagedStateName } from './damaged-states.ts'
+import { Saver, type UnsavedFiles } from './saver.ts'
+import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
+import { emptyState, settings, type State, TABLES } from './state.ts'
+import type { RowKind, StateWriter } from './table.ts'
+import { issuesOf } from './task-record.ts'
+
+export const STATE_OCTETS_MAX = 64 << 20
+
+const JSON_FILE = 'state.json'
+const MARKER = JSON.stringify({ format: 2, note: 'The state is in state.db. Do not remove this file. To go back to '
+  + 'an older release, run `tapmesh daemon --export-state` with the newer one first.' })
+
+const STATE_DB: DatabaseKind = {
+  applicationId: 0x544d534c, // "TMSL"
+  schema:
+    'CREATE TABLE records (kind TEXT NOT NULL, key TEXT NOT NULL, json TEXT NOT NULL, UNIQUE (kind, key)) STRICT;',
+  remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
+}
+
+const list = z.array(z.unknown())
+const jsonFile = z.discriminatedUnion('format', [
+  z.looseObject({ format: z.literal(1), nextPortId: z.int(), networks: list, vteps: list, tasks: list }),
+  z.object({ format: z.literal(2) }),
+])
+
+type Row = Readonly<{ kind: RowKind; key: string; value: unknown }>
+/** `json` is null for a row to delete. */
+type Write = Readonly<{ kind: RowKind; key: string; json: string | null }>
+
+type Parts = Readonly<{ directory: string; clock: Clock; log: Log }>
+
+export class StateFile implements StateWriter {
+  /** The valid records that were on disk. */
+  readonly loaded: State
+  readonly unsaved: UnsavedFiles = new Map()
+  readonly #directory: string
+  readonly #path: string
+  readonly #saver: Saver
+  /** Null until the migration has created it. */
+  #database: Database | null = null
+  #statements: Readonly<{ put: StatementSync; remove: StatementSync }> | undefined
+  #isMarked: boolean
+  /** Facts that are not on disk yet, by kind and key. Before the migration, that is every record. */
+  readonly #pending = new Map<string, Write>()
+  #request: Write | null = null
+  /** Invalid records as JSON, until they are copied to a file of their own. */
+  #damaged: string | null = null
+  readonly #sizes = new Map<string, number>()
+  #size = 0
+
+  /**
+   * Reads the state, and changes nothing.
+   * @throws ConfigError if a file is corrupt or in use; it is left as it is
+   */
+  constructor({ clock, directory, log }: Parts) {
+    this.#directory = directory
+    this.#path = `${directory}/state.db`
+    this.#saver = new Saver({ path: this.#path, unsaved: this.unsaved, clock, log, write: () => this.#write() })
+    const json = readJsonFile(`${directory}/${JSON_FILE}`)
+    this.#isMarked = json?.format === 2
+    if (json?.format !== 1 && (this.#isMarked || isThere(this.#path))) {
+      this.#database = new Database(this.#path, STATE_DB, { mustExist: true })
+    }
+    this.loaded = this.#load(json?.format === 1 ? rowsOfJson(json) : this.#readRows(), log)
+  }
+
+  /** Migrates the state of an older release: now, or as soon as the disk has room. */
+  start(): void {
+    this.#saver.saveSurely()
+  }
+
+  stop(): void {
+    if (this.#isMarked && this.#pending.size > 0) this.#saver.saveSurely()
+    this.#saver.close()
+    this.#database?.close()
+  }
+
+  commit(kind: RowKind, key: string, value: unknown): void {
+    const json = JSON.stringify(value)
+    const { error } = schemaOf({ kind, key }).safeParse(JSON.parse(json))
+    if (error !== undefined) {
+      throw new ConfigError(`cannot save state: ${labelOf({ kind, key, value })} is invalid (${issuesOf(error)})`)
+    }
+    const request = { kind, key, json }
+    if (this.#size - (this.#sizes.get(idOf(request)) ?? 0) + json.length > STATE_OCTETS_MAX) {
+      throw new LimitError(`the state of this node would exceed ${STATE_OCTETS_MAX} bytes; `
+        + 'run `tapmesh rm` to remove tasks')
+    }
+    this.#request = request
+    try {
+      this.#saver.save()
+    } finally {
+      this.#request = null
+    }
+    this.#count(request)
+  }
+
+  note(kind: RowKind, key: string, value: unknown): void {
+    this.#queue({ kind, key, json: JSON.stringify(value) ?? null })
+    queueMicrotask(() => { if (this.#pending.size > 0) this.#saver.saveSurely() })
+  }
+
+  /** Moves the state back to state.json, for releases up to 3c06d54. Call it in place of start() and stop(). */
+  export(): void {
+    if (this.#database === null) return
+    try {
+      this.#keepDamaged()
+      this.#replace(JSON_FILE, JSON.stringify({ format: 1, ...this.loaded }, null, 1))
+    } finally {
+      this.#database.close()
+    }
+    removeDatabase(this.#path)
+  }
+
+  #readRows(): Row[] {
+    return this.#database?.all('SELECT kind, key, json FROM records ORDER BY rowid').map(({ json, key, kind }) =>
+      ({ kind: kind as RowKind, key: key as string, value: parseOrKeep(json as string) })) ?? []
+  }
+
+  #load(rows: readonly Row[], log: Log): State {
+    const state = emptyState()
+    const skipped: { row: Row; reason: string }[] = []
+    for (const row of rows) {
+      const { data, error } = schemaOf(row).safeParse(row.value)
+      if (error !== undefined) {
+        skipped.push({ row, reason: issuesOf(error) })
+        if (this.#database !== null) this.#queue({ ...row, json: null })
+        continue
+      }
+      const { kind } = row
+      if (kind === 'settings') Object.assign(state, { [row.key]: data })
+      else (state[kind] as unknown[]).push(data)
+      const key = kind === 'settings' ? row.key : TABLES[kind].keyOf(data as never)
+      const write = { kind, key, json: JSON.stringify(data) }
+      if (this.#database === null) this.#queue(write)
+      else this.#count(write)
+    }
+    if (skipped.length > 0) this.#damaged = JSON.stringify(skipped.map(({ row }) => row))
+    for (const { reason, row } of skipped) {
+      log.error({ record: labelOf(row), reason, keptIn: `${this.#directory}/${damagedStateName(this.#damaged!)}` },
+        'skipped invalid record in state file')
+    }
+    const portIds = state.tasks.flatMap(task => task.endpoints.map(({ portId }) => portId + 1))
+    return { ...state, nextPortId: Math.max(state.nextPortId, ...portIds) }
+  }
+
+  #queue(write: Write): void {
+    this.#pending.set(idOf(write), write)
+    this.#count(write)
+  }
+
+  #count(write: Write): void {
+    const id = idOf(write)
+    this.#size += (write.json?.length ?? 0) - (this.#sizes.get(id) ?? 0)
+    if (write.json === null) this.#sizes.delete(id)
+    else this.#sizes.set(id, write.json.length)
+  }
+
+  #write(): void {
+    if (this.#database === null) {
+      removeDatabase(this.#path)
+      this.#database = new Database(this.#path, STATE_DB)
+    }
+    this.#keepDamaged()
+    if (!this.#isMarked) {
+      // Without the request, which must not stay in the database if the marker cannot be written.
+      this.#transact(this.#database, null)
+      this.#replace(JSON_FILE, MARKER)
+      this.#isMarked = true
+    }
+    this.#transact(this.#database, this.#request)
+  }
+
+  #transact(database: Database, request: Write | null): void {
+    // An upsert keeps the rowid, and so the order of the records.
+    const { put, remove } = this.#statements ??= {
+      put: database.prepare('INSERT INTO records VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET json = excluded.json'),
+      remove: database.prepare('DELETE FROM records WHERE kind = ? AND key = ?'),
+    }
+    const writes = [...this.#pending.values(), ...request === null ? [] : [request]]
+    // What happens to an existing task needs no fsync: a power failure ends the task anyway.
+    const isSynced = request !== null || !this.#isMarked
+      || writes.some(one => one.kind !== 'tasks' || one.json === null)
+    database.transaction(() => {
+      for (const { json, key, kind } of writes) {
+        if (json === null) remove.run(kind, key)
+        else put.run(kind, key, json)
+      }
+    }, isSynced)
+    this.#pending.clear()
+  }
+
+  #keepDamaged(): void {
+    if (this.#damaged !== null) this.#replace(damagedStateName(this.#damaged), this.#damaged)
+    this.#damaged = null
+  }
+
+  #replace(name: string, text: string): void {
+    try {
+      replaceFile(this.#directory, { name, text, mode: 0o600 })
+    } catch (error) {
+      throw unwritable(`${this.#directory}/${name}`, error)
+    }
+  }
+}
+
+const idOf = ({ key, kind }: Write): string => `${kind} ${key}`
+
+function schemaOf({ key, kind }: Pick<Row, 'key' | 'kind'>): z.ZodType {
+  return (kind === 'settings' ? settings.shape[key as keyof typeof settings.shape] : TABLES[kind]?.schema) ?? z.never()
+}
+
+/** 'tasks "web"' */
+function labelOf({ key, kind, value }: Row): string {
+  if (kind === 'settings') return key
+  const name = z.object({ name: z.string() }).safeParse(value).data?.name
+  return name === undefined ? kind : `${kind} "${name}"`
+}
+
+function parseOrKeep(json: string): unknown {
+  try {
+    return JSON.parse(json)
+  } catch {
+    return json
+  }
+}
+
+function rowsOfJson(json: Readonly<Record<string, unknown>>): Row[] {
+  return Object.entries(json).flatMap(([name, value]): Row[] => name in TABLES
+    ? (value as unknown[]).map(record => ({ kind: name as RowKind, key: '', value: record }))
+    : name in settings.shape ? [{ kind: 'settings', key: name, value }] : [])
+}
+
+/** @returns null if there is no such file */
+function readJsonFile(path: string): z.output<typeof jsonFile> | null {
+  try {
+    return jsonFile.parse(JSON.parse(readFileSync(path, 'utf8')))
+  } catch (error) {
+    const errno = errnoName(error)
+    if (errno === 'ENOENT') return null
+    if (errno !== null) throw new ConfigError(storageText('cannot read', path, errno), { path, errno }, error)
+    const what = error instanceof z.ZodError ? issuesOf(error) : String(error)
+    throw new ConfigError(`${path} is corrupt (${what}); restore it from a backup, or move it aside to start with `
+      + 'what is in state.db, if anything', { path }, error)
+  }
+}

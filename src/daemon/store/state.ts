@@ -1,0 +1,106 @@
+// The records that a daemon stores about its node. Everything in the kernel is derived from them.
+import { z } from 'zod'
+import { type EndpointRecord, taskRecord, type TaskRecord } from './task-record.ts'
+
+export type { EndpointRecord, KeeperRecord, PlugRecord, TaskRecord } from './task-record.ts'
+
+const network = z.object({
+  id: z.string(),
+  name: z.string(),
+  /** "swarm": it follows the cluster's tables; "local": it is this node's own. */
+  scope: z.enum(['local', 'swarm']).default('local'),
+  createdAt: z.string(),
+  subnet: z.string(),
+  gateway: z.string(),
+  vni: z.int(),
+  mtu: z.int(),
+  labels: z.record(z.string(), z.string()),
+  /** Tasks of `tapmesh run` may join, not only those of services. */
+  attachable: z.boolean().default(true),
+  /** Its tasks get no way out of the cluster. */
+  internal: z.boolean().default(false),
+  /** Frames between nodes are sealed; absent: they are not. */
+  encrypted: z.boolean().optional(),
+  skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
+  /** Address that was given last, for serial allocation; null before the first. */
+  lastGiven: z.number().nullable(),
+})
+
+const vtep = z.object({
+  address: z.string(),
+  port: z.int(),
+  /** Id of the only network that it serves, or null for every one. */
+  network: z.string().nullable(),
+  /** It finishes inner checksums for us. */
+  remoteChecksum: z.boolean().default(false),
+})
+
+const wayOut = z.object({
+  /** 64 hex digits */
+  id: z.string(),
+  createdAt: z.string(),
+  subnet: z.string(),
+  lastGiven: z.number().nullable(),
+  /** Something of it may be in the kernel. */
+  isStanding: z.boolean(),
+  /** Devices that pass on packets because we told them to, which is to end with the way out. */
+  opened: z.array(z.string()),
+})
+
+/** Why this node is in no cluster any more, when that is not what somebody here wanted. */
+const lastCluster = z.object({
+  name: z.string(),
+  nodeId: z.string(),
+  role: z.enum(['manager', 'worker']),
+  /** "left": it went, and no manager has said that its certificate counts no more. */
+  end: z.enum(['removed', 'left']),
+  /** Name or id of the manager that removed it. */
+  by: z.string().nullable(),
+  at: z.string(),
+  /** The command by which it joins again, with TOKEN in it. */
+  again: z.string(),
+  certificateUntil: z.string(),
+})
+
+export const settings = z.object({
+  nextPortId: z.int().default(1),
+  /** Smallest path MTU of all members, octets, as it was measured last; null: not known. */
+  pathMtu: z.int().nullable().default(null),
+  /** Underlay address that `init` or `join` was told; null: as the configuration says. */
+  advertise: z.string().nullable().default(null),
+  /** The device that had it: when it gets another address, that one is advertised. */
+  advertiseDevice: z.string().nullable().default(null),
+  /** The gateway network; null: no task had one yet. */
+  wayOut: wayOut.nullable().default(null),
+  lastCluster: lastCluster.nullable().default(null),
+})
+
+export type NetworkRecord = Readonly<z.output<typeof network>>
+export type VtepRecord = Readonly<z.output<typeof vtep>>
+export type WayOutRecord = Readonly<z.output<typeof wayOut>>
+export type LastCluster = z.output<typeof lastCluster>
+export type Settings = Readonly<Omit<z.output<typeof settings>, 'wayOut'> & { wayOut: WayOutRecord | null }>
+
+/** This node's endpoint in the ingress network, which leads to the host. */
+export type HostEndpoint = Pick<EndpointRecord, 'portId' | 'slot' | 'network' | 'address' | 'mac'>
+
+/** All stored records as plain data. */
+export type State = Settings & Readonly<{
+  networks: readonly NetworkRecord[]
+  vteps: readonly VtepRecord[]
+  tasks: readonly TaskRecord[]
+}>
+
+const idOf = ({ id }: { id: string }): string => id
+
+export const vtepKey = (one: Pick<VtepRecord, 'address' | 'network'>): string => `${one.address} ${one.network}`
+
+export const TABLES = {
+  networks: { schema: network, keyOf: idOf },
+  vteps: { schema: vtep, keyOf: vtepKey },
+  tasks: { schema: taskRecord, keyOf: idOf },
+} as const
+
+export function emptyState(): State {
+  return { ...settings.parse({}), networks: [], vteps: [], tasks: [] }
+}

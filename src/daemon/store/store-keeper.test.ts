@@ -1,0 +1,45 @@
+// Rows that wait for the disk: of each the last, and all of them together.
+import { tmpdir } from 'node:os'
+import test from 'ava'
+import { pino } from 'pino'
+import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import type { Persist, ReplicaMeta, StoredRow } from '../../cluster/tables/events.ts'
+import { NO_OCTETS } from '../../cluster/tables/rows.ts'
+import { StoreKeeper } from './store-keeper.ts'
+
+const meta: ReplicaMeta = {
+  epoch: 1, hlcMs: 1, hlcCounter: 0, runMs: 1, wallMs: 1, awayMs: 0, contactMs: 0,
+}
+
+function stored(key: string, counter: number): StoredRow {
+  const stamp = { ms: 1, counter, node: 'n', epoch: 1 }
+  return { row: { table: 'specs', key, value: NO_OCTETS, proof: NO_OCTETS, stamp }, bornRunMs: -1 }
+}
+
+function change(rows: StoredRow[], removed: string[], hlcMs: number): Persist {
+  return { rows, removed: removed.map(key => ({ table: 'specs', key })), meta: { ...meta, hlcMs } }
+}
+
+test('what the disk did not take comes there in one piece, the last of each row', t => {
+  const saved: Persist[] = []
+  let isFull = true
+  const save = (one: Persist) => {
+    if (isFull) throw new Error('disk full')
+    saved.push(one)
+  }
+  const keeper = new StoreKeeper({ epoch: 1, restored: null, save }, {
+    path: `${tmpdir()}/store.db`, unsaved: new Map(), clock: new FakeClock(),
+    log: pino({ level: 'silent' }),
+  })
+  keeper.save(change([stored('a', 1), stored('b', 1), stored('c', 1)], [], 5))
+  keeper.save(change([stored('a', 2)], ['b'], 6))
+  keeper.save(change([], ['c'], 7))
+  keeper.save(change([stored('c', 3)], ['d'], 8))
+  t.throws(() => keeper.check(), { message: 'disk full' }, 'nobody may add to it')
+  isFull = false
+  keeper.check()
+  keeper.save(change([stored('e', 1)], [], 9))
+  t.deepEqual(saved, [
+    change([stored('a', 2), stored('c', 3)], ['b', 'd'], 8), change([stored('e', 1)], [], 9),
+  ])
+})

@@ -1,0 +1,181 @@
+// What a node must still know after the power was off: the rows of its tables, how far its clocks
+// had come, and its boot epoch. SQLite in one file, one transaction per
+// change set, on disk when the call returns (decision 0015).
+import type { StatementSync } from 'node:sqlite'
+import { crc32 } from 'node:zlib'
+import { z } from 'zod'
+import { ConfigError } from '../../base/errors.ts'
+import { StorageError } from '../../base/storage-error.ts'
+import type { Persist, ReplicaMeta, Restored, StoredRow } from '../../cluster/tables/events.ts'
+import { OctetReader, OctetWriter } from '../../cluster/tables/octets.ts'
+import { readRow, writeRow } from '../../cluster/tables/row-codec.ts'
+import { EPOCH_MAX, type Row } from '../../cluster/tables/rows.ts'
+import { Database, type DatabaseKind } from './sqlite.ts'
+
+const CLUSTER_DB: DatabaseKind = {
+  applicationId: 0x544d5348, // "TMSH"
+  schema: `
+    CREATE TABLE rows (
+      name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
+      checksum INTEGER NOT NULL, PRIMARY KEY (name, key)
+    ) STRICT, WITHOUT ROWID;
+    CREATE TABLE pieces (
+      name TEXT NOT NULL PRIMARY KEY, octets BLOB NOT NULL, checksum INTEGER NOT NULL
+    ) STRICT, WITHOUT ROWID;`,
+  remedy: path => `move it and ${path}-wal aside and rejoin the cluster to fetch the shared state from other nodes`,
+}
+
+const EPOCH_PIECE = 'boot-epoch'
+const REPLICA_PIECE = 'replica'
+
+const replicaMeta = z.object({
+  epoch: z.int().min(0).max(EPOCH_MAX),
+  hlcMs: z.number().min(0),
+  hlcCounter: z.int().min(0).max(0xffff),
+  runMs: z.number().min(0),
+  wallMs: z.number(),
+  awayMs: z.number().min(0),
+  contactMs: z.number().min(0),
+}) satisfies z.ZodType<ReplicaMeta>
+
+const utf8 = new TextEncoder()
+
+/**
+ * The store in the file `path`; a new one when there is none.
+ * @param wallMs  for the boot epoch
+ * @throws ConfigError when the file is damaged, not ours, of a newer version, or in use. It is left
+ *         as it is: a store is never begun anew over what is there.
+ * @throws StorageError when it cannot be written at all; a full disk is none of these
+ */
+export function openStore(path: string, wallMs: number): Store {
+  const database = new Database(path, CLUSTER_DB)
+  try {
+    return new Store(database, wallMs)
+  } catch (error) {
+    database.close()
+    throw database.explain(error)
+  }
+}
+
+export class Store {
+  /** This run's boot epoch: never lower than before, and on disk already, unless that is full. */
+  readonly epoch: number
+  /** What the tables had, or null when they had nothing. */
+  readonly restored: Restored | null
+  readonly #database: Database
+  readonly #putRow: StatementSync
+  readonly #deleteRow: StatementSync
+  readonly #putPiece: StatementSync
+  readonly #getPiece: StatementSync
+
+  constructor(database: Database, wallMs: number) {
+    this.#database = database
+    this.#putRow = database.prepare('INSERT OR REPLACE INTO rows VALUES (?, ?, ?, ?, ?)')
+    this.#deleteRow = database.prepare('DELETE FROM rows WHERE name = ? AND key = ?')
+    this.#putPiece = database.prepare('INSERT OR REPLACE INTO pieces VALUES (?, ?, ?)')
+    this.#getPiece = database.prepare('SELECT octets, checksum FROM pieces WHERE name = ?')
+    const meta = this.#readMeta()
+    const rows = this.#readRows()
+    this.restored = meta === null ? null : { meta, rows }
+    this.epoch = this.#nextEpoch(wallMs, meta)
+  }
+
+  /** All of it or nothing, and on disk when this returns. @throws StorageError */
+  save({ meta, removed, rows }: Persist): void {
+    this.#database.transaction(() => {
+      for (const { bornRunMs, row } of rows) {
+        const octets = rowOctets(row)
+        const { key, table } = row
+        const sum = rowChecksum(table, key, octets, bornRunMs)
+        this.#putRow.run(table, key, octets, bornRunMs, sum)
+      }
+      for (const { key, table } of removed) this.#deleteRow.run(table, key)
+      this.#putJson(REPLICA_PIECE, meta)
+    })
+  }
+
+  close(): void {
+    this.#database.close()
+  }
+
+  /** The piece of that name, or null. @throws ConfigError when it is damaged */
+  #piece(name: string): Uint8Array | null {
+    const found = this.#getPiece.get(name)
+    if (found === undefined) return null
+    const octets = found['octets'] as Uint8Array
+    if (found['checksum'] !== checksum(name, octets)) {
+      throw this.#database.corrupt(`checksum mismatch in "${name}"`)
+    }
+    return octets
+  }
+
+  #putJson(name: string, value: unknown): void {
+    const octets = utf8.encode(JSON.stringify(value))
+    this.#putPiece.run(name, octets, checksum(name, octets))
+  }
+
+  #readMeta(): ReplicaMeta | null {
+    const octets = this.#piece(REPLICA_PIECE)
+    if (octets === null) return null
+    const result = replicaMeta.safeParse(JSON.parse(new TextDecoder().decode(octets)))
+    if (!result.success) throw this.#database.corrupt('invalid replica state')
+    return result.data
+  }
+
+  #readRows(): StoredRow[] {
+    const rows: StoredRow[] = []
+    const all = this.#database.prepare('SELECT name, key, row, born_run_ms, checksum FROM rows')
+    for (const found of all.iterate()) {
+      const { name, key, row: octets, born_run_ms: bornRunMs, checksum: sum } = found as {
+        name: string; key: string; row: Uint8Array; born_run_ms: number; checksum: number
+      }
+      const row = parseRow(name, octets)
+      if (row?.key !== key || sum !== rowChecksum(name, key, octets, bornRunMs)) {
+        throw this.#database.corrupt(`invalid row "${key}" in table "${name}"`)
+      }
+      rows.push({ row, bornRunMs })
+    }
+    return rows
+  }
+
+  /** Unix seconds, but more than ever before (a clock may have been set back). */
+  #nextEpoch(wallMs: number, meta: ReplicaMeta | null): number {
+    const stored = this.#piece(EPOCH_PIECE)
+    const before = stored === null ? 0 : Number(new TextDecoder().decode(stored))
+    if (!Number.isInteger(before)) throw this.#database.corrupt('invalid boot epoch')
+    const last = Math.max(before, meta?.epoch ?? 0)
+    const seconds = Math.min(Math.max(Math.floor(wallMs / 1000), 1), EPOCH_MAX)
+    const epoch = Math.max(last + 1, seconds)
+    if (epoch > EPOCH_MAX) {
+      throw new ConfigError(`${this.#database.path}: boot epochs are exhausted because the system clock was once `
+        + 'set to a year after 2105; move the store aside and rejoin the cluster')
+    }
+    try {
+      this.#database.transaction(() => this.#putJson(EPOCH_PIECE, epoch))
+    } catch (error) {
+      // It comes to disk with the next rows; until then the clock sees to it that it grows.
+      if (!(error instanceof StorageError)) throw error
+    }
+    return epoch
+  }
+}
+
+function rowOctets(row: Row): Uint8Array {
+  const writer = new OctetWriter()
+  writeRow(writer, row, 0)
+  return writer.done()
+}
+
+function parseRow(table: string, octets: Uint8Array): Row | null {
+  const reader = new OctetReader(octets)
+  const { row } = readRow(reader, table, reader.u8())
+  return reader.isGood && reader.left === 0 ? row : null
+}
+
+function checksum(name: string, octets: Uint8Array): number {
+  return crc32(octets, crc32(name))
+}
+
+function rowChecksum(table: string, key: string, octets: Uint8Array, bornRunMs: number): number {
+  return checksum(`${table}\n${key}\n${bornRunMs}\n`, octets)
+}

@@ -1,9 +1,0 @@
-// Parts that the shapes of several views have.
-import { z } from 'zod'
-
-/** ISO 8601, UTC. */
-export const time = z.iso.datetime()
-export const count = z.int().min(0)
-/** Free names with a number each. */
-export const counters = z.record(z.string(), z.number())
-export const labels = z.record(z.string(), z.string())
