@@ -157,12 +157,16 @@ async function inWords(pcap: Buffer): Promise<string> {
 lab.test('tcpdump finds no checksum wrong that leaves us, outside or inside', async t => {
   await setOffloads(lab, 'off', [...lab.nodes, 'client'])
   const capture = await tcpdump(lab, 'client', 'eth1', 'udp port 4789 and src host 192.168.56.11', ...BULK)
-  const octets = 3_000_000
-  t.equal(await download(lab, 'client', URL, octets), streamHash(octets))
-  const url6 = `http://[${A_IPV6}%25vx0]:8000`
-  t.equal(await download(lab, 'client', url6, octets), streamHash(octets))
-  const server = await iperfServer(lab, 'client')
+  // Each kind of traffic must be in the capture before the next begins: a busy tcpdump falls behind.
   t.equal(await echoUdp(lab, { from: A, to: 'client', address: PEER, length: 1300, count: 800 }), 800)
+  await capture.atLeast(800)
+  const octets = 3_000_000
+  for (const url of [URL, `http://[${A_IPV6}%25vx0]:8000`]) {
+    const before = capture.frames().length
+    t.equal(await download(lab, 'client', url, octets), streamHash(octets))
+    await capture.atLeast(before + 2000)
+  }
+  const server = await iperfServer(lab, 'client')
   await iperf(lab, A, PEER, '-n', '1M')
   await server.stop()
   await capture.stop()
