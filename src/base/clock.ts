@@ -48,5 +48,14 @@ export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
  * microseconds. Of both only the lower 32 bits count.
  */
 export function sharedClockOffsetMicros(): number {
-  return Number(process.hrtime.bigint() / 1000n) - performance.now() * 1000 | 0
+  return monotonicOffsetMs() * 1000 | 0
+}
+
+/**
+ * How far CLOCK_MONOTONIC is ahead of this thread's systemClock. Preemption between the two reads makes a sample too
+ * small, so the largest of several is used.
+ */
+export function monotonicOffsetMs(monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6,
+  nowMs = (): number => performance.now()): number {
+  return Math.max(...Array.from({ length: 8 }, () => monotonicMs() - nowMs()))
 }

@@ -5,7 +5,7 @@ import { flushCompileCache } from 'node:module'
 import { getPriority, setPriority } from 'node:os'
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { assert } from '../../../base/assert.ts'
-import { sharedClockOffsetMicros, systemClock } from '../../../base/clock.ts'
+import { monotonicOffsetMs, sharedClockOffsetMicros, systemClock } from '../../../base/clock.ts'
 import { KernelError } from '../../../base/errors.ts'
 import { makeArena } from '../../../kernel/io/arena.ts'
 import { Epoll } from '../../../kernel/io/epoll.ts'
@@ -57,7 +57,7 @@ const plane = makePlane({
   workers: spec.workers,
   flows: spec.flows,
   traffic: spec.traffic,
-  trace: makeTrace(spec.trace, Number(process.hrtime.bigint()) / 1e6 - systemClock.nowMs(), spec.seed + spec.worker),
+  trace: makeTrace(spec.trace, monotonicOffsetMs(), spec.seed + spec.worker),
 })
 const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
 const epoll = new Epoll(ring, spec.spinMicros)
