@@ -28,21 +28,28 @@ export async function tcpdump(lab: Lab, where: string, device: string, filter: s
   return new Tcpdump(running)
 }
 
-/** Whether a process and its descendants have ended, or sleep for another reason than a full output. */
-function isIdle(pid: number | string | undefined): boolean {
+/**
+ * Whether the tcpdump that `parent` (nsenter) has started is asleep in poll(2). It sleeps there only when it has
+ * written every frame of its buffer, and the kernel wakes it while adding the next one. `wchan` names a function only
+ * for a sleeping process, so this single read is proof. tcpdump's statistics are not: "received by filter" includes
+ * frames that arrived before the filter was set and are never written.
+ */
+function isWaitingForFrames(parent: number | undefined): boolean {
   try {
-    const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, 'utf8')
-    return /^State:\s+[SZ]/m.test(read('status')) && !/write|send/.test(read('wchan'))
-      && (read(`task/${pid}/children`).match(/\d+/g) ?? []).every(isIdle)
+    const pid = readFileSync(`/proc/${parent}/task/${parent}/children`, 'utf8').trim()
+    return readFileSync(`/proc/${pid}/wchan`, 'utf8').includes('poll')
   } catch {
-    return true
+    return false
   }
 }
 
 export class Tcpdump {
   readonly #running: Running
+  #hasEnded = false
+
   constructor(running: Running) {
     this.#running = running
+    running.ended.then(() => { this.#hasEnded = true }, () => {})
   }
 
   /** What was seen so far, as a pcap file. */
@@ -69,9 +76,12 @@ export class Tcpdump {
     await until(`${count} frames`, () => this.frames().length >= count)
   }
 
-  /** Stops after all frames that have passed so far are written: on a signal tcpdump discards its buffer. */
+  /**
+   * Stops after all frames that have passed the device so far are written: on a signal tcpdump discards its buffer.
+   * For frames that may still be on their way to the device, call `atLeast` first.
+   */
   async stop(): Promise<void> {
-    await until('tcpdump has emptied its buffer', () => isIdle(this.#running.pid))
+    await until('tcpdump has emptied its buffer', () => this.#hasEnded || isWaitingForFrames(this.#running.pid))
     await this.#running.stop()
   }
 
