@@ -64,6 +64,7 @@ export async function iperfServer(lab: Lab, where: string): Promise<Running> {
 
 type Sum = { bytes: number; bits_per_second: number }
 export type Iperf = {
+  start: { connected: { local_port: number }[] }
   end: {
     sum_sent: Sum
     sum_received: Sum
@@ -72,7 +73,10 @@ export type Iperf = {
   }
 }
 
-/** @param words options of the client, as `['-n', '10M', '-R']` */
+/**
+ * While any `iperfServer` runs, `target` must be one of them.
+ * @param words options of the client, as `['-n', '10M', '-R']`
+ */
 export async function iperf(lab: Lab, where: string, target: string,
   ...words: string[]): Promise<Iperf> {
   const offsets = [...iperfServers].map(server => [server, server.stdout.length] as const)
@@ -80,9 +84,9 @@ export async function iperf(lab: Lab, where: string, target: string,
   const result = JSON.parse(stdout) as Iperf & { error?: string }
   if (result.error !== undefined) throw new Error(`iperf3: ${result.error}`)
   // After each run a server reopens its socket, and refuses clients until it has.
-  await until('the iperf3 server listens again', () => offsets.every(([server, offset]) => {
-    const output = server.stdout.slice(offset)
-    return !iperfServers.has(server) || output.lastIndexOf('Server listening') >= output.lastIndexOf('Accepted conn')
-  }))
+  const port = result.start.connected[0]!.local_port
+  const listensAgain = new RegExp(`connected to \\S+ port ${port}\\n[^]*Server listening`)
+  await until('the iperf3 server listens again', () => iperfServers.size === 0
+    || offsets.some(([server, offset]) => listensAgain.test(server.stdout.slice(offset))))
   return result
 }
