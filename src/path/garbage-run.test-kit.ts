@@ -9,8 +9,12 @@ const PROGRAM = fileURLToPath(new URL('garbage.test-kit.ts', import.meta.url))
 const FRAMES = 3_000_000
 /** What the engine itself may need meanwhile for its code: a third of an octet a frame. */
 const HEAP_OCTETS_MAX = 1 << 20
-/** V8 compiles on the main thread, so the machine's load does not decide when optimized code takes over. */
-const ENGINE = ['--expose-gc', '--no-concurrent-recompilation']
+/**
+ * Keeps the machine's load out of the result: V8 compiles on the main thread, and collects only when a space of fixed
+ * size is full. By default it also starts collections from elapsed time, and finishes them seconds later.
+ */
+const ENGINE = ['--expose-gc', '--no-concurrent-recompilation', '--no-incremental-marking', '--predictable-gc-schedule',
+  '--initial-old-space-size=256']
 
 export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
   engine: readonly string[] = []): Promise<GarbageReport> {
