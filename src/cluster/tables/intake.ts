@@ -8,7 +8,7 @@ import { FUTURE_MAX_MS, type OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
 import type { AgedRow } from './row-codec.ts'
-import { ownerOfKey, type Row } from './rows.ts'
+import { compareRows, ownerOfKey, type Row } from './rows.ts'
 
 /** Ages that differ by less are the same: they travel in whole seconds. */
 const RENEW_MIN_MS = 1_000
@@ -112,7 +112,10 @@ export class Intake {
     const { replica } = this.#parts
     if (replica.rows >= ROWS_MAX) return 'rowsFull'
     const owner = isOwned ? replica.ownerOf(row) : undefined
-    return owner !== undefined && owner.entries.size >= OWNER_ROWS_MAX ? 'ownerFull' : null
+    if (owner === undefined || owner.entries.size < OWNER_ROWS_MAX) return null
+    const oldest = owner.oldestTombstone()
+    if (row.value !== null) return oldest === undefined ? 'ownerFull' : null
+    return oldest === undefined || compareRows(row, oldest.row) < 0 ? 'expiredTombstone' : null
   }
 
   #merge({ row, ageMs }: AgedRow): void {

@@ -229,13 +229,17 @@ export class OwnRows {
   #checkRoom(writes: readonly Write[]): void {
     const { node, replica } = this.#parts
     const fresh = writes.filter(w => w.value !== null && replica.get(w.table, w.key) === undefined)
-    const owned = fresh.filter(w => replica.table(w.table)!.owned).length
     if (replica.rows + fresh.length > ROWS_MAX) {
       throw new LimitError(`the cluster tables are full: ${replica.rows} rows (maximum ${ROWS_MAX})`)
     }
-    const mine = replica.owners.get(node)?.entries.size ?? 0
-    if (mine + owned > OWNER_ROWS_MAX) {
-      throw new LimitError(`this node owns too many rows: ${mine} (maximum ${OWNER_ROWS_MAX})`)
+    const added = writes.filter(({ table, key, value }) =>
+      value !== null && replica.table(table)!.owned && (replica.get(table, key)?.row.value ?? null) === null).length
+    const { entries } = replica.owners.of(node)
+    if (added === 0 || entries.size + added <= OWNER_ROWS_MAX) return
+    const live = [...entries].filter(entry => entry.row.value !== null).length
+    if (live + added > OWNER_ROWS_MAX) {
+      throw new LimitError(`this node owns too many rows: ${live} (maximum ${OWNER_ROWS_MAX}); `
+        + 'move some of its tasks to another node')
     }
   }
 }

@@ -3,6 +3,7 @@
 import type { OwnerEpoch } from './epochs.ts'
 import type { Peer } from './events.ts'
 import type { Entry } from './merkle-tree.ts'
+import { compareRows } from './rows.ts'
 
 /** Rows of the boot before stay shown for so long, until the owner has written them again. */
 export const EPOCH_GRACE_MS = 800
@@ -35,6 +36,15 @@ export class Owner {
   /** Boot epoch below which rows are void. */
   get newestEpoch(): number {
     return Math.max(this.current?.epoch ?? 0, this.peer?.epoch ?? 0)
+  }
+
+  /** By stamp, so that all nodes choose the same one. */
+  oldestTombstone(): Entry | undefined {
+    let oldest: Entry | undefined
+    for (const entry of this.entries) {
+      if (entry.row.value === null && (oldest === undefined || compareRows(entry.row, oldest.row) < 0)) oldest = entry
+    }
+    return oldest
   }
 
   isGone(epoch: number): boolean {

@@ -10,7 +10,7 @@ import { Tombstones } from './tombstones.ts'
 
 /** Rows of all tables together, tombstones included. */
 export const ROWS_MAX = 262_144
-/** Rows of one owner, tombstones included. */
+/** Rows of one owner, tombstones included. At the limit, a new row displaces the owner's oldest tombstone. */
 export const OWNER_ROWS_MAX = 16_384
 /** Of all large rows together. Twice as much is accepted from others, because writers may be partitioned. */
 export const LARGE_TOTAL_OCTETS_MAX = 64 << 20
@@ -88,6 +88,7 @@ export class Replica {
     let entry = table.tree.get(row.key)
     this.#largeOctets += largeOctetsOf(row.value) - largeOctetsOf(entry?.row.value)
     if (entry === undefined) {
+      this.#makeRoom(row)
       entry = makeEntry(row, bornRunMs)
       this.#note(entry, null)
       table.tree.add(entry)
@@ -194,6 +195,13 @@ export class Replica {
     this.put(row, bornRunMs, now)
     this.#changes.clear()
     this.#dirty.clear()
+  }
+
+  /** Losing this tombstone early is safe: if the deleted row comes back, its owner deletes it again. */
+  #makeRoom(row: Row): void {
+    const owner = row.table === EPOCHS_TABLE ? undefined : this.ownerOf(row)
+    const oldest = owner !== undefined && owner.entries.size >= OWNER_ROWS_MAX ? owner.oldestTombstone() : undefined
+    if (oldest !== undefined) this.drop(oldest)
   }
 
   #own(entry: Entry): void {
