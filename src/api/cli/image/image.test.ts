@@ -1,5 +1,5 @@
 // The commands for images, and what `run` and `service create` take for one.
-import { mkdtemp } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -63,7 +63,9 @@ test('--with-registry-auth shares the login first, and warns if there is none', 
 
 test('a daemon from before an upgrade takes the word for a program', async t => {
   const bodies: Record<string, unknown>[] = []
-  const socketPath = join(await mkdtemp(join(tmpdir(), 'tapmesh-old-')), 'socket')
+  const directory = await mkdtemp(join(tmpdir(), 'tapmesh-old-'))
+  t.teardown(() => rm(directory, { recursive: true }))
+  const socketPath = join(directory, 'socket')
   const server = createServer(async (request, response) => {
     const body = await json(request) as Record<string, unknown>
     bodies.push(body)

@@ -1,13 +1,16 @@
 // The normal forms are those that `docker stack config` 28.2 printed for the same texts.
-import { mkdtempSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
 import { readStack } from './read.ts'
 
+const root = mkdtempSync(join(tmpdir(), 'tapmesh-stack-'))
+test.after.always(() => rmSync(root, { recursive: true }))
+
 /** Files of these texts in a folder of their own. */
 function read(texts: (string | Buffer)[], variables = {}) {
-  const folder = mkdtempSync(join(tmpdir(), 'tapmesh-stack-'))
+  const folder = mkdtempSync(join(root, 'files-'))
   const paths = texts.map((text, n) => join(folder, `${n}.yml`))
   paths.forEach((path, n) => writeFileSync(path, texts[n]!))
   writeFileSync(join(folder, 'x.env'), '# of the host\nE=f=g\n\nA=env\n')
