@@ -14,6 +14,9 @@ export const MAIN = fileURLToPath(new URL('main.ts', import.meta.url))
 /** As bin/tapmesh has it: what the TypeScript becomes is kept from start to start. */
 const COMPILED = fileURLToPath(new URL('../../../node_modules/.cache/compile', import.meta.url))
 
+// A command without --socket must not reach a daemon that runs on this host.
+process.env['TAPMESH_SOCKET'] = '/nonexistent/tapmesh.sock'
+
 export type Ended = { code: number | null; stdout: string; stderr: string }
 
 /** Starts `tapmesh` with these words; it is killed at the end of the test. */

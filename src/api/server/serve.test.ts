@@ -12,6 +12,8 @@ const STOP_TIMEOUT_MS = 300
 /** How the daemon starts and stops: "well", "badly", "never", "late": at the second signal. */
 const SCRIPT = `
 import { serve } from '${new URL('./serve.ts', import.meta.url)}'
+import { lengthenSocketTimeouts } from '${new URL('../../base/patient-timeouts.test-kit.ts', import.meta.url)}'
+lengthenSocketTimeouts(2000) // how long a second daemon waits for the name of the first
 const [configPath, starts, stops] = process.argv.slice(1)
 const say = text => process.stderr.write(text + '\\n')
 const failed = new Promise(resolve => process.on('SIGUSR2', () => resolve(new Error('ring broke'))))

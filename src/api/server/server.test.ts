@@ -8,12 +8,15 @@ import { setTimeout as delay } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { LimitError } from '../../base/errors.ts'
+import { lengthenSocketTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
 import { makeClient } from '../client.ts'
 import { startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
 import { BODY_OCTETS_MAX } from './http.ts'
 import { startTestServer } from './server.test-kit.ts'
 import { CONNECTIONS_MAX, startServer } from './server.ts'
+
+lengthenSocketTimeouts(2000) // how long a second daemon waits for the name of the first
 
 type Answer = { status: number; headers: Record<string, unknown>; text: string }
 

@@ -110,9 +110,9 @@ test('a daemon that goes is told, and what was known stays', async t => {
       isGone = true
       cluster.close()
     }
-    return about.get(SELF)?.fault !== ''
+    // A request that is in flight when the daemon stops fails with a different message first.
+    return about.get(SELF)?.fault.includes('cannot connect to the tapmesh daemon') === true
   })
-  t.regex(view.about.get(SELF)!.fault, /cannot connect to the tapmesh daemon/)
   t.is(view.nodes.size, 3)
 })
 

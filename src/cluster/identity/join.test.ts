@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { createServer as createTlsServer } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
+import { OWN_HOST, unusedPort } from '../../base/own-address.test-kit.ts'
 import { formatSpan } from '../rpc/dial.ts'
 import { RpcError } from '../rpc/error.ts'
 import { RPC_ALPN } from '../rpc/protocol.ts'
@@ -92,10 +93,9 @@ test('an unsealed cluster says so', async t => {
 
 test('a worker sends joiners on to managers, and never sees the secret', async t => {
   const busy = await startedFor(t, manager)
-  const dead = await startedFor(t, manager)
-  await dead.close()
+  const dead = { host: OWN_HOST, port: unusedPort() }
   const asked: string[] = []
-  const middle = await startedFor(t, worker, { managers: () => [dead.target, busy.target] })
+  const middle = await startedFor(t, worker, { managers: () => [dead, busy.target] })
   const answer = middle.dispatcher.answer.bind(middle.dispatcher)
   middle.dispatcher.answer = (line, caller) => {
     asked.push(line)
@@ -349,17 +349,16 @@ for (const [name, server, reason, message] of strangers) {
 }
 
 test('nothing listens there', async t => {
-  const server = tcp(() => {})
-  const target = await listenOnLoopback(server)
-  await closeListener(server)
+  const target = { host: OWN_HOST, port: unusedPort() }
   await refused(t, joinCluster(options({ target })), 'unreachable',
-    /^connection to 127.0.0.1:\d+ refused: no cluster node is listening there, or a firewall/)
+    /^connection to 127[.\d]+:\d+ refused: no cluster node is listening there, or a firewall/)
 })
 
 test('a name that nobody knows', async t => {
-  const target = { host: 'nobody.invalid', port: 7946 }
+  // The resolver rejects an empty label without asking a name server.
+  const target = { host: 'nobody..invalid', port: 7946 }
   await refused(t, joinCluster(options({ target })), 'unreachable',
-    /^cannot resolve host "nobody.invalid" \(.*\); specify an IP address$/)
+    /^cannot resolve host "nobody\.\.invalid" \(.*\); specify an IP address$/)
 })
 
 const lies: [name: string, change: (answer: any) => void][] = [

@@ -2,7 +2,6 @@
 // since thousands of requests without a pause would hold up tests that wait for something.
 import test from 'ava'
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { makeRandom, pick, type Random32 } from '../../base/prng.ts'
 import { makeKeyPair } from '../identity/certificates.ts'
@@ -75,8 +74,7 @@ test.serial(`rubbish in place of TLS is cut off, and counted (seed ${SEED})`, as
     octets.set([0x16, 3, pick(random, 4)])
     const socket = connectTcp(member.target)
     socket.on('error', () => {}).end(octets)
-    socket.resume()
-    await once(socket, 'close')
+    await new Promise(resolve => socket.resume().on('close', resolve))
   }
   const { counters } = member.server
   t.true(await until(() => counters.handshakesFailed + counters.timedOut >= rounds))

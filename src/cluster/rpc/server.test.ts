@@ -1,6 +1,5 @@
 // The join server against those who mean no good: repeated requests, rubbish, slowness and many
 // connections at once. Whatever comes is counted, and members are served all the while.
-import { once } from 'node:events'
 import { connect as connectTcp } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import test, { type ExecutionContext } from 'ava'
@@ -149,7 +148,8 @@ test('the listener of the mesh hands joiners over', async t => {
 test('a server that is closed cuts off all', async t => {
   const member = await startedFor(t, manager)
   const socket = await connectTo(t, member)
-  const closed = once(socket.resume(), 'close')
+  // Not once(), which rejects if the connection is reset.
+  const closed = new Promise(resolve => socket.resume().on('close', resolve))
   member.server.close()
   await closed
   t.pass()

@@ -3,8 +3,9 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
+import { stopTime, untilReal } from '../../base/virtual-time.test-kit.ts'
 import { processStart } from './processes.ts'
-import { runProgram, spawnProgram } from './spawn.ts'
+import { type Ran, runProgram, spawnProgram } from './spawn.ts'
 
 /** A child keeps nobody alive who waits for it, so its end is waited for with a deadline. */
 async function over(ended: Promise<void>): Promise<void> {
@@ -50,8 +51,8 @@ test('it leads a session, and has no descriptor of ours but the one of its life'
 })
 
 test('signals are as usual: what Node ignores ends it', async t => {
-  t.is(await outputOf('grep -E "^Sig(Blk|Ign)" /proc/$$/status | cut -f2 | sort -u'),
-    '0000000000000000')
+  // The shell blocks all signals for a moment when it waits for a child, so it must not have one.
+  t.regex(await outputOf('exec grep -E "^Sig(Blk|Ign)" /proc/self/status'), /^SigBlk:\t0{16}\nSigIgn:\t0{16}$/)
 })
 
 test('its end is noticed when it is over, not when its children are, and it leaves no zombie',
@@ -59,7 +60,7 @@ test('its end is noticed when it is over, not when its children are, and it leav
     const folder = tmpdir()
     const output = openSync('/dev/null', 'w')
     const { pid, ended } = spawnProgram({
-      argv: ['/bin/sh', '-c', 'sleep 20 3>&- & echo $! >"$FILE"; exit 3'], cwd: folder, output,
+      argv: ['/bin/sh', '-c', 'sleep 600 3>&- & echo $! >"$FILE"; exit 3'], cwd: folder, output,
       env: { PATH: '/usr/bin:/bin', FILE: join(folder, `tapmesh-child-${process.pid}`) },
     })
     closeSync(output)
@@ -83,17 +84,30 @@ test('what cannot be started is said', t => {
 const PLACE = { env: { PATH: '/usr/bin:/bin' }, cwd: '/' }
 const kill = (pid: number) => process.kill(-pid, 'SIGKILL')
 
-const runs: [name: string, script: string, exitCode: number | null, output: RegExp][] = [
+const runs: [name: string, script: string, exitCode: number, output: RegExp][] = [
   ['its exit code and what it wrote', 'echo out; echo err >&2; exit 7', 7, /^out\nerr\n$/],
   ['the signal that ended it', 'kill -9 $$', 137, /^$/],
   ['megabytes, of which the beginning is kept', 'head -c 5000000 /dev/zero | tr "\\0" x; exit 3', 3, /^x{10}$/],
-  ['one that hangs, with those that it has started', 'echo on; sleep 600 & sleep 600', null, /^on\n$/],
 ]
 for (const [name, script, exitCode, output] of runs) {
   test(`run to its end: ${name}`, async t => {
-    const ran = await runProgram({ ...PLACE, argv: ['/bin/sh', '-c', script] },
-      exitCode === null ? 500 : 30_000, 10, kill)
+    const ran = await runProgram({ ...PLACE, argv: ['/bin/sh', '-c', script] }, 60_000, 10, kill)
     t.is(ran.exitCode, exitCode)
     t.regex(ran.output, output)
   })
 }
+
+test.serial('run to its end: one that hangs, with those that it has started', async t => {
+  const clock = stopTime(t)
+  let hasWritten = false
+  const running = runProgram({ ...PLACE, argv: ['/bin/sh', '-c', 'echo on; sleep 600 & sleep 600'] }, 500, 10, kill,
+    { wrote: () => void (hasWritten = true) })
+  await untilReal(() => hasWritten)
+  let ran: Ran | undefined
+  void running.then(result => (ran = result))
+  await untilReal(() => {
+    clock.advance(500)
+    return ran !== undefined
+  })
+  t.deepEqual(ran, { exitCode: null, output: 'on\n' })
+})

@@ -15,6 +15,7 @@ export class FakeUpstream {
   readonly asked: Asked[] = []
   readonly #udp: Socket
   readonly #tcp: Server
+  #isClosed = false
 
   private constructor(udp: Socket, tcp: Server) {
     this.#udp = udp
@@ -34,7 +35,8 @@ export class FakeUpstream {
     await once(tcp, 'listening')
     udp.on('message', async (octets, { address, port }) => {
       const reply = await upstream.#reply(octets, false, port, says)
-      if (reply !== null) udp.send(reply, port, address)
+      // A slow reply to a repeated query can outlast the test.
+      if (reply !== null && !upstream.#isClosed) udp.send(reply, port, address)
     })
     udp.bind(ownPort, OWN_HOST)
     await once(udp, 'listening')
@@ -46,6 +48,7 @@ export class FakeUpstream {
   }
 
   close(): void {
+    this.#isClosed = true
     this.#udp.close()
     this.#tcp.close()
   }

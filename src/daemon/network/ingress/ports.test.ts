@@ -2,20 +2,22 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import test from 'ava'
+import { OWN_HOSTS, unusedPort } from '../../../base/own-address.test-kit.ts'
 import { IngressPorts } from './ports.ts'
 
 test('a program blocks a port only on its own address', async t => {
-  const server = createServer().listen(0, '127.0.0.2')
+  const published = unusedPort()
+  const [first, busy, third] = OWN_HOSTS.map(hostIp => ({ protocol: 'tcp', published, hostIp }))
+  const server = createServer().listen(published, busy.hostIp)
   await once(server, 'listening')
   const ports = new IngressPorts()
   t.teardown(() => {
     server.close()
     ports.take([])
   })
-  const published = server.address().port
-  const [first, busy, third] = [1, 2, 3].map(n => ({ protocol: 'tcp', published, hostIp: `127.0.0.${n}` }))
   t.deepEqual(ports.take([first, busy]), [first])
-  t.deepEqual([...ports.refused.keys()], [`127.0.0.2:${published}/tcp`])
+  t.deepEqual([...ports.refused.keys()], [`${busy.hostIp}:${published}/tcp`])
   t.notThrows(() => ports.check([first, third], 'node1'))
-  t.throws(() => ports.check([busy], 'node1'), { message: /^port 127\.0\.0\.2:\d+\/tcp is in use on node1/ })
+  t.throws(() => ports.check([busy], 'node1'),
+    { message: new RegExp(`^port ${busy.hostIp}:${published}/tcp is in use on node1`) })
 })

@@ -7,6 +7,7 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
 import { logTime } from '../../../base/log-time.ts'
+import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { processStart } from '../../../kernel/process/processes.ts'
 import { LogCopier } from './log-copier.ts'
 import { readOutputPart, readStoredPart } from './log-files.ts'
@@ -14,6 +15,9 @@ import { LogHold } from './log-hold.ts'
 import { type LogRecord, parseRecords } from './log-records.ts'
 import { pipeSink } from './log-sink.ts'
 import { tempLog, writeLogFile } from './log.test-kit.ts'
+
+// All tests start their copiers at once, which can take longer than the daemon waits for a log to be complete.
+lengthenTimeouts(10_000)
 
 const LIMIT = 65_536
 

@@ -7,10 +7,13 @@ import test, { type ExecutionContext } from 'ava'
 import { pino } from 'pino'
 import { type Clock, systemClock } from '../../../base/clock.ts'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
 import { copyDescriptor, openPipe } from '../../../kernel/descriptor.ts'
 import type { AttachedClient, WaitView } from './views.ts'
 import { fileSink } from './log-sink.ts'
 import { ATTACHED_MAX, FIRST_CLIENT_MS, TaskStreams } from './task-streams.ts'
+
+lengthenTimeouts(2000) // how long the output of an ended task is read
 
 const HOW: WaitView = { exitCode: 0, state: 'exited', error: null }
 
