@@ -1,4 +1,4 @@
-// What a deploy sends to the daemon about images.
+// What a deploy sends to the daemon.
 import test from 'ava'
 import { apply } from './apply.ts'
 
@@ -15,4 +15,14 @@ test('each image is resolved once per deploy, for new and existing services', as
   t.deepEqual(resolved, ['a', 'b'])
   await apply(client, changes)
   t.deepEqual(resolved, ['a', 'b', 'a', 'b'])
+})
+
+test('a failed deploy returns only when the node has dropped the networks that it created', async t => {
+  const listings = [[{ id: 'new' }, { id: 'other' }], [{ id: 'other' }]]
+  const client = { createNetwork: async () => ({ id: 'new' }), removeNetwork: async () => {},
+    createService: () => Promise.reject(new Error('refused')), networks: async () => listings.shift() }
+  const planned = [{ place: '', body: { name: 's' } }]
+  const changes = { networks: planned, contents: [], remove: [], before: new Map(), services: planned }
+  await t.throwsAsync(apply(client, changes), { message: 'refused' })
+  t.deepEqual(listings, [])
 })

@@ -8,6 +8,7 @@ import { print } from '../output.ts'
 import { failedTasks } from '../service/wait.ts'
 import { createContent, obsoleteOf, removeContent } from './contents.ts'
 import type { NamedService } from './file/plan.ts'
+import { untilDropped } from './networks.ts'
 import { type Changes, withReplicas } from './prepare.ts'
 
 /** Of an update that other changes of the same service overtake. */
@@ -26,6 +27,7 @@ type Written = Deployed & Pick<ServiceChanged, 'pinned'>
 export async function apply(client: Client, { before, contents, networks, remove, services }: Changes,
 ): Promise<Deployed[]> {
   const undo: (() => Promise<unknown>)[] = []
+  const removedNetworks: string[] = []
   const changed: string[] = []
   const deployed: Deployed[] = []
   // Each image is resolved once, so all services of this deploy get the same digest.
@@ -34,7 +36,7 @@ export async function apply(client: Client, { before, contents, networks, remove
     for (const { body, place } of networks) {
       print(`Creating network ${body.name}`)
       const { id } = await located(place, client.createNetwork(body))
-      undo.unshift(() => client.removeNetwork(id))
+      undo.unshift(() => client.removeNetwork(id).then(() => removedNetworks.push(id)))
     }
     for (const { body, planned: { kind, place } } of contents.filter(({ existing }) => existing === null)) {
       print(`Creating ${kind} ${body.name}`)
@@ -56,8 +58,9 @@ export async function apply(client: Client, { before, contents, networks, remove
       else if (result.service.version !== old.version) changed.push(body.name)
     }
   } catch (error) {
-    if (changed.length === 0) for (const step of undo) await untilDone(step)
-    else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
+    if (changed.length === 0) {
+      for (const step of [...undo, () => untilDropped(client, removedNetworks)]) await untilDone(step)
+    } else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
     throw error
   }
   for (const version of contents) {
@@ -108,7 +111,7 @@ async function update(client: Client, body: NamedService, old: ServiceView): Pro
   }
 }
 
-/** A network is in use until the last task in it has ended. */
+/** A network may be in use until the last task in it has ended. */
 async function untilDone(step: () => Promise<unknown>): Promise<void> {
   const untilMs = performance.now() + TAKE_BACK_MS
   for (;;) {

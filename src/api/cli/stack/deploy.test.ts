@@ -3,7 +3,6 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { ConflictError } from '../../../base/errors.ts'
-import { until } from '../../../base/until.test-kit.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 
 async function bench(t: ExecutionContext) {
@@ -109,7 +108,7 @@ test('a late failure removes a new stack, and reports what it changed of an exis
   t.regex((await deploy('services:\n  a: {image: x}\n  bad: {image: x}')).stderr,
     /^tapmesh: \S+:3: services\.bad: taken\n$/)
   t.deepEqual(await client.services(), [])
-  await until(async () => (await client.networks()).every(({ name }) => name !== 's_default'), 'the network to go')
+  t.false((await client.networks()).some(({ name }) => name === 's_default'))
   await deploy('services: {a: {image: x}}')
   t.regex((await deploy('services: {a: {image: y}, bad: {image: x}}')).stderr,
     /partly deployed \(changed or removed: s_a\)/)

@@ -8,10 +8,10 @@ import { complain } from '../failure.ts'
 import { forEachName, print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { STACK_LABEL } from './file/plan.ts'
+import { untilDropped } from './networks.ts'
 
 /** Tasks end within their grace period, and hold networks until then. */
 const FREE_MS = 120_000
-const FORGOTTEN_MS = 10_000
 const LOOK_MS = 200
 
 export function define(command: Command): void {
@@ -47,13 +47,7 @@ async function removeStack(client: Client, stack: string): Promise<void> {
     print(`Removing ${what}`)
     await untilFree(remove)
   }
-  await untilForgotten(client, new Set(networks.filter(isOurs).map(({ id }) => id)))
-}
-
-/** The node drops a network a moment after its row: who deploys the stack again at once is not to find the old one. */
-async function untilForgotten(client: Client, ids: ReadonlySet<string>): Promise<void> {
-  const untilMs = performance.now() + FORGOTTEN_MS
-  while (ids.size > 0 && performance.now() < untilMs && (await client.networks()).some(({ id }) => ids.has(id))) await delay(LOOK_MS)
+  await untilDropped(client, networks.filter(isOurs).map(({ id }) => id))
 }
 
 async function untilFree(remove: () => Promise<unknown>): Promise<void> {
