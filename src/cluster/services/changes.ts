@@ -58,12 +58,15 @@ export function rollback(tables: ServiceTables, id: string, spec: ServiceSpec, w
   return { row, writes: hasRun(tables, id, wallMs) ? [...writes, previousWrite(id, current)] : writes }
 }
 
-/** Returns a service to `spec` under its rollback policy, and leaves the previous row as it is. */
+/**
+ * Returns a service to `spec` under its rollback policy, and leaves the previous row as it is. The rollout comes first:
+ * a manager that received the service alone would start an ordinary update in its place.
+ */
 export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number, message: string,
 ): RowChange {
   const row = nextVersion(current, spec, wallMs)
-  return { row, writes: [serviceWrite(id, row), rolloutWrite(id, { generation: row.generation,
-    state: 'rollback_started', slots: [], startedAt: wallMs, finishedAt: null, message })] }
+  return { row, writes: [rolloutWrite(id, { generation: row.generation, state: 'rollback_started', slots: [],
+    startedAt: wallMs, finishedAt: null, message }), serviceWrite(id, row)] }
 }
 
 /** The tombstone comes first, so that no node is without both rows for a moment. */

@@ -124,6 +124,20 @@ test('an image that cannot be pulled pauses the update, and the old task runs on
   t.is(cluster.facts.tasks.filter(({ state }) => state === 'rejected').length, 1)
 })
 
+test('a rollback whose rows arrive in separate messages is still a rollback', t => {
+  const cluster = new Cluster(1)
+  cluster.update({ command: ['new'] })
+  const { spec } = cluster.facts.rows.get(previousKey(ID))!
+  const states = new Set<string>()
+  for (const write of changes.rollback(cluster.facts, ID, spec, cluster.wallMs).writes) {
+    cluster.hosts[0]!.write(write)
+    cluster.run(500)
+    states.add(cluster.rollout.state)
+  }
+  cluster.run(SETTLE_MS)
+  t.deepEqual([...states, cluster.rollout.state], ['rollback_started', 'rollback_completed'])
+})
+
 test('the old task serves during the pull, and has ended before the new one starts with its address', t => {
   const cluster = new Cluster(1)
   const [old] = cluster.good
