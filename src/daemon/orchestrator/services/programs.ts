@@ -11,8 +11,8 @@ import type { ClusterLink } from '../../store/records/link.ts'
 import { searchPathOf } from '../../runtime/tasks/processes.ts'
 import { HOST_ROOT, IMAGE_HINT, isBelow, resolveProgram } from '../../runtime/tasks/rootfs.ts'
 
-/** A node that takes longer is not waited for. */
-const ANSWER_TIMEOUT_MS = 2000
+/** A node that takes longer is not waited for. It includes the TLS handshake, on nodes that may be busy. */
+const ANSWER_TIMEOUT_MS = 8000
 /** Where more nodes would have to be asked, nobody is. */
 const NODES_ASKED_MAX = 32
 
