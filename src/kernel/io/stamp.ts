@@ -1,6 +1,6 @@
 // hot: the time without garbage. A number with fractions that a function returns is put on the heap, unless the
 // engine happens to draw the function into its caller.
-import { systemClock } from '../../base/clock.ts'
+import { monotonicOffsetMs } from '../../base/clock.ts'
 import { CLOCK_MONOTONIC } from '../constants.ts'
 import { clockGettime } from '../syscalls.ts'
 import type { Stamp } from './port.ts'
@@ -9,7 +9,7 @@ import { ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring } from './ring.ts'
 /** It tells the time of systemClock. */
 export function makeStamp(ring: Ring): Stamp {
   const timespec = makeAddressedRoom(ring, 16)
-  const originMs = Number(process.hrtime.bigint()) / 1e6 - systemClock.nowMs()
+  const originMs = monotonicOffsetMs()
   return (timesMs, index) => {
     clockGettime(CLOCK_MONOTONIC, ring.addresses[timespec / ADDRESS_STEP_OCTETS] as number)
     timesMs[index] = ring.view.getInt32(timespec, true) * 1000 + ring.view.getInt32(timespec + 8, true) / 1e6 - originMs
