@@ -3,7 +3,7 @@
 // (certificates, gossip, store) is not loaded either.
 import { rmSync } from 'node:fs'
 import type { Clock } from '../../../base/clock.ts'
-import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { isThere } from '../../../base/storage-error.ts'
@@ -55,6 +55,7 @@ export class Cluster {
   #life: ClusterLife | null = null
   /** Id that this node has in the cluster that it is about to leave, or has left last. */
   #parting = ''
+  #isStopped = false
 
   constructor(host: Omit<ClusterHost, 'notify'>) {
     this.#watchers = new Watchers(host.clock)
@@ -82,11 +83,13 @@ export class Cluster {
     })
   }
 
-  async stop(): Promise<void> {
-    const life = this.#life
-    this.#life = null
-    this.#host.state.set({ link: null })
-    await life?.close()
+  /**
+   * Does not wait for an `init` or `join` in progress, which can take longer than the daemon has to stop. That command
+   * fails, and leaves the disk as it is: if the identity was saved, this node is a member at its next start.
+   */
+  stop(): Promise<void> {
+    this.#isStopped = true
+    return this.#close()
   }
 
   /** The underlay may have another address now. */
@@ -256,6 +259,10 @@ export class Cluster {
     throw notInCluster()
   }
 
+  #checkRunning(): void {
+    if (this.#isStopped) throw new TapmeshError('TM_STOPPING', 'the daemon is shutting down')
+  }
+
   #checkAlone(): void {
     if (this.#life === null) return
     throw new ConflictError(
@@ -267,6 +274,7 @@ export class Cluster {
     try {
       return await become()
     } catch (error) {
+      this.#checkRunning()
       await goBack().catch(err => this.#host.log.error({ err }, 'failed to restore the previous underlay address'))
       throw error
     }
@@ -281,11 +289,13 @@ export class Cluster {
       throw new ConflictError(
         `the cluster admitted this node, but gossip on TCP and UDP port ${port} failed: ${(error as Error).message}`)
     }
+    this.#checkRunning()
   }
 
   /** On disk first: a daemon that dies at any later line is a member at its next start. */
   async #become(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
     const { createIdentity } = await import('../../../cluster/identity/files.ts')
+    this.#checkRunning()
     removeStore(this.#stateDirectory)
     removeVault(this.#stateDirectory)
     createIdentity(this.#stateDirectory, identity)
@@ -293,6 +303,7 @@ export class Cluster {
     try {
       return await this.#begin(identity, seeds)
     } catch (error) {
+      this.#checkRunning()
       await this.#end()
       throw error
     }
@@ -300,6 +311,7 @@ export class Cluster {
 
   async #begin(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
     const { ClusterLife } = await import('./life.ts')
+    this.#checkRunning()
     const life = new ClusterLife(this.#host, identity,
       by => this.#removed(identity.certificate.nodeId, by))
     this.#life = life
@@ -307,13 +319,21 @@ export class Cluster {
     try {
       await life.open(seeds)
     } catch (error) {
-      await this.stop()
+      await this.#close()
       throw error
     }
+    this.#checkRunning()
     const { cluster, certificate } = identity
     this.#host.log.info({ cluster: cluster.name, id: cluster.id, role: certificate.role },
       'cluster membership active')
     return life
+  }
+
+  async #close(): Promise<void> {
+    const life = this.#life
+    this.#life = null
+    this.#host.state.set({ link: null })
+    await life?.close()
   }
 
   /**
@@ -323,7 +343,7 @@ export class Cluster {
   async #end(last: LastCluster | null = null): Promise<void> {
     const { removeIdentity } = await import('../../../cluster/identity/files.ts')
     await release(this.#host)
-    await this.stop()
+    await this.#close()
     this.#host.state.set({ lastCluster: last })
     removeIdentity(this.#stateDirectory)
     removeStore(this.#stateDirectory)

@@ -50,6 +50,7 @@ export class ClusterLife implements ClusterLink {
   /** Changes that the packet path does not have yet. */
   readonly #pending: Change[] = []
   #isFirst = false
+  #isClosed = false
 
   constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void) {
     const { clock, config, log, plane } = host
@@ -151,10 +152,11 @@ export class ClusterLife implements ClusterLink {
     return !this.#followers.isScheduled
   }
 
-  /** @throws ConflictError when the address cannot be had */
+  /** Starts nothing if `close` is called meanwhile. @throws ConflictError when the address cannot be had */
   async open(seeds: readonly MeshAddress[]): Promise<void> {
     this.#isFirst = seeds.length + this.#knownPlaces().length === 0
     await this.node.open([...seeds, ...this.#knownPlaces()])
+    if (this.#isClosed) return
     this.node.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId),
       value: encodeRow(this.#ownNode()) }])
     this.trust.begin()
@@ -171,6 +173,7 @@ export class ClusterLife implements ClusterLink {
     this.#host.shared.follow(this) // the MTU of networks depends on that of the underlay
     if (this.node.isAt(this.address)) return
     await this.node.move(this.address, this.#knownPlaces())
+    if (this.#isClosed) return
     this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value: encodeRow(this.#ownNode()) }])
     this.health.move()
   }
@@ -209,6 +212,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     this.#followers.stop()
     this.trust.close()
     this.sealing.close()

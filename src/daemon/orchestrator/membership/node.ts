@@ -147,7 +147,7 @@ export class ClusterNode {
     this.#driver.handle({ type: 'join', seeds })
   }
 
-  /** Settles when somebody has answered; rejects with the last reason when the time is over. */
+  /** Settles when somebody has answered, or on `close`; rejects with the last reason when the time is over. */
   async joined(timeoutMs: number): Promise<void> {
     if (!await settlesWithin(this.#joined.promise, timeoutMs, this.#parts.clock)) throw new Error(this.#joinFailure)
   }
@@ -201,6 +201,7 @@ export class ClusterNode {
     this.#step({ type: 'stop' })
     this.#isClosed = true
     this.#alarm.clear()
+    this.#joined.resolve()
     for (const limited of [this.#crowded, this.#conflicts, this.#twins]) limited.close()
     await this.#driver.close()
   }
