@@ -3,11 +3,11 @@
 import { parsePrefix } from '../../src/base/ip.ts'
 import { allocatorOf, shareOf } from '../../src/cluster/leases/share.ts'
 import type { NodeFact } from '../../src/cluster/services/facts.ts'
-import { cut, nodesOf, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { cut, DEATH_DEADLINE_MS, nodesOf, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
-import { DEADLINE_MS, until } from '../harness/wait.ts'
+import { until } from '../harness/wait.ts'
 
 const TASKS = 30
 const SPLIT_TASKS = 10
@@ -107,7 +107,7 @@ lab.test('both sides of a split give addresses, and none twice', async t => {
   await until('both sides see it', async () => {
     const seen = await Promise.all(lab.nodes.map(node => nodesOf(lab, node)))
     return seen.map(nodes => nodes.filter(node => node.status === 'Down').length).join() === '1,1,2'
-  }, 2 * DEADLINE_MS)
+  }, DEATH_DEADLINE_MS)
   const sides = ['node1', 'node3']
   await Promise.all(sides.map(node => runMany(node, `s-${node}`, 'split', SPLIT_TASKS)))
   const halves = await Promise.all(sides.map(node => hostsOf(node, 'split')))
@@ -139,14 +139,13 @@ lab.test('after a split the younger of two with one address moves, while its tas
   t.equal((await lab.task(early, 'elder')).endpoints[0]!.address, address)
   t.equal(moved.state, 'running')
   const [{ address: next, mac }] = moved.endpoints as [typeof moved.endpoints[number]]
-  const device = await until('its device has the new address', async () => {
-    const text = await lab.out(`${late}/younger`, 'ip', '-o', 'address', 'show', 'eth0')
-    return text.includes(` ${next}/`) && text
-  })
+  await until('the move is logged, after the device is configured', async () =>
+    (await lab.log(late)).includes('duplicate address; the task was assigned a new one'))
+  const device = await lab.out(`${late}/younger`, 'ip', '-o', 'address', 'show', 'eth0')
+  t.match(device, ` ${next}/`)
   t.notMatch(device, ` ${address}/`)
   t.match(await lab.out(`${late}/younger`, 'ip', '-o', 'link', 'show', 'eth0'), mac)
   await untilReached(lab, `${early}/elder`, next)
-  t.match(await lab.log(late), /duplicate address; the task was assigned a new one/)
 })
 
 lab.test('a full subnet says so, and has room when an address has rested', async t => {

@@ -1,5 +1,7 @@
 // What somebody on the underlay can do without a key, or with what was heard before: nothing.
-import { clusterOf, joinThrough, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import {
+  clusterOf, DEATH_DEADLINE_MS, joinThrough, rowsOf, stateOf, untilEqual, untilWhole,
+} from '../harness/cluster.ts'
 import { sendFrames, sendToPort } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -71,7 +73,7 @@ lab.test('gossip of a node that is said again does not bring it back, nor evict 
   const dying = await tcpdump(lab, 'node1', 'eth1',
     `udp port ${MESH_PORT} and src host 192.168.56.13 and dst host ${NODE1}`)
   await lab.daemon('node2', 'kill')
-  await until('node2 is dead', async () => await stateOf(lab, 'node1', 'node2') === 'dead')
+  await until('node2 is dead', async () => await stateOf(lab, 'node1', 'node2') === 'dead', DEATH_DEADLINE_MS)
   await dying.stop()
   await sendFrames(lab, 'client', 'eth1', ...recorded)
   t.equal(await stateOf(lab, 'node1', 'node2'), 'dead', 'an old "alive" counts for nothing')
@@ -84,6 +86,8 @@ lab.test('gossip of a node that is said again does not bring it back, nor evict 
   await untilEqual(lab)
   t.equal(await stateOf(lab, 'node1', 'node2'), 'alive', 'nor does an old "dead"')
   await untilReached(lab, 'node1/a', '10.0.1.12')
+  // The replay has moved node3's MAC to the client's port of the switch, until node3 sends a frame.
+  await untilReached(lab, 'node3', NODE1)
 })
 
 lab.test('a node that was removed is shut out, and its name is free', async t => {

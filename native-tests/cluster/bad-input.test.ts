@@ -119,6 +119,7 @@ lab.test('a damaged identity is named, too', async t => {
   await lab.sh('node3', RESTORE)
   await lab.daemon('node3', 'start')
   await untilWhole(lab)
+  await untilEqual(lab)
   t.equal((await nodesOf(lab, 'node1')).length, 3)
 })
 

@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import {
-  clusterOf, cut, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole,
+  clusterOf, cut, DEATH_DEADLINE_MS, joinThrough, nodesOf, rowsOf, stateOf, untilEqual, untilWhole,
 } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilRunning, untilSteered } from '../harness/services.ts'
@@ -23,9 +23,13 @@ const idOf = async (node: string) => (await clusterOf(lab, node))!.nodeId
 
 /** A copy of all that node3 knows, as a backup has it. */
 async function backUp(): Promise<void> {
+  // `join` returns before the tables have arrived, and without them node3 would not know where the others are.
+  await untilEqual(lab)
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', `rm -rf ${KEPT}; cp -a ${STATE} ${KEPT}`)
   await lab.daemon('node3', 'start')
+  await untilWhole(lab)
+  await untilEqual(lab)
 }
 
 async function restore(): Promise<void> {
@@ -47,7 +51,7 @@ async function isSentAway(test: Test): Promise<void> {
     const seen = await lab.status('node3')
     // The reason is recorded only after the gossip sockets have closed.
     return seen.cluster === null && seen.lastCluster?.end === 'removed' && seen
-  })
+  }, DEATH_DEADLINE_MS)
   test.match(status.lastCluster, { name: 'lab', end: 'removed' } as Partial<StatusView['lastCluster']>)
   test.match(await lab.tapmesh('node3', 'status'),
     /\nCluster +inactive\nRemoved +from cluster "lab" by \S+, .* ago; to rejoin, run: tapmesh join --token TOKEN 192/)
@@ -61,7 +65,6 @@ lab.test('a node that has not left comes back from its backup', async t => {
   await untilRunning(lab, 'node1', 'web', 3)
   const before = await idOf('node3')
   await backUp()
-  await untilWhole(lab)
   await restore()
   await untilWhole(lab)
   await untilEqual(lab)
@@ -75,7 +78,8 @@ lab.test('one that was removed meanwhile leaves, and its tasks of services end',
   await lab.daemon('node3', 'stop')
   await lab.client('node1').removeNode('node3', true)
   await lab.daemon('node3', 'start')
-  await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null)
+  // If the keys change just after it has met the others, it asks a manager only once it considers them dead.
+  await until('node3 is in no cluster', async () => await clusterOf(lab, 'node3') === null, DEATH_DEADLINE_MS)
   await until('no task of a service is left', async () =>
     (await lab.api<TaskView[]>('node3', 'tasks')).length === 0)
   t.match(await lab.log('node3'), /this node was removed by a manager; leaving the cluster/)
@@ -88,7 +92,6 @@ lab.test('one that was removed meanwhile leaves, and its tasks of services end',
 
 lab.test('one that has left does not come back with a copy of its identity', async t => {
   await backUp()
-  await untilWhole(lab)
   const id = await idOf('node3')
   const left = await lab.run('node3', 'tapmesh', 'leave')
   t.same([left.code, left.stdout, left.stderr], [0, 'Node left the cluster.\n', ''])
@@ -104,7 +107,6 @@ lab.test('one that has left does not come back with a copy of its identity', asy
 lab.test('a leave that nobody hears is said, and a manager can make good for it', async t => {
   await join('manager')
   await backUp()
-  await untilWhole(lab)
   const id = await idOf('node3')
   await cut(lab, 'node3', true)
   const left = await lab.run('node3', 'tapmesh', 'leave', '--force')

@@ -64,8 +64,12 @@ lab.test('every node lists the same nodes', async t => {
 lab.test('peers are measured, and their tables compared', async t => {
   await until('every peer has a round trip and equal tables', async () =>
     (await peersOf(lab, 'node1')).every(peer => peer.rttMs !== null && peer.tables === 'equal'))
-  t.match(await lab.tapmesh('node1', 'peers'),
-    /\nnode2 +192\.168\.56\.12:7946 +alive +\d+\.\d+ ms +equal +\d+\.\d s ago/)
+  // A comparison that was in flight during the last write can still show "differ" for a moment.
+  const peers = await until('the command shows equal tables', async () => {
+    const text = await lab.tapmesh('node1', 'peers')
+    return !text.includes(' differ ') && text
+  })
+  t.match(peers, /\nnode2 +192\.168\.56\.12:7946 +alive +\d+\.\d+ ms +equal +\d+\.\d s ago/)
 })
 
 lab.test('joins that cannot be are refused, and change nothing', async t => {

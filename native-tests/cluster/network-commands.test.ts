@@ -2,6 +2,7 @@
 // checklist of behaviours: A for the cluster and its members, B for networks and addresses.
 import { NO_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
+import { BULK, TUNNELLED } from '../harness/tcpdump.ts'
 import { pingEach, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
@@ -68,8 +69,7 @@ lab.test('B4: the MAC of an address is 02:42 and its four octets', async t => {
 
 lab.test('B8, B9: four pings to another node are eight packets of VXLAN', async t => {
   const { endpoints: [endpoint] } = await lab.task('node2', 'bare-node2')
-  const watch = lab.start('node2', 'tcpdump', '--immediate-mode', '-Z', 'root', '-lnni', 'eth1',
-    'udp', 'port', '4789')
+  const watch = lab.start('node2', 'tcpdump', '--immediate-mode', '-Z', 'root', ...BULK, '-lnni', 'eth1', TUNNELLED)
   await until('tcpdump listens', () => watch.stderr.includes('listening on'))
   const { received, text } = await pingEach(lab, 'node1/bare-node1', endpoint!.address, 4)
   t.equal(received, 4, text)

@@ -1,5 +1,5 @@
 // A node that dies without a word, and comes back: what it had is hidden, and then there again.
-import { nodesOf, peersOf, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { DEATH_DEADLINE_MS, nodesOf, peersOf, rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { pingEach, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
@@ -29,7 +29,8 @@ lab.test('kill -9 of a node: it is doubted, then dead, and its endpoints are hid
   await until('node1 doubts node3', async () => (await peersOf(lab, 'node1'))
     .some(peer => peer.name === 'node3' && (peer.doubtful || peer.state !== 'alive')))
   for (const node of ['node1', 'node2']) {
-    await until(`node3 is dead for ${node}`, async () => await stateOf(lab, node, 'node3') === 'dead')
+    await until(`node3 is dead for ${node}`, async () => await stateOf(lab, node, 'node3') === 'dead',
+      DEATH_DEADLINE_MS)
   }
   await untilSame(t, 'only its endpoint is hidden', async () =>
     (await endpointRows()).filter(row => row.hidden).map(row => row.node), ['node3'])

@@ -179,18 +179,32 @@ lab.test('programs and commands of the release work with a new daemon', async t 
   await until('node2 has measured its peer and compared tables', async () =>
     (await peersOf(lab, 'node2')).every(({ rttMs, tables }) => rttMs !== null && tables === 'equal'))
   for (const words of READS) {
-    const [before, now] = await Promise.all([old, lab].map(whose =>
-      whose.run('node2', 'tapmesh', ...words)))
-    t.equal(before!.code, 0, `${words.join(' ')}: ${before!.stderr}`)
-    const texts = [before!, now!].map(({ stdout }) => timeless(stdout))
+    const texts = await readWithBoth(words)
     const [known, found] = texts.map(valuesIn)
-    if (known === null) t.same(ordered(texts[1]!.split('\n')), ordered(texts[0]!.split('\n')), words.join(' '))
+    if (known === null) t.same(ordered(texts[1].split('\n')), ordered(texts[0].split('\n')), words.join(' '))
     else t.hasStrict(found, known, `${words.join(' ')}: all fields are there, with their values`)
   }
   for (const [code, ...words] of ENDS) {
     t.equal((await old.run('node2', 'tapmesh', ...words)).code, code, words.join(' '))
   }
 })
+
+/**
+ * The output of the old and the new command for the same state. Flows and leases expire at any time, so a difference
+ * counts only if the old command prints the same before and after the new one.
+ */
+async function readWithBoth(words: readonly string[]): Promise<[before: string, now: string]> {
+  const read = async (whose: Lab): Promise<string> => timeless(await whose.out('node2', 'tapmesh', ...words))
+  let [before, now] = await Promise.all([read(old), read(lab)])
+  await until(`the output of ${words.join(' ')} is stable`, async () => {
+    if (before === now) return true
+    const earlier = before
+    now = await read(lab)
+    before = await read(old)
+    return before === earlier
+  })
+  return [before, now]
+}
 
 const READS = [
   ['node', 'ls'], ['node', 'inspect', 'node1'], ['node', 'ps', 'node2'], ['peers'], ['info'],
@@ -222,6 +236,7 @@ const timeless = (text: string): string => text
 lab.test('a new node joins by an old manager, and both manage one cluster', async t => {
   await start('node3', lab)
   await lab.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'manager'), addressOf('node1'))
+  await untilWhole(lab)
   await untilEqual(lab)
   await serveOn('node3')
   await checkWhole(t, 2)
@@ -255,6 +270,7 @@ lab.test('networks and addresses come from managers of both kinds', async t => {
 
 lab.test('services are changed from old and new nodes', async t => {
   await old.tapmesh('node1', 'service', 'scale', '-d', 'web=4')
+  await untilEqual(lab)
   for (const node of lab.nodes) await untilRunning(lab, node, 'web', 4)
   await lab.tapmesh('node2', 'service', 'update', '-d', '--env-add', 'WORD=one',
     '--update-parallelism', '2', '--update-monitor', '1s', 'web')
@@ -300,6 +316,7 @@ lab.test('an old node joins by a new manager', async t => {
   running.delete('node3')
   await start('node3', old)
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node2', 'worker'), addressOf('node2'))
+  await untilWhole(lab)
   await untilEqual(lab)
   await serveOn('node3')
   await untilRunning(lab, 'node1', 'web', 3)

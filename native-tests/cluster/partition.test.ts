@@ -1,5 +1,5 @@
 // A network that falls apart and heals: both sides go on, and are one again soon after.
-import { cut, digestsOf, nodesOf, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { cut, DEATH_DEADLINE_MS, digestsOf, nodesOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilRunning } from '../harness/services.ts'
 import { pingEach, untilReached } from '../harness/traffic.ts'
@@ -30,15 +30,16 @@ lab.test('a service with two tasks on each node', async t => {
   const tasks = await untilRunning(lab, 'node1', 'web', TASKS)
   ofMajority = tasks.filter(task => task.node!.name !== 'node3').map(({ id }) => id).sort()
   t.equal(ofMajority.length, TASKS - 2)
+  await untilEqual(lab)
 })
 
 lab.test('both sides of a split go on', async t => {
   await cut(lab, 'node3', true)
   const endMs = performance.now() + SPLIT_MS
   await until('node1 sees node3 dead', async () => (await nodesOf(lab, 'node1'))
-    .some(node => node.name === 'node3' && node.status === 'Down'))
+    .some(node => node.name === 'node3' && node.status === 'Down'), DEATH_DEADLINE_MS)
   await until('node3 sees both others dead', async () => (await nodesOf(lab, 'node3'))
-    .filter(node => node.status === 'Down').length === 2, 2 * DEADLINE_MS)
+    .filter(node => node.status === 'Down').length === 2, DEATH_DEADLINE_MS)
   await lab.createNetwork('both', ['node1'])
   await lab.createNetwork('both', ['node3'])
   await lab.createNetwork('here', ['node1'])

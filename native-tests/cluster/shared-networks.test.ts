@@ -1,6 +1,7 @@
 // Networks and endpoints that fill every node's tables by themselves.
 import { QUICK_ROTATION, useClusterLab } from '../harness/cluster-lab.ts'
 import { untilEqual } from '../harness/cluster.ts'
+import { BULK, TUNNELLED } from '../harness/tcpdump.ts'
 import { curl, ping, pingEach, untilListens, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
@@ -51,8 +52,7 @@ lab.test('tasks get addresses of their own, and reach each other without a word'
 lab.test('who has an address is not asked on the wire', async t => {
   const { address } = (await lab.task('node2', 'web-node2')).endpoints[0]!
   await lab.sh('node1', 'ip -n tm-web-node1 neigh flush dev eth0')
-  const watch = lab.start('node1', 'tcpdump', '--immediate-mode', '-Z', 'root', '-lnni', 'eth1', 'udp', 'port',
-    '4789')
+  const watch = lab.start('node1', 'tcpdump', '--immediate-mode', '-Z', 'root', ...BULK, '-lnni', 'eth1', TUNNELLED)
   await until('tcpdump listens', () => watch.stderr.includes('listening on'))
   t.equal((await ping(lab, 'node1/web-node1', address)).received, 1)
   await until('the answer was seen', () => watch.stdout.includes('ICMP echo reply'))

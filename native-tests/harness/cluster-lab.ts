@@ -15,15 +15,17 @@ type Options = Readonly<{ start: 'cluster' | 'standalone'; timers: Timers; needs
 export function useClusterLab({ needs, start, timers }: Options): Lab {
   const lab = useLab({ nodes: 3, peers: 'none', needs, timers })
   if (lab.lacks !== false) return lab
-  t.before(async () => {
-    for (const node of lab.nodes.toReversed()) {
-      if (await clusterOf(lab, node) !== null) await lab.client(node).leaveCluster(true)
-    }
-    if (start === 'standalone') return
-    await lab.client('node1').initCluster({ name: 'lab' })
-    for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'manager')
-    await untilWhole(lab)
-    await untilEqual(lab)
-  })
+  t.before(() => prepare(lab, start).catch(error => lab.failSetUp(error)))
   return lab
+}
+
+async function prepare(lab: Lab, start: Options['start']): Promise<void> {
+  for (const node of lab.nodes.toReversed()) {
+    if (await clusterOf(lab, node) !== null) await lab.client(node).leaveCluster(true)
+  }
+  if (start === 'standalone') return
+  await lab.client('node1').initCluster({ name: 'lab' })
+  for (const node of ['node2', 'node3']) await joinThrough(lab, 'node1', node, 'manager')
+  await untilWhole(lab)
+  await untilEqual(lab)
 }

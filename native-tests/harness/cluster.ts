@@ -3,9 +3,12 @@ import type {
   ClusterView, NodeView, PeerView, TableRowView, TokenView,
 } from '../../src/daemon/orchestrator/membership/views.ts'
 import type { Lab } from './lab.ts'
-import { until } from './wait.ts'
+import { DEADLINE_MS, until } from './wait.ts'
 
 export type TableDigest = { table: string; rows: number; hidden: number; digest: string }
+
+/** For a wait until a node is declared dead: a node that is starved of CPU probes up to 8 times more slowly. */
+export const DEATH_DEADLINE_MS = 3 * DEADLINE_MS
 
 export const clusterOf = (lab: Lab, node: string) => lab.api<ClusterView | null>(node, 'cluster')
 export const nodesOf = (lab: Lab, node: string) => lab.api<NodeView[]>(node, 'nodes')
@@ -33,8 +36,9 @@ export async function untilWhole(lab: Lab, nodes = lab.nodes, timeoutMs?: number
 }
 
 /**
- * Waits until the tables of all `nodes` have one digest, those that a release lacks excepted; answers how long
- * that took.
+ * Waits until the tables of all `nodes` have one digest, those that a release lacks excepted, and until the packet
+ * workers have applied them.
+ * @returns the milliseconds until the digests were equal
  */
 export async function untilEqual(lab: Lab, nodes = lab.nodes, timeoutMs?: number): Promise<number> {
   const beganMs = performance.now()
@@ -45,7 +49,11 @@ export async function untilEqual(lab: Lab, nodes = lab.nodes, timeoutMs?: number
     return shared.length > 0 && shared.every(({ digest, table }) =>
       seen.every(all => all.some(one => one.table === table && one.digest === digest)))
   }, timeoutMs)
-  return performance.now() - beganMs
+  const elapsedMs = performance.now() - beganMs
+  // Each worker answers this request after the table updates that were sent to it earlier.
+  await Promise.all(nodes.map(node => until(`the packet workers of ${node} respond`, () =>
+    lab.client(node).learned().catch(() => null))))
+  return elapsedMs
 }
 
 /** Cuts `node` off from all the others, until that is undone or its daemon stops. */
