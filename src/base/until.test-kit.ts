@@ -1,8 +1,8 @@
 // Waiting for a condition in real time.
 import { setTimeout as delay } from 'node:timers/promises'
 
-/** Only detects hangs. */
-export const DEADLINE_MS = 60_000
+/** Only detects hangs. On a starved machine, loading the daemon alone can block the process for a minute. */
+export const DEADLINE_MS = 240_000
 
 export async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
   const endMs = performance.now() + DEADLINE_MS
