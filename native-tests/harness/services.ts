@@ -1,5 +1,7 @@
 // What tests of services ask of a lab.
+import { NotFoundError } from '../../src/api/client.ts'
 import { textOf } from '../../src/api/http-client.ts'
+import { ENDED_STATES } from '../../src/cluster/services/rows.ts'
 import type { BalancedView } from '../../src/daemon/network/lb/views.ts'
 import type { ServiceTaskView, ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
@@ -18,12 +20,42 @@ export async function liveTasksOf(lab: Lab, node: string, name: string):
     .filter(task => task.state === 'running' && task.desired === 'running' && !task.isAway)
 }
 
+/** For `until`: a service that was created elsewhere may not have reached the node yet. */
+function notYetKnown(error: unknown): null {
+  if (error instanceof NotFoundError) return null
+  throw error
+}
+
+/** Two nodes may claim a slot at once, and then both tasks run for a moment. */
+const fillSlots = (tasks: readonly ServiceTaskView[], count: number): boolean =>
+  tasks.length === count && new Set(tasks.map(({ slot }) => slot)).size === count
+
 /** Waits until so many tasks of a service run, as `node` sees it; answers them. */
 export function untilRunning(lab: Lab, node: string, name: string, count: number,
   timeoutMs?: number): Promise<ServiceTaskView[]> {
   return until(`${count} tasks of ${name} run`, async () => {
-    const tasks = await liveTasksOf(lab, node, name)
-    return tasks.length === count && tasks
+    const tasks = await liveTasksOf(lab, node, name).catch(notYetKnown)
+    return tasks !== null && fillSlots(tasks, count) && tasks
+  }, timeoutMs)
+}
+
+/**
+ * Waits until all nodes know that `count` tasks of a service run, and that no other is starting or stopping. Unlike
+ * those of `untilRunning`, none of these can still lose its slot.
+ */
+export function untilConverged(lab: Lab, name: string, count: number, timeoutMs?: number): Promise<ServiceTaskView[]> {
+  const look = async (): Promise<ServiceTaskView[] | null> => {
+    const all = await lab.client('node1').serviceTasks(name).catch(notYetKnown) ?? []
+    const tasks = all.filter(({ state }) => !ENDED_STATES.some(ended => ended === state))
+    const isRunning = tasks.every(({ desired, state }) => state === 'running' && desired === 'running')
+    return isRunning && fillSlots(tasks, count) ? tasks : null
+  }
+  return until(`${name} has converged to ${count} tasks`, async () => {
+    const before = await look()
+    if (before === null) return null
+    await untilEqual(lab)
+    const after = await look()
+    return after !== null && after.every(({ id }, n) => id === before[n]!.id) && after
   }, timeoutMs)
 }
 
@@ -61,10 +93,12 @@ export async function untilNotLed(lab: Lab, task: ServiceTaskView): Promise<void
   }
 }
 
-/** Waits until the update or rollback of a service is in `state`. */
+/** Waits until the update or rollback to the newest version that `node` knows is in `state`. */
 export async function untilUpdate(lab: Lab, node: string, name: string, state: string): Promise<void> {
-  await until(`the update of ${name} is ${state}`, async () =>
-    (await serviceOf(lab, node, name)).update?.state === state)
+  await until(`the update of ${name} is ${state}`, async () => {
+    const { generation, update } = await serviceOf(lab, node, name)
+    return update?.generation === generation && update.state === state
+  })
 }
 
 /** Runs the CLI once every node has received the changes made so far. */

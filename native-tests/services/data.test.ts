@@ -23,9 +23,6 @@ async function outputOf(name: string): Promise<string[]> {
   })
 }
 
-const untilKnown = (name: string) => until(`${HOME} knows ${name}`, async () =>
-  (await lab.client(HOME).services()).some(service => service.name === name))
-
 lab.test('a task reads a secret and a config that were created on another node', async t => {
   const manager = lab.client(MANAGER)
   await manager.createSecret({ name: 'password', data: btoa('hidden word\n') })
@@ -36,7 +33,6 @@ lab.test('a task reads a secret and a config that were created on another node',
     secrets: [{ name: 'password', target: '/run/secrets/password', ...owner }],
     configs: [{ name: 'site', target: '/etc/tapmesh-site', ...owner }],
   })
-  await untilKnown('reader')
   t.same(await outputOf('reader'), ['hidden word', 'listen 80', '400', 'tmpfs'])
   t.equal(await lab.sh(HOME, 'find /run/secrets -type f -size +0'), '', 'the host does not see the content')
   await t.rejects(manager.removeSecret('password'), /in use by service reader/)
@@ -47,7 +43,6 @@ lab.test('a volume keeps its data when the task is replaced, and outlives the se
   await lab.out(HOME, 'mkdir', '-p', '/var/lib/counter')
   await create('writer', 'echo started >>/var/lib/counter/log; cat /var/lib/counter/log',
     { mounts: [{ source: 'counter', target: '/var/lib/counter' }] })
-  await untilKnown('writer')
   t.same(await outputOf('writer'), ['started'])
   await lab.client(MANAGER).updateService('writer', { force: true })
   await untilUpdate(lab, HOME, 'writer', 'completed')

@@ -4,6 +4,7 @@ import type { ServiceCreate, ServiceTaskView } from '../../src/api/client.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import * as services from '../harness/services.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const RESTART_DELAY_MS = 1000
@@ -33,6 +34,7 @@ async function killTasks(node: string, tasks: readonly ServiceTaskView[]): Promi
 }
 
 lab.test('C3, C4: replicas are spread over the nodes', async t => {
+  await untilEqual(lab)
   await create('web', { replicas: 3, restart: { delayMs: RESTART_DELAY_MS }, update: { monitorMs: 200 },
     rollback: { monitorMs: 200, parallelism: 0 } })
   const tasks = await untilRunning('web', 3)
@@ -146,7 +148,7 @@ lab.test('a command that is not there is refused with its reason, and tried late
 lab.test('templates are filled for each task', async t => {
   await create('named', { replicas: 2, hostname: '{{.Service.Name}}-{{.Task.Slot}}',
     env: ['WHERE={{.Node.Hostname}}'] })
-  for (const task of await untilRunning('named', 2)) {
+  for (const task of await services.untilConverged(lab, 'named', 2)) {
     const node = task.node!.name
     t.equal((await lab.task(node, task.container!)).hostname, `named-${task.slot}`)
     await runs(task, 'sleep 100000') // a process has no environment in the middle of an exec
@@ -162,7 +164,8 @@ lab.test('C10: what is removed is gone everywhere', async t => {
   for (const node of lab.nodes) {
     await until(`no task of a service is left on ${node}`, async () =>
       (await lab.api<unknown[]>(node, 'tasks')).length === 0)
-    t.notMatch(await lab.out(node, 'ip', 'netns', 'list'), /tm-/)
+    await untilSame(t, `no namespace is left on ${node}`, async () =>
+      (await lab.out(node, 'ip', 'netns', 'list')).match(/tm-\S*/g), null)
   }
   await untilEqual(lab)
 })

@@ -1,7 +1,6 @@
 // Stack files: deployed, changed and removed, with plain commands.
-import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { tapmeshInSync, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { tapmeshInSync, untilConverged, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
@@ -41,8 +40,8 @@ lab.test('a stack of two services with networks, a volume, a config and a secret
   const { code, stderr, stdout } = await deploy('--detach=false')
   t.equal(code, 0, stderr)
   t.match(stdout, /Creating network shop_front[^]*Creating service shop_db/)
-  const [task] = await untilRunning(lab, 'node1', 'shop_web', 2)
-  await untilEqual(lab)
+  await untilConverged(lab, 'shop_db', 1)
+  const [task] = await untilConverged(lab, 'shop_web', 2)
   await untilLed(lab, 'shop_web', 2)
   await untilSteered(lab, 'node2', 8080)
   t.match(await curl(lab, 'client', 'http://192.168.56.12:8080/'), /Hostname: /)
@@ -88,7 +87,7 @@ lab.test('changed config and secret files are rolled out, and replicas stay if t
   const { code, stderr, stdout } = await deploy('--detach=false')
   t.equal(code, 0, stderr)
   t.match(stdout, /Creating secret shop_password\.v2\nCreating config shop_mode\.v2\n/)
-  const [task] = await untilRunning(lab, 'node1', 'shop_db-main', 1)
+  const [task] = await untilConverged(lab, 'shop_db-main', 1)
   const inTask = (...words: string[]) => lab.tapmesh(task!.node!.name, 'exec', task!.container!, ...words)
   t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker\nother/)
   await until('the name with a dot resolves', async () =>
