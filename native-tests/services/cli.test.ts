@@ -2,7 +2,9 @@
 import { answerMisfit, operations } from '../../src/api/openapi/answers.test-kit.ts'
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
-import { liveTasksOf, placeOf, serviceOf, serviceOutput, tapmeshInSync, untilRunning } from '../harness/services.ts'
+import {
+  liveTasksOf, placeOf, serviceOf, serviceOutput, tapmeshInSync, untilConverged, untilRunning,
+} from '../harness/services.ts'
 import { ping } from '../harness/traffic.ts'
 import { until, within } from '../harness/wait.ts'
 
@@ -118,7 +120,7 @@ lab.test('C8: scaling leaves the VIP as it is, also down to none', async t => {
 })
 
 lab.test('C9: a task that is killed by hand is replaced, and stands in the history', async t => {
-  const [victim] = await liveTasksOf(lab, 'node1', 'web')
+  const [victim] = await untilConverged(lab, 'web', 2)
   const node = victim!.node!.name
   await tapmesh(node, 'kill', victim!.container!)
   await until('another task runs in its slot', async () =>
@@ -140,9 +142,12 @@ lab.test('C10: the tasks of a service that is removed stop', async t => {
 
 lab.test('a service without --network reaches the internet, and nothing else', async t => {
   await tapmesh('node1', 'service', 'create', ...QUICK, '--name', 'bare', '--', 'sleep', '999')
-  const [task] = await untilRunning(lab, 'node1', 'bare', 1)
+  const [task] = await untilConverged(lab, 'bare', 1)
   const place = await placeOf(lab, task!)
-  t.match(await lab.out(place, 'ip', '-br', 'address'), /^eth0\S* +UP +172\.18\.\d+\.\d+\/16 *$/m)
+  // The kernel updates the state of a link in the background.
+  const addresses = await until('eth0 is up', async () =>
+    /^eth0\S* +UP .*/m.exec(await lab.out(place, 'ip', '-br', 'address'))?.[0])
+  t.match(addresses, /^eth0\S* +UP +172\.18\.\d+\.\d+\/16 *$/)
   t.equal((await ping(lab, place, '198.51.100.8')).received, 1)
   await lab.client('node1').removeService('bare')
 })
@@ -250,14 +255,16 @@ const refused: [what: string, words: string[], line: RegExp][] = [
     ...['A', 'B', 'C'].flatMap(name => ['-e', `${name}=${'x'.repeat(100_000)}`]), 'x'],
     /^tapmesh: service "big" is too large \(\d+ bytes, limit 262144\); .*\n$/],
 ]
+/** Without deleted rows: a manager may delete those of an earlier service again at any time. */
+const serviceRows = async () => (await rowsOf(lab, 'node2', 'service')).filter(({ deleted }) => !deleted)
 for (const [what, words, line] of refused) {
   lab.test(`bad input, exit 1 and nothing half-made: ${what}`, async t => {
     await untilEqual(lab)
-    const before = await rowsOf(lab, 'node2', 'service')
+    const before = await serviceRows()
     const { code, stderr, stdout } = await lab.run('node2', 'tapmesh', 'service', ...words)
     t.same([code, stdout], [1, ''])
     t.match(stderr, line)
-    t.same(await rowsOf(lab, 'node2', 'service'), before)
+    t.same(await serviceRows(), before)
   })
 }
 

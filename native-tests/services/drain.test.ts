@@ -1,5 +1,6 @@
 // Tasks that stop, while they are called: no request is lost, connections that last are told in the
 // end, and meanwhile people see how many there are.
+import { untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, underLoad } from '../harness/request-load.ts'
 import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
@@ -23,15 +24,16 @@ const urls = lab.nodes.map((_, n) => `http://192.168.56.${11 + n}:8080/`)
 
 const client = () => lab.client('node1')
 const tasksOf = (name: string) => client().serviceTasks(name)
-const drainCounts = () => Promise.all(['toldOut', 'toldIn', 'askedIn'].map(drainsSum))
 
-/** What the nodes have said to each other about tasks that stop, all of them together. */
-async function drainsSum(name: string): Promise<number> {
+/** The messages about tasks that stop, of all nodes together. The counters of a node are read at one moment. */
+async function drainCounts(): Promise<number[]> {
   const views = await Promise.all(lab.nodes.map(node => lab.status(node)))
-  return views.reduce((sum, { cluster }) => sum + (cluster?.counters[`drains.${name}`] ?? 0), 0)
+  return ['toldOut', 'toldIn', 'askedIn'].map(name =>
+    views.reduce((sum, { cluster }) => sum + (cluster?.counters[`drains.${name}`] ?? 0), 0))
 }
 
 lab.test('scaling up and down loses no request', async t => {
+  await untilEqual(lab)
   const before = await drainCounts()
   await client().createService({ name: 'web', replicas: 3, ports: [{ published: 8080, target: 80 }],
     command: ['tapmesh', 'whoami', '--port', '80'] })
@@ -52,6 +54,11 @@ lab.test('scaling up and down loses no request', async t => {
   t.comment(`three tasks stopped: ${told} messages said that, ${asked} asked for it`)
   t.ok(heard >= 2 && told <= 3 * 2 + asked, 'each other node tells the node of the task, once')
   await client().removeService('web')
+  // Nodes that still count different tasks could both claim a slot of the next service.
+  for (const node of lab.nodes) {
+    await until(`${node} has no task`, async () => (await lab.client(node).tasks()).length === 0)
+  }
+  await untilEqual(lab)
 })
 
 lab.test('connections that last are counted while their task drains, and then told', async t => {

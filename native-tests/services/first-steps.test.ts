@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import type { ServiceView } from '../../src/daemon/orchestrator/services/views.ts'
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { liveTasksOf, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { liveTasksOf, untilConverged, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
@@ -43,6 +43,7 @@ lab.test('a swarm is begun, and two nodes join at the port that they know', asyn
     t.match(stderr, /port 2377 belongs to Docker Swarm; joined through 192\.168\.56\.11:7946 instead/)
   }
   await untilWhole(lab)
+  await untilEqual(lab)
   const nodes = await typed('node1', 'tapmesh node ls')
   t.same(headingsOf(t, nodes, 120).slice(0, 5), ['ID', 'HOSTNAME', 'STATUS', 'AVAILABILITY', 'MANAGER STATUS'])
   t.equal(nodes.length, 4)
@@ -59,6 +60,9 @@ lab.test('a service in a network, and one on each node that looks for it', async
   t.same(headingsOf(t, rows, 120).filter(one => !['ERROR', 'PORTS'].includes(one)),
     ['ID', 'NAME', 'IMAGE', 'NODE', 'DESIRED STATE', 'CURRENT STATE', 'ADDRESSES'])
   t.match(rows[1], /Running .* 10\.0\.1\.\d+\/24$/)
+  const [store] = await liveTasksOf(lab, 'node1', 'store')
+  await until('its age is not the wide "less than a second"', () =>
+    Date.now() - Date.parse(store!.stateAt) >= 1000)
   headingsOf(t, await typed('node1', 'tapmesh service ps store', 80), 80)
   t.match(await lab.tapmesh('node1', 'service', 'ps', '--format', '{{.Name}} {{.Addresses}}', 'probe'),
     /^(probe\.[0-9a-z]{25} 10\.0\.1\.\d+\/24\n?){3}$/)
@@ -91,6 +95,7 @@ lab.test('a published port: who asks three nodes once sees that there is balanci
   t.match(await lab.tapmesh('node1', 'service', 'ls'), /front .* 1\/1 .*\*:8000->8000\/tcp/)
   for (const count of [2, 3]) {
     await lab.tapmesh('node1', 'service', 'scale', '-q', `front=${count}`)
+    await untilConverged(lab, 'front', count)
     await untilLed(lab, 'front', count)
     for (const node of lab.nodes) await untilSteered(lab, node, 8000)
     const pages = await Promise.all(ADDRESSES.map(address => curl(lab, 'client', `http://${address}:8000/`)))

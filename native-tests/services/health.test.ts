@@ -19,7 +19,7 @@ lab.test('who listens late gets no connection before: scaled and updated under l
   const create = ['service', 'create', '--name', 'web', '--network', 'mynet', '--replicas', '2', '-p', '8080:80',
     '--update-monitor', '500ms', '--stop-grace-period', '5s', '--health-interval', '500ms', '--health-retries', '2',
     '--health-start-period', '5m', '--health-cmd', 'curl -sf -m 5 http://127.0.0.1/', '--']
-  await lab.tapmesh(NODE, ...create, 'sh', '-c', slow('one'))
+  await tapmeshInSync(lab, NODE, ...create, 'sh', '-c', slow('one'))
   await untilLed(lab, 'web', 2)
   for (const node of lab.nodes) await untilSteered(lab, node, 8080)
   const { answers, faults, hosts } = await underLoad(lab, urls, async untilServers => {

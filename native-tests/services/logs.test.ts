@@ -51,6 +51,7 @@ lab.test('a task of the release goes on writing its log under a new daemon', asy
   await lab.daemon('node1', 'stop')
   await lab.daemon('node1', 'start')
   await untilWhole(lab)
+  await untilEqual(lab)
   touch('node1', '/run/upgraded')
   await untilLines('mixed', 2 * LINES + 1)
   t.equal(linesOn('node1', await lab.tapmesh('node2', 'service', 'logs', 'mixed')).join(), [...NUMBERS, 'later'].join())

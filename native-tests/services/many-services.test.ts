@@ -1,5 +1,6 @@
 // Many services at once, and how soon one answers: what the size and the hurry of a cluster bring
 // to light, and not one service alone. Rows are those of the checklist of Swarm's behaviours.
+import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import type { ServiceCreate } from '../../src/api/client.ts'
 import type { NetworkView } from '../../src/daemon/network/networks/views.ts'
@@ -7,7 +8,7 @@ import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { SOCKET, useLab } from '../harness/lab.ts'
-import { liveTasksOf, servicesOf, untilRunning } from '../harness/services.ts'
+import { liveTasksOf, servicesOf, untilConverged } from '../harness/services.ts'
 import { curl, pingEach, untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { createUntilPinged } from './first-ping.ts'
@@ -55,8 +56,7 @@ async function spent(node: string): Promise<{ seconds: number; images: number }>
 async function start(node: string, name: string, replicas: number, more: Partial<ServiceCreate> = {}): Promise<void> {
   await lab.client(node).createService({ name, replicas, networks: [{ network: 'mynet' }], command: ['sleep', '10000'],
     ...more })
-  await untilRunning(lab, node, name, replicas)
-  await untilEqual(lab)
+  await untilConverged(lab, name, replicas)
 }
 
 /** Where a task of a service is entered. */
@@ -135,7 +135,11 @@ lab.test('C16: the members of a service find each other over the overlay', async
 
 lab.test('from service create to the first ping by name', async t => {
   t.ok(await createUntilPinged(lab, 'quick') >= 0, 'the name has no reply before the service exists')
-  await untilRunning(lab, 'node1', 'quick', 1)
+  const [task] = await untilConverged(lab, 'quick', 1)
+  // The next test lists the processes.
+  const { pid } = await lab.task(task!.node!.name, task!.container!)
+  await until('its command runs', async () =>
+    (await lab.run(task!.node!.name, 'pgrep', '-g', String(pid), '-fx', 'sleep 10000')).code === 0)
 })
 
 lab.test('--runtime crun: tasks of a service in a root file system of their own', async t => {
@@ -165,12 +169,7 @@ lab.test(`two nodes create ${SAME} networks and services at once: all end equal`
     await ask(node, 'POST', names('same', SAME).map((name, n) => ['services',
       { name, replicas: 0, command: ['sleep', '1000'], networks: [{ network: `net${n}` }] }]))
   }))
-  // Tables can be equal between two batches of address allocations.
-  await until('every service has a VIP on every node', async () =>
-    (await Promise.all(lab.nodes.map(node => servicesOf(lab, node)))).every(services =>
-      services.filter(({ name, vips }) => name.startsWith('same') && vips.length === 1).length === SAME))
-  await untilEqual(lab)
-  const seen = await Promise.all(lab.nodes.map(async node => {
+  const look = () => Promise.all(lab.nodes.map(async node => {
     const networks = (await lab.api<NetworkView[]>(node, 'networks'))
       .filter(({ scope }) => scope === 'swarm')
       .map(({ id, name, subnet, vni }) => ({ id, name, subnet, vni }))
@@ -178,13 +177,18 @@ lab.test(`two nodes create ${SAME} networks and services at once: all end equal`
     const services = (await servicesOf(lab, node)).filter(({ name }) => name.startsWith('same'))
     return { networks, services }
   }))
+  // Tables can be equal between two batches of address allocations, or before a VIP follows its network's subnet.
+  const seen = await until('all nodes show the same, with a VIP for every service', async () => {
+    await untilEqual(lab)
+    const views = await look()
+    return views.every(view => isDeepStrictEqual(view, views[0]))
+      && views[0]!.services.filter(({ vips }) => vips.length === 1).length === SAME && views
+  })
   const { networks, services } = seen[0]!
   t.same([networks.length, services.length], [SAME + 1, SAME])
   for (const what of ['id', 'subnet', 'vni'] as const) {
     t.equal(new Set(networks.map(network => network[what])).size, SAME + 1, what)
   }
-  t.same(seen[1], seen[0])
-  t.same(seen[2], seen[0])
   await ask('node3', 'DELETE', names('same', SAME).map(name => [`services/${name}`]))
   await until('they use the networks no more', async () => {
     await ask('node3', 'DELETE', names('net', SAME).map(name => [`networks/${name}`]))
@@ -209,6 +213,8 @@ async function restartOne(t: Test): Promise<void> {
   const lines = (await lab.log('node2')).split('\n').length - 1
   await lab.daemon('node2', 'kill')
   await lab.daemon('node2', 'start')
+  const logged = async () => (await lab.log('node2')).split('\n').slice(lines, -1)
+  await until('node2 has restored its tasks', async () => (await logged()).join().includes('tasks restored'))
   await untilWhole(lab)
   await untilEqual(lab)
   t.same(await sleepers(), before, 'none has ended, and none was started')
@@ -216,7 +222,7 @@ async function restartOne(t: Test): Promise<void> {
   const task = (await lab.api<TaskView[]>('node2', 'tasks')).findLast(({ service, state }) => service !== null && state === 'running')
   t.match(await lab.tapmesh('node2', 'exec', task!.id, '--', 'ping', '-c1', '-w60', 'many0'),
     / [1-9] received/, 'names and frames')
-  const said = (await lab.log('node2')).split('\n').slice(lines).filter(line => line !== '')
+  const said = (await logged()).filter(line => line !== '')
     .map(line => JSON.parse(line) as { msg: string; tasks?: number; tookMs?: number })
   const taken = said.findIndex(({ msg }) => msg === 'tasks restored')
   const joined = said.findIndex(({ msg }) => msg === 'cluster membership active')
@@ -245,7 +251,7 @@ async function comeAndGo(t: Test): Promise<void> {
     `${(seconds - before[n]!.seconds).toFixed(1)} s, ${images - before[n]!.images} images`)
     .join('; ')}`)
   // Of two nodes that claim a slot at once, one stops its task.
-  await untilEqual(lab)
+  for (const name of names('many', SERVICES)) await untilConverged(lab, name, REPLICAS, ALL_TASKS_MS)
   await until('no task runs twice', async () => await running() === SERVICES * REPLICAS)
   t.equal(await running(), SERVICES * REPLICAS, 'none runs twice')
   await restartOne(t)

@@ -1,7 +1,7 @@
 // Services while one of three nodes is dead, and after it has returned.
 import { untilEqual, untilWhole } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
-import { liveTasksOf, untilRunning } from '../harness/services.ts'
+import { untilConverged, untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { killNodeUntilMoved } from './kill-node.ts'
 
@@ -9,6 +9,7 @@ const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMulti
 const command = ['sleep', '100000']
 
 lab.test('kill -9 of a node: its tasks run elsewhere, and do not move back', async t => {
+  await untilEqual(lab)
   await lab.client('node1').createService({ name: 'web', replicas: 3, command })
   t.same((await untilRunning(lab, 'node1', 'web', 3)).map(task => task.node!.name).toSorted(), lab.nodes)
   await lab.client('node1').createService({ name: 'util', mode: 'global', command })
@@ -19,7 +20,7 @@ lab.test('kill -9 of a node: its tasks run elsewhere, and do not move back', asy
   await untilWhole(lab)
   await untilEqual(lab)
   t.same((await untilRunning(lab, 'node1', 'util', 3)).map(task => task.node!.name).toSorted(), lab.nodes)
-  t.same((await liveTasksOf(lab, 'node1', 'web')).map(({ id }) => id).toSorted(), moved.map(({ id }) => id).toSorted())
+  t.same((await untilConverged(lab, 'web', 3)).map(({ id }) => id).toSorted(), moved.map(({ id }) => id).toSorted())
 })
 
 lab.test('a node that is down does not hold up a command, which says what is pending', async t => {

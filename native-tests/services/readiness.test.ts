@@ -3,7 +3,9 @@
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE, type Load, underLoad, type UntilServers } from '../harness/request-load.ts'
-import { liveTasksOf, serviceOf, untilLed, untilNotLed, untilRunning, untilSteered } from '../harness/services.ts'
+import {
+  liveTasksOf, serviceOf, untilConverged, untilLed, untilNotLed, untilRunning, untilSteered,
+} from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
 const LATE_SECONDS = 25
@@ -65,7 +67,7 @@ lab.test('a task that SIGSTOP has stopped gets no connection after its check has
   await converge(NODE, 'create', '--name', 'frozen', '--replicas', '2', '-p', '8083:80', '--health-tcp', '80',
     '--health-interval', '200ms', '--health-retries', '2', '--health-start-period', '5m', '--update-monitor', '500ms',
     '--stop-grace-period', '1s', '--restart-delay', '0s', '--', 'tapmesh', 'whoami')
-  const [victim] = await untilRunning(lab, 'node2', 'frozen', 2)
+  const [victim] = await untilConverged(lab, 'frozen', 2)
   const node = victim!.node!.name
   const { pid } = await lab.task(node, victim!.container!)
   await lab.out(node, 'kill', '-STOP', '--', `-${pid}`)
@@ -107,7 +109,7 @@ lab.test('the only task of a service moves away from a drained node, and is call
   for (const name of NAMES) await lab.client(NODE).removeService(name)
   await lab.tapmesh(NODE, 'service', 'create', '--name', 'single', '--network', 'mynet', '-p', '8082:80',
     '--update-order', 'start-first', '--update-monitor', '500ms', '--', 'sh', '-c', 'sleep 5; exec tapmesh whoami')
-  const [before] = await untilRunning(lab, NODE, 'single', 1)
+  const [before] = await untilConverged(lab, 'single', 1)
   const home = before!.node!.name
   await untilLed(lab, 'single', 1)
   const loads = await bothWays([8082], ['single'], async (outside, inside) => {

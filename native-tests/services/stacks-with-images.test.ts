@@ -7,7 +7,7 @@ import { awaitKernelState, type KernelState, kernelState } from '../harness/kern
 import { ROOT, useLab } from '../harness/lab.ts'
 import { lacking } from '../harness/needs.ts'
 import { pushPublishedImages } from './published-images.ts'
-import { liveTasksOf, untilRunning, untilSteered } from '../harness/services.ts'
+import { liveTasksOf, untilConverged, untilRunning, untilSteered } from '../harness/services.ts'
 import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
@@ -56,7 +56,7 @@ async function untilImage(name: string, image: string, count: number): Promise<v
     const tasks = await liveTasksOf(lab, NODE, name)
     return tasks.length === count && tasks.every(task => task.image!.includes(image))
   }, DEPLOYED_MS)
-  await untilEqual(lab)
+  await untilConverged(lab, name, count, DEPLOYED_MS)
 }
 
 lab.test('images of the names that people use', async () => {
@@ -66,8 +66,8 @@ lab.test('images of the names that people use', async () => {
 
 lab.test('a web application with its database and cache', async t => {
   await deploy('shop')
-  await untilRunning(lab, NODE, 'shop_web', 2, DEPLOYED_MS)
-  await untilRunning(lab, NODE, 'shop_cache', 1, DEPLOYED_MS)
+  await untilConverged(lab, 'shop_web', 2, DEPLOYED_MS)
+  await untilConverged(lab, 'shop_cache', 1, DEPLOYED_MS)
   await untilPage(8080, /^Shop 1\.0/)
   await untilRunning(lab, NODE, 'shop_db', 1, DEPLOYED_MS)
   await untilPorts(8080)
@@ -96,6 +96,7 @@ lab.test('monitoring, with an agent on each node that reads the files of its hos
   const inAgent = (...words: string[]) => lab.run(agent!.node!.name, 'tapmesh', 'exec', agent!.container!, ...words)
   t.equal((await inAgent('hostname')).stdout, `${agent!.node!.name}\n`)
   t.match((await inAgent('touch', '/rootfs/tmp/mine')).stderr, /Read-only file system/)
+  await untilConverged(lab, 'monitoring_prometheus', 1)
   await untilPorts(9090)
   t.match(await page(9090), String.raw`node_exclude ^/(sys|proc|dev|host|etc)($|/)`)
 
@@ -112,14 +113,14 @@ lab.test('monitoring, with an agent on each node that reads the files of its hos
 lab.test('votes go by a queue and a worker to a database', async t => {
   await deploy('voting')
   await untilPage(5000, /^Cats vs Dogs!/)
-  await untilRunning(lab, NODE, 'voting_redis', 1, DEPLOYED_MS)
+  for (const name of ['redis', 'db', 'result']) await untilConverged(lab, `voting_${name}`, 1, DEPLOYED_MS)
+  const [vote] = await untilConverged(lab, 'voting_vote', 2, DEPLOYED_MS)
   await untilPage(5001, /^/)
   await untilPorts(5000, 5001)
   await until('a vote is counted', async () => {
     await page(5000, '?vote=a')
     return /^ *[1-9]\d* a$/m.test(await page(5001))
   }, DEPLOYED_MS)
-  const [vote] = await untilRunning(lab, NODE, 'voting_vote', 2)
   const { code } = await lab.run(vote!.node!.name, 'tapmesh', 'exec', vote!.container!, 'nslookup', 'db')
   t.not(code, 0, 'the other network has no name here')
 
@@ -136,6 +137,8 @@ type Step = readonly [line: string, shows: RegExp, service?: string]
 
 /** What stood before it in a line of the terminal is gone. */
 const ERASED = '\u001b[2K'
+/** A task that lost its slot: while other services change, two nodes may claim a slot at once. */
+const LOST_CLAIM = / Shutdown +(?:Starting|Draining|Shutdown)/
 const ID_LINE = /^[0-9a-z]{25}$/m
 const CONVERGED = /verify: Service converged/
 /** Commands that show the effect of an earlier one, which may take time to reach a task or a server to listen. */
@@ -163,7 +166,7 @@ const TUTORIALS: readonly (readonly Step[])[] = [
     ['tapmesh service create --name test -d --network demo busybox:1.28.3 /bin/sh -c "while true;do sleep 3600;done"', ID_LINE],
     ['tapmesh service scale whoami=3', CONVERGED],
     ['curl http://127.0.0.1:8000', /^I'm [0-9a-f]{12}$/m],
-    ['tapmesh service ps whoami', /^(\S+ +whoami\.\d +jwilder\/whoami:latest +node[12] +Running .*\n?){3}$/m],
+    ['tapmesh service ps whoami', /^(\S+ +(\\_ )?whoami\.\d +jwilder\/whoami:latest +node[12] +Running .*\n?){3}$/m],
     ['tapmesh exec -it $ID ping -c 1 whoami', /1 packets received/, 'test'],
     ['tapmesh exec -it $ID ifconfig', /^eth0 [^]*inet addr:10\.0\.\d+\.\d+/m, 'test'],
     ['tapmesh exec -it $ID nslookup whoami', /Server:\s+127\.0\.0\.11[^]*Address: 10\.0\.\d+\.\d+/, 'test'],
@@ -175,7 +178,7 @@ const TUTORIALS: readonly (readonly Step[])[] = [
     ['tapmesh service ls', /front +replicated +1\/1 +nginx:latest/],
     ['tapmesh container ls', /^ID +NAME +IMAGE +COMMAND .*\n[^]* front\.1\.\S+ +nginx:latest +"nginx -g 'daemon o/m, 'front'],
     ['tapmesh service update front --replicas 3', CONVERGED],
-    ['tapmesh service ps front', /^(\S+ +front\.\d +nginx:latest +node[12] +Running .*\n?){3}$/m],
+    ['tapmesh service ps front', /^(\S+ +(\\_ )?front\.\d +nginx:latest +node[12] +Running .*\n?){3}$/m],
     ['tapmesh service rm front', /^front$/m],
     ['tapmesh network create -d overlay mynet', ID_LINE],
     ['tapmesh service create --name web --network mynet -p 8080:80 --replicas 2 containous/whoami', CONVERGED],
@@ -192,7 +195,7 @@ lab.test('what tutorials have is typed, and shows what they print', async t => {
       await untilEqual(lab)
       const [node, id] = service === undefined ? [NODE, ''] : await placeOfOne(service)
       const screen = async () => (await typedAt(lab, node, line.replace('$ID', id), 160))
-        .map(text => text.split(ERASED).at(-1)).join('\n')
+        .map(text => text.split(ERASED).at(-1)!).filter(text => !LOST_CLAIM.test(text)).join('\n')
       t.match(!AWAITS_CHANGE.test(line) ? await screen() : await until(`${line} shows ${shows}`, async () => {
         const text = await screen()
         return shows.test(text) && { text }

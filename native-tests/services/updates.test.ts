@@ -1,9 +1,12 @@
 // Updates and removals that must not give up a working task early, and names for tasks that are starting or stopping.
 import { rowsOf, untilEqual } from '../harness/cluster.ts'
+import { untilBalanced } from '../harness/deploy.ts'
 import { pushImage } from '../harness/images.ts'
 import { useLab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
-import { liveTasksOf, serviceOf, untilLed, untilRunning, untilSteered, untilUpdate } from '../harness/services.ts'
+import {
+  liveTasksOf, serviceOf, untilConverged, untilLed, untilRunning, untilSteered, untilUpdate,
+} from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', registry: true,
@@ -33,6 +36,7 @@ lab.test('an update that the node cannot start leaves the old task running', asy
   for (const [words, error] of updates) {
     t.match(await lab.run(NODE, 'tapmesh', 'service', 'update', '-q', ...words, 'shop'),
       { code: 1, stderr: /service update paused/ }, words.join(' '))
+    await untilEqual(lab)
     t.match((await tasksOf('shop')).find(({ state }) => state === 'rejected')?.error, error)
     t.same(await runningIds('shop'), before)
     t.equal(await page(), 'Hostname: one\n')
@@ -53,6 +57,7 @@ lab.test('the old task serves while its node pulls the new image', async t => {
   t.equal(await page(), 'Hostname: one\n')
   await lab.sh('node2', 'nft delete table ip hold')
   await untilUpdate(lab, NODE, 'shop', 'completed')
+  await untilEqual(lab)
   await untilLed(lab, 'shop', 1)
   t.equal(await page(), 'Hostname: two\n')
   await lab.client(NODE).removeService('shop')
@@ -61,10 +66,10 @@ lab.test('the old task serves while its node pulls the new image', async t => {
 lab.test('a command that exits with 0 is rolled back, and replaces only one task', async t => {
   await service('create', '-d', '--name', 'brief', '--replicas', '3', '--update-failure-action', 'rollback',
     '--update-monitor', '10m', '--rollback-monitor', '200ms', '--', 'sleep', '1000')
-  const before = (await untilRunning(lab, NODE, 'brief', 3)).map(({ id }) => id)
+  const before = (await untilConverged(lab, 'brief', 3)).map(({ id }) => id)
   await lab.client(NODE).updateService('brief', { command: ['sleep', '0.3'] })
   await untilUpdate(lab, NODE, 'brief', 'rollback_completed')
-  t.equal((await untilRunning(lab, NODE, 'brief', 3)).filter(({ id }) => before.includes(id)).length, 2)
+  t.equal((await untilConverged(lab, 'brief', 3)).filter(({ id }) => before.includes(id)).length, 2)
   await lab.client(NODE).removeService('brief')
 })
 
@@ -72,11 +77,13 @@ lab.test('members that need to find each other become healthy, and a forced upda
   await lab.client(NODE).updateNode('node2', { availability: 'drain' })
   await untilEqual(lab)
   await service('create', '-q', '--name', 'peers', '--network', 'mynet', '--replicas', '2', '--update-monitor', '200ms',
-    '--health-interval', '500ms', '--health-start-period', '5m',
+    // The check of one member fails for as long as the other is being replaced.
+    '--health-interval', '500ms', '--health-start-period', '5m', '--health-retries', '100',
     '--health-cmd', 'test $(getent ahostsv4 tasks.peers | grep -c STREAM) -ge 2', '--', 'sleep', '1000')
   const nodes = async () => (await untilRunning(lab, NODE, 'peers', 2)).map(({ node }) => node!.name).sort()
   t.same(await nodes(), ['node1', 'node1'])
   await lab.client(NODE).updateNode('node2', { availability: 'active' })
+  await untilEqual(lab)
   await service('update', '-q', '--force', 'peers')
   t.same(await nodes(), ['node1', 'node2'])
   await lab.client(NODE).removeService('peers')
@@ -88,6 +95,7 @@ lab.test('rebalance moves only the tasks that must move', async t => {
   await service('create', '-q', '--name', 'even', '--replicas', '4', '--update-monitor', '200ms', '--', 'sleep', '1000')
   const before = await runningIds('even')
   await lab.client(NODE).updateNode('node2', { availability: 'active' })
+  await untilEqual(lab)
   t.equal(await service('rebalance', '-q', 'even'), 'even: moving 2 tasks')
   const tasks = await untilRunning(lab, NODE, 'even', 4)
   t.same(tasks.map(({ id, node }) => [node!.name, before.includes(id)]).sort(),
@@ -122,6 +130,7 @@ lab.test('connections and names of a removed service last until its task has end
     '--stop-grace-period', '5m', '-p', '7006:7006', '--', 'python3', '-c', SERVER)
   await lab.runTask(NODE, 'caller', 'mynet', 'sleep', '1000')
   await untilLed(lab, 'echo', 1)
+  await untilBalanced(lab, 'echo', 'mynet', 1)
   await untilSteered(lab, NODE, 7006)
   const inside = ['tapmesh', 'exec', '-i', 'caller', '--']
   const clients = [lab.start('client', 'python3', '-c', CLIENT, ADDRESS),
