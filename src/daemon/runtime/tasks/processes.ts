@@ -153,8 +153,8 @@ export async function runBeside(task: TaskRecord, { directory, cgroup, limiting 
         ...inside, ...place, ...command],
       cwd: '/', env: { ...env, PATH: hostPath() }, handed,
     }, timeoutMs, BESIDE_OUTPUT_OCTETS_MAX, pid => {
-      if (own === null) signalProcess(-pid, 'SIGKILL')
-      else killCgroup(own)
+      signalProcess(-pid, 'SIGKILL') // it may not have joined its cgroup yet
+      if (own !== null) killCgroup(own)
     })
   } finally {
     if (handed !== undefined) closeDescriptor(handed)
