@@ -19,10 +19,8 @@ import { closeEnds, type StreamEnds } from './stream-ends.ts'
 export const ATTACHED_MAX = 16
 /** Who starts a task to be attached to it is not waited for any longer. */
 export const FIRST_CLIENT_MS = 10_000
-/** What is left in pipes is read at once when nobody writes any more. */
-const REST_MS = 2000
-/** The log takes what has been read by then, unless its copier hangs. */
-const SINK_MS_MAX = 10_000
+/** The remaining output is in the log by then, unless its copier hangs or a process outside the task holds a pipe. */
+const DRAIN_MS_MAX = 10_000
 /** A terminal does not say when there is room for more input. */
 const FULL_TERMINAL_LOOK_MS = 5
 
@@ -95,7 +93,7 @@ export class TaskStreams {
   async end(how: WaitView): Promise<void> {
     this.#met.resolve()
     this.#ending.resolve()
-    await this.#waitFor(this.#isRead, REST_MS, 'reading remaining task output')
+    await this.#waitFor(this.#isRead, 'reading remaining task output')
     for (const client of this.#clients) client.ended(how)
     await this.close()
   }
@@ -114,12 +112,12 @@ export class TaskStreams {
       if (octets !== null) void this.#keep(from, octets)
     }
     closeEnds(this.#ends)
-    await this.#waitFor(this.#kept, SINK_MS_MAX, 'writing task output to log')
+    await this.#waitFor(this.#kept, 'writing task output to log')
     this.#sink.close()
   }
 
-  async #waitFor(work: Promise<unknown>, timeoutMs: number, what: string): Promise<void> {
-    if (!await settlesWithin(work, timeoutMs, this.#clock)) this.#log.warn(`timed out ${what}`)
+  async #waitFor(work: Promise<unknown>, what: string): Promise<void> {
+    if (!await settlesWithin(work, DRAIN_MS_MAX, this.#clock)) this.#log.warn(`timed out ${what}`)
   }
 
   /** Settles when nobody writes there any more. */
