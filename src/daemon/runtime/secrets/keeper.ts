@@ -32,7 +32,7 @@ export const SURPLUS_MS = 30_000
 /** Connections to managers at one time: they have few, and somebody else wants some, too. */
 const CALLS_AT_ONCE = 4
 /** The row of a task may come to a manager after the node that asks for it. */
-const ROW_WAIT_MS = 2000
+const ROW_WAIT_MS = 4000
 const ROW_LOOK_MS = 50
 
 type KeeperParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state'>
