@@ -1,6 +1,6 @@
 // What a task is made of: files of its own in /etc, a user, a host name, a control group, a time to
 // stop in.
-import { type KernelState, kernelState } from '../harness/kernel-state.ts'
+import { awaitKernelState, type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
 import { taskOutput } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
@@ -12,6 +12,9 @@ const TERM_IGNORED = 'trap "" TERM; echo ready; while :; do sleep 0.05; done'
 const OWN_PATH = '/var/lib/own:/usr/bin:/bin'
 const tapmesh = (...words: string[]) => lab.tapmesh(NODE, ...words)
 const remove = (...names: string[]) => Promise.all(names.map(name => lab.client(NODE).removeTask(name, true)))
+/** By then the log copier has started too. */
+const untilReady = (name: string) =>
+  until(`${name} is ready`, async () => await taskOutput(lab, NODE, name) === 'ready')
 
 /** Run a command as a task to its end. @returns what it printed */
 async function output(options: string[], ...command: string[]): Promise<string> {
@@ -99,8 +102,10 @@ lab.test('a task keeps its files in /etc when the host replaces its own', async 
   let looks = 0
   const keeps = async (what: string) => {
     await until(`both have their own files: ${what}`, async () =>
-      await seenByShell(`look ${looks += 1}`) === own[1] && await seenIn('web') === own[0])
+      await seenByShell(`look ${looks += 1}`) === own[1]
+      && (await lab.run(NODE, 'tapmesh', 'exec', 'web', '--', 'sh', '-c', sums)).stdout.trim() === own[0])
   }
+  t.equal(await seenByShell('entered'), own[1])
   for (const [what, script] of REPLACINGS) {
     await lab.sh(NODE, `for file in ${REPLACED.join(' ')}; do ${script}; done`)
     await keeps(what)
@@ -168,7 +173,7 @@ lab.test('stop waits as long as the task was given, unless told otherwise', asyn
   const stopped = async (options: string[], stopGraceMs: number, ...words: string[]) => {
     await tapmesh('run', '-d', '--name', 'deaf', '--network', 'mynet', ...options, '--',
       'sh', '-c', TERM_IGNORED)
-    await until('it is ready', async () => await taskOutput(lab, NODE, 'deaf') === 'ready')
+    await untilReady('deaf')
     const began = performance.now()
     await tapmesh('stop', ...words, 'deaf')
     const tookMs = performance.now() - began
@@ -201,9 +206,9 @@ const inGroups = (script: string): Promise<string> => lab.sh(NODE, `
   ${script}`)
 
 lab.test('a task of a daemon that had no unit for them is brought into it', async t => {
-  const id = await lab.runTask(NODE, 'older', 'mynet', 'sh', '-c', 'sleep 4328 & exec sleep 4329')
-  await until('both run', async () =>
-    (await inGroups(`wc -l <tapmesh-tasks.service/${id}/cgroup.procs`)).trim() === '3')
+  const id = await lab.runTask(NODE, 'older', 'mynet', 'sh', '-c', 'sleep 4328 & echo ready; exec sleep 4329')
+  await untilReady('older')
+  t.equal(await inGroups(`wc -l <tapmesh-tasks.service/${id}/cgroup.procs`), '3\n', 'the shim and both commands')
   await lab.daemon(NODE, 'kill')
   const pids = await inGroups(`mkdir ${id}; cat tapmesh-tasks.service/${id}/cgroup.procs
     for pid in $(cat tapmesh-tasks.service/${id}/cgroup.procs); do echo $pid >${id}/cgroup.procs; done
@@ -244,11 +249,13 @@ lab.test('without control groups those in its namespace end', async t => {
 })
 
 lab.test('another process that got the number of a task is left alone', async t => {
-  await lab.runTask(NODE, 'old', 'mynet', 'sleep', '1000')
+  await lab.runTask(NODE, 'old', 'mynet', 'sh', '-c', 'echo ready; exec sleep 1000')
+  await untilReady('old')
   const { pid } = await lab.task(NODE, 'old')
   await lab.daemon(NODE, 'kill')
   // The next process gets the number after the last one: what was the task's is taken by another.
-  await lab.sh(NODE, `kill -KILL -${pid}; while test -e /proc/${pid}; do sleep 0.02; done
+  // That number is not free while a process of the task's group exists.
+  await lab.sh(NODE, `kill -KILL -${pid}; while kill -0 -- -${pid} 2>/dev/null; do sleep 0.02; done
     for try in $(seq 200); do
       echo $((${pid} - 1)) >/proc/sys/kernel/ns_last_pid
       setsid sleep 4328 </dev/null >/dev/null 2>&1 &
@@ -264,7 +271,7 @@ lab.test('another process that got the number of a task is left alone', async t 
 })
 
 lab.test('nothing is left', async t => {
-  t.same(await kernelState(lab, NODE), before)
+  t.same(await awaitKernelState(lab, NODE, before), before)
 })
 
 /** What a process has from its parent, line by line. */

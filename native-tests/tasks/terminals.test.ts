@@ -78,14 +78,17 @@ lab.test('one leaves by keys and comes back, also after the daemon was killed; t
     'run', '-it', '--name', 'shell', ...IN, '--', 'sh')
   t.match(left, { exitCode: 0, isRestored: true })
   t.match(await lab.task(NODE, 'shell'), { state: 'running', tty: true, stdin: 'once' })
+  await until('the second prompt is in the log', async () => (await taskOutput(lab, NODE, 'shell')).endsWith('5\r\n#'))
   await lab.daemon(NODE, 'kill')
   await lab.daemon(NODE, 'start')
   const back = await atTerminal([
-    ['type', 'echo $X$X; stty size\r'], ['see', '55\r\n33 101'], ['type', 'a\u0001'], ['type', 'b'], ['end'],
+    ['type', 'echo $X$X; stty size\r'], ['see', '55\r\n33 101\r\n# '],
+    ['type', 'a\u0001'], ['type', 'b'], ['end'],
   ], 'attach', '--detach-keys', 'ctrl-a,b', 'shell')
   t.match(back, { exitCode: 0, isRestored: true })
   t.match(await atTerminal([['type', '\r'], ['see', 'a: not found'], ['see', '# '], ['type', 'exit 3\r'], ['end']],
     'attach', 'shell'), { exitCode: 3, isRestored: true })
+  await lab.client(NODE).waitTask('shell')
   t.match(await lab.tapmesh(NODE, 'logs', 'shell'), /X=5\r\n# echo \$X\$X; stty size\r\n55\r\n33 101\r\n/)
   await remove('shell')
 })
@@ -114,12 +117,15 @@ lab.test('what is written while no daemon is there waits, and is in the log: als
 })
 
 lab.test('two at once see and type the same; a third looks on', async t => {
-  await lab.tapmesh(NODE, 'run', '-dit', '--name', 'shell', ...IN, '--', 'sh')
-  const other = atTerminal([['see', 'first'], ['type', 'echo sec${X}ond\r'], ['see', 'second'],
-    ['type', LEAVE], ['end']], 'attach', 'shell')
-  const looks = atTerminal([['see', 'second'], ['type', CTRL_C], ['end']], 'attach', '--no-stdin', 'shell')
-  await until('both are attached', async () =>
-    (await lab.sh(NODE, 'ss -xH state established src /run/tapmesh/tapmesh.sock | wc -l')).trim() === '2')
+  // The prompt appears once both clients have received output.
+  await lab.tapmesh(NODE, 'run', '-dit', '--name', 'shell', ...IN, '--', 'sh', '-c',
+    'until test -e /run/tty-other && test -e /run/tty-looks; do echo waiting; sleep 0.1; done; exec sh')
+  const attached = (name: string): Step[] => [['see', 'waiting'], ['run', `touch /run/tty-${name}`]]
+  const other = atTerminal([...attached('other'), ['see', 'first\r+\n# '], ['type', 'echo sec${X}ond\r'],
+    ['see', 'second'], ['type', LEAVE], ['end']], 'attach', 'shell')
+  const looks = atTerminal([...attached('looks'), ['see', 'second\r+\n'], ['type', CTRL_C], ['end']],
+    'attach', '--no-stdin', 'shell')
+  await until('both are attached', async () => (await taskOutput(lab, NODE, 'shell')).endsWith('#'))
   const one = await atTerminal([['type', 'echo fir${X}st\r'], ['see', 'second\r'], ['type', LEAVE], ['end']], 'attach', 'shell')
   t.match([one, await other], [{ exitCode: 0 }, { exitCode: 0 }])
   t.match((await looks).output, /first\r+\n.*second\r+\n/s)
@@ -222,6 +228,6 @@ lab.test('tasks of a service have terminals, too', async t => {
   await lab.tapmesh(NODE, 'service', 'create', '-t', '--update-monitor', '0s', '--name', 'clock', ...IN, '--',
     'sh', '-c', 'test -t 1 && while sleep 0.2; do echo tick; done')
   const [task] = (await lab.tapmesh(NODE, 'ps', '-q')).split('\n')
-  t.match((await atTerminal([['see', 'tick'], ['signal', 'INT'], ['end']], 'attach', task!)).output, /tick\r/)
+  t.match((await atTerminal([['see', 'tick\r'], ['signal', 'INT'], ['end']], 'attach', task!)).output, /tick\r/)
   await lab.tapmesh(NODE, 'service', 'rm', 'clock')
 })
