@@ -6,6 +6,7 @@ import { untilLed, untilRunning, untilSteered } from '../harness/services.ts'
 import { download, streamServer, untilStreams } from '../harness/stream-server.ts'
 import { tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { iperfServer, ONE_REPLY, ping, untilReached } from '../harness/traffic.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 import {
   A, B, checkStreams, KEYS, keysOn, NODE1, NODE3, OCTETS, recorded, setUp, showsMarker, STATE, untilDropped, URL, VNI,
@@ -19,21 +20,31 @@ const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false) })
 
 const sealedDrops = async (node: string) =>
   Object.entries((await lab.status(node)).drops).filter(([name]) => name.includes('sealed'))
+/** The echo requests of node1, by their length. After a delay, several replies can follow each other. */
+const REQUESTS = `${TUNNELLED} and src ${NODE1} and udp[4:2] = ${8 + 26 + 98 + 16}`
+
+/** Echo requests and replies of task a, as its kernel counts them: a burst of replies can overflow ping's socket. */
+async function echoes(): Promise<{ sent: number; answered: number }> {
+  const [names, values] = (await lab.out('node1/a', 'grep', '^Icmp:', '/proc/net/snmp')).split('\n')
+    .map(line => line.split(' '))
+  return { sent: Number(values[names.indexOf('OutEchos')]), answered: Number(values[names.indexOf('InEchoReps')]) }
+}
 
 lab.test('a cluster with encrypted networks', () => setUp(lab))
 
 lab.test('tcpdump shows the VNI; tapmesh capture opens frames for who can read the keys', async t => {
   const pings = lab.start('node1/a', 'ping', '-i', '0.1', B)
   t.match(await lab.out('node2', 'tcpdump', '-nc4', '-i', 'eth1', TUNNELLED), /VXLAN.*vni 5000/)
-  t.match(await lab.tapmesh('node2', 'capture', '-c', '4', TUNNELLED),
+  t.match(await lab.tapmesh('node2', 'capture', '-c', '4', REQUESTS),
     /VXLAN vni 5000, decrypted: .*10.9.0.11 > 10.9.0.12: ICMP echo request/)
   const blind = await lab.out('node2', 'setpriv', '--reuid=65534', '--inh-caps=+net_raw,+net_admin',
     '--ambient-caps=+net_raw,+net_admin',
-    'tapmesh', 'capture', '-i', 'eth1', '-c', '4', TUNNELLED)
+    'tapmesh', 'capture', '-i', 'eth1', '-c', '4', REQUESTS)
   t.match(blind, /VXLAN vni 5000: encrypted, spi [0-9a-f]{8}, length 114/)
   t.notMatch(blind, /ICMP/)
-  t.match(await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a'),
-    /answered in [^]*arrives from node1/)
+  // A trace waits only two seconds for a reply, and for the records of other nodes.
+  await until('a ping is traced to node2 and back', async () => /answered in [^]*arrives from node1/.test(
+    await lab.tapmesh('node1', 'trace', '--network', 'private', '--from', 'a')))
   await pings.stop()
   const large = lab.start('node2', 'tapmesh', 'capture', 'udp port 4789 and udp[32] > 1')
   await until('a super-frame is opened by its last piece', async () => {
@@ -83,25 +94,25 @@ lab.test('a virtual address and published ports, also with the address of the cl
 })
 
 lab.test('a rotation under load loses no frame; a restart, also from a copied folder with the clock set back, breaks no connection', async t => {
+  await lab.shWithDaemonPaused('node2', `mkdir /run/copy; cp -a ${STATE}/{identity,cluster.db*} /run/copy`)
   await iperfServer(lab, 'node2/b')
+  const earlier = await echoes()
   const stream = lab.start('node1/a', 'iperf3', '-c', B, '--bidir', '-b', '20M', '-t', '1500', '--rcv-timeout',
     '600000', '--forceflush')
-  const pings = lab.start('node1/a', 'ping', '-i', '0.01', B)
+  const pings = lab.start('node1/a', 'ping', '-q', '-i', '0.01', B)
   await until('the stream flows', () => / [KM]bits\/sec/.test(stream.stdout))
   const before = [await sealedDrops('node1'), await sealedDrops('node2')]
   const [first] = await keysOn(lab, 'node2')
-  const { pid } = await lab.status('node2')
-  await lab.sh('node2',
-    `kill -STOP ${pid}; mkdir /run/copy; cp -a ${STATE}/{identity,cluster.db*} /run/copy; kill -CONT ${pid}`)
   await until('the keys rotate', () => lab.client('node1').rotateKeys().catch(() => false))
   for (const node of ['node2', 'node1']) {
     await until(`the old key is gone on ${node}`, async () => !(await keysOn(lab, node)).includes(first))
   }
-  await until('more than 300 pings are answered', () => /icmp_seq=301 /.test(pings.stdout))
+  await until('more than 300 pings are answered', async () => (await echoes()).answered > earlier.answered + 300)
   await pings.stop('SIGINT')
-  const answered = [...pings.stdout.matchAll(/icmp_seq=(\d+)/g)].map(([, n]) => Number(n))
-  t.ok(answered.length > 300 && answered.length === Math.max(...answered),
-    `${answered.length} of ${Math.max(...answered)} pings`)
+  await untilSame(t, 'every ping is answered', async () => {
+    const { answered, sent } = await echoes()
+    return sent - answered
+  }, earlier.sent - earlier.answered)
   t.same([await sealedDrops('node1'), await sealedDrops('node2')], before)
   const spis = new Set<number>()
   let behind
@@ -134,7 +145,7 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
     add rule ip shut out tcp dport 7946 @ih,0,24 0x160301 reject with tcp reset'`)
   await lab.daemon('node2', 'start')
   await until('node2 is named', async () =>
-    JSON.stringify((await lab.client('node1').network('private')).sealing).includes('it has no key'))
+    JSON.stringify((await lab.client('node1').network('private')).sealing).includes('it has no key: '))
   t.match(await lab.tapmesh('node1', 'status'), /^Encrypted +private: node2: it has no key: /m)
   const capture = await tcpdump(lab, 'node2', 'eth1', `udp port 4789 and udp[12:4] >> 8 = ${VNI}`)
   for (const [where, to] of [['node2/b', A], ['node1/a', B]]) {
@@ -160,8 +171,10 @@ lab.test('a node of the old release is named, does not know the network, and get
   await old.tapmesh('node3', 'join', '--token', await tokenOf(lab, 'node1', 'worker'), NODE1)
   await untilWhole(lab, lab.nodes)
   await untilEqual(lab, lab.nodes)
-  t.match(await lab.tapmesh('node1', 'status'),
-    /^Encrypted +private: node3: its tapmesh version does not support encrypted networks; upgrade it$/m)
+  // Removing a node rotates the keys, and node2 may be listed until it has the new one.
+  await until('node3 alone is named', async () =>
+    /^Encrypted +private: node3: its tapmesh version does not support encrypted networks; upgrade it$/m
+      .test(await lab.tapmesh('node1', 'status')))
   t.same((await lab.status('node3')).networks.map(({ name }) => name), ['plain'])
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'many', '--replicas', '4', '--network', 'private',
     '--', 'sleep', '1000')

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { peersOf, untilEqual } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
-import { sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'
+import { mssOf, sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { ONE_REPLY, ping, untilListens, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
@@ -112,8 +112,9 @@ lab.test('connections of tasks with a larger MTU begin with what fits: nothing i
     t.equal(sum, `${sha256(makeOctets())}  -\n`)
     t.strictSame(told, [['10.0.1.11 1410', `${B} 1310`], ['10.0.1.11 1310', `${B} 1410`]])
     t.equal(after[0] - before[0], 0)
-    t.equal(after[1] - before[1], 2,
-      'the question by the node of the one, the answer by that of the other')
+    // A late reply makes the kernel repeat a SYN, and each copy is clamped.
+    const sent = captures.flatMap(capture => capture.frames()).filter(frame => mssOf(frame) === 1410)
+    t.equal(after[1] - before[1], sent.length, 'each SYN and SYN-ACK is clamped once')
   })
 
 lab.test('tapmesh ping shows it', async t => {

@@ -33,8 +33,11 @@ async function dropsDuring(reason: string, wanted: number, body: () => Promise<u
   })
 }
 
-/** Send one frame from `where` and see whether it leaves its host, by one that surely does. */
-async function leaves(t: Test, where: string, octets: string): Promise<boolean> {
+/**
+ * Send one frame from `where` and see whether it leaves its host, by one that surely does.
+ * @param isExpected also wait for the frame itself: it is another flow, so the last one may overtake it
+ */
+async function leaves(t: Test, where: string, octets: string, isExpected = true): Promise<boolean> {
   const own = where === A ? A_MAC : '02:42:0a:00:01:15'
   const last = frame(BROADCAST, own, EXPERIMENT, '656e64')
   const capture = await tcpdump(lab, 'node2/b', 'eth0', `not ip6 and not ether dst ${A_MAC}`)
@@ -42,6 +45,7 @@ async function leaves(t: Test, where: string, octets: string): Promise<boolean> 
   await sendFrames(lab, where, 'eth0', last)
   const seen = () => capture.frames().map(one => one.toString('hex'))
   await until('the last frame', () => seen().includes(last))
+  if (isExpected) await until('the frame itself', () => seen().includes(octets))
   await capture.stop()
   t.comment(`${seen().length} frames seen`)
   return seen().includes(octets)
@@ -78,7 +82,7 @@ const spoofed: [name: string, reason: string, octets: string][] = [
 for (const [name, reason, octets] of spoofed) {
   lab.test(`dropped: ${name}`, async t => {
     let left = true
-    const more = await dropsDuring(reason, 1, async () => { left = await leaves(t, A, octets) })
+    const more = await dropsDuring(reason, 1, async () => { left = await leaves(t, A, octets, false) })
     t.equal(more, 1, `drops.${reason}`)
     t.notOk(left)
   })
@@ -122,6 +126,8 @@ lab.test('a kernel takes no IPv4 out of what is carried unread', async t => {
 
 lab.test('the same with ordinary programs: an address that was added', async t => {
   await lab.out('node2/b', 'ip', 'neigh', 'flush', 'all') // it believed what it was just told
+  // So did A, and a kernel ignores a correction within a second of the entry's last change.
+  await lab.out(A, 'ip', 'neigh', 'replace', B_IP, 'lladdr', B_MAC, 'dev', 'eth0')
   await lab.out(A, 'ip', 'address', 'add', `${STRANGER}/24`, 'dev', 'eth0')
   await lab.out('node1/free', 'ip', 'address', 'add', '10.0.1.98/24', 'dev', 'eth0')
   await dropsDuring('spoofed_address', 1, async () => {
@@ -192,6 +198,7 @@ lab.test('a frame for a MAC that is not here is for promiscuous endpoints, or dr
   t.equal(await lab.drops('node1', 'unknown_mac'), before)
   await lab.client('node1').removeTask('free')
   await lab.out('node2/b', 'ip', 'neigh', 'flush', 'all') // or it would ask where `free` is
+  t.equal((await ping(lab, 'node2/b', A_IP)).received, 1, 'what it has already sent has arrived')
   t.equal(await dropsDuring('unknown_mac', 1, () =>
     sendDatagrams(lab, 'node2', NODE1, vxlan(VNI, lost))), 1)
 })

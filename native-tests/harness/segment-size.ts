@@ -38,7 +38,7 @@ export async function sizesTold(capture: Tcpdump): Promise<string[]> {
 }
 
 /** The MSS option of a TCP segment in IPv4 over Ethernet (RFC 9293, 3.2), or '' if it has none. */
-function mssOf(frame: Buffer): number | '' {
+export function mssOf(frame: Buffer): number | '' {
   const tcpAt = 14 + (frame[14]! & 0x0f) * 4
   const end = tcpAt + (frame[tcpAt + 12]! >> 4) * 4
   for (let at = tcpAt + 20; at < end; at += frame[at]! < 2 ? 1 : Math.max(2, frame[at + 1]!)) {

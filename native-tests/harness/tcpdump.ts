@@ -12,8 +12,8 @@ const RECORD_HEADER_OCTETS = 16
 const CAPTURED_OCTETS_AT = 8
 /** On a device with offloads each frame takes 64 KiB of the buffer, so the default holds only 32. */
 const BUFFER_KIB = 16_384
-/** Options of tcpdump(8) with room for about 20,000 frames of an ordinary MTU. */
-export const BULK: readonly string[] = ['-s', '1600', '-B', '32768']
+/** Options of tcpdump(8) with room for about 40,000 frames of an ordinary MTU. */
+export const BULK: readonly string[] = ['-s', '1600', '-B', '65536']
 
 /**
  * Start tcpdump on a device, and wait until it sees all that passes.

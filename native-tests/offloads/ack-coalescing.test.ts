@@ -200,7 +200,8 @@ lab.test('when the server speaks first, the handshake has its three segments', a
   checkSent(t, counts, rows)
   checkEnds(t, segments, 30)
   const handshake = [[A_ADDRESS, SYN, 0], [B_ADDRESS, SYN | ACK, 0], [A_ADDRESS, ACK, 0]]
-  for (const begun of Map.groupBy(segments, ({ stream }) => stream).values()) {
+  // A SYN is repeated after one second, whatever the route's rto_min is.
+  for (const begun of Map.groupBy(segments.filter(({ isNew }) => isNew), ({ stream }) => stream).values()) {
     t.same(begun.slice(0, 3).map(({ from, flags, octets }) => [from, flags, octets]), handshake)
   }
 })

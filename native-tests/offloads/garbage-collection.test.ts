@@ -24,9 +24,12 @@ const A_ADDRESS = '10.0.1.11'
 let target = A_ADDRESS
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const MAIN = join(import.meta.dirname, '..', '..', 'src', 'api', 'cli', 'main.ts')
-/** As bin/tapmesh starts it, and each collection is a line that names its heap. */
-const TRACED = [process.execPath, '--trace-gc', '--max-semi-space-size=1', MAIN, 'daemon',
-  '--config', CONFIG]
+/**
+ * As bin/tapmesh starts it, and each collection is a line that names its heap. Only allocation causes one: by default
+ * V8 also starts collections from elapsed time, and finishes them seconds later.
+ */
+const TRACED = [process.execPath, '--trace-gc', '--max-semi-space-size=1', '--no-incremental-marking',
+  '--no-memory-reducer', MAIN, 'daemon', '--config', CONFIG]
 
 /** The heaps in order of their first collection, and how often each was collected. */
 function collections(text: string): Map<string, number> {

@@ -60,14 +60,18 @@ async function sendFlows(): Promise<void> {
 
 lab.test('two workers on each node, and a queue for each', async t => {
   await Promise.all(lab.nodes.map(node => restartWith(lab, node, { workers: 2 })))
-  await lab.createNetwork('mynet', lab.nodes)
-  await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
-  await lab.bareTask('node2', 'b', `mynet,ip=${B_ADDRESS}`)
   // A kernel solicits routers and reports its groups at times of its own: frames for all, and here
   // those of the test are counted.
-  for (const where of [A, B]) {
-    await lab.out(where, 'sysctl', '-qw', 'net.ipv6.conf.eth0.disable_ipv6=1')
-  }
+  const disableIpv6 = (where: string) => lab.out(where, 'sysctl', '-qw', 'net.ipv6.conf.eth0.disable_ipv6=1')
+  await lab.createNetwork('mynet', ['node2'])
+  await lab.bareTask('node2', 'b', `mynet,ip=${B_ADDRESS}`)
+  await disableIpv6(B)
+  // Workers read their ports before they answer, so node1 learns b only from its ARP request. From two flows that
+  // arrive together, both of its workers would learn it.
+  await lab.client('node2').learned()
+  await lab.createNetwork('mynet', ['node1'])
+  await lab.runTask('node1', 'a', `mynet,ip=${A_ADDRESS}`, ...streamServer(8000))
+  await disableIpv6(A)
   await untilStreams(lab, B, URL)
   const { plane } = await lab.status('node1')
   t.match(plane, { workers: 2, ports: 1, multiQueuePorts: 1, features: { multiQueue: true } })
@@ -177,6 +181,8 @@ lab.test('a task and its connections outlive kills and other numbers of workers'
   await until('the echo server', async () => (await lab.run(B, 'bash', '-c',
     `exec 3<>/dev/tcp/${A_ADDRESS}/7`)).code === 0)
   const talk = lab.start(B, 'bash', '-c', TALK)
+  talk.write('connected\n')
+  await until('the connection', () => talk.stdout.includes('connected\n'))
   await lab.out(A, 'ip', 'route', 'add', '10.99.0.0/16', 'via', B_ADDRESS)
   for (const workers of [4, 1, 3, 2]) {
     await restartWith(lab, 'node1', { workers }, 'kill')

@@ -75,6 +75,12 @@ export function makeControl(parts: Parts) {
   const dns = makeDnsControl(parts.dns, tasks)
   return {
     status: () => statusOf(parts),
+    /** Returns the result of a change or query once the packet workers have it too, for the caller's next packet. */
+    applied: async <T>(operation: T | Promise<T>): Promise<T> => {
+      const result = await operation
+      await parts.plane.datapath.caughtUp()
+      return result
+    },
     networks: () => [...networks.list(), ...gatewayNetworks(parts)],
     network: (which: string): NetworkView => {
       const gateway = gatewayNetwork(parts, which)

@@ -31,6 +31,19 @@ for (const [name, sizeOctets, isTrain] of [['short', 0, false], ['long', 1472, f
   })
 }
 
+test('the frame counters do not include probes while they are being sent', t => {
+  const lab = new Lab()
+  const host = lab.host(0)
+  const flush = host.underlay.flush.bind(host.underlay)
+  const seen = new Set<number>()
+  host.underlay.flush = () => {
+    seen.add(host.count('frames.underlay_out'))
+    return flush()
+  }
+  sendProbes(host.plane, lab.host(1).address, 4789, 3, [CONTENT, CONTENT], 0, false)
+  t.deepEqual([...seen], [0])
+})
+
 test('what does not get away is counted as what tasks send, and is no frame either', t => {
   const host = new Lab().host(0)
   sendProbes(host.plane, 0x01020304, 4789, 3, [CONTENT], 0, false)

@@ -7,7 +7,7 @@ import { COUNT_UNDERLAY_IN, COUNT_UNDERLAY_OUT, DROP_BAD_VNI } from './counters.
 import { MEMBER_ADDRESS, MEMBER_PORT } from './fib/image.ts'
 import { memberWord } from './fib/tables.ts'
 import { flush } from './flush.ts'
-import { countFrame, drop, type Plane } from './plane.ts'
+import { drop, type Plane } from './plane.ts'
 import {
   PROBE_CONTENT_MAX, PROBE_HEAD_OCTETS, PROBE_PADDING_OCTETS, PROBES_TOGETHER_MAX,
 } from './probes-state.ts'
@@ -87,11 +87,10 @@ export function sendProbes(plane: Plane, address: number, port: number, flow: nu
     ring.octets.set(content, from + CONTENT_AT)
     const rest = Math.min(PROBE_PADDING_OCTETS, Math.max(0, sizeOctets - headOctets))
     underlay.queue(DESTINATION, flow, 0, at, headOctets, probes.padding, rest)
-    countFrame(counters, COUNT_UNDERLAY_OUT, headOctets + rest - VXLAN_HEADER_OCTETS)
     if (!isTrain) flush(plane)
   }
   flush(plane)
-  // What flush() has left of the count are no frames.
+  // Probes are not counted as frames, but flush() subtracts those that the kernel refused.
   counters[COUNT_UNDERLAY_OUT] = frames
   counters[COUNT_UNDERLAY_OUT + 1] = octets
   if (tables.memberCount > DESTINATION) {

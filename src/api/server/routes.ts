@@ -11,7 +11,7 @@ import type { Handlers } from './router.ts'
 import { sendTaskLog } from './task-log.ts'
 
 export function makeHandlers(control: Control): Handlers {
-  const { cluster, dns, doctor, faults, images, lb, secrets, services, tasks, trace, volumes } = control
+  const { applied, cluster, dns, doctor, faults, images, lb, secrets, services, tasks, trace, volumes } = control
   const metrics = makeMetrics(control)
   const createContent = (kind: 'secret' | 'config'): Handlers['createSecret'] => ({ data, ...input }) =>
     secrets.create(kind, { ...input, content: Buffer.from(data, 'base64') })
@@ -29,29 +29,29 @@ export function makeHandlers(control: Control): Handlers {
     whatIf: ({ network, packet }) => trace.whatIf(packet, network),
 
     faults: () => faults.list(),
-    addFault: spec => faults.add(spec),
-    removeFaults: () => faults.removeAll(),
-    removeFault: id => faults.remove(id),
+    addFault: spec => applied(faults.add(spec)),
+    removeFaults: () => applied(faults.removeAll()),
+    removeFault: id => applied(faults.remove(id)),
 
     networks: () => control.networks(),
     createNetwork: ({ name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted }) =>
-      control.createNetwork({ name, subnet, gateway, vni, mtu, labels, attachable, internal,
-        ...encrypted === true && { encrypted } }),
+      applied(control.createNetwork({ name, subnet, gateway, vni, mtu, labels, attachable, internal,
+        ...encrypted === true && { encrypted } })),
     pruneNetworks: spec => control.pruneNetworks(spec),
     network: which => control.network(which),
-    removeNetwork: which => control.removeNetwork(which),
+    removeNetwork: which => applied(control.removeNetwork(which)),
     networkServices: which => control.networkServices(which),
-    connectTask: (which, spec) => control.connectTask(which, spec),
-    disconnectTask: (which, { task }) => control.disconnectTask(which, task),
+    connectTask: (which, spec) => applied(control.connectTask(which, spec)),
+    disconnectTask: (which, { task }) => applied(control.disconnectTask(which, task)),
     vteps: () => control.vteps(),
-    addVtep: spec => control.addVtep(spec),
-    removeVtep: (address, query) => control.removeVtep(check(vtepRemove, { ...query, address })),
+    addVtep: spec => applied(control.addVtep(spec)),
+    removeVtep: (address, query) => applied(control.removeVtep(check(vtepRemove, { ...query, address }))),
     learned: () => control.learned(),
 
     tasks: () => tasks.list(),
-    runTask: ({ secrets, configs, ...spec }) => control.runTask(spec, { secrets, configs }),
+    runTask: ({ secrets, configs, ...spec }) => applied(control.runTask(spec, { secrets, configs })),
     task: which => tasks.view(which),
-    removeTask: (which, { force, volumes }) => tasks.remove(which, force, volumes),
+    removeTask: (which, { force, volumes }) => applied(tasks.remove(which, force, volumes)),
     stopTask: (which, { graceMs }) => tasks.stop(which, graceMs),
     killTask: (which, { signal }) => tasks.signal(which, signal),
     execPlace: (which, { user }) => tasks.execPlace(which, user),
@@ -76,7 +76,7 @@ export function makeHandlers(control: Control): Handlers {
       if (look) await cluster.lookAtTunnels()
       return cluster.peers()
     },
-    tables: () => cluster.tables(),
+    tables: () => applied(cluster.tables()),
     table: name => cluster.table(name),
     watchCluster: ({ signal }) => cluster.watch(signal),
 
@@ -101,8 +101,8 @@ export function makeHandlers(control: Control): Handlers {
     config: which => secrets.config(which),
     removeConfig: which => secrets.remove('config', which),
 
-    balanced: () => lb.services(),
-    lbRules: () => lb.rules(),
+    balanced: () => applied(lb.services()),
+    lbRules: () => applied(lb.rules()),
     flows: ({ limit, service }) => lb.flows(service, limit),
     dnsNames: ({ task }) => dns.names(task),
     dnsWhy: spec => dns.why(spec),

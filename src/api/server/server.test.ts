@@ -10,6 +10,7 @@ import { pino } from 'pino'
 import { LimitError } from '../../base/errors.ts'
 import { lengthenSocketTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
+import { pausePacketWorker } from '../../daemon/fake-kernel/workers.test-kit.ts'
 import { makeClient } from '../client.ts'
 import { startTestDaemon, type TestDaemon } from './daemon.test-kit.ts'
 import { BODY_OCTETS_MAX } from './http.ts'
@@ -63,6 +64,18 @@ for (const [what, ask, status, text] of refusals) {
 test('the socket is for its owner and group only', async t => {
   const { socketPath } = await startTestDaemon(t)
   t.is((await stat(socketPath)).mode & 0o777, 0o660)
+})
+
+test('a change is confirmed only when the packet workers have applied it', async t => {
+  const { address, client } = await startTestDaemon(t)
+  const resume = pausePacketWorker(address)
+  let isConfirmed = false
+  const adding = client.addVtep({ address: '192.0.2.1' }).then(() => { isConfirmed = true })
+  await until(async () => (await client.vteps()).length === 1, 'the VTEP to be recorded')
+  await client.vteps()
+  t.false(isConfirmed)
+  resume()
+  await adding
 })
 
 test('networks: create, list, show, remove', async t => {

@@ -1,14 +1,22 @@
 // The daemon's threads under the fake kernel. A packet worker forwards no frames, but delivers tunnel probes.
 import { createSocket, type Socket } from 'node:dgram'
 import { EventEmitter } from 'node:events'
-import { formatIpv4 } from '../../base/text.ts'
+import { formatIpv4, parseIpv4 } from '../../base/text.ts'
 import { DROP_BAD_FLAGS, GAUGE_GENERATION } from '../../path/counters.ts'
 import type { ToWorker, WorkerSpec } from '../network/dataplane/packet-worker.ts'
 
 /** By underlay address. */
 const packetWorkers = new Map<number, FakeWorker>()
 
+/** Delays the messages of a node's packet worker until the returned function is called. */
+export function pausePacketWorker(address: string): () => void {
+  const { promise, resolve } = Promise.withResolvers<void>()
+  packetWorkers.get(parseIpv4(address))!.resumed = promise
+  return resolve
+}
+
 export class FakeWorker extends EventEmitter {
+  resumed = Promise.resolve()
   #address = 0
   #socket: Socket | undefined
 
@@ -40,6 +48,6 @@ export class FakeWorker extends EventEmitter {
   }
 
   #send(message: object): void {
-    setImmediate(() => this.emit('message', message))
+    void this.resumed.then(() => setImmediate(() => this.emit('message', message)))
   }
 }

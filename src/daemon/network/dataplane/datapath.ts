@@ -128,6 +128,11 @@ export class Datapath {
     await Promise.all(this.#workers.map(worker => worker.alive()))
   }
 
+  /** Waits until all workers use the tables and faults that were sent to them so far. */
+  async caughtUp(): Promise<void> {
+    await Promise.all(this.#workers.map(worker => worker.caughtUp()))
+  }
+
   drops(): Record<string, number> {
     const named = DROP_NAMES.map((name, n) => [name, this.#sum(n)] as const)
     const kernel = this.#sockets.receivers.reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)

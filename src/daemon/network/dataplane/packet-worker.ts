@@ -167,6 +167,11 @@ export class PacketWorker {
     await this.#askFor('alive', ALIVE_TIMEOUT_MS)
   }
 
+  /** Waits until the worker has handled all earlier messages. A hung worker is reported by `alive`, not here. */
+  async caughtUp(): Promise<void> {
+    if (!this.#stopping) await this.#askFor('alive').catch(() => {})
+  }
+
   async stop(): Promise<void> {
     if (this.#stopping) return this.#exited
     this.#stopping = true
