@@ -111,11 +111,14 @@ export function differences(page: readonly string[], printed: readonly string[])
 
 /** A command that only looks: people type it again until they see what they wait for. */
 const LOOKS = new RegExp(String.raw`^(?:scripts/lab exec \w+ -- )?`
-  + String.raw`(?:for |ip |nft |curl |drill |ask (?!.* -[dX] )|scripts/lab status`
+  + String.raw`(?:for|ip|nft|curl|drill|ask(?!.* -[dX] )|scripts/lab status`
   + String.raw`|tapmesh (?:info|status|ps|peers|ping|lb|dns|(?:node|network|service) (?:ls|ps|inspect|logs)`
-  + String.raw`|exec \S+ -- (?:curl|dig|drill|ip|nslookup|ping|sh)))\b`)
+  + String.raw`|trace --what-if|exec \S+ -- (?:curl|dig|drill|ip|nslookup|ping|sh)))(?= |$)`)
 const WATCHES = /(?:^|-- )(?:tcpdump|tapmesh (?:capture|trace --from)) /
 const LOOK_AGAIN_MS = 500
+/** One attempt ends well before the deadline, because curl waits minutes for a task that is gone. */
+const LOOK_MAX_MS = DEADLINE_MS
+const ALL_LOOKS_MS = 2 * DEADLINE_MS
 /** A command that needs a network, which another node may have created a moment ago. */
 const JOINS_NETWORK = /^(?:scripts\/lab exec (\w+) -- )?tapmesh run .*--network (\w+)/
 
@@ -153,14 +156,15 @@ export class ExampleRunner {
     if (/\bping -c/.test(example.command)) this.#ping = words
     await this.#untilNetworkIsKnown(example)
     const onlyLooks = LOOKS.test(example.command) || WATCHES.test(example.command)
-    const untilMs = performance.now() + DEADLINE_MS
+    const untilMs = performance.now() + ALL_LOOKS_MS
     for (;;) {
-      const running = exec(words, COMMAND_MAX_MS)
+      const running = exec(words, onlyLooks ? LOOK_MAX_MS : COMMAND_MAX_MS)
       // Who looks at packets is shown some, for as long as he looks.
       if (WATCHES.test(example.command)) await this.#pingUntil(running)
       const { stdout } = await running
+      // With the quotes, because the name of a lab is short enough to be part of a word or an ID.
       const lines = stdout === '' ? [] : stdout.trimEnd().split('\n').map(line => line.trimEnd()
-        .replaceAll(`${this.#lab.name}2`, this.#second).replaceAll(this.#lab.name, 'lab'))
+        .replaceAll(`"${this.#lab.name}2"`, `"${this.#second}"`).replaceAll(`"${this.#lab.name}"`, '"lab"'))
       this.#learnToken(example.output, lines)
       const isSeen = differences(example.output, lines).length === 0
       if (isSeen || !onlyLooks || performance.now() > untilMs) return lines
