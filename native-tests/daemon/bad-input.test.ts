@@ -12,12 +12,13 @@ const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', '
 
 /**
  * All that a failed command could have left in the kernel and on disk. Carrier states and link-local addresses are
- * left out: the kernel sets them some time after a device is created.
+ * left out: the kernel sets them some time after a device is created. So are the owners of sockets, which include a
+ * child of the daemon between fork and exec.
  */
 function state(): Promise<string> {
   return lab.sh(NODE, `
     ip -o link | sed -E 's/NO-CARRIER,|,LOWER_UP| state [A-Z]+//g'; ip -o address | grep -v ' inet6 fe80:'
-    ip netns; ss -Hulpn | awk '{ print $4, $NF }'
+    ip netns; ss -Huln | awk '{ print $4 }' | sort
     find /sys/class/net /run/netns /run/tapmesh /var/lib/tapmesh -printf '%p %y\\n' | sort
     pgrep -fxc 'sleep 999' || true`)
 }
@@ -184,6 +185,7 @@ lab.test('port 4789 in use', async t => {
   await until('the other program', () => other.stdout.includes('bound'))
   await refuses(t, 1, /192\.168\.56\.11:4789 is already in use/, 'tapmesh', 'daemon')
   await other.stop()
+  await until('the port is free', async () => await lab.out(NODE, 'ss', '-Huln', 'sport = :4789') === '')
 })
 
 lab.test('port 4789 in use by a kernel VXLAN device', async t => {

@@ -122,11 +122,11 @@ lab.test('a state folder that cannot be written is called that, and not damaged'
 
 for (const [name, command] of [
   ['a full disk', `exec ${DAEMON} >/dev/full 2>&1`],
-  ['a reader who is gone', `${DAEMON} 2>&1 | true`],
+  ['a reader who is gone', `exec > >(:) 2>&1; wait $!; exec ${DAEMON}`],
 ] as const) {
   lab.test(`a log that goes to ${name}: the daemon goes on, and counts`, async t => {
     await lab.daemon('node2', 'stop')
-    const daemon = lab.start('node2', 'sh', '-c', command)
+    const daemon = lab.start('node2', 'bash', '-c', command)
     await until('it answers', () => lab.status('node2').catch(() => false))
     await untilReached(lab, 'node2/user', '10.0.1.11')
     t.ok(await lab.count('node2', 'log.lines_lost') > 0)

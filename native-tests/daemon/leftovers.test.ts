@@ -65,7 +65,7 @@ lab.test('a namespace whose name somebody took away has it again, with all that 
 lab.test('what runs in a namespace without a name ends with its task', async t => {
   await lab.runTask(NODE, 'parent', 'mynet', 'sh', '-c', 'setsid sleep 4322 & sleep 4323')
   const left = async () => (await lab.run(NODE, 'pgrep', '-f', 'sleep 432[23]')).stdout
-  await until('both run', async () => (await left()).trim().split('\n').length >= 2)
+  await until('both run', async () => (await lab.run(NODE, 'pgrep', '-fxc', 'sleep 432[23]')).stdout === '2\n')
   await lab.shWithDaemonPaused(NODE, 'ip netns del tm-parent')
   await removeTask('parent')
   t.equal(await left(), '')
@@ -149,11 +149,13 @@ lab.test('what was half made is undone, whenever the daemon was killed', async t
     await killWhileMaking(`half${round}`, seconds, afterMs)
     const tasks = await lab.api<TaskView[]>(NODE, 'tasks')
     const half = tasks.find(task => task.name === `half${round}`)
-    const [sleeping, namespaces] = (await lab.sh(NODE,
-      `pgrep -fxc 'sleep ${seconds}' || true; ls /run/netns`)).split(/\n(.*)/s)
+    const sleeping = async () => Number((await lab.run(NODE, 'pgrep', '-fxc', `sleep ${seconds}`)).stdout)
     const when = `killed after ${afterMs} ms`
-    t.equal(Number(sleeping), half === undefined ? 0 : 1, `${when}: a process with a task only`)
-    t.same(namespaces!.trim().split('\n'), tasks.map(task => `tm-${task.name}`).toSorted(), when)
+    // A task is running just before its command is executed.
+    if (half === undefined) t.equal(await sleeping(), 0, `${when}: no process without a task`)
+    else await untilSame(t, `${when}: the task has its process`, sleeping, 1)
+    t.same((await lab.out(NODE, 'ls', '/run/netns')).trim().split('\n'),
+      tasks.map(task => `tm-${task.name}`).toSorted(), when)
     t.same(await foldersAndGroups(), tasks.map(task => task.id).toSorted(), when)
     await untilSame(t, when, waysOut, tasks.map(task => task.wayOut!.device).toSorted())
     if (half === undefined) {

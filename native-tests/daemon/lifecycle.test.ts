@@ -17,7 +17,8 @@ type LogLine = { level: number; time: string; node: string; msg: string; setting
 
 /** Lines of the log that say this. */
 async function logged(message: string): Promise<LogLine[]> {
-  const lines = (await lab.log(NODE)).split('\n').filter(line => line.startsWith('{'))
+  // What follows the last newline is still being written.
+  const lines = (await lab.log(NODE)).split('\n').slice(0, -1).filter(line => line.startsWith('{'))
   return lines.map(line => JSON.parse(line) as LogLine).filter(line => line.msg === message)
 }
 
@@ -63,7 +64,11 @@ lab.test('status --json has what the API has', async t => {
 
 lab.test('a second daemon is refused, and the first goes on', async t => {
   const { pid } = await lab.status(NODE)
-  const second = await lab.run(NODE, 'tapmesh', 'daemon', '--config', CONFIG)
+  // The refusal names the first daemon only if that responds within two seconds.
+  const second = await until('the first daemon is named', async () => {
+    const result = await lab.run(NODE, 'tapmesh', 'daemon', '--config', CONFIG)
+    return !result.stderr.includes('another daemon is listening') && result
+  })
   t.match(second, { code: 1, stderr: new RegExp(`^tapmesh: .*node1, pid ${pid}.*\n$`) })
   t.equal((await lab.status(NODE)).pid, pid)
   t.equal(await lab.out(NODE, 'cat', `${RUN}/tapmesh.pid`), `${pid}\n`)

@@ -38,11 +38,12 @@ export async function startPair(lab: Lab): Promise<void> {
 
 /**
  * Tasks come and go on node3, each of them reached before it goes, until `isOver`.
+ * @param isOver gets the number of tasks so far
  * @returns resident memory of each daemon, once for each task
  */
-export async function comeAndGo(lab: Lab, isOver: () => boolean): Promise<number[][]> {
+export async function comeAndGo(lab: Lab, isOver: (count: number) => boolean): Promise<number[][]> {
   const looks: number[][] = []
-  while (!isOver()) {
+  while (!isOver(looks.length)) {
     await lab.runTask('node3', 'guest', 'mynet,ip=10.0.1.13', ...looks.length % 2 === 0 ? [] : ['sleep', '1000'])
     await untilReached(lab, 'node1/a', '10.0.1.13')
     await lab.client('node3').removeTask('guest', true)

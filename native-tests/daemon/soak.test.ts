@@ -48,7 +48,8 @@ lab.test('two nodes that talk, and a third that comes and goes', async t => {
   }
   await startPair(lab)
   let warm = false
-  const guests = comeAndGo(lab, () => warm)
+  // One task with a command and one without, so that the daemon has opened all that it keeps.
+  const guests = comeAndGo(lab, count => warm && count >= 2)
   await lab.out('node1/a', 'ping', '-q', '-i', '0.002', '-c', '1000', '10.0.1.12')
   warm = true
   t.ok((await guests).length > 0)

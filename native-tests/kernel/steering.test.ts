@@ -16,6 +16,7 @@ import { close } from '../../src/kernel/syscalls.ts'
 import { flowHash, makeFrame, parseFrame } from '../../src/path/frame.ts'
 import { makeSteering, workerOf } from '../../src/path/steering.ts'
 import { lacking } from '../harness/needs.ts'
+import { until } from '../harness/wait.ts'
 
 const NETNS = `tm-${process.pid}-steer`
 const skip = lacking({ tools: ['perl', 'ip'] })
@@ -43,6 +44,12 @@ async function bringUp(name: string, n: number): Promise<void> {
     const { code, stderr } = await exec(['ip', '-n', NETNS, ...words])
     if (code !== 0) throw new Error(`ip ${words.join(' ')}: ${stderr}`)
   }
+}
+
+/** After a device is reopened, the kernel drops its frames until a work queue has noticed the carrier. */
+async function untilCarrier(name: string): Promise<void> {
+  await until(`${name} has a carrier`, async () =>
+    / state (UP|UNKNOWN) /.test((await exec(['ip', '-n', NETNS, 'link', 'show', name])).stdout))
 }
 
 /** FLOWS datagrams from that many ports. */
@@ -123,6 +130,7 @@ t.test('a device keeps its kind, and is used with any number of workers', { skip
       device = tap(name, count, program)
       t.equal(device.fds.length, count)
       t.equal(device.isMultiQueue, isMany && count > 1 && program >= 0, `${name} for ${count}`)
+      await untilCarrier(name)
       send('INET', `10.9.${100 + n}.2`)
       const queues = flowsOf(device)
       t.ok(queues.flat().length >= FLOWS, 'every frame can be read')

@@ -10,6 +10,7 @@ import { testSupportIn } from './contents.ts'
 import { DebianHost } from './debian-host.ts'
 import { mainJob } from './main-job.ts'
 import { lacking } from '../harness/needs.ts'
+import { untilSame } from '../harness/until-same.ts'
 import { until } from '../harness/wait.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
@@ -143,7 +144,8 @@ t.test('a restart of the daemon leaves tasks alone', { skip }, async t => {
   t.match(await host!.out('tapmesh', 'exec', 'a', '--', 'ping', '-c1', '-W60', '10.0.1.3'),
     ' 0% packet loss')
   await host!.out('systemctl', 'reload', UNIT)
-  t.equal(await host!.out('systemctl', 'is-active', UNIT), 'active')
+  // The command returns once the signal is sent, and the unit is "reloading" while the daemon handles it.
+  await untilSame(t, 'the state after a reload', () => host!.out('systemctl', 'is-active', UNIT), 'active')
 })
 
 t.test('a task in a root file system has its devices', { skip }, async t => {
@@ -229,10 +231,12 @@ t.test('another host, with Debian 13: tasks of both reach each other', { skip },
 
 /**
  * While the host shuts down, it uses the network and the daemon, and checks that the service "eager" has no process.
- * `tapmesh ps` cannot show that: it also lists a start that is about to be refused.
+ * `tapmesh ps` cannot show that: it also lists a start that is about to be refused. Its children ignore SIGTERM,
+ * because systemd goes on signalling as long as it finds new processes.
  */
 const LAST_WORDS = `eager() { echo "eager: $(grep -sla '^sleep.1000' /proc/[0-9]*/cmdline | wc -l)"; }
-trap 'ping -c1 -W60 "$1" | grep -o "[0-9]* received"; sleep 2
+trap 'trap "" TERM; ping -c1 -W60 "$1" | grep -o "[0-9]* received"
+  until [ "$(eager)" = "eager: 0" ]; do sleep 0.05; done; sleep 2
   tapmesh ps --filter name=last --format "{{.Names}}"; eager; exit' TERM
 eager; while :; do sleep 0.05; done`
 

@@ -10,6 +10,7 @@ import { useLab } from '../harness/lab.ts'
 import { testSupportIn } from './contents.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
+import { TUNNELLED } from '../harness/tcpdump.ts'
 import { until } from '../harness/wait.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'tapmesh-npm-'))
@@ -76,7 +77,7 @@ lab.test('two nodes: tasks reach each other, paths are probed, packets are captu
   await mainJob(t, first!, second!, '192.168.56.11')
   await until('the path is measured', async () =>
     (await lab.run('node1', command, 'ping', '-c1', 'node2')).stdout.includes('Path MTU: 1500 bytes'))
-  const captured = second!.out(command, 'capture', '-c', '3')
+  const captured = second!.out(command, 'capture', '-c', '3', `src host 192.168.56.11 and ${TUNNELLED}`)
   let isOver = false
   captured.finally(() => { isOver = true }).catch(() => {})
   await until('three packets are captured', async () => {

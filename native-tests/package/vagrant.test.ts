@@ -1,5 +1,6 @@
 // The lab on real machines, as far as it can be looked at without them; and its checks, which run
 // on the namespace lab as they run there.
+import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -124,6 +125,7 @@ t.test('vmlab starts cleanly after an interrupted run', withFakes, async t => {
   await until('vagrant has created a volume', () => existsSync(volume))
   t.match(await fake.vmlab(['up']), { code: 1, stderr: /^vmlab: another vmlab is using / })
   interrupted.kill('SIGKILL')
+  await once(interrupted, 'exit')
   const leftovers = fake.pids()
   t.not(leftovers.length, 0)
   fake.program('vagrant', `test ! -e ${volume}`)

@@ -184,7 +184,8 @@ t.test('up heals what is left after everything was killed', async t => {
     }
   }
   t.ok(await soon(() => dwellers(own).length === 0))
-  t.equal((await lab('status')).code, 1)
+  // A process leaves its namespaces before it has exited.
+  t.ok(await soon(async () => (await lab('status')).code === 1))
   t.equal((await lab('up', '--no-daemon')).code, 0)
   for (const host of ['node2', 'client', 'inet']) t.equal((await ping('node1', host)).code, 0, host)
 })
