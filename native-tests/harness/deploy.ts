@@ -1,5 +1,6 @@
 // Creates and removes services through the API, and waits until they can take traffic.
 import type { ServiceCreate, ServiceTaskView } from '../../src/api/client.ts'
+import { untilEqual } from './cluster.ts'
 import type { Lab } from './lab.ts'
 import { placeOf, untilRunning } from './services.ts'
 import { until } from './wait.ts'
@@ -40,6 +41,8 @@ export async function untilBalanced(lab: Lab, name: string, network: string, cou
 /** Removes the service, and waits until no node has a rule for it. */
 export async function undeploy(lab: Lab, name: string): Promise<void> {
   await lab.client('node1').removeService(name)
+  // A node that receives the deletion before the tombstone has no rule for a moment, and then has one again.
+  await untilEqual(lab)
   for (const node of lab.nodes) {
     await until(`${node} has no rule for ${name}`, async () =>
       (await lab.client(node).lbRules()).every(({ service }) => service !== name))

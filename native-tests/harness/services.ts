@@ -69,8 +69,11 @@ export async function placeOf(lab: Lab, { id, node }: ServiceTaskView): Promise<
 /** Waits until this node leads the port to the packet path. */
 export async function untilSteered(lab: Lab, node: string, port: number,
   protocol = 'tcp'): Promise<void> {
-  await until(`${node} leads ${port}/${protocol} to us`, async () =>
-    (await lab.out(node, 'ip', 'rule')).includes(`ipproto ${protocol} dport ${port} lookup 4096`))
+  await until(`${node} leads ${port}/${protocol} to us`, async () => {
+    // The rule for the port takes effect only when the rule for local addresses has been moved behind it.
+    const [effective = ''] = (await lab.out(node, 'ip', 'rule')).split('lookup local')
+    return effective.includes(`ipproto ${protocol} dport ${port} lookup 4096`)
+  })
 }
 
 /** Waits until `nodes` lead published ports to so many tasks of the service. */

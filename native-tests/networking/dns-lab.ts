@@ -1,10 +1,12 @@
 // What the DNS tests share: a network "demo" with a task "util" on each node, and lookups from inside tasks.
 import { join } from 'node:path'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
-import { deploy, type Deployment, deployNetwork } from '../harness/deploy.ts'
+import { untilEqual } from '../harness/cluster.ts'
+import { type Deployment, deployNetwork, untilBalanced } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
 import { until } from '../harness/wait.ts'
+import { deployStable } from './converged.ts'
 
 /** The name server in the resolv.conf of every host. */
 export const INET = '198.51.100.8'
@@ -22,6 +24,7 @@ export class DnsLab {
   async setUp(): Promise<void> {
     await deployNetwork(this.#lab, 'demo')
     await Promise.all(this.#lab.nodes.map(node => this.#lab.runTask(node, 'util', 'demo', ...SLEEP)))
+    await untilEqual(this.#lab)
   }
 
   /** @param words the arguments of name-server.ts */
@@ -69,8 +72,9 @@ export class DnsLab {
 
   /** A service in "demo" whose tasks only sleep. @returns the addresses of its tasks */
   async serve(service: Deployment): Promise<string[]> {
-    await deploy(this.#lab, { networks: [{ network: 'demo' }], command: SLEEP, ...service })
-    await this.untilKnown(service.name)
+    await deployStable(this.#lab, { networks: [{ network: 'demo' }], command: SLEEP, ...service })
+    // Until its VIP is allocated, the name of a service resolves to its tasks.
+    await untilBalanced(this.#lab, service.name, 'demo', service.replicas ?? 1)
     return this.untilTasks(service.name, service.replicas ?? 1)
   }
 }

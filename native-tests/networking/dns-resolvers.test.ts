@@ -8,6 +8,7 @@ import t from 'tap'
 import { HOST_LOOK_MS } from '../../src/daemon/network/dns/host.ts'
 import { useLab } from '../harness/lab.ts'
 import type { Running } from '../harness/running.ts'
+import { untilConverged } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { compileMuslLookup, DnsLab, INET, PATIENT, SLEEP } from './dns-lab.ts'
@@ -55,8 +56,7 @@ lab.test('a program of musl finds names, forward and back', async t => {
 lab.test('an answer that is too long for a datagram comes whole over TCP', async t => {
   await lab.client('node1').createService(
     { name: 'many', networks: [{ network: 'demo' }], endpointMode: 'dnsrr', replicas: 34, command: SLEEP })
-  await until('34 tasks', async () =>
-    (await lab.client('node1').dnsWhy({ name: 'many', task: 'util' })).answers.length === 34, 180_000)
+  await untilConverged(lab, 'many', 34, 180_000)
   t.equal((await dig('node1', '+tcp', 'many')).length, 34)
   t.match(await digWhole('node1', '+noedns', '+ignore', 'many'), /flags: qr aa tc rd ra/)
   t.equal((await dig('node1', '+noedns', 'many')).length, 34, 'dig goes on over TCP')
@@ -132,11 +132,13 @@ lab.test('the sockets of a task go with it', async t => {
   const { pid } = await lab.status('node1')
   const open = async () => Number(await lab.sh('node1', `ls /proc/${pid}/fd | wc -l`))
   const before = await open()
-  for (let n = 0; n < 5; n++) {
+  const tasks = 5
+  for (let n = 0; n < tasks; n++) {
     await lab.bareTask('node1', 'short', 'demo')
     await lab.client('node1').removeTask('short', true)
   }
-  await until('as many descriptors as before', async () => await open() <= before)
+  // Connections to other nodes come and go meanwhile.
+  await until('no descriptor is left for each task', async () => await open() < before + tasks)
   t.pass()
 })
 
@@ -153,10 +155,11 @@ lab.test('tapmesh dns why explains, and dns ls lists', async t => {
 lab.test('nothing leaves a task whose networks are internal', async t => {
   await lab.client('node1').createNetwork({ name: 'inner', internal: true })
   await lab.runTask('node1', 'shut', 'inner', 'sleep', '10000')
-  const before = outside.stdout
   t.match(await outOf('node1', 'shut', 'dig', ...PATIENT, 'other.outside.example'), /status: NXDOMAIN/)
   t.match(await outOf('node1', 'shut', 'dig', ...PATIENT, '+short', 'shut'), /^10\./)
-  t.equal(outside.stdout, before)
+  await dig('node1', 'later.outside.example')
+  await until('a later query of another task arrives outside', () => outside.stdout.includes('later.outside'))
+  t.notMatch(outside.stdout, /other\.outside|shut/)
 })
 
 lab.test('there, a program of musl hears that a name is not found', async t => {
@@ -168,13 +171,24 @@ lab.test('the host\'s name servers are asked in their order, in the host\'s own 
   async t => {
     // As in a container of Docker, whose name server has the address of the tasks'.
     const internal = await names.startNameServer('node3', '127.0.0.11', 'db.corp.example', '40')
-    await lab.sh('node3', `echo nameserver 127.0.0.11 >/etc/resolv.conf
-      echo nameserver ${INET} >>/etc/resolv.conf
-      echo options timeout:30 >>/etc/resolv.conf`)
+    await lab.sh('node3', `printf '%s\\n' 'options timeout:30' 'nameserver 127.0.0.11' 'nameserver ${INET}' \\
+      >/etc/resolv.conf`)
     await until('the daemon asks there', async () => (await lab.status('node3')).dns.upstreams.length === 2)
-    t.same(await dig('node3', 'db.corp.example'), [OUTSIDE_ADDRESS])
-    t.same(await dig('node3', '+tcp', 'db.corp.example'), [OUTSIDE_ADDRESS])
-    t.notMatch(outside.stdout, /db\.corp\.example/, 'who would deny it is not asked')
+    const lateResponses = () => lab.count('node3', 'dns.upstream_late')
+    const internalNames: string[] = []
+    let queries = 0
+    for (const transport of ['+notcp', '+tcp']) {
+      // Each of two servers has two seconds, whatever the options say. After that the next one is rightly asked.
+      await until('the first server responds in time', async () => {
+        const [name, before] = [`n${queries++}.db.corp.example`, await lateResponses()]
+        const addresses = await dig('node3', transport, name)
+        if (await lateResponses() !== before) return false
+        t.same(addresses, [OUTSIDE_ADDRESS], transport)
+        return internalNames.push(name)
+      })
+    }
     await internal.stop()
-    t.same(await dig('node3', OUTSIDE_NAME), [OUTSIDE_ADDRESS], 'the next one, when it is gone')
+    t.same(await dig('node3', `next.${OUTSIDE_NAME}`), [OUTSIDE_ADDRESS], 'the next one, when it is gone')
+    await until('the next server has logged that query', () => outside.stdout.includes(`next.${OUTSIDE_NAME}`))
+    t.same(internalNames.filter(name => outside.stdout.includes(name)), [], 'who would deny it is not asked')
   })

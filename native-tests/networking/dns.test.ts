@@ -2,7 +2,7 @@
 // Rows D1 to D12 are observations of Docker Swarm; D1 and D7 are in dns-resolvers.test.ts.
 import { join } from 'node:path'
 import { useLab } from '../harness/lab.ts'
-import { liveTasksOf } from '../harness/services.ts'
+import { liveTasksOf, untilConverged } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { DnsLab, INET, SLEEP } from './dns-lab.ts'
 import { OUTSIDE_ADDRESS, OUTSIDE_NAME } from './name-server.ts'
@@ -66,6 +66,7 @@ lab.test('D8: busybox nslookup of a service', async t => {
 lab.test('D9, D10: three tasks, each with its reverse name, and one VIP as before', async t => {
   const vip = await vipOf('whoami')
   await lab.client('node1').updateService('whoami', { replicas: 3 })
+  await untilConverged(lab, 'whoami', 3)
   const addresses = await names.untilTasks('whoami', 3)
   t.equal(new Set(addresses).size, 3)
   t.equal(await vipOf('whoami', 'node3'), vip, 'D10')

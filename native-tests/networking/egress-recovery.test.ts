@@ -109,7 +109,7 @@ lab.test('without nft it is told, once, and everything else works; it comes with
   t.match(await lab.tapmesh('node2', 'status'), /^Egress +closed: nft is not installed/m)
   const said = (await lab.log('node2')).split('\n').filter(line => reason.test(line))
   t.equal(said.length, 1)
-  await lab.sh('node2', 'umount /usr/sbin/nft')
+  await lab.sh('node2', 'umount -l /usr/sbin/nft')
   await untilReached(lab, 'node2/one', INET)
   await until('it is open', async () => (await lab.status('node2')).wayOut.state === 'open')
   t.equal((await lab.status('node2')).wayOut.reason, null)
@@ -124,7 +124,7 @@ lab.test('a device that may not pass on packets is told of', async t => {
   await until('it says so', async () => (await lab.status('node2')).wayOut.state === 'closed')
   t.match((await lab.status('node2')).wayOut.reason, /eth1\/forwarding\): EROFS/)
   t.match(await lab.out('node2', 'ls', '/run/netns'), 'tm-one')
-  await lab.sh('node2', `umount ${knob}`)
+  await lab.sh('node2', `umount -l ${knob}`)
 })
 
 lab.test('a setting turns it off', async t => {

@@ -1,23 +1,25 @@
 // Ports that are published on one address: who reaches them, and who does not.
 import { untilEqual } from '../harness/cluster.ts'
-import { untilServing, WHOAMI } from '../harness/deploy.ts'
+import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
+import { untilStable } from './converged.ts'
 import { addressOf, ask } from './ingress-lab.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { reconcileSeconds: 3 }, needs: { tools: ['curl', 'ip'] } })
 const REFUSED = 7
 
-const curl = async (from: string, target: string) =>
-  (await lab.run(from, 'curl', '-s', '--max-time', '60', `http://${target}/`)).code
+const curl = async (from: string, target: string, seconds = 60) =>
+  (await lab.run(from, 'curl', '-s', '--max-time', String(seconds), `http://${target}/`)).code
+/** A request during a change may get no response, so each attempt is short. */
 const untilCode = (from: string, target: string, code: number) =>
-  until(`curl from ${from} to ${target} exits with ${code}`, async () => await curl(from, target) === code)
+  until(`curl from ${from} to ${target} exits with ${code}`, async () => await curl(from, target, 5) === code)
 
 lab.test('a port on 127.0.0.1 answers on each node and to no other host', async t => {
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'db', '-p', '127.0.0.1:9001:80',
     '-p', `${addressOf('node2')}:9002:80`, '-p', 'published=9003,target=80,host_ip=192.168.56.99', '--', ...WHOAMI)
-  await untilServing(lab, 'db', 1, 80)
+  await untilStable(lab, 'db', 1, 80)
   await untilLed(lab, 'db', 1)
   for (const node of lab.nodes) {
     await untilCode(node, '127.0.0.1:9001', 0)
@@ -38,6 +40,7 @@ lab.test('a port follows its address to the node that gets it', async t => {
   await untilCode('client', '192.168.56.99:9003', 0)
   t.equal(await curl('client', `${addressOf('node3')}:9003`), REFUSED)
   await lab.sh('node3', 'ip address del 192.168.56.99/24 dev eth1')
+  await lab.sh('client', 'ip neighbour flush to 192.168.56.99')
 })
 
 lab.test('an update opens a port to all addresses, and restricts it again', async t => {
@@ -68,7 +71,7 @@ lab.test('the API refuses stale versions of a service and of a node', async t =>
 })
 
 /** Responds to every TCP connection and UDP datagram on port 80 with its argument. */
-const NAME_SERVER = `use IO::Socket::INET;
+const NAME_SERVER = `use IO::Socket::INET; $SIG{PIPE} = "IGNORE";
   my $udp = IO::Socket::INET->new(Proto => "udp", LocalPort => 80) or die;
   my $tcp = IO::Socket::INET->new(LocalPort => 80, Listen => 8) or die;
   if (fork) { $udp->send($ARGV[0]) while defined $udp->recv(my $word, 100) }
@@ -94,9 +97,11 @@ lab.test('services share a TCP and a UDP port on different addresses', async t =
   const get = (from: string, address: string) =>
     lab.out(from, 'curl', '-s', '--max-time', '60', `http://${address}:9010/`)
   for (const { address, from, name } of services) {
-    await untilServing(lab, name, 1, 80)
+    await untilStable(lab, name, 1, 80)
     await untilCode(from, `${address}:9010`, 0)
     t.equal(await get(from, address), name)
+    await until(`node1 has a rule for UDP to ${address}`, async () =>
+      (await lab.out('node1', 'ip', 'rule')).includes(`to ${address} ipproto udp dport 9010 `))
     t.equal(await ask(lab, from, `${address}:9010`), name)
     t.match(await lab.tapmesh('node1', 'lb', 'rules'), new RegExp(`${address} +udp +9010 +\\S+ +${name}$`, 'm'))
   }

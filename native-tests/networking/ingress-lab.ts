@@ -1,8 +1,10 @@
 // What the tests of published ports share: addresses of nodes, services that publish ports, and a UDP exchange.
 import type { ServiceTaskView } from '../../src/api/client.ts'
-import { deploy, type Deployment, WHOAMI } from '../harness/deploy.ts'
+import { untilEqual } from '../harness/cluster.ts'
+import { type Deployment, WHOAMI } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'
+import { deployStable } from './converged.ts'
 
 export type Link = {
   ifname: string
@@ -20,7 +22,7 @@ export const UDP_SERVER: string[] = ['perl', '-e', `use Socket; use Sys::Hostnam
     send(S, $word > 0 ? "x" x $word : hostname(), 0, $from) }`]
 
 const UDP_CLIENT = `use IO::Socket::INET;
-  my $s = IO::Socket::INET->new(Proto => "udp", PeerAddr => $ARGV[0]) or die "$@";
+  my $s = IO::Socket::INET->new(Proto => "udp", PeerAddr => $ARGV[0], LocalPort => $ARGV[2]) or die "$@";
   $s->send($ARGV[1]); alarm 60; my $name; defined $s->recv($name, 65535) or $name = $!; print $name`
 
 /** A Perl program that holds the TCP port in its argument, and prints "open" or why it cannot. */
@@ -30,19 +32,32 @@ export const HOLDER = `use IO::Socket::INET; $| = 1;
 
 export const addressOf = (node: string): string => `192.168.56.${10 + Number(node.slice(4))}`
 
-/** Sends one datagram. @returns the response, or the error */
+/** Above the kernel's ephemeral range. */
+let nextSourcePort = 61_000
+
+/** Sends one datagram, as a new flow. @returns the response, or the error */
 export const ask = (lab: Lab, from: string, target: string, word = 'x'): Promise<string> =>
-  lab.out(from, 'perl', '-e', UDP_CLIENT, target, word)
+  lab.out(from, 'perl', '-e', UDP_CLIENT, target, word, String(nextSourcePort++))
 
 /** Creates a service, and waits until its first port is served and every node forwards all its ports. */
 export async function publish(lab: Lab, service: Deployment): Promise<ServiceTaskView[]> {
   const { name, ports = [], replicas } = service
-  const tasks = await deploy(lab, service, ports[0]?.target)
-  await untilLed(lab, name, replicas ?? 1)
+  const tasks = await deployStable(lab, service, ports[0]?.target)
+  await untilPublished(lab, name, replicas ?? 1, ports)
+  return tasks
+}
+
+/** Waits until a first packet to these ports of any node reaches one of the service's `tasks`. */
+export async function untilPublished(lab: Lab, name: string, tasks: number,
+  ports: readonly Readonly<{ published?: number; protocol?: string }>[]): Promise<void> {
+  await untilLed(lab, name, tasks)
   for (const node of lab.nodes) {
     for (const { protocol, published } of ports) await untilSteered(lab, node, published!, protocol)
   }
-  return tasks
+  // A task's node drops packets from another node until it has that node's ingress endpoint. It applies new rows
+  // before it responds to the next request.
+  await untilEqual(lab)
+  await untilLed(lab, name, tasks)
 }
 
 /** The address that the node has in the ingress network. */

@@ -1,12 +1,13 @@
 // Published ports beyond the defaults: preserved sources, mode "host", long datagrams, port conflicts and HAProxy.
 import { rowsOf } from '../harness/cluster.ts'
-import { undeploy, untilServing, WHOAMI } from '../harness/deploy.ts'
+import { undeploy, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { placeOf, untilLed, untilSteered } from '../harness/services.ts'
+import { placeOf, untilSteered } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { fieldsOf } from './balancing.ts'
-import { addressOf, ask, HOLDER, ingressAddressOf, publish, UDP_SERVER, WEB } from './ingress-lab.ts'
+import { untilStable } from './converged.ts'
+import { addressOf, ask, HOLDER, ingressAddressOf, publish, UDP_SERVER, untilPublished, WEB } from './ingress-lab.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', timers: { reconcileSeconds: 3 },
   needs: { rawSocket: true, tools: ['curl', 'perl', 'ip', 'ss', 'sysctl', 'haproxy'] } })
@@ -35,14 +36,13 @@ lab.test('datagrams are answered by who listens on all addresses, whatever their
 lab.test('a task sees its client where that is asked for, from every node', async t => {
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'keep', '--replicas', '2', '--publish',
     'published=8081,target=80,source=preserve', '--', ...WHOAMI)
-  const tasks = await untilServing(lab, 'keep', 2, 80)
-  await untilLed(lab, 'keep', 2)
+  const tasks = await untilStable(lab, 'keep', 2, 80)
+  await untilPublished(lab, 'keep', 2, [{ published: 8081 }])
   const [place] = await Promise.all(tasks.map(task => placeOf(lab, task)))
   await lab.sh(place!, 'sysctl -qw net.ipv6.conf.all.disable_ipv6=1; ip rule del pref 99')
   await until('a task without IPv6 has its rule again', async () =>
     (await lab.out(place!, 'ip', 'rule')).includes('lookup 4096'))
   for (const node of lab.nodes) {
-    await untilSteered(lab, node, 8081)
     const text = await curl(lab, 'client', '--http1.0', `http://${addressOf(node)}:8081/?[1-4]`)
     t.equal(new Set(fieldsOf(text, 'Hostname')).size, 2, node)
     const seen = fieldsOf(text, 'RemoteAddr').map(one => one.split(':')[0])
@@ -58,7 +58,7 @@ lab.test('a task sees its client where that is asked for, from every node', asyn
 lab.test('a port of mode host is that of nodes with a task, straight to it', async t => {
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'onhost', '--publish',
     'mode=host,published=8085,target=80', '--', ...WHOAMI)
-  const [task] = await untilServing(lab, 'onhost', 1, 80)
+  const [task] = await untilStable(lab, 'onhost', 1, 80)
   const place = task!.node!.name
   await untilSteered(lab, place, 8085)
   await until(`${place} has the task as a backend`, async () => (await lab.client(place).balanced())
@@ -101,7 +101,7 @@ lab.test('a published port is no program\'s, and one of a program is not publish
   t.equal(refused.code, 1)
   t.match(refused.stderr, /port 8090\/tcp is in use on node1 by perl \(pid \d+\)/)
   await until('node1 knows what node3 has', async () =>
-    JSON.stringify(await rowsOf(lab, 'node1', 'ports')).includes('8091'))
+    JSON.stringify(await rowsOf(lab, 'node1', 'ports')).includes('"port":8091'))
   const elsewhere = await lab.run('node1', 'tapmesh', 'service', 'create', '-d', '--name', 'late',
     '-p', '8091:80', '--', 'sleep', '600')
   t.equal(elsewhere.code, 1)
@@ -111,9 +111,12 @@ lab.test('a published port is no program\'s, and one of a program is not publish
 })
 
 lab.test('E19: HAProxy before all nodes finds them up, and its requests reach tasks', async t => {
+  // The interval is also the connect timeout of a check. The first checks run at once.
   const servers = lab.nodes.map(node =>
-    `  server ${node} ${addressOf(node)}:8080 check inter 1s`).join('\n')
+    `  server ${node} ${addressOf(node)}:8080 check inter 1m`).join('\n')
   await lab.sh('client', `cat > /run/haproxy.cfg <<'END'
+global
+  max-spread-checks 1ms
 defaults
   mode http
   timeout connect 1m

@@ -1,5 +1,4 @@
 // Published ports when a node with tasks dies. That daemon stays down, so this is the last file of its lab.
-import { untilEqual } from '../harness/cluster.ts'
 import { untilServing } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { underLoad } from '../harness/request-load.ts'
@@ -32,8 +31,8 @@ function datagramsOf(text: string, sinceMs: number): (string | undefined)[] {
 lab.test('a node is killed: requests fail until that is known, and none after', async t => {
   await publish(lab, WEB)
   const tasks = await publish(lab, { name: 'names', replicas: 2, constraints: ['node.hostname!=node1'],
-    ports: [{ published: 5353, target: 5300, protocol: 'udp' }], command: ['perl', '-e', UDP_SERVER] })
-  await untilEqual(lab)
+    maxReplicasPerNode: 1, ports: [{ published: 5353, target: 5300, protocol: 'udp' }],
+    command: ['perl', '-e', UDP_SERVER] })
   const asking = lab.start('client', 'perl', '-e', UDP_CLIENT, addressOf('node1'))
   const first = await until('datagrams are answered', () => datagramsOf(asking.stdout, 0).find(Boolean))
   const victim = tasks.find(({ container }) => container!.startsWith(first))!.node!.name

@@ -1,5 +1,6 @@
 // Published ports against a firewall and a daemon that is killed or stopped; and what is left on the host afterwards.
 // It removes the ingress network, so it must be the last file of its lab.
+import { ConflictError } from '../../src/api/client.ts'
 import { rowsOf } from '../harness/cluster.ts'
 import { undeploy } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
@@ -60,7 +61,7 @@ lab.test('a killed daemon leaves no port that leads nowhere, and the next one he
   })
   t.match(await untilAnswered('node3'), /^Hostname/m)
   t.notMatch(await lab.log('node3'), 'second daemon')
-  await lab.sh('node3', 'umount /proc/sys/net/ipv6')
+  await lab.sh('node3', 'umount -l /proc/sys/net/ipv6')
 })
 
 /** What published ports leave on a host. */
@@ -103,5 +104,9 @@ lab.test('a daemon that stops, and the last service, leave the host as it was', 
   // A node's device goes a moment before the word of it is with the others.
   await until('node1 knows of nobody in the network', async () =>
     !JSON.stringify(await rowsOf(lab, 'node1', 'endpoint')).includes('ingress-endpoint'))
-  await lab.client('node1').removeNetwork('ingress')
+  await until('the last task has left the network, and it is removed', () =>
+    lab.client('node1').removeNetwork('ingress').then(() => true, error => {
+      if (error instanceof ConflictError) return false
+      throw error
+    }))
 })

@@ -4,7 +4,7 @@ import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/vie
 import { undeploy } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { ADAPTIVE } from '../harness/request-load.ts'
-import { untilLed, untilRunning } from '../harness/services.ts'
+import { untilConverged, untilLed, untilRunning } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { checkEven, fieldsOf, TASKS } from './balancing.ts'
@@ -51,12 +51,9 @@ lab.test('scaled from 3 to 6 to 2, no connection to a task that stays is broken'
   await until('all connections are open', () => holder.stdout.includes('open'))
   for (const count of [6, 2]) {
     await lab.client('node1').updateService('talk', { replicas: count })
-    await untilRunning(lab, 'node1', 'talk', count)
+    await untilConverged(lab, 'talk', count)
     await untilLed(lab, 'talk', count)
   }
-  await until('those that stop have stopped', async () =>
-    (await lab.client('node1').serviceTasks('talk'))
-      .every(({ state }) => state !== 'draining'))
   const staying = (await untilRunning(lab, 'node1', 'talk', 2)).map(hostnameOf)
   holder.write('enough\n')
   await holder.exited()

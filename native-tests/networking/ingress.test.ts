@@ -2,12 +2,13 @@
 // E1 to E18 are Docker Swarm's. It expects the first addresses and marks, so it must be the first file of its lab.
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { rowsOf } from '../harness/cluster.ts'
-import { deployNetwork, undeploy, untilServing, WHOAMI } from '../harness/deploy.ts'
+import { deployNetwork, undeploy, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { placeOf, untilLed, untilRunning, untilSteered } from '../harness/services.ts'
+import { placeOf, untilLed, untilRunning } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { checkEven, fieldsOf, TASKS } from './balancing.ts'
-import { addressOf, ask, ingressAddressOf, linksOf, publish, UDP_SERVER } from './ingress-lab.ts'
+import { untilStable } from './converged.ts'
+import { addressOf, ask, ingressAddressOf, linksOf, publish, UDP_SERVER, untilPublished } from './ingress-lab.ts'
 
 const CONNECTIONS = 300
 
@@ -24,10 +25,9 @@ lab.test('E1, E2, E3, E18: every node answers, and a task sees which one was ask
   await deployNetwork(lab, 'mynet')
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--replicas', '2', '--publish', '8080:80',
     '--network', 'mynet', '--', ...WHOAMI)
-  await untilServing(lab, 'web', 2, 80)
-  await untilLed(lab, 'web', 2)
+  await untilStable(lab, 'web', 2, 80)
+  await untilPublished(lab, 'web', 2, [{ published: 8080 }])
   for (const node of lab.nodes) {
-    await untilSteered(lab, node, 8080)
     const text = await curl(lab, 'client', `http://${addressOf(node)}:8080/`)
     const own = await ingressAddressOf(lab, node)
     t.match(own, /^10\.0\.0\.[234]$/, `${node} has one of the first addresses`)
@@ -143,7 +143,7 @@ lab.test('E11, E12, E13: what a node has in the ingress network', async t => {
 
 lab.test('D11: three calls to one node reach three tasks, and many are even', async t => {
   await lab.client('node1').updateService('web', { replicas: TASKS })
-  await untilServing(lab, 'web', TASKS, 80)
+  await untilStable(lab, 'web', TASKS, 80)
   await untilLed(lab, 'web', TASKS)
   const url = `http://${addressOf('node2')}:8080/`
   const three = fieldsOf(await curl(lab, 'client', '--http1.0', `${url}?[1-3]`), 'Hostname')

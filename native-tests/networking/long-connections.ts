@@ -3,7 +3,6 @@
 // arguments are how many, and whom to call: HOST:PORT… Servers answer each line with their name.
 import { connect } from 'node:net'
 import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
 import { until } from '../harness/wait.ts'
 
 const ASK_EVERY_MS = 250
@@ -23,7 +22,8 @@ export const NAMING_SERVER = ['perl', '-e', `use IO::Socket::INET; use IO::Selec
 
 class Connection {
   name = ''
-  answers = 0
+  /** At most one request is outstanding, so that a late response cannot count for a later request. */
+  isWaiting = false
   isOver = false
   readonly #socket
 
@@ -31,7 +31,7 @@ class Connection {
     this.#socket = connect(port, host, () => this.ask())
     createInterface({ input: this.#socket }).on('line', line => {
       this.name ||= line
-      this.answers += 1
+      this.isWaiting = false
     }).on('error', () => {})
     this.#socket.on('error', () => {})
     this.#socket.on('close', () => { this.isOver = true })
@@ -39,6 +39,8 @@ class Connection {
   }
 
   ask(): void {
+    if (this.isWaiting) return
+    this.isWaiting = true
     if (!this.isOver) this.#socket.write('x\n')
   }
 }
@@ -53,16 +55,16 @@ async function hold(count: number, targets: readonly string[]): Promise<void> {
   const timer = setInterval(() => all.forEach(one => one.ask()), ASK_EVERY_MS)
   await new Promise(resolve => process.stdin.once('data', resolve))
   clearInterval(timer)
-  await pause(ASK_EVERY_MS) // what was asked before has its answer
-  const before = all.map(({ answers }) => answers)
+  const untilSettled = () => until('all are answered, or over', () =>
+    all.every(({ isOver, isWaiting }) => isOver || !isWaiting)).catch(() => {})
+  await untilSettled()
   for (const one of all) one.ask()
-  await until('all are answered again, or over', () =>
-    all.every((one, n) => one.isOver || one.answers > before[n]!)).catch(() => {})
+  await untilSettled()
   const held: Held = { open: {}, over: {} }
-  all.forEach(({ name, answers }, n) => {
-    const which = answers > before[n]! ? held.open : held.over
+  for (const { isWaiting, name } of all) {
+    const which = isWaiting ? held.over : held.open
     which[name] = (which[name] ?? 0) + 1
-  })
+  }
   console.log(JSON.stringify(held))
   process.exit(0)
 }

@@ -1,5 +1,5 @@
 # Asks a web server twice in one connection, and sends a reset with a made-up sequence number between.
-# Then it waits for a line, and asks again. It prints its port, and "answered" for each answer.
+# Then it waits for a line, and asks again. It prints ADDRESS:PORT, and "answered" for each answer.
 # usage: made-up-reset.py HOST PORT
 import socket, struct, sys
 
@@ -30,7 +30,7 @@ def send_reset(sock):
 
 sock = socket.create_connection((sys.argv[1], int(sys.argv[2])), DEADLINE_SECONDS)
 sock.settimeout(DEADLINE_SECONDS)
-print(sock.getsockname()[1], flush=True)
+print('%s:%d' % sock.getsockname(), flush=True)
 ask(sock)
 send_reset(sock)
 ask(sock)

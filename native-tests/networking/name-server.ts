@@ -1,4 +1,4 @@
-// A name server of the outside, for tests: it knows one name, and says what it was asked. Run as:
+// A name server of the outside, for tests: it knows one name and its subdomains, and logs queries. Run as:
 // name-server.ts ADDRESS [NAME [MILLISECONDS]]. It prints "ready", and a line for each question:
 // NAME TYPE udp|tcp. Answers come after so many milliseconds.
 import { createSocket } from 'node:dgram'
@@ -15,7 +15,7 @@ async function replyTo(octets: Buffer, over: string): Promise<Buffer> {
   const { id = 0, questions = [] } = dnsPacket.decode(octets)
   const { name, type } = questions[0]!
   process.stdout.write(`${name} ${type} ${over}\n`)
-  const isKnown = name.toLowerCase() === knownName
+  const isKnown = `.${name.toLowerCase()}`.endsWith(`.${knownName}`)
   if (delayMs !== '0') await pause(Number(delayMs))
   return dnsPacket.encode({
     type: 'response', id, questions, flags: isKnown ? 0 : NXDOMAIN,

@@ -1,7 +1,7 @@
 // Ports that are published by the thousand, and addresses that a host gets while they are.
 import { WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { untilLed, untilRunning } from '../harness/services.ts'
+import { untilConverged, untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', timers: { reconcileSeconds: 3 },
@@ -21,7 +21,7 @@ lab.test('a thousand ports are published by one rule, without a socket for each'
   await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'media', '-p',
     '30000-30999:30000-30999', '--', 'sh', '-c',
     'tapmesh whoami --port 30000 & tapmesh whoami --port 30500 & exec tapmesh whoami --port 30999')
-  await untilRunning(lab, 'node1', 'media', 1)
+  await untilConverged(lab, 'media', 1)
   await untilLed(lab, 'media', 1)
   for (const port of [30_000, 30_500, 30_999]) {
     await until(`port ${port} answers`, async () =>
@@ -66,7 +66,7 @@ lab.test('two services have the same port of mode "host", each on its node', asy
   for (const name of ['edge1', 'edge2']) {
     await lab.tapmesh('node1', 'service', 'create', '-d', '--name', name, '-p', 'host,8443:80', '--hostname', name,
       '--', ...WHOAMI)
-    await untilRunning(lab, 'node1', name, 1)
+    await untilConverged(lab, name, 1)
   }
   const seen = await until('both answer', async () => {
     const lines = await Promise.all(['192.168.56.11', '192.168.56.12'].map(one => ask(one, 8443)))

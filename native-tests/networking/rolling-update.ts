@@ -1,10 +1,10 @@
 // Replaces all tasks of the service "web" while every node gets requests on its published port.
-import { untilServing } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { type Load, underLoad } from '../harness/request-load.ts'
 import { serviceOf, untilLed } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { TASKS } from './balancing.ts'
+import { untilStable } from './converged.ts'
 import { addressOf } from './ingress-lab.ts'
 
 export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3]): Promise<Load> {
@@ -13,7 +13,7 @@ export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>
     await lab.client('node1').updateService('web', { force: true })
     await until('the update is done', async () =>
       (await serviceOf(lab, 'node1', 'web')).update?.state === 'completed', 120_000)
-    await untilServing(lab, 'web', TASKS, 80)
+    await untilStable(lab, 'web', TASKS, 80)
     await untilLed(lab, 'web', TASKS)
     await untilServers(2 * TASKS)
   }, options)

@@ -1,11 +1,12 @@
 // Connections through a VIP: bulk data, a backend that goes, a forged reset, and a restart of the daemon.
 import { join } from 'node:path'
-import { undeploy, untilBalanced, WHOAMI } from '../harness/deploy.ts'
+import { undeploy, untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
-import { liveTasksOf, placeOf, untilLed, untilSteered } from '../harness/services.ts'
+import { liveTasksOf, placeOf, taskOutput } from '../harness/services.ts'
 import { iperf } from '../harness/traffic.ts'
 import { until, within } from '../harness/wait.ts'
 import { checkEven, hostnames, TASKS } from './balancing.ts'
+import { untilPublished } from './ingress-lab.ts'
 import { clientOn, deployVip, setUpClients } from './vip-lab.ts'
 
 const CONNECTIONS = 60
@@ -17,34 +18,35 @@ const UDP_SERVER = `use Socket; use Sys::Hostname;
   while (defined(my $from = recv(S, my $word, 2000, 0))) { send(S, hostname(), 0, $from) }`
 const CLIENT_PORT = 4444
 const MADE_UP_RESET = join(import.meta.dirname, 'made-up-reset.py')
-/** Answers HTTP requests with its host name, and waits for a request for ever. */
+/** Answers HTTP requests with its host name, and never closes an idle connection. */
 const PATIENT_SERVER = `import socket, socketserver
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
-        while self.rfile.readline().strip(): pass
-        self.wfile.write(b'HTTP/1.0 200 OK\\r\\n\\r\\nHostname: %s\\n' % socket.gethostname().encode())
+        while request := self.rfile.readline():
+            while self.rfile.readline().strip(): pass
+            self.wfile.write(b'HTTP/1.0 200 OK\\r\\n\\r\\nHostname: %s\\n' % socket.gethostname().encode())
+            if b'HTTP/1.0' in request: break
 socketserver.ThreadingTCPServer(('', 80), Handler).serve_forever()`
 
 const lab = useLab({ nodes: 3, peers: 'cluster',
   needs: { tools: ['ping', 'curl', 'iperf3', 'perl', 'python3', 'ip', 'ss'], rawSocket: true } })
 
 /** The iperf3 server refuses a client until it has closed the previous connections and listens again. */
-async function untilIdle(where: string): Promise<void> {
-  await until('iperf3 waits for a client', async () => {
-    const states = await lab.out(where, 'ss', '-Htan', 'state', 'listening', 'state', 'established', 'state',
-      'close-wait', `sport = :${IPERF_PORT}`)
-    return /^LISTEN[^\n]*\n$/.test(states)
-  })
+async function untilIdle(place: string, finishedRuns: number): Promise<void> {
+  const [node = '', task = ''] = place.split('/')
+  await until('iperf3 waits for a client', async () =>
+    ((await taskOutput(lab, node, task)).match(/Server listening/g)?.length ?? 0) > finishedRuns)
 }
 
 lab.test('much data passes, in both directions, and its checksums hold', async t => {
   await setUpClients(lab)
-  const address = await deployVip(lab, { name: 'perf', command: ['iperf3', '--server'] }, IPERF_PORT)
+  const address = await deployVip(lab, { name: 'perf', command: ['iperf3', '--server', '--forceflush'] }, IPERF_PORT)
   const [task] = await liveTasksOf(lab, 'node1', 'perf')
   const place = await placeOf(lab, task!)
+  let runs = 0
   for (const node of lab.nodes) {
     for (const words of [[], ['-R']]) {
-      await untilIdle(place)
+      await untilIdle(place, runs++)
       const { end } = await iperf(lab, clientOn(node), address, '-n', '64M', ...words)
       t.ok(end.sum_received.bytes > 10_000_000, `${node} ${words.join('')}: ${end.sum_received.bytes} bytes`)
     }
@@ -84,12 +86,11 @@ lab.test('a datagram from a port that stays the same leaves a backend that is go
 let kept = ''
 
 lab.test('a first call from or to each of three nodes reaches three tasks', async t => {
-  kept = await deployVip(lab,
-    { name: 'kept', replicas: TASKS, ports: [{ published: 8085, target: 80 }], command: WHOAMI }, 80)
-  await untilLed(lab, 'kept', TASKS)
+  const ports = [{ published: 8085, target: 80 }]
+  kept = await deployVip(lab, { name: 'kept', replicas: TASKS, ports, command: ['python3', '-c', PATIENT_SERVER] }, 80)
+  await untilPublished(lab, 'kept', TASKS, ports)
   const [inside, outside]: string[][] = [[], []]
   for (const [n, node] of lab.nodes.entries()) {
-    await untilSteered(lab, node, 8085)
     inside!.push(...await hostnames(lab, clientOn(node), kept, 1))
     outside!.push(...await hostnames(lab, 'client', `192.168.56.${11 + n}:8085`, 1))
   }
@@ -102,10 +103,9 @@ lab.test('a reset with a made-up number ends no connection, through a VIP or a p
     const asks = lab.start(where!, 'python3', MADE_UP_RESET, ...target)
     await until('it is answered after the reset', () =>
       asks.stdout.match(/answered/g)?.length === 2)
-    const port = asks.stdout.split('\n')[0]
+    const source = asks.stdout.split('\n')[0]
     const { flows } = await lab.client('node2').flows({ service: 'kept' })
-    t.same(flows.filter(({ client }) => client.endsWith(`:${port}`)).map(({ state }) => state),
-      ['established'])
+    t.same(flows.filter(({ client }) => client === source).map(({ state }) => state), ['established'])
     asks.write('go on\n')
     t.equal(await within('it ends', asks.ended), 0)
     t.equal(asks.stdout.match(/answered/g)?.length, 3)
@@ -114,7 +114,6 @@ lab.test('a reset with a made-up number ends no connection, through a VIP or a p
 }, { tools: ['python3'] })
 
 lab.test('a daemon that starts anew resets what it does not know, and serves at once', async t => {
-  // Unlike a web server, this one never closes an idle connection.
   const vip = await deployVip(lab, { name: 'web', replicas: TASKS, command: ['python3', '-c', PATIENT_SERVER] }, 80)
   const hold = lab.start(clientOn('node2'), 'perl', '-e', `use IO::Socket::INET; $| = 1;
     my $s = IO::Socket::INET->new(PeerAddr => "${vip}:80") or die "$@"; print "open\n";
@@ -132,5 +131,5 @@ lab.test('a daemon that starts anew resets what it does not know, and serves at 
   hold.write('go on\n')
   await within('it ends', hold.ended)
   t.match(hold.stdout, 'Connection reset by peer')
-  t.ok(await lab.count('node2', 'flows.reset') > 0)
+  await until('the reset is counted', async () => await lab.count('node2', 'flows.reset') > 0)
 })

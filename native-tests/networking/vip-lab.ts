@@ -1,8 +1,9 @@
 // What the VIP tests share: a network "mynet" with a client task on each node, and services in it.
 import { untilEqual } from '../harness/cluster.ts'
-import { deploy, type Deployment, deployNetwork, untilBalanced } from '../harness/deploy.ts'
+import { type Deployment, deployNetwork, untilBalanced } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { untilReached } from '../harness/traffic.ts'
+import { deployStable } from './converged.ts'
 
 export const clientOn = (node: string): string => `${node}/client-${node}`
 
@@ -18,6 +19,6 @@ export async function setUpClients(lab: Lab): Promise<void> {
 
 /** @param port that the tasks open @returns the VIP, once every node balances it */
 export async function deployVip(lab: Lab, service: Deployment, port: number): Promise<string> {
-  await deploy(lab, { networks: [{ network: 'mynet' }], ...service }, port)
+  await deployStable(lab, { networks: [{ network: 'mynet' }], ...service }, port)
   return untilBalanced(lab, service.name, 'mynet', service.replicas ?? 1)
 }

@@ -1,11 +1,12 @@
 // Virtual addresses, as users meet them: every task of a network reaches all tasks of a service by
 // one address, evenly, itself among them, and is told the truth when there is nobody.
-import { untilBalanced, untilServing, WHOAMI } from '../harness/deploy.ts'
+import { untilBalanced, WHOAMI } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, placeOf } from '../harness/services.ts'
 import { ONE_REPLY, ping, pingEach } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 import { checkEven, fieldsOf, hostnames, responses, TASKS } from './balancing.ts'
+import { untilStable } from './converged.ts'
 import { clientOn, deployVip, setUpClients } from './vip-lab.ts'
 
 const CONNECTIONS = 60
@@ -37,7 +38,8 @@ lab.test('a service has an address, which all nodes balance', async t => {
 lab.test('three calls reach three tasks, from every node, and many are even', async t => {
   const before = await dropsOfAll()
   let sources: string[] = []
-  for (const node of lab.nodes) {
+  // The flows of node2 are checked below, so it goes last: a flow that was reset expires within seconds.
+  for (const node of ['node1', 'node3', 'node2']) {
     const first = await responses(lab, clientOn(node), vip, 3)
     const names = fieldsOf(first, 'Hostname')
     t.equal(new Set(names).size, TASKS, `${node}: ${names.join(', ')}`)
@@ -46,10 +48,12 @@ lab.test('three calls reach three tasks, from every node, and many are even', as
     if (node === 'node2') sources = fieldsOf(first + more, 'RemoteAddr')
   }
   t.equal(sources.length, CONNECTIONS + 3)
-  const { flows, capacity } = await until('all connections are closing', async () => {
+  const { flows, capacity } = await until('all connections have ended', async () => {
     const found = await lab.client('node2').flows({ service: 'web' })
-    return found.flows.every(({ state }) => state === 'closing') && found
+    // A FIN that was retransmitted is acknowledged twice, and the second ACK causes a reset.
+    return found.flows.every(({ state }) => state === 'closing' || state === 'closed') && found
   })
+  t.ok(flows.some(({ state }) => state === 'closing'))
   // The kernel may pick a source port twice, and the second connection then replaces the flow of the first.
   t.same(sources.filter(source => !flows.some(({ client }) => client === source)), [], 'every connection has a flow')
   t.equal(capacity, 262_144)
@@ -85,7 +89,7 @@ lab.test('without tasks the address says that nobody is there', async t => {
     t.match(refused.stderr, /No route to host|Host is unreachable/)
   }
   await lab.client('node1').updateService('web', { replicas: 3 })
-  await untilServing(lab, 'web', 3, 80)
+  await untilStable(lab, 'web', 3, 80)
   await untilBalanced(lab, 'web', 'mynet', 3)
   checkEven(t, await hostnames(lab, clientOn('node2'), vip, CONNECTIONS), 'again')
 })

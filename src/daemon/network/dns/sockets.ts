@@ -155,8 +155,10 @@ function openHere(address: number, { isKept = false, onLack }: DnsSocketsParts):
 
 /** @returns the generation of the packet filter with the rules */
 function rewrite(filter: number, address: number, served: number): number {
+  // Read afterwards, it could include a change by another process, which would then never be repaired.
+  const before = filterGeneration(filter)
   rewritePort(filter, { table: FILTER_TABLE, address, port: DNS_PORT, served })
-  return filterGeneration(filter)
+  return before < 0 ? before : before + 1
 }
 
 /** Both sockets at one port, the first of `tries` from `port` downwards that is free. */

@@ -34,7 +34,9 @@ export function areOpen(devices: readonly string[]): boolean {
   return devices.every(passesOn)
 }
 
+/** The host may have become a router since `devices` were chosen. */
 export function openUplinks(devices: readonly string[]): void {
+  if (isRouter()) return
   for (const device of devices) setForwarding(device, 1)
 }
 
