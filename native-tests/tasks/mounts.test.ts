@@ -124,8 +124,8 @@ const tasksOf = (name: string) => lab.api<ServiceTaskView[]>(NODE, `services/${n
 
 /** Waits until the one task of a service runs, and its volume says how many have begun with it. */
 async function untilBegun(t: Test, name: string, times: number): Promise<void> {
-  const [task] = await untilRunning(lab, NODE, name, 1)
   const text = await until(`${name} has begun ${times} times`, async () => {
+    const [task] = await untilRunning(lab, NODE, name, 1)
     const { stdout } = await lab.run(task!.node!.name, 'tapmesh', 'exec', task!.container!, 'cat', '/var/lib/srv/here/log')
     const log = stdout.trim()
     return log !== '' && log.split('\n').length >= times && log
@@ -157,7 +157,7 @@ lab.test('a slot waits for the node of its volume, and says so', async t => {
   const home = node!.name
   await client().updateNode(home, { availability: 'drain' })
   const pending = await until('it waits', async () =>
-    (await tasksOf('db')).find(({ state }) => state === 'pending'))
+    (await tasksOf('db')).find(({ error, state }) => state === 'pending' && error !== ''))
   t.match(pending.error, new RegExp(`^volume "data-1" is on ${home}, whose availability is "drain"; .*--constraint-add`))
   await client().updateNode(home, { availability: 'active' })
   await untilBegun(t, 'db', 4)
