@@ -101,8 +101,9 @@ lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', as
   await until('the tasks of the old image have ended', async () => (await lab.client(NODE).tasks())
     .every(({ image, state }) => state === 'exited' || image?.startsWith('web:1') !== true)
     && (await tasksOf('app')).every(({ state }) => state !== 'draining'))
-  const { stdout: pid } = await lab.run(NODE, 'pgrep', '-o', '-x', 'crun')
-  await lab.out(NODE, 'kill', '-KILL', pid.trim())
+  const victim = (await liveTasksOf(lab, NODE, 'app')).find(({ node }) => node!.name === NODE)!
+  const { pid: shim } = await lab.task(NODE, victim.container!)
+  await lab.sh(NODE, `kill -KILL "$(pgrep -P ${shim} -x crun)"`)
   await until('another one runs in its place', async () =>
     (await tasksOf('app')).some(({ state }) => state === 'failed')
     && (await liveTasksOf(lab, NODE, 'app')).length === 10)
@@ -171,8 +172,10 @@ lab.test('without podman it is said what to install', async t => {
 })
 
 lab.test('an image says how its tasks end, and how they are', async t => {
-  await pushImage(lab, NODE, 'well:1', { changes: ['STOPSIGNAL SIGQUIT', 'ENTRYPOINT ["sh","-c","trap \\"exit 7\\" QUIT; while :; do sleep 0.1; done"]'],
-    more: ['HEALTHCHECK --interval=500ms CMD test -e /data/file'] })
+  const script = 'trap "exit 7" QUIT; touch /tmp/ready; while :; do sleep 0.1; done'
+  await pushImage(lab, NODE, 'well:1', {
+    changes: ['STOPSIGNAL SIGQUIT', `ENTRYPOINT ${JSON.stringify(['sh', '-c', script])}`],
+    more: ['HEALTHCHECK --interval=500ms CMD test -e /tmp/ready'] })
   await tapmesh('run', '-d', '--name', 'well', '--network', 'mynet', 'well:1')
   await until('it is healthy', async () => (await lab.task(NODE, 'well')).health?.status === 'healthy')
   await lab.client(NODE).stopTask('well', DEADLINE_MS)
