@@ -41,6 +41,8 @@ lab.test('the hosts have the databases, as if they were installed there', async 
   await lab.client('node1').createNetwork({ name: 'mynet' })
 })
 
+/** A member that had to wait too long for the first one has left a failed task in the history. */
+const ENDED = new Set(['shutdown', 'failed', 'complete', 'rejected'])
 const SQL = ['mariadb', '--no-defaults', '-h', '127.0.0.1', '-u', 'root', '-N', '-e']
 
 lab.test('Galera: updated under writes by a published port', async t => {
@@ -75,7 +77,7 @@ lab.test('Galera: updated under writes by a published port', async t => {
   for (const left of [2, 1, 0]) {
     await settle('scale', `galera=${left}`)
     await until(`${left} are left`, async () => (await lab.api<ServiceTaskView[]>('node1', 'services/galera/tasks'))
-      .filter(({ state }) => state !== 'shutdown').length === left, SETTLED_MS)
+      .filter(({ state }) => !ENDED.has(state)).length === left, SETTLED_MS)
   }
   await settle('scale', 'galera=3')
   t.same(await stored(), all, 'also when all were stopped')

@@ -2,6 +2,8 @@
 // what is left when the daemon or the engine is killed.
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
 import { Docker, DOCKERD, ENGINE_SOCKET } from './docker.ts'
+import { untilWhole } from '../harness/cluster.ts'
+import { untilBalanced } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'
 import { untilReached as untilPinged } from '../harness/traffic.ts'
@@ -36,10 +38,17 @@ async function untilClean(node = 'node1'): Promise<void> {
     (await tasks(node)).every(({ service }) => service !== null) && (await devices(node)).length === 0)
 }
 
+/** The daemon opens the plugin's socket after that of the API. */
+async function startDaemon(node: string, how: 'start' | 'restart'): Promise<void> {
+  await lab.daemon(node, how)
+  await until(`the plugin of ${node} responds`, async () => (await lab.run(node, 'curl', '-s', '--max-time', '60',
+    '--unix-socket', PLUGIN, '-d', '{}', 'http://plugin/Plugin.Activate')).code === 0)
+}
+
 lab.test('docker.plugin: the socket comes with the daemon', async t => {
   await Promise.all(lab.nodes.map(async node => {
     await lab.sh(node, `printf 'docker:\n  plugin: ${PLUGIN}\n  engine: ${ENGINE_SOCKET}\n' >>/etc/tapmesh/tapmesh.yaml`)
-    await lab.daemon(node, 'restart')
+    await startDaemon(node, 'restart')
     t.equal(await lab.out(node, 'stat', '-c', '%a', PLUGIN), '660\n')
   }))
 })
@@ -53,7 +62,7 @@ async function ask(name: string, body: object): Promise<Record<string, unknown>>
 async function killAnd(then: () => Promise<unknown> = async () => {}): Promise<void> {
   await lab.daemon('node1', 'kill')
   await then()
-  await lab.daemon('node1', 'start')
+  await startDaemon('node1', 'start')
 }
 
 lab.test('a daemon that is killed between two steps of the engine goes on', async t => {
@@ -115,12 +124,14 @@ lab.test('a network of Docker is one of tapmesh, or is refused with the reason',
 })
 
 lab.test('containers of two nodes, services and tasks find each other', async t => {
+  await untilWhole(lab) // Otherwise both tasks may be placed on one node.
   await lab.client('node1').createService({ name: 'hello', networks: [{ network: 'mynet' }], replicas: 2,
     ports: [{ published: 8080, target: 80 }], command: ['tapmesh', 'whoami'] })
   await one.begin('web', 'mynet', '-p', '8081:80')
   await two.begin('far', 'mynet', '--ip', '10.0.1.77')
   await untilServing(lab, 'hello', 2)
   await untilLed(lab, 'hello', 2)
+  await untilBalanced(lab, 'hello', 'mynet', 2)
   await untilReached(one, 'web', 'far')
   await untilReached(two, 'far', 'web')
   for (const [docker, container] of [[one, 'web'], [two, 'far']] as const) {
@@ -168,16 +179,18 @@ lab.test('addresses that are used, and two networks for a container', async t =>
 
 lab.test('containers go on when the daemon is killed, and when the engine is', async t => {
   const { address } = (await lab.task('node1', 'web')).endpoints[0]!
-  await lab.daemon('node1', 'kill')
-  await lab.daemon('node1', 'start')
+  await killAnd()
   await untilReached(two, 'far', address)
   await untilReached(one, 'web', 'far')
   t.equal(await page(one, 'web', 'far'), 'node2', 'names are answered, too')
   await one.stop('KILL')
   await one.start('--live-restore')
+  await untilBalanced(lab, 'hello', 'mynet', 2)
   t.equal(await page(one, 'web', 'hello').then(text => text.split(':')[0]), 'Hostname')
   await one.out('restart', '-t', '0', 'web')
   await untilReached(one, 'web', 'far')
+  await until('the new task is named after its container', async () =>
+    (await tasks()).some(({ name }) => name === 'web'))
   t.equal((await tasks()).filter(({ name }) => name === 'web').length, 1)
 })
 

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
 import type { TaskView } from '../../src/daemon/runtime/tasks/views.ts'
+import { untilBalanced } from '../harness/deploy.ts'
 import { type KernelState, kernelState } from '../harness/kernel-state.ts'
 import { ROOT, SOCKET, useLab } from '../harness/lab.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
@@ -228,6 +229,7 @@ lab.test('podman: a container finds tasks and services, and they find it, also a
       await until(`${from} reaches ${to}`, async () =>
         (await lab.run(NODE, ...PODMAN, 'exec', from, '/bin/ping', '-c1', '-W5', to)).code === 0)
     }
+    await untilBalanced(lab, 'hello', 'mynet', 2)
     t.match(await podman('exec', 'box', '/usr/bin/curl', '-sS', '--max-time', '60', 'http://hello/'), /^Hostname: /m)
   }
   await look()

@@ -1,5 +1,6 @@
 // Packets at each hop of three nodes: what tshark reads of them is what was sent, in the order of their way.
 // It leaves the daemon of node2 down, so it is the last file of its lab.
+import { nodesOf, untilWhole } from '../harness/cluster.ts'
 import { deployNetwork } from '../harness/deploy.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, tsharkFields, TUNNELLED } from '../harness/tcpdump.ts'
@@ -83,9 +84,10 @@ lab.test('lines, of some hops; drops say why', async t => {
   t.equal(running.stdout.trimEnd().split('\n').length, 2)
   t.match(running.stdout, new RegExp(`^${time} node1 to-tunnel 192\\.168\\.56\\.12: .* 10\\.0\\.1\\.11 > ${B}: ICMP echo request, `, 'm'))
   t.match(running.stdout, new RegExp(`^${time} node2 to-tunnel 192\\.168\\.56\\.11: .*: ICMP echo reply, `, 'm'))
-  const dropped = ['--hop', 'dropped', '--node', 'all', '-c', '1']
+  // The filter excludes drops of frames that kernels send on their own.
+  const dropped = ['--hop', 'dropped', '--node', 'all', '-c', '1', 'host 10.0.1.99']
   const drops = await capture('node1', ...dropped)
-  const written = await capture('node1', ...dropped, '-w', FILE)
+  const written = await capture('node1', '-w', FILE, ...dropped)
   // From an address that is not the task's own.
   await lab.out('node2/b', 'ip', 'address', 'add', '10.0.1.99/24', 'dev', 'eth0')
   await lab.run('node2/b', 'ping', '-c1', '-W1', '-I', '10.0.1.99', '10.0.1.11')
@@ -130,10 +132,10 @@ lab.test('of the underlay: times are those of tcpdump', async t => {
 
 lab.test('a worker has its own packets, and says so', async t => {
   const running = await capture('node3', '--node', 'all', '-c', '4', 'icmp')
-  t.match(running.stderr, 'note: this node is a worker: only its own packets are shown')
-  t.match(running.stderr, 'capturing on node3, all hops')
   t.equal((await ping(lab, 'node3/c', B)).received, 1)
   t.equal(await running.exited(), 0)
+  t.match(running.stderr, 'note: this node is a worker: only its own packets are shown')
+  t.match(running.stderr, 'capturing on node3, all hops')
   t.same(running.stdout.match(/node\d \S+/g), ['node3 from-task', 'node3 to-tunnel', 'node3 from-tunnel', 'node3 to-task'])
   t.match(await lab.run('node3', 'tapmesh', 'capture', '--node', 'node1'),
     { code: 1, stderr: /only managers can capture or trace packets/ })
@@ -144,6 +146,9 @@ lab.test('the past: how to have it, and then what has passed', async t => {
     { code: 1, stderr: /node1: the flight recorder is off; set plane\.recorderBytes/, stdout: '' })
   await lab.sh('node1', "printf 'plane:\\n  recorderOctets: 4194304\\n' >>/etc/tapmesh/tapmesh.yaml")
   await lab.daemon('node1', 'restart')
+  await untilWhole(lab)
+  await until('node1 sees all nodes ready', async () =>
+    (await nodesOf(lab, 'node1')).every(({ status }) => status === 'Ready'))
   await untilReached(lab, A, B)
   t.equal((await pings(2)).received, 2)
   const past = await lab.run('node1', 'tapmesh', 'capture', '--past', '--node', 'all', 'icmp and greater 242')

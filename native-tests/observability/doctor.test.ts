@@ -110,8 +110,9 @@ END`)
   for (const [what, node, , text, mend] of FAULTS) {
     t.match(findings.find(one => text.test(one.text)), { node, mend }, what)
   }
-  // As somebody would do who reads them.
-  for (const { check, mend, node } of findings.filter(one => !['gossip', 'services'].includes(one.check))) {
+  // Run the suggested commands. Findings about a pair of nodes come and go while rp_filter separates them.
+  const ofHosts = findings.filter(one => lab.nodes.includes(one.node) && one.check !== 'services')
+  for (const { check, mend, node } of ofHosts) {
     const { code: ended, stderr } = await lab.run(node, 'bash', '-c', mend)
     t.ok(ended === 0 || stderr.includes('File exists'), `${check}: ${mend}: ${stderr}`)
   }

@@ -2,7 +2,7 @@
 import type { FaultView } from '../../src/daemon/diagnostics/faults/views.ts'
 import { deployNetwork } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
-import { ping, untilReached } from '../harness/traffic.ts'
+import { ping, pingEach, untilReached } from '../harness/traffic.ts'
 
 export const A = 'node1/a'
 export const B = 'node2/b'
@@ -46,8 +46,16 @@ export async function withFault(lab: Lab, words: string,
   }
 }
 
-/** Round trips from a to b in milliseconds, shortest first. ping(8) may end before the last replies arrive. */
-export async function roundTrips(lab: Lab, count: number, gapSeconds: number): Promise<number[]> {
-  const { text } = await ping(lab, A, B_ADDRESS, `-c${count}`, `-i${gapSeconds}`, '-W60')
+/** Sends echo requests from a to b. It may return before the last replies arrive. */
+export async function sendPings(lab: Lab, count: number, gapSeconds: number): Promise<void> {
+  await ping(lab, A, B_ADDRESS, `-c${count}`, `-i${gapSeconds}`, '-W60')
+}
+
+/**
+ * Round trips from a to b in milliseconds, shortest first. Each request follows the previous reply: a worker reads
+ * the clock once per batch, so a request that joins an earlier one's batch is delayed too little.
+ */
+export async function roundTrips(lab: Lab, count: number): Promise<number[]> {
+  const { text } = await pingEach(lab, A, B_ADDRESS, count)
   return [...text.matchAll(/time=([\d.]+) ms$/gm)].map(([, ms]) => Number(ms)).sort((a, b) => a - b)
 }

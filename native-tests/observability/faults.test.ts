@@ -3,7 +3,7 @@ import { useLab } from '../harness/lab.ts'
 import { tcpdump, type Tcpdump } from '../harness/tcpdump.ts'
 import { iperf, iperfServer, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
-import { A, B, B_ADDRESS, EARLY_MS, roundTrips, setUpQuietTasks, withFault } from './fault-lab.ts'
+import { A, B, B_ADDRESS, EARLY_MS, roundTrips, sendPings, setUpQuietTasks, withFault } from './fault-lab.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'ip', 'iperf3', 'tcpdump'] } })
 /** Offset of the ICMP sequence number in an Ethernet frame. */
@@ -24,8 +24,9 @@ lab.test('a task on each node, which say nothing by themselves', () => setUpQuie
 lab.test('the same seed loses the same pings', async t => {
   const missing = async (seed: number): Promise<number[]> => {
     const replies = await watch(A, 'icmp-echoreply')
-    const { lost, passed } = await withFault(lab, `--to node2 --loss 10% --seed ${seed}`, async counts => {
-      await roundTrips(lab, 300, 0.003)
+    const fault = `--to node2 --network mynet --loss 10% --seed ${seed}`
+    const { lost, passed } = await withFault(lab, fault, async counts => {
+      await sendPings(lab, 300, 0.003)
       await until('the fault has seen all', () => counts().then(now => now.lost + now.passed >= 300))
     })
     const answered = new Set(await sequenceNumbers(replies, passed))
@@ -43,8 +44,8 @@ lab.test('tcpdump sees what was doubled, and what has passed others', async t =>
   // On the underlay datagrams of one size travel as a train, which tcpdump shows as one.
   const seen = await watch(B, 'icmp-echo')
   const { doubled, passed, reordered } = await withFault(lab,
-    '--to node2 --delay 100ms --duplicate 10% --reorder 10% --seed 1', async counts => {
-      await roundTrips(lab, 200, 0.002)
+    '--to node2 --network mynet --delay 100ms --duplicate 10% --reorder 10% --seed 1', async counts => {
+      await sendPings(lab, 200, 0.002)
       await until('the fault has seen all', async () => (await counts()).passed >= 200)
     })
   const numbers = await sequenceNumbers(seen, 200 + doubled)
@@ -57,11 +58,11 @@ lab.test('tcpdump sees what was doubled, and what has passed others', async t =>
 
 lab.test('ping shows the delay and the jitter', async t => {
   await withFault(lab, '--to node2 --delay 20ms', async () => {
-    const [least] = await roundTrips(lab, 40, 0.02)
+    const [least] = await roundTrips(lab, 40)
     t.ok(least! > 20 - EARLY_MS, `${least} ms`)
   })
   await withFault(lab, '--to node2 --delay 20ms±5ms', async () => {
-    const times = await roundTrips(lab, 100, 0.01)
+    const times = await roundTrips(lab, 100)
     t.ok(times[0]! > 15 - EARLY_MS, `${times[0]} ms at least`)
     t.ok(times.at(-1)! > 24 - EARLY_MS, `${times.at(-1)} ms at most`)
   })

@@ -1,17 +1,20 @@
 // UDP port 4789 between nodes: closed one way or both, narrow, without trains, wanted by the kernel, and a node
 // that knows no probes. Each is found and named, what is said mends it, and of a healthy lab nothing is said.
 import type { Test } from 'tap'
+import { ConflictError } from '../../src/api/client.ts'
 import type { Finding } from '../../src/daemon/diagnostics/doctor/views.ts'
-import { untilEqual, untilWhole } from '../harness/cluster.ts'
+import { untilWhole } from '../harness/cluster.ts'
+import { deployNetwork } from '../harness/deploy.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { RELEASE, useRelease } from '../harness/release.ts'
 import { ping, untilReached } from '../harness/traffic.ts'
 import { typedAt } from '../harness/typed.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster',
+const failureDetectionMultiplier = 20
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMultiplier },
   needs: { tools: ['nft', 'ip', 'ping', 'python3', 'script'], links: ['vxlan'], cap: true, commit: RELEASE } })
-const tree = useRelease(lab.lacks === false)
+const tree = useRelease(lab.lacks === false, failureDetectionMultiplier)
 const [NEAR, FAR] = ['node1', 'node3'] as const
 const CLOSED = 'node1 -> node3: UDP 4789 is blocked, although port 7946 is open. '
   + 'Tasks on these nodes cannot communicate. Open the port on node3.'
@@ -30,6 +33,18 @@ async function untilWays(node: string, other: string, wanted: string): Promise<v
     return seen === wanted
   }).catch(error => { throw new Error(`${error.message}, but as ${seen}`) })
 }
+
+/** Polls a command's output: a tunnel is "unknown" for a moment whenever a node takes 2 s to respond to probes. */
+async function untilShown(look: () => Promise<string[]>, ...lines: (RegExp | string)[]): Promise<string[]> {
+  let seen: string[] = []
+  return until(`the output has ${lines.join(', ')}`, async () => {
+    seen = await look()
+    return lines.every((line, n) => typeof line === 'string' ? seen[n]?.includes(line) : line.test(seen[n] ?? ''))
+      && seen
+  }).catch(error => { throw new Error(`${error.message}, but is:\n${seen.join('\n')}`) })
+}
+
+const peersAt = (node: string) => (): Promise<string[]> => typedAt(lab, node, 'tapmesh peers')
 
 /** What comes in at `node` by the underlay and fits this is dropped, in a table that is made anew. */
 const drop = (node: string, rule: string): Promise<string> => lab.sh(node, `nft -f - <<'NFT'
@@ -63,8 +78,7 @@ async function found(t: Test, ...wanted: readonly [node: string, text: RegExp][]
 }
 
 lab.test('on a healthy lab all is open, and nothing is said', async t => {
-  await lab.createNetwork('mynet', [NEAR])
-  await untilEqual(lab)
+  await deployNetwork(lab, 'mynet')
   await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
   await lab.bareTask(FAR, 'b', 'mynet,ip=10.0.1.13')
   await untilReached(lab, `${NEAR}/a`, '10.0.1.13')
@@ -73,8 +87,7 @@ lab.test('on a healthy lab all is open, and nothing is said', async t => {
     t.notMatch(await lab.log(node), LOGGED)
     t.equal(await lab.drops(node, 'bad_vni'), 0)
   }
-  const lines = await typedAt(lab, NEAR, 'tapmesh peers')
-  t.match(lines, [/ TUNNEL /, /^node2 .* alive +open /, /^node3 .* alive +open /])
+  const lines = await untilShown(peersAt(NEAR), / TUNNEL /, /^node2 .* alive +open /, /^node3 .* alive +open /)
   t.equal(lines.length, 3)
   t.match(await lab.tapmesh(NEAR, 'peers'), /^PEER +ADDRESS +STATE +RTT +TABLES +LAST SEEN +PATH MTU +REASON\n/,
     'a program reads what it has always read')
@@ -83,10 +96,10 @@ lab.test('on a healthy lab all is open, and nothing is said', async t => {
 lab.test('closed one way: said by both ends, the log and the doctor, whose command opens it', async t => {
   await drop(FAR, 'ip saddr 192.168.56.11 udp dport 4789')
   await untilWays(NEAR, FAR, 'closed open') // what was found within the last second is not looked at again
-  t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED])
-  t.match(await typedAt(lab, FAR, 'tapmesh peers'), [/TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED])
-  t.match(await lab.tapmesh(NEAR, 'ping', '-c1', FAR), CLOSED)
-  t.match(await lab.tapmesh(NEAR, 'status'), `Tunnels    ${CLOSED}`)
+  await untilShown(peersAt(NEAR), /TUNNEL/, / open /, /^node3 .* closed out /, '', CLOSED)
+  await untilShown(peersAt(FAR), /TUNNEL/, /^node1 .* closed in /, / open /, '', CLOSED)
+  await untilShown(async () => [await lab.tapmesh(NEAR, 'ping', '-c1', FAR)], CLOSED)
+  await untilShown(async () => [await lab.tapmesh(NEAR, 'status')], `Tunnels    ${CLOSED}`)
   t.equal((await ping(lab, `${NEAR}/a`, '10.0.1.13', '-c1', '-W1')).received, 0)
   const [way, mend] = await found(t, ['node1 → node3', /^UDP port 4789 is blocked \(gossip port 7946 is open\): /],
     [FAR, new RegExp('^traffic from node1 to UDP port 4789 reaches eth1 but is dropped: '
@@ -113,7 +126,7 @@ table inet between {
 NFT`)
   await untilWays(NEAR, FAR, 'closed closed')
   await untilWays(FAR, NEAR, 'closed closed')
-  t.equal(await ways(NEAR, 'node2'), 'open open')
+  await untilWays(NEAR, 'node2', 'open open')
   t.match(await found(t, [FAR, /^traffic from node1 to UDP port 4789 does not reach eth1$/]),
     [/^allow UDP port 4789 from node1 in the firewalls, /])
   await lab.sh(NEAR, 'nft delete table inet between')
@@ -144,8 +157,9 @@ lab.test('a way that takes 1400 octets, and says so to nobody; a stranger, who g
   t.equal(stranger.stdout, '')
   t.ok((await lab.status(NEAR)).cluster!.counters['tunnels.refused']! > 0, 'it is counted')
   for (const [node, task] of [[NEAR, 'a'], [FAR, 'b']] as const) await lab.client(node).removeTask(task, true)
-  await untilEqual(lab)
-  await lab.client(NEAR).removeNetwork('mynet')
+  await until('mynet is unused', () => lab.client(NEAR).removeNetwork('mynet').then(() => true, error => {
+    if (!(error instanceof ConflictError)) throw error
+  }))
   await lab.createNetwork('mynet', [NEAR], { mtu: 1350 })
   await untilSilent()
 })
@@ -166,6 +180,14 @@ lab.test('trains that do not arrive, and a VXLAN device of the kernel that wants
   await lab.sh(FAR, mend!)
 })
 
+/** The number of probes that the release on FAR has dropped, after it has read all datagrams sent so far. */
+async function droppedProbes(): Promise<number> {
+  const before = await lab.drops(FAR, 'malformed')
+  await lab.sh(NEAR, 'echo >/dev/udp/192.168.56.13/4789')
+  await until(`${FAR} has read the marker`, async () => await lab.drops(FAR, 'malformed') > before)
+  return lab.drops(FAR, 'bad_vni')
+}
+
 lab.test('a node of the release knows no probes: unknown, never closed, and it gets none', async t => {
   const old = new Lab({ nodes: 3, tree })
   await lab.tapmesh(FAR, 'daemon', '--export-state')
@@ -173,15 +195,15 @@ lab.test('a node of the release knows no probes: unknown, never closed, and it g
   await untilWhole(lab)
   await untilWays(NEAR, FAR, 'unknown unknown')
   const probes = async (): Promise<number> => (await lab.status(NEAR)).cluster!.counters['tunnels.probesIn']!
-  const before = await probes()
   // Until its silence was noticed, it was taken for the daemon before it.
   await untilWays('node2', FAR, 'unknown unknown')
-  const early = await lab.drops(FAR, 'bad_vni')
+  const early = await droppedProbes()
+  const before = await probes()
   await until('node2 was looked at twice more', async () =>
     await ways(NEAR, 'node2') === 'open open' && await probes() >= before + 2)
   t.equal(await ways(NEAR, FAR), 'unknown unknown')
-  t.equal(await lab.drops(FAR, 'bad_vni'), early)
-  t.match(await typedAt(lab, NEAR, 'tapmesh peers'), [/TUNNEL/, /^node2 .* open /, /^node3 .* unknown /])
+  t.equal(await droppedProbes(), early)
+  await untilShown(peersAt(NEAR), /TUNNEL/, /^node2 .* open /, /^node3 .* unknown /)
   t.match(await old.tapmesh(FAR, 'peers'), /node1 .* alive /)
   await old.daemon(FAR, 'stop')
   await lab.daemon(FAR, 'start')

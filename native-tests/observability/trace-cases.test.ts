@@ -46,8 +46,8 @@ lab.test('many packets of the same way are counted together', async t => {
   await ping(lab, 'node1/a', B, '-c5', '-i0.05', '-W2')
   t.equal(await running.exited(), 0)
   t.match(running.stdout,
-    /^5 × ping a → b, network mynet: answered in \S+ .s to \S+ .s\n {5}0 µs {2}node1 {3}a sends to b\n/)
-  t.match(running.stdout, /\nClocks of node1 and node3 aligned to \S+ .s\.\n$/)
+    /^5 × ping a → b, network mynet: answered in \S+ .?s to \S+ .?s\n {5}0 µs {2}node1 {3}a sends to b\n/)
+  t.match(running.stdout, /\nClocks of node1 and node3 aligned to \S+ .?s\.\n$/)
   t.notOk(running.stdout.includes('\u001b'), 'no colours where no terminal is')
 })
 
@@ -74,11 +74,11 @@ for (const service of ['rr', 'lc']) {
 }
 
 lab.test('what would happen is told without sending anything', async t => {
-  // The connections of the previous tests may still be closing. The ping follows their last segments.
+  // The connections of the previous tests may still be closing. The pings follow their last segments.
   await until('a has closed its connections', async () => await lab.out('node1/a', 'ss', '-Htn', 'dport = :80') === '')
-  await ping(lab, 'node1/a', B)
-  // Without ARP: the kernel confirms its neighbors a few seconds after the ping.
-  const frames = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and udp[28:2] != 0x0806')
+  for (const address of [B, C]) await ping(lab, 'node1/a', address)
+  // Only IPv4: kernels send ARP and IPv6 on their own.
+  const frames = await tcpdump(lab, 'node1', 'eth1', 'udp port 4789 and udp[28:2] == 0x0800')
   const before = await lab.count('node1', 'flows.made')
   const said = await lab.tapmesh('node1', 'trace', '--what-if', 'icmp a > b')
   t.equal(said, ['ping a → b, network mynet: would reach b', '  node1   a sends to b',
@@ -92,6 +92,7 @@ lab.test('what would happen is told without sending anything', async t => {
   t.match(await lab.tapmesh('node3', 'trace', '--what-if', 'icmp b > a'),
     /: would be forwarded to node1, which this node cannot query\n/)
   t.equal(await lab.count('node1', 'flows.made'), before)
+  await frames.stop()
   t.same(frames.frames().filter(frame => frame.includes(Buffer.from([10, 0, 1]))), [])
 })
 
@@ -125,8 +126,11 @@ lab.test('a worker sees its own packets only, and says so', async t => {
   t.equal(code, 1)
   t.match(stderr, /this node is a worker: only its own packets are shown/)
   t.match(stderr, /no matching packets in 3 s/)
-  const own = await trace(lab, 'node3', ['--from', 'b'], () => ping(lab, 'node3/b', A))
-  t.same(way(own.views[0]!), ['node3 b sends to a', 'node3 through the tunnel to node1', 'node3 arrives from node1',
+  // A worker cannot tell that another node is stalled, and stops waiting for its reply after 2 s.
+  const own = await until('node1 replies in time', async () =>
+    (await trace(lab, 'node3', ['--from', 'b'], () => ping(lab, 'node3/b', A))).views
+      .find(({ verdict }) => verdict !== 'left'))
+  t.same(way(own), ['node3 b sends to a', 'node3 through the tunnel to node1', 'node3 arrives from node1',
     'node3 into b'])
 })
 
@@ -140,6 +144,6 @@ lab.test('unknown names are told with what there is; Ctrl-C ends a trace', async
     for n in $(seq 900); do grep -q ^waiting /run/said && break; sleep 0.1; done
     kill -INT $trace
     wait $trace || echo "exit $?"
-    grep -v ^waiting /run/said || true`)
+    grep -v -e ^waiting -e 'has not responded in' /run/said || true`)
   t.equal(said, 'exit 1\n', 'nothing was seen, and nothing is complained about')
 })

@@ -70,6 +70,24 @@ const PUBLISHED = [
 ]
 const nameless = (steps: string[]): string[] => steps.map(step => step.replace(/\(10\.0\.\d+\.\d+:/, '(ADDRESS:'))
 
+/** A retransmitted SYN is traced as a packet of its own, and may get the reply that was meant for the first. */
+const SINGLE_SYN = `nft -f - <<'NFT'
+table ip single_syn {
+  set sent { type inet_service; flags dynamic; }
+  chain output {
+    type filter hook output priority 0
+    tcp flags & (syn | ack) == syn tcp sport @sent drop
+    tcp flags & (syn | ack) == syn add @sent { tcp sport }
+  }
+}
+NFT`
+
+/** An HTTP request that sends only one SYN, however long the reply takes. */
+async function request(lab: Lab, where: string, url: string): Promise<void> {
+  await lab.sh(where, SINGLE_SYN)
+  await curl(lab, where, url).finally(() => lab.out(where, 'nft', 'delete', 'table', 'ip', 'single_syn'))
+}
+
 /** Traces a ping, a request to the VIP of "web", and one to its published port. */
 export async function checkWays(t: Test, lab: Lab): Promise<void> {
   const vip = await vipOf(lab, 'web')
@@ -78,13 +96,13 @@ export async function checkWays(t: Test, lab: Lab): Promise<void> {
   t.same(pinged.views.map(way), [PINGED])
   t.equal(pinged.views[0]!.verdict, 'answered')
   const asked = await trace(lab, 'node2', ['--from', 'a', '--to', 'web', '--proto', 'tcp', '--dport', '80'],
-    () => curl(lab, 'node1/a', `http://${vip}/`))
+    () => request(lab, 'node1/a', `http://${vip}/`))
   t.same(asked.views.map(view => nameless(way(view))), [ASKED], 'asked on another manager')
   const published = await trace(lab, 'node1', ['--to', 'web', '--dport', '8080'],
-    () => curl(lab, 'client', 'http://192.168.56.11:8080/'))
+    () => request(lab, 'client', 'http://192.168.56.11:8080/'))
   t.same(published.views.map(view => nameless(way(view))), [PUBLISHED])
   const translated = await trace(lab, 'node1', ['--dport', '80'],
-    () => curl(lab, 'client', 'http://192.168.56.11:8080/'))
+    () => request(lab, 'client', 'http://192.168.56.11:8080/'))
   t.same(translated.views.map(view => [view.verdict, view.toAddress]), [['answered', '192.168.56.11:8080']],
     'the target port matches, too')
 }

@@ -1,9 +1,10 @@
 // The traffic counters of a link, in the API and in the metrics, are what was sent.
+import { ConflictError } from '../../src/api/client.ts'
 import { useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 import { linkSums, setUpPair } from './link-counters.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'sysctl'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'sysctl', 'ip'] } })
 const PINGS = 50
 /** Headers of Ethernet, IPv4 and ICMP, and 1,000 bytes of data. */
 const PING_BYTES = 14 + 20 + 8 + 1000
@@ -24,6 +25,8 @@ lab.test('what is counted by peer is what was sent, on both sides', async t => {
     t.match(await lab.client(node).metrics(),
       `\ntapmesh_link_transmit_frames_total{network="mynet",peer="${peer}"} ${now.outFrames}\n`)
   }
-  t.match(await lab.client('node2').traffic('node1'),
-    { nodes: [{ node: 'node1', tasks: [{ task: 'a', network: 'mynet' }] }] })
+  const remote = await until('node1 responds within 3 s', () => lab.client('node2').traffic('node1').catch(error => {
+    if (!(error instanceof ConflictError)) throw error
+  }))
+  t.match(remote, { nodes: [{ node: 'node1', tasks: [{ task: 'a', network: 'mynet' }] }] })
 })

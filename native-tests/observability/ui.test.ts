@@ -138,7 +138,7 @@ lab.test('beyond the host it wants a token; with it services are scaled', async 
   await other.getByRole('button', { name: 'Scale up web' }).click()
   await untilRunning(lab, NODE, 'web', 3)
   await page.locator('.services', { hasText: '3/3 running' }).waitFor()
-  t.notOk((await lab.out('node2', 'sh', '-c', 'tr "\\0" " " </proc/[0-9]*/cmdline 2>/dev/null || true')).includes(TOKEN))
+  t.notOk((await lab.sh('node2', 'cat /proc/[0-9]*/cmdline 2>/dev/null || true')).includes(TOKEN))
   await ui.stop('SIGINT')
 })
 

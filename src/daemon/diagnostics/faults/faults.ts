@@ -59,8 +59,11 @@ export class Faults {
     return this.#held.map(held => this.#view(held))
   }
 
-  /** @throws NotFoundError who is named is not there; LimitError there are too many */
-  add(spec: FaultSpec): FaultView {
+  /**
+   * Resolves when the fault is in effect.
+   * @throws NotFoundError who is named is not there; LimitError there are too many
+   */
+  async add(spec: FaultSpec): Promise<FaultView> {
     const { clock, log, plane, state } = this.#parts
     if (this.#held.length >= FAULTS_MAX) {
       throw new LimitError(`too many injected faults (limit ${FAULTS_MAX}); run \`tapmesh fault rm\` to remove one`)
@@ -74,20 +77,23 @@ export class Faults {
       memory: makeFaultMemory(plane.datapath.workers + 1) }
     this.#change([...this.#held, held])
     log.warn({ fault: held.id, ...spec, seed: held.seed }, 'fault injected')
+    await this.#applied()
     return this.#view(held)
   }
 
   /** @throws NotFoundError */
-  remove(id: string): void {
+  async remove(id: string): Promise<void> {
     const held = this.#held.find(one => one.id === id)
     if (held === undefined) throw new NotFoundError(`fault "${id}" not found; run \`tapmesh fault ls\``, { id })
     this.#end([held])
+    await this.#applied()
   }
 
   /** Answers their ids. */
-  removeAll(): string[] {
+  async removeAll(): Promise<string[]> {
     const all = this.#held
     this.#end(all)
+    await this.#applied()
     return all.map(({ id }) => id)
   }
 
@@ -95,6 +101,11 @@ export class Faults {
     this.#alarm.clear()
     this.#gossip.close()
     layCables(null)
+  }
+
+  /** Workers handle messages in order, so one that has responded has the current rules. */
+  #applied(): Promise<void> {
+    return this.#parts.plane.datapath.alive()
   }
 
   #end(over: readonly Held[]): void {

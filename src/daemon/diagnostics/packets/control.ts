@@ -35,7 +35,7 @@ function ofNetwork(parts: Parts, filters: PacketsSpec['filters'], which: string 
 }
 
 async function* linesOf(parts: Parts, batches: AsyncIterable<ClusterRecords>): AsyncGenerator<PacketsView> {
-  for await (const { records: all, ...rest } of batches) {
+  for await (const { records: all, observedMs: _, ...rest } of batches) {
     const networks = new Map(parts.state.networks.list().map(({ name, vni }) => [vni, name]))
     // Nodes probe their tunnels by frames of no network: nobody has sent them.
     const records = all.filter(({ vni }) => vni !== PROBE_VNI || networks.has(vni))

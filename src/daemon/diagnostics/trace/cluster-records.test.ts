@@ -144,7 +144,7 @@ for (const lagMs of [20, 150, 600]) {
 test('a stalled node delays the others only briefly, and its late packets keep their times', async t => {
   const { collect, link, pass } = await captureWithLag()
   await new Promise(resolve => setTimeout(resolve, 1000))
-  link.lagMs = 3000
+  link.lagMs = 6000
   pass(1, 'to-tunnel', 1)
   await new Promise(resolve => setTimeout(resolve, 200))
   pass(0, 'to-tunnel', 2)

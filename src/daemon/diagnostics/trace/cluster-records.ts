@@ -25,7 +25,7 @@ const MORE_MS = 30
 /** Requests at the start of a session that only measure the clocks; on a slow link, as many as fit into POLL_MS. */
 const CLOCK_ROUNDS = 8
 /** One connection is used for so long; the other side ends it after CONNECTION_TIMEOUT_MS. */
-const SESSION_MS = 8000
+const SESSION_MS = 5000
 /** A node that did not answer is called again after this. */
 const CALL_AGAIN_MS = 2000
 /** Nodes are told that nobody looks any more; who does not answer in this time finds it out himself. */
@@ -45,6 +45,8 @@ export type ClusterRecords = Readonly<{
   clocks: readonly NodeClock[]
   /** Nodes that have neither answered nor failed yet: they do not watch yet. */
   awaited: readonly string[]
+  /** See Gathering.observedMs. */
+  observedMs: number
   /** Of flight recorders. */
   past?: readonly PastOfNode[]
 }>
@@ -58,6 +60,8 @@ export type ClusterWatch = Readonly<{
   nodes: 'all' | readonly string[]
   /** What flight recorders have, and not what comes. */
   past?: boolean | undefined
+  /** Yields a batch after every poll, even if only `observedMs` has changed. */
+  heartbeat?: boolean
 }> & Pick<RecordQuestion, 'hops' | 'program'>
 
 /** What it takes to watch; the daemon has one of it. */
@@ -163,10 +167,12 @@ class Watcher {
     const notes = this.#notes
     const awaited = [...this.#awaited.values()]
     const isSame = awaited.join() === this.#lastAwaited
-    if (records.length === 0 && missed === 0 && notes.length === 0 && isSame && !isPast) return null
+    const isEmpty = records.length === 0 && missed === 0 && notes.length === 0 && isSame
+    if (isEmpty && !isPast && this.#watch.heartbeat !== true) return null
     this.#notes = []
     this.#lastAwaited = awaited.join()
-    return { records, missed, notes, awaited, clocks: this.#gathering.clocks, ...isPast ? { past: [...this.#past.values()] } : {} }
+    const { clocks, observedMs } = this.#gathering
+    return { records, missed, notes, awaited, clocks, observedMs, ...isPast ? { past: [...this.#past.values()] } : {} }
   }
 
   /** Does not wait: whoever leaves has no time for that. */

@@ -13,6 +13,6 @@ type TraceParts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'> & R
 export function makeTrace(parts: TraceParts) {
   const { clock, records } = parts
   const traces = new Traces({ clock, names: () => namesOf(parts),
-    watch: (filters, signal) => watchCluster(records, { filters, nodes: 'all' }, signal) })
+    watch: (filters, signal) => watchCluster(records, { filters, nodes: 'all', heartbeat: true }, signal) })
   return { follow: (spec: TraceSpec, signal: AbortSignal) => traces.follow(spec, signal), whatIf: makeWhatIf(parts) }
 }

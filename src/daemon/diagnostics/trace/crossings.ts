@@ -13,7 +13,7 @@ const WAITING_MAX = 8192
 const JOINED_MS = 10_000
 
 /** @property isTwice the same octets left, or came, more than once: who could say which is which? */
-type Side = Readonly<{ node: string; ms: number; arrivedMs: number; isTwice: boolean }>
+type Side = Readonly<{ node: string; record: PacketRecord; arrivedMs: number; isTwice: boolean }>
 
 const ETHERNET_OCTETS = 14
 const TYPE_AT = 12
@@ -22,6 +22,7 @@ export class Crossings {
   readonly #sentHop: PacketRecord['hop']
   readonly #sent = new Map<string, Side>()
   readonly #received = new Map<string, Side>()
+  readonly #departures = new WeakMap<PacketRecord, PacketRecord>()
 
   /** @param sentHop at which a frame leaves its node, as far as is known */
   constructor(sentHop: 'to-tunnel' | 'from-task' = 'to-tunnel') {
@@ -30,7 +31,7 @@ export class Crossings {
 
   /** @param nowMs monotonic, when the record arrived here; @returns what it shows together with an earlier one */
   take(node: string, record: PacketRecord, nowMs: number): Crossing | null {
-    const { hop, monotonicMs } = record
+    const { hop } = record
     if (hop !== this.#sentHop && hop !== 'from-tunnel') return null
     const key = keyOf(record)
     if (key === '') return null
@@ -39,14 +40,20 @@ export class Crossings {
     if (other === undefined || other.node === node || nowMs - other.arrivedMs > JOINED_MS) {
       const before = own.get(key)
       const isTwice = before !== undefined && nowMs - before.arrivedMs <= JOINED_MS
-      putLast(own, key, { node, ms: monotonicMs, arrivedMs: nowMs, isTwice }, WAITING_MAX)
+      putLast(own, key, { node, record, arrivedMs: nowMs, isTwice }, WAITING_MAX)
       return null
     }
     if (other.isTwice) return null
     others.delete(key)
-    return hop === this.#sentHop
-      ? { from: node, sentMs: monotonicMs, to: other.node, receivedMs: other.ms }
-      : { from: other.node, sentMs: other.ms, to: node, receivedMs: monotonicMs }
+    const [sent, received] = hop === this.#sentHop ? [{ node, record }, other] : [other, { node, record }]
+    this.#departures.set(received.record, sent.record)
+    return { from: sent.node, sentMs: sent.record.monotonicMs,
+      to: received.node, receivedMs: received.record.monotonicMs }
+  }
+
+  /** The record with which the frame of `arrival` left another node, if it is known. */
+  departureOf(arrival: PacketRecord): PacketRecord | undefined {
+    return this.#departures.get(arrival)
   }
 }
 

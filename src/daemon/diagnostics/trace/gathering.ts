@@ -20,8 +20,14 @@ export type NodeClock = Readonly<{ node: string; boundMicros: number | null }>
 export const GATHERED_MAX = 32_768
 /** The same of flight recorders, which come in one go. */
 export const GATHERED_PAST_MAX = 262_144
-/** How long records wait for a stalled node; less than the silence after which a trace reports a lost packet. */
-const STALL_MS = 1500
+/** How long records wait for a stalled node. */
+const STALL_MS = 4000
+/** One release adds at most this to the observed time: a longer gap means that a node or this process was stalled. */
+const OBSERVED_STEP_MS = 250
+/** An arrival that seems to precede its departure by more than this was matched with the wrong frame. */
+const CORRECTION_MAX_MS = 1
+/** The resolution of the times that are shown. */
+const TRANSIT_MIN_MS = 0.001
 /** A larger change of the wall clock's offset means that the clock was set. */
 const CLOCK_STEP_MS = 1
 
@@ -32,6 +38,10 @@ export type Exchange = Readonly<{
 
 /** @property isLate it arrived after newer records had been released */
 type Noted = Readonly<{ record: PacketRecord; node: string; nodeId: string; arrivedMs: number; isLate: boolean }>
+
+type Timed = { readonly noted: Noted; wallMs: number }
+
+const byTime = (one: Timed, other: Timed): number => one.wallMs - other.wallMs
 
 export class Gathering {
   readonly #ownId: string
@@ -45,6 +55,7 @@ export class Gathering {
   #held: Noted[] = []
   /** Local time up to which records have been released. */
   #releasedMs = -Infinity
+  #observedMs = 0
   /** The time of the newest released record, and the wall clock offset of the last release. */
   #lastWallMs = -Infinity
   #wallOffsetMs = 0
@@ -89,23 +100,46 @@ export class Gathering {
    * @param wallOffsetMs what this node's wall clock is ahead of its monotonic one
    */
   next(nowMs: number, wallOffsetMs: number): { records: NodeRecord[]; missed: number } {
-    this.#releasedMs = Math.max(Math.min(nowMs, ...this.#reportedMs.values()), nowMs - STALL_MS)
-    const { due = [], held = [] } = Object.groupBy(this.#held, ({ arrivedMs, nodeId, record }) =>
-      Math.min(arrivedMs, record.monotonicMs - this.#clocks.of(nodeId).leastMs) <= this.#releasedMs ? 'due' : 'held')
-    this.#held = held
+    const releasedMs = Math.max(Math.min(nowMs, ...this.#reportedMs.values()), nowMs - STALL_MS)
+    this.#observedMs += Math.min(Math.max(releasedMs - this.#releasedMs, 0), OBSERVED_STEP_MS)
+    this.#releasedMs = releasedMs
+    const isDue = ({ arrivedMs, nodeId, record }: Noted): boolean =>
+      Math.min(arrivedMs, record.monotonicMs - this.#clocks.of(nodeId).leastMs) <= releasedMs
+    const ordered = this.#held.some(isDue) ? this.#inOrder(wallOffsetMs) : []
+    const firstHeld = ordered.findIndex(({ noted }) => !isDue(noted))
+    const due = ordered.splice(0, firstHeld < 0 ? ordered.length : firstHeld)
+    if (due.length > 0) this.#held = ordered.map(({ noted }) => noted)
     if (Math.abs(wallOffsetMs - this.#wallOffsetMs) > CLOCK_STEP_MS) this.#lastWallMs = -Infinity
     this.#wallOffsetMs = wallOffsetMs
-    const wallMsOf = ({ nodeId, record }: Noted): number =>
-      record.monotonicMs + wallOffsetMs - (middleMs(this.#clocks.of(nodeId)) ?? 0)
-    const records = due.map(noted => ({ noted, wallMs: wallMsOf(noted) }))
-      .sort((one, other) => one.wallMs - other.wallMs)
-      // A better estimate of a clock must not move its records in front of those that were already released.
-      .map(({ noted: { isLate, node, nodeId, record }, wallMs }): NodeRecord =>
-        ({ ...record, node, nodeId, wallMs: isLate ? wallMs : Math.max(wallMs, this.#lastWallMs) }))
+    // A better estimate of a clock must not move its records in front of those that were already released.
+    const records = due.map(({ noted: { isLate, node, nodeId, record }, wallMs }): NodeRecord =>
+      ({ ...record, node, nodeId, wallMs: isLate ? wallMs : Math.max(wallMs, this.#lastWallMs) }))
     this.#lastWallMs = Math.max(this.#lastWallMs, records.at(-1)?.wallMs ?? -Infinity)
     const missed = this.#missed
     this.#missed = 0
     return { records, missed }
+  }
+
+  /** The held records by estimated time, corrected so that no frame arrives before it has left. */
+  #inOrder(wallOffsetMs: number): Timed[] {
+    const all = this.#held.map((noted): Timed => ({ noted,
+      wallMs: noted.record.monotonicMs + wallOffsetMs - (middleMs(this.#clocks.of(noted.nodeId)) ?? 0) })).sort(byTime)
+    const byRecord = new Map(all.map(one => [one.noted.record, one]))
+    const latestMs = new Map<string, number>()
+    for (const one of all) {
+      const { nodeId, record } = one.noted
+      const departure = this.#crossings.departureOf(record)
+      const leftMs = (departure && byRecord.get(departure)?.wallMs) ?? -Infinity
+      if (leftMs - one.wallMs <= CORRECTION_MAX_MS) one.wallMs = Math.max(one.wallMs, leftMs + TRANSIT_MIN_MS)
+      one.wallMs = Math.max(one.wallMs, latestMs.get(nodeId) ?? -Infinity)
+      latestMs.set(nodeId, one.wallMs)
+    }
+    return all.sort(byTime)
+  }
+
+  /** A clock that runs only while the nodes report, so that a stall is not mistaken for the absence of packets. */
+  get observedMs(): number {
+    return this.#observedMs
   }
 
   get clocks(): NodeClock[] {

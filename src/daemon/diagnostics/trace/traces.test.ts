@@ -16,7 +16,8 @@ function traces(...batches: (readonly Seen[])[]) {
   const made = new Traces({ clock, names: () => NAMES, watch: async function* watch(asked, signal) {
     filters.push(...asked)
     for (const records of [[], ...batches]) {
-      const part: Observed = { records, missed: 0, notes: ['node9 is away'], awaited: [], clocks: CLOCKS }
+      const part: Observed = { records, missed: 0, notes: ['node9 is away'], awaited: [], clocks: CLOCKS,
+        observedMs: clock.nowMs() }
       yield part
       clock.advance(100)
     }
@@ -52,13 +53,26 @@ test('it ends with the last packet that was asked for', async t => {
 test('the time of a trace counts from when the nodes watch', async t => {
   const clock = new FakeClock(1000)
   const made = new Traces({ clock, names: () => NAMES, watch: async function* watch() {
-    const nothing = { records: [], missed: 0, notes: [], awaited: [], clocks: CLOCKS }
+    const nothing = { records: [], missed: 0, notes: [], awaited: [], clocks: CLOCKS, observedMs: 0 }
     clock.advance(2000)
     yield { ...nothing, awaited: ['node3'] }
     yield nothing
     yield { ...nothing, records: PINGED }
   } })
   t.is((await linesOf(made.follow({ ...SPEC, timeoutMs: 1000 }, signal()))).at(-1), 'count after 1')
+})
+
+test('a packet is not reported lost while a node is stalled', async t => {
+  const clock = new FakeClock(1000)
+  const made = new Traces({ clock, names: () => NAMES, watch: async function* watch() {
+    const nothing = { records: [], missed: 0, notes: [], awaited: [], clocks: CLOCKS, observedMs: 0 }
+    yield { ...nothing, records: PINGED.slice(0, 2) }
+    await new Promise(setImmediate)
+    clock.advance(3000)
+    await new Promise(setImmediate)
+    yield { ...nothing, records: PINGED.slice(2), observedMs: 250 }
+  } })
+  t.is((await linesOf(made.follow(SPEC, signal())))[1], 'ping a → b, network mynet: answered')
 })
 
 test('packets that others follow are not told', async t => {

@@ -14,7 +14,7 @@ import { type Wanted, type WantedFilter, wantedOf } from './wanted.ts'
 
 /** Each has some of the filters of every node. */
 export const TRACES_MAX = 4
-/** How often it is looked whether a packet has been silent for long enough. */
+/** How often the timeout is checked. */
 const LOOK_MS = 50
 /** Packets besides those that are wanted, for some may not be told. */
 const SPARE = 8
@@ -75,6 +75,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
   let clocks: Observed['clocks'] = []
   let seen = 0
   let missed = 0
+  let observedMs = 0
   let isWatching = false
   let next = observed.next()
   const wait = () => sleep(clock, LOOK_MS, either).then(() => {
@@ -91,6 +92,7 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
       else {
         next = observed.next()
         clocks = part.value.clocks
+        observedMs = part.value.observedMs
         missed += part.value.missed
         for (const { node } of clocks) watched.add(node)
         for (const note of part.value.notes) {
@@ -102,10 +104,10 @@ async function* follow({ clock, watch }: TracesParts, { book, signal, spec, want
           endMs = Math.min(endMs, nowMs + spec.timeoutMs)
           yield { watching: wanted.text, nodes: [...watched].sort() }
         }
-        for (const record of part.value.records) join.add(record, nowMs)
+        for (const record of part.value.records) join.add(record, observedMs)
       }
       isOver ||= nowMs >= endMs + SILENCE_MS || (nowMs >= endMs && join.size === 0)
-      for (const records of join.take(nowMs, isOver)) {
+      for (const records of join.take(observedMs, isOver)) {
         if (!isMeant(records, spec, wanted)) continue
         seen += 1
         yield tellStory(records, { book, watched, clocks })
