@@ -121,7 +121,7 @@ export class Lab {
   /** Makes every test of this lab fail with `error`. */
   failSetUp(error: unknown): void {
     this.#hasFailed = true
-    this.#setUpError = error
+    this.#setUpError ??= error
   }
 
   /** Prints the end of each daemon's log, which is deleted with the lab. */

@@ -14,8 +14,7 @@ type Parts = ConstructorParameters<typeof Faults>[0]
 function faultsOf(t: ExecutionContext) {
   const clock = new FakeClock(1000)
   const told: FaultRule[][] = []
-  const makeDatapath = () => ({ workers: 2, setFaults: (rules: FaultRule[]) => void told.push(rules),
-    alive: () => Promise.resolve() })
+  const makeDatapath = () => ({ workers: 2, setFaults: (rules: FaultRule[]) => void told.push(rules) })
   const nodes = new Map(['node1', 'node2', 'node3'].map((name, n) =>
     [`id${n + 1}`, { name, address: `192.168.56.1${n + 1}` }]))
   const state = memoryState({ networks: [{ id: 'n1', name: 'mynet', vni: 4097 }],
@@ -29,10 +28,10 @@ function faultsOf(t: ExecutionContext) {
   return { addresses, clock, faults, makeDatapath, nodes, plane, told }
 }
 
-test.serial('workers are told where those are that were named, also when they move', async t => {
+test.serial('workers are told where those are that were named, also when they move', t => {
   const { addresses, clock, faults, makeDatapath, nodes, plane, told } = faultsOf(t)
-  await faults.add({ to: ['node2', '192.168.56.13', '192.168.56.20'], lossPercent: 5, network: 'mynet' })
-  await faults.add({ delayMs: 5 })
+  faults.add({ to: ['node2', '192.168.56.13', '192.168.56.20'], lossPercent: 5, network: 'mynet' })
+  faults.add({ delayMs: 5 })
   t.deepEqual(addresses(), [['192.168.56.12', '192.168.56.13', '192.168.56.20'], null])
   t.like(told.at(-1)![0], { lossShare: 0.05, vni: 4097, isPartition: false })
   const before = told.length
@@ -46,62 +45,50 @@ test.serial('workers are told where those are that were named, also when they mo
   t.is(told.length, before + 2, 'new workers are told, too')
 })
 
-test.serial('who is not there cannot be named, nor this node itself, and there is a limit', async t => {
+test.serial('who is not there cannot be named, nor this node itself, and there is a limit', t => {
   const { faults } = faultsOf(t)
-  await t.throwsAsync(faults.add({ to: ['node9'], lossPercent: 5 }), { message: /node "node9" not found/ })
-  await t.throwsAsync(faults.add({ to: ['10.1.1.1'], lossPercent: 5 }), { message: /"10\.1\.1\.1"/ })
-  await t.throwsAsync(faults.add({ to: ['node1'], lossPercent: 5 }), { message: /it is the local node/ })
-  await t.throwsAsync(faults.add({ network: 'none', lossPercent: 5 }), { message: /network "none" not found/ })
+  t.throws(() => faults.add({ to: ['node9'], lossPercent: 5 }), { message: /node "node9" not found/ })
+  t.throws(() => faults.add({ to: ['10.1.1.1'], lossPercent: 5 }), { message: /"10\.1\.1\.1"/ })
+  t.throws(() => faults.add({ to: ['node1'], lossPercent: 5 }), { message: /it is the local node/ })
+  t.throws(() => faults.add({ network: 'none', lossPercent: 5 }), { message: /network "none" not found/ })
   t.is(faults.count, 0)
-  for (let n = 0; n < FAULTS_MAX; n++) await faults.add({ delayMs: 1 })
-  await t.throwsAsync(faults.add({ delayMs: 1 }), { message: /too many injected faults \(limit 16\)/ })
+  for (let n = 0; n < FAULTS_MAX; n++) faults.add({ delayMs: 1 })
+  t.throws(() => faults.add({ delayMs: 1 }), { message: /too many injected faults \(limit 16\)/ })
 })
 
-test.serial('they end in time, by id, or all together', async t => {
+test.serial('they end in time, by id, or all together', t => {
   const { clock, faults, told } = faultsOf(t)
-  await faults.add({ lossPercent: 5, forMs: 2500 })
-  await faults.add({ lossPercent: 5 })
-  await faults.add({ lossPercent: 5 })
+  faults.add({ lossPercent: 5, forMs: 2500 })
+  faults.add({ lossPercent: 5 })
+  faults.add({ lossPercent: 5 })
   clock.advance(2400)
   t.is(faults.count, 3)
   clock.advance(200)
   t.deepEqual(faults.list().map(({ id }) => id), ['2', '3'])
-  await t.throwsAsync(faults.remove('1'), { message: /fault "1" not found/ })
-  await faults.remove('2')
-  t.deepEqual(await faults.removeAll(), ['3'])
+  t.throws(() => faults.remove('1'), { message: /fault "1" not found/ })
+  faults.remove('2')
+  t.deepEqual(faults.removeAll(), ['3'])
   t.deepEqual(told.at(-1), [])
 })
 
-test.serial('a change is confirmed only after the workers have it', async t => {
-  const { faults, plane } = faultsOf(t)
-  for (const change of [() => faults.add({ lossPercent: 5 }), () => faults.remove('1'), () => faults.removeAll()]) {
-    const response = Promise.withResolvers<void>()
-    plane.datapath.alive = () => response.promise
-    const changed = change()
-    t.is(await Promise.race([changed, new Promise(resolve => setImmediate(resolve, 'pending'))]), 'pending')
-    response.resolve()
-    await changed
-  }
-})
-
-test.serial('a partition cuts gossip, others do not unless it is said', async t => {
+test.serial('a partition cuts gossip, others do not unless it is said', t => {
   const { faults } = faultsOf(t)
   const arrived = (host: string): number => {
     let count = 0
     for (let n = 0; n < 100; n++) carry(host, () => { count += 1 })
     return count
   }
-  await faults.add({ to: ['node2'], partition: true })
-  await faults.add({ to: ['node3'], lossPercent: 100 })
+  faults.add({ to: ['node2'], partition: true })
+  faults.add({ to: ['node3'], lossPercent: 100 })
   t.deepEqual(['192.168.56.12', '192.168.56.13'].map(isCut), [true, false])
   t.deepEqual(['192.168.56.12', '192.168.56.13'].map(arrived), [0, 100])
   t.is(faults.list()[0]!.counts.lost, 100)
-  await faults.removeAll()
-  await faults.add({ to: ['node3'], lossPercent: 50, duplicatePercent: 100, mesh: true, seed: 1 })
+  faults.removeAll()
+  faults.add({ to: ['node3'], lossPercent: 50, duplicatePercent: 100, mesh: true, seed: 1 })
   t.is(arrived('192.168.56.12'), 100)
   const { lost, passed } = (arrived('192.168.56.13'), faults.list()[0]!.counts)
   t.is(lost + passed, 100)
   t.true(lost > 30 && lost < 70)
-  await faults.removeAll()
+  faults.removeAll()
   t.is(arrived('192.168.56.13'), 100)
 })

@@ -59,11 +59,8 @@ export class Faults {
     return this.#held.map(held => this.#view(held))
   }
 
-  /**
-   * Resolves when the fault is in effect.
-   * @throws NotFoundError who is named is not there; LimitError there are too many
-   */
-  async add(spec: FaultSpec): Promise<FaultView> {
+  /** @throws NotFoundError who is named is not there; LimitError there are too many */
+  add(spec: FaultSpec): FaultView {
     const { clock, log, plane, state } = this.#parts
     if (this.#held.length >= FAULTS_MAX) {
       throw new LimitError(`too many injected faults (limit ${FAULTS_MAX}); run \`tapmesh fault rm\` to remove one`)
@@ -77,23 +74,20 @@ export class Faults {
       memory: makeFaultMemory(plane.datapath.workers + 1) }
     this.#change([...this.#held, held])
     log.warn({ fault: held.id, ...spec, seed: held.seed }, 'fault injected')
-    await this.#applied()
     return this.#view(held)
   }
 
   /** @throws NotFoundError */
-  async remove(id: string): Promise<void> {
+  remove(id: string): void {
     const held = this.#held.find(one => one.id === id)
     if (held === undefined) throw new NotFoundError(`fault "${id}" not found; run \`tapmesh fault ls\``, { id })
     this.#end([held])
-    await this.#applied()
   }
 
   /** Answers their ids. */
-  async removeAll(): Promise<string[]> {
+  removeAll(): string[] {
     const all = this.#held
     this.#end(all)
-    await this.#applied()
     return all.map(({ id }) => id)
   }
 
@@ -101,11 +95,6 @@ export class Faults {
     this.#alarm.clear()
     this.#gossip.close()
     layCables(null)
-  }
-
-  /** Workers handle messages in order, so one that has responded has the current rules. */
-  #applied(): Promise<void> {
-    return this.#parts.plane.datapath.alive()
   }
 
   #end(over: readonly Held[]): void {
