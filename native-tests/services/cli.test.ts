@@ -322,6 +322,7 @@ lab.test('what a daemon answers fits docs/openapi.json', async t => {
     const answer = await lab.out('node1', 'curl', '-s', '-w', '\n%{http_code} %{content_type}',
       '--unix-socket', SOCKET, `http://tapmesh${path}`)
     const [, text = '', status, type = ''] = /^([^]*)\n(\d+) ([^;]*)/.exec(answer)!
-    t.equal(answerMisfit(route, { status: Number(status), type, text }), '', `${path}: ${text}`)
+    // The body stays out of the message: a report is binary, and a U+2028 in it would stop tap's parser.
+    t.equal(answerMisfit(route, { status: Number(status), type, text }), '', path, { text })
   }
 })
