@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, renameSync, statSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { exec } from '../../src/base/exec.ts'
-import { BenchError } from './hosts.ts'
+import { BenchError } from './error.ts'
 
 const FOLDER = join(import.meta.dirname, '..', '.cache')
 const COMMON = join(import.meta.dirname, 'program.h')

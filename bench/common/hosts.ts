@@ -2,9 +2,12 @@
 // /run, and one end of a veth pair (eth1, MTU 1500). Process 1 of a host reads a pipe that this
 // process holds, so a host ends with all that runs in it even when this process is killed with -9.
 import { spawn, type ChildProcess } from 'node:child_process'
-import { TapmeshError, type Facts } from '../../src/base/errors.ts'
 import { exec } from '../../src/base/exec.ts'
+import { compile, programOf } from './compile.ts'
 import { takeSnapshot } from './cpu.ts'
+import { BenchError } from './error.ts'
+
+export { BenchError }
 
 export const UNDERLAY_DEVICE = 'eth1'
 export const UNDERLAY_MTU = 1500
@@ -15,14 +18,8 @@ const POLL_MS = 20
 const OUTPUT_KEPT_CHARS = 64_000
 const WORDS_SHOWN_CHARS = 600
 
-export class BenchError extends TapmeshError {
-  constructor(message: string, facts?: Facts) {
-    super('TM_BENCH', message, facts)
-  }
-}
-
-/** `A`: the veth pair as the kernel makes it. `B`: no segmentation, merging or checksum offload. */
-export type Setting = 'A' | 'B'
+/** `A`: a veth pair as the kernel creates it. `B`: a veth pair without offloads. `C`: cable.c. */
+export type Setting = 'A' | 'B' | 'C'
 
 /** Where a command runs: null is the host itself, a name is a network namespace of that host. */
 export type Netns = string | null
@@ -80,7 +77,8 @@ export async function openHosts(setting: Setting): Promise<Hosts> {
   const close = async () => void await Promise.all(holders.map(closeHolder))
   try {
     const pair = [await openHost(1, holders), await openHost(2, holders)] as const
-    await joinHosts(pair, setting)
+    await (setting === 'C' ? connectByCable(pair, holders) : connectByVeth(pair))
+    for (const host of pair) await configureUnderlay(host, setting)
     return { pair, close }
   } catch (error) {
     await close()
@@ -119,21 +117,28 @@ async function openHost(index: 1 | 2, holders: ChildProcess[]): Promise<Host> {
   }
 }
 
-async function joinHosts(pair: readonly [Host, Host], setting: Setting): Promise<void> {
-  const [one, two] = pair
+async function connectByCable(pair: Hosts['pair'], holders: ChildProcess[]): Promise<void> {
+  await compile('common/cable')
+  const cable = spawn(programOf('cable'), pair.map(({ pid }) => String(pid)))
+  holders.push(cable)
+  await watch(cable, 1).until(/^ready$/m, 'cable')
+}
+
+async function connectByVeth([one, two]: Hosts['pair']): Promise<void> {
   const mtu = String(UNDERLAY_MTU)
   // Entered without the PID namespace: the number of the other host must mean what it means here.
   const joined = await exec(['nsenter', '-t', String(one.pid), '-n', 'ip', 'link', 'add',
     UNDERLAY_DEVICE, 'mtu', mtu, 'type', 'veth', 'peer', 'name', UNDERLAY_DEVICE, 'mtu', mtu,
     'netns', String(two.pid)])
   if (joined.code !== 0) throw new BenchError(`cannot connect the two hosts: ${joined.stderr.trim()}`)
-  for (const host of pair) {
-    await host.run(['ip', 'addr', 'add', `${host.address}/24`, 'dev', UNDERLAY_DEVICE])
-    await host.run(['ip', 'link', 'set', UNDERLAY_DEVICE, 'up'])
-    if (setting === 'A') continue
-    await host.run(['ethtool', '-K', UNDERLAY_DEVICE,
-      ...['tso', 'gso', 'gro', 'tx', 'rx'].flatMap(feature => [feature, 'off'])])
-  }
+}
+
+async function configureUnderlay(host: Host, setting: Setting): Promise<void> {
+  await host.run(['ip', 'addr', 'add', `${host.address}/24`, 'dev', UNDERLAY_DEVICE])
+  await host.run(['ip', 'link', 'set', UNDERLAY_DEVICE, 'up'])
+  if (setting !== 'B') return
+  await host.run(['ethtool', '-K', UNDERLAY_DEVICE,
+    ...['tso', 'gso', 'gro', 'tx', 'rx'].flatMap(feature => [feature, 'off'])])
 }
 
 type Watched = Running & { until(ready: RegExp, what: string): Promise<void> }

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <time.h>
 
-static int64_t now_ns(void) {
+static inline int64_t now_ns(void) {
   struct timespec t;
   clock_gettime(CLOCK_MONOTONIC, &t);
   return t.tv_sec * 1000000000LL + t.tv_nsec;

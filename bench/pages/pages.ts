@@ -35,7 +35,9 @@ function stored<T>(file: string): T {
 /** The pages show current figures only, also if the run compared two trees. */
 function withoutBefore(report: Report): Report {
   const { before: _, ...versions } = report.versions
-  return { ...report, versions, subjects: report.subjects.filter(subject => subject !== 'before') }
+  const isCurrent = (subject: string): boolean => !subject.endsWith('before')
+  return { ...report, versions, subjects: report.subjects.filter(isCurrent),
+    byRound: report.byRound?.filter(({ reference }) => isCurrent(reference)) ?? [] }
 }
 
 function headOf(title: string, command: string, file: string): string {

@@ -2,32 +2,32 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { UsageError } from '../../src/base/errors.ts'
 import { compile } from '../common/compile.ts'
 import { closeOnSignals, enter, pick, roundsOf } from '../common/entry.ts'
 import type { Setting } from '../common/hosts.ts'
 import { limit } from './limit.ts'
 import { checkMachine, loadNow, machineNow, versionsOf } from '../common/machine.ts'
 import type { Mode, Plan } from './plan.ts'
-import { PLANS } from './plan.ts'
+import { PLANS, PROBES } from './plan.ts'
 import { nebula } from './peers/nebula.ts'
 import { ovsAfxdp, ovsTap } from './peers/ovs.ts'
 import { quicktun } from './peers/quicktun.ts'
 import { tinc, tincCipher } from './peers/tinc.ts'
+import { wireguardGo } from './peers/wireguard.ts'
 import type { Report } from './report.ts'
 import { insaneValues, reportOf } from './report.ts'
 import { Session } from './session.ts'
 import type { Subject } from './subjects.ts'
 import { kvxlan, kvxlanBridge, veth } from './subjects.ts'
-import { tapmesh, tapmeshOf, tapmeshSealed, tapmeshWorkers } from './tapmesh.ts'
-import { textOf } from './text.ts'
+import { encryptedSubject, plainSubject } from './tapmesh.ts'
+import { targetsOf, textOf } from './text.ts'
 import { writePages } from '../pages/pages.ts'
 
 const REFERENCES: readonly Subject[] = [veth, kvxlan, kvxlanBridge]
 const PEERS: readonly Subject[] = [tinc, quicktun, ovsTap, ovsAfxdp]
-const ENCRYPTING_PEERS: readonly Subject[] = [tincCipher, nebula]
-const KNOWN: readonly Subject[] = [...REFERENCES, limit, tapmesh, tapmeshSealed, ...tapmeshWorkers, ...PEERS,
-  ...ENCRYPTING_PEERS]
-const SETTINGS: readonly Setting[] = ['A', 'B']
+const ENCRYPTING_PEERS: readonly Subject[] = [tincCipher, nebula, wireguardGo]
+const SETTINGS: readonly Setting[] = ['A', 'B', 'C']
 const RESULTS = join(import.meta.dirname, '..', 'results')
 
 const HELP = `bench/run: compare tapmesh with kernel VXLAN and other tunnels.
@@ -37,11 +37,14 @@ Usage: bench/run [options]
 
   -q, --quick            repeat only the main metrics (about five minutes)
       --smoke            check that the reference subjects give plausible values (seconds)
-  -s, --settings A,B     A: default veth offloads; B: all off (default A, or A,B with --quick)
+  -s, --settings LIST    A: veth with offloads; B: veth without; C: a link that carries single frames
+                         (default A, or A,B,C with --quick)
   -n, --rounds N         number of rounds (default 5)
-  -p, --subjects LIST    any of ${KNOWN.map(({ name }) => name).join(', ')}
-      --peers            also measure other userspace tunnels; needs tinc, quicktun, nebula and
-                         openvswitch-switch
+  -p, --subjects LIST    any of ${knownSubjects().map(({ name }) => name).join(', ')}
+  -m, --metrics LIST     only these, in every round: ${Object.keys(PROBES).join(', ')}
+      --peers            also measure other userspace tunnels; needs tinc, quicktun, nebula,
+                         wireguard-go and openvswitch-switch
+      --tree TREE        measure the daemon of this working tree or unpacked package
       --before TREE      also measure the daemon of another working tree
       --json             print JSON instead of tables
       --write            update bench/RESULTS.md, its chart and bench/results/latest.json
@@ -62,6 +65,11 @@ type Options = Readonly<{
   write: boolean
 }>
 
+function knownSubjects(tree?: string): Subject[] {
+  return [...REFERENCES, limit, plainSubject('tapmesh', tree), encryptedSubject('sealed', tree),
+    ...[2, 4].map(workers => plainSubject(`tapmesh-w${workers}`, tree, workers)), ...PEERS, ...ENCRYPTING_PEERS]
+}
+
 function readOptions(words: readonly string[]): Options | null {
   const { values } = parseArgs({
     args: [...words],
@@ -69,25 +77,29 @@ function readOptions(words: readonly string[]): Options | null {
       quick: { type: 'boolean', short: 'q' }, smoke: { type: 'boolean' },
       settings: { type: 'string', short: 's' }, rounds: { type: 'string', short: 'n' },
       subjects: { type: 'string', short: 'p' }, peers: { type: 'boolean' }, before: { type: 'string' },
+      metrics: { type: 'string', short: 'm' }, tree: { type: 'string' },
       json: { type: 'boolean' }, write: { type: 'boolean' }, help: { type: 'boolean', short: 'h' },
     },
   })
   if (values.help) return null
+  if (values.smoke && values.metrics !== undefined) throw new UsageError('--smoke checks all metrics; omit --metrics')
   const mode: Mode = values.smoke ? 'smoke' : values.quick ? 'quick' : 'full'
   const plan = PLANS[mode]
   const rounds = roundsOf(values.rounds, plan.rounds)
-  const settings = (values.settings ?? (mode === 'quick' ? 'A,B' : 'A')).split(',').map(word => {
+  const settings = (values.settings ?? (mode === 'quick' ? 'A,B,C' : 'A')).split(',').map(word => {
     return pick('setting', word, SETTINGS, setting => setting)
   })
-  const usual = mode === 'smoke' ? REFERENCES : [...REFERENCES, limit, tapmesh, tapmeshSealed]
-  const named = values.subjects?.split(',').map(word => {
-    return pick('subject', word, KNOWN, subject => subject.name)
-  })
-  const before = values.before === undefined ? [] : [tapmeshOf(resolve(values.before))]
-  const subjects = [...new Set([...named ?? usual, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
+  const known = knownSubjects(values.tree === undefined ? undefined : resolve(values.tree))
+  const names = values.subjects?.split(',')
+    ?? [...REFERENCES.map(({ name }) => name), ...mode === 'smoke' ? [] : ['limit', 'tapmesh', 'sealed']]
+  const named = names.map(word => pick('subject', word, known, subject => subject.name))
+  const before = values.before === undefined ? [] : [plainSubject('before', resolve(values.before)),
+    ...names.includes('sealed') ? [encryptedSubject('sealed-before', resolve(values.before))] : []]
+  const only = values.metrics?.split(',').map(word => pick('metric', word, Object.entries(PROBES), ([name]) => name)[1])
+  const subjects = [...new Set([...named, ...before, ...values.peers ? [...PEERS, ...ENCRYPTING_PEERS] : []])]
   const roundsMin = values.rounds === undefined ? plan.roundsMin : rounds
   return {
-    plan: { ...plan, rounds, roundsMin }, settings: [...new Set(settings)], subjects,
+    plan: { ...plan, rounds, roundsMin, ...only && { only } }, settings: [...new Set(settings)], subjects,
     json: values.json ?? false, write: values.write ?? false,
   }
 }
@@ -127,7 +139,7 @@ async function main(): Promise<number> {
   }
   const report = await measure(options)
   store(report, options.write)
-  process.stdout.write(options.json ? `${JSON.stringify(report, null, 1)}\n` : textOf(report))
+  process.stdout.write(options.json ? `${JSON.stringify(report, null, 1)}\n` : textOf(report) + targetsOf(report))
   if (options.plan.mode !== 'smoke') return report.failures.length === 0 ? 0 : 1
   const failures = report.failures.map(failure => failure.message)
   const faults = failures.length > 0 ? failures : insaneValues(report)

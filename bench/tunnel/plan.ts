@@ -3,7 +3,7 @@
 import type { Setting } from '../common/hosts.ts'
 import type { Effort, Probe } from './probes.ts'
 import {
-  largeClean, memory, pingBusy, pingIdle, requests, requestsApart, smallBlast, smallClean, tcpFour,
+  largeBlast, largeClean, memory, pingBusy, pingIdle, requests, requestsApart, smallBlast, smallClean, tcpFour,
   tcpOne, tcpReverse,
 } from './probes.ts'
 
@@ -19,6 +19,8 @@ export type Plan = Readonly<{
   /** A disturbed measurement is done again, so often, and as long as `repeatBudgetS` lasts. */
   repeatsMax: number
   repeatBudgetS: number
+  /** If given, these probes run in every round, and no others. */
+  only?: readonly Probe[]
 }>
 
 const MINUTE_S = 60
@@ -43,24 +45,30 @@ export const PLANS: Readonly<Record<Mode, Plan>> = {
 const KEY_PROBES: Readonly<Record<Setting, readonly Probe[]>> = {
   A: [pingIdle, requests, tcpOne, tcpFour, smallBlast, memory],
   B: [tcpOne, memory],
+  C: [tcpOne, memory],
 }
-const ALL_PROBES: readonly Probe[] = [
-  pingIdle, pingBusy, requests, requestsApart, tcpOne, tcpReverse, tcpFour, smallBlast,
-  smallClean, largeClean, memory,
-]
+/** In the order in which they run, by the name of their first row. */
+export const PROBES: Readonly<Record<string, Probe>> = {
+  ping: pingIdle, ping_1ms: pingBusy, rr: requests, rr_apart: requestsApart, tcp1: tcpOne, tcp1r: tcpReverse,
+  tcp4: tcpFour, udp64: smallBlast, udp64_clean: smallClean, udp1400: largeClean, udp1400_full: largeBlast, rss: memory,
+}
+const ALL_PROBES = Object.values(PROBES)
+const LIMIT_PROBES: readonly Probe[] = [pingIdle, requests, tcpOne]
 
 /**
  * The main subjects. The others are visited in so many rounds of each setting:
  * they are further away than their own spread, and a run of all would take an hour.
  */
-const BARRED = new Set(['kvxlan', 'kvxlan-br', 'tapmesh', 'tapmesh-w2', 'tapmesh-w4', 'sealed', 'nebula', 'before'])
+const BARRED = new Set(['kvxlan', 'kvxlan-br', 'tapmesh', 'tapmesh-w2', 'tapmesh-w4', 'sealed', 'nebula', 'before',
+  'sealed-before', 'wireguard-go'])
 const OTHERS_ROUNDS: Readonly<Record<Mode, number>> = { full: 2, quick: 1, smoke: 1 }
 
 /** Empty: the subject is not visited. Memory is read last, when the subject has worked. */
 export function probesFor(
-  mode: Mode, setting: Setting, round: number, subject: string,
+  { mode, only }: Plan, setting: Setting, round: number, subject: string,
 ): readonly Probe[] {
-  if (subject === 'limit') return [pingIdle, requests, tcpOne]
+  if (subject === 'limit') return LIMIT_PROBES.filter(probe => (only ?? KEY_PROBES[setting]).includes(probe))
+  if (only !== undefined) return only
   if (!BARRED.has(subject) && round >= OTHERS_ROUNDS[mode]) return []
   if (mode !== 'quick') return ALL_PROBES
   if (!BARRED.has(subject)) return KEY_PROBES[setting]

@@ -86,6 +86,10 @@ export async function smallBlast(path: DataPath, effort: Effort): Promise<Readin
   return { udp64: seen.receivedPerSecond / 1e3, udp64_loss: seen.loss * 100 }
 }
 
+export async function largeBlast({ ends: [from, to] }: DataPath, effort: Effort): Promise<Readings> {
+  return { udp1400_full: (await sendDatagrams(from, to, LARGE_OCTETS, 0, effort.blastSeconds)).receivedPerSecond / 1e3 }
+}
+
 export async function smallClean(path: DataPath, effort: Effort): Promise<Readings> {
   return { udp64_clean: await highestCleanRate(path, effort, SMALL_OCTETS) / 1e3 }
 }

@@ -3,6 +3,7 @@ import type { Setting } from '../common/hosts.ts'
 import type { Machine } from '../common/machine.ts'
 import type { Mode } from './plan.ts'
 import { FOREIGN_CORES_MAX } from '../common/quiet.ts'
+import { type RoundRatio, roundRatiosOf } from './ratios.ts'
 import type { RowKey } from './rows.ts'
 import { ROWS } from './rows.ts'
 import type { Failure, Outcome, Sample } from './session.ts'
@@ -39,13 +40,16 @@ export type Report = Readonly<{
   /** Values taken while others used more than the allowed share of a processor */
   disturbed: number
   ratios: Readonly<Record<string, number>>
+  byRound?: readonly RoundRatio[]
   figures: Readonly<Record<string, Readonly<Record<string, Figures>>>>
   failures: readonly Failure[]
 }>
 
 /** For programs: what the keys of the JSON mean. */
 const NOTES = [
-  'Setting A: the underlay veth pair with default offloads. B: tso, gso, gro, tx and rx off.',
+  'Setting A: the underlay veth pair with default offloads. B: tso, gso, gro, tx and rx off. C: a program that '
+  + 'copies single frames between two TAPs.',
+  'byRound holds the lower quartile, median and upper quartile of ratios within each round.',
   'A ratio is the median of tapmesh divided by that of a reference: kvxlan for ROW_SETTING, kvxlan-br for '
   + 'ROW_SETTING_br, the best other tunnel for ROW_SETTING_peer, and the named subject for ROW_SETTING_limit and '
   + 'ROW_SETTING_before. ROW_SETTING_sealed divides encrypted by unencrypted tapmesh, and ROW_SETTING_sealed_peer by '
@@ -83,7 +87,8 @@ export function reportOf(run: Run, outcome: Outcome): Report {
   return {
     ...said, seconds: round(outcome.seconds), waitedSeconds: round(outcome.waitedSeconds),
     notes: NOTES, repeated: outcome.repeated, disturbed,
-    ratios: ratiosOf(figures, peers, encryptingPeers), figures, failures: outcome.failures,
+    ratios: ratiosOf(figures, peers, encryptingPeers), byRound: roundRatiosOf(outcome.samples), figures,
+    failures: outcome.failures,
   }
 }
 

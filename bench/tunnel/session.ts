@@ -80,7 +80,7 @@ export class Session {
 
   /** Milliseconds that the visit took, without waiting for the lock. */
   async #visit(setting: Setting, subject: Subject, round: number): Promise<number> {
-    const probes = probesFor(this.#plan.mode, setting, round, subject.name)
+    const probes = probesFor(this.#plan, setting, round, subject.name)
     const failed = this.#failures.filter(failure => {
       return failure.setting === setting && failure.subject === subject.name
     })

@@ -54,7 +54,7 @@ export async function onBoth<T>(
 }
 
 /** Name the device's address, MTU and state where the traffic begins. */
-async function configure(
+export async function configure(
   host: Host, netns: Netns, device: string, mtu = TUNNEL_MTU, address = tunnelAddress(host),
 ): Promise<End> {
   await host.run(['ip', 'link', 'set', device, 'mtu', String(mtu), 'up'], netns)

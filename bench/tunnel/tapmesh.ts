@@ -16,22 +16,14 @@ const STATUS_TIMEOUT_MS = 5_000
 /** Until some 12 s after a start V8 compiles, and collects what the start has left, on up to a sixth of a processor. */
 const WARM_UP_SECONDS = 8
 
-/** With one packet worker, as it is when nothing is configured. */
-export const tapmesh: Subject = withWorkers('tapmesh', 1)
-/** With several of them. They are not part of the usual runs; see docs/explanation/architecture.md. */
-export const tapmeshWorkers: readonly Subject[] = [2, 4].map(workers =>
-  withWorkers(`tapmesh-w${workers}`, workers))
-
-/** In an encrypted network, for which the two are a cluster. */
-export const tapmeshSealed: Subject = { name: 'sealed', needs: {}, version: async () => '', raise: raiseSealed }
-
-/** The daemon of another working tree, to measure a change in turns. */
-export function tapmeshOf(tree: string): Subject {
-  return { name: 'before', needs: {}, version: () => version(tree), raise: hosts => raise(hosts, 1, tree) }
+/** The daemons of a working tree or package, on a plain network. */
+export function plainSubject(name: string, tree = ROOT, workers = 1): Subject {
+  return { name, needs: {}, version: () => version(tree), raise: hosts => raise(hosts, workers, tree) }
 }
 
-function withWorkers(name: string, workers: number): Subject {
-  return { name, needs: {}, version, raise: hosts => raise(hosts, workers) }
+/** The same on an encrypted network, for which the two hosts form a cluster. */
+export function encryptedSubject(name: string, tree = ROOT): Subject {
+  return { name, needs: {}, version: async () => '', raise: hosts => raiseSealed(hosts, tree) }
 }
 
 export async function version(root = ROOT): Promise<string> {
@@ -40,7 +32,7 @@ export async function version(root = ROOT): Promise<string> {
   return `${version.stdout.trim().replace(/^tapmesh /, '')} (${commit.stdout.trim() || 'no git'})`
 }
 
-async function raise(hosts: Hosts['pair'], workers: number, tree = ROOT): Promise<DataPath> {
+async function raise(hosts: Hosts['pair'], workers: number, tree: string): Promise<DataPath> {
   const daemons = await onBoth(hosts, host => startDaemon(host, workers, tree))
   const ends = await onBoth(hosts, async (host, other) => {
     await createNetwork(host)
@@ -50,9 +42,9 @@ async function raise(hosts: Hosts['pair'], workers: number, tree = ROOT): Promis
   return { mtu: TUNNEL_MTU, ends, daemons, warmUpSeconds: WARM_UP_SECONDS }
 }
 
-async function raiseSealed(hosts: Hosts['pair']): Promise<DataPath> {
+async function raiseSealed(hosts: Hosts['pair'], tree: string): Promise<DataPath> {
   const [one, two] = hosts
-  const daemons = await onBoth(hosts, host => startDaemon(host, 1))
+  const daemons = await onBoth(hosts, host => startDaemon(host, 1, tree))
   await one.run([TAPMESH, 'init'])
   await createNetwork(one, '--opt', 'encrypted')
   const token = await one.run([TAPMESH, 'join-token', '-q', 'worker'])

@@ -1,12 +1,14 @@
 // The report of bench/run as Markdown, for the terminal and for RESULTS.md.
 import type { Setting } from '../common/hosts.ts'
 import { conditionLines, ratioCell, tableOf } from '../common/markdown.ts'
+import type { RoundRatio } from './ratios.ts'
 import { type Figure, ratioOf, type Report } from './report.ts'
 import { type Row, ROWS, type RowKey } from './rows.ts'
 
 const SETTING_TITLES: Readonly<Record<Setting, string>> = {
   A: 'Underlay offloads on (setting A)',
   B: 'Underlay offloads off (setting B)',
+  C: 'A link that carries single frames (setting C)',
 }
 
 const SUBJECTS: Readonly<Record<string, string>> = {
@@ -19,18 +21,20 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'tapmesh-w4': 'four packet workers',
   sealed: 'tapmesh with `--opt encrypted`. 1400-byte datagrams exceed its MTU and are fragmented',
   before: 'tapmesh from the tree given with `--before`',
+  'sealed-before': 'the same on an encrypted network',
   tinc: 'without encryption',
   quicktun: 'without encryption',
   'ovs-tap': 'the Open vSwitch userspace datapath with TAP devices',
   'ovs-afxdp': 'the Open vSwitch userspace datapath with AF_XDP',
   'tinc-cipher': 'tinc with encryption',
   nebula: 'with encryption',
+  'wireguard-go': 'with encryption',
 }
-const OTHER_TUNNELS = new Set(['tinc', 'quicktun', 'ovs-tap', 'ovs-afxdp', 'tinc-cipher', 'nebula'])
+const OTHER_TUNNELS = new Set(['tinc', 'quicktun', 'ovs-tap', 'ovs-afxdp', 'tinc-cipher', 'nebula', 'wireguard-go'])
 
 /** `sealed` remains the name in the JSON and on the command line. */
 export function labelOf(subject: string): string {
-  return subject === 'sealed' ? 'encrypted' : subject
+  return subject.replace('sealed', 'encrypted')
 }
 
 export function textOf(report: Report): string {
@@ -39,9 +43,12 @@ export function textOf(report: Report): string {
     + `${roundsMax(report)} rounds; * marks a single sample.`, '',
     ...conditionLines(report), '',
     ...report.settings.flatMap(setting => sectionOf(report, setting)),
+    ...ratioSection(report.byRound ?? []),
     '## Subjects and metrics', '',
     ...report.subjects.map(subject => `- ${labelOf(subject)}: ${SUBJECTS[subject] ?? subject}.`),
     '- Setting B disables tso, gso, gro, tx and rx on the veth pair.',
+    ...report.settings.includes('C')
+      ? ['- In setting C a program copies every frame between two TAPs, and shares the CPUs with the subjects.'] : [],
     '- "Under 1% loss" is the highest rate at which less than 1% of the datagrams are lost.',
     '- Request/response uses one connection. Pings run on an otherwise idle machine.',
     '- CPU time is per GB of the single TCP stream. "Whole machine" includes the load tools and interrupts.',
@@ -49,6 +56,33 @@ export function textOf(report: Report): string {
       return `- FAILED: ${setting} ${subject}, round ${round + 1}: ${message}`
     }), '',
   ].join('\n')
+}
+
+/** One line for each target that this run could check. */
+export function targetsOf({ byRound = [] }: Report): string {
+  return byRound.map(ratio => {
+    const { quartiles: [, median], target } = ratio
+    if (target === undefined) return ''
+    const isFloor = rowOf(ratio).better === 'higher'
+    return `Target ${(isFloor ? median >= target : median <= target) ? 'met' : 'missed'}: ${rowOf(ratio).title}, setting `
+      + `${ratio.setting}: ${median.toFixed(2)} of ${ratio.reference} (at ${isFloor ? 'least' : 'most'} ${target})\n`
+  }).join('')
+}
+
+function rowOf({ row }: RoundRatio): Row {
+  return ROWS.find(({ key }) => key === row)!
+}
+
+function ratioSection(ratios: readonly RoundRatio[]): string[] {
+  if (ratios.length === 0) return []
+  return ['## Ratios within each round', '', ...tableOf([
+    ['Metric', 'Setting', 'Subjects', 'Median', 'Quartiles', 'Rounds'],
+    ...ratios.map(ratio => {
+      const [lower, median, upper] = ratio.quartiles
+      return [rowOf(ratio).title, ratio.setting, `${labelOf(ratio.subject)} ÷ ${labelOf(ratio.reference)}`,
+        ratioCell(median, rowOf(ratio).better), `${lower.toFixed(2)}–${upper.toFixed(2)}`, String(ratio.rounds)]
+    }),
+  ]), '']
 }
 
 function roundsMax({ figures }: Report): number {

@@ -1,0 +1,44 @@
+// The ratios that tapmesh is judged by, taken round by round, and their targets.
+import type { Setting } from '../common/hosts.ts'
+import type { RowKey } from './rows.ts'
+import type { Sample } from './session.ts'
+
+type Comparison = Readonly<{ setting: Setting; row: RowKey; subject: string; reference: string; target?: number }>
+
+export type RoundRatio = Comparison & Readonly<{ rounds: number; quartiles: readonly [number, number, number] }>
+
+const COMPARISONS: readonly Comparison[] = [
+  { setting: 'A', row: 'tcp1', subject: 'tapmesh', reference: 'limit', target: 0.8 },
+  { setting: 'B', row: 'tcp1', subject: 'tapmesh', reference: 'kvxlan', target: 0.7 },
+  { setting: 'C', row: 'tcp1', subject: 'tapmesh', reference: 'kvxlan' },
+  { setting: 'A', row: 'rr', subject: 'tapmesh', reference: 'limit', target: 0.75 },
+  { setting: 'A', row: 'ping', subject: 'tapmesh', reference: 'limit', target: 1.4 },
+  { setting: 'A', row: 'tcp1', subject: 'sealed', reference: 'wireguard-go' },
+]
+
+const EARLIER: Readonly<Record<string, string>> = { tapmesh: 'before', sealed: 'sealed-before' }
+
+/** The comparisons above, and every row against `--before`, where both subjects ran in the same round. */
+export function roundRatiosOf(samples: readonly Sample[]): RoundRatio[] {
+  const changes = new Map(samples.flatMap(({ setting, row, subject }) => {
+    const reference = EARLIER[subject]
+    return reference === undefined ? [] : [[`${subject} ${setting} ${row}`, { setting, row, subject, reference }] as const]
+  }))
+  return [...COMPARISONS, ...changes.values()].flatMap(comparison => {
+    const ofRow = samples.filter(({ setting, row }) => setting === comparison.setting && row === comparison.row)
+    const ratios = ofRow.filter(({ subject }) => subject === comparison.subject).flatMap(ours => {
+      const theirs = ofRow.find(({ subject, round }) => subject === comparison.reference && round === ours.round)
+      return theirs === undefined || theirs.value <= 0 ? [] : [ours.value / theirs.value]
+    }).sort((a, b) => a - b)
+    if (ratios.length === 0) return []
+    const quartiles = [quantile(ratios, 0.25), quantile(ratios, 0.5), quantile(ratios, 0.75)] as const
+    return [{ ...comparison, rounds: ratios.length, quartiles }]
+  })
+}
+
+/** Interpolates between the two nearest values. */
+function quantile(sorted: readonly number[], share: number): number {
+  const at = (sorted.length - 1) * share
+  const [below, above] = [sorted[Math.floor(at)]!, sorted[Math.ceil(at)]!]
+  return Number((below + (above - below) * (at % 1)).toPrecision(4))
+}
