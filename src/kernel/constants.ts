@@ -52,6 +52,8 @@ export const PROT_READ_WRITE = 3
 
 // linux/mman.h
 export const MAP_SHARED = 1
+/** MAP_PRIVATE | MAP_FIXED | MAP_ANONYMOUS | MAP_NORESERVE */
+export const MAP_PRIVATE_ANONYMOUS_FIXED = 0x4032
 
 // linux/fs.h
 export const RWF_NOWAIT = 8

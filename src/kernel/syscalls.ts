@@ -3,7 +3,7 @@
 // and throw. In hot calls memory is an address (a plain number below 2^47), because that is the
 // cheapest form to hand over; elsewhere it is a Uint8Array, passed in place.
 import koffi from 'koffi'
-import { AT_FDCWD, MAP_SHARED, PROT_READ_WRITE } from './constants.ts'
+import { AT_FDCWD, EINTR, MAP_PRIVATE_ANONYMOUS_FIXED, MAP_SHARED, PROT_READ_WRITE } from './constants.ts'
 
 const libc = koffi.load('libc.so.6')
 const errno = koffi.errno
@@ -85,6 +85,22 @@ const cMmap = libc.func('intptr_t mmap(uintptr_t, size_t, int, int, int, long)')
 export function mapShared(fd: number, octets: number, offset: number): ArrayBuffer | number {
   const address = BigInt(cMmap(0, octets, PROT_READ_WRITE, MAP_SHARED, fd, offset))
   return address === -1n ? -errno() : koffi.view(address, octets)
+}
+
+/** Replace a range of this process's memory with zeroed pages of its own. */
+export function mapPrivateAt(address: number, bytes: number): void {
+  cMmap(address, bytes, PROT_READ_WRITE, MAP_PRIVATE_ANONYMOUS_FIXED, -1, 0)
+}
+
+/** A buffer over memory that is already mapped, possibly by another thread. */
+export const viewAddress = (address: number, bytes: number): ArrayBuffer => koffi.view(BigInt(address), bytes)
+
+const cPosixFallocate = libc.func('int posix_fallocate(int, long, long)')
+/** Reserve space for a range of a file. Returns 0, or minus errno. */
+export function allocateFile(fd: number, offset: number, bytes: number): number {
+  let error = EINTR
+  while (error === EINTR) error = cPosixFallocate(fd, offset, bytes) as number
+  return 0 - error
 }
 
 const cMunmap = libc.func('int munmap(uintptr_t, size_t)')
