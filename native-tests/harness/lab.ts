@@ -31,6 +31,8 @@ const ENTER = join(ROOT, 'scripts', 'lab.d', 'enter')
 
 /** How the nodes know each other: docs/reference/lab.md. */
 export type Peers = 'cluster' | 'vteps' | 'none'
+/** As in `scripts/lab --help`. */
+export type DaemonAction = 'start' | 'stop' | 'kill' | 'restart' | 'hand-over' | 'planned-restart' | 'crash-restart'
 export type Timers = Partial<Config['timers']>
 export type LabOptions = Readonly<{
   nodes: number
@@ -181,8 +183,8 @@ export class Lab {
     this.#guard = undefined
   }
 
-  /** Start, stop, kill or restart the daemon of a node, and wait until that is done. */
-  async daemon(node: string, what: 'start' | 'stop' | 'kill' | 'restart'): Promise<void> {
+  /** Returns once the daemon has exited or, after a start, once its API responds. */
+  async daemon(node: string, what: DaemonAction): Promise<void> {
     if (what.endsWith('start')) this.#writeTimers(node)
     await this.#lab(['daemon', node, what], UP_TIMEOUT_MS)
   }
