@@ -189,6 +189,12 @@ export class Lab {
     await this.#lab(['daemon', node, what], UP_TIMEOUT_MS)
   }
 
+  /** The PIDs of the standby processes of a node, as the node counts them. */
+  async standbys(node: string): Promise<number[]> {
+    const pids = await this.sh(node, 'grep -slx tapmesh-standby /proc/[0-9]*/comm | cut -d/ -f3')
+    return pids.split('\n').filter(pid => pid !== '').map(Number)
+  }
+
   /** Runs a script while the daemon of `node` is paused, so that the daemon cannot repair a half-made change. */
   async shWithDaemonPaused(node: string, script: string): Promise<string> {
     return this.sh(node, `pid=$(cat /run/tapmesh/tapmesh.pid); trap 'kill -CONT "$pid"' EXIT; kill -STOP "$pid"

@@ -21,6 +21,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
   ],
   full: [
     'package/debian',
+    'daemon/restart-under-load',
     'integrations/databases',
     'services/health services/readiness',
     'package/bare-debian',
