@@ -41,7 +41,7 @@ function procOf(lab: Lab, node: string): string {
 }
 
 /** Of all threads of these daemons, since they started. */
-function cpuMs(lab: Lab, nodes = lab.nodes): number {
+export function cpuMs(lab: Lab, nodes = lab.nodes): number {
   let ns = 0
   for (const threads of nodes.map(node => `${procOf(lab, node)}/task`)) {
     for (const thread of readdirSync(threads)) ns += parseInt(readFileSync(`${threads}/${thread}/schedstat`, 'utf8'))
@@ -185,7 +185,7 @@ async function idleCpuMsPerSecond(lab: Lab): Promise<number> {
   return 1000 * median(await idleLoads(lab, 3, IDLE_WINDOW_MS)) / lab.nodes.length
 }
 
-function residentMegabytes(lab: Lab): number {
+export function residentMegabytes(lab: Lab): number {
   return Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`${procOf(lab, 'node1')}/status`, 'utf8'))![1]) * 1024 / 1e6
 }
 

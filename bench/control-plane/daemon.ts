@@ -12,8 +12,9 @@ import { change } from './change.ts'
 import { deploy, idle, restart, tasks } from './daemon-costs.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
 import { spread } from './spread.ts'
+import { start } from './start.ts'
 
-const MEASUREMENTS = [tasks, deploy, idle, restart, change, spread]
+const MEASUREMENTS = [tasks, deploy, idle, start, restart, change, spread]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 

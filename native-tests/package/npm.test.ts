@@ -28,7 +28,7 @@ lab.test('made: JavaScript and types, without tests', async t => {
   const { stdout } = await plain('sh', '-c', 'tar -tzf "$0"/tapmesh-*.tgz', folder)
   const files = stdout.trim().split('\n')
   for (const file of ['dist/api/cli/main.js', 'dist/api/client.d.ts', 'dist/daemon/runtime/tasks/task-shim.sh',
-    'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin',
+    'dist/api/ui/page/page.js', 'bin/tapmesh', 'bin/tapmesh-plugin', 'dist/third-party-notices.txt',
     'node_modules/cap/build/Release/cap.node',
     'node_modules/raw-socket/build/Release/raw.node']) t.ok(files.includes(`package/${file}`), file)
   t.same(files.filter(file => /(?<!\.d)\.ts$|\.test\.|\.deb$/.test(file)), [])
@@ -66,6 +66,7 @@ lab.test('installed below node_modules, it runs there', async t => {
     'npm install --global --prefix "$0" --no-audit --no-fund "$0"/tapmesh-*.tgz', folder)
   t.equal(code, 0, stderr)
   t.match(await plain(command, '--version'), { code: 0, stdout: /^tapmesh \d+\.\d+\.\d+\n$/ })
+  t.ok(readdirSync(join(folder, 'lib/node_modules/tapmesh/dist/.cache')).length > 0, 'it has a compile cache')
   const settings = join(folder, 'nothing.yaml')
   t.match(await plain(command, 'daemon', '--config', settings),
     { code: 1, stderr: /^tapmesh: config file .* not found; .*\n$/ })

@@ -1,12 +1,13 @@
-// Makes JavaScript of src/: javascript.ts DIRECTORY. Node does not run TypeScript below
-// node_modules, and a package need not load a compiler at each start. Types are blanked out and
-// nothing else, so that a line in an error is still the line in the source.
+// Compiles src/ for a package: javascript.ts DIRECTORY [CACHE]. The command runs from bundles, with its compile cache
+// in CACHE (default: DIRECTORY/.cache). Programs import single modules, such as the client; these only have their types
+// blanked out, which preserves line numbers.
 import {
   copyFileSync, existsSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync,
 } from 'node:fs'
 import { stripTypeScriptTypes } from 'node:module'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { bundlePage } from '../../src/api/ui/assets.ts'
+import { writeBundles } from './bundle/build.ts'
 
 const ROOT = join(import.meta.dirname, '..', '..')
 const SRC = join(ROOT, 'src')
@@ -21,8 +22,8 @@ const PACKAGES = 'packages'
 /** A module of ours, as imports and `new URL()` name it. */
 const MODULE = /(['"])(\.\.?\/[^'"\n]*)\.ts\1/g
 
-const target = process.argv[2]
-if (target === undefined) throw new Error('usage: javascript.ts DIRECTORY')
+const [target, cache = '.cache'] = process.argv.slice(2)
+if (target === undefined) throw new Error('usage: javascript.ts DIRECTORY [CACHE]')
 mkdirSync(target, { recursive: true })
 for (const name of readdirSync(target)) {
   if (name !== PACKAGES) rmSync(join(target, name), { recursive: true, force: true })
@@ -34,7 +35,8 @@ for (const file of files) {
   else copyFileSync(join(SRC, file), join(target, file))
 }
 writeFileSync(join(target, 'api/ui/page/page.js'), await bundlePage())
-console.log(`${files.length} files in ${target}`)
+const entryPoints = await writeBundles({ root: ROOT, main: 'api/cli/main.ts', dist: resolve(target), cache })
+console.log(`${files.length} files and ${entryPoints.length} entry points in ${target}`)
 
 /** @throws Error when a module that it names is not among the files */
 function translate(file: string): void {

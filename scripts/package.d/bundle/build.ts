@@ -1,0 +1,91 @@
+// Bundles a program, and each thread and process that it starts. An entry point NAME.ts becomes NAME.bundle and its
+// launcher, NAME.cjs. A bundle is split into chunks at every import(), so it loads no more code than the source does.
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join, relative } from 'node:path'
+import { crc32 } from 'node:zlib'
+import { build, type BuildOptions, type Metafile, type OutputFile } from 'esbuild'
+import { toChunkFunction } from './chunk-function.ts'
+import { type Chunk, type Extent, type Index, INDEX_OFFSET } from './format.ts'
+import { encodeLines } from './source-lines.ts'
+import { decodeMappings } from './source-map.ts'
+import { adaptSources } from './sources.ts'
+
+/** Loaded from node_modules: koffi finds its addon by its own path, and few daemons log to a terminal. */
+const EXTERNAL = ['koffi', 'pino-pretty']
+const LICENSE = /^(?:licen[cs]e|notice|copying)/i
+const NOTICES = 'third-party-notices.txt'
+const COMMON = { bundle: true, platform: 'node', target: 'node24', logLevel: 'silent' } satisfies BuildOptions
+
+export type BundleOptions = Readonly<{
+  /** The directory with src/ and node_modules/. */
+  root: string
+  /** Relative to src/. */
+  main: string
+  dist: string
+  /** The directory of the compile cache at run time: absolute, or relative to `dist`. */
+  cache: string
+}>
+
+/** @returns the entry points */
+export async function writeBundles({ cache, dist, main, root }: BundleOptions): Promise<string[]> {
+  const entryPoints = new Set([main])
+  const inputs = new Set<string>()
+  for (const entryPoint of entryPoints) {
+    const { metafile, outputFiles } = await build({
+      ...COMMON, absWorkingDir: root, entryPoints: [`src/${entryPoint}`], external: EXTERNAL, format: 'esm',
+      splitting: true, minifySyntax: true, legalComments: 'none', conditions: [], preserveSymlinks: true,
+      banner: { js: '//' }, sourcemap: 'external', sourcesContent: false, outdir: '.', write: false, metafile: true,
+      plugins: [adaptSources(join(root, 'src'), file => entryPoints.add(file))],
+    })
+    const name = entryPoint.replace(/\.ts$/, '')
+    const path = join(dist, name)
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(`${path}.bundle`, pack(`src/${entryPoint}`, metafile, outputFiles))
+    const settings = { dist: relative(dirname(path), dist), cache, name: name.replaceAll('/', '.') }
+    await build({ ...COMMON, absWorkingDir: import.meta.dirname, entryPoints: ['launcher.ts'], format: 'cjs',
+      outfile: `${path}.cjs`, define: { BUILD: JSON.stringify(settings) } })
+    for (const input of Object.keys(metafile.inputs)) inputs.add(input)
+  }
+  writeFileSync(join(dist, NOTICES), noticesOf(root, [...inputs]))
+  return [...entryPoints]
+}
+
+function pack(entryPoint: string, { outputs }: Metafile, files: readonly OutputFile[]): Buffer {
+  const texts = new Map(files.map(({ path, text }) => [basename(path), text]))
+  const modules = Object.keys(outputs).filter(file => file.endsWith('.js'))
+  const sources = [...new Set(modules.flatMap(file => Object.keys(outputs[file]!.inputs)))]
+  const parts: Buffer[] = []
+  let length = 0
+  const add = (part: Buffer): Extent => {
+    parts.push(part)
+    length += part.length
+    return [length - part.length, part.length]
+  }
+  // Chunks are numbered, so that a new version replaces the cache files of the old one.
+  const chunks = modules.map((file): Chunk => {
+    const imports = new Map(outputs[file]!.imports.map(({ external, path }) =>
+      external ? [path, path] : [`./${path}`, String(modules.indexOf(path))]))
+    const code = Buffer.from(toChunkFunction(texts.get(file)!, imports))
+    const map = JSON.parse(texts.get(`${file}.map`)!) as { mappings: string; sources: string[] }
+    const mappings = decodeMappings(map.mappings, map.sources.map(source => sources.indexOf(source)))
+    return { code: add(code), checksum: crc32(code), lines: add(encodeLines(mappings)) }
+  })
+  const index = Buffer.from(JSON.stringify({
+    entry: String(modules.findIndex(file => outputs[file]!.entryPoint === entryPoint)),
+    chunks: Object.fromEntries(chunks.entries()),
+    sources: add(Buffer.from(sources.join('\n'))),
+  } satisfies Index))
+  const header = Buffer.alloc(INDEX_OFFSET)
+  header.writeUInt32LE(index.length)
+  return Buffer.concat([header, index, ...parts])
+}
+
+function noticesOf(root: string, inputs: readonly string[]): string {
+  const packages = new Set(inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []))
+  return ['The .bundle files contain code from these packages.\n', ...[...packages].sort().map(directory => {
+    const read = (file: string): string => readFileSync(join(root, directory, file), 'utf8')
+    const { license, name, version } = JSON.parse(read('package.json')) as Record<string, string>
+    const texts = readdirSync(join(root, directory)).filter(file => LICENSE.test(file)).sort().map(read)
+    return [`==== ${name} ${version} (${license}) ====\n`, ...texts].join('\n')
+  })].join('\n')
+}
