@@ -14,6 +14,8 @@ export type NodeFact = Readonly<{
   role: 'manager' | 'worker'
   /** The mesh says that it is there; a suspect is. */
   isAlive: boolean
+  /** It counts as alive and its tasks serve, but its daemon is restarting and can do nothing. */
+  isRestarting?: boolean
   availability: NodeSpecRow['availability']
   labels: Readonly<Record<string, string>>
   /** Absent: its release does not tell. */

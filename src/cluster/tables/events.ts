@@ -18,13 +18,15 @@ export type Peer = Readonly<{
   state: 'alive' | 'failed' | 'left'
   /** It runs a release without large rows. While there are any, it counts as failed, so nothing is repaired in vain. */
   isLegacy?: boolean
+  /** See TablesOptions. */
+  keepsRows?: boolean
 }>
 
 /** `value` null deletes; deleting what is not there does nothing. */
 export type Write = Readonly<{ table: string; key: string; value: Uint8Array | null }>
 
 export type TablesEvent =
-  /** First of all, once: the own boot epoch is announced, own rows of earlier boots are dropped. */
+  /** First of all, once: the own boot epoch is announced, own rows of earlier boots are dropped or kept. */
   | Readonly<{ type: 'start' }>
   | Readonly<{ type: 'write'; writes: readonly Write[] }>
   /** `from` is null when it came over a stream from where several members may be. */
@@ -36,6 +38,8 @@ export type TablesEvent =
   | Readonly<{ type: 'leave' }>
   /** Another node is taken out for good, up to its boot epoch `epoch`; `check` must allow it. */
   | Readonly<{ type: 'remove'; node: string; epoch: number }>
+  /** This node is about to restart, and asks the others to wait for it. Needs the table `restarts`. */
+  | Readonly<{ type: 'restart'; waitMs: number }>
   /** The process ends: what waits to be persisted is. */
   | Readonly<{ type: 'stop' }>
 
@@ -55,6 +59,8 @@ export type ReplicaMeta = Readonly<{
   awayMs: number
   /** what time it was, for the cluster, when most of it was here last */
   contactMs: number
+  /** ids of the other nodes whose rows were shown */
+  present?: readonly string[] | undefined
 }>
 
 export type Restored = Readonly<{ meta: ReplicaMeta; rows: Iterable<StoredRow> }>
@@ -84,6 +90,8 @@ export type TablesEffect =
   | Readonly<{ type: 'changed'; changes: readonly Change[] }>
   /** This node's boot epoch had to be raised: the membership must tell the new one. */
   | Readonly<{ type: 'epoch'; epoch: number }>
+  /** The ids of the nodes that are waited for have changed. */
+  | Readonly<{ type: 'restarting'; nodes: ReadonlySet<string> }>
   /** For the log. */
   | Readonly<{ type: 'notice'; notice: Notice }>
 
@@ -113,4 +121,9 @@ export type TablesOptions = Readonly<{
   /** the proof of a row that is about to be written here */
   prove?: (row: Row) => Uint8Array
   restored?: Restored
+  /**
+   * A restart changes nothing for readers: the own rows are written again in the new boot, so their writers must delete
+   * those that are outdated, and the rows of nodes that were present are shown from the start.
+   */
+  keepsRows?: boolean
 }>

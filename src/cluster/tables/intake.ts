@@ -7,6 +7,7 @@ import type { Entry } from './merkle-tree.ts'
 import { FUTURE_MAX_MS, type OwnRows } from './own-rows.ts'
 import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { RESTARTS_TABLE } from './restarts.ts'
 import type { AgedRow } from './row-codec.ts'
 import { compareRows, ownerOfKey, type Row } from './rows.ts'
 
@@ -123,7 +124,8 @@ export class Intake {
     clock.observe(row.stamp)
     if (row.table === EPOCHS_TABLE && ownerOfKey(row.key) === node) this.#own.end(row)
     const before = row.table === EPOCHS_TABLE ? this.#membership.epochOf(row) : null
-    replica.put(row, bornRunMs(runMs, ageMs), this.#parts)
+    const entry = replica.put(row, bornRunMs(runMs, ageMs), this.#parts)
+    if (row.table === RESTARTS_TABLE) this.#membership.restarts.announced(entry)
     if (row.table === EPOCHS_TABLE) this.#membership.epochCame(row, before)
   }
 }

@@ -9,9 +9,10 @@ import type { Digests } from './digests.ts'
 import type { Gossiper } from './gossip.ts'
 import { hashText } from './hash.ts'
 import type { Intake } from './intake.ts'
-import type { Item, RowsItem } from './item-codec.ts'
+import type { Item, Root, RowsItem } from './item-codec.ts'
 import type { Membership } from './membership.ts'
 import type { Parts } from './parts.ts'
+import { RESTARTS_TABLE } from './restarts.ts'
 
 /** Senders whose messages are told from copies of them. */
 const WINDOWS_MAX = 4096
@@ -137,8 +138,17 @@ export class Mailbox {
     else this.#digests.differed(from)
   }
 
+  #compare(from: string, roots: readonly Root[]): void {
+    const peer = this.#membership.peer(from)!
+    this.#digests.compare(from, roots)
+    const owner = this.#parts.replica.owners.get(peer.node)
+    if (owner !== undefined && this.#antiEntropy.isEqual(roots)) owner.equalEpoch = peer.epoch
+    const announcements = roots.filter(({ table }) => table === RESTARTS_TABLE)
+    if (this.#antiEntropy.isEqual(announcements)) this.#membership.restarts.agreed(peer)
+  }
+
   #answer(from: string, { flags }: Header, items: readonly Item[]): void {
-    for (const item of items) if (item.kind === 'roots') this.#digests.compare(from, item.roots)
+    for (const item of items) if (item.kind === 'roots') this.#compare(from, item.roots)
     const rest = items.filter(item => item.kind !== 'rows' || !item.isNews)
     if (rest.length === 0) return
     // Only who saw a difference says more than its roots. What follows may be lost: ask again soon.

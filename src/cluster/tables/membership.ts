@@ -3,11 +3,16 @@
 import { decodeOwnerEpoch, isDead, type OwnerEpoch } from './epochs.ts'
 import type { Peer } from './events.ts'
 import { hashText } from './hash.ts'
-import { EPOCH_GRACE_MS, LEFT_GRACE_MS, type Owner } from './owners.ts'
+import { EPOCH_GRACE_MS, KEPT_GRACE_MS, LEFT_GRACE_MS, type Owner } from './owners.ts'
 import type { Parts } from './parts.ts'
+import { Restarts } from './restarts.ts'
 import { ownerOfKey, type Row } from './rows.ts'
 
+/** How often a grace checks whether the rows of the new boot have arrived. */
+const GRACE_LOOK_MS = 200
+
 export class Membership {
+  readonly restarts: Restarts
   readonly #parts: Parts
   readonly #peers = new Map<string, Peer>()
   /** owners with a grace that ends, or that left */
@@ -15,6 +20,7 @@ export class Membership {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.restarts = new Restarts(parts)
   }
 
   peer(name: string): Peer | undefined {
@@ -83,6 +89,12 @@ export class Membership {
     return here * 2 > all
   }
 
+  /** Ids of the other nodes whose rows are shown. */
+  present(): string[] {
+    const { node, replica } = this.#parts
+    return [...replica.owners.all()].filter(owner => owner.isPresent && owner.node !== node).map(owner => owner.node)
+  }
+
   epochOf(row: Row): OwnerEpoch | null {
     return this.#parts.replica.owners.get(ownerOfKey(row.key))?.current ?? null
   }
@@ -93,8 +105,9 @@ export class Membership {
     const owner = replica.owners.of(ownerOfKey(row.key))
     const epoch = decodeOwnerEpoch(row)?.epoch ?? 0
     const isLater = before !== null && epoch > before.epoch
-    const hasBegunAnew = !isDead(row) && owner.isAlive && isLater
+    const hasBegunAnew = !isDead(row) && owner.isPresent && isLater && owner.node !== this.#parts.node
     if (hasBegunAnew && nowMs >= owner.graceUntilMs) this.#grace(owner)
+    this.restarts.follow(owner)
     this.dropVoid(owner)
     replica.reshow(owner, nowMs)
   }
@@ -114,11 +127,19 @@ export class Membership {
     }
   }
 
-  /** End the graces that are over. */
-  upkeep(): void {
+  /** End the graces that are over. @returns names of the peers to ask for the rows of their new boot */
+  upkeep(): string[] {
     const { nowMs, replica, timers } = this.#parts
+    const asked: string[] = []
     for (const owner of this.#waiting) {
       const isLeft = owner.peer?.state === 'left'
+      if (!isLeft && mayKeepRows(owner) && nowMs < owner.graceUntilMs) {
+        if (!owner.lacksRows) owner.graceUntilMs = 0
+        else {
+          if (owner.isAlive) asked.push(owner.peer!.name)
+          timers.soon('upkeep', nowMs + GRACE_LOOK_MS)
+        }
+      }
       const dueMs = isLeft ? owner.peerSinceMs + LEFT_GRACE_MS : owner.graceUntilMs
       if (nowMs < dueMs) {
         timers.soon('upkeep', dueMs)
@@ -129,6 +150,7 @@ export class Membership {
       this.dropVoid(owner)
       replica.reshow(owner, nowMs)
     }
+    return asked
   }
 
   #set(peer: Peer, before: Peer | undefined): void {
@@ -143,11 +165,11 @@ export class Membership {
     // A node may come back under another name; then the one that is alive counts.
     const isOther = owner.peer !== null && owner.peer.name !== peer.name
     if (isOther && owner.isAlive && peer.state !== 'alive') return
-    const wasAlive = owner.isAlive
-    const hasBegunAnew = wasAlive && peer.state === 'alive' && peer.epoch > owner.newestEpoch
+    const hasBegunAnew = owner.isPresent && peer.state === 'alive' && peer.epoch > owner.newestEpoch
     if (owner.peer?.state !== peer.state) owner.peerSinceMs = nowMs
     owner.peer = peer
-    if (!owner.isAlive) owner.graceUntilMs = 0
+    this.restarts.follow(owner)
+    if (!owner.isPresent) owner.graceUntilMs = 0
     if (hasBegunAnew && nowMs >= owner.graceUntilMs) this.#grace(owner)
     if (peer.state === 'left') this.#wait(owner, nowMs + LEFT_GRACE_MS)
     replica.reshow(owner, nowMs)
@@ -170,14 +192,19 @@ export class Membership {
   }
 
   #grace(owner: Owner): void {
-    owner.graceUntilMs = this.#parts.nowMs + EPOCH_GRACE_MS
-    this.#wait(owner, owner.graceUntilMs)
+    const { nowMs } = this.#parts
+    owner.graceUntilMs = nowMs + (mayKeepRows(owner) ? KEPT_GRACE_MS : EPOCH_GRACE_MS)
+    this.#wait(owner, mayKeepRows(owner) ? nowMs + GRACE_LOOK_MS : owner.graceUntilMs)
   }
 
   #wait(owner: Owner, untilMs: number): void {
     this.#waiting.add(owner)
     this.#parts.timers.soon('upkeep', untilMs)
   }
+}
+
+function mayKeepRows({ peer }: Owner): boolean {
+  return peer === null || peer.keepsRows === true
 }
 
 /** Members without a node id do not know of tables: foreign ones, or such as have just come. */

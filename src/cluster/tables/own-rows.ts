@@ -8,6 +8,7 @@ import type { Write } from './events.ts'
 import type { Membership } from './membership.ts'
 import type { Parts } from './parts.ts'
 import { LARGE_TOTAL_OCTETS_MAX, OWNER_ROWS_MAX, ROWS_MAX } from './replica.ts'
+import { RESTARTS_TABLE } from './restarts.ts'
 import { isKey } from './row-codec.ts'
 import { compareRows, EPOCH_MAX, NO_OCTETS, ownerOfKey, PROOF_OCTETS_MAX, type Row, VALUE_OCTETS_MAX } from './rows.ts'
 
@@ -64,7 +65,15 @@ export class OwnRows {
   }
 
   start(): void {
+    if (this.#parts.options.keepsRows === true) this.#rewrite()
     this.#announce(true)
+  }
+
+  announceRestart(waitMs: number): void {
+    if (this.#hasLeft) return
+    const key = `${this.#parts.node}/${Math.ceil(waitMs)}`
+    this.#put(RESTARTS_TABLE, key, null)
+    this.#membership.restarts.announced(this.#parts.replica.get(RESTARTS_TABLE, key)!)
   }
 
   /**
@@ -152,7 +161,7 @@ export class OwnRows {
   }
 
   #raise(row: Row): void {
-    const { counters, node, random, replica } = this.#parts
+    const { counters, random } = this.#parts
     const from = this.#parts.epoch
     const said = Math.max(row.stamp.epoch, decodeOwnerEpoch(row)?.epoch ?? 0)
     const to = said + 1 + pick(random, EPOCH_STEP_MAX)
@@ -164,9 +173,15 @@ export class OwnRows {
     this.#parts.epoch = to
     this.#parts.effects.push({ type: 'epoch', epoch: to })
     this.#parts.notice({ what: 'epoch-raised', from, to })
+    this.#rewrite()
+    this.#announce(!this.#hasLeft)
+  }
+
+  /** Writes all own rows again in the current boot. */
+  #rewrite(): void {
+    const { node, replica } = this.#parts
     const rows = [...replica.owners.of(node).entries].map(entry => entry.row)
     for (const { table, key, value } of rows) if (value !== null) this.#put(table, key, value)
-    this.#announce(!this.#hasLeft)
   }
 
   /** Say which boot of this node is current. Rows of earlier ones are void from here on. */

@@ -1,5 +1,5 @@
 // Who owns rows, and whether they are to be shown: a row of an owner-keyed table is, while its
-// owner is alive and still in the boot in which it wrote it.
+// owner is alive or restarting, and still in the boot in which it wrote it.
 import type { OwnerEpoch } from './epochs.ts'
 import type { Peer } from './events.ts'
 import type { Entry } from './merkle-tree.ts'
@@ -7,6 +7,8 @@ import { compareRows } from './rows.ts'
 
 /** Rows of the boot before stay shown for so long, until the owner has written them again. */
 export const EPOCH_GRACE_MS = 800
+/** The same for an owner that keeps its rows. This grace ends as soon as they have all arrived. */
+export const KEPT_GRACE_MS = 30_000
 /** A member is taken for missing until it has been back for so long: others must catch up first. */
 export const RETURN_HOLD_MS = 10 * 60_000
 /** Rows of a member that left without a word to the tables are kept for so long. */
@@ -24,6 +26,10 @@ export class Owner {
   peerSinceMs = 0
   /** until then rows of earlier boots are shown and kept; 0: there is no such time */
   graceUntilMs = 0
+  /** The last boot in which its tables were found equal to this node's. */
+  equalEpoch = 0
+  /** Set while it is waited for: see restarts.ts. `epoch` is the boot that ends. */
+  restart: Readonly<{ epoch: number; untilMs: number; isAssumed: boolean }> | null = null
 
   constructor(node: string) {
     this.node = node
@@ -31,6 +37,17 @@ export class Owner {
 
   get isAlive(): boolean {
     return this.peer?.state === 'alive'
+  }
+
+  get isPresent(): boolean {
+    return this.isAlive || this.restart !== null
+  }
+
+  /** Whether a row of an earlier boot may still be replaced by one that is on its way. */
+  get lacksRows(): boolean {
+    const { newestEpoch } = this
+    return this.equalEpoch < newestEpoch
+      && [...this.entries].some(({ row }) => row.value !== null && row.stamp.epoch < newestEpoch)
   }
 
   /** Boot epoch below which rows are void. */
@@ -57,7 +74,7 @@ export class Owner {
   }
 
   shows(epoch: number, nowMs: number): boolean {
-    if (!this.isAlive || this.isGone(epoch)) return false
+    if (!this.isPresent || this.isGone(epoch)) return false
     return epoch >= this.newestEpoch || nowMs < this.graceUntilMs
   }
 

@@ -33,6 +33,8 @@ export class Parts {
   /** wall clock of this step */
   wallMs: number
   readonly #earlierRunMs: number
+  /** How long this replica was not running before this start, by this machine's wall clock. */
+  readonly downMs: number
 
   constructor(options: TablesOptions, nowMs: number) {
     this.options = options
@@ -46,8 +48,8 @@ export class Parts {
     this.#earlierRunMs = meta?.runMs ?? 0
     this.replica = new Replica(options.node, options.tables, this.runMs)
     this.clock = new HybridClock({ ms: meta?.hlcMs ?? 0, counter: meta?.hlcCounter ?? 0 })
-    const downMs = meta === undefined ? 0 : Math.max(0, this.wallMs - meta.wallMs)
-    this.away = new Away(nowMs, (meta?.awayMs ?? 0) + downMs, meta?.contactMs ?? 0)
+    this.downMs = meta === undefined ? 0 : Math.max(0, this.wallMs - meta.wallMs)
+    this.away = new Away(nowMs, (meta?.awayMs ?? 0) + this.downMs, meta?.contactMs ?? 0)
     for (const stored of options.restored?.rows ?? []) {
       this.replica.restore(stored, this)
       this.clock.observe(stored.row.stamp)

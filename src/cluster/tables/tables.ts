@@ -27,6 +27,9 @@ const MARK_MS = 10 * 60_000
 /** Tombstones are kept while a member is missing, but not more than this. */
 const TOMBSTONES_MAX = 65_536
 
+/** How often peers are asked whether they have this node's announcement of a restart. */
+const INFORM_MS = 100
+
 /** How a peer looks from here. */
 type PeerView = Readonly<{
   name: string
@@ -57,6 +60,7 @@ export class Tables {
   readonly #post: Post
   readonly #gossiper: Gossiper
   readonly #bulk: Bulk
+  readonly #antiEntropy: AntiEntropy
   readonly #digests: Digests
   readonly #mailbox: Mailbox
   #mustPersist = false
@@ -79,7 +83,7 @@ export class Tables {
     }, counters)
     this.#gossiper = new Gossiper(this.#post, timers, random)
     this.#bulk = new Bulk(replica, this.#post, timers, parts.ageMs)
-    const antiEntropy = new AntiEntropy({
+    const antiEntropy = this.#antiEntropy = new AntiEntropy({
       replica, held, counters, ageMs: parts.ageMs, post: this.#post, bulk: this.#bulk,
     })
     this.#digests = new Digests(parts, antiEntropy, this.#gossiper)
@@ -156,6 +160,22 @@ export class Tables {
     })
   }
 
+  /** The nodes that are waited for, by id: for how much longer, and whether they have not announced it. */
+  restarts(nowMs: number): Map<string, Readonly<{ leftMs: number; isAssumed: boolean }>> {
+    return new Map(Array.from(this.#membership.restarts.awaited, ({ node, restart }) =>
+      [node, { leftMs: Math.max(0, restart!.untilMs - nowMs), isAssumed: restart!.isAssumed }]))
+  }
+
+  /** No running peer lacks this node's announcement of a restart. */
+  get isRestartKnown(): boolean {
+    return this.#membership.restarts.uninformed().length === 0
+  }
+
+  /** No other node's rows are shown. */
+  get isAlone(): boolean {
+    return this.#membership.present().length === 0
+  }
+
   /** This node has left, or was taken out: it writes nothing any more. */
   get hasLeft(): boolean {
     return this.#own.hasLeft
@@ -185,6 +205,9 @@ export class Tables {
       case 'tick': return
       case 'leave': return this.#own.leave()
       case 'remove': return this.#own.remove(event.node, event.epoch)
+      case 'restart':
+        this.#own.announceRestart(event.waitMs)
+        return this.#parts.timers.soon('inform', this.#parts.nowMs + 1)
       case 'stop': {
         this.#mustPersist = true
       }
@@ -204,11 +227,26 @@ export class Tables {
     const { came, went } =
       this.#membership.set(peers.map(peer => excluded.includes(peer) ? { ...peer, state: 'failed' } : peer))
     if (came.length === 0 && went.length === 0) return
+    this.#presenceChanged()
     for (const name of went) this.#digests.forget(name)
     const wasAlone = this.#gossiper.peers.length === 0
     this.#gossiper.setPeers(this.#parts.nowMs, this.#membership.alive())
     if (wasAlone) this.#own.tellAll()
     this.#digests.greet(came)
+  }
+
+  /** The next start needs to know who is present. */
+  #presenceChanged(): void {
+    const { nowMs, options, timers } = this.#parts
+    if (options.keepsRows === true) timers.soon('persist', nowMs + PERSIST_MS)
+  }
+
+  /** A peer answers an empty message with its digests, which show whether it has the announcement. */
+  #inform(): void {
+    const { nowMs, timers } = this.#parts
+    const names = this.#membership.restarts.uninformed()
+    for (const name of names) this.#antiEntropy.hail(nowMs, name)
+    if (names.length > 0) timers.soon('inform', nowMs + INFORM_MS)
   }
 
   #runTimers(): void {
@@ -220,8 +258,10 @@ export class Tables {
       this.#release()
       this.#digests.tick()
     }
+    if (timers.take('inform', nowMs)) this.#inform()
+    if (timers.take('restart', nowMs)) this.#membership.restarts.expire()
     if (timers.take('upkeep', nowMs)) {
-      this.#membership.upkeep()
+      for (const name of this.#membership.upkeep()) this.#antiEntropy.hail(nowMs, name)
       this.#purgeTombstones()
     }
     if (timers.take('persist', nowMs) || timers.take('mark', nowMs)) this.#mustPersist = true
@@ -292,6 +332,11 @@ export class Tables {
     if (this.#mustPersist) all.push({ type: 'persist', change: this.#persist() })
     else if (replica.dirty > 0) timers.soon('persist', nowMs + PERSIST_MS)
     this.#mustPersist = false
+    const { restarts } = this.#membership
+    if (restarts.takeChange()) {
+      all.push({ type: 'restarting', nodes: new Set(Array.from(restarts.awaited, ({ node }) => node)) })
+      this.#presenceChanged()
+    }
     const changes = replica.takeChanges()
     if (changes.length > 0) all.push({ type: 'changed', changes })
     return [...all, ...effects, ...this.#post.take()]
@@ -309,6 +354,7 @@ export class Tables {
       meta: {
         epoch, hlcMs: ms, hlcCounter: counter, runMs, wallMs,
         awayMs: away.awayMs(nowMs), contactMs: away.contactMs,
+        ...this.#parts.options.keepsRows === true && { present: this.#membership.present() },
       },
     }
   }

@@ -7,6 +7,7 @@ import { isAddress, parsePrefix } from '../../base/ip.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../../base/log.ts'
 import { ROTATE_GAP_MS } from '../../cluster/identity/keyring.ts'
 import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
+import { RESTART_MAX_MS } from '../../cluster/tables/restarts.ts'
 import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
 import { FLOWS_DEFAULT, FLOWS_MAX } from '../../path/conntrack/memory.ts'
 import { WORKERS_MAX } from '../../path/steering.ts'
@@ -171,6 +172,8 @@ export const configSchema = z.strictObject({
     failureDetectionMultiplier: z.number().min(1).max(60).default(1).describe('Multiplies the time before an '
       + 'unresponsive node is suspected and declared dead. Raise it for overloaded hosts, and use the same value on '
       + 'all nodes.'),
+    restartSeconds: z.number().min(1).max(RESTART_MAX_MS / 1000).default(60).describe('Time allowed for a planned '
+      + 'restart of this daemon. Until it has passed, forwarding continues and other nodes do not move its tasks.'),
     reconcileSeconds: z.number().min(0.5).max(3600).default(10)
       .describe('Interval at which the daemon checks and repairs devices, routes, rules and mounts.'),
     keyRotationGapSeconds: z.number().min(1).max(3600).default(ROTATE_GAP_MS / 1000)

@@ -36,6 +36,7 @@ const replicaMeta = z.object({
   wallMs: z.number(),
   awayMs: z.number().min(0),
   contactMs: z.number().min(0),
+  present: z.array(z.string()).optional(),
 }) satisfies z.ZodType<ReplicaMeta>
 
 const utf8 = new TextEncoder()

@@ -2,6 +2,7 @@
 // into it. One membership at a time; between two of them there is none, and then what it takes
 // (certificates, gossip, store) is not loaded either.
 import { rmSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
@@ -36,6 +37,10 @@ import { Watchers } from './watch.ts'
 
 const CLUSTER_NAME = 'tapmesh'
 const JOIN_TIMEOUT_MS = 15_000
+/** How long a planned restart waits for the other nodes to confirm its announcement. */
+const ANNOUNCE_TIMEOUT_MS = 3000
+/** How long a start waits for the other nodes' changes. It then goes on with the rows from its disk. */
+const ROWS_TIMEOUT_MS = 5000
 
 const hasIdentity = (stateDirectory: string): boolean => isThere(`${stateDirectory}/identity`)
 
@@ -90,6 +95,33 @@ export class Cluster {
   stop(): Promise<void> {
     this.#isStopped = true
     return this.#close()
+  }
+
+  /**
+   * Asks the other nodes to wait `timers.restartSeconds` for this one. Settles when they have confirmed that, or after
+   * ANNOUNCE_TIMEOUT_MS, and never rejects. Call it before stopping anything.
+   */
+  async announceRestart(): Promise<void> {
+    const { config: { timers: { restartSeconds } }, log } = this.#host
+    if (this.#life === null) return
+    try {
+      const isConfirmed = await this.#life.node.announceRestart(restartSeconds * 1000, ANNOUNCE_TIMEOUT_MS)
+      await nextTurn() // the orchestrator withdraws the tasks that have not started
+      if (isConfirmed) log.info({ seconds: restartSeconds }, 'restart announced to the cluster')
+      else log.warn({ seconds: restartSeconds }, 'restart announced, but not all nodes confirmed it')
+    } catch (error) {
+      log.error({ err: error }, 'failed to announce the restart; other nodes may move the tasks of this node')
+    }
+  }
+
+  /**
+   * Read it after start(). Settles when this node has the changes that it missed and has acted on them: at once if it
+   * is alone or in no cluster, and after ROWS_TIMEOUT_MS at the latest. It never rejects.
+   */
+  get rowsLoaded(): Promise<void> {
+    const life = this.#life
+    if (life === null) return Promise.resolve()
+    return life.node.until(() => life.isCaughtUp || life.node.tables.isAlone, ROWS_TIMEOUT_MS).then(() => nextTurn())
   }
 
   /** The underlay may have another address now. */

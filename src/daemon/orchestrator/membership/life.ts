@@ -73,6 +73,7 @@ export class ClusterLife implements ClusterLink {
       onTls: socket => this.trust.server.accept(socket),
       onOther: octets => this.reachCaller.hear(octets),
       onRows: changes => this.#changed(changes),
+      onRestarting: nodes => this.#restartingChanged(nodes),
       onMembers: left => this.#membersChanged(left),
       onTunnel: (from, octets) => this.health.tunnels.spoken(from, octets),
       onRemoved, onDrain: (from, octets) => host.onDrain(this, from, octets),
@@ -231,7 +232,7 @@ export class ClusterLife implements ClusterLink {
       port: config.underlay.port, meshPort: config.mesh.port,
       joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
       remoteChecksum: config.plane.remoteChecksum && config.underlay.udpChecksum,
-      labels: ownLabels(before?.labels, this.sealing.hasCipher),
+      labels: ownLabels(undefined, this.sealing.hasCipher),
       resources: { memoryOctets: totalmem(), nanoCpus: cpus().length * 1e9 },
     }
   }
@@ -264,6 +265,12 @@ export class ClusterLife implements ClusterLink {
   #publish(): void {
     this.#host.plane.publisher.publish()
     this.#pending.splice(0).forEach(change => this.#notify(change)) // the packet path has them, too
+  }
+
+  #restartingChanged(nodes: ReadonlySet<string>): void {
+    this.records.setRestarting(nodes)
+    this.health.follow()
+    this.#followers.schedule()
   }
 
   #membersChanged(left: string | null): void {

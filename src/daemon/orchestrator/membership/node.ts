@@ -58,6 +58,8 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** A datagram of another protocol, perhaps; false: it is for the mesh. */
   onOther?: (octets: Uint8Array) => boolean
   onRows: (changes: readonly Change[]) => void
+  /** The nodes that are waited for have changed. */
+  onRestarting: (nodes: ReadonlySet<string>) => void
   /** @param from id of the node at whose address it began, null where there is none */
   onDrain: (from: string | null, octets: Uint8Array) => void
   /** A message about the tunnels between that member and this node. */
@@ -80,6 +82,8 @@ export class ClusterNode {
   readonly #joined = Promise.withResolvers<void>()
   readonly #gone = Promise.withResolvers<void>()
   readonly #waiting: TablesEvent[] = []
+  /** Called after each step of the tables. */
+  readonly #checks = new Set<() => void>()
   readonly #crowded: RateLimitedLog
   readonly #conflicts: RateLimitedLog
   readonly #twins: RateLimitedLog
@@ -114,7 +118,7 @@ export class ClusterNode {
     })
     this.tables = new Tables({
       name, node: nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
-      check: parts.check, prove: parts.prove,
+      check: parts.check, prove: parts.prove, keepsRows: true,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
   }
@@ -150,6 +154,21 @@ export class ClusterNode {
   /** Settles when somebody has answered, or on `close`; rejects with the last reason when the time is over. */
   async joined(timeoutMs: number): Promise<void> {
     if (!await settlesWithin(this.#joined.promise, timeoutMs, this.#parts.clock)) throw new Error(this.#joinFailure)
+  }
+
+  /** Asks the others to wait for this node. @returns whether they all confirmed that within `timeoutMs` */
+  announceRestart(waitMs: number, timeoutMs: number): Promise<boolean> {
+    this.#step({ type: 'restart', waitMs })
+    return this.until(() => this.tables.isRestartKnown, timeoutMs)
+  }
+
+  /** Whether the tables meet a condition, or are closed, within `timeoutMs`. */
+  async until(holds: () => boolean, timeoutMs: number): Promise<boolean> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const check = (): void => { if (this.#isClosed || holds()) resolve() }
+    this.#checks.add(check)
+    check()
+    return settlesWithin(promise, timeoutMs, this.#parts.clock).finally(() => this.#checks.delete(check))
   }
 
   write(writes: readonly Write[]): void {
@@ -202,6 +221,7 @@ export class ClusterNode {
     this.#isClosed = true
     this.#alarm.clear()
     this.#joined.resolve()
+    for (const check of this.#checks) check()
     for (const limited of [this.#crowded, this.#conflicts, this.#twins]) limited.close()
     await this.#driver.close()
   }
@@ -264,14 +284,16 @@ export class ClusterNode {
       this.#isBusy = false
     }
     this.#alarm.set(this.tables.nextMs() - clock.nowMs(), () => this.#step({ type: 'tick' }))
+    for (const check of this.#checks) check()
   }
 
   #do(effect: TablesEffect): void {
-    const { log, nodeId, onRows, store } = this.#parts
+    const { log, nodeId, onRestarting, onRows, store } = this.#parts
     switch (effect.type) {
       case 'persist': return store.save(effect.change)
       case 'send': return this.send(effect.to, effect.octets, effect.reliable)
       case 'changed': return onRows(effect.changes)
+      case 'restarting': return onRestarting(effect.nodes)
       case 'epoch':
         this.#epoch = effect.epoch
         return this.#driver.handle({ type: 'meta',
@@ -314,7 +336,8 @@ function tablePeers(mesh: Mesh, self: string): Peer[] {
     const meta = decodeMeta(member.meta)
     if (meta === null || member.name === self) return []
     const state = member.state === 'left' ? 'left' : member.state === 'dead' ? 'failed' : 'alive'
-    return [{ name: member.name, node: meta.id, epoch: meta.epoch, state, isLegacy: meta.large !== true }]
+    return [{ name: member.name, node: meta.id, epoch: meta.epoch, state, isLegacy: meta.large !== true,
+      keepsRows: meta.keeps === true }]
   })
 }
 
@@ -337,12 +360,14 @@ const shape = z.object({
   epoch: z.int().min(1).max(0xffff_ffff),
   /** It reads large rows. */
   large: z.boolean().optional(),
+  /** It keeps its rows when it restarts. */
+  keeps: z.boolean().optional(),
 })
 
-type NodeMeta = Readonly<{ id: string; epoch: number; large?: boolean }>
+type NodeMeta = Readonly<{ id: string; epoch: number; large?: boolean; keeps?: boolean }>
 
 function encodeMeta({ id, epoch }: NodeMeta): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true }))
+  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true }))
 }
 
 /** null: this member is no node of ours, but another program that speaks the same gossip. */

@@ -5,13 +5,14 @@ import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { SIGNED_CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SIGNED_SERVICE_TABLES } from '../../../cluster/services/rows.ts'
 import { EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
+import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
 import { decodeRow, nodeRow, TABLE_CLUSTER, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 
 /** What only managers may say. */
 const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, ...SIGNED_SERVICE_TABLES, ...SIGNED_CONTENT_TABLES]
 /** Tables in which nobody may speak for another node. */
-const PROVEN = [TABLE_NODE, EPOCHS_TABLE, TABLE_SEALING]
+const PROVEN = [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]
 
 /** Why a row that came from elsewhere is not taken; null when it is. */
 export function rowFault(trust: Trust, row: Row): string | null {

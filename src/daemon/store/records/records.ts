@@ -48,6 +48,8 @@ export type Known<T> = T & Readonly<{ key: string; hidden: boolean; stamp: bigin
 export class ClusterRecords {
   /** By node id. */
   readonly nodes = new WatchedMap<Known<NodeRow>>()
+  /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
+  readonly restarting = new WatchedMap<true>()
   /** By network id. */
   readonly networks = new WatchedMap<Known<NetworkRow>>()
   /** By node id. */
@@ -84,7 +86,9 @@ export class ClusterRecords {
 
   constructor() {
     const { facts } = this
-    for (const table of [this.nodes, this.nodeSpecs]) table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
+    for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
+      table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
+    }
     this.rollouts.watch((id, row) => facts.rollouts.put(id, row && plainRow(row)))
     this.tasks.watch((key, row) => facts.tasks.put(key, row && { ...plainRow(row),
       id: key.slice(key.indexOf('/') + 1), node: ownerOf(key), isHidden: row.hidden }))
@@ -122,6 +126,11 @@ export class ClusterRecords {
     }
   }
 
+  setRestarting(nodes: ReadonlySet<string>): void {
+    for (const id of this.restarting.keys()) if (!nodes.has(id)) this.restarting.delete(id)
+    for (const id of nodes) if (!this.restarting.has(id)) this.restarting.set(id, true)
+  }
+
   /** The endpoints of a network that are there now. */
   endpointsOf(networkId: string): Known<EndpointRow>[] {
     return [...this.endpoints.values()].filter(one => one.network === networkId && !one.hidden)
@@ -133,6 +142,7 @@ export class ClusterRecords {
     return node && {
       id, name: node.name, role: node.role, isAlive: !node.hidden, availability: spec?.availability ?? 'active',
       labels: { ...node.labels, ...spec?.labels }, resources: node.resources, joinedAt: node.joinedAt,
+      ...this.restarting.has(id) && { isRestarting: true },
     }
   }
 

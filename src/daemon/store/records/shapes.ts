@@ -8,6 +8,7 @@ import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SERVICE_TABLES, TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
 import type { TableSpec } from '../../../cluster/tables/events.ts'
+import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 
 export const TABLE_NODE = 'node'
 export const TABLE_NETWORK = 'network'
@@ -40,6 +41,7 @@ export const SHARED_TABLES: readonly TableSpec[] = [
   ...SERVICE_TABLES,
   ...CONTENT_TABLES,
   { name: TABLE_SEALING, owned: true },
+  { name: RESTARTS_TABLE, owned: true },
 ]
 
 /** What the kernel takes: __NEW_UTS_LEN of linux/utsname.h. */

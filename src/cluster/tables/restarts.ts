@@ -1,0 +1,132 @@
+// Nodes that are waited for because they restart: their rows stay shown, whatever the membership reports.
+//
+// An announcement is a tombstone in the table `restarts`, with the key "NODE/MILLISECONDS". Tombstones are the only
+// rows that travel and are stored with their age, so every node finds the same deadline without comparing clocks.
+// Like any row, it is void once its owner has started again.
+//
+// A node that starts may have missed announcements, so it assumes one for each node that was present when it stopped.
+import type { Peer } from './events.ts'
+import type { Entry } from './merkle-tree.ts'
+import type { Owner } from './owners.ts'
+import type { Parts } from './parts.ts'
+import { ownerOfKey } from './rows.ts'
+
+export const RESTARTS_TABLE = 'restarts'
+/** The longest restart that is waited for. */
+export const RESTART_MAX_MS = 3_600_000
+/** How long an assumption lasts after an unannounced stop. After an announced one, it lasts until the own deadline. */
+export const ASSUMED_MS = 10_000
+/** When the tables show that a wait is over, the membership has this long to report the node alive. */
+export const MEMBERSHIP_LAG_MS = 2000
+
+export class Restarts {
+  readonly #parts: Parts
+  readonly #awaited = new Set<Owner>()
+  /** By node id: the boot in which each was when this node stopped. */
+  readonly #epochsBefore = new Map<string, number>()
+  /** Names of the peers that have this node's announcement. */
+  readonly #informed = new Set<string>()
+  #isChanged = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    const { downMs, node, nowMs, options: { keepsRows, restored }, replica, runMs } = parts
+    const entries = [...replica.table(RESTARTS_TABLE)?.tree.entries() ?? []]
+    for (const entry of entries) replica.renew(entry, entry.bornRunMs - downMs, runMs)
+    const own = entries.filter(({ row }) => ownerOfKey(row.key) === node)
+    const untilMs = Math.max(nowMs + ASSUMED_MS, ...own.map(entry => this.#deadlineOf(entry)))
+    for (const id of keepsRows === true ? restored?.meta.present ?? [] : []) {
+      const owner = replica.owners.get(id)
+      if (owner?.current?.isActive !== true) continue
+      this.#epochsBefore.set(id, owner.newestEpoch)
+      this.#set(owner, { epoch: owner.newestEpoch, untilMs, isAssumed: true })
+    }
+    for (const entry of entries) if (!own.includes(entry)) this.announced(entry)
+  }
+
+  /** The nodes that are waited for, this one included once it has announced a restart. */
+  get awaited(): ReadonlySet<Owner> {
+    return this.#awaited
+  }
+
+  /** Whether `awaited` has changed since the last call. */
+  takeChange(): boolean {
+    const isChanged = this.#isChanged
+    this.#isChanged = false
+    return isChanged
+  }
+
+  /** A row of the table `restarts` was stored. */
+  announced(entry: Entry): void {
+    const { key, stamp: { epoch } } = entry.row
+    const owner = this.#parts.replica.owners.of(ownerOfKey(key))
+    if (epoch < owner.newestEpoch || owner.isGone(epoch) || owner.peer?.state === 'left') return
+    if (owner.node === this.#parts.node) this.#informed.clear()
+    const untilMs = this.#deadlineOf(entry)
+    this.#set(owner, untilMs > this.#parts.nowMs ? { epoch, untilMs, isAssumed: false } : null)
+  }
+
+  /** The membership or the table `epochs` has news of this node. The caller shows or hides its rows. */
+  follow(owner: Owner): void {
+    const { current, peer, restart } = owner
+    if (restart === null) return
+    const isBack = peer !== null && (peer.epoch > restart.epoch || (restart.isAssumed && peer.state === 'alive'))
+    if (isBack || peer?.state === 'left' || current?.isActive === false) this.#end(owner)
+    else if (owner.isVoid(restart.epoch)) this.#endSoon(owner)
+  }
+
+  /** This node and a peer have the same announcements, or the peer's release has none. */
+  agreed({ epoch, name, node }: Peer): void {
+    this.#informed.add(name)
+    // A peer that has been running all the time has heard every announcement.
+    if (this.#epochsBefore.get(node) !== epoch) return
+    this.#epochsBefore.clear()
+    for (const owner of this.#awaited) if (owner.restart!.isAssumed) this.#endSoon(owner)
+  }
+
+  /** Names of the running peers that have yet to confirm this node's announcement. */
+  uninformed(): string[] {
+    const { node, replica: { owners } } = this.#parts
+    if (owners.get(node)?.restart == null) return []
+    return [...owners.all()].flatMap(({ isAlive, peer, restart }) =>
+      isAlive && restart === null && !this.#informed.has(peer!.name) ? [peer!.name] : [])
+  }
+
+  /** Ends the waits whose time has passed. */
+  expire(): void {
+    const { nowMs, timers } = this.#parts
+    for (const owner of this.#awaited) {
+      if (owner.restart!.untilMs <= nowMs) this.#set(owner, null)
+      else timers.soon('restart', owner.restart!.untilMs)
+    }
+  }
+
+  #deadlineOf({ bornRunMs, row: { key, value } }: Entry): number {
+    const { nowMs, runMs } = this.#parts
+    const waitMs = value === null ? Number(/\/(\d+)$/.exec(key)?.[1] ?? 0) : 0
+    return nowMs + Math.min(waitMs, RESTART_MAX_MS) - (runMs - bornRunMs)
+  }
+
+  #endSoon(owner: Owner): void {
+    const restart = owner.restart!
+    owner.restart = { ...restart, untilMs: Math.min(restart.untilMs, this.#parts.nowMs + MEMBERSHIP_LAG_MS) }
+    this.#parts.timers.soon('restart', owner.restart.untilMs)
+  }
+
+  #end(owner: Owner): void {
+    owner.restart = null
+    if (this.#awaited.delete(owner)) this.#isChanged = true
+  }
+
+  #set(owner: Owner, restart: Owner['restart']): void {
+    const { nowMs, replica, timers } = this.#parts
+    if (restart === null) this.#end(owner)
+    else {
+      owner.restart = restart
+      this.#awaited.add(owner)
+      this.#isChanged = true
+      timers.soon('restart', restart.untilMs)
+    }
+    replica.reshow(owner, nowMs)
+  }
+}
