@@ -1,12 +1,13 @@
 // How long the packet path takes to find a flow, by both of its keys, in a table that is nearly
 // full: 200,000 flows, asked in random order, and as many that are not there.
+import { mkdtempSync, rmSync } from 'node:fs'
 import { parseArgs } from 'node:util'
 import { makeRandom } from '../../src/base/prng.ts'
-import { preferHugePages } from '../../src/kernel/io/huge-pages.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE,
-  FLOW_VIRTUAL, FLOWS_DEFAULT, makeFlowMemory, PHASE_DATAGRAMS,
+  FLOW_VIRTUAL, FLOWS_DEFAULT, PHASE_DATAGRAMS,
 } from '../../src/path/conntrack/memory.ts'
+import { openFlowStore } from '../../src/daemon/network/lb/flow-store.ts'
 import {
   enterFlow, findForward, findReply, type Flows, makeFlows, NO_FLOW, takeRow,
 } from '../../src/path/conntrack/table.ts'
@@ -17,11 +18,12 @@ const KIND = 17 << 24 | 4097
 const VIRTUAL = 0x0a000164
 const BACKEND = 0x0a000109
 const ROUNDS = 50
+const SEED = 0x5eed
 
 const { values } = parseArgs({ options: {
   json: { type: 'boolean', default: false },
-  /** "huge", as the daemon has them, or "small" */
-  pages: { type: 'string', default: 'huge' },
+  /** "file", as the daemon has it, or "private", in huge pages */
+  memory: { type: 'string', default: 'file' },
 } })
 
 /** Flow `n`: of one of 200 clients, from a port of its own. */
@@ -29,10 +31,11 @@ const clientOf = (n: number): number => 0x0a000200 + n % 200
 const portOf = (n: number): number => 10_000 + Math.floor(n / 200)
 
 function makeTable(): Flows {
-  const memory = makeFlowMemory(FLOWS_DEFAULT)
-  if (values.pages === 'huge') preferHugePages(memory)
-  const flows = makeFlows(0x5eed, makeCounters(),
-    { memories: [memory], mine: 0, capacity: FLOWS_DEFAULT })
+  const directory = values.memory === 'file' ? mkdtempSync('/dev/shm/tapmesh-flows-') : null
+  const { capacity, memories } = openFlowStore({ directory, workers: 1, senders: 1, flowsMax: FLOWS_DEFAULT, seed: SEED,
+    nowMs: 0, monotonicOffsetMs: 0, onWarning: console.error })
+  if (directory !== null) rmSync(directory, { recursive: true })
+  const flows = makeFlows(SEED, makeCounters(), { memories, mine: 0, capacity })
   const { rows } = flows.own
   for (let n = 0; n < FLOWS; n++) {
     const row = takeRow(flows)
@@ -44,7 +47,7 @@ function makeTable(): Flows {
     rows[at + FLOW_BACKEND] = BACKEND
     rows[at + FLOW_SOURCE] = clientOf(n)
     rows[at + FLOW_REPLY_PORTS] = 53 << 16 | portOf(n)
-    enterFlow(flows, row, PHASE_DATAGRAMS, 0, 1, 0)
+    enterFlow(flows, row, PHASE_DATAGRAMS, 0, 0)
   }
   return flows
 }

@@ -5,7 +5,7 @@ import { isMark, isWord, type Token, tokensOf } from './tokens.test-kit.ts'
 const ROOMS = ['base', 'wire', 'kernel', 'path', 'cluster', 'daemon', 'api']
 const NATIVE_PACKAGES = ['cap', 'koffi', 'netlink', 'raw-socket']
 const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
-const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts']
+const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts', 'kernel/io/shared-file.ts']
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
 const DAEMON_SHARES = /^daemon\/diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
@@ -116,7 +116,7 @@ function roomFault(
   if (!isRelative) return undefined
   if (ROOMS.indexOf(other) > ROOMS.indexOf(own)) return `${own} stands left of ${other}`
   if (own === 'path' && other === 'kernel' && !PATH_SEES_OF_KERNEL.includes(target)) {
-    return 'path sees of kernel only port.ts and ring.ts'
+    return 'path sees of kernel only port.ts and ring.ts, and shared-file.ts'
   }
   if (own === 'cluster' && ['kernel', 'path'].includes(other)) {
     return 'cluster knows neither kernel nor path'

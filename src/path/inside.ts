@@ -1,6 +1,7 @@
 // hot: frames that an endpoint sends: checked, then switched to a neighbour, the tunnel, or all
 import { ETHERTYPE_ARP, isGroupMac } from '../wire/ether.ts'
 import { PROTOCOL_ICMPV6 } from '../wire/ipv6.ts'
+import { isHolding } from './conntrack/table.ts'
 import {
   COUNT_TAP_IN, DROP_MALFORMED, DROP_NO_VTEP, DROP_SOURCE_IS_GROUP, DROP_TO_ITSELF,
 } from './counters.ts'
@@ -95,7 +96,7 @@ function switchUnicast(plane: Plane, slot: number, network: number): void {
     const place = stationWord(tables, station, STATION_PLACE)
     if (place === slot) return drop(plane, DROP_TO_ITSELF)
     if (place >= 0) {
-      if (portWord(tables, slot, PORT_BALANCED) !== 0) answerFromPort(plane, network)
+      if (portWord(tables, slot, PORT_BALANCED) !== 0 || isHolding(plane.flows)) answerFromPort(plane, network)
       return deliver(plane, place, frame)
     }
     if (place < NOWHERE) return toVirtual(plane, slot, network, place)

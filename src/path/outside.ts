@@ -6,6 +6,7 @@ import { setIpv4Tos } from '../wire/ipv4.ts'
 import { setIpv6TrafficClass } from '../wire/ipv6.ts'
 import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
 import { VXLAN_HEADER_OCTETS, vxlanHasRemoteChecksum, vxlanMark, vxlanVni } from '../wire/vxlan.ts'
+import { isHolding } from './conntrack/table.ts'
 import {
   COUNT_MLD_SUPPRESSED, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED, DROP_NOT_SEALED,
   DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
@@ -129,7 +130,9 @@ function toOne(plane: Plane, network: number, vni: number): void {
       // What was given to another VTEP came here by mistake, and is nobody's here.
       return drop(plane, DROP_UNKNOWN_MAC)
     }
-    if (networkWord(tables, network, NETWORK_SERVICES) === 0) return deliverBundled(plane, place)
+    if (networkWord(tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
+      return deliverBundled(plane, place)
+    }
     plane.isAnswer = findAnswerFromTunnel(plane, network)
     deliverBundled(plane, place)
     plane.isAnswer = false

@@ -10,7 +10,7 @@ import { ipv4Tos } from '../wire/ipv4.ts'
 import { ipv6TrafficClass } from '../wire/ipv6.ts'
 import { VIRTIO_HEADER_OCTETS } from '../wire/virtio.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../wire/vxlan.ts'
-import { beginSweep } from './conntrack/ageing.ts'
+import { followTables } from './conntrack/ageing.ts'
 import { type Fragments, makeFragments } from './conntrack/fragments.ts'
 import { type Flows, type FlowShards, makeFlows } from './conntrack/table.ts'
 import {
@@ -208,7 +208,7 @@ export function makeWritesWait(plane: Plane, writes: PortWrites): void {
 }
 
 /** Use `tables` from now on. The ports must have been changed to match already. @param changes absent: everything */
-export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges): void {
+export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges & { isWhole?: boolean }): void {
   for (let i = 0; i < (changes?.networks.length ?? tables.networkCount); i++) {
     const n = changes?.networks[i] ?? i
     writeVxlan(plane.ring.view, plane.headers + n * VXLAN_HEADER_OCTETS,
@@ -220,7 +220,7 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
       memberWord(tables, m, MEMBER_PORT))
   }
   plane.tables = tables
-  if (changes?.hasLostBackends !== false) beginSweep(plane.flows)
+  followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)
   plane.news.generation[0] = tables.generation
   plane.counters[GAUGE_GENERATION] = tables.generation
 }

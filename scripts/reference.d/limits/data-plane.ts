@@ -6,7 +6,7 @@ import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
 import {
   BACKENDS_MAX, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
-  OPENING_SECONDS,
+  OPENING_SECONDS, ORPHAN_SECONDS,
 } from '../../../src/path/conntrack/memory.ts'
 import { QUEUE_MICROS } from '../../../src/path/faults/fault.ts'
 import { FAULTS_MAX } from '../../../src/path/faults/rules.ts'
@@ -42,6 +42,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
     `opening ${seconds(OPENING_SECONDS)}, established ${seconds(ESTABLISHED_SECONDS)}, closing `
       + `${seconds(CLOSING_SECONDS)}, closed ${seconds(CLOSED_SECONDS)}`, 'The flow expires; counter `flows.aged`.'],
   ['Idle time of a UDP flow', seconds(DATAGRAMS_SECONDS), 'The flow expires; counter `flows.aged`.'],
+  ['Wait of a flow for its backend after a restart', seconds(ORPHAN_SECONDS), 'The flow is removed.'],
   ['VIPs and backends on a node', `${count(SERVICES_MAX)} and ${count(BACKENDS_MAX)}`, OMITTED],
   ['Fragmented datagrams in flight through VIPs', `${count(FRAGMENTS_MAX)}, for ${seconds(FRAGMENT_SECONDS)} each`,
     'Drop `vip_fragment`.'],

@@ -2,11 +2,10 @@
 // daemon/diagnostics/trace/rehearsal.ts. The workers go on changing theirs meanwhile.
 import { makeCounters } from '../counters.ts'
 import {
-  BACKEND_ID_SHIFT, FLOW_BACKEND, FLOW_CLIENT, FLOW_GENERATION, FLOW_HEARD, FLOW_KIND, FLOW_SEEN_SECONDS,
-  FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, makeFlowMemory, type Shard, SHARD_FRESH,
-  SHARD_NOW_SECONDS,
+  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, makeFlowMemory,
+  type Shard, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS,
 } from './memory.ts'
-import { enterFlow, type Flows, type FlowShards, makeFlows, takeRow } from './table.ts'
+import { enterCopy, type FlowShards, makeFlows } from './table.ts'
 
 /** Rows that are free for what the packet begins itself. */
 const SPARE = 64
@@ -27,11 +26,13 @@ export function copyFlows(shards: readonly Shard[], seed: number, mine: number,
   const counters = makeCounters()
   shards.forEach((shard, worker) => {
     const copy = makeFlows(seed, counters, { memories, mine: worker, capacity })
-    for (const words of kept[worker]!) enter(copy, words)
+    for (const words of kept[worker]!) enterCopy(copy, words, 0, words[FLOW_SEEN_SECONDS]!)
     copy.own.head[SHARD_NOW_SECONDS] = shard.head[SHARD_NOW_SECONDS]!
+    copy.own.head[SHARD_HOLD_SECONDS] = shard.head[SHARD_HOLD_SECONDS]!
     copy.own.active.set(shard.active)
     copy.own.inactive.set(shard.inactive)
     copy.own.cursors.set(shard.cursors)
+    copy.own.cursorMarks.set(shard.cursorMarks)
   })
   return { memories, mine, capacity }
 }
@@ -46,14 +47,4 @@ function rowsWith({ head, rows }: Shard, addresses: ReadonlySet<number>): Int32A
     if (words[FLOW_KIND] !== 0 && rows[at + FLOW_CLIENT] === words[FLOW_CLIENT]) found.push(words)
   }
   return found
-}
-
-function enter(copy: Flows, words: Int32Array): void {
-  const row = takeRow(copy)
-  const { rows } = copy.own
-  rows.set(words, row << FLOW_SHIFT)
-  const state = words[FLOW_STATE]!
-  enterFlow(copy, row, state & ((1 << BACKEND_ID_SHIFT) - 1), state >>> BACKEND_ID_SHIFT,
-    words[FLOW_GENERATION]!, words[FLOW_SEEN_SECONDS]!)
-  rows[(row << FLOW_SHIFT) + FLOW_HEARD] = words[FLOW_HEARD]!
 }

@@ -18,21 +18,21 @@ export type Fragments = Readonly<{
   /** What the addresses become. */
   newSource: Int32Array
   newDestination: Int32Array
-  /** Id of the backend that it goes to; -1: it comes from one. */
-  backend: Int32Array
+  /** Of the service that it goes to; -1: it comes from a backend. */
+  mark: Int32Array
 }>
 
 export function makeFragments(): Fragments {
   const list = () => new Int32Array(FRAGMENTS_MAX)
   return {
     kind: list(), source: list(), destination: list(), identification: list(),
-    sinceSeconds: list(), newSource: list(), newDestination: list(), backend: list(),
+    sinceSeconds: list(), newSource: list(), newDestination: list(), mark: list(),
   }
 }
 
 /** Note what the first fragment became. The datagram that was noted in its place is forgotten. */
 export function noteFragment(t: Fragments, kind: number, source: number, destination: number,
-  identification: number, newSource: number, newDestination: number, backend: number,
+  identification: number, newSource: number, newDestination: number, mark: number,
   nowSeconds: number): void {
   const n = placeOf(kind, source, destination, identification)
   t.kind[n] = kind
@@ -42,7 +42,7 @@ export function noteFragment(t: Fragments, kind: number, source: number, destina
   t.sinceSeconds[n] = nowSeconds
   t.newSource[n] = newSource
   t.newDestination[n] = newDestination
-  t.backend[n] = backend
+  t.mark[n] = mark
 }
 
 /** Row of the datagram that a later fragment belongs to, or -1. */

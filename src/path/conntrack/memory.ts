@@ -1,10 +1,15 @@
 // Where the flows of one packet worker stand: rows of one cache line each in shared memory of fixed
 // size, so that other workers find them, and the main thread can list them. Only the worker that
 // owns it writes rows, chains and lists; table.ts says what the others may do.
+// The head, the cursors and the rows can be in a file (daemon/network/lb/flow-store.ts). The rest is derived.
+import { SHARED_CHUNK_BYTES, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
+
+/** The version of the file. Change it with the layout or the meaning of the head, the cursors or a row. */
+export const FLOW_FILE_VERSION = 1
 
 /** Words of a row, a power of two: 64 octets. */
 export const FLOW_SHIFT = 4
-const FLOW_WORDS = 1 << FLOW_SHIFT
+export const FLOW_WORDS = 1 << FLOW_SHIFT
 
 /** Protocol in the upper 8 bits, VNI in the lower 24; 0: the row is free. */
 export const FLOW_KIND = 0
@@ -16,6 +21,7 @@ export const FLOW_PORTS = 3
 export const FLOW_BACKEND = 4
 export const FLOW_SOURCE = 5
 export const FLOW_REPLY_PORTS = 6
+/** Of its service; it stays the same across restarts, unlike the backend's id. */
 export const FLOW_MARK = 7
 /**
  * The upper halves of what each side of TCP has acknowledged last: the backend's in the upper 16
@@ -26,14 +32,16 @@ export const FLOW_SEEN_SECONDS = 9
 /** The phase in the lower three bits, above them what TCP has shown; then the backend's id. */
 export const FLOW_STATE = 10
 export const BACKEND_ID_SHIFT = 16
+/** A bit of FLOW_STATE: its backend has been missing since the tables were replaced as a whole. */
+export const STATE_ORPHAN = 0x8000
 /** What leads to the next row in the chain of each key; of a free row, the next free one. */
 export const FLOW_NEXT = 11
 export const FLOW_NEXT_REPLY = 12
 /** Neighbours in the list of its phase. */
 export const FLOW_NEWER = 13
 export const FLOW_OLDER = 14
-/** The generation of the tables that its backend was last found in. */
-export const FLOW_GENERATION = 15
+/** Checksum of the words up to FLOW_MARK. It is written last and cleared first, so 0 marks an incomplete row. */
+export const FLOW_CHECK = 15
 
 /** TCP that is not yet answered and confirmed. */
 export const PHASE_OPENING = 0
@@ -59,6 +67,8 @@ export const ESTABLISHED_SECONDS = 7920
 export const CLOSING_SECONDS = 120
 export const CLOSED_SECONDS = 10
 export const DATAGRAMS_SECONDS = 300
+/** How long a flow waits for a backend that is missing after a restart, because the tables may be incomplete. */
+export const ORPHAN_SECONDS = 15
 
 /** Flows of a host unless the setting plane.flows says otherwise, and the most that it may say. */
 export const FLOWS_DEFAULT = 262_144
@@ -80,10 +90,31 @@ export const SHARD_NOW_SECONDS = 4
 export const SHARD_OLDEST = 5
 export const SHARD_NEWEST = SHARD_OLDEST + PHASES
 export const SHARD_SIZE = SHARD_NEWEST + PHASES
-const HEAD_WORDS = 64
+/** The time at which orphans are removed; 0: there are none. */
+export const SHARD_HOLD_SECONDS = SHARD_SIZE + PHASES
+/** 1: the file system was full, so some rows are not in the file. */
+export const SHARD_IS_PARTIAL = SHARD_HOLD_SECONDS + 1
+/** For the next process: the capacity, and CLOCK_MONOTONIC in seconds at time 0 of the worker's clock. */
+export const SHARD_CAPACITY = SHARD_IS_PARTIAL + 1
+export const SHARD_CLOCK_BASE = SHARD_CAPACITY + 1
+export const HEAD_WORDS = 64
+
+/** Offsets from the head, in bytes. */
+export const CURSORS_OFFSET = SHARED_CHUNK_BYTES
+export const ROWS_OFFSET = CURSORS_OFFSET + 2 * CURSORS * 4
+/** Rows for which space in the file is reserved at once. */
+export const CHUNK_ROWS = SHARED_CHUNK_BYTES / (FLOW_WORDS * 4)
+
+export type FlowMemory = Readonly<{
+  /** Holds the head, the cursors and the rows, from `offset` on. */
+  kept: SharedMemory
+  offset: number
+  derived: SharedArrayBuffer
+}>
 
 /** The flows of one worker. Rows are numbered from 1. */
 export type Shard = Readonly<{
+  memory: FlowMemory
   capacity: number
   /** Chains less one: a power of two less one. */
   mask: number
@@ -92,39 +123,43 @@ export type Shard = Readonly<{
   /** Flows of each backend: open connections, and all others. */
   active: Int32Array
   inactive: Int32Array
-  /** Whose turn it is, by mark. */
+  /** By the row of a service: whose turn it is, and the mark of the service that this was counted for. */
   cursors: Int32Array
+  cursorMarks: Int32Array
   /** First row of each chain, by what the client sends, and by what the backend answers. */
   forward: Int32Array
   reply: Int32Array
   rows: Int32Array
 }>
 
+/** The size of the head, the cursors and the rows of one worker. */
+export function keptBytes(capacity: number): number {
+  return ROWS_OFFSET + Math.ceil((capacity + 1) / CHUNK_ROWS) * SHARED_CHUNK_BYTES
+}
+
 /** Memory for `capacity` flows of one worker. */
-export function makeFlowMemory(capacity: number): SharedArrayBuffer {
-  const words = HEAD_WORDS + 2 * BACKENDS_MAX + CURSORS + 2 * chainsFor(capacity)
-    + (capacity + 1) * FLOW_WORDS
-  return new SharedArrayBuffer(words * 4)
+export function makeFlowMemory(capacity: number, kept: SharedMemory = new SharedArrayBuffer(keptBytes(capacity)),
+  offset = 0): FlowMemory {
+  return { kept, offset, derived: new SharedArrayBuffer(2 * (BACKENDS_MAX + chainsFor(capacity)) * 4) }
 }
 
 /** @param memory of makeFlowMemory() with the same capacity */
-export function openFlowMemory(memory: SharedArrayBuffer, capacity: number): Shard {
+export function openFlowMemory(memory: FlowMemory, capacity: number): Shard {
+  const { derived, offset } = memory
+  const kept = viewShared(memory.kept)
   const chains = chainsFor(capacity)
-  let at = 0
-  const take = (words: number): Int32Array => {
-    at += words
-    return new Int32Array(memory, (at - words) * 4, words)
-  }
   return {
+    memory,
     capacity,
     mask: chains - 1,
-    head: take(HEAD_WORDS),
-    active: take(BACKENDS_MAX),
-    inactive: take(BACKENDS_MAX),
-    cursors: take(CURSORS),
-    forward: take(chains),
-    reply: take(chains),
-    rows: take((capacity + 1) * FLOW_WORDS),
+    head: new Int32Array(kept, offset, HEAD_WORDS),
+    active: new Int32Array(derived, 0, BACKENDS_MAX),
+    inactive: new Int32Array(derived, BACKENDS_MAX * 4, BACKENDS_MAX),
+    cursors: new Int32Array(kept, offset + CURSORS_OFFSET, CURSORS),
+    cursorMarks: new Int32Array(kept, offset + CURSORS_OFFSET + CURSORS * 4, CURSORS),
+    forward: new Int32Array(derived, 2 * BACKENDS_MAX * 4, chains),
+    reply: new Int32Array(derived, (2 * BACKENDS_MAX + chains) * 4, chains),
+    rows: new Int32Array(kept, offset + ROWS_OFFSET, (capacity + 1) * FLOW_WORDS),
   }
 }
 

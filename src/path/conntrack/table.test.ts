@@ -36,7 +36,7 @@ function put(t: Flows, n: number, state = PHASE_OPENING, nowSeconds = 0): number
   rows[at + FLOW_BACKEND] = 2000
   rows[at + FLOW_SOURCE] = n
   rows[at + FLOW_REPLY_PORTS] = 80 << 16 | n & 0xffff
-  return enterFlow(t, row, state, n % 7, 1, nowSeconds)
+  return enterFlow(t, row, state, n % 7, nowSeconds)
 }
 
 /** A segment of the client, and one of the backend. */

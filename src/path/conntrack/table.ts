@@ -11,16 +11,17 @@
 // What leads to a row, from the head of a chain or from the row before, is a word: the row, a bit
 // that says whether more rows may follow it, and nine bits of the hash of its key. So a row of
 // another flow is hardly ever looked at, and what has no flow costs one word.
+import { reserveShared, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
 import { COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counters.ts'
 import { hash3 } from '../hash.ts'
 import {
-  BACKEND_ID_SHIFT, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS,
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_GENERATION, FLOW_KIND, FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY,
-  FLOW_OLDER, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE,
-  FLOW_VIRTUAL, FLOWS_DEFAULT, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED,
-  PHASE_CLOSING, PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, type Shard,
-  SHARD_FREE_FIRST, SHARD_FREE_LAST, SHARD_FRESH, SHARD_NEWEST, SHARD_OLDEST, SHARD_SIZE,
-  SHARD_USED,
+  BACKEND_ID_SHIFT, CHUNK_ROWS, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_BACKEND,
+  FLOW_CHECK, FLOW_CLIENT, FLOW_HEARD, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER,
+  FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, FLOW_WORDS,
+  type FlowMemory, FLOWS_DEFAULT, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING,
+  PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST,
+  SHARD_FREE_LAST, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SIZE,
+  SHARD_USED, STATE_ORPHAN,
 } from './memory.ts'
 
 export const NO_FLOW = 0
@@ -46,7 +47,7 @@ export type Flows = Readonly<{
 }>
 
 export type FlowShards = Readonly<{
-  memories: readonly SharedArrayBuffer[]
+  memories: readonly FlowMemory[]
   mine: number
   /** Flows of each. */
   capacity: number
@@ -130,9 +131,11 @@ export function flowWord(t: Flows, flow: number, which: number): number {
   return t.shards[flow >>> SHARD_SHIFT]!.rows[((flow & ROW_MASK) << FLOW_SHIFT) + which]!
 }
 
-/** The id of its backend. */
-export function backendIdOf(t: Flows, flow: number): number {
-  return flowWord(t, flow, FLOW_STATE) >>> BACKEND_ID_SHIFT
+/** Whether any worker keeps flows whose backend the tables lack, and so do not mark as balanced. */
+export function isHolding(t: Pick<Flows, 'shards'>): boolean {
+  const { shards } = t
+  for (let n = 0; n < shards.length; n++) if (shards[n]!.head[SHARD_HOLD_SECONDS] !== 0) return true
+  return false
 }
 
 /** Whether this worker may change and remove it. */
@@ -147,8 +150,10 @@ export function isOwnFlow(t: Flows, flow: number): boolean {
 export function takeRow(t: Flows): number {
   const { head, rows, capacity } = t.own
   if (head[SHARD_FRESH]! < capacity) {
-    head[SHARD_FRESH]! += 1
-    return head[SHARD_FRESH]!
+    const fresh = head[SHARD_FRESH]! + 1
+    if (fresh % CHUNK_ROWS === 0) reserveChunk(t.own, fresh)
+    head[SHARD_FRESH] = fresh
+    return fresh
   }
   if (head[SHARD_FREE_FIRST] === 0) {
     removeFlow(t, leastMissed(t))
@@ -157,6 +162,13 @@ export function takeRow(t: Flows): number {
   const row = head[SHARD_FREE_FIRST]!
   head[SHARD_FREE_FIRST] = rows[(row << FLOW_SHIFT) + FLOW_NEXT]!
   return row
+}
+
+/** The file takes space only for rows that have been used. Its first chunk of rows is reserved when it is created. */
+function reserveChunk(shard: Shard, firstRow: number): void {
+  const { head, memory } = shard
+  const offset = memory.offset + ROWS_OFFSET + firstRow * FLOW_WORDS * 4
+  if (!reserveShared(memory.kept, offset, SHARED_CHUNK_BYTES)) head[SHARD_IS_PARTIAL] = 1
 }
 
 /** The oldest that is half open, else what is over, else what was silent for longest. */
@@ -170,14 +182,13 @@ function leastMissed(t: Flows): number {
  * Let the row be found.
  * @param state its phase, and what is known of TCP already
  */
-export function enterFlow(t: Flows, row: number, state: number, backendId: number,
-  generation: number, nowSeconds: number): number {
+export function enterFlow(t: Flows, row: number, state: number, backendId: number, nowSeconds: number): number {
   const { own } = t
   const { rows } = own
   const at = row << FLOW_SHIFT
   rows[at + FLOW_STATE] = backendId << BACKEND_ID_SHIFT | state
-  rows[at + FLOW_GENERATION] = generation
   rows[at + FLOW_SEEN_SECONDS] = nowSeconds
+  rows[at + FLOW_CHECK] = checkOf(rows, at)
   link(own.forward, rows, row, forwardHash(t, at), own.mask, FLOW_NEXT)
   link(own.reply, rows, row, replyHash(t, at), own.mask, FLOW_NEXT_REPLY)
   appendFlow(own, row)
@@ -186,11 +197,28 @@ export function enterFlow(t: Flows, row: number, state: number, backendId: numbe
   return t.mine << SHARD_SHIFT | row
 }
 
+/** Enter a copy of the row at `from` in `words`. */
+export function enterCopy(t: Flows, words: Int32Array, from: number, seenSeconds: number): void {
+  const row = takeRow(t)
+  const { rows } = t.own
+  for (let n = 0; n <= FLOW_HEARD; n++) rows[(row << FLOW_SHIFT) + n] = words[from + n]!
+  const state = words[from + FLOW_STATE]!
+  enterFlow(t, row, state & ((1 << BACKEND_ID_SHIFT) - 1), state >>> BACKEND_ID_SHIFT, seenSeconds)
+}
+
+/** The FLOW_CHECK of a row; never 0. */
+export function checkOf(rows: Int32Array, at: number): number {
+  const forward = hash3(rows[at + FLOW_KIND]!, 0, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!)
+  const reply = hash3(forward, rows[at + FLOW_PORTS]!, rows[at + FLOW_BACKEND]!, rows[at + FLOW_SOURCE]!)
+  return hash3(reply, 0, rows[at + FLOW_REPLY_PORTS]!, rows[at + FLOW_MARK]!) >>> 1 || 1
+}
+
 /** Forget a flow of this worker. @param row its row */
 export function removeFlow(t: Flows, row: number): void {
   const { own } = t
   const { head, rows } = own
   const at = row << FLOW_SHIFT
+  rows[at + FLOW_CHECK] = 0
   unlink(own.forward, rows, row, forwardHash(t, at) & own.mask, FLOW_NEXT)
   unlink(own.reply, rows, row, replyHash(t, at) & own.mask, FLOW_NEXT_REPLY)
   detachFlow(own, row)
@@ -306,6 +334,14 @@ export function changePhase(shard: Shard, row: number, phase: number, nowSeconds
   // Another worker may add to the bits above the phase meanwhile.
   Atomics.xor(rows, at + FLOW_STATE, (rows[at + FLOW_STATE]! & PHASE_MASK) ^ phase)
   appendFlow(shard, row)
+}
+
+/** Its backend has this id now, and it is no orphan. */
+export function rebindFlow(shard: Shard, at: number, id: number): void {
+  const state = shard.rows[at + FLOW_STATE]!
+  count(shard, at, state & PHASE_MASK, -1)
+  Atomics.xor(shard.rows, at + FLOW_STATE, (state >>> BACKEND_ID_SHIFT ^ id) << BACKEND_ID_SHIFT | state & STATE_ORPHAN)
+  count(shard, at, state & PHASE_MASK, 1)
 }
 
 function count(shard: Shard, at: number, phase: number, by: number): void {

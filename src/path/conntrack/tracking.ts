@@ -150,7 +150,7 @@ function note(t: Flows, flow: number, bits: number, nowSeconds: number): void {
 }
 
 /** What the bits amount to. */
-function phaseOf(state: number): number {
+export function phaseOf(state: number): number {
   if ((state & PHASE_MASK) === PHASE_DATAGRAMS) return PHASE_DATAGRAMS
   if ((state & (CLIENT_RESET | BACKEND_RESET)) !== 0) return PHASE_CLOSED
   if ((state & (CLIENT_DONE | BACKEND_DONE)) === (CLIENT_DONE | BACKEND_DONE)) return PHASE_CLOSING

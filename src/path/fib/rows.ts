@@ -77,7 +77,7 @@ export type BackendRow = {
 
 /** A virtual address of a network, behind which backends stand. */
 export type ServiceRow = {
-  /** As a firewall mark: never 0, and never given to another service. */
+  /** Identifies the service in flows: never 0, and the same after a restart. */
   mark: number
   network: number
   /** null: nobody calls it but through published ports */

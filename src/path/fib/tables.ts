@@ -97,20 +97,21 @@ export function backendWord(tables: Tables, backend: number, which: number): num
   return tables.words[tables.backends + backend * BACKEND_WORDS + which]!
 }
 
-/** Row of the backend with this id, which is the id itself, or -1. */
-export function findBackend(tables: Tables, id: number): number {
-  return id < tables.backendCount && backendWord(tables, id, BACKEND_MARK) !== 0 ? id : -1
-}
-
 /** Row of the backend of the network that has this address, or -1. */
 export function findBackendAt(tables: Tables, network: number, address: number): number {
+  return findBackendOf(tables, network, address, 0)
+}
+
+/** As findBackendAt(), among the backends of the service `mark`; 0: of any service. */
+export function findBackendOf(tables: Tables, network: number, address: number, mark: number): number {
   const words = tables.words
   const mask = words[tables.backendIndex]!
   let bucket = hash3(tables.seed, network, address, 2) & mask
   for (;;) {
     const row = words[tables.backendIndex + 1 + bucket]! - 1
     if (row < 0 || (backendWord(tables, row, BACKEND_ADDRESS) === address
-      && backendWord(tables, row, BACKEND_NETWORK) === network)) return row
+      && backendWord(tables, row, BACKEND_NETWORK) === network
+      && (mark === 0 || backendWord(tables, row, BACKEND_MARK) === mark))) return row
     bucket = (bucket + 1) & mask
   }
 }

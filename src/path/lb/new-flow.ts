@@ -91,7 +91,7 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   rows[at + FLOW_SOURCE] = source
   rows[at + FLOW_REPLY_PORTS] = replyPorts
   rows[at + FLOW_MARK] = serviceWord(tables, service, SERVICE_MARK)
-  return enterFlow(flows, row, state, backend, tables.generation, plane.nowSeconds)
+  return enterFlow(flows, row, state, backend, plane.nowSeconds)
 }
 
 /** In whose name a client is shown to the backend at `address`. */

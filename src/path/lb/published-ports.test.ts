@@ -38,7 +38,7 @@ function ingressLab(over: Partial<PublishedRow> = {}, backends: readonly number[
     for (const { rows } of lab.hosts) {
       Object.assign(rows.networks[0]!, { gateway: parseIpv4(GATEWAY.address), isIngress: true })
       rows.services = [{ mark: MARK, address: parseIpv4('10.0.0.5'), ...row },
-        { mark: LOCAL_MARK, address: null, ...row, backends: [all[0]!] }]
+        { mark: LOCAL_MARK, address: null, ...row, backends: [{ ...all[0]!, id: 2 }] }]
       rows.published = [TCP, UDP].flatMap(protocol => [
         { protocol, port: 8080, mark: MARK, target: 80, isPreserving: false, ...over },
         { protocol, port: 9090, mark: LOCAL_MARK, target: 90, isPreserving: true }])

@@ -188,5 +188,5 @@ export function noteClient(plane: Plane, network: number): void {
   rows[at + FLOW_MARK] = backendWord(tables, backend, BACKEND_MARK)
   const state = protocol === PROTOCOL_UDP ? PHASE_DATAGRAMS
     : (flags & (TCP_SYN | TCP_ACK)) === TCP_SYN ? PHASE_OPENING : STATE_IN_MIDDLE
-  enterFlow(flows, row, state, backend, tables.generation, plane.nowSeconds)
+  enterFlow(flows, row, state, backend, plane.nowSeconds)
 }

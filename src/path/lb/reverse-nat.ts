@@ -21,7 +21,7 @@ import { UDP_HEADER_OCTETS } from '../../wire/udp.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
 import { findFragment, noteFragment } from '../conntrack/fragments.ts'
 import { FLOW_CLIENT, FLOW_PORTS, FLOW_VIRTUAL } from '../conntrack/memory.ts'
-import { findReply, flowWord } from '../conntrack/table.ts'
+import { findReply, flowWord, isHolding } from '../conntrack/table.ts'
 import { touchFlow, trackReply } from '../conntrack/tracking.ts'
 import { DROP_VIP_NO_FLOW } from '../counters.ts'
 import { NETWORK_VNI, NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
@@ -57,7 +57,7 @@ export function answerFromPort(plane: Plane, network: number): void {
 /** As findAnswer(), of a frame from the tunnel: it is to be changed when it is delivered. */
 export function findAnswerFromTunnel(plane: Plane, network: number): boolean {
   const { frame, sourceStation } = plane
-  return sourceStation >= 0 && isBalanced(plane.tables, sourceStation)
+  return sourceStation >= 0 && (isBalanced(plane.tables, sourceStation) || isHolding(plane.flows))
     && frame.etherType === ETHERTYPE_IPV4 && frame.ipHeaderOctets !== 0
     && findAnswer(plane, network)
 }

@@ -1,5 +1,5 @@
 // hot: which backend gets a new flow, by the scheduler of its service
-import { CURSORS } from '../conntrack/memory.ts'
+import { CURSORS, type Shard } from '../conntrack/memory.ts'
 import type { Flows } from '../conntrack/table.ts'
 import {
   BACKEND_WEIGHT, SCHEDULER_LC, SCHEDULER_MAGLEV, SCHEDULER_SH, SERVICE_AT_MAGLEV, SERVICE_AT_TURNS, SERVICE_MARK,
@@ -37,13 +37,29 @@ export function pickBackend(t: Flows, tables: Tables, service: number, kind: num
   if (scheduler === SCHEDULER_SH) {
     return fromMaglev(tables, service, hash3(SOURCE_SEED, client, 0, 0))
   }
-  const cursor = serviceWord(tables, service, SERVICE_MARK) & (CURSORS - 1)
-  const { cursors } = t.own
+  const cursor = service & (CURSORS - 1)
+  const mark = serviceWord(tables, service, SERVICE_MARK)
+  const { cursorMarks, cursors } = t.own
+  if (cursorMarks[cursor] !== mark) moveCursor(t.own, mark, cursor)
   const turn = cursors[cursor]!
   const turns = serviceWord(tables, service, SERVICE_TURNS)
   const now = turn < turns ? turn : 0
   cursors[cursor] = now + 1
   return tables.words[serviceWord(tables, service, SERVICE_AT_TURNS) + (now + tables.firstTurn) % turns]!
+}
+
+/** A service is new, or has another row after a restart. The cursor that is displaced stays in the table. */
+function moveCursor(shard: Shard, mark: number, to: number): void {
+  const { cursorMarks, cursors } = shard
+  const found = cursorMarks.indexOf(mark)
+  const from = found < 0 ? cursorMarks.indexOf(0) : found
+  const turn = found < 0 ? 0 : cursors[found]!
+  if (from >= 0) {
+    cursors[from] = cursors[to]!
+    cursorMarks[from] = cursorMarks[to]!
+  }
+  cursors[to] = turn
+  cursorMarks[to] = mark
 }
 
 function fromMaglev(tables: Tables, service: number, hash: number): number {

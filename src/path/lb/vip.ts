@@ -15,12 +15,12 @@ import {
   rewriteQuoted, swapPorts,
 } from '../../wire/rewrite.ts'
 import { tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
-import { revalidateFlow } from '../conntrack/ageing.ts'
+import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
 import { findFragment, noteFragment } from '../conntrack/fragments.ts'
 import {
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE,
+  FLOW_BACKEND, FLOW_CLIENT, FLOW_MARK, FLOW_REPLY_PORTS, FLOW_SOURCE,
 } from '../conntrack/memory.ts'
-import { backendIdOf, findForward, flowWord, NO_FLOW } from '../conntrack/table.ts'
+import { findForward, flowWord, NO_FLOW } from '../conntrack/table.ts'
 import { touchFlow, trackForward } from '../conntrack/tracking.ts'
 import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
@@ -30,7 +30,7 @@ import { NETWORK_GATEWAY, NOWHERE, PLACE_FIRST_SERVICE } from '../fib/image.ts'
 import {
   BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_PLACE, SERVICE_ADDRESS, VIRTUAL_MAC_HIGH,
 } from '../fib/services.ts'
-import { backendWord, findBackend, networkWord, serviceWord } from '../fib/tables.ts'
+import { backendWord, findBackendOf, networkWord, serviceWord } from '../fib/tables.ts'
 import { flowHash } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
@@ -80,24 +80,28 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   const virtual = ipv4Destination(view, frame.l3At)
   const kind = kindOf(plane, network, protocol)
   let flow = findForward(flows, kind, client, virtual, view.getInt32(frame.l4At))
-  if (!revalidateFlow(flows, flow, plane.tables)) flow = NO_FLOW
+  let backend = backendOf(flows, flow, plane.tables)
+  if (backend === BACKEND_AWAITED) return drop(plane, DROP_VIP_NO_BACKEND)
+  if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
     if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
     else if (!trackForward(flows, flow, tcpFlags(view, frame.l4At), tcpSequence(view, frame.l4At),
       tcpAcknowledgment(view, frame.l4At), plane.nowSeconds)) flow = NO_FLOW
   }
-  if (flow === NO_FLOW) flow = beginFlow(plane, slot, network, service, kind)
-  if (flow === NO_FLOW) return
+  if (flow === NO_FLOW) {
+    flow = beginFlow(plane, slot, network, service, kind)
+    if (flow === NO_FLOW) return
+    backend = backendOf(flows, flow, plane.tables)
+  }
   const source = flowWord(flows, flow, FLOW_SOURCE)
   const destination = flowWord(flows, flow, FLOW_BACKEND)
-  const id = backendIdOf(flows, flow)
   if (frame.protocol < 0) {
     noteFragment(plane.fragments, kind, client, virtual, ipv4Identification(view, frame.l3At),
-      source, destination, id, plane.nowSeconds)
+      source, destination, flowWord(flows, flow, FLOW_MARK), plane.nowSeconds)
   }
   rewriteIpv4(view, frame.l3At, frame.l4At, frame.l4Octets, protocol, source, destination,
     swapPorts(flowWord(flows, flow, FLOW_REPLY_PORTS)), isPartial(view, frame))
-  sendToBackend(plane, network, findBackend(plane.tables, id), source !== client)
+  sendToBackend(plane, network, backend, source !== client)
 }
 
 /** A later fragment goes where the first one went. */
@@ -108,7 +112,7 @@ export function partToService(plane: Plane, network: number, protocol: number): 
   const client = ipv4Source(view, l3At)
   const row = findFragment(fragments, kindOf(plane, network, protocol), client,
     ipv4Destination(view, l3At), ipv4Identification(view, l3At), plane.nowSeconds)
-  const backend = row < 0 ? -1 : findBackend(tables, fragments.backend[row]!)
+  const backend = row < 0 ? -1 : findBackendOf(tables, network, fragments.newDestination[row]!, fragments.mark[row]!)
   if (backend < 0) return drop(plane, DROP_VIP_FRAGMENT)
   const source = fragments.newSource[row]!
   rewriteIpv4(view, l3At, frame.l4At, frame.l4Octets, -1, source, fragments.newDestination[row]!, 0,
@@ -161,12 +165,12 @@ export function errorToService(plane: Plane, network: number): void {
   const flow = findForward(flows, kindOf(plane, network, quotedProtocol(view, l4At)),
     quotedDestination(view, l4At), quotedSource(view, l4At),
     swapPorts(view.getInt32(quotedPortsAt(view, l4At))))
-  if (!revalidateFlow(flows, flow, tables)) return drop(plane, DROP_VIP_NO_FLOW)
+  const row = backendOf(flows, flow, tables)
+  if (row < 0) return drop(plane, DROP_VIP_NO_FLOW)
   const source = flowWord(flows, flow, FLOW_SOURCE)
   const backend = flowWord(flows, flow, FLOW_BACKEND)
   rewriteQuoted(view, l4At, frame.l4Octets, backend, source,
     flowWord(flows, flow, FLOW_REPLY_PORTS))
   rewriteIpv4(view, l3At, l4At, frame.l4Octets, -1, source, backend, 0, false)
-  const row = findBackend(tables, backendIdOf(flows, flow))
   sendToBackend(plane, network, row, source !== flowWord(flows, flow, FLOW_CLIENT))
 }

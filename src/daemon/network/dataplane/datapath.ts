@@ -50,7 +50,7 @@ export class Datapath {
     const news = workers === 1 ? [] : spec.sockets.receivers.map(makeNewsMemory)
     const capacity = Math.ceil(flowsMax / workers)
     const memories = spec.sockets.receivers.map(() => makeFlowMemory(capacity))
-    for (const memory of memories) preferHugePages(memory)
+    for (const memory of memories) preferHugePages(memory.derived)
     const starts = await Promise.allSettled(spec.sockets.receivers.map((_, worker) =>
       PacketWorker.start({ ...spec, worker, workers, news, trace: traces[worker]!, traffic: traffics[worker]!,
         flows: { memories, mine: worker, capacity } }, onPortDead)))

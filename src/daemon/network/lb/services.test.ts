@@ -40,12 +40,23 @@ function bench() {
 }
 
 test('marks begin at 0x100, one for each service in each network, and are not given again', t => {
-  const { set } = bench()
+  const { balancing, set } = bench()
   set('a')
-  t.deepEqual(set('a', {}, 'other').map(({ mark }) => mark), [256, 257])
+  set('a', {}, 'other')
+  t.deepEqual(balancing.all.map(({ mark }) => mark), [256, 257])
   set('a', null, 'other')
   set('a')
-  t.deepEqual(set('b').map(({ mark }) => mark), [256, 258])
+  set('b')
+  t.deepEqual(balancing.all.map(({ mark }) => mark), [256, 258])
+})
+
+test('the marks in the tables do not depend on the order in which a daemon learns of the services', t => {
+  const [before, after] = [bench(), bench()]
+  before.set('a')
+  after.set('b')
+  const marks = before.set('b').map(({ mark }) => mark)
+  t.deepEqual(after.set('a').map(({ mark }) => mark).toReversed(), marks)
+  t.not(marks[0], marks[1])
 })
 
 test('a backend has its number for as long as it is there', t => {

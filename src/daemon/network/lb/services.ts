@@ -1,5 +1,6 @@
 // The services of the directory as the packet path takes them: each has a mark in each of its
 // networks, and each backend a number, which they keep as long as they are there.
+import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { isAddress } from '../../../base/ip.ts'
 import { parseIpv4 } from '../../../base/text.ts'
@@ -15,13 +16,15 @@ import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { PlacedNetwork } from '../dataplane/networks.ts'
 import { drain } from '../directory/sources.ts'
 
-/** The first mark, as Docker counts them: 0x100. A mark is not given again by this daemon. */
+/** The first mark that users see, as Docker counts them: 0x100. A mark is not given again by this daemon. */
 export const FIRST_MARK = 256
 /** Ends the key of the entry for a service's ports of mode "host", which lead only to the tasks of this node. */
 const HERE = ' here'
 
 /** A service in one network, with what people want to know of it. */
 export type Balanced = Readonly<{
+  /** The mark that users see. The row has another one, which flows can rely on after a restart. */
+  mark: number
   row: Required<ServiceRow>
   networkId: string
   service: DirectoryService
@@ -45,6 +48,7 @@ export class Balancing {
   readonly #leftOut = new Map<string, number>()
   /** Numbers of backends that are gone, the first that is given again first. */
   readonly #freed = new Set<number>()
+  readonly #rowMarks = new Set<number>()
   #nextMark = FIRST_MARK
   #nextId = 0
   #publishedCount = 0
@@ -105,10 +109,11 @@ export class Balancing {
     const published = open.slice(0, PUBLISHED_MAX - this.#publishedCount).map(publishedRow)
     this.#publishedCount += published.length
     this.#leaveOut(key, open.length - published.length)
-    const row = { mark: before?.row.mark ?? this.#nextMark++, network, scheduler: service.scheduler, published,
+    const row = { mark: before?.row.mark ?? this.#takeRowMark(key), network, scheduler: service.scheduler, published,
       address: vip === null ? null : parseIpv4(vip), backends: [...backends.values()],
       rank: `${+service.isRemoved} ${key}` }
-    this.#entries.set(key, { row, networkId: service.network, service, ports, backends })
+    const mark = before?.mark ?? this.#nextMark++
+    this.#entries.set(key, { mark, row, networkId: service.network, service, ports, backends })
     this.#editor.setService(row.mark, row)
     const accepted = { service: service.name, ports: open }
     if (open.length === 0) this.published.delete(key)
@@ -121,8 +126,17 @@ export class Balancing {
     for (const { id } of row.backends) this.#freed.add(id)
     this.#publishedCount -= row.published.length
     this.#entries.delete(key)
+    this.#rowMarks.delete(row.mark)
     this.#editor.setService(row.mark, null)
     this.published.delete(key)
+  }
+
+  /** A hash of the IDs of the network and the service, so every daemon derives the same one. Never 0. */
+  #takeRowMark(key: string): number {
+    let mark = hash('sha256', key, 'buffer').readUInt32BE() >>> 2
+    while (mark === 0 || this.#rowMarks.has(mark)) mark += 1
+    this.#rowMarks.add(mark)
+    return mark
   }
 
   /** Tasks with the same address are one backend. */

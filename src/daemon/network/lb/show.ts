@@ -31,8 +31,8 @@ export function flowsTo({ plane: { balancing, datapath } }: Parts, task: string)
   }).reduce((sum, { id }) => sum + flowsOfBackend(datapath.flows, id).active, 0)
 }
 
-function rulesOf(parts: Parts, { row, networkId, service, ports }: Balanced): LbRuleView[] {
-  const rest = { network: networkName(parts, networkId), mark: row.mark, service: service.name }
+function rulesOf(parts: Parts, { mark, row, networkId, service, ports }: Balanced): LbRuleView[] {
+  const rest = { network: networkName(parts, networkId), mark, service: service.name }
   return [
     ...steeredRanges(ports).map(({ protocol, first, last, hostIp }): LbRuleView => ({ kind: 'published',
       address: hostIp ?? '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
@@ -42,7 +42,7 @@ function rulesOf(parts: Parts, { row, networkId, service, ports }: Balanced): Lb
   ]
 }
 
-function balancedView(parts: Parts, { row, networkId, service }: Balanced): BalancedView {
+function balancedView(parts: Parts, { mark, row, networkId, service }: Balanced): BalancedView {
   const names = new Map(service.tasks.map(task => [task.address, task]))
   const backends = row.backends.map(({ id, address, weight }): BackendView => {
     const task = names.get(formatIpv4(address))
@@ -53,7 +53,7 @@ function balancedView(parts: Parts, { row, networkId, service }: Balanced): Bala
     }
   })
   return {
-    mark: row.mark, service: service.name, network: networkName(parts, networkId),
+    mark, service: service.name, network: networkName(parts, networkId),
     vip: addressText(row.address), scheduler: row.scheduler, backends,
   }
 }
@@ -75,10 +75,10 @@ function flowsOf(parts: Parts, which: string | undefined, most: number): FlowsVi
   }
 }
 
-function flowView(parts: Parts, row: FlowRow, { networkId, service }: Balanced): FlowView {
+function flowView(parts: Parts, row: FlowRow, { mark, networkId, service }: Balanced): FlowView {
   return {
     protocol: row.protocol === PROTOCOL_TCP ? 'tcp' : 'udp',
-    service: service.name, network: networkName(parts, networkId), mark: row.mark,
+    service: service.name, network: networkName(parts, networkId), mark,
     client: `${formatIpv4(row.client)}:${row.clientPort}`,
     vip: `${formatIpv4(row.virtual)}:${row.virtualPort}`,
     backend: `${formatIpv4(row.backend)}:${row.backendPort}`,

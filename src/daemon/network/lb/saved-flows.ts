@@ -1,0 +1,80 @@
+// Reads the flows that an earlier process left in its file. It may have been killed at any line, and the file may be
+// damaged, so no link, list or count is trusted: only rows with a correct checksum are taken.
+import { closeSync, fstatSync, readSync } from 'node:fs'
+import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
+import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import { WORKERS_MAX } from '../../../path/steering.ts'
+import {
+  CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION, FLOW_KIND, FLOW_NEXT, FLOW_SEEN_SECONDS,
+  FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS, keptBytes, PHASE_DATAGRAMS, PHASE_MASK, ROWS_OFFSET,
+  SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_FRESH,
+} from '../../../path/conntrack/memory.ts'
+import { checkOf, phaseSeconds } from '../../../path/conntrack/table.ts'
+import { phaseOf } from '../../../path/conntrack/tracking.ts'
+
+export type SavedShard = Readonly<{
+  /** The cursors, then their marks. */
+  cursors: Int32Array
+  rows: Int32Array<ArrayBuffer>
+  /** By the seconds since they were last seen: the first valid row, or 0. FLOW_NEXT leads to the others. */
+  byAge: Int32Array
+  damaged: number
+}>
+
+/**
+ * @param nowSeconds of CLOCK_MONOTONIC
+ * @returns no shards if there is no file
+ * @throws Error with the reason why the whole file is unusable
+ */
+export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
+  const fd = openExisting(path, 'r')
+  if (fd === undefined) return []
+  // Not mapped: reading a hole of a mapping needs space, which a full file system does not have.
+  const read = (offset: number, count: number): Int32Array<ArrayBuffer> => {
+    const words = new Int32Array(count)
+    readSync(fd, words, 0, words.byteLength, SHARED_CHUNK_BYTES + offset)
+    return words
+  }
+  try {
+    const mismatch = checkSharedHeader(fd, { version: FLOW_FILE_VERSION })
+    if (mismatch !== undefined) throw new Error(mismatch)
+    const capacity = read(0, HEAD_WORDS)[SHARD_CAPACITY]!
+    const workers = (fstatSync(fd).size - SHARED_CHUNK_BYTES) / keptBytes(capacity)
+    if (!Number.isInteger(workers) || workers < 1 || workers > WORKERS_MAX || capacity < 1
+      || (capacity - 1) * workers >= FLOWS_MAX) throw new Error('its size does not match its capacity')
+    return Array.from({ length: workers }, (_, worker) => {
+      const offset = worker * keptBytes(capacity)
+      const head = read(offset, HEAD_WORDS)
+      const used = head[SHARD_FRESH]!
+      if (used < 0 || used > capacity) throw new Error('its row count is damaged')
+      const rows = read(offset + ROWS_OFFSET, (used + 1) * FLOW_WORDS)
+      const byAge = new Int32Array(ESTABLISHED_SECONDS)
+      const damaged = sortRows(rows, byAge, nowSeconds - head[SHARD_CLOCK_BASE]!)
+      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS).map(word => Math.max(0, word)), rows, byAge, damaged }
+    })
+  } finally {
+    closeSync(fd)
+  }
+}
+
+/** Links the rows that have not expired into `byAge`, and returns the number of damaged rows. */
+function sortRows(rows: Int32Array, byAge: Int32Array, nowSeconds: number): number {
+  let damaged = 0
+  for (let row = (rows.length >> FLOW_SHIFT) - 1; row > 0; row--) {
+    const at = row << FLOW_SHIFT
+    if (rows[at + FLOW_CHECK] === 0) continue
+    const state = rows[at + FLOW_STATE]!
+    // The worker that owned the row may not have followed what another one noted.
+    const phase = phaseOf(state)
+    const age = nowSeconds - rows[at + FLOW_SEEN_SECONDS]!
+    if (rows[at + FLOW_CHECK] !== checkOf(rows, at) || age < -2
+      || (phase === PHASE_DATAGRAMS) !== (rows[at + FLOW_KIND]! >>> 24 === PROTOCOL_UDP)) damaged += 1
+    else if (age < phaseSeconds(phase)) {
+      const bucket = Math.max(0, age) // both clocks are rounded
+      rows[at + FLOW_STATE] = state & ~PHASE_MASK | phase
+      rows[at + FLOW_NEXT] = byAge[bucket]!
+      byAge[bucket] = row
+    }
+  }
+  return damaged
+}
