@@ -22,6 +22,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
   full: [
     'package/debian',
     'daemon/restart-under-load',
+    'daemon/handover',
     'integrations/databases',
     'services/health services/readiness',
     'package/bare-debian',

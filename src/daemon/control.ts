@@ -42,11 +42,13 @@ import type { StatusView } from './diagnostics/status/views.ts'
 import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
 import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
 import type { TrafficControl } from './diagnostics/traffic/views.ts'
+import type { Resumption } from './resumption.ts'
 import { makeVolumeControl } from './runtime/volumes/volumes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   ingress: Pick<Ingress, 'ports' | 'published'>
   history: History
+  resumption: Pick<Resumption, 'forChanges'>
   cluster: Cluster
   services: Services
   secrets: Secrets
@@ -78,6 +80,7 @@ export function makeControl(parts: Parts) {
     /** Returns the result of a change or query once the packet workers have it too, for the caller's next packet. */
     applied: async <T>(operation: T | Promise<T>): Promise<T> => {
       const result = await operation
+      await parts.resumption.forChanges()
       await parts.plane.datapath.caughtUp()
       return result
     },

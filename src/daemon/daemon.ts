@@ -8,6 +8,7 @@ import { startMallocTrim } from '../kernel/process/malloc-trim.ts'
 import { type Component, Components } from './common/components.ts'
 import { type Config, needsRestart } from './common/config.ts'
 import { type Control, makeControl } from './control.ts'
+import type { Forwarding } from './network/dataplane/forwarding.ts'
 import { DataPlane } from './network/dataplane/plane.ts'
 import { type Machine, openMachine } from './machine.ts'
 import { Vteps } from './network/dataplane/vteps.ts'
@@ -27,6 +28,7 @@ import { Attachments } from './runtime/tasks/attachments.ts'
 import { HostSubnets } from './network/networks/host-subnets.ts'
 import { Networks } from './network/networks/networks.ts'
 import { SharedNetworks } from './network/networks/shared-networks.ts'
+import { Resumption } from './resumption.ts'
 import { Reconciler, recoverTasks } from './reconcile.ts'
 import { SecretKeeper } from './runtime/secrets/keeper.ts'
 import { Secrets } from './runtime/secrets/secrets.ts'
@@ -59,16 +61,21 @@ export type Daemon = Readonly<{
   alive(): Promise<void>
   /** What it waits for, in one line; "": nothing. */
   statusText(): string
+  /** Announces a planned restart, and makes stop() hand forwarding over to a standby. It never rejects. */
+  prepareRestart(): Promise<void>
   /** Tasks and their devices stay as they are; a later daemon takes them up. */
   stop(): Promise<void>
 }>
 
-export async function startDaemon(config: Config, log: Log, clock: Clock = systemClock): Promise<Daemon> {
+/** @param forwarding null: it is neither resumed nor kept */
+export async function startDaemon(config: Config, log: Log, clock: Clock = systemClock,
+  forwarding: Forwarding | null = null): Promise<Daemon> {
   const components = new Components()
   try {
-    const machine = await openMachine(config, log, clock, components)
+    const machine = await openMachine(config, log, clock, components, forwarding)
     const { order, ...daemon } = assemble(config, log, clock, machine)
     await components.start(...order)
+    forwarding?.confirmStart()
     const { address, device } = machine.tunnel.underlay
     log.info({ underlay: address, device, port: config.underlay.port }, 'daemon ready')
     return { ...daemon, stop: () => components.stop() }
@@ -145,6 +152,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       changes.run(() => wayOut.look()).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
     },
   }
+  const resumption = new Resumption({ ...base, changes, cluster, ingress })
   const order: Component[] = [
     { start: () => plane.publisher.publish() },
     { stop: () => dns.close() },
@@ -170,11 +178,13 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     traffic,
     faults,
     { stop: startMallocTrim() },
+    resumption,
+    { stop: () => plane.publisher.freeze() },
   ]
   return {
     order,
     control: makeControl({
-      ...base, host, changes, version, startedAt: new Date(clock.wallMs()).toISOString(),
+      ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, addresses: leases.client,
       tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
     }),
@@ -183,6 +193,10 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     alive: () => tunnel.datapath.alive(),
     statusText: () => plane.underlayFault === null ? '' : `waiting for the underlay address: ${plane.underlayFault}`,
     reload: fresh => reload(config, log, tasks, fresh),
+    async prepareRestart() {
+      machine.forwarding?.planRestart(config.timers.restartSeconds)
+      await cluster.announceRestart()
+    },
   }
 }
 

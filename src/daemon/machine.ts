@@ -13,8 +13,9 @@ import { openRtnetlink, type Rtnetlink } from '../kernel/netlink/rtnetlink.ts'
 import { makeSteering } from '../path/steering.ts'
 import type { Components } from './common/components.ts'
 import type { Config } from './common/config.ts'
-import type { OnPortDead } from './network/dataplane/packet-worker.ts'
+import type { Forwarding } from './network/dataplane/forwarding.ts'
 import { Tunnel } from './network/dataplane/tunnel.ts'
+import { tunnelConfigOf } from './network/dataplane/tunnel-settings.ts'
 import { firstUnderlay } from './network/underlay/follower.ts'
 import { preloadCluster } from './orchestrator/membership/cluster.ts'
 import { NodeState } from './store/node-state.ts'
@@ -27,12 +28,15 @@ export type Machine = Readonly<{
   addressWatch: AddressWatch
   tapKind: TapKind
   tunnel: Tunnel
+  /** null: forwarding ends with this daemon. */
+  forwarding: Forwarding | null
   /** Why the underlay has no address yet; null if it has one. */
   underlayFault: string | null
 }>
 
 /** @param components closes what this opens, also after a failure */
-export async function openMachine(config: Config, log: Log, clock: Clock, components: Components): Promise<Machine> {
+export async function openMachine(config: Config, log: Log, clock: Clock, components: Components,
+  forwarding: Forwarding | null): Promise<Machine> {
   checkMachine()
   await primeThreadPool()
   const host = openRtnetlink()
@@ -50,15 +54,17 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   const tapKind = probeTapKind(config, onLack)
   await components.start({ stop: () => tapKind.steering >= 0 && closeDescriptor(tapKind.steering) })
   const uring = { reads: config.plane.uringReads && probeUringReads(onLack), writes: config.plane.uringWrites }
-  const onPortDead: OnPortDead = ({ worker, portId, fd, errno }) => {
+  const settings = { config: tunnelConfigOf(config), offload: tapKind.offload, uring }
+  const opening = forwarding?.open(config, settings, underlay, log) ?? Tunnel.open({ ...settings, clock,
+    directory: null, configPath: null, stateDirectory: config.paths.state, onWarning: log.warn.bind(log) }, underlay)
+  const [tunnel] = await Promise.all([opening, preloadCluster(config.paths.state)])
+  await components.start(forwarding ?? tunnel)
+  tunnel.onPortDead = ({ worker, portId, fd, errno }) => {
     // Each worker reports the same device, which may have been created again since.
     if (state.taps.get(portId)?.fds[worker] !== fd) return
     log.warn({ portId, errno }, 'endpoint device disappeared')
     state.taps.delete(portId)
   }
-  const [tunnel] = await Promise.all([Tunnel.open({ config, tapKind, uring, onPortDead }, underlay),
-    preloadCluster(config.paths.state)])
-  await components.start(tunnel)
   const { nice, uringFault } = tunnel.datapath
   if (nice !== config.plane.nice) {
     log.warn({ nice, wanted: config.plane.nice },
@@ -66,7 +72,7 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   }
   if (uringFault !== null) onLack('io_uring', new AbsentError(uringFault))
   file.start() // only now is it certain that no other daemon runs
-  return { state, host, addressWatch, tapKind, tunnel, underlayFault: fault }
+  return { state, host, addressWatch, tapKind, tunnel, forwarding, underlayFault: fault }
 }
 
 /** What this kernel's TAPs have of what is configured. */

@@ -16,7 +16,7 @@ import { lengthenSocketTimeouts } from '${new URL('../../base/patient-timeouts.t
 lengthenSocketTimeouts(2000) // how long a second daemon waits for the name of the first
 const [configPath, starts, stops] = process.argv.slice(1)
 const say = text => process.stderr.write(text + '\\n')
-const failed = new Promise(resolve => process.on('SIGUSR2', () => resolve(new Error('ring broke'))))
+const failed = new Promise(resolve => process.on('SIGWINCH', () => resolve(new Error('ring broke'))))
 const stop = async () => {
   say('daemon stop')
   const timer = setInterval(() => {}, 1000)
@@ -28,7 +28,7 @@ const start = async () => {
   if (starts === 'badly') throw new Error('no TAP here')
   const reload = config => say('daemon reload ' + config.log.level)
   const control = { status: async () => ({ node: 'node1', pid: process.pid }) }
-  return { control, reload, stop, failed, alive: async () => {} }
+  return { control, reload, stop, prepareRestart: async () => say('daemon restart'), failed, alive: async () => {} }
 }
 try {
   await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 60_000)
@@ -110,7 +110,7 @@ test('a daemon that does not stop is left behind in time', async t => {
 test('a daemon that cannot go on is stopped, and the reason thrown', async t => {
   const { child, seen, ended, pidFile, ready } = await daemon(t)
   await ready()
-  child.kill('SIGUSR2')
+  child.kill('SIGWINCH')
   t.is(await ended, 1)
   t.is(seen.said, 'daemon stop\nthrown ring broke\n')
   t.false(existsSync(pidFile))

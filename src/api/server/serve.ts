@@ -10,6 +10,7 @@ import { makeLog, type Log } from '../../base/log.ts'
 import { errnoName, storageText } from '../../base/storage-error.ts'
 import { loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
+import type { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { MetricsListener } from './metrics-listener.ts'
@@ -20,6 +21,8 @@ import { ServiceLife } from './service-life.ts'
 
 /** Longest time from the signal to stop until the end of the process. */
 export const STOP_TIMEOUT_MS = 10_000
+/** Added for a planned restart, which also announces itself and starts the standby. */
+export const RESTART_EXTRA_MS = 25_000
 
 /** Without `engines` it serves no container engine. */
 type Served = Omit<Daemon, 'engines'> & Partial<Pick<Daemon, 'engines'>>
@@ -36,21 +39,21 @@ export async function exportState(configPath: string | undefined): Promise<void>
 }
 
 /**
- * Run the daemon until SIGTERM, SIGINT or a fatal error.
+ * Run the daemon until SIGTERM, SIGINT, SIGUSR2 (a planned restart) or a fatal error.
  * @param configPath  undefined: the usual file if it is there
  * @throws what kept it from starting, or from going on; everything is undone then
  */
 export async function serve(
-  configPath: string | undefined, start: Start = startReal, stopTimeoutMs = STOP_TIMEOUT_MS,
+  configPath: string | undefined, start: Start = startWith(null), stopTimeoutMs = STOP_TIMEOUT_MS,
   life = new ServiceLife(),
 ): Promise<void> {
   const config = loadConfig(configPath)
   const log = await makeLog(config.log, config.node.name)
   life.warn = (facts, message) => log.warn(facts, message)
-  const leaveLate = () => setTimeout(() => {
+  const leaveLate = (signal?: unknown) => setTimeout(() => {
     log.fatal({ stopTimeoutMs }, 'shutdown timed out, exiting')
     process.exit(1)
-  }, stopTimeoutMs).unref()
+  }, stopTimeoutMs + (signal === 'SIGUSR2' ? RESTART_EXTRA_MS : 0)).unref()
   const end = watchForEnd(log)
   end.reached.then(leaveLate, leaveLate)
   end.reached.catch(() => {}).finally(() => life.stopping())
@@ -81,7 +84,7 @@ export async function serve(
     life.ready(daemon)
     undo.push(() => life.close())
     flushCompileCache() // the next start need not load the TypeScript compiler
-    await Promise.race([end.reached, fatal(daemon, log)])
+    if (await Promise.race([end.reached, fatal(daemon, log)]) === 'SIGUSR2') await daemon.prepareRestart()
   } catch (error) {
     leaveLate()
     throw error
@@ -92,23 +95,23 @@ export async function serve(
 }
 
 /** Loaded here and not above: a wrong configuration is told before anything of the kernel is. */
-async function startReal(config: Config, log: Log): Promise<Served> {
-  const { startDaemon } = await import('../../daemon/daemon.ts')
-  return startDaemon(config, log)
+export function startWith(forwarding: Forwarding | null): Start {
+  return async (config, log) =>
+    (await import('../../daemon/daemon.ts')).startDaemon(config, log, systemClock, forwarding)
 }
 
 /** Resolves at the first signal to stop, later ones change nothing; rejects at what none caught. */
-function watchForEnd(log: Log): { reached: Promise<void>; unwatch(): void } {
-  const { promise: reached, resolve, reject } = Promise.withResolvers<void>()
+function watchForEnd(log: Log): { reached: Promise<NodeJS.Signals>; unwatch(): void } {
+  const { promise: reached, resolve, reject } = Promise.withResolvers<NodeJS.Signals>()
   const onSignal = (signal: NodeJS.Signals) => {
     log.info({ signal }, 'stopping')
-    resolve()
+    resolve(signal)
   }
   const onFault = (error: unknown) => {
     log.fatal({ err: error }, 'unexpected error, stopping')
     reject(error)
   }
-  process.on('SIGTERM', onSignal).on('SIGINT', onSignal)
+  process.on('SIGTERM', onSignal).on('SIGINT', onSignal).on('SIGUSR2', onSignal)
   process.on('uncaughtException', onFault).on('unhandledRejection', onFault)
   // The signals stay watched: one more of them, a moment before the end, must not cut it short.
   const unwatch = () => {

@@ -1,8 +1,9 @@
 // Making the TAP device of an endpoint. Its frames go through tap.ts.
+import { fstatSync, statSync } from 'node:fs'
 import { KernelError } from '../../base/errors.ts'
 import {
-  EBUSY, EINVAL, ENOENT, EPERM, F_DUPFD_CLOEXEC, IFF_MULTI_QUEUE, IFF_NO_PI, IFF_TAP, IFF_VNET_HDR,
-  O_CLOEXEC, O_NONBLOCK, O_RDWR, TUNGETDEVNETNS, TUNSETIFF, TUNSETOFFLOAD, TUNSETPERSIST,
+  EBUSY, EINVAL, ENOENT, EPERM, F_DUPFD_CLOEXEC, IFF_MULTI_QUEUE, IFF_NO_PI, IFF_PERSIST, IFF_TAP, IFF_VNET_HDR,
+  O_CLOEXEC, O_NONBLOCK, O_RDWR, TUNGETDEVNETNS, TUNGETIFF, TUNSETIFF, TUNSETOFFLOAD, TUNSETPERSIST,
   TUNSETSTEERINGEBPF,
 } from '../constants.ts'
 import { close, fcntl, ioctl, ioctlValue, open } from '../syscalls.ts'
@@ -32,6 +33,9 @@ export type Tap = Readonly<{
   isMultiQueue: boolean
 }>
 
+/** TAPs of which makeTap() returns duplicates, by the inode of their namespace and their name. */
+const shared = new Map<string, Tap>()
+
 /**
  * Create or attach to a persistent TAP in the calling thread's network namespace. It outlives this
  * process with its addresses and routes, so that a restart of the daemon costs a task nothing.
@@ -48,20 +52,61 @@ export function makeTap(spec: TapSpec): Tap {
   const isWanted = count > 1 && steering >= 0
   const fds: number[] = []
   try {
-    const isMultiQueue = attachAny(name, isWanted, fds)
+    const isMultiQueue = duplicateShared(name, fds) ?? attachAny(name, isWanted, fds)
     const first = fds[0]!
     check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, isPassing ? 0 : 1), name)
     check('TUNSETOFFLOAD', ioctlValue(first, TUNSETOFFLOAD, offload), name)
     if (isMultiQueue) steer(first, isWanted ? steering : NO_PROGRAM, name)
     while (fds.length < count) {
       if (isMultiQueue && isWanted) attach(name, true, fds)
-      else fds.push(check('F_DUPFD_CLOEXEC', fcntl(first, F_DUPFD_CLOEXEC, 0), name))
+      else fds.push(duplicate(first, name))
     }
     return { fds, isMultiQueue: isMultiQueue && isWanted }
   } catch (error) {
     closeTap({ fds })
     throw error
   }
+}
+
+/**
+ * Attaches to a persistent TAP in the calling thread's network namespace, and leaves its settings as they are.
+ * @param isMultiQueue as it was last opened
+ * @returns null if there is no such device
+ */
+export function reopenTap(name: string, count: number, isMultiQueue: boolean): Tap | null {
+  const fds: number[] = []
+  try {
+    attachAny(name, isMultiQueue, fds)
+    // If it is not persistent, it has just been created, and disappears with its descriptor.
+    if (((describe(fds[0]!)?.flags ?? 0) & IFF_PERSIST) === 0) {
+      closeTap({ fds })
+      return null
+    }
+    while (fds.length < count) {
+      if (isMultiQueue) attach(name, true, fds)
+      else fds.push(duplicate(fds[0]!, name))
+    }
+    return { fds, isMultiQueue }
+  } catch (error) {
+    closeTap({ fds })
+    throw error
+  }
+}
+
+/**
+ * Lets makeTap() return duplicates of an open TAP, to which it could not attach. Before Linux 5.2, call it in the
+ * device's namespace. Call stopSharingTaps() before closing the TAP.
+ */
+export function shareTap(tap: Tap): void {
+  const device = describe(tap.fds[0]!)
+  if (device === null) return
+  const netns = openNetnsOfTap(tap.fds[0]!)
+  shared.set(`${netns === null ? currentNetns() : fstatSync(netns).ino} ${device.name}`, tap)
+  if (netns !== null) close(netns)
+}
+
+export function stopSharingTaps(): void {
+  shared.clear()
 }
 
 /** Close what no worker has taken over. */
@@ -78,6 +123,25 @@ export function openNetnsOfTap(fd: number): number | null {
   const netns = ioctlValue(fd, TUNGETDEVNETNS, 0)
   return netns < 0 ? null : netns
 }
+
+/** @returns whether the device has many queues; null if it is not shared */
+function duplicateShared(name: string, fds: number[]): boolean | null {
+  const tap = shared.size === 0 ? undefined : shared.get(`${currentNetns()} ${name}`)
+  const device = tap && describe(tap.fds[0]!)
+  if (device?.name !== name) return null
+  for (const fd of tap!.fds) fds.push(duplicate(fd, name))
+  return (device.flags & IFF_MULTI_QUEUE) !== 0
+}
+
+/** @returns null if the device is gone */
+function describe(fd: number): { name: string; flags: number } | null {
+  const request = Buffer.alloc(IFREQ_OCTETS)
+  if (ioctl(fd, TUNGETIFF, request) < 0) return null
+  return { name: request.toString('utf8', 0, request.indexOf(0)), flags: request.readUInt16LE(IFNAME_OCTETS) }
+}
+
+const currentNetns = (): number => statSync('/proc/thread-self/ns/net').ino
+const duplicate = (fd: number, name: string): number => check('F_DUPFD_CLOEXEC', fcntl(fd, F_DUPFD_CLOEXEC, 0), name)
 
 /** Attach to the device as it is, or make it as wanted. @returns whether it has many queues */
 function attachAny(name: string, isWanted: boolean, fds: number[]): boolean {

@@ -2,7 +2,7 @@
 // update, which they apply between two batches of packets, so they never see a partial change.
 import { assert } from '../../base/assert.ts'
 import type { HashIndex } from './hash-index.ts'
-import { type Patch, WordHeap } from './heap.ts'
+import { type Patch, wholePatch, WordHeap } from './heap.ts'
 import {
   HEAD_AT_MEMBER_INDEX, HEAD_AT_MEMBERS, HEAD_AT_NETWORKS, HEAD_AT_PORTS, HEAD_AT_VNI_INDEX, HEAD_FIRST_TURN,
   HEAD_GENERATION, HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, HEAD_WORDS, MEMBER_ADDRESS,
@@ -23,6 +23,12 @@ export type TableChanges = Readonly<{
   hasLostBackends: boolean
 }>
 export type TableUpdate = Patch & TableChanges
+
+/** The update that gives packet workers these tables. */
+export function wholeUpdate(words: Int32Array): TableUpdate {
+  return { ...wholePatch(words), networks: [...Array(words[HEAD_NETWORKS]).keys()],
+    members: [...Array(words[HEAD_MEMBERS]).keys()], hasLostBackends: true }
+}
 
 /** By the ROLE_ numbers. */
 const ROLES: readonly PortRow['role'][] = [undefined, 'published', 'host']
@@ -139,7 +145,7 @@ export class TableEditor {
       ...this.#heap.takePatch(isWhole),
       networks: isWhole ? [...Array(this.#networks.count).keys()] : [...this.#changedNetworks],
       members: isWhole ? [...Array(this.#members.count).keys()] : [...this.#changedMembers],
-      hasLostBackends: this.#services.hasLostBackends,
+      hasLostBackends: isWhole || this.#services.hasLostBackends,
     }
     this.#changedNetworks.clear()
     this.#changedMembers.clear()

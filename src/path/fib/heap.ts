@@ -9,6 +9,8 @@ export type Patch = Readonly<{
   size: number
   /** For each changed block, its offset and then its words. */
   blocks: Int32Array
+  /** It replaces all words of the copy, which may be from another heap. */
+  isWhole: boolean
 }>
 
 export class WordHeap {
@@ -66,18 +68,28 @@ export class WordHeap {
       for (let n = 0; n < BLOCK_WORDS; n++) blocks[to++] = this.#words[at + n]!
     }
     this.#changed.clear()
-    return { size: this.#words.length, blocks }
+    return { size: this.#words.length, blocks, isWhole }
   }
 }
 
-/** Returns `words` with the patch applied in place, or a larger copy if they are too few. */
-export function applyPatch(words: Int32Array, { blocks, size }: Patch): Int32Array {
-  const patched = size > words.length ? resized(words, size) : words
+/** Returns `words` with the patch applied in place, or new words if they are too few or all replaced. */
+export function applyPatch(words: Int32Array, { blocks, isWhole, size }: Patch): Int32Array {
+  const patched = isWhole ? new Int32Array(size) : size > words.length ? resized(words, size) : words
   for (let from = 0; from < blocks.length;) {
     const at = blocks[from++]!
     for (let n = 0; n < BLOCK_WORDS; n++) patched[at + n] = blocks[from++]!
   }
   return patched
+}
+
+/** The patch that turns any copy into `words`. */
+export function wholePatch(words: Int32Array): Patch {
+  const blocks = new Int32Array(Math.ceil(words.length / BLOCK_WORDS) * (1 + BLOCK_WORDS))
+  for (let at = 0, to = 0; at < words.length; at += BLOCK_WORDS, to += 1 + BLOCK_WORDS) {
+    blocks[to] = at
+    blocks.set(words.subarray(at, at + BLOCK_WORDS), to + 1)
+  }
+  return { size: words.length, blocks, isWhole: true }
 }
 
 function resized(words: Int32Array, size: number): Int32Array<ArrayBuffer> {

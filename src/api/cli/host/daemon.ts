@@ -1,34 +1,29 @@
 // tapmesh daemon: the one command that does not speak to a daemon but is one.
-import { writeFileSync } from 'node:fs'
 import type { Command } from 'commander'
 import { addExample } from '../words.ts'
 import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
 export function define(command: Command): void {
   command
-    .description('Run the daemon in the foreground until SIGTERM. SIGHUP reloads log.level, tasks and metrics from '
-      + 'the configuration file, and logs which other changes require a restart.')
+    .description('Run the daemon in the foreground until SIGTERM. SIGUSR2 stops it for a restart: a standby process '
+      + 'keeps forwarding. SIGHUP reloads log.level, tasks and metrics from the configuration file, and logs which '
+      + 'other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
     .action(async ({ config, exportState }: { config?: string; exportState?: true }) => {
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
-      nameProcess()
       resolveOwnModulesAtOnce()
-      // Who started us may have to wait for the rest to be loaded, and hears of it first.
-      const { ServiceLife } = await import('../../server/service-life.ts')
-      const life = new ServiceLife()
-      life.starting()
-      const { serve } = await import('../../server/serve.ts')
-      await serve(config, undefined, undefined, life)
+      const forwarding = await (await import('../../server/resume.ts')).resumeForwarding(config)
+      try {
+        // Who started us may have to wait for the rest to be loaded, and hears of it first.
+        const { ServiceLife } = await import('../../server/service-life.ts')
+        const life = new ServiceLife()
+        life.starting()
+        const { serve, startWith } = await import('../../server/serve.ts')
+        await serve(config, startWith(forwarding), undefined, life)
+      } finally {
+        await forwarding.stop()
+      }
     })
   addExample(command, 'tapmesh daemon --config /etc/tapmesh/tapmesh.yaml')
-}
-
-/** What pgrep, killall and top show; Node calls itself MainThread. The command line stays as it is. */
-function nameProcess(): void {
-  try {
-    writeFileSync('/proc/self/comm', 'tapmesh')
-  } catch {
-    // Without /proc nobody looks there either.
-  }
 }

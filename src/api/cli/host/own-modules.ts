@@ -6,8 +6,12 @@ const OURS = new URL('../../../', import.meta.url).href
 /** Packages have JavaScript. */
 const [ENDING, FORMAT] = import.meta.url.endsWith('.ts') ? ['.ts', 'module-typescript'] : ['.js', 'module']
 
+let isRegistered = false
+
 /** From now on, in this thread. */
 export function resolveOwnModulesAtOnce(): void {
+  if (isRegistered) return
+  isRegistered = true
   registerHooks({
     resolve(specifier, context, next) {
       const { parentURL = '' } = context

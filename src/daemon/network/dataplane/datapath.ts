@@ -13,8 +13,9 @@ import type { TableUpdate } from '../../../path/fib/editor.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
+import type { OnWarning } from './journal.ts'
 import {
-  type HeardProbes, type OnPortDead, PacketWorker, type PlaneSpec, type ProbesToSend,
+  type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
 import type { TapChanges } from './ports.ts'
 
@@ -26,6 +27,9 @@ export class Datapath {
   readonly failed: Promise<never>
   readonly #workers: readonly PacketWorker[]
   readonly #sockets: UnderlaySockets
+  /** Sockets from an earlier process have counted its drops, too. */
+  readonly #earlierDrops: number
+  #stopped: Promise<void> | undefined
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
 
@@ -33,6 +37,7 @@ export class Datapath {
     flows: readonly Shard[]) {
     this.#workers = workers
     this.#sockets = sockets
+    this.#earlierDrops = this.#socketDrops()
     this.flows = flows
     this.failed = Promise.race(workers.map(worker => worker.failed))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
@@ -43,9 +48,10 @@ export class Datapath {
    * are theirs from then on.
    * @param flowsMax    flows that all of them together may keep
    * @param onPortDead called once by each worker that read from it
+   * @param threads    for the workers, if they have been started already
    */
-  static async start(spec: PlaneSpec, flowsMax: number, { traces, traffics }: Observed, onPortDead: OnPortDead,
-  ): Promise<Datapath> {
+  static async start({ onWarning: _onWarning, ...spec }: PlaneSpec & { onWarning: OnWarning }, flowsMax: number,
+    { traces, traffics }: Observed, onPortDead: OnPortDead, threads: readonly PacketThread[] = []): Promise<Datapath> {
     const workers = spec.sockets.receivers.length
     const news = workers === 1 ? [] : spec.sockets.receivers.map(makeNewsMemory)
     const capacity = Math.ceil(flowsMax / workers)
@@ -53,7 +59,7 @@ export class Datapath {
     for (const memory of memories) preferHugePages(memory.derived)
     const starts = await Promise.allSettled(spec.sockets.receivers.map((_, worker) =>
       PacketWorker.start({ ...spec, worker, workers, news, trace: traces[worker]!, traffic: traffics[worker]!,
-        flows: { memories, mine: worker, capacity } }, onPortDead)))
+        flows: { memories, mine: worker, capacity } }, onPortDead, threads[worker])))
     const started = starts.flatMap(start => start.status === 'fulfilled' ? [start.value] : [])
     const failure = starts.find(start => start.status === 'rejected')
     if (failure === undefined) {
@@ -135,7 +141,7 @@ export class Datapath {
 
   drops(): Record<string, number> {
     const named = DROP_NAMES.map((name, n) => [name, this.#sum(n)] as const)
-    const kernel = this.#sockets.receivers.reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
+    const kernel = Math.max(0, this.#socketDrops() - this.#earlierDrops)
     return { ...Object.fromEntries(named), [DROP_NAMES[DROP_UNDERLAY_RECEIVE_FULL]]: kernel }
   }
 
@@ -149,9 +155,17 @@ export class Datapath {
       [name, this.#sum(DROP_NAMES.length + n)]))
   }
 
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
+    return this.#stopped ??= this.#stop()
+  }
+
+  async #stop(): Promise<void> {
     await Promise.all(this.#workers.map(worker => worker.stop()))
     closeUnderlay(this.#sockets)
+  }
+
+  #socketDrops(): number {
+    return this.#sockets.receivers.reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
   }
 
   #sum(which: number): number {

@@ -39,7 +39,9 @@ const IDLE_MS = 1000
 
 assert(parentPort !== null, 'packet-thread.ts is started as a worker')
 const control = parentPort
-const spec = workerData as WorkerSpec
+flushCompileCache() // the next start need not load the TypeScript compiler
+if (workerData === undefined) say({ type: 'loaded' })
+const spec = (workerData ?? awaitMessage()) as WorkerSpec
 
 const ring = makeArena()
 const tapArea = makeTapArea(ring)
@@ -69,8 +71,7 @@ let uring: Uring | null = null
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
 epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
 say({ type: 'ready', nice: takePriority(), uringFault: openUring() })
-flushCompileCache() // the next start need not load the TypeScript compiler
-run()
+if (!spec.isResumed || resume()) run()
 
 function run(): void {
   for (;;) {
@@ -79,6 +80,21 @@ function run(): void {
     if (plane.deadSlot >= 0) buryPort(plane.deadSlot, plane.deadErrno)
     if (plane.probes.count > 0) tellProbes()
     if (woken && !takeMessages()) return
+  }
+}
+
+/** Packets that are already queued would be dropped without the tables. Returns false if told to stop instead. */
+function resume(): boolean {
+  const message = awaitMessage() as ToWorker
+  if (message.type !== 'tables') return stop()
+  adopt(message.update, message.taps, message.tunnels)
+  return true
+}
+
+function awaitMessage(): unknown {
+  for (const nothing = new Int32Array(new SharedArrayBuffer(4)); ; Atomics.wait(nothing, 0, 0, 1)) {
+    const received = receiveMessageOnPort(control)
+    if (received !== undefined) return received.message
   }
 }
 
@@ -147,7 +163,8 @@ function tellProbes(): void {
 function adopt(update: TableUpdate, { attached, closed, detached }: WorkerTaps, tunnels: readonly SealedTunnel[] | null,
 ): void {
   const before = plane.tables
-  const vnis = update.networks.filter(n => n < before.networkCount).map(n => networkWord(before, n, NETWORK_VNI))
+  const changed = update.isWhole ? [...Array(before.networkCount).keys()] : update.networks
+  const vnis = changed.filter(n => n < before.networkCount).map(n => networkWord(before, n, NETWORK_VNI))
   for (const slot of detached) detach(slot)
   for (const fd of closed) {
     taps.get(fd)?.close()

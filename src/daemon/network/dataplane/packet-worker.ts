@@ -31,6 +31,10 @@ export type PlaneSpec = {
   /** Nice value of the worker's thread. */
   nice: number
   seed: number
+  /** For the files that outlive the process; null: nothing is kept. */
+  directory: string | null
+  /** The files are those of earlier workers, and no packet is read before the first tables have arrived. */
+  isResumed: boolean
 }
 
 /** What a worker is started with. */
@@ -65,6 +69,7 @@ export type ToWorker =
   | { type: 'stop' }
 
 export type FromWorker =
+  | { type: 'loaded' }
   | { type: 'ready'; nice: number; uringFault: string | null }
   | { type: 'answer'; ask: number; rows: LearnedRow[] }
   | { type: 'port-dead'; portId: number; fd: number; errno: number }
@@ -94,6 +99,30 @@ export type OnPortDead = (dead: Readonly<{
   worker: number; portId: number; fd: number; errno: number
 }>) => void
 
+/** The thread of a packet worker. Without a spec it loads its code, and then waits for one as its first message. */
+export class PacketThread {
+  readonly thread: Worker
+  readonly exited: Promise<void>
+  /** Rejects when it fails or exits. */
+  readonly ended: Promise<never>
+  readonly loaded: Promise<unknown>
+
+  constructor(spec?: WorkerSpec) {
+    const thread = this.thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec })
+    this.exited = new Promise(resolve => thread.once('exit', () => resolve()))
+    this.ended = new Promise((_, reject) => {
+      thread.once('error', reject).once('exit', code =>
+        reject(new TapmeshError('TM_PLANE', `a packet worker exited unexpectedly (exit code ${code})`)))
+    })
+    this.loaded = Promise.race([new Promise(resolve => thread.once('message', resolve)), this.ended])
+    this.loaded.catch(() => {})
+  }
+
+  async end(): Promise<void> {
+    await this.thread.terminate()
+  }
+}
+
 export class PacketWorker {
   readonly counters: Counters
   /** The nice value that its thread has got. */
@@ -111,36 +140,31 @@ export class PacketWorker {
   #lastAsk = 0
   #stopping = false
 
-  private constructor(worker: Worker, spec: WorkerSpec) {
-    this.#worker = worker
+  private constructor({ ended, exited, thread }: PacketThread, spec: WorkerSpec) {
+    this.#worker = thread
     this.#wakeFd = spec.wakeFd
     this.counters = spec.counters
-    this.#exited = new Promise(resolve => worker.once('exit', () => resolve()))
-    this.failed = new Promise((_, reject) => {
-      worker.once('error', error => reject(error))
-      worker.once('exit', code => {
-        if (this.#stopping) return
-        reject(new TapmeshError('TM_PLANE', `a packet worker exited unexpectedly (exit code ${code})`))
-      })
-    })
+    this.#exited = exited
+    this.failed = new Promise((_, reject) => void ended.catch(error => { if (!this.#stopping) reject(error) }))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
   }
 
   /** Start the thread and wait until it serves. It reads its sockets and owns its descriptors. */
   static async start(given: Omit<WorkerSpec, 'wakeFd' | 'counters'>,
-    onPortDead: OnPortDead): Promise<PacketWorker> {
+    onPortDead: OnPortDead, waiting?: PacketThread): Promise<PacketWorker> {
     const spec = { ...given, wakeFd: makeWake(), counters: makeCounters() }
-    const thread = new Worker(new URL('./packet-thread.ts', import.meta.url), { workerData: spec })
-    const worker = new PacketWorker(thread, spec)
+    const started = waiting ?? new PacketThread(spec)
+    const worker = new PacketWorker(started, spec)
+    waiting?.thread.postMessage(spec)
     const ready = new Promise<void>(resolve => {
-      thread.on('message', (message: FromWorker) => {
+      started.thread.on('message', (message: FromWorker) => {
         if (message.type === 'ready') {
           worker.nice = message.nice
           worker.uringFault = message.uringFault
           resolve()
         } else if (message.type === 'port-dead') onPortDead({ ...message, worker: spec.worker })
         else if (message.type === 'probes') worker.onProbes(message)
-        else worker.#answer(message.ask, message.rows)
+        else if (message.type === 'answer') worker.#answer(message.ask, message.rows)
       })
     })
     await Promise.race([ready, worker.failed])

@@ -4,6 +4,7 @@ import type { TapKind } from '../../../kernel/device/features.ts'
 import type { AddressWatch } from '../../../kernel/netlink/address-watch.ts'
 import type { Config } from '../../common/config.ts'
 import type { Datapath } from './datapath.ts'
+import type { Forwarding } from './forwarding.ts'
 import { Publisher } from './publisher.ts'
 import { QueueDrops } from './queue-drops.ts'
 import type { Tunnel } from './tunnel.ts'
@@ -13,7 +14,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 
-type Parts = Readonly<{ config: Config; log: Log; state: NodeState }>
+type Parts = Readonly<{ config: Config; log: Log; state: NodeState; forwarding: Forwarding | null }>
   & Pick<DataPlane, 'addressWatch' | 'tapKind' | 'tunnel' | 'underlayFault'>
 
 export class DataPlane {
@@ -26,6 +27,7 @@ export class DataPlane {
   readonly queueDrops = new QueueDrops()
   readonly publisher: Publisher
   readonly #state: NodeState
+  readonly #forwarding: Forwarding | null
 
   constructor(parts: Parts) {
     this.tunnel = parts.tunnel
@@ -33,6 +35,7 @@ export class DataPlane {
     this.addressWatch = parts.addressWatch
     this.underlayFault = parts.underlayFault
     this.#state = parts.state
+    this.#forwarding = parts.forwarding
     const { plane, underlay } = parts.config
     this.publisher = new Publisher({ ...parts, remoteChecksum: plane.remoteChecksum && underlay.udpChecksum })
   }
@@ -43,6 +46,11 @@ export class DataPlane {
 
   get datapath(): Datapath {
     return this.tunnel.datapath
+  }
+
+  /** Forwarding goes on after this daemon has stopped, so what it needs on the host must stay. */
+  get isRestarting(): boolean {
+    return this.#forwarding?.isRestarting ?? false
   }
 
   get balancing(): Balancing {

@@ -5,17 +5,24 @@ import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
+import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { netnsOf } from '../networks/endpoints.ts'
 import type { NetworkRows } from './networks.ts'
+
+/** `netns` is null for the host's namespace. */
+export type OpenPort = Readonly<{ slot: number; portId: number; tap: Tap; netns: string | null; device: string }>
 
 /** What the packet workers do with TAPs, in this order. */
 export type TapChanges = Readonly<{
   /** Slots. */
   detached: number[]
   closed: Tap[]
-  attached: Readonly<{ slot: number; portId: number; tap: Tap }>[]
+  attached: OpenPort[]
 }>
 
-type Attached = Readonly<{ slot: number; network: string; tap: Tap }>
+type Attached = OpenPort & Readonly<{ network: string }>
+
+const PLACE = ['tap', 'slot', 'network', 'netns', 'device'] as const
 
 export class PortRows {
   readonly #state: NodeState
@@ -52,7 +59,7 @@ export class PortRows {
     for (const [portId, wanted] of stale) {
       const held = this.#attached.get(portId)
       if (held === undefined) continue
-      if (held.tap === wanted?.tap && held.slot === wanted.slot && held.network === wanted.network) continue
+      if (wanted !== null && PLACE.every(field => held[field] === wanted[field])) continue
       this.#attached.delete(portId)
       this.#editor.setPort(held.slot, null)
       this.#networks.countPort(held.network, -1)
@@ -64,8 +71,9 @@ export class PortRows {
       if (this.#attached.has(portId)) continue
       this.#attached.set(portId, wanted)
       this.#owners.set(wanted.tap, workers)
-      this.#networks.countPort(wanted.network, 1)
-      changes.attached.push({ portId, slot: wanted.slot, tap: wanted.tap })
+      const { network, ...port } = wanted
+      this.#networks.countPort(network, 1)
+      changes.attached.push(port)
     }
     for (const tap of drain(this.#removed)) {
       if (!this.#owners.has(tap)) closeTap(tap)
@@ -77,9 +85,13 @@ export class PortRows {
 
   #wanted(portId: number, workers: object): Attached | null {
     const tap = this.#state.taps.get(portId)
-    const { endpoint } = localEndpoint(this.#state, portId) ?? {}
+    const { endpoint, task } = localEndpoint(this.#state, portId) ?? {}
     if (tap === undefined || endpoint === undefined || (this.#owners.get(tap) ?? workers) !== workers) return null
-    return this.#networks.placed.has(endpoint.network) ? { slot: endpoint.slot, network: endpoint.network, tap } : null
+    if (!this.#networks.placed.has(endpoint.network)) return null
+    // A device for a container engine waits in the host's namespace.
+    const netns = task === undefined || task.handedOver !== undefined ? null : netnsOf(task)
+    const device = task?.handedOver?.device ?? endpoint.interface ?? INGRESS_DEVICE
+    return { portId, slot: endpoint.slot, network: endpoint.network, tap, netns, device }
   }
 
   #write(id: number): void {

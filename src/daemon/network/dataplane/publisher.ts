@@ -4,7 +4,9 @@ import { randomInt } from 'node:crypto'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { TableEditor } from '../../../path/fib/editor.ts'
-import { MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS } from '../../../path/fib/image.ts'
+import {
+  HEAD_GENERATION, HEAD_SEED, MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS,
+} from '../../../path/fib/image.ts'
 import { findMember, findNetwork, makeTables, type Tables } from '../../../path/fib/tables.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -17,6 +19,7 @@ import { OwnRows } from './own-rows.ts'
 import { PortRows } from './ports.ts'
 import { RemoteRows } from './remotes.ts'
 import type { TrafficTable } from './traffic.ts'
+import type { Tunnel } from './tunnel.ts'
 
 export type PublisherParts = Readonly<{
   log: Log
@@ -26,7 +29,7 @@ export type PublisherParts = Readonly<{
     datapath: Pick<Datapath, 'generation' | 'publish'>
     underlay: Readonly<{ mtu: number }>
     traffic: TrafficTable
-  }>
+  }> & Partial<Pick<Tunnel, 'resumed' | 'save'>>
   /** This node completes inner checksums. */
   remoteChecksum: boolean
 }>
@@ -35,13 +38,16 @@ export class Publisher {
   readonly directory: Directory
   readonly balancing: Balancing
   readonly #parts: PublisherParts
-  readonly #editor = new TableEditor(randomInt(0, 2 ** 31))
+  readonly #editor: TableEditor
   readonly #networks: NetworkRows
   readonly #ports: PortRows
   readonly #remotes: RemoteRows
   readonly #own: OwnRows
   readonly #once = new LogOnce()
-  #generation = 0
+  readonly #released = Promise.withResolvers<void>()
+  #generation: number
+  #isReleased = false
+  #isFrozen = false
   /** The workers that got the last update. */
   #datapath: object | null = null
   #tunnels: readonly SealedTunnel[] = []
@@ -49,8 +55,9 @@ export class Publisher {
   #isDue = false
 
   constructor(parts: PublisherParts) {
-    const { remoteChecksum, state, tunnel: { traffic } } = parts
-    const editor = this.#editor
+    const { remoteChecksum, state, tunnel: { resumed, traffic } } = parts
+    const editor = this.#editor = new TableEditor(resumed?.words[HEAD_SEED] ?? randomInt(0, 2 ** 31))
+    this.#generation = resumed?.words[HEAD_GENERATION] ?? 0
     const touchKeys = (): void => { this.#areKeysStale = true }
     this.#parts = parts
     this.#networks = new NetworkRows(state, editor)
@@ -88,13 +95,37 @@ export class Publisher {
 
   /** The packet workers use the last update, and no local change is waiting. */
   get isCurrent(): boolean {
-    return !this.#isDue && this.#parts.tunnel.datapath.generation >= this.#generation
+    return !this.#isDue && !this.isHeld && this.#parts.tunnel.datapath.generation >= this.#generation
+  }
+
+  /** The workers still use resumed tables, because this daemon's are incomplete. */
+  get isHeld(): boolean {
+    return !this.#isReleased && this.#parts.tunnel.resumed != null
+  }
+
+  /** Resolves at release() or freeze(). */
+  get released(): Promise<void> {
+    return this.#released.promise
+  }
+
+  /** Replaces the resumed tables. */
+  release(): void {
+    this.#isReleased = true
+    this.#released.resolve()
+    this.publish()
+  }
+
+  /** The daemon is stopping. The workers and the snapshot keep their tables, whatever its components undo. */
+  freeze(): void {
+    this.#isFrozen = true
+    this.#released.resolve()
   }
 
   /** A copy of a worker's tables, for simulated packets. These are not encrypted where the worker has a key. */
   tablesOf(worker: number): Tables {
     this.publish()
-    const tables = makeTables(this.#editor.copy(), worker)
+    const { resumed } = this.#parts.tunnel
+    const tables = makeTables(resumed?.words.slice() ?? this.#editor.copy(), worker)
     for (const { address, outbound, vni } of this.#tunnels) {
       const member = findMember(tables, findNetwork(tables, vni), address | 0)
       if (member >= 0 && outbound !== null) tables.words[tables.members + member * MEMBER_WORDS + MEMBER_SEALED] = 0
@@ -114,7 +145,8 @@ export class Publisher {
    * membership calls it after each batch of rows.
    */
   publish(): void {
-    const { state: { link }, tunnel: { datapath, underlay } } = this.#parts
+    const { state: { link }, tunnel } = this.#parts
+    const { datapath, resumed, underlay } = tunnel
     const areNew = datapath !== this.#datapath
     this.#isDue = false
     this.#areKeysStale ||= areNew
@@ -125,17 +157,25 @@ export class Publisher {
     else if (this.#once.isNew('refused')) {
       this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
     }
-    const taps = this.#ports.update(datapath, areNew)
+    const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
     this.#remotes.update()
     this.directory.update()
     this.balancing.update(link?.nodeId ?? '')
     this.#reportLeftOut()
+    if (taps === null) return
     if (!this.#editor.isChanged && !this.#areKeysStale && Object.values(taps).every(list => list.length === 0)) return
     this.#generation += 1
     if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
     this.#areKeysStale = false
     this.#datapath = datapath
-    datapath.publish(this.#editor.commit(this.#generation, areNew), taps, this.#tunnels)
+    // The resumed TAPs that are still wanted are attached again as duplicates.
+    for (const { slot, tap } of resumed?.ports ?? []) {
+      taps.detached.push(slot)
+      taps.closed.push(tap)
+    }
+    const update = this.#editor.commit(this.#generation, areNew)
+    tunnel.save?.({ update, taps, node: link?.nodeId ?? null, copy: () => this.#editor.copy() })
+    datapath.publish(update, taps, this.#tunnels)
   }
 
   /** Changes that are made without an `await` between them reach the workers together. */

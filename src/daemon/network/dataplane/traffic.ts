@@ -20,6 +20,8 @@ type Owner = Readonly<{ row: number; vni: number; address: number; base: readonl
 export class TrafficTable {
   /** One for each worker. */
   readonly tables: readonly Traffic[]
+  /** Resumed tables count in the rows that an earlier daemon assigned, so nothing is reported. */
+  isResumed = false
   /** By the key of the VTEP. */
   readonly #owners = new Map<string, Owner>()
   /** Keys of the owners that have left the forwarding tables, the oldest first. */
@@ -48,8 +50,15 @@ export class TrafficTable {
     for (const [key, owner] of this.#owners) if (owner.vni === vni) this.#drop(key)
   }
 
+  /** The resumed tables have been replaced. */
+  reset(): void {
+    this.isResumed = false
+    for (const [key, owner] of this.#owners) this.#owners.set(key, { ...owner, base: this.#sums(owner.row) })
+  }
+
   /** VTEPs with which there was traffic. */
   rows(): TrafficRow[] {
+    if (this.isResumed) return []
     return [...this.#owners.values()].flatMap(({ address, base, row, vni }) => {
       const sums = this.#sums(row).map((sum, n) => sum - base[n]!)
       if (sums.every(sum => sum === 0)) return []

@@ -1,56 +1,83 @@
 // Where the tunnels of this node begin: an address of the underlay, the sockets that are bound to
 // it, and the packet workers that read from them. All three change together, or not at all.
-import { randomBytes } from 'node:crypto'
+import type { Clock } from '../../../base/clock.ts'
 import { parseIpv4 } from '../../../base/text.ts'
-import type { TapKind } from '../../../kernel/device/features.ts'
+import { closeTap, stopSharingTaps } from '../../../kernel/device/tap-device.ts'
 import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
-import type { Config } from '../../common/config.ts'
-import { NO_UNDERLAY, type UnderlayAddress } from '../underlay/address.ts'
+import { wholeUpdate } from '../../../path/fib/editor.ts'
+import type { UnderlayAddress } from '../underlay/address.ts'
 import { Datapath } from './datapath.ts'
-import type { HeardProbes, OnPortDead, UringUse } from './packet-worker.ts'
+import { type Entry, Journal, type OnWarning } from './journal.ts'
+import { NO_UNDERLAY } from './no-underlay.ts'
+import type { HeardProbes, OnPortDead, PacketThread, UringUse } from './packet-worker.ts'
+import type { OpenPort } from './ports.ts'
+import type { Origin, Snapshot } from './snapshot.ts'
 import { TrafficTable } from './traffic.ts'
+import type { TunnelSettings } from './tunnel-settings.ts'
 import { Watches } from './watches.ts'
 
-export type TunnelSpec = Readonly<{
-  config: Config
-  tapKind: TapKind
-  uring: UringUse
-  onPortDead: OnPortDead
+export type TunnelSpec = TunnelSettings & Pick<Origin, 'configPath' | 'stateDirectory'> & Readonly<{
+  /** For the files that outlive the process, whose lock the caller holds. null: nothing is kept. */
+  directory: string | null
+  clock: Clock
+  onWarning: OnWarning
 }>
 
-type Observers = Readonly<{ traffic: TrafficTable; watches: Watches }>
-type Parts = Readonly<{ underlay: UnderlayAddress; sockets: UnderlaySockets; datapath: Datapath }>
+/** A snapshot whose TAPs are open. */
+export type Resumed = Omit<Snapshot, 'ports'> & Readonly<{ ports: readonly OpenPort[] }>
+
+type Start = Readonly<{ sockets: UnderlaySockets; resumed?: Resumed; threads?: readonly PacketThread[] }>
+type Parts = Readonly<{
+  underlay: UnderlayAddress; sockets: UnderlaySockets; datapath: Datapath; journal: Journal | null
+}>
 
 export class Tunnel {
   /** Rejects when a worker dies by itself. */
   readonly failed: Promise<never>
-  readonly #fail: (reason: unknown) => void
-  readonly #spec: TunnelSpec
-  #parts: Parts
   /** By network and VTEP. */
   readonly traffic: TrafficTable
   /** Who looks at packets. */
   readonly watches: Watches
+  /** What the workers forward with until their first update; null afterwards, and if they started empty. */
+  resumed: Resumed | null = null
+  /** Other descriptors that stay open across a planned restart, by name. Their user adds and closes them. */
+  readonly held = new Map<string, number>()
+  onPortDead: OnPortDead = () => {}
+  readonly #fail: (reason: unknown) => void
+  readonly #spec: TunnelSpec
+  #parts!: Parts
   #onProbes: (heard: HeardProbes) => void = () => {}
 
-  private constructor(spec: TunnelSpec, parts: Parts, { traffic, watches }: Observers) {
+  private constructor(spec: TunnelSpec) {
     const { promise, reject } = Promise.withResolvers<never>()
+    const { recorderOctets, workers } = spec.config.plane
     this.failed = promise
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
     this.#fail = reject
     this.#spec = spec
-    this.#parts = parts
-    this.traffic = traffic
-    this.watches = watches
-    watches.onFirst = () => this.datapath.warmTrace()
-    parts.datapath.failed.catch(reject)
+    this.traffic = new TrafficTable(workers)
+    this.watches = new Watches(workers, recorderOctets)
+    this.watches.onFirst = () => this.datapath.warmTrace()
   }
 
   /** @throws KernelError or ConflictError when the address cannot be had; nothing is open then */
-  static async open(spec: TunnelSpec, underlay: UnderlayAddress): Promise<Tunnel> {
-    const { recorderOctets, workers } = spec.config.plane
-    const observers = { traffic: new TrafficTable(workers), watches: new Watches(workers, recorderOctets) }
-    return new Tunnel(spec, await startParts(spec, underlay, openSockets(spec, underlay), observers), observers)
+  static async open(spec: TunnelSpec, underlay: UnderlayAddress, sockets = openSockets(spec, underlay),
+  ): Promise<Tunnel> {
+    const tunnel = new Tunnel(spec)
+    await tunnel.#start(underlay, { sockets })
+    return tunnel
+  }
+
+  /** The sockets and TAPs are its own from now on, also if it fails. */
+  static async resume(spec: TunnelSpec, resumed: Resumed, sockets: UnderlaySockets, threads: readonly PacketThread[],
+  ): Promise<Tunnel> {
+    const tunnel = new Tunnel(spec)
+    await tunnel.#start(resumed.origin.underlay, { sockets, resumed, threads })
+    const taps = { detached: [], closed: [], attached: [...resumed.ports] }
+    tunnel.datapath.publish(wholeUpdate(resumed.words), taps, [])
+    tunnel.resumed = resumed
+    tunnel.traffic.isResumed = true
+    return tunnel
   }
 
   get underlay(): UnderlayAddress {
@@ -65,9 +92,20 @@ export class Tunnel {
     return this.#parts.datapath
   }
 
+  /** The TAPs of the snapshot. */
+  get ports(): OpenPort[] {
+    return this.#parts.journal?.ports ?? []
+  }
+
   /** What all workers do by io_uring. */
   get uring(): UringUse {
     return this.datapath.uringFault === null ? this.#spec.uring : { reads: false, writes: false }
+  }
+
+  /** Call it before the workers get the update, so that the snapshot is never behind them. */
+  save(entry: Entry): void {
+    this.#endResumption()
+    this.#parts.journal?.save(entry)
   }
 
   /** From now on told of the probes of tunnels that come, wherever these begin. */
@@ -83,23 +121,58 @@ export class Tunnel {
    */
   async move(underlay: UnderlayAddress): Promise<void> {
     const sockets = openSockets(this.#spec, underlay)
-    await this.#parts.datapath.stop()
+    this.#parts.journal?.discard()
+    await this.stop()
     try {
-      this.#parts = await startParts(this.#spec, underlay, sockets, this)
+      await this.#start(underlay, { sockets })
+      this.#endResumption()
     } catch (error) {
       this.#fail(error) // there is no way back
       throw error
     }
-    this.#parts.datapath.failed.catch(this.#fail)
-    this.#parts.datapath.hearProbes(this.#onProbes)
   }
 
+  /** The snapshot stays. */
   stop(): Promise<void> {
+    if (this.resumed !== null) stopSharingTaps()
+    this.#parts.journal?.close()
     return this.#parts.datapath.stop()
+  }
+
+  #endResumption(): void {
+    if (this.resumed === null) return
+    stopSharingTaps()
+    this.traffic.reset()
+    this.resumed = null
+  }
+
+  async #start(underlay: UnderlayAddress, { resumed, sockets, threads }: Start): Promise<void> {
+    const { clock, config, configPath, directory, offload, onWarning, stateDirectory, uring } = this.#spec
+    const seed = resumed?.origin.seed ?? crypto.getRandomValues(new Int32Array(1))[0]!
+    const observed = { traces: this.watches.memories, traffics: this.traffic.tables }
+    const datapath = await Datapath.start({
+      sockets, offload, uring, spinMicros: config.plane.spinMicros, nice: config.plane.nice,
+      inheritDscp: config.underlay.dscp === 'inherit', folds: config.plane.foldSegments, seed,
+      directory, isResumed: resumed !== undefined, onWarning,
+    }, config.plane.flows, observed, dead => this.onPortDead(dead), threads).catch(error => {
+      closeUnderlay(sockets)
+      if (resumed !== undefined) stopSharingTaps()
+      for (const { tap } of resumed?.ports ?? []) closeTap(tap)
+      throw error
+    })
+    const origin = { configPath, stateDirectory, settings: { config, offload, uring }, underlay, seed }
+    const journal = directory === null || underlay === NO_UNDERLAY ? null
+      : new Journal({ directory, origin, clock, onWarning }, resumed?.ports ?? [])
+    this.#parts = { underlay, sockets, datapath, journal }
+    datapath.hearProbes(this.#onProbes)
+    datapath.failed.catch(error => {
+      journal?.discard() // the same tables might make the next workers fail, too
+      this.#fail(error)
+    })
   }
 }
 
-function openSockets({ config }: TunnelSpec, underlay: UnderlayAddress): UnderlaySockets {
+export function openSockets({ config }: TunnelSettings, underlay: UnderlayAddress): UnderlaySockets {
   const { port, ttl, udpChecksum, sourcePorts } = config.underlay
   const { udpSegment, udpGro, workers } = config.plane
   return openUnderlay({
@@ -107,19 +180,4 @@ function openSockets({ config }: TunnelSpec, underlay: UnderlayAddress): Underla
     udpChecksum, mtu: underlay.mtu, segment: udpSegment,
     gro: udpGro, receivers: workers, senders: sourcePorts,
   })
-}
-
-async function startParts({ config, tapKind, uring, onPortDead }: TunnelSpec, underlay: UnderlayAddress,
-  sockets: UnderlaySockets, { traffic, watches }: Observers): Promise<Parts> {
-  try {
-    const datapath = await Datapath.start({
-      sockets, offload: tapKind.offload, uring, spinMicros: config.plane.spinMicros,
-      nice: config.plane.nice, inheritDscp: config.underlay.dscp === 'inherit',
-      folds: config.plane.foldSegments, seed: randomBytes(4).readInt32LE(),
-    }, config.plane.flows, { traces: watches.memories, traffics: traffic.tables }, onPortDead)
-    return { underlay, sockets, datapath }
-  } catch (error) {
-    closeUnderlay(sockets)
-    throw error
-  }
 }

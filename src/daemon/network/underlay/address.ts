@@ -18,8 +18,7 @@ export type Named = Readonly<{ address?: string | undefined; device?: string | u
 /** What `init` or `join` was told, or chose: an address, and the device that had it then. */
 export type Advertised = Readonly<{ address: string | null; device: string | null }>
 
-/** Where the tunnels begin while the underlay has no address: nowhere that others can reach. */
-export const NO_UNDERLAY: UnderlayAddress = Object.freeze({ device: 'lo', address: '127.0.0.1', mtu: 1500 })
+export { NO_UNDERLAY } from '../dataplane/no-underlay.ts'
 
 const NOTHING_ADVERTISED: Advertised = { address: null, device: null }
 

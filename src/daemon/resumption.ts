@@ -1,0 +1,57 @@
+// Decides when the tables that forwarding was resumed with give way to those of this daemon.
+import type { Ingress } from './network/ingress/ingress.ts'
+import type { Needs } from './network/parts.ts'
+import type { Cluster } from './orchestrator/membership/cluster.ts'
+
+type Parts = Needs<'log' | 'state' | 'plane' | 'changes'>
+  & Readonly<{ cluster: Pick<Cluster, 'rowsLoaded'>; ingress: Pick<Ingress, 'look'> }>
+
+export class Resumption {
+  readonly #parts: Parts
+  #hasChanges = false
+  #isStopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Start it after the tasks have been adopted. It does not wait for the cluster. */
+  start(): void {
+    const { log, plane: { publisher }, state } = this.#parts
+    if (!publisher.isHeld) return
+    for (const table of [state.endpoints, state.networks, state.vteps]) {
+      let isWatching = false // a new watcher is first called with each existing entry
+      table.watch(() => { this.#hasChanges ||= isWatching })
+      isWatching = true
+    }
+    void this.#complete().catch(err => {
+      if (!this.#isStopped) log.error({ err }, 'failed to complete the forwarding tables')
+    }).then(() => {
+      if (this.#isStopped) return
+      publisher.release()
+      log.info('forwarding tables replaced')
+    })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Resolves when local changes no longer wait behind the resumed tables. */
+  async forChanges(): Promise<void> {
+    const { publisher } = this.#parts.plane
+    if (this.#hasChanges && publisher.isHeld) await publisher.released
+  }
+
+  async #complete(): Promise<void> {
+    const { changes, cluster, ingress, log, plane, state } = this.#parts
+    if (plane.tunnel.resumed?.node !== (state.link?.nodeId ?? null)) {
+      return log.info({ reason: 'it is from another cluster' }, 'saved forwarding state discarded')
+    }
+    await cluster.rowsLoaded
+    plane.publisher.publish()
+    // The host's port must be in the first tables.
+    ingress.look()
+    await changes.runSurely(() => {})
+  }
+}
