@@ -32,7 +32,7 @@ import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
 export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'in-given'
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
-  | 'out-late'
+  | 'out-late' | 'out-fragments'
 
 export type GarbageReport = {
   forwarded: number
@@ -243,6 +243,10 @@ function segment(from: Station, to: Station, flow: number, sequence: number,
 function outgoing(traffic: string): Uint8Array[] {
   if (traffic === 'out-folded') {
     return Array.from({ length: 32 }, (_, n) => segment(HERE, THERE, n >> 1, 1, (n & 1) * 100))
+  }
+  if (traffic === 'out-fragments') {
+    return Array.from({ length: 64 }, (_, n) => ether(THERE.mac, HERE.mac, 0x0800, ipv4({ source: HERE.address,
+      destination: THERE.address, protocol: 17, id: n >> 1, fragment: n & 1 ? 170 : 0x2000 }, payloadOf(n & 1 ? 48 : 1360))))
   }
   const isSuper = traffic === 'out-super'
   return Array.from({ length: 8 }, (_, flow) => {

@@ -13,6 +13,7 @@ import {
 import { findMember, findStation, networkWord, portWord, stationWord } from './fib/tables.ts'
 import { floodPorts, floodTunnel, floodUnknown, isListenerReport } from './flood.ts'
 import { flushMany } from './flush.ts'
+import { orderFragments } from './fragment-order.ts'
 import { flowHash, parseFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
 import { answerFromPort } from './lb/reverse-nat.ts'
@@ -43,6 +44,7 @@ export function fromPort(plane: Plane, slot: number): number {
   }
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
+  if (count > 2) orderFragments(plane.ring, count)
   if (count > 1 && plane.folds && (on & ON_EACH) === 0) foldBatch(plane, count)
   for (let i = 0; i < count; i++) {
     const at = plane.ring.at[i]!

@@ -71,6 +71,16 @@ export class KeyHolder {
     this.#salts.clear()
   }
 
+  /** Continues with the salt of an earlier process, whose keys with these IDs the packet workers already have. */
+  resume(network: string, salt: string, keyIds: readonly string[]): void {
+    this.#salts.set(network, salt)
+    this.markInstalled(this.#keys.filter(({ id }) => keyIds.includes(id)))
+  }
+
+  renewSalt(network: string): void {
+    this.#salts.set(network, this.#drawSalt())
+  }
+
   /** @param networks all that are sealed */
   step(nowMs: number, networks: readonly SealedFact[], ring: RingNotice): void {
     const served = new Set(networks.filter(({ use }) => use === 'served').map(({ id }) => id))

@@ -21,7 +21,7 @@ export const networkKey = z.strictObject({
 }).refine(({ id, secret }) => id === idOf(secret))
 export type NetworkKey = z.output<typeof networkKey>
 
-/** A node, from one start of its packet workers in a network to their end there. */
+/** A node in a network, for as long as it remembers which sequence numbers it has used and accepted there. */
 export type TunnelEnd = Readonly<{ node: string; salt: string }>
 
 /** Every manager finds the same. Workers have the ring, too, but not the key of the authority. */

@@ -11,7 +11,7 @@ const LANES_MAX = 256
 
 /** Key "NODE/NETWORK", written by that node, signed. */
 export const sealingRow = z.object({
-  /** Drawn anew whenever its packet workers begin to serve the network. */
+  /** New whenever the node begins to serve the network, except when it resumes after a restart. */
   salt: z.hex().length(2 * SALT_OCTETS),
   lanes: z.int().min(1).max(LANES_MAX),
   /** Ids of the keys that it has, newest first. */

@@ -1,10 +1,12 @@
 // The security associations of one packet worker: by which keys it seals for each VTEP, and opens what comes from it.
 import type { Cipher, CipherKey, KeyUse } from '../../kernel/io/port.ts'
 import { makeAddressed, makeAddressedRoom, makeRoom, type Ring } from '../../kernel/io/ring.ts'
+import { type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
 import { RECORD_OCTETS_MAX } from '../../wire/sealed.ts'
 import type { Counters } from '../counters.ts'
 import { MEMBER_ADDRESS, MEMBER_NETWORK, NETWORK_VNI } from '../fib/image.ts'
 import { memberWord, networkWord, type Tables } from '../fib/tables.ts'
+import { counterAt, readLedger } from './ledger.ts'
 import { Reassembly } from './reassembly.ts'
 import type { ReplayWindows } from './replay-window.ts'
 
@@ -21,6 +23,8 @@ export type SealedTunnel = Readonly<{
   /** null: the two have no key in common. */
   outbound: Association | null
   inbound: readonly (Association & Readonly<{ windows: ReplayWindows }>)[]
+  /** Absent: the keys end with this process. A worker only ever gets one ledger. */
+  ledger?: SharedMemory
 }>
 
 /** `sequences`: the next number, for each source port. */
@@ -39,6 +43,8 @@ export class Sealing {
    * is taken away and given again.
    */
   readonly sealedRecords = new Float64Array(1)
+  /** The same number in the ledger, at index 0. */
+  savedRecords: Float64Array = new Float64Array(1)
   readonly stage: number
   stageUsed = 0
   /** Where a single frame is opened. */
@@ -50,9 +56,12 @@ export class Sealing {
   /** By VNI and address. */
   #tunnels = new Map<string, Readonly<{ outbound: Outbound | null; inbound: readonly Inbound[] }>>()
   #known = new Map<string, Outbound>()
+  readonly #worker: number
+  #ledger: Float64Array | null = null
 
   constructor({ cipher, counters, ring, sourcePorts, worker }: SealingParts) {
     this.cipher = cipher
+    this.#worker = worker
     this.sourcePorts = sourcePorts
     this.firstLane = worker * sourcePorts
     this.stage = makeAddressedRoom(ring, STAGE_OCTETS)
@@ -63,6 +72,7 @@ export class Sealing {
 
   /** Replaces all tunnels. */
   adopt(tables: Tables, tunnels: readonly SealedTunnel[]): void {
+    this.#ledger ??= this.#openLedger(tunnels.find(({ ledger }) => ledger !== undefined)?.ledger)
     const kept = new Map<string, Outbound>()
     const keep = ({ id, key, spi }: Association, use: KeyUse): Outbound => {
       const one = kept.get(id) ?? this.#known.get(id) ?? { spi, key: this.cipher.makeKey(key, use),
@@ -72,7 +82,7 @@ export class Sealing {
     }
     this.#tunnels = new Map(tunnels.map(({ address, inbound, outbound, vni }) => [`${vni} ${address | 0}`, {
       outbound: outbound === null ? null : keep(outbound, 'seal'),
-      inbound: inbound.map(one => ({ spi: one.spi, key: keep(one, 'open').key, windows: one.windows })),
+      inbound: inbound.map(one => ({ spi: one.spi, key: keep(one, 'open').key, windows: this.#withMarks(one.windows) })),
     }]))
     this.follow(tables, Array(tables.memberCount).keys())
     for (const [id, { key }] of this.#known) if (!kept.has(id)) this.cipher.freeKey(key)
@@ -87,5 +97,21 @@ export class Sealing {
       this.outbound[member] = tunnel?.outbound ?? null
       this.inbound[member] = tunnel?.inbound ?? []
     }
+  }
+
+  /** Continues after the sequence numbers that earlier processes have used. */
+  #openLedger(memory: SharedMemory | undefined): Float64Array | null {
+    if (memory === undefined) return null
+    const ledger = new Float64Array(viewShared(memory))
+    const at = counterAt(this.#worker)
+    const saved = readLedger(ledger, at)
+    this.sealedRecords[0] = saved < 0 ? Infinity : Math.max(this.sealedRecords[0]!, saved)
+    this.savedRecords = ledger.subarray(at, at + 1)
+    return ledger
+  }
+
+  #withMarks(windows: ReplayWindows): ReplayWindows {
+    const { lanes, markAt } = windows
+    return markAt < 0 ? windows : { ...windows, marks: this.#ledger!.subarray(markAt, markAt + lanes) }
   }
 }

@@ -3,6 +3,7 @@
 // All workers share them, for who sends a datagram again chooses its source port, and so the worker. A lane comes
 // from one port: only then do two workers meet at its lock.
 import { sealedLane, SEQUENCE_HIGH, SEQUENCE_LOW } from '../../wire/sealed.ts'
+import { LEDGER_FACTOR, LEDGER_OFFSET } from './ledger.ts'
 
 const BLOCKS = 128
 const BLOCK_BITS = 32
@@ -13,11 +14,30 @@ const LOCK = 2
 const FIRST_BLOCK = 4
 const LANE_WORDS = FIRST_BLOCK + BLOCKS
 
-export type ReplayWindows = Readonly<{ lanes: number; words: Int32Array; doubles: Float64Array }>
+export type ReplayWindows = Readonly<{
+  lanes: number
+  words: Int32Array
+  doubles: Float64Array
+  /** Index of the first lane's mark in the ledger, or -1. */
+  markAt: number
+  /** By lane. A worker replaces them with its view of the ledger. */
+  marks: Float64Array
+}>
 
-export function makeReplayWindows(lanes: number): ReplayWindows {
+export function makeReplayWindows(lanes: number, markAt = -1): ReplayWindows {
   const memory = new SharedArrayBuffer(lanes * LANE_WORDS * 4)
-  return { lanes, words: new Int32Array(memory), doubles: new Float64Array(memory) }
+  return { lanes, words: new Int32Array(memory), doubles: new Float64Array(memory), markAt,
+    marks: new Float64Array(lanes) }
+}
+
+/** In unused windows, treats every number below `mark` as seen: an earlier process may have accepted it. */
+export function skipBelow(windows: ReplayWindows, lane: number, mark: number): void {
+  const { doubles, words } = windows
+  const row = lane * LANE_WORDS
+  const block = Math.floor(mark / BLOCK_BITS)
+  doubles[row >> 1] = block
+  words.fill(-1, row + FIRST_BLOCK, row + LANE_WORDS)
+  words[row + FIRST_BLOCK + block % BLOCKS] = ~(-1 << mark % BLOCK_BITS)
 }
 
 /** Whether the record with this header was seen, or is too old to tell. Its lane is one of `windows`. */
@@ -31,8 +51,9 @@ export function isReplayed(windows: ReplayWindows, view: DataView, headerAt: num
 
 /** Note a record whose tag was right. Answers false when it is replayed. */
 export function admit(windows: ReplayWindows, view: DataView, headerAt: number): boolean {
-  const { doubles, words } = windows
-  const row = sealedLane(view, headerAt) * LANE_WORDS
+  const { doubles, marks, words } = windows
+  const lane = sealedLane(view, headerAt)
+  const row = lane * LANE_WORDS
   while (Atomics.exchange(words, row + LOCK, 1) === 1) Atomics.wait(words, row + LOCK, 1, 0.05)
   const isNew = !isReplayed(windows, view, headerAt)
   if (isNew) {
@@ -41,6 +62,8 @@ export function admit(windows: ReplayWindows, view: DataView, headerAt: number):
     for (let i = 0; i < ahead && i < BLOCKS; i++) words[row + FIRST_BLOCK + ((low >>> 5) - i & BLOCKS - 1)] = 0
     if (ahead > 0) doubles[row >> 1]! += ahead
     words[row + FIRST_BLOCK + (low >>> 5 & BLOCKS - 1)]! |= 1 << (low & 31)
+    const mark = (view.getUint16(headerAt + SEQUENCE_HIGH) * 2 ** 32 + (low >>> 0) + 1) * LEDGER_FACTOR + LEDGER_OFFSET
+    if (mark > marks[lane]!) marks[lane] = mark
   }
   Atomics.store(words, row + LOCK, 0)
   return isNew

@@ -14,6 +14,7 @@ import { flush } from '../flush.ts'
 import { drop, type Plane } from '../plane.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { type Sealing, STAGE_OCTETS } from './associations.ts'
+import { LEDGER_FACTOR, LEDGER_OFFSET } from './ledger.ts'
 
 /**
  * A super-frame of fewer datagrams is cut and sealed frame by frame. One lost piece loses a whole record, and TCP
@@ -70,6 +71,8 @@ function sendRecord(plane: Plane, sealing: Sealing, member: number, flow: number
   view.setUint32(first + SEQUENCE_LOW, association.sequences[port]!)
   association.sequences[port]! += 1
   sealing.sealedRecords[0]! += 1
+  const counter = sealing.sealedRecords[0]! * LEDGER_FACTOR + LEDGER_OFFSET
+  if (counter > sealing.savedRecords[0]!) sealing.savedRecords[0] = counter
   if (!sealing.cipher.seal(association.key, first, fromAt, at, octets)) return drop(plane, DROP_SEALED_NO_KEY)
   const size = pieceOctets(view, first)
   for (let piece = 0; piece < pieces; piece++) {
