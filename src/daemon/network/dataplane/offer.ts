@@ -40,7 +40,8 @@ export function writeOffer(directory: string, role: Role, offer: Offer): void {
 export function readOffer(directory: string, role: Role): Offer | null {
   try {
     const { version, ...offer } = JSON.parse(readFileSync(pathOf(directory, role), 'utf8')) as Offer & { version: 1 }
-    if (!(offer.pid > 1) || typeof offer.start !== 'string' || !isProcess(offer.pid, offer.start)) return null
+    if (!Number.isInteger(offer.pid) || offer.pid <= 1) return null
+    if (typeof offer.start !== 'string' || !isProcess(offer.pid, offer.start)) return null
     return version === VERSION ? offer : { ...offer, descriptors: undefined }
   } catch {
     return null
