@@ -2,6 +2,7 @@
 // full: 200,000 flows, asked in random order, and as many that are not there.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { parseArgs } from 'node:util'
+import { systemClock } from '../../src/base/clock.ts'
 import { makeRandom } from '../../src/base/prng.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE,
@@ -33,7 +34,7 @@ const portOf = (n: number): number => 10_000 + Math.floor(n / 200)
 function makeTable(): Flows {
   const directory = values.memory === 'file' ? mkdtempSync('/dev/shm/tapmesh-flows-') : null
   const { capacity, memories } = openFlowStore({ directory, workers: 1, senders: 1, flowsMax: FLOWS_DEFAULT, seed: SEED,
-    nowMs: 0, monotonicOffsetMs: 0, onWarning: console.error })
+    nowMs: 0, monotonicOffsetMs: 0, clock: systemClock, onWarning: console.error })
   if (directory !== null) rmSync(directory, { recursive: true })
   const flows = makeFlows(SEED, makeCounters(), { memories, mine: 0, capacity })
   const { rows } = flows.own

@@ -46,13 +46,29 @@ lab.test('a firewall in the way of published ports, or of other nodes, is named'
     (await lab.status('node2')).obstacles.length === 0)
 })
 
-lab.test('a killed daemon leaves no port that leads nowhere, and the next one heals', async t => {
+/** The index changes if the device is created again. */
+const steeringOn = (node: string): Promise<string> => lab.sh(node, `ip rule
+  ip route show table 4096 | cut -d ' ' -f 1-3; ip -o link show dev tm-ingress | cut -d : -f 1`)
+
+lab.test('a planned restart keeps the device, the routes, the rules and the reservation', async t => {
+  const before = await steeringOn('node3')
+  for (const action of ['hand-over', 'start'] as const) {
+    await lab.daemon('node3', action)
+    t.equal(await steeringOn('node3'), before, `after ${action}`)
+    t.match((await lab.run('node3', 'perl', '-e', HOLDER.replace('sleep 600', ''), '8080')).stderr, /^taken/)
+    t.match(await untilAnswered('node3'), /^Hostname/m)
+  }
+})
+
+lab.test('the host refuses no client of a killed daemon, and the next one heals', async t => {
+  const before = await steeringOn('node3')
   await lab.daemon('node3', 'kill')
-  const { code } = await lab.run('client', 'curl', '-s', '--max-time', '60', `http://${addressOf('node3')}:8080/`)
-  t.equal(code, 7, 'refused')
+  const { code } = await lab.run('client', 'curl', '-s', '--max-time', '1', `http://${addressOf('node3')}:8080/`)
+  t.equal(code, 28, 'timed out')
   await lab.sh('node3', 'mount -t tmpfs none /proc/sys/net/ipv6') // as in a kernel without IPv6
   await lab.daemon('node3', 'start')
   await untilAnswered('node3')
+  t.equal(await steeringOn('node3'), before)
   await lab.sh('node3', 'ip rule del pref 99; ip route flush table 4096; ip rule add pref 99 '
     + 'ipproto tcp dport 9999 lookup 4096')
   await until('node3 has its rules again', async () => {

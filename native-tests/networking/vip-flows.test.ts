@@ -113,23 +113,28 @@ lab.test('a reset with a made-up number ends no connection, through a VIP or a p
   await undeploy(lab, 'kept')
 }, { tools: ['python3'] })
 
-lab.test('a daemon that starts anew resets what it does not know, and serves at once', async t => {
+lab.test('a connection survives a stop and a start of its daemon, also with other settings', async t => {
   const vip = await deployVip(lab, { name: 'web', replicas: TASKS, command: ['python3', '-c', PATIENT_SERVER] }, 80)
   const hold = lab.start(clientOn('node2'), 'perl', '-e', `use IO::Socket::INET; $| = 1;
-    my $s = IO::Socket::INET->new(PeerAddr => "${vip}:80") or die "$@"; print "open\n";
-    <STDIN>; syswrite($s, "x"); my $got = sysread($s, my $b, 9);
-    print defined $got ? "answered\n" : "$!\n"`)
-  await until('a connection is open', () => hold.stdout.includes('open'))
-  await until('it is known', async () => (await lab.client('node2').flows({ service: 'web' })).flows
-    .some(({ state }) => state === 'established'))
-  await until('its backend has it', async () =>
-    (await lab.client('node2').balanced()).find(({ service }) => service === 'web')!.backends
-      .some(({ active }) => active >= 1))
-  await lab.daemon('node2', 'restart')
-  await untilBalanced(lab, 'web', 'mynet', 3)
-  checkEven(t, await hostnames(lab, clientOn('node2'), vip, CONNECTIONS), 'after the restart')
-  hold.write('go on\n')
-  await within('it ends', hold.ended)
-  t.match(hold.stdout, 'Connection reset by peer')
-  await until('the reset is counted', async () => await lab.count('node2', 'flows.reset') > 0)
+    my $s = IO::Socket::INET->new(PeerAddr => "${vip}:80") or die "$@";
+    while (<STDIN>) { syswrite($s, "GET / HTTP/1.1\\n\\n"); print sysread($s, my $b, 999) ? "answered\\n" : "$!\\n" }`)
+  let requests = 0
+  const request = (): Promise<string> => {
+    const line = requests++
+    hold.write('go on\n')
+    return until('the request ends', () => hold.stdout.split('\n').slice(0, -1)[line])
+  }
+  t.equal(await request(), 'answered')
+  const file = '/etc/tapmesh/tapmesh.yaml'
+  for (const change of ['true', `echo 'plane: { workers: 2, flows: 4096 }' >>${file}`, `sed -i '$d' ${file}`]) {
+    await lab.sh('node2', change)
+    await lab.daemon('node2', 'restart')
+    t.equal(await request(), 'answered', change)
+    await untilBalanced(lab, 'web', 'mynet', 3)
+    await until('its backend has it', async () =>
+      (await lab.client('node2').balanced()).find(({ service }) => service === 'web')!.backends
+        .some(({ active }) => active >= 1))
+  }
+  checkEven(t, await hostnames(lab, clientOn('node2'), vip, CONNECTIONS), 'after the restarts')
+  await hold.stop()
 })

@@ -55,7 +55,7 @@ const KERNEL: Record<string, object> = {
     probeUringReads: () => false },
   'device/sysctl': { readSysctl: () => 1, writeSysctl: nothing, switchIpv6Off: nothing, readConntrack: () => null },
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
-    openNetnsOfTap: () => null },
+    endPersistence: nothing, openNetnsOfTap: () => null },
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
     nftGeneration: async () => 1 },
@@ -72,7 +72,7 @@ const KERNEL: Record<string, object> = {
   'netlink/device': { defaultRouteDevice: async () => 'eth1', addressedDevices: async (rt: { address: string }) =>
     [{ device: 'eth1', address: rt.address, prefix: 32, mtu: 1500, isUp: true }] },
   'netlink/link': { linkByName: async (_: unknown, name: string) => link(name), linkByIndex: async () => link('eth1'),
-    setLink: async () => {} },
+    setLink: async () => {}, deleteLink: async () => {} },
   'netlink/netlink-socket': { openNetlinkSocket: absent('netlink') },
   'netlink/route': { deviceTowards: async () => 2 },
   'netlink/rtnetlink': { openRtnetlink: openNetlink },

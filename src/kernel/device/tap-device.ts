@@ -22,8 +22,6 @@ export type TapSpec = Readonly<{
   count: number
   /** Program that chooses among that many queues, or -1: a device is to have one queue. */
   steering: number
-  /** It goes with its last descriptor; else it stays until it is deleted. */
-  isPassing?: boolean
 }>
 
 export type Tap = Readonly<{
@@ -48,13 +46,13 @@ const shared = new Map<string, Tap>()
  * @source Linux Documentation/networking/tuntap.rst 3.1 and 3.3, linux/if_tun.h
  */
 export function makeTap(spec: TapSpec): Tap {
-  const { name, offload, count, steering, isPassing = false } = spec
+  const { name, offload, count, steering } = spec
   const isWanted = count > 1 && steering >= 0
   const fds: number[] = []
   try {
     const isMultiQueue = duplicateShared(name, fds) ?? attachAny(name, isWanted, fds)
     const first = fds[0]!
-    check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, isPassing ? 0 : 1), name)
+    check('TUNSETPERSIST', ioctlValue(first, TUNSETPERSIST, 1), name)
     check('TUNSETOFFLOAD', ioctlValue(first, TUNSETOFFLOAD, offload), name)
     if (isMultiQueue) steer(first, isWanted ? steering : NO_PROGRAM, name)
     while (fds.length < count) {
@@ -107,6 +105,11 @@ export function shareTap(tap: Tap): void {
 
 export function stopSharingTaps(): void {
   shared.clear()
+}
+
+/** The device will disappear with its last descriptor. It is no error if it is already gone. */
+export function endPersistence({ fds }: Tap): void {
+  ioctlValue(fds[0]!, TUNSETPERSIST, 0)
 }
 
 /** Close what no worker has taken over. */

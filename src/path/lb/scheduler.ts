@@ -43,7 +43,7 @@ export function pickBackend(t: Flows, tables: Tables, service: number, kind: num
   if (cursorMarks[cursor] !== mark) moveCursor(t.own, mark, cursor)
   const turn = cursors[cursor]!
   const turns = serviceWord(tables, service, SERVICE_TURNS)
-  const now = turn < turns ? turn : 0
+  const now = turn >= 0 && turn < turns ? turn : 0
   cursors[cursor] = now + 1
   return tables.words[serviceWord(tables, service, SERVICE_AT_TURNS) + (now + tables.firstTurn) % turns]!
 }

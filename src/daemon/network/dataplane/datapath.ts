@@ -1,8 +1,8 @@
 // All packet workers as one: what is told to it goes to each of them, what is asked of it is their
 // sum.
-import { preferHugePages } from '../../../kernel/io/huge-pages.ts'
+import { type Clock, monotonicOffsetMs, systemClock } from '../../../base/clock.ts'
 import { closeUnderlay, receiveQueueDrops, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
-import { makeFlowMemory, openFlowMemory, type Shard } from '../../../path/conntrack/memory.ts'
+import type { Shard } from '../../../path/conntrack/memory.ts'
 import {
   COUNT_NAMES, DROP_NAMES, DROP_UNDERLAY_RECEIVE_FULL, GAUGE_GENERATION, GAUGE_LEARNED,
 } from '../../../path/counters.ts'
@@ -13,6 +13,7 @@ import type { TableUpdate } from '../../../path/fib/editor.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
+import { type FlowStore, openFlowStore } from '../lb/flow-store.ts'
 import type { OnWarning } from './journal.ts'
 import {
   type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
@@ -29,16 +30,17 @@ export class Datapath {
   readonly #sockets: UnderlaySockets
   /** Sockets from an earlier process have counted its drops, too. */
   readonly #earlierDrops: number
+  readonly #store: FlowStore
   #stopped: Promise<void> | undefined
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
 
-  private constructor(workers: readonly PacketWorker[], sockets: UnderlaySockets,
-    flows: readonly Shard[]) {
+  private constructor(workers: readonly PacketWorker[], sockets: UnderlaySockets, store: FlowStore) {
     this.#workers = workers
     this.#sockets = sockets
     this.#earlierDrops = this.#socketDrops()
-    this.flows = flows
+    this.#store = store
+    this.flows = store.shards
     this.failed = Promise.race(workers.map(worker => worker.failed))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
   }
@@ -50,23 +52,22 @@ export class Datapath {
    * @param onPortDead called once by each worker that read from it
    * @param threads    for the workers, if they have been started already
    */
-  static async start({ onWarning: _onWarning, ...spec }: PlaneSpec & { onWarning: OnWarning }, flowsMax: number,
-    { traces, traffics }: Observed, onPortDead: OnPortDead, threads: readonly PacketThread[] = []): Promise<Datapath> {
+  static async start({ clock, onWarning, ...spec }: PlaneSpec & { clock: Clock; onWarning: OnWarning },
+    flowsMax: number, { traces, traffics }: Observed, onPortDead: OnPortDead,
+    threads: readonly PacketThread[] = []): Promise<Datapath> {
     const workers = spec.sockets.receivers.length
     const news = workers === 1 ? [] : spec.sockets.receivers.map(makeNewsMemory)
-    const capacity = Math.ceil(flowsMax / workers)
-    const memories = spec.sockets.receivers.map(() => makeFlowMemory(capacity))
-    for (const memory of memories) preferHugePages(memory.derived)
+    const store = openFlowStore({ directory: spec.directory, seed: spec.seed, senders: spec.sockets.senders.length,
+      workers, flowsMax, clock, onWarning, nowMs: systemClock.nowMs(), monotonicOffsetMs: monotonicOffsetMs() })
+    const { capacity, memories } = store
     const starts = await Promise.allSettled(spec.sockets.receivers.map((_, worker) =>
       PacketWorker.start({ ...spec, worker, workers, news, trace: traces[worker]!, traffic: traffics[worker]!,
         flows: { memories, mine: worker, capacity } }, onPortDead, threads[worker])))
     const started = starts.flatMap(start => start.status === 'fulfilled' ? [start.value] : [])
     const failure = starts.find(start => start.status === 'rejected')
-    if (failure === undefined) {
-      return new Datapath(started, spec.sockets,
-        memories.map(memory => openFlowMemory(memory, capacity)))
-    }
+    if (failure === undefined) return new Datapath(started, spec.sockets, store)
     await Promise.all(started.map(worker => worker.stop()))
+    store.close()
     throw failure.reason
   }
 
@@ -162,6 +163,7 @@ export class Datapath {
   async #stop(): Promise<void> {
     await Promise.all(this.#workers.map(worker => worker.stop()))
     closeUnderlay(this.#sockets)
+    this.#store.close()
   }
 
   #socketDrops(): number {

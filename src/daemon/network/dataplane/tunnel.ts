@@ -116,7 +116,7 @@ export class Tunnel {
 
   /**
    * Begin at another address. The workers are started anew, so every TAP has to be opened again,
-   * counters begin at zero, and connections through virtual addresses are forgotten.
+   * and counters begin at zero.
    * @throws what keeps the address from being used; nothing has changed then
    */
   async move(underlay: UnderlayAddress): Promise<void> {
@@ -153,7 +153,7 @@ export class Tunnel {
     const datapath = await Datapath.start({
       sockets, offload, uring, spinMicros: config.plane.spinMicros, nice: config.plane.nice,
       inheritDscp: config.underlay.dscp === 'inherit', folds: config.plane.foldSegments, seed,
-      directory, isResumed: resumed !== undefined, onWarning,
+      directory, isResumed: resumed !== undefined, onWarning, clock,
     }, config.plane.flows, observed, dead => this.onPortDead(dead), threads).catch(error => {
       closeUnderlay(sockets)
       if (resumed !== undefined) stopSharingTaps()

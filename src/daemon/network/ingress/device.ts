@@ -4,9 +4,9 @@
 import { parsePrefix } from '../../../base/ip.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
-import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { closeTap, endPersistence, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { addresses, setAddress } from '../../../kernel/netlink/address.ts'
-import { linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
+import { deleteLink, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
 import { deleteRoute, routes, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
@@ -27,10 +27,10 @@ const SETTINGS = { accept_local: 1, forwarding: 1, route_localnet: 1, rp_filter:
 const LOOPBACK_PREFIX = 8
 const HOST_PREFIX = 32
 
-/** The device goes with its descriptors, and the routes with it: nothing leads to a dead daemon. */
+/** The device and its routes outlive the process. Otherwise the host would reset open connections in a restart. */
 export async function openIngress(host: Rtnetlink, kind: TapKind): Promise<Tap> {
   const offload = tapOffload(kind.offload)
-  const tap = makeTap({ ...kind, name: INGRESS_DEVICE, offload, isPassing: true })
+  const tap = makeTap({ ...kind, name: INGRESS_DEVICE, offload })
   try {
     const link = await linkByName(host, INGRESS_DEVICE)
     if (link !== null) await setNoArp(host, link)
@@ -59,13 +59,18 @@ export function beginForwarding(): void {
   writeSysctl(['ipv4', 'conf', 'all', 'forwarding'], 1)
 }
 
-/** Lead these ports, and no others, to the device. */
+/** Lead these ports to the device. @param keepsOthers rules for other ports are not removed */
 export async function steer(host: Rtnetlink, { mac }: HostEndpoint, { mtu }: NetworkRecord,
-  ports: readonly Steered[]): Promise<void> {
+  ports: readonly Steered[], keepsOthers = false): Promise<void> {
   await setLink(host, INGRESS_DEVICE, { mac, mtu, up: true })
   configureIngress()
   await routeAddresses(host)
   const changes = await changesFor(host, ports)
+  if (keepsOthers) {
+    // Without ports, `changes` would move the rule for the host's own addresses back ahead of the others.
+    if (ports.length === 0) return
+    return changeRules(host, { ...changes, remove: changes.remove.filter(({ table }) => table !== INGRESS_TABLE) })
+  }
   await changeRules(host, changes)
   // The kernel takes a rule for all addresses for a duplicate of the rule for one address that it replaces.
   if (changes.remove.some(rule => rule.destination != null)) await changeRules(host, await changesFor(host, ports))
@@ -84,9 +89,14 @@ async function changesFor(host: Rtnetlink, ports: readonly Steered[]): Promise<R
   return rulesForPorts(await rules(host), wanted, INGRESS_TABLE)
 }
 
-/** Take all of it away again, also what a daemon has left that was killed. */
-export async function unsteer(host: Rtnetlink): Promise<void> {
+/**
+ * Take all of it away again, also what an earlier daemon has left.
+ * @param tap the device, if it is open: it then disappears when it is closed
+ */
+export async function unsteer(host: Rtnetlink, tap: Tap | undefined): Promise<void> {
   await changeRules(host, rulesWithoutPorts(await rules(host), INGRESS_TABLE))
+  if (tap === undefined) await deleteLink(host, INGRESS_DEVICE)
+  else endPersistence(tap)
 }
 
 async function changeRules(host: Rtnetlink, { add, remove }: RuleChanges): Promise<void> {

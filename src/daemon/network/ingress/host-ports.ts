@@ -1,5 +1,6 @@
 // Ports that programs of the machines of the cluster have. Each node tells the others its own, so
 // that none of them is published: where a program has it the node could not serve it.
+import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import { can } from '../../../cluster/services/capabilities.ts'
@@ -12,7 +13,7 @@ import {
 import type { Needs } from '../parts.ts'
 import { isLoopback, portKey, type Steered } from './steered-ports.ts'
 
-type Parts = Needs<'config' | 'clock' | 'state'>
+type Parts = Needs<'config' | 'clock' | 'state' | 'plane'>
 
 /** From here on programs have ports for a moment, one out of many: ip_local_port_range of Linux. */
 const PORT_OF_THE_MOMENT = 32_768
@@ -68,7 +69,9 @@ export class HostPorts {
 
   #look(link: ClusterLink): void {
     if (this.#parts.state.link !== link) return this.#cancel?.() // it was left
-    const held = heldPorts().filter(({ port }) => port < PORT_OF_THE_MOMENT)
+    // A standby that is exiting has the sockets of published ports, too.
+    const own = new Set(Array.from(this.#parts.plane.tunnel.held.values(), fd => `${fstatSync(fd).ino}`))
+    const held = heldPorts().filter(({ inode, port }) => port < PORT_OF_THE_MOMENT && !own.has(inode))
     // Who has them is looked for only when they are others: all processes have to be asked.
     const seen = JSON.stringify(held)
     if (seen !== this.#seen) this.#own = ownPorts(held)

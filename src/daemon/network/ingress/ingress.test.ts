@@ -2,8 +2,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import test from 'ava'
 import { pino } from 'pino'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { leaseKey } from '../../../cluster/services/rows.ts'
+import { makeFlowMemory, openFlowMemory, ORPHAN_SECONDS, SHARD_HOLD_SECONDS } from '../../../path/conntrack/memory.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
@@ -13,7 +15,7 @@ import { Ingress } from './ingress.ts'
 function bench() {
   const records = new ClusterRecords()
   records.leases.set(leaseKey('net', { kind: 'node', node: 'n1' }), { address: '10.0.0.2', state: 'held' })
-  const plane = { balancing: { published: new Map() },
+  const plane = { tunnel: { held: new Map() }, balancing: { published: new Map() },
     networksInUse: () => [{ id: 'net', vni: VNI_INGRESS, scope: 'swarm' }] }
   const state = memoryState({ link: { nodeId: 'n1', records } })
   state.set({ host: { portId: 1 } })
@@ -50,4 +52,44 @@ test('a port that returns to its first address while the second is being applied
   await finish()
   await finish()
   t.deepEqual(applied, ['127.0.0.1', '192.168.56.11', '127.0.0.1'])
+})
+
+/** A daemon that has resumed forwarding and knows of no port. */
+function resumed() {
+  const released = Promise.withResolvers()
+  const shard = openFlowMemory(makeFlowMemory(1), 1)
+  const plane = { tunnel: { held: new Map() }, isRestarting: false, addressWatch: { listen: () => () => {} },
+    publisher: { isHeld: true, released: released.promise }, datapath: { caughtUp: async () => {}, flows: [shard] } }
+  const [changes, clock] = [new Exclusive(), new FakeClock()]
+  let removals = 0
+  const ingress = new Ingress({ plane, state: memoryState({}), changes, clock, log: pino({ level: 'silent' }),
+    config: { timers: { reconcileSeconds: 1 } } }, { unsteer: async () => void removals++ })
+  ingress.start()
+  const removalsAfter = async ms => {
+    await nextTurn()
+    clock.advance(ms)
+    await changes.runSurely(() => {})
+    return removals
+  }
+  return { ingress, plane, release: released.resolve, removalsAfter, shard }
+}
+
+test("an earlier daemon's ports stay until the tables are replaced and no flow waits for its backend", async t => {
+  for (const isHolding of [false, true]) {
+    const { release, removalsAfter, shard } = resumed()
+    t.is(await removalsAfter(60_000), 0)
+    shard.head[SHARD_HOLD_SECONDS] = Number(isHolding)
+    release()
+    t.is(await removalsAfter(0), isHolding ? 0 : 1)
+    t.is(await removalsAfter(ORPHAN_SECONDS * 1000), 1)
+  }
+})
+
+test('a stop removes the ports, and a planned restart does not', async t => {
+  for (const isRestarting of [false, true]) {
+    const { ingress, plane, removalsAfter } = resumed()
+    plane.isRestarting = isRestarting
+    await ingress.stop()
+    t.is(await removalsAfter(0), isRestarting ? 0 : 1)
+  }
 })

@@ -1,6 +1,7 @@
 // Published ports on this node: when rows say that there are some, the host's kernel is made to
 // lead them to the packet workers, and this node gets its address in the ingress network. When
-// there are none any more, all of that goes.
+// there are none any more, all of that goes. What an earlier daemon has set up stays while this one's rows may
+// be incomplete.
 import type { Cancel } from '../../../base/clock.ts'
 import { macOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -8,6 +9,8 @@ import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { portLabel } from '../../../cluster/services/port-claims.ts'
 import { leaseKey, type PublishedPort } from '../../../cluster/services/rows.ts'
+import { ORPHAN_SECONDS } from '../../../path/conntrack/memory.ts'
+import { isHolding } from '../../../path/conntrack/table.ts'
 import { portConflictsOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { NetworkRecord } from '../../store/state.ts'
@@ -31,15 +34,20 @@ type Plan = Readonly<{
 }>
 
 export class Ingress {
-  readonly ports = new IngressPorts()
+  readonly ports: IngressPorts
   readonly #parts: IngressParts
   readonly #device: typeof hostDevice
   readonly #errors: IngressErrors
   #cancel: Cancel | undefined
   #cancelRetry: Cancel | undefined
+  #cancelWait: Cancel | undefined
   #unwatch = (): void => {}
   #isPending = false
+  /** Nothing of ours is left in the kernel. */
+  #isClear = false
   #isStopped = false
+  /** Open connections may depend on ports that are not in the plan yet, so none is removed. */
+  #isResuming = true
   /** The cluster that is being left. */
   #left: ClusterLink | null = null
   /** The plan that the kernel follows; '' before anything was looked at. */
@@ -50,6 +58,7 @@ export class Ingress {
   constructor(parts: IngressParts, device: typeof hostDevice = hostDevice) {
     this.#parts = parts
     this.#device = device
+    this.ports = new IngressPorts(parts.plane.tunnel.held)
     this.#errors = new IngressErrors(parts)
   }
 
@@ -63,6 +72,7 @@ export class Ingress {
       if (!address.includes(':')) this.look()
     })
     this.follow()
+    void this.#awaitResumption()
   }
 
   /** Ports that are led to tasks now. */
@@ -92,17 +102,37 @@ export class Ingress {
     await this.#parts.changes.run(() => this.#clear())
   }
 
-  /** The host is as it was before; a later daemon begins anew. */
+  /** The host is as it was before, unless a standby goes on forwarding. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#unwatch()
     this.#cancel?.()
     this.#cancelRetry?.()
+    this.#cancelWait?.()
     await this.#parts.changes.runSurely(async () => {
-      await this.#device.unsteer(this.#parts.host)
-      this.ports.take([])
       this.#errors.take([])
+      if (!this.#parts.plane.isRestarting) await this.#withdraw()
     })
+  }
+
+  /** Ports may be removed once this daemon's tables are in use, and no flow waits for its backend. */
+  async #awaitResumption(): Promise<void> {
+    const { clock, plane } = this.#parts
+    if (plane.publisher.isHeld) await plane.publisher.released
+    await plane.datapath.caughtUp()
+    if (this.#isStopped) return
+    const end = (): void => {
+      this.#isResuming = false
+      this.look()
+    }
+    if (isHolding({ shards: plane.datapath.flows })) this.#cancelWait = clock.after(ORPHAN_SECONDS * 1000, end)
+    else end()
+  }
+
+  async #withdraw(): Promise<void> {
+    const { host, state } = this.#parts
+    await this.#device.unsteer(host, state.host === null ? undefined : state.taps.get(state.host.portId))
+    this.ports.take([])
   }
 
   #plan(): Plan | null {
@@ -123,13 +153,14 @@ export class Ingress {
     const plan = this.#plan()
     const text = JSON.stringify(plan)
     if (plan !== null) await this.#set(plan)
-    else if (text !== this.#done) await this.#clear()
+    else if (!this.#isClear && !this.#isResuming) await this.#clear()
     this.#done = text
     this.follow() // a change back to the former plan meanwhile has looked like no change
   }
 
   async #set({ network, address, ports }: Plan): Promise<void> {
     const { host, log, plane, state } = this.#parts
+    this.#isClear = false
     const place = { network: network.id, address, mac: macOf(address) }
     if (state.host === null || !state.taps.has(state.host.portId)) {
       const port = state.nextPort()
@@ -141,20 +172,20 @@ export class Ingress {
       this.#device.beginForwarding()
       log.warn('enabled net.ipv4.ip_forward, which published ports require')
     }
-    const taken = this.ports.take(ports)
-    await this.#device.steer(host, state.host!, network, taken)
+    const taken = this.ports.take(ports, this.#isResuming)
+    await this.#device.steer(host, state.host!, network, taken, this.#isResuming)
     this.#errors.take(taken)
     this.#published = taken
     this.#tell(ports)
   }
 
   async #clear(): Promise<void> {
-    const { host, state } = this.#parts
-    await this.#device.unsteer(host)
-    this.ports.take([])
+    const { state } = this.#parts
+    await this.#withdraw()
     this.#errors.take([])
     this.#published = []
     this.#done = 'null'
+    this.#isClear = true
     if (state.host === null) return
     const { portId } = state.host
     state.set({ host: null })

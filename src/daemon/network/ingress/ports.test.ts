@@ -21,3 +21,17 @@ test('a program blocks a port only on its own address', async t => {
   t.throws(() => ports.check([busy], 'node1'),
     { message: new RegExp(`^port ${busy.hostIp}:${published}/tcp is in use on node1`) })
 })
+
+test('the next daemon takes over the sockets that are passed on, and releases those that it does not need', t => {
+  const published = unusedPort()
+  const [kept, dropped] = OWN_HOSTS.map(hostIp => ({ protocol: 'udp', published, hostIp }))
+  const passed = new Map()
+  new IngressPorts(passed).take([kept, dropped])
+  const fds = [...passed.values()]
+  const next = new IngressPorts(passed)
+  t.notThrows(() => next.check([kept], 'node1'))
+  t.deepEqual([next.take([kept], true), [...passed.values()]], [[kept], fds])
+  t.deepEqual([next.take([kept]), [...passed.values()]], [[kept], [fds[0]]])
+  next.take([])
+  t.is(passed.size, 0)
+})

@@ -10,25 +10,41 @@ import { openReserved } from '../../../kernel/socket/listening.ts'
 import { heldPorts, localPortRange, programsOf } from '../../../kernel/socket/port-holders.ts'
 import { portKey, type Steered, widePorts } from './steered-ports.ts'
 
+/** The name of a socket among the descriptors that are passed on in a planned restart. */
+const NAME = /^port (?:([\d.]+):)?(\d+)\/(tcp|udp)$/
+
 export class IngressPorts {
+  readonly #passed: Map<string, number>
   /** By portLabel(). */
   readonly #held = new Map<string, Readonly<{ fd: number; port: Steered }>>()
   /** Who has a port that is to be ours. */
   readonly #refused = new Map<string, string>()
+
+  /** @param passed see Tunnel.held; it may have the sockets of the previous daemon */
+  constructor(passed = new Map<string, number>()) {
+    this.#passed = passed
+    for (const [name, fd] of passed) {
+      const [, hostIp, published, protocol] = NAME.exec(name) ?? []
+      if (protocol !== 'tcp' && protocol !== 'udp') continue
+      const port = { hostIp, protocol, published: Number(published) } as const
+      this.#held.set(portLabel(port), { fd, port })
+    }
+  }
 
   /** As of the last take(): the portLabel(), and "nginx (pid 12)". */
   get refused(): ReadonlyMap<string, string> {
     return this.#refused
   }
 
-  /** Take these, and no others. Answers those that are ours. */
-  take<T extends Steered>(wanted: readonly T[]): T[] {
+  /** Take these, and release the others unless `keepsOthers`. Returns those that are ours. */
+  take<T extends Steered>(wanted: readonly T[], keepsOthers = false): T[] {
     const unheld = unheldPorts(wanted)
     const keys = new Set(wanted.map(portLabel).filter(key => !unheld.has(key)))
     for (const [key, { fd }] of this.#held) {
-      if (keys.has(key)) continue
+      if (keepsOthers || keys.has(key)) continue
       closeDescriptor(fd)
       this.#held.delete(key)
+      this.#passed.delete(`port ${key}`)
     }
     const holders = holdersOf(wanted.filter(port => unheld.has(portLabel(port))))
     this.#refused.clear()
@@ -36,7 +52,10 @@ export class IngressPorts {
       const key = portLabel(port)
       const result = unheld.has(key) ? holders.get(portKey(port)) : this.#held.get(key)?.fd ?? reserve(port)
       if (typeof result === 'string') this.#refused.set(key, result)
-      if (typeof result === 'number') this.#held.set(key, { fd: result, port })
+      if (typeof result === 'number') {
+        this.#held.set(key, { fd: result, port })
+        this.#passed.set(`port ${key}`, result)
+      }
       return typeof result !== 'string' && result !== null
     })
   }

@@ -3,13 +3,14 @@ import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, trunca
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
 import { makeCounters } from '../../../path/counters.ts'
 import { ageFlows } from '../../../path/conntrack/ageing.ts'
 import {
   CHUNK_ROWS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_MARK, FLOW_SHIFT, FLOWS_DEFAULT, PHASE_DATAGRAMS,
-  ROWS_OFFSET, SHARD_IS_PARTIAL,
+  ROWS_OFFSET,
 } from '../../../path/conntrack/memory.ts'
 import { flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
 import { openFlowStore, type FlowStoreSpec } from './flow-store.ts'
@@ -31,10 +32,11 @@ let seed = 0
 /** As a new process does, each with another seed. */
 function open(directory: string, over: Partial<FlowStoreSpec> = {}) {
   const warnings: string[] = []
+  const clock = new FakeClock()
   const store = openFlowStore({ directory, workers: 1, senders: 4, flowsMax: 64, seed: ++seed, nowMs: 0,
-    monotonicOffsetMs: 0, onWarning: (_, message) => warnings.push(message), ...over })
+    monotonicOffsetMs: 0, clock, onWarning: (_, message) => warnings.push(message), ...over })
   const tables = store.memories.map((_, mine) => makeFlows(seed, makeCounters(), { ...store, mine }))
-  return { ...store, tables, flows: tables[0]!, warnings }
+  return { ...store, tables, flows: tables[0]!, warnings, clock }
 }
 
 /** Odd flows are UDP. */
@@ -92,10 +94,12 @@ test('the file takes space only for rows that were used, and rows that do not fi
   const first = open(directory, { flowsMax: FLOWS_DEFAULT })
   t.true(statSync(`${directory}/flows`).blocks * 512 < 4 << 20)
   for (const n of range(2 * CHUNK_ROWS - 1)) put(first.flows, n)
-  t.is(first.flows.own.head[SHARD_IS_PARTIAL], 0)
+  first.clock.advance(60_000)
+  t.deepEqual(first.warnings, [])
   first.memories[0]!.kept.fd = -1 // reservations fail from now on
   put(first.flows, 5000)
-  t.deepEqual([known(first.flows, 5001).length, first.flows.own.head[SHARD_IS_PARTIAL]], [2 * CHUNK_ROWS, 1])
+  first.clock.advance(60_000)
+  t.deepEqual([known(first.flows, 5001).length, first.warnings.length], [2 * CHUNK_ROWS, 1])
   t.deepEqual(known(open(directory, { flowsMax: FLOWS_DEFAULT }).flows, 5001), range(2 * CHUNK_ROWS - 1))
 })
 

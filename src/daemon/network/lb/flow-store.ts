@@ -2,6 +2,7 @@
 // file and then renames it, so kill -9 leaves one of the two, and the number of workers and the capacity may change.
 // Flows of another cluster need no check here: their marks match no backend, so the workers remove them.
 import { renameSync, rmSync } from 'node:fs'
+import type { Clock } from '../../../base/clock.ts'
 import { preferHugePages } from '../../../kernel/io/huge-pages.ts'
 import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
 import { makeCounters } from '../../../path/counters.ts'
@@ -10,7 +11,7 @@ import { workerOf } from '../../../path/steering.ts'
 import {
   CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_NEXT, FLOW_PORTS, FLOW_SHIFT,
   FLOW_VIRTUAL, type FlowMemory, keptBytes, makeFlowMemory, ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE,
-  SHARD_NOW_SECONDS,
+  SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
 } from '../../../path/conntrack/memory.ts'
 import { readSavedFlows, type SavedShard } from './saved-flows.ts'
 import { enterCopy, type Flows, makeFlows } from '../../../path/conntrack/table.ts'
@@ -27,7 +28,8 @@ export type FlowStoreSpec = Readonly<{
   /** The workers' clock, and how far CLOCK_MONOTONIC is ahead of it. */
   nowMs: number
   monotonicOffsetMs: number
-  onWarning: (facts: Record<string, unknown>, message: string) => void
+  clock: Pick<Clock, 'every'>
+  onWarning: (facts: object, message: string) => void
 }>
 
 export type FlowStore = Readonly<{
@@ -39,6 +41,8 @@ export type FlowStore = Readonly<{
   close: () => void
 }>
 
+const CHECK_MS = 10_000
+const FULL = 'the file system is full'
 const NOT_SAVED = 'cannot save the flow table; a restart will reset balanced connections'
 
 /** File system errors and damage are reported to `onWarning`, never thrown. */
@@ -53,7 +57,7 @@ export function openFlowStore(spec: FlowStoreSpec): FlowStore {
   const offsets = Array.from({ length: workers }, (_, worker) => worker * bytes)
   if (!offsets.every(offset => reserveShared(memory, offset, ROWS_OFFSET + SHARED_CHUNK_BYTES))) {
     file.close()
-    file = { ...openSharedFile(undefined, options), reason: 'the file system is full' }
+    file = { ...openSharedFile(undefined, options), reason: FULL }
   }
   if (file.memory instanceof SharedArrayBuffer) preferHugePages(file.memory)
   const memories = offsets.map(offset => makeFlowMemory(capacity, file.memory, offset))
@@ -78,7 +82,19 @@ export function openFlowStore(spec: FlowStoreSpec): FlowStore {
     }
     if (reason !== undefined) onWarning({ path, reason }, NOT_SAVED)
   }
-  return { memories, capacity, shards: tables[0]!.shards, close: file.close }
+  const { shards } = tables[0]!
+  const cancel = spec.clock.every(CHECK_MS, () => {
+    if (shards.every(({ head }) => head[SHARD_IS_PARTIAL] === 0)) return
+    cancel()
+    onWarning({ path, reason: FULL }, NOT_SAVED)
+  })
+  return {
+    memories, capacity, shards,
+    close() {
+      cancel()
+      file.close()
+    },
+  }
 }
 
 function load(path: string, nowSeconds: number, onWarning: FlowStoreSpec['onWarning']): SavedShard[] {

@@ -50,7 +50,7 @@ export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
       const rows = read(offset + ROWS_OFFSET, (used + 1) * FLOW_WORDS)
       const byAge = new Int32Array(ESTABLISHED_SECONDS)
       const damaged = sortRows(rows, byAge, nowSeconds - head[SHARD_CLOCK_BASE]!)
-      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS).map(word => Math.max(0, word)), rows, byAge, damaged }
+      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS), rows, byAge, damaged }
     })
   } finally {
     closeSync(fd)
