@@ -30,7 +30,7 @@ export function adaptSources(src: string, onEntryPoint: (file: string) => void):
     // esbuild may rename a class, and errors show their name.
     .replace(ERROR_CLASS, "$& static { Object.defineProperty(this, 'name', { value: '$1' }) }")
     // A bundle resolves no modules of its own.
-    .replace(/^( *)resolveOwnModulesAtOnce\(\)$/m, '$1')
+    .replace('export function resolveOwnModulesAtOnce(): void {', '$& return;')
   return {
     name: 'sources',
     setup(build) {
