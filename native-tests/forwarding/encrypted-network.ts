@@ -72,12 +72,17 @@ export async function recorded(lab: Lab, from = 'a', to = 'b'): Promise<{ datagr
   const [source, target] = [await lab.task('node1', from), await lab.task('node2', to)].map(task =>
     task.endpoints[0].mac)
   const inner = frame(target, source, EXPERIMENT, '00'.repeat(47))
+  return { datagram: await recordedAgain(lab, inner, from), inner }
+}
+
+/** Another datagram with a frame from `recorded`. It needs no API. */
+export async function recordedAgain(lab: Lab, inner: string, from = 'a'): Promise<Buffer> {
   const capture = await tcpdump(lab, 'node2', 'eth1',
     `dst ${NODE2} and ${TUNNELLED} and udp[4:2] = ${8 + 26 + 61 + 16}`)
   await sendFrames(lab, `node1/${from}`, 'eth0', inner)
   await capture.atLeast(1)
   await capture.stop()
-  return { datagram: capture.frames()[0].subarray(OUTER_OCTETS), inner }
+  return capture.frames()[0].subarray(OUTER_OCTETS)
 }
 
 export async function untilDropped(lab: Lab, reason: RegExp, from: string,

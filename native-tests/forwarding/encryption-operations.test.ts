@@ -18,6 +18,7 @@ const lab = useLab({ nodes: 3, peers: 'none', needs: {
 } })
 const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false) })
 
+const FORGET_KEYS = 'rm -f /run/tapmesh/forwarding/encryption-*'
 const sealedDrops = async (node: string) =>
   Object.entries((await lab.status(node)).drops).filter(([name]) => name.includes('sealed'))
 /** The echo requests of node1, by their length. After a delay, several replies can follow each other. */
@@ -120,6 +121,8 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
     const { datagram } = await recorded(lab)
     spis.add(datagram.readUInt32BE(8))
     await (behind?.stop() ?? lab.daemon('node2', 'kill'))
+    // As after a reboot. encryption-restart.test.ts covers starts that continue with their keys.
+    await lab.sh('node2', FORGET_KEYS)
     if (isCopy) {
       await lab.sh('node2', `rm ${STATE}/cluster.db*; cp -a /run/copy/* ${STATE}
         echo 'const { now } = Date; Date.now = () => now() - 25_000' >/run/behind.cjs`)
@@ -137,7 +140,7 @@ lab.test('a rotation under load loses no frame; a restart, also from a copied fo
 
 lab.test('a damaged key store is named; a worker without the key is, too, and sends nothing', async t => {
   await lab.daemon('node2', 'stop')
-  await lab.sh('node2', `sed -i -E 's/"secret":".{8}/"secret":"00000000/' ${KEYS}`)
+  await lab.sh('node2', `${FORGET_KEYS}; sed -i -E 's/"secret":".{8}/"secret":"00000000/' ${KEYS}`)
   t.match(await lab.run('node2', 'tapmesh', 'daemon'), { code: 1, stderr: `${KEYS} is corrupt; delete it` })
   // Gossip passes; what begins as TLS does not.
   await lab.sh('node2',

@@ -36,6 +36,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'services/many-services',
     'offloads/garbage-collection',
     'forwarding/encryption-operations',
+    'forwarding/encryption-restart',
     'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
       + 'networking/ingress-recovery',
     'observability/doctor',

@@ -54,7 +54,8 @@ test('no fragment passes a whole packet, a runt or a datagram with its identific
 })
 
 test('no frame is lost or repeated, datagrams complete in order, and their fragments stay in order', t => {
-  const shapes = fc.array(fc.tuple(fc.nat(200), fc.constantFrom(1, 2, 2, 2, 2, 2, 3, 5)), { maxLength: 90, size: 'max' })
+  const shapes = fc.array(fc.tuple(fc.nat(200), fc.constantFrom(1, 2, 2, 2, 2, 2, 3, 5)),
+    { maxLength: 90, size: 'max' })
   const allPairs = Array.from({ length: 90 }, (_, id) => [id, 2])
   fc.assert(fc.property(shapes, fc.nat(3), (list, skipped) => {
     // A read may begin in the middle of a datagram.

@@ -17,6 +17,7 @@ import { SERVICES_MAX } from '../../../src/path/fib/services.ts'
 import { PORT_TRIES_MAX } from '../../../src/path/lb/new-flow.ts'
 import { TURNS_MAX } from '../../../src/path/lb/round-robin.ts'
 import { ICMP_PER_SECOND } from '../../../src/path/plane.ts'
+import { FIRST_MARK, LEDGER_DOUBLES } from '../../../src/path/sealing/ledger.ts'
 import { REASSEMBLED_MAX } from '../../../src/path/sealing/reassembly.ts'
 import { REPLAY_WINDOW_RECORDS } from '../../../src/path/sealing/replay-window.ts'
 import { VLAN_TAGS_MAX } from '../../../src/wire/ether.ts'
@@ -49,6 +50,8 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Source ports tried for a new flow', count(PORT_TRIES_MAX), 'Drop `vip_ports`.'],
   ['Length of a `wrr` round', count(TURNS_MAX), 'Weights are rounded.'],
   ['Replay window of an encrypted network', `${count(REPLAY_WINDOW_RECORDS)} records`, 'Drop `sealed_replayed`.'],
+  ['Replay windows kept across a restart', `${count(LEDGER_DOUBLES - FIRST_MARK)}; one per key, peer and lane`,
+    'A warning; further encrypted networks pause during a restart.'],
   ['Encrypted GSO packets in reassembly', `${count(REASSEMBLED_MAX)} per packet worker`, 'Drop `sealed_incomplete`.'],
   ['Keys of an encrypted network on a node', count(NETWORK_KEYS_MAX),
     'The oldest is removed; `tapmesh status` lists nodes that have no other key.'],

@@ -14,6 +14,7 @@ import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
 import { type FlowStore, openFlowStore } from '../lb/flow-store.ts'
+import { SealingStore } from '../sealing/store.ts'
 import type { OnWarning } from './journal.ts'
 import {
   type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
@@ -34,13 +35,16 @@ export class Datapath {
   #stopped: Promise<void> | undefined
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
+  readonly sealing: SealingStore
 
-  private constructor(workers: readonly PacketWorker[], sockets: UnderlaySockets, store: FlowStore) {
+  private constructor(workers: readonly PacketWorker[], sockets: UnderlaySockets, store: FlowStore,
+    sealing: SealingStore) {
     this.#workers = workers
     this.#sockets = sockets
     this.#earlierDrops = this.#socketDrops()
     this.#store = store
     this.flows = store.shards
+    this.sealing = sealing
     this.failed = Promise.race(workers.map(worker => worker.failed))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
   }
@@ -65,7 +69,10 @@ export class Datapath {
         flows: { memories, mine: worker, capacity } }, onPortDead, threads[worker])))
     const started = starts.flatMap(start => start.status === 'fulfilled' ? [start.value] : [])
     const failure = starts.find(start => start.status === 'rejected')
-    if (failure === undefined) return new Datapath(started, spec.sockets, store)
+    if (failure === undefined) {
+      return new Datapath(started, spec.sockets, store,
+        new SealingStore({ ...spec, workers, sourcePorts: spec.sockets.senders.length, onWarning }))
+    }
     await Promise.all(started.map(worker => worker.stop()))
     store.close()
     throw failure.reason
@@ -164,6 +171,7 @@ export class Datapath {
     await Promise.all(this.#workers.map(worker => worker.stop()))
     closeUnderlay(this.#sockets)
     this.#store.close()
+    this.sealing.close()
   }
 
   #socketDrops(): number {

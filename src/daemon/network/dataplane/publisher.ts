@@ -26,7 +26,7 @@ export type PublisherParts = Readonly<{
   state: NodeState
   /** Its workers are replaced when the underlay address changes. */
   tunnel: Readonly<{
-    datapath: Pick<Datapath, 'generation' | 'publish'>
+    datapath: Pick<Datapath, 'generation' | 'publish'> & Partial<Pick<Datapath, 'sealing'>>
     underlay: Readonly<{ mtu: number }>
     traffic: TrafficTable
   }> & Partial<Pick<Tunnel, 'resumed' | 'save'>>
@@ -50,7 +50,7 @@ export class Publisher {
   #isFrozen = false
   /** The workers that got the last update. */
   #datapath: object | null = null
-  #tunnels: readonly SealedTunnel[] = []
+  #tunnels: readonly SealedTunnel[]
   #areKeysStale = true
   #isDue = false
 
@@ -58,6 +58,7 @@ export class Publisher {
     const { remoteChecksum, state, tunnel: { resumed, traffic } } = parts
     const editor = this.#editor = new TableEditor(resumed?.words[HEAD_SEED] ?? randomInt(0, 2 ** 31))
     this.#generation = resumed?.words[HEAD_GENERATION] ?? 0
+    this.#tunnels = parts.tunnel.datapath.sealing?.tunnels ?? []
     const touchKeys = (): void => { this.#areKeysStale = true }
     this.#parts = parts
     this.#networks = new NetworkRows(state, editor)
@@ -152,7 +153,7 @@ export class Publisher {
     this.#areKeysStale ||= areNew
     this.#networks.update(underlay.mtu)
     const writes = this.#own.endpointWrites()
-    const refusal = link && this.#own.write(link, writes, this.#areKeysStale)
+    const refusal = link && this.#own.write(link, writes, this.#areKeysStale && !this.#isFrozen)
     if (refusal === null) this.#once.forget('refused')
     else if (this.#once.isNew('refused')) {
       this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
@@ -166,6 +167,7 @@ export class Publisher {
     if (!this.#editor.isChanged && !this.#areKeysStale && Object.values(taps).every(list => list.length === 0)) return
     this.#generation += 1
     if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
+    if (link === null) datapath.sealing?.clear()
     this.#areKeysStale = false
     this.#datapath = datapath
     // The resumed TAPs that are still wanted are attached again as duplicates.

@@ -74,7 +74,7 @@ export class Tunnel {
     const tunnel = new Tunnel(spec)
     await tunnel.#start(resumed.origin.underlay, { sockets, resumed, threads })
     const taps = { detached: [], closed: [], attached: [...resumed.ports] }
-    tunnel.datapath.publish(wholeUpdate(resumed.words), taps, [])
+    tunnel.datapath.publish(wholeUpdate(resumed.words), taps, tunnel.datapath.sealing.tunnels)
     tunnel.resumed = resumed
     tunnel.traffic.isResumed = true
     return tunnel

@@ -13,6 +13,7 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { NO_CIPHER, ownLabels, probeCipher, sealingObstacle } from './cipher.ts'
 import { NetworkKeys } from './network-keys.ts'
+import { SealingStore } from './store.ts'
 
 test('the probe finds the cipher, except in FIPS mode', t => {
   t.true(probeCipher())
@@ -39,8 +40,10 @@ test('without the cipher a node holds no key, not even a saved one, and refuses 
   const records = new ClusterRecords()
   records.apply({ table: TABLE_NETWORK, key: 'id', hidden: false, stamp: 1n, writer: '', value: encodeRow({ sealed: {
     name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' } }) })
-  const parts = { config: { paths: { state } }, log: pino({ level: 'silent' }), state: { unsaved: new Map() },
-    plane: { publisher: { publishKeys() {} }, datapath: { workers: 1 }, tunnel: { sockets: { senders: [0] } } } }
+  const parts = { config: { paths: { state } }, log: pino({ level: 'silent' }),
+    state: { unsaved: new Map(), networks: new Map() },
+    plane: { publisher: { publishKeys() {} }, tunnel: { sockets: { senders: [0] } },
+      datapath: { workers: 1, sealing: new SealingStore({ directory: null }) } } }
   const start = (hasCipher: boolean) => {
     const keys = new NetworkKeys({ ...parts, clock: new FakeClock(NOW_MS), version: '' },
       { identity, records, nodeId: 'n1' }, hasCipher)

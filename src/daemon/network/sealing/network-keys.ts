@@ -21,11 +21,11 @@ import { rightsFacts } from '../../store/records/facts.ts'
 import type { ClusterLink, SealingLink } from '../../store/records/link.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import { Saver } from '../../store/saver.ts'
-import type { DataPlane } from '../dataplane/plane.ts'
 import type { Needs } from '../parts.ts'
 import { NO_CIPHER, probeCipher } from './cipher.ts'
 import { sealingView } from './show.ts'
-import { SealedTunnels } from './tunnels.ts'
+import type { SealingStore } from './store.ts'
+import { compileTunnels, keepSalts, needsNewSalt, type ServedNetwork } from './tunnels.ts'
 import type { SealingView } from '../../store/records/views.ts'
 
 /** How often a new ring is looked for, and keys that may go, while this node has or wants any. */
@@ -49,7 +49,6 @@ export class NetworkKeys implements SealingLink {
   readonly #link: Link
   readonly #path: string
   readonly #holder: KeyHolder
-  readonly #tunnels = new SealedTunnels()
   readonly #saver: Saver
   readonly #looks: Throttle
   readonly #calls = new Turns(CALLS_AT_ONCE)
@@ -61,7 +60,9 @@ export class NetworkKeys implements SealingLink {
   #handed: { keys: readonly NetworkKey[]; generation: number } | null = null
   #served: ReadonlySet<string> = new Set()
   /** Whose salts the holder has. */
-  #datapath: DataPlane['datapath'] | null = null
+  #store: SealingStore | null = null
+  /** The first generation of tables that had the current tunnels. */
+  #tunnelsGeneration = 0
 
   /** @throws ConfigError that names a damaged file of keys */
   constructor(parts: Parts, link: Link, hasCipher = probeCipher()) {
@@ -82,11 +83,13 @@ export class NetworkKeys implements SealingLink {
 
   /** This node has endpoints in these networks now. Answers its rows, by key. */
   serve(networks: ReadonlySet<string>): Map<string, SealingRow> {
-    const { datapath, tunnel: { sockets } } = this.#parts.plane
-    if (datapath !== this.#datapath) this.#holder.restart()
-    this.#datapath = datapath
-    this.#served = networks
+    const { datapath, publisher, tunnel: { sockets } } = this.#parts.plane
+    const store = this.#followStore()
+    // Until the resumed tables are replaced, tasks may still be waiting for adoption.
+    this.#served = publisher.isHeld ? new Set([...networks, ...store.networks.map(({ id }) => id)]) : networks
     this.#step()
+    for (const network of this.#servedNetworks()) if (needsNewSalt(store, network)) this.#holder.renewSalt(network.id)
+    keepSalts(store, id => this.#holder.saltOf(id))
     return new Map(this.#facts().filter(({ use }) => use === 'served').map(network =>
       [sealingRowKey(this.#link.nodeId, network.id), {
         salt: this.#holder.saltOf(network.id)!, lanes: datapath.workers * sockets.senders.length,
@@ -95,17 +98,12 @@ export class NetworkKeys implements SealingLink {
   }
 
   tunnels(generation: number): readonly SealedTunnel[] {
-    const { nodeId, records } = this.#link
-    const { plane: { datapath }, state } = this.#parts
+    const store = this.#followStore()
+    const before = store.tunnels
     if (this.#handed?.keys !== this.#holder.keys) this.#handed = { keys: this.#holder.keys, generation }
-    // Workers that count from zero never get the keys of those before them.
-    return this.#tunnels.compile(datapath !== this.#datapath ? [] : this.#facts().flatMap(network => {
-      const salt = this.#holder.saltOf(network.id)
-      const vni = state.networks.get(network.id)?.vni
-      if (salt === undefined || vni === undefined) return []
-      const peers = network.peers.map(peer => ({ ...peer, address: parseIpv4(records.nodes.get(peer.node)!.address) }))
-      return [{ vni, own: { node: nodeId, salt }, keys: this.#holder.keysOf(network), peers }]
-    }))
+    if (this.#parts.plane.datapath.generation >= this.#tunnelsGeneration) store.reclaim()
+    if (compileTunnels(store, this.#servedNetworks()) !== before) this.#tunnelsGeneration = generation
+    return store.tunnels
   }
 
   async awaitKey(network: string): Promise<void> {
@@ -141,6 +139,37 @@ export class NetworkKeys implements SealingLink {
     this.#closing.abort()
     this.#looks.close()
     this.#saver.close()
+  }
+
+  /** The store of the current workers. The holder gets its salts, and no others. */
+  #followStore(): SealingStore {
+    const { nodeId, records } = this.#link
+    const store = this.#parts.plane.datapath.sealing
+    if (store === this.#store) return store
+    const isFirst = this.#store === null
+    this.#store = store
+    this.#holder.restart()
+    if (!isFirst) return store
+    for (const { id, keyIds, salt } of store.networks) {
+      // Peers that have seen another salt since then have forgotten what they received under this one.
+      const announced = records.sealings.get(sealingRowKey(nodeId, id))?.salt ?? salt
+      if (announced === salt) this.#holder.resume(id, salt, keyIds)
+    }
+    this.#served = new Set(store.networks.map(({ id }) => id))
+    return store
+  }
+
+  #servedNetworks(): ServedNetwork[] {
+    const { nodeId, records } = this.#link
+    return this.#facts().flatMap(network => {
+      const { id } = network
+      const salt = this.#holder.saltOf(id)
+      const vni = this.#parts.state.networks.get(id)?.vni
+      if (salt === undefined || vni === undefined) return []
+      const peers = network.peers.map(peer => ({ ...peer, address: parseIpv4(records.nodes.get(peer.node)!.address),
+        stamp: records.sealings.get(sealingRowKey(peer.node, id))!.stamp }))
+      return [{ id, vni, own: { node: nodeId, salt }, keys: this.#holder.keysOf(network), peers }]
+    })
   }
 
   #keyArrives(network: string): Promise<boolean> {
@@ -180,6 +209,7 @@ export class NetworkKeys implements SealingLink {
 
   /** Answers whether keys have come or gone. */
   #step(): boolean {
+    this.#followStore()
     const holder = this.#holder
     const { authorityKey, ring } = this.#link.identity
     const notice = noticeOf(ring)

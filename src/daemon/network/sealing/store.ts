@@ -212,7 +212,8 @@ export class SealingStore {
     if (statfsSync(directory!).type !== TMPFS_MAGIC) throw new Error(`${directory} is not on tmpfs`)
     // Peers size their windows by the lanes that they first saw with a salt.
     const identity = `${readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()} ${workers} ${sourcePorts}`
-    const file = openSharedFile(this.#path(LEDGER_FILE), { version: VERSION, bytes: LEDGER_DOUBLES * 8, identity, fresh })
+    const file = openSharedFile(this.#path(LEDGER_FILE),
+      { version: VERSION, bytes: LEDGER_DOUBLES * 8, identity, fresh })
     this.#ledger = { file, doubles: new Float64Array(viewShared(file.memory)) }
     return this.#ledger
   }
@@ -259,7 +260,8 @@ function digestOf(text: string): number {
 }
 
 function encode(networks: readonly StoredNetwork[], tunnels: readonly SealedTunnel[]): KeysFile {
-  const plain = ({ id, key, spi }: Association): Plain<Association> => ({ id, spi, key: Buffer.from(key).toString('hex') })
+  const plain = ({ id, key, spi }: Association): Plain<Association> =>
+    ({ id, spi, key: Buffer.from(key).toString('hex') })
   const saved = networks.filter(({ pairs }) => pairs.every(({ inbound }) => inbound.windows.markAt >= 0))
   const ids = new Set(saved.flatMap(({ pairs }) => pairs.map(({ inbound }) => inbound.id)))
   return {
@@ -287,6 +289,7 @@ function decode(file: KeysFile, doubles: Float64Array, ledger: SharedMemory,
   }
   const networks = file.networks.map(network => ({ ...network, pairs: network.pairs.map(decodePair) }))
   return { networks, tunnels: file.tunnels.map(({ address, inbound, outbound, vni }) => ({ vni, address, ledger,
-    outbound: outbound === null ? null : byId.get(outbound)!.outbound, inbound: inbound.map(id => byId.get(id)!.inbound),
+    outbound: outbound === null ? null : byId.get(outbound)!.outbound,
+    inbound: inbound.map(id => byId.get(id)!.inbound),
   })) }
 }
