@@ -140,7 +140,7 @@ lab.test('a setting turns it off', async t => {
 
 lab.test('nothing is left of a task, and nothing at all when the daemon has ended', async t => {
   const devices = async (node: string) =>
-    (await lab.out(node, 'ls', '/sys/class/net')).trim().split('\n')
+    (await lab.out(node, 'ls', '/sys/class/net')).trim().split('\n').filter(name => name !== 'tm-gso')
   const follows = async () => /masquerade|ct state/.test(
     await lab.out(NODE, 'nft', 'list', 'table', 'ip', 'tapmesh'))
   t.ok(await follows())

@@ -90,7 +90,7 @@ lab.test('E5, E6: a rule of routing for each port, and no chain of a packet filt
     t.match(rules, /^101:\s+from all lookup local\s*$/m, 'the host\'s own addresses come after')
     const routes = await lab.out(node, 'ip', 'route', 'show', 'table', '4096')
     const led = [...routes.matchAll(/^(\S+) dev tm-ingress .*src (\S+)/gm)].map(([, to]) => to)
-    const own = (await linksOf(lab, node)).filter(({ ifname }) => !['lo', 'tm-ingress'].includes(ifname))
+    const own = (await linksOf(lab, node)).filter(({ ifname }) => !['lo', 'tm-ingress', 'tm-gso'].includes(ifname))
       .flatMap(({ addr_info: all }) => all).filter(({ family }) => family === 'inet')
     t.same(led.sort(), ['127.0.0.0/8', ...own.map(({ local }) => local)].sort())
     const filter = await lab.out(node, 'nft', 'list', 'ruleset')

@@ -25,6 +25,8 @@ lab.test('two nodes that know only the relay', async () => {
   await resetUnderlay(lab)
   for (const node of lab.nodes) {
     await setVteps(lab, node, [RELAY])
+    // Otherwise the relay would get whole GSO packets.
+    await lab.out(node, 'ethtool', '-K', 'eth1', 'tso', 'off')
     earlierDrops.set(node, (await lab.status(node)).drops)
   }
   await lab.createNetwork('mynet', lab.nodes)

@@ -53,6 +53,8 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'services/logs',
     'offloads/segmentation offloads/lossy-wire offloads/jumbo',
     'offloads/workers',
+    'offloads/tunnel-gso',
+    'offloads/tunnel-gso-vteps',
     'cluster/addresses',
     'cluster/gone-nodes',
     'services/node-death',

@@ -38,6 +38,7 @@ import { makeTrace } from './diagnostics/trace/control.ts'
 import type {
   ConnectSpec, EndpointView, LearnedView, NetworkSpec, NetworkView, PruneSpec, VtepSpec,
 } from './network/networks/views.ts'
+import type { TunnelGso } from './network/underlay/tunnel-gso.ts'
 import type { StatusView } from './diagnostics/status/views.ts'
 import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
 import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
@@ -54,6 +55,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   secrets: Secrets
   networks: Networks
   obstacles: Obstacles
+  tunnelGso: TunnelGso
   faults: Faults
   vteps: Vteps
   tasks: Tasks
@@ -183,6 +185,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
         uringReads: plane.tunnel.uring.reads,
         uringWrites: plane.tunnel.uring.writes,
       },
+      tunnelGso: parts.tunnelGso.view(),
     },
     cluster: parts.cluster.view(),
     lastCluster: parts.cluster.last(),

@@ -46,6 +46,7 @@ import { makeTraffic } from './diagnostics/traffic/control.ts'
 import { advertise } from './network/underlay/advertise.ts'
 import { UnderlayFollower } from './network/underlay/follower.ts'
 import { hostAddresses } from './network/underlay/host-addresses.ts'
+import { TunnelGso } from './network/underlay/tunnel-gso.ts'
 
 const MANIFEST = new URL('../../package.json', import.meta.url)
 
@@ -107,6 +108,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
   const ports = new HostPorts(base)
+  const tunnelGso = new TunnelGso({ ...base, host })
 
   // runtime
   const tasks = new Tasks({ ...base, networks, changes, dns, wayOut })
@@ -172,6 +174,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     { start: () => mounts.start(), stop: () => mounts.close() },
     engines,
     new Reconciler({ ...base, tasks, wayOut, engines, changes }),
+    tunnelGso,
     new UnderlayFollower({ ...base, host, tasks, changes, onMoved: () => cluster.move() }),
     history,
     records.own,
@@ -185,7 +188,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     order,
     control: makeControl({
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
-      networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, addresses: leases.client,
+      networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, tunnelGso, addresses: leases.client,
       tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
     }),
     engines,

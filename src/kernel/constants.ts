@@ -70,8 +70,10 @@ export const TUNSETIFF = 0x400454ca
 export const TUNSETPERSIST = 0x400454cb
 export const TUNSETOFFLOAD = 0x400454d0
 export const TUNGETIFF = 0x800454d2
+export const TUNSETVNETHDRSZ = 0x400454d8
 export const TUNGETDEVNETNS = 0x54e3
 export const TUNSETSTEERINGEBPF = 0x800454e0
+export const IFF_TUN = 0x0001
 export const IFF_TAP = 0x0002
 export const IFF_MULTI_QUEUE = 0x0100
 export const IFF_PERSIST = 0x0800
@@ -83,6 +85,8 @@ export const TUN_F_TSO6 = 0x04
 export const TUN_F_TSO_ECN = 0x08
 export const TUN_F_USO4 = 0x20
 export const TUN_F_USO6 = 0x40
+export const TUN_F_UDP_TUNNEL_GSO = 0x80
+export const TUN_F_UDP_TUNNEL_GSO_CSUM = 0x100
 
 // linux/socket.h, asm-generic/socket.h
 export const AF_UNIX = 1

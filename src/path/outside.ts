@@ -8,8 +8,8 @@ import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
 import { VXLAN_HEADER_OCTETS, vxlanHasRemoteChecksum, vxlanMark, vxlanVni } from '../wire/vxlan.ts'
 import { isHolding } from './conntrack/table.ts'
 import {
-  COUNT_MLD_SUPPRESSED, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED, DROP_NOT_SEALED,
-  DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
+  COUNT_MLD_SUPPRESSED, COUNT_TAP_OUT, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED,
+  DROP_NOT_SEALED, DROP_SOURCE_IS_GROUP, DROP_TRUNCATED, DROP_UNKNOWN_MAC, DROP_UNKNOWN_VTEP,
 } from './counters.ts'
 import { findLearned, FROM_UNDERLAY, learn } from './fdb/fdb.ts'
 import {
@@ -27,6 +27,8 @@ import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
 import { clampFromTunnel, isSyn } from './mss.ts'
 import { continueLatest, deliverBundled, flushBundles } from './offload/gro.ts'
 import { prepareForPort } from './offload/partial-checksum.ts'
+import { isGsoProbe, takeGsoProbe } from './offload/tunnel-gso-probe.ts'
+import { countSegments, takeUnsegmented } from './offload/unsegmented.ts'
 import { countFrame, deliver, drop, innerTos, type Plane } from './plane.ts'
 import { fromNoNetwork } from './probes.ts'
 import { unseal } from './sealing/unseal.ts'
@@ -55,6 +57,8 @@ export function fromUnderlay(plane: Plane): number {
     // A reserved bit says nothing on the wire; from here on this one says that we have opened it.
     if ((flags & SEALED_FLAG) !== 0) ring.octets[at] = flags & ~SEALED_FLAG
     takeDatagram(plane, at, lengthOctets, on)
+    // Only now, because a trace would take the segments for copies.
+    if (plane.unsegmentedCopies > 0) countSegments(plane)
   }
   flushBundles(plane)
   return count
@@ -79,7 +83,10 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   const vni = vxlanVni(view, at)
   if (vni < 0) return drop(plane, DROP_BAD_FLAGS)
   const network = findNetwork(tables, vni)
-  if (network < 0) return fromNoNetwork(plane, vni, at, lengthOctets)
+  if (network < 0) {
+    return isGsoProbe(view, vni, at + VXLAN_HEADER_OCTETS, lengthOctets)
+      ? takeGsoProbe(plane, at + VXLAN_HEADER_OCTETS, lengthOctets) : fromNoNetwork(plane, vni, at, lengthOctets)
+  }
   const member = findMember(tables, network, source)
   if (member < 0) return drop(plane, DROP_UNKNOWN_VTEP)
   if (networkWord(tables, network, NETWORK_SEALED) !== 0 && view.getUint8(at) !== OPENED_FLAGS) {
@@ -103,7 +110,17 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
       frame.sourceLow, FROM_UNDERLAY, source, plane.nowSeconds)
   }
   if (isGroupMac(view, frame.at)) toGroup(plane, network)
+  else if (takeUnsegmented(plane, network)) toOneUnsegmented(plane, network, vni)
   else toOne(plane, network, vni)
+}
+
+function toOneUnsegmented(plane: Plane, network: number, vni: number): void {
+  flushBundles(plane) // so that only this packet is counted below
+  const before = plane.counters[COUNT_TAP_OUT]!
+  toOne(plane, network, vni)
+  plane.writes?.flush()
+  plane.superframeAt = -1
+  plane.unsegmentedCopies = plane.counters[COUNT_TAP_OUT]! - before | 0
 }
 
 /** Congestion that the outer header met is told to the inner one: RFC 6040 section 4.2. */

@@ -24,6 +24,7 @@ import { MEMBER_ADDRESS, MEMBER_PORT, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX } fro
 import { makeTables, memberWord, networkWord, type Tables } from './fib/tables.ts'
 import { type Frame, makeFrame } from './frame.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
+import type { GsoSender } from './offload/tunnel-gso-state.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
 import type { Sealing } from './sealing/associations.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
@@ -52,6 +53,8 @@ export type Plane = {
   writes: PortWrites | null
   /** null: it has had no keys yet. */
   sealing: Sealing | null
+  /** null: it has no TUN for tunnel GSO. */
+  gso: GsoSender | null
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
@@ -77,6 +80,8 @@ export type Plane = {
   /** Where the frame from the underlay begins if it is a super-frame, else -1; and its own virtio header. */
   superframeAt: number
   readonly superframeVnet: number
+  /** How many ports got the last datagram, if it was an unsegmented GSO packet; otherwise 0. */
+  unsegmentedCopies: number
   /** Room for the heads of segments, and how many are in use. */
   readonly heads: number
   headsUsed: number
@@ -151,6 +156,7 @@ export function makePlane(parts: PlaneParts): Plane {
     ports: new Array<FramePort | undefined>(PORTS_MAX).fill(undefined),
     writes: null,
     sealing: null,
+    gso: null,
     learned: makeLearned(seed, parts.counters, news),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
@@ -164,6 +170,7 @@ export function makePlane(parts: PlaneParts): Plane {
     scratch: makeAddressedRoom(parts.ring, SCRATCH_OCTETS),
     vnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
     superframeAt: -1,
+    unsegmentedCopies: 0,
     superframeVnet: makeRoom(parts.ring, VIRTIO_HEADER_OCTETS),
     heads: makeRoom(parts.ring, HEAD_SLOTS_MAX * HEAD_SLOT_OCTETS),
     headsUsed: 0,

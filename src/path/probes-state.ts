@@ -23,6 +23,8 @@ export type Probes = {
   isFull: boolean
   second: number
   left: number
+  /** Where the last segment of a tunnel GSO probe ended in the ring. */
+  gsoEnd: number
 }
 
 export function makeProbes(ring: Ring): Probes {
@@ -32,6 +34,6 @@ export function makeProbes(ring: Ring): Probes {
     padding, out: makeRoom(ring, PROBES_TOGETHER_MAX * (PROBE_HEAD_OCTETS + PROBE_CONTENT_MAX)),
     in: makeRoom(ring, PROBES_TOGETHER_MAX * PROBE_CONTENT_MAX),
     lengthOctets: new Int32Array(PROBES_TOGETHER_MAX), source: new Int32Array(PROBES_TOGETHER_MAX),
-    count: 0, isFull: false, second: -1, left: 0,
+    count: 0, isFull: false, second: -1, left: 0, gsoEnd: -1,
   }
 }

@@ -18,9 +18,11 @@ export const PROBE_VNI = 0
  * The Ethernet header behind that of VXLAN, so that a probe looks like a frame on its way: a type for
  * experiments (IEEE 802-2014, 9.2.3), between addresses of nobody, 02:"tmPr".
  */
-const ETHERTYPE_PROBE = 0x88b5
-const MAC_HIGH = 0x0274
-const MAC_LOW = 0x6d507200
+export const ETHERTYPE_PROBE = 0x88b5
+export const MAC_HIGH = 0x0274
+export const MAC_LOW = 0x6d507200
+/** The source MAC of the messages in offload/tunnel-gso-probe.ts, 02:"tmGs", without its last byte. */
+export const GSO_PROBE_MAC_LOW = 0x6d477300
 const LENGTH_AT = ETHER_HEADER_OCTETS
 const CONTENT_AT = LENGTH_AT + 2
 const SLOT_OCTETS = PROBE_HEAD_OCTETS + PROBE_CONTENT_MAX
@@ -32,7 +34,8 @@ const DESTINATION = DESTINATIONS_MAX - 1
 /** Whether it looks like one; `lengthOctets` follow the VXLAN header, from `frameAt` on. */
 export function isProbe(view: DataView, vni: number, frameAt: number, lengthOctets: number): boolean {
   return vni === PROBE_VNI && lengthOctets > CONTENT_AT && macLow(view, frameAt) === MAC_LOW
-    && view.getUint16(frameAt + ETHER_TYPE) === ETHERTYPE_PROBE
+    && (view.getUint16(frameAt + ETHER_TYPE) === ETHERTYPE_PROBE
+      || (macLow(view, frameAt + 6) & ~0xff) === GSO_PROBE_MAC_LOW)
 }
 
 /** A datagram whose VNI is that of no network here; `lengthOctets` of them follow its header. */

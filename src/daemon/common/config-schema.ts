@@ -132,6 +132,10 @@ export const configSchema = z.strictObject({
     udpSegment: yesNo.default(true)
       .describe('Send VXLAN datagrams in UDP GSO batches (`UDP_SEGMENT`), if the kernel supports it.'),
     udpGro: yesNo.default(true).describe('Receive VXLAN datagrams in batches (`UDP_GRO`), if the kernel supports it.'),
+    tunnelGso: z.preprocess(value => typeof value === 'boolean' ? value ? 'on' : 'off' : value,
+      z.enum(['auto', 'on', 'off'])).default('auto')
+      .describe('Let the kernel or the NIC segment bulk TCP for other nodes (Linux 6.17). `auto`: where a probe '
+        + 'passes. `on`: also where it is slower, and for static VTEPs without a probe.'),
     uringReads: yesNo.default(true)
       .describe('Read from tasks with io_uring, from the third frame of a batch. Ignored before Linux 6.4.'),
     uringWrites: yesNo.default(true)

@@ -60,6 +60,19 @@ export interface Underlay {
   close(): void
 }
 
+/** With its outer IPv4, UDP and VXLAN headers, a GSO packet must fit the IPv4 length field. */
+export const GSO_FRAME_BYTES_MAX = 65_535 - 36
+
+/** The TUN for tunnel GSO. */
+export interface GsoPort {
+  /**
+   * Sends the untagged TCP/IPv4 frame at `at`, whose virtio header is at `vnetAt`. Returns 0 or minus errno; the kernel
+   * does not report later drops, such as by a firewall.
+   */
+  send(address: number, port: number, flow: number, tos: number, vxlanAt: number, vnetAt: number, at: number,
+    bytes: number, headBytes: number): number
+}
+
 export type CipherKey = bigint
 export type KeyUse = 'seal' | 'open'
 

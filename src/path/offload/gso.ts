@@ -31,6 +31,7 @@ import {
 } from '../plane.ts'
 import { sealFrame, sealSuperframe } from '../sealing/seal.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
+import { sendWhole } from './tunnel-gso.ts'
 
 // Offsets from the IP, TCP or UDP header, and flags of TCP.
 const TCP_SEQUENCE = 4
@@ -119,6 +120,8 @@ export function tunnelAlone(plane: Plane, network: number, member: number, flow:
   tos: number): void {
   const { frame } = plane
   const view = plane.ring.view
+  if (plane.gso !== null && virtioGsoType(view, frame.vnetAt) === GSO_TCPV4
+    && sendWhole(plane, plane.gso, network, member, flow, tos)) return
   const start = virtioChecksumStart(view, frame.vnetAt)
   const headerAt = plane.mark === 0 ? headerOf(plane, network) : markedHeader(plane, network, member)
   if (memberWord(plane.tables, member, MEMBER_REMOTE_CHECKSUM) === 0

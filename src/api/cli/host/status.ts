@@ -41,6 +41,7 @@ function factsText(status: StatusView, nowMs: number): string {
     ['Data plane', `generation ${plane.generation}, ${plural(plane.networks, 'network')}, `
       + `${plural(plane.ports, 'port')}, ${plane.learned} learned${workersText(plane)}`],
     ['Features', featuresText(plane.features)],
+    ...tunnelGsoRows(plane),
     ['DNS', `serving ${plural(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
     ['Egress', wayOutText(wayOut)],
     ...sealedRows(status, nowMs),
@@ -50,6 +51,15 @@ function factsText(status: StatusView, nowMs: number): string {
       ['Not saved', `${error}; retrying every second, failing for ${elapsedText(since, nowMs).toLowerCase()}`]),
   ]
   return rows.map(([name, value]) => `${name.padEnd(11)}${value}`).join('\n')
+}
+
+function tunnelGsoRows({ tunnelGso }: StatusView['plane']): [string, string][] {
+  if (tunnelGso === undefined) return []
+  const { peers, unavailable } = tunnelGso
+  const groups = Map.groupBy(peers, ({ inUse, reason }) => `${inUse ? 'in use' : 'not in use'} (${reason})`)
+  const lines = [...groups].map(([text, group]) => `${text}: ${group.map(({ address }) => address).join(', ')}`)
+  const summary = unavailable === null ? 'available; probed when bulk TCP is sent' : `not in use (${unavailable})`
+  return (lines.length === 0 ? [summary] : lines).map(line => ['Tunnel GSO', line])
 }
 
 function sealedRows({ networks }: StatusView, nowMs: number): [string, string][] {

@@ -19,6 +19,7 @@ export const PATH_TEXTS: CounterTexts<(typeof COUNT_NAMES)[number]> = {
   'octets.underlay_out': 'Bytes of inner frames sent to VTEPs.',
   'frames.flooded': 'Copies of broadcast, multicast or unknown-unicast frames sent to VTEPs.',
   'frames.segmented': 'Frames produced by segmenting GSO packets, excluding the first of each.',
+  'frames.tunnel_gso': 'Frames sent to VTEPs as part of a GSO packet that the kernel or the NIC segments.',
   'frames.coalesced': 'Frames merged with the previous frame into a GRO packet for a task.',
   'arp.answered': 'ARP replies generated from the forwarding tables.',
   'mld.suppressed': 'IPv6 multicast listener reports from other nodes that no local promiscuous task needed.',

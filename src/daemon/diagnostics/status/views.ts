@@ -4,6 +4,7 @@ import { count, counters, time } from '../../common/view-parts.ts'
 import { wayOutShape } from '../../network/egress/views.ts'
 import { obstacleShape } from '../../network/host/views.ts'
 import { endpointShape, networkShape, vtepShape } from '../../network/networks/views.ts'
+import { tunnelGsoShape } from '../../network/underlay/views.ts'
 import { clusterShape, lastClusterShape } from '../../orchestrator/membership/views.ts'
 
 export const statusShape = z.strictObject({
@@ -37,6 +38,7 @@ export const statusShape = z.strictObject({
       uringReads: z.boolean().optional(),
       uringWrites: z.boolean().optional(),
     }).describe('Features that the kernel supports and the configuration enables'),
+    tunnelGso: tunnelGsoShape.optional().describe('Whether the kernel or the NIC segments bulk TCP for other nodes'),
   }),
   cluster: clusterShape.nullable().describe('null if this node is not part of a cluster'),
   lastCluster: lastClusterShape.nullable()

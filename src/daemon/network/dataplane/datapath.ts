@@ -17,7 +17,7 @@ import { type FlowStore, openFlowStore } from '../lb/flow-store.ts'
 import { SealingStore } from '../sealing/store.ts'
 import type { OnWarning } from './journal.ts'
 import {
-  type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
+  type GsoTun, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
 import type { TapChanges } from './ports.ts'
 
@@ -120,6 +120,11 @@ export class Datapath {
   /** Faults on purpose, all that there are from now on. */
   setFaults(rules: readonly FaultRule[]): void {
     for (const worker of this.#workers) worker.send({ type: 'faults', rules })
+  }
+
+  /** null: the workers segment all GSO packets themselves. */
+  setGsoTun(tun: GsoTun | null): void {
+    for (const worker of this.#workers) worker.send({ type: 'gso-tun', tun })
   }
 
   /** Through the tunnel, as frames go. */

@@ -9,6 +9,8 @@ import { monotonicOffsetMs, sharedClockOffsetMicros, systemClock } from '../../.
 import { KernelError } from '../../../base/errors.ts'
 import { makeArena } from '../../../kernel/io/arena.ts'
 import { Epoll } from '../../../kernel/io/epoll.ts'
+import { GsoTunPort } from '../../../kernel/io/gso-tun-port.ts'
+import { makeRoom } from '../../../kernel/io/ring.ts'
 import { makeStamp } from '../../../kernel/io/stamp.ts'
 import { makeTapArea, TapPort } from '../../../kernel/io/tap.ts'
 import { BatchedReads, BatchedWrites } from '../../../kernel/io/tap-batches.ts'
@@ -26,13 +28,14 @@ import { applyPatch } from '../../../path/fib/heap.ts'
 import { NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
 import { findNetwork, makeTables, networkWord, portWord } from '../../../path/fib/tables.ts'
 import { errorFromHost } from '../../../path/lb/published-ports.ts'
+import { PROBE_ROOM_BYTES } from '../../../path/offload/tunnel-gso-probe.ts'
 import { adoptTables, makePlane, makeWritesWait } from '../../../path/plane.ts'
 import { sendProbes } from '../../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
 import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.ts'
 import { makeTrace } from '../../../path/trace/memory.ts'
 import { warmTrace } from '../../../path/trace/warm.ts'
-import type { FromWorker, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
+import type { FromWorker, GsoTun, ToWorker, WorkerSpec, WorkerTaps } from './packet-worker.ts'
 
 /** An idle worker looks at its clock this often, to let learned entries age. */
 const IDLE_MS = 1000
@@ -61,6 +64,9 @@ const plane = makePlane({
   traffic: spec.traffic,
   trace: makeTrace(spec.trace, monotonicOffsetMs(), spec.seed + spec.worker),
 })
+const { underlay } = plane
+const gsoPort = new GsoTunPort(ring)
+const probeAt = makeRoom(ring, PROBE_ROOM_BYTES)
 const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
 const epoll = new Epoll(ring, spec.spinMicros)
 /** The TAPs that this worker owns, by descriptor, and those of them that are in use, by slot. */
@@ -136,6 +142,7 @@ function takeMessages(): boolean {
     if (message.type === 'tables') adopt(message.update, message.taps, message.tunnels)
     else if (message.type === 'error') errorFromHost(plane, message.packet)
     else if (message.type === 'warm-trace') warmTrace(plane)
+    else if (message.type === 'gso-tun') useGsoTun(message.tun)
     else if (message.type === 'faults') faults.set(message.rules)
     else if (message.type === 'probes') {
       const { address, contents, flow, isTrain, port, sizeOctets } = message
@@ -146,6 +153,12 @@ function takeMessages(): boolean {
       say({ type: 'answer', ask: message.ask, rows })
     }
   }
+}
+
+function useGsoTun(tun: GsoTun | null): void {
+  if (tun !== null) gsoPort.spec = tun
+  plane.gso = tun && { port: gsoPort, underlay, probeAt, isForced: tun.isForced, words: tun.words,
+    worker: spec.worker, workers: spec.workers }
 }
 
 function tellProbes(): void {

@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads'
 import { TapmeshError } from '../../../base/errors.ts'
 import type { TapFeatures } from '../../../kernel/device/features.ts'
 import { makeWake, wake } from '../../../kernel/io/eventfd.ts'
+import type { GsoTunSpec } from '../../../kernel/io/gso-tun-port.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import type { FlowShards } from '../../../path/conntrack/table.ts'
 import { type Counters, makeCounters } from '../../../path/counters.ts'
@@ -58,6 +59,9 @@ export type WorkerTaps = Readonly<{
   attached: readonly Readonly<{ slot: number; portId: number; fd: number; isRead: boolean }>[]
 }>
 
+/** The TUN for tunnel GSO, and the state that the workers share. The main thread owns the descriptor. */
+export type GsoTun = GsoTunSpec & Readonly<{ isForced: boolean; words: Int32Array }>
+
 export type ToWorker =
   /** `tunnels` null: as before. */
   | { type: 'tables'; update: TableUpdate; taps: WorkerTaps; tunnels: readonly SealedTunnel[] | null }
@@ -65,6 +69,7 @@ export type ToWorker =
   | { type: 'faults'; rules: readonly FaultRule[] }
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive'; ask: number }
+  | { type: 'gso-tun'; tun: GsoTun | null }
   | { type: 'warm-trace' }
   | { type: 'stop' }
 

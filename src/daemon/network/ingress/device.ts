@@ -12,6 +12,7 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { HostEndpoint, NetworkRecord } from '../../store/state.ts'
+import { GSO_DEVICE_ADDRESS } from '../underlay/gso-device.ts'
 import { type RuleChanges, rulesForPorts, rulesWithoutPorts } from './port-rules.ts'
 import { type Steered, steeredRanges } from './steered-ports.ts'
 
@@ -111,7 +112,7 @@ async function routeAddresses(host: Rtnetlink): Promise<void> {
   const device = link.index
   await setAddress(host, device, OWN_ADDRESS)
   const wanted = new Map((await addresses(host))
-    .filter(one => !one.address.includes(':') && one.index !== device)
+    .filter(one => !one.address.includes(':') && one.index !== device && one.address !== GSO_DEVICE_ADDRESS)
     .map(({ address }) => [destinationOf(address), address]))
   const seen = (await routes(host)).filter(({ table }) => table === INGRESS_TABLE)
   for (const route of seen) {

@@ -13,6 +13,7 @@ import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { GSO_DEVICE } from '../underlay/gso-device.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, nodeKey, TABLE_SUBNETS } from '../../store/records/shapes.ts'
@@ -33,7 +34,7 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
   }
   const all = (await addresses(host)).filter(one => !one.address.includes(':'))
   await lookUp(all.map(({ index }) => index))
-  const hostAddresses = all.filter(one => ![exceptDevice, INGRESS_DEVICE].includes(names.get(one.index)))
+  const hostAddresses = all.filter(one => ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
   // Those to tasks are known without the names of their hundreds of devices.
   const gateway = all.find(({ index }) => names.get(index) === GATEWAY_DEVICE)?.address
