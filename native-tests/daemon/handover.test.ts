@@ -1,13 +1,17 @@
 // The standby and the snapshot: who forwards between two daemons, and what happens when something is wrong.
 import { appendFileSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
-import { useLab } from '../harness/lab.ts'
+import type { Test } from 'tap'
+import { ROOT, useLab } from '../harness/lab.ts'
+import type { Running } from '../harness/running.ts'
 import { until } from '../harness/wait.ts'
 
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const DIRECTORY = '/run/tapmesh/forwarding'
 const SNAPSHOT = `${DIRECTORY}/snapshot`
+const REFUSE_CALL = `${ROOT}/native-tests/offloads/refuse-call.py`
 const PEER = '10.30.0.20'
 const RESUMED = 'forwarding resumed'
+const REPLACED = 'forwarding tables replaced'
 const DISCARDED = 'saved forwarding state discarded'
 
 // The standby must not reach its deadline on a busy machine.
@@ -20,15 +24,26 @@ const untilNoStandby = () => until('the standby exits', async () => (await lab.s
 const signalStandby = async (signal: string) =>
   lab.out('node1', 'kill', `-${signal}`, String((await lab.standbys('node1'))[0]))
 
-/** Runs `action`, which starts a daemon. @returns its source or its reason for having none, and the like */
+/** Runs `action`, which starts a daemon. @returns what it resumed from, and why it discarded anything */
 async function outcomesOf(action: () => Promise<unknown>): Promise<string[]> {
   const before = (await lab.log('node1')).length
   await action()
   await ping()
   await untilNoStandby()
-  return (await lab.log('node1')).slice(before).split('\n').filter(line => line.startsWith('{'))
+  const log = await until('resumed tables are replaced or discarded', async () => {
+    const text = (await lab.log('node1')).slice(before)
+    return [REPLACED, DISCARDED].some(line => text.lastIndexOf(line) > text.lastIndexOf(RESUMED)) && text
+  })
+  return log.split('\n').filter(line => line.startsWith('{'))
     .map(line => JSON.parse(line)).filter(({ msg }) => msg === RESUMED || msg === DISCARDED)
     .map(({ from, ports, reason }) => reason ?? `${from}, ${ports} ports`)
+}
+
+/** Also shows that the standby does not hold the daemon's output. */
+async function restartOnceReady(t: Test, daemon: Running): Promise<void> {
+  await until('the daemon is ready', () => daemon.stdout.includes('API ready'))
+  await lab.sh('node1', 'kill -USR2 "$(cat /run/tapmesh/tapmesh.pid)"')
+  t.equal(await daemon.exited(), 0)
 }
 
 /** Runs `action` with more lines in the configuration file. */
@@ -77,6 +92,41 @@ lab.test('the standby outlives a daemon with an invalid configuration, and a tas
   await ping()
   t.same(await outcomesOf(start), ['standby, 2 ports'])
   await until('the exit is noticed', async () => (await lab.task('node1', 'brief')).state === 'exited')
+  await lab.client('node1').removeTask('brief')
+})
+
+lab.test('a daemon that fails after its takeover gives forwarding back to a standby', async t => {
+  const changes = await carrierChanges()
+  await lab.daemon('node1', 'hand-over')
+  const [first] = await lab.standbys('node1')
+  await withConfig('docker: { plugin: /proc/absent/tapmesh.sock }', () => t.rejects(start(), /proc\/absent/))
+  t.equal((await lab.standbys('node1')).filter(pid => pid !== first).length, 1)
+  await ping()
+  t.same(await outcomesOf(start), ['standby, 1 ports'])
+  t.equal(await carrierChanges(), changes)
+})
+
+lab.test('without pidfd_getfd, both successors open the sockets and devices again', async t => {
+  await lab.daemon('node1', 'hand-over')
+  t.same(await outcomesOf(async () => {
+    const daemon = lab.start('node1', 'python3', REFUSE_CALL, 'pidfd_getfd', 'ENOSYS', 'tapmesh', 'daemon')
+    await restartOnceReady(t, daemon)
+    t.match(daemon.stdout, /"from":"standby","ports":1,.*handed over to the standby/s)
+    await ping()
+    await start()
+  }), ['standby, 1 ports'])
+}, { tools: ['python3'] })
+
+lab.test('a changed underlay address ends the standby', async t => {
+  await lab.daemon('node1', 'hand-over')
+  const config = readFileSync(path(CONFIG), 'utf8')
+  writeFileSync(path(CONFIG), config.replace(/address: .*/, 'device: eth0'))
+  await start()
+  await untilNoStandby()
+  t.match(await lab.log('node1'), /the underlay address, device or MTU has changed/)
+  writeFileSync(path(CONFIG), config)
+  t.same(await outcomesOf(() => lab.daemon('node1', 'crash-restart')),
+    ['snapshot, 1 ports', 'the underlay address, device or MTU has changed'])
 })
 
 lab.test('a hung standby is killed, and a dead one leaves the snapshot', async t => {
@@ -125,10 +175,7 @@ lab.test('SIGTERM leaves no standby, and a standby exits at its deadline', async
   t.same(await lab.standbys('node1'), [])
   const config = readFileSync(path(CONFIG), 'utf8').replace(/(restartSeconds"?: ?)600/, (_, key) => `${key}1`)
   writeFileSync(path('/etc/tapmesh/brief.yaml'), config)
-  const daemon = lab.start('node1', 'tapmesh', 'daemon', '--config', '/etc/tapmesh/brief.yaml')
-  await until('the daemon is ready', () => daemon.stdout.includes('API ready'))
-  await lab.sh('node1', 'kill -USR2 "$(cat /run/tapmesh/tapmesh.pid)"')
-  t.equal(await daemon.exited(), 0)
+  await restartOnceReady(t, lab.start('node1', 'tapmesh', 'daemon', '--config', '/etc/tapmesh/brief.yaml'))
   await untilNoStandby()
   await start()
   await ping()

@@ -62,6 +62,8 @@ export type Daemon = Readonly<{
   alive(): Promise<void>
   /** What it waits for, in one line; "": nothing. */
   statusText(): string
+  /** Call it when the daemon serves. Until then, stop() gives forwarding back to a standby that it came from. */
+  confirmStart(): void
   /** Announces a planned restart, and makes stop() hand forwarding over to a standby. It never rejects. */
   prepareRestart(): Promise<void>
   /** Tasks and their devices stay as they are; a later daemon takes them up. */
@@ -76,7 +78,6 @@ export async function startDaemon(config: Config, log: Log, clock: Clock = syste
     const machine = await openMachine(config, log, clock, components, forwarding)
     const { order, ...daemon } = assemble(config, log, clock, machine)
     await components.start(...order)
-    forwarding?.confirmStart()
     const { address, device } = machine.tunnel.underlay
     log.info({ underlay: address, device, port: config.underlay.port }, 'daemon ready')
     return { ...daemon, stop: () => components.stop() }
@@ -196,6 +197,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     alive: () => tunnel.datapath.alive(),
     statusText: () => plane.underlayFault === null ? '' : `waiting for the underlay address: ${plane.underlayFault}`,
     reload: fresh => reload(config, log, tasks, fresh),
+    confirmStart: () => machine.forwarding?.confirmStart(),
     async prepareRestart() {
       machine.forwarding?.planRestart(config.timers.restartSeconds)
       await cluster.announceRestart()

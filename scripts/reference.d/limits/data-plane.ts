@@ -2,6 +2,9 @@
 import { FAULT_DELAY_MS_MAX } from '../../../src/api/limits.ts'
 import { NETWORK_KEYS_MAX } from '../../../src/cluster/sealing/rows.ts'
 import { GOSSIP_WAITING_MAX } from '../../../src/daemon/diagnostics/faults/gossip-faults.ts'
+import { STANDBY_STOP_MS } from '../../../src/daemon/network/dataplane/holder.ts'
+import { SNAPSHOT_AGE_MS_MAX } from '../../../src/daemon/network/dataplane/journal.ts'
+import { STANDBY_START_MS } from '../../../src/daemon/network/dataplane/standby.ts'
 import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
 import {
@@ -55,6 +58,9 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Encrypted GSO packets in reassembly', `${count(REASSEMBLED_MAX)} per packet worker`, 'Drop `sealed_incomplete`.'],
   ['Keys of an encrypted network on a node', count(NETWORK_KEYS_MAX),
     'The oldest is removed; `tapmesh status` lists nodes that have no other key.'],
+  ['Start of the standby in a planned restart', duration(STANDBY_START_MS), 'Forwarding stops until the next start.'],
+  ['Stop of the standby for the next daemon', duration(STANDBY_STOP_MS), 'It is killed.'],
+  ['Time without forwarding before a start', duration(SNAPSHOT_AGE_MS_MAX), 'Saved flows and tables are discarded.'],
   ['Injected faults', count(FAULTS_MAX), ERROR],
   ['Injected delay', duration(FAULT_DELAY_MS_MAX), ERROR],
   ['Frames queued by injected faults',

@@ -1,6 +1,6 @@
 // User-visible limits: node.
 import { name } from '../../../src/base/schemas.ts'
-import { STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
+import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
 import { START_PROCESSOR_MS_MAX, START_SILENCE_MS, WATCHDOG_MS_MAX } from '../../../src/api/server/service-life.ts'
 import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
@@ -42,7 +42,9 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Free disk space in `paths.state` for cluster changes', `at least ${bytes(ROOM_MIN_OCTETS)}`,
     'Error. On a full disk, forwarding, running tasks and removals continue.'],
   ['Path of the API socket', bytes(SOCKET_PATH_OCTETS_MAX), 'The daemon does not start.'],
-  ['Time for the daemon to stop', duration(STOP_TIMEOUT_MS), 'It exits with code 1.'],
+  ['Time for the daemon to stop',
+    `${duration(STOP_TIMEOUT_MS)}; ${duration(STOP_TIMEOUT_MS + RESTART_EXTRA_MS)} for a planned restart`,
+    'It exits with code 1.'],
   ['Unresponsive daemon under systemd',
     `${unitSetting('tapmesh', 'WatchdogSec')} s, up to ${duration(WATCHDOG_MS_MAX)} on a slow host`,
     'systemd restarts it; tasks keep running.'],

@@ -13,8 +13,8 @@ test('the first stage loads no package but koffi, and nothing of the control pla
 })
 
 test('the run directory is found in the usual forms of YAML', t => {
-  for (const text of ['paths:\n  run: /run/x # mine\n', 'paths: { state: /s, run: /run/x }', '{"paths":{"run":"/run/x"}}',
-    "# run: /run/old\npaths:\r\n  run: '/run/x'\r\n"]) {
+  for (const text of ['paths:\n  run: /run/x # mine\n', 'paths: { state: /s, run: /run/x }',
+    '{"paths":{"run":"/run/x"}}', "# run: /run/old\npaths:\r\n  run: '/run/x'\r\n"]) {
     t.is(guessRunDirectory(text), '/run/x', text)
   }
   t.is(guessRunDirectory('paths:\n  # run: /run/x\n  state: /s\n'), '/run/tapmesh')

@@ -28,7 +28,8 @@ const start = async () => {
   if (starts === 'badly') throw new Error('no TAP here')
   const reload = config => say('daemon reload ' + config.log.level)
   const control = { status: async () => ({ node: 'node1', pid: process.pid }) }
-  return { control, reload, stop, prepareRestart: async () => say('daemon restart'), failed, alive: async () => {} }
+  return { control, reload, stop, failed, alive: async () => {}, confirmStart() {},
+    prepareRestart: async () => say('daemon restart') }
 }
 try {
   await serve(configPath, start, stops === 'never' ? ${STOP_TIMEOUT_MS} : 60_000)
@@ -73,6 +74,13 @@ test('it answers, writes its pid, and SIGTERM leaves nothing behind', async t =>
   t.is(seen.said, 'daemon stop\n')
   t.false(existsSync(pidFile))
   t.false(existsSync(socketPath))
+})
+
+test('SIGUSR2 prepares a restart, and then stops the daemon', async t => {
+  const { child, seen, ended, ready } = await daemon(t)
+  await ready()
+  child.kill('SIGUSR2')
+  t.deepEqual([await ended, seen.said], [0, 'daemon restart\ndaemon stop\n'])
 })
 
 test('a second SIGTERM does not cut the stop short', async t => {

@@ -81,6 +81,7 @@ export async function serve(
     void metrics.use(config.metrics.listen ?? null)
     undo.push(reloadOnHangup(daemon, metrics, configPath, life, log))
     log.info({ socket: config.paths.socket, pid: process.pid }, 'API ready')
+    daemon.confirmStart()
     life.ready(daemon)
     undo.push(() => life.close())
     flushCompileCache() // the next start need not load the TypeScript compiler

@@ -25,7 +25,8 @@ test('an offer counts only while its process runs; one of another version names 
   writeOffer(directory, 'standby', OFFER)
   t.deepEqual(readOffer(directory, 'standby'), OFFER)
   t.deepEqual(read(JSON.stringify({ ...OFFER, version: 0 })), { ...OFFER, descriptors: undefined })
-  for (const over of [{ start: '0' }, { pid: 2 ** 30, start: null }, { pid: 1, start: processStart(1) }, { pid: 'self' }]) {
+  const init = { pid: 1, start: processStart(1) }
+  for (const over of [{ start: '0' }, { pid: 2 ** 30, start: null }, init, { pid: 'self' }]) {
     t.is(read(JSON.stringify({ ...OFFER, ...over })), null)
   }
   for (const text of ['', '{', 'null', '[]']) t.is(read(text), null)

@@ -42,12 +42,14 @@ const IDLE_MS = 1000
 
 assert(parentPort !== null, 'packet-thread.ts is started as a worker')
 const control = parentPort
+// In a takeover, forwarding pauses from the arrival of the spec, so whatever does not need it comes first.
+const ring = makeArena()
+const tapArea = makeTapArea(ring)
 flushCompileCache() // the next start need not load the TypeScript compiler
 if (workerData === undefined) say({ type: 'loaded' })
 const spec = (workerData ?? awaitMessage()) as WorkerSpec
+const nice = takePriority()
 
-const ring = makeArena()
-const tapArea = makeTapArea(ring)
 const plane = makePlane({
   ring,
   underlay: new UdpPort(ring, spec.sockets, spec.worker),
@@ -76,7 +78,7 @@ let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
 epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
-say({ type: 'ready', nice: takePriority(), uringFault: openUring() })
+say({ type: 'ready', nice, uringFault: openUring() })
 if (!spec.isResumed || resume()) run()
 
 function run(): void {

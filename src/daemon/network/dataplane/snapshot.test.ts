@@ -22,7 +22,7 @@ function journalOf(t: ExecutionContext, words = 64) {
   })
   const save = ({ attached = [], detached = [], isWhole = false, node = null } = {}) => journal.save({
     update: heap.takePatch(isWhole), node, copy: () => heap.copy(),
-    taps: { detached, closed: [], attached: attached.map(port => ({ ...port, tap: { fds: [9], isMultiQueue: true } })) },
+    taps: { detached, closed: [], attached: attached.map(port => ({ ...port, tap: { isMultiQueue: true } })) },
   })
   heap.allocate(words)
   save({ isWhole: true, attached: [portIn(0)] })
@@ -83,7 +83,7 @@ test('fuzz: every truncation and every change is refused', t => {
   }
   const whole = file()
   const refusal = { message: /^the snapshot (is damaged|has an unknown version)$/ }
-  for (let length = 0; length < whole.length; length++) t.throws(() => parseSnapshot(whole.subarray(0, length)), refusal)
+  for (const length of whole.keys()) t.throws(() => parseSnapshot(whole.subarray(0, length)), refusal)
   const splice = fc.tuple(fc.nat(whole.length - 1), fc.nat(200), fc.uint8Array({ maxLength: 200 }), fc.boolean())
   fc.assert(fc.property(splice, ([at, removed, bytes, isInPlace]) => {
     const rest = whole.subarray(at + (isInPlace ? bytes.length : removed))
