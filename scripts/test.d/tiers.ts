@@ -57,7 +57,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'offloads/tunnel-gso-vteps',
     'cluster/addresses',
     'cluster/gone-nodes',
-    'services/node-death',
+    'services/node-death services/planned-restart',
     'observability/trace-cases observability/capture',
     'observability/probe',
     'integrations/serf',

@@ -3,20 +3,20 @@
 // with the same manager: they give addresses without a word, and never the same one.
 import type { IpAddress, Prefix } from '../../base/ip.ts'
 import { rendezvousFirst } from '../../base/rendezvous.ts'
-import type { NodeFact } from '../services/facts.ts'
+import { isRunning, type NodeFact } from '../services/facts.ts'
 
 /** Blocks of a subnet, where it has so many addresses: 8 for each of 64 managers. */
 export const BLOCKS_MAX = 512
 
 /** The manager that gives the addresses of a network now; null: none is here. */
 export function allocatorOf(networkId: string, nodes: readonly NodeFact[]): string | null {
-  return rendezvousFirst(networkId, nodes.filter(node => node.role === 'manager' && node.isAlive)
+  return rendezvousFirst(networkId, nodes.filter(node => node.role === 'manager' && isRunning(node))
     .map(node => node.id))
 }
 
 /** The managers that are not here. Only managers give addresses: workers are not waited for. */
 export function missingManagers(nodes: readonly NodeFact[]): NodeFact[] {
-  return nodes.filter(node => node.role === 'manager' && !node.isAlive)
+  return nodes.filter(node => node.role === 'manager' && !isRunning(node))
 }
 
 /** Whether `self` may give an address while a manager is missing. @param managers ids of all */

@@ -214,9 +214,11 @@ type Place = Pick<NextTask, 'node' | 'others' | 'reason'>
 const NOTHING: NextTask = { isVacant: false, node: null, others: [], delayMs: 0, reason: '' }
 
 /** Null when another node has to be found. */
-function nextPlace(placement: Placement, { hasStandby, rollout, service }: Circumstances, state: SlotState,
+function nextPlace(placement: Placement, { drained, hasStandby, rollout, service }: Circumstances, state: SlotState,
 ): Place | null {
   const { handover, holder } = state
+  const wait = holder === null || drained.has(holder.node) ? null : placement.waitFor(holder.node)
+  if (wait !== null) return { ...wait, others: NOTHING.others }
   if (holder === null || !hasStandby) return stay(placement, service, state, false)
   const mayMove = isCurrent(holder, service) ? rollout?.moving?.includes(holder.id) === true : service.spreads === true
   const moves = mayMove && placement.isCrowded(service, holder.node)

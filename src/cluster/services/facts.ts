@@ -65,14 +65,15 @@ export class ClusterFacts {
   readonly liveTasksOf = this.tasks.index(({ isHidden, service, state }) =>
     isHidden || ENDED_STATES.includes(state) ? null : service)
   readonly #servicesBy = this.services.index(({ spec }) => spec.ports.length > 0 ? 'publishing' : null)
-  readonly #nodesBy = this.nodes.index(node => node.isAlive ? node.role : 'away')
+  readonly #nodesBy = this.nodes.index(node =>
+    node.isRestarting === true ? 'restarting' : node.isAlive ? node.role : 'away')
 
   constructor({ leases, networks }: Pick<ClusterFacts, 'leases' | 'networks'>) {
     this.leases = leases
     this.networks = networks
   }
 
-  /** Ids of the managers that are here. */
+  /** Ids of the managers whose daemons run. */
   get managers(): string[] {
     return [...this.#nodesBy('manager').keys()]
   }
@@ -82,13 +83,23 @@ export class ClusterFacts {
     return [...this.#servicesBy('publishing').values()]
   }
 
+  /** The nodes that are waited for. They forward by the tables that they had when they stopped. */
+  get restarting(): NodeFact[] {
+    return [...this.#nodesBy('restarting').values()]
+  }
+
   get awayCount(): number {
     return this.#nodesBy('away').size
   }
 }
 
+/** Whether its daemon can take on work. */
+export function isRunning({ isAlive, isRestarting }: NodeFact): boolean {
+  return isAlive && isRestarting !== true
+}
+
 /** Whether a change of a node can move work that is shared among the managers that are here. */
 export function changesManagers(after: NodeFact | undefined, before: NodeFact | undefined): boolean {
-  const isManaging = (node: NodeFact | undefined): boolean => node?.role === 'manager' && node.isAlive
+  const isManaging = (node: NodeFact | undefined): boolean => node?.role === 'manager' && isRunning(node)
   return isManaging(after) !== isManaging(before)
 }

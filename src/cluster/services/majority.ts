@@ -2,7 +2,7 @@
 // that is not here: on both sides of a split somebody believes that the others are gone, and they
 // are called dead one after the other, so that a lonely node believes in a majority for a while.
 // Hence what counts is who was heard, not who has not been given up yet.
-import type { NodeFact } from './facts.ts'
+import { isRunning, type NodeFact } from './facts.ts'
 
 /** After a split it takes less until a node sees again everybody who is there. */
 export const STEADY_MS = 5000
@@ -63,8 +63,8 @@ export class Majority {
       && this.#isMost(near, isSteady)
   }
 
-  #isHere({ contact, id, isAlive }: NodeFact): boolean {
-    return id === this.#self || (isAlive && contact?.isDoubtful !== true)
+  #isHere(node: NodeFact): boolean {
+    return node.id === this.#self || (isRunning(node) && node.contact?.isDoubtful !== true)
   }
 
   #isMost(nodes: readonly NodeFact[], holds: (node: NodeFact) => boolean): boolean {

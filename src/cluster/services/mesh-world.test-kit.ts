@@ -79,7 +79,7 @@ export class MeshWorld extends World {
     const peers = member.mesh.swim.members().filter(({ name }) => name !== member.name)
       .map(({ meta, name, state }): Peer => {
         const [id = '', epoch] = new TextDecoder().decode(meta).split(' ')
-        return { name, node: id, epoch: Number(epoch),
+        return { name, node: id, epoch: Number(epoch), keepsRows: this.keepsRows,
           state: state === 'left' ? 'left' : state === 'dead' ? 'failed' : 'alive' }
       })
     node.peers = new Map(peers.map(peer => [peer.name, peer]))

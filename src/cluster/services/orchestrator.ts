@@ -6,6 +6,7 @@ import { Agenda } from '../../base/agenda.ts'
 import { compareText } from '../../base/text.ts'
 import { WatchedMap } from '../../base/watched-map.ts'
 import { isHeld } from '../leases/allocator.ts'
+import { filesOf } from '../secrets/rows.ts'
 import type { Write } from '../tables/events.ts'
 import { claimRow, SLOT_TAKEN } from './claims.ts'
 import { meetsAll } from './constraints.ts'
@@ -230,6 +231,9 @@ export class Orchestrator {
     if (!own.isLive || own.row.desired === 'shutdown') return
     const plan = this.#decider.planOf(own.row)
     if (plan === undefined) return own.leave(nowMs, wallMs, 'service was removed', true)
+    if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {
+      return own.leave(nowMs, wallMs, 'node restarted before the task started')
+    }
     // It will be started with the spec as it is now.
     if (!own.isStarted && !isCurrent(own.row, plan.service)) {
       own.row.template = templateOf(plan.service)
@@ -274,7 +278,7 @@ export class Orchestrator {
   #isReplacedNow(plan: SlotPlan, own: OwnTask): boolean {
     const { handover, holder, service, slot, successor } = plan
     const rollout = this.#facts.rollouts.get(service.id)
-    if (rollout === undefined || holder?.id !== own.id) return false
+    if (rollout === undefined || holder?.id !== own.id || this.#facts.restarting.length > 0) return false
     if (handover === null) return replaceOrder(service, rollout, slot) === 'stop-first' && !isCurrent(holder, service)
     if (successor?.standby !== 'ready') return false
     this.#waits.set(own.id, service.id)
@@ -315,8 +319,8 @@ export class Orchestrator {
       const start = plan === undefined ? null : this.#start(step, own, plan.service)
       if (start !== null) starts.push(start)
       this.#release(step, own, plan)
-      const unheard = this.#drains.takeStop(own, { nodes: facts.nodes, isFollowed }, nowMs,
-        atMs => this.#due.tasks.markAt(own.id, atMs))
+      const unheard = this.#spares(own, plan, nowMs) ? null
+        : this.#drains.takeStop(own, { nodes: facts.nodes, isFollowed }, nowMs, atMs => this.#due.tasks.markAt(own.id, atMs))
       if (unheard !== null) stops.set(own.id, unheard)
       if (this.#own.forget(own, plan)) forgets.push(own.id)
       if (!own.isLive) this.#waits.delete(own.id)
@@ -330,10 +334,24 @@ export class Orchestrator {
       unheard: new Map([...stops].filter(([, nodes]) => nodes.length > 0)) }
   }
 
+  /**
+   * A restarting node cannot learn that a task is draining, so the task serves until that node is back, unless its slot
+   * waits for it to end. Then the drain begins anew.
+   */
+  #spares(own: OwnTask, plan: SlotPlan | undefined, nowMs: number): boolean {
+    const { waits } = own
+    const isSpared = waits !== null && waits.soonestMs < waits.latestMs && own.illness === null
+      && this.#facts.restarting.length > 0 && plan !== undefined && (!plan.isWanted || plan.holder?.state === 'running')
+    if (own.isSpared && !isSpared && waits !== null && waits.soonestMs < waits.latestMs) own.stopWhenKnown(nowMs)
+    return own.isSpared = isSpared
+  }
+
   #start(step: Step, own: OwnTask, service: ServiceFact): StartOrder | null {
     const { facts, now: { nowMs, wallMs }, self } = step
     const { row } = own
     if (self === undefined || row.desired !== 'running' || own.isStarted || own.isHeldBack) return null
+    const awaitsManager = facts.managers.length === 0 && facts.restarting.some(({ role }) => role === 'manager')
+    if (awaitsManager && filesOf(service.spec.task).length > 0) return null
     const isAlone = facts.nodes.size - facts.awayCount === Number(self.isAlive)
     if (!isAlone && this.#mustWait(own, nowMs, own.sinceMs + SETTLE_MS)) return null
     if (row.state === 'assigned') own.enter('preparing', wallMs)

@@ -41,6 +41,8 @@ export class OwnTask implements StoppingTask {
   drainedMs: number | null = null
   /** Another task was started to take over then. */
   hasSuccessor = false
+  /** It is draining, and is not stopped because a restarting node still sends it connections. */
+  isSpared = false
   /** Not to be started before that. */
   isHeldBack = false
   /** Ids of tasks whose claims it has outbidden, so that no two nodes do that for ever. */

@@ -5,7 +5,7 @@
 import { plural } from '../../base/text.ts'
 import { can, requiredBy } from './capabilities.ts'
 import { meetsAll } from './constraints.ts'
-import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
+import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from './facts.ts'
 import { type HostPort, PortClaims } from './port-claims.ts'
 import { ownConstraints } from './service-codec.ts'
 import { isLive } from './slots.ts'
@@ -96,6 +96,7 @@ export class Placement {
     const node = this.#nodes.get(home)
     if (node === undefined || !meetsAll(service.spec.task.constraints, node)) return null
     const { availability, isAlive, name } = node
+    if (node.isRestarting === true) return this.waitFor(home)
     const why = !isAlive ? 'which is down' : availability !== 'active' ? `whose availability is "${availability}"`
       : !this.#hasPorts(service.id, home) ? 'where its host-mode port is already in use'
         : this.#isFull(service, home) ? 'which has the maximum number of replicas'
@@ -107,6 +108,12 @@ export class Placement {
     }
     this.#count(service.id, home)
     return { node: home, reason: '' }
+  }
+
+  /** No node, if a slot is to wait for `home` to restart; otherwise null. */
+  waitFor(home: string): { node: null; reason: string } | null {
+    const node = this.#nodes.get(home)
+    return node?.isRestarting === true ? { node: null, reason: `${node.name} is restarting` } : null
   }
 
   /** Whether moving one task of the service from `home` to another node would spread the tasks more evenly. */
@@ -199,7 +206,7 @@ export class Placement {
     const key = JSON.stringify(service.spec.task.constraints)
     const known = this.#candidates.get(key)
     if (known !== undefined) return known
-    const ready = [...this.#nodes.values()].filter(node => node.isAlive && node.availability === 'active')
+    const ready = [...this.#nodes.values()].filter(node => isRunning(node) && node.availability === 'active')
     const { fitting = [], unfit = [] } = Object.groupBy(ready, node =>
       meetsAll(service.spec.task.constraints, node) ? 'fitting' : 'unfit')
     const nodes = fitting.map(node => node.id).sort()

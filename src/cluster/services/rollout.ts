@@ -21,8 +21,8 @@ import { isCurrent, isOutdated, templateOf } from './templates.ts'
  * it is taken for what is left of a change that another one has overtaken, on two sides of a split.
  */
 const AHEAD_WAIT_MS = 2000
-/** Follows the message of a rollout while a slot without a node holds it up. */
-const WAITING = '; waiting for slot '
+/** Follows the message of a rollout while a slot without a node, or a restarting node, holds it up. */
+const WAITING = '; waiting for '
 /** How much of a task's error a message quotes. The row must also hold the slots, within the size limit of rows. */
 const QUOTED_ERROR_BYTES_MAX = 256
 /** What the slots of a rollout may take of its row, which older releases limit to 4 KiB. */
@@ -106,7 +106,9 @@ export class RolloutDriver {
     const inWork = stillAllowed(step, slots.filter(plan => named.has(plan.slot) && !isDone(plan, row)))
     if (inWork.length < named.size) drive.doneAtMs = now.nowMs
     const waiting = waitingSlots(step, inWork)
-    const ready = nextSlots(step, inWork, waiting)
+    // A restarting node would not learn of new tasks, and would lose the service when the old ones stop.
+    const [restarting] = step.facts.restarting.map(({ name }) => name).sort()
+    const ready = restarting === undefined ? nextSlots(step, inWork, waiting) : []
     const isFirst = named.size === 0 && isFresh(slots, service)
     const nextAtMs = isFirst ? now.nowMs : drive.doneAtMs + policy.delayMs
     if (ready.length > 0 && nextAtMs > now.nowMs) this.#wake(nextAtMs)
@@ -119,11 +121,12 @@ export class RolloutDriver {
     const obstacle = waiting.length > 0 && ready.length === 0 && inWork.length === 0
       ? slots.find(plan => isUnplaced(plan) && isDown(plan, policy)) : undefined
     const message = row.message.split(WAITING)[0]!
-      + (obstacle === undefined ? '' : `${WAITING}${obstacle.slot}, which has no task: ${obstacle.reason}`)
+      + (restarting !== undefined && waiting.length > 0 ? `${WAITING}node ${restarting} to restart`
+        : obstacle === undefined ? '' : `${WAITING}slot ${obstacle.slot}, which has no task: ${obstacle.reason}`)
     if (names.join() !== row.slots.join() || message !== row.message) {
       return this.#writeRow(service.id, { ...row, slots: names, message, moving: movingTasks(step, working) })
     }
-    if (waiting.length > 0 || !inWork.every(keepsOld)) return
+    if (waiting.length > 0 || !inWork.every(keepsOld) || (restarting !== undefined && row.cause === 'rebalance')) return
     const mayYetProve = (plan: SlotPlan): boolean => !isGivenUp(plan, policy) && !isUnplaced(plan)
       && (isOnTrial(step, plan) || isDown(plan, policy))
     if (!drive.isProven && slots.some(mayYetProve)) return

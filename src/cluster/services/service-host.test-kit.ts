@@ -212,9 +212,13 @@ export class ServiceHost {
 
   #nodes(): NodeFact[] {
     const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
+    const tables = this.node.tables!
+    const restarts = tables.restarts(this.#world.nowMs)
     return this.#hosts.map(({ node, isManager, isOld, isStoppingFirst }) => ({
       id: node.id, name: node.name, role: isManager ? 'manager' : 'worker',
-      isAlive: node === this.node || this.node.peers.get(node.name)?.state === 'alive',
+      isAlive: node === this.node || restarts.has(node.id)
+        || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
+      ...restarts.has(node.id) && { isRestarting: true },
       availability: specs.get(node.id)?.availability ?? 'active',
       labels: { zone: node.index % 2 === 0 ? 'a' : 'b', ...isOld || isStoppingFirst ? {} : OWN_LABELS },
       ...this.#contact(node),

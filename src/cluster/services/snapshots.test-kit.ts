@@ -28,8 +28,8 @@ export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, 
 }
 
 const emptyFacts = (): ClusterFacts => new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
-const nodesText = ({ nodes }: Snapshot): string => nodes.map(({ availability, id, isAlive, labels, role }) =>
-  `${id} ${role} ${isAlive} ${availability} ${JSON.stringify(labels)}`).join()
+const nodesText = ({ nodes }: Snapshot) => nodes.map(({ availability, id, isAlive, isRestarting, labels, role }) =>
+  `${id} ${role} ${isAlive} ${isRestarting} ${availability} ${JSON.stringify(labels)}`).join()
 
 /**
  * @param facts those to update

@@ -14,6 +14,9 @@ export const RETURN_HOLD_MS = 10 * 60_000
 /** Rows of a member that left without a word to the tables are kept for so long. */
 export const LEFT_GRACE_MS = 10 * 60_000
 
+/** `epoch` is the boot that ends. */
+export type Restart = Readonly<{ epoch: number; untilMs: number; isAssumed: boolean }>
+
 export class Owner {
   readonly node: string
   /** its rows in owner-keyed tables, without that in `epochs` */
@@ -28,8 +31,10 @@ export class Owner {
   graceUntilMs = 0
   /** The last boot in which its tables were found equal to this node's. */
   equalEpoch = 0
-  /** Set while it is waited for: see restarts.ts. `epoch` is the boot that ends. */
-  restart: Readonly<{ epoch: number; untilMs: number; isAssumed: boolean }> | null = null
+  /** The last boot that announced a restart and did not come back in time. */
+  overdueEpoch = 0
+  /** Set while it is waited for: see restarts.ts. */
+  restart: Restart | null = null
 
   constructor(node: string) {
     this.node = node
@@ -39,8 +44,13 @@ export class Owner {
     return this.peer?.state === 'alive'
   }
 
+  /** Its restart has taken too long: it has failed, even if the membership has not noticed yet. */
+  get isOverdue(): boolean {
+    return this.overdueEpoch > 0 && (this.peer?.epoch ?? 0) <= this.overdueEpoch
+  }
+
   get isPresent(): boolean {
-    return this.isAlive || this.restart !== null
+    return this.restart !== null || (this.isAlive && !this.isOverdue)
   }
 
   /** Whether a row of an earlier boot may still be replaced by one that is on its way. */

@@ -7,7 +7,7 @@
 // A node that starts may have missed announcements, so it assumes one for each node that was present when it stopped.
 import type { Peer } from './events.ts'
 import type { Entry } from './merkle-tree.ts'
-import type { Owner } from './owners.ts'
+import type { Owner, Restart } from './owners.ts'
 import type { Parts } from './parts.ts'
 import { ownerOfKey } from './rows.ts'
 
@@ -39,7 +39,7 @@ export class Restarts {
       const owner = replica.owners.get(id)
       if (owner?.current?.isActive !== true) continue
       this.#epochsBefore.set(id, owner.newestEpoch)
-      this.#set(owner, { epoch: owner.newestEpoch, untilMs, isAssumed: true })
+      this.#begin(owner, { epoch: owner.newestEpoch, untilMs, isAssumed: true })
     }
     for (const entry of entries) if (!own.includes(entry)) this.announced(entry)
   }
@@ -62,8 +62,9 @@ export class Restarts {
     const owner = this.#parts.replica.owners.of(ownerOfKey(key))
     if (epoch < owner.newestEpoch || owner.isGone(epoch) || owner.peer?.state === 'left') return
     if (owner.node === this.#parts.node) this.#informed.clear()
-    const untilMs = this.#deadlineOf(entry)
-    this.#set(owner, untilMs > this.#parts.nowMs ? { epoch, untilMs, isAssumed: false } : null)
+    const restart = { epoch, untilMs: this.#deadlineOf(entry), isAssumed: false }
+    if (restart.untilMs > this.#parts.nowMs) this.#begin(owner, restart)
+    else this.#timeOut(owner, restart)
   }
 
   /** The membership or the table `epochs` has news of this node. The caller shows or hides its rows. */
@@ -88,15 +89,15 @@ export class Restarts {
   uninformed(): string[] {
     const { node, replica: { owners } } = this.#parts
     if (owners.get(node)?.restart == null) return []
-    return [...owners.all()].flatMap(({ isAlive, peer, restart }) =>
-      isAlive && restart === null && !this.#informed.has(peer!.name) ? [peer!.name] : [])
+    return [...owners.all()].flatMap(({ isPresent, peer, restart }) =>
+      isPresent && restart === null && !this.#informed.has(peer!.name) ? [peer!.name] : [])
   }
 
   /** Ends the waits whose time has passed. */
   expire(): void {
     const { nowMs, timers } = this.#parts
     for (const owner of this.#awaited) {
-      if (owner.restart!.untilMs <= nowMs) this.#set(owner, null)
+      if (owner.restart!.untilMs <= nowMs) this.#timeOut(owner, owner.restart!)
       else timers.soon('restart', owner.restart!.untilMs)
     }
   }
@@ -118,15 +119,18 @@ export class Restarts {
     if (this.#awaited.delete(owner)) this.#isChanged = true
   }
 
-  #set(owner: Owner, restart: Owner['restart']): void {
+  #timeOut(owner: Owner, { epoch, isAssumed }: Restart): void {
+    if (!isAssumed && !owner.isVoid(epoch)) owner.overdueEpoch = epoch
+    this.#end(owner)
+    this.#parts.replica.reshow(owner, this.#parts.nowMs)
+  }
+
+  #begin(owner: Owner, restart: Restart): void {
     const { nowMs, replica, timers } = this.#parts
-    if (restart === null) this.#end(owner)
-    else {
-      owner.restart = restart
-      this.#awaited.add(owner)
-      this.#isChanged = true
-      timers.soon('restart', restart.untilMs)
-    }
+    owner.restart = restart
+    this.#awaited.add(owner)
+    this.#isChanged = true
+    timers.soon('restart', restart.untilMs)
     replica.reshow(owner, nowMs)
   }
 }

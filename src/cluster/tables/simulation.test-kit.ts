@@ -74,6 +74,8 @@ export class World {
   network: NetworkSpec
   /** Everything that was ever written, by stamp: nothing else may turn up anywhere. */
   readonly written = new Map<string, Row>()
+  /** See TablesOptions. */
+  keepsRows = false
   onChange: Watch = () => {}
   onMessage: (octets: number) => void = () => {}
   /** A message that is not for the tables. */
@@ -131,7 +133,7 @@ export class World {
     const { meta, rows } = node.disk
     node.tables = new Tables({
       name: node.name, node: node.id, epoch: node.epoch, tables: this.#tables,
-      random: makeRandom(this.random()), wallMs: () => this.wallMs(node),
+      random: makeRandom(this.random()), wallMs: () => this.wallMs(node), keepsRows: this.keepsRows,
       ...(meta === null ? {} : { restored: { meta, rows: [...rows.values()] } }),
     }, this.nowMs)
     this.step(node, { type: 'start' })
@@ -225,6 +227,8 @@ export class World {
       } else if (effect.type === 'changed') {
         for (const { new: row } of effect.changes) this.#note(node, row)
         this.onChange(node, effect.changes)
+      } else if (effect.type === 'restarting') {
+        this.onChange(node, [])
       } else if (effect.type === 'epoch') {
         node.epoch = effect.epoch
         this.reachabilityChanged()

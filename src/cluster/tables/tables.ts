@@ -166,6 +166,11 @@ export class Tables {
       [node, { leftMs: Math.max(0, restart!.untilMs - nowMs), isAssumed: restart!.isAssumed }]))
   }
 
+  /** Whether a node has announced a restart and has not come back in time. */
+  isOverdue(node: string): boolean {
+    return this.#parts.replica.owners.get(node)?.isOverdue === true
+  }
+
   /** No running peer lacks this node's announcement of a restart. */
   get isRestartKnown(): boolean {
     return this.#membership.restarts.uninformed().length === 0

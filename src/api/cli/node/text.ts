@@ -11,7 +11,8 @@ export function nodeInspection(node: NodeView): Record<string, unknown> {
     Description: { Hostname: name, ...resources == null ? {}
       : { Resources: { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryOctets } },
     Engine: { EngineVersion: version } },
-    Status: { State: node.status.toLowerCase(), Addr: address },
+    Status: { State: node.status.toLowerCase(), Addr: address,
+      ...node.restartSecondsLeft !== undefined && { Message: `expected back within ${node.restartSecondsLeft} s` } },
     ...managerStatus === '' ? {} : { ManagerStatus: {
       Leader: managerStatus === 'Leader', Addr: mesh,
       Reachability: managerStatus === 'Unreachable' ? 'unreachable' : 'reachable',

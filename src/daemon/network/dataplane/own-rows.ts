@@ -14,6 +14,8 @@ import {
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 
+const INGRESS_TASK = 'ingress'
+
 export class OwnRows {
   readonly #state: NodeState
   /** By port ID. */
@@ -45,11 +47,14 @@ export class OwnRows {
     }))
   }
 
-  /** The writes that bring this node's endpoint rows up to date. */
-  endpointWrites(): Write[] {
+  /**
+   * The writes that bring this node's endpoint rows up to date.
+   * @param isResumed resumed tables are in force, so the previous daemon's ingress endpoint still works
+   */
+  endpointWrites(isResumed: boolean): Write[] {
     const { link } = this.#state
     return drain(this.#stale).flatMap(portId => {
-      const row = this.#rowOf(portId)
+      const row = this.#rowOf(portId) ?? (isResumed ? this.#keepIngress(portId) : undefined)
       if (row === undefined) this.#endpoints.delete(portId)
       else if (!isDeepStrictEqual(row, this.#endpoints.get(portId))) this.#endpoints.set(portId, row)
       return link === null ? [] : writeOf(TABLE_ENDPOINT, link.records.endpoints, endpointKey(link.nodeId, portId), row)
@@ -82,6 +87,16 @@ export class OwnRows {
       .flatMap(key => writeOf(TABLE_SEALING, records.sealings, key, rows.get(key)))
   }
 
+  /** The previous daemon's ingress row, until this one has its own. It is looked at again in the next call. */
+  #keepIngress(portId: number): EndpointRow | undefined {
+    const { host, link, taps } = this.#state
+    const known = link?.records.endpoints.get(endpointKey(link.nodeId, portId))
+    if (known?.taskId !== INGRESS_TASK || (host !== null && taps.has(host.portId))) return undefined
+    this.#stale.add(portId)
+    const { key: _, hidden: __, stamp: ___, writer: ____, ...row } = known
+    return row
+  }
+
   /** An endpoint in a network of the cluster has a row while its device is held, or soon will be. */
   #rowOf(portId: number): EndpointRow | undefined {
     const { awaited, networks, taps } = this.#state
@@ -90,7 +105,7 @@ export class OwnRows {
     if (!taps.has(portId) && !awaited.has(task?.id ?? '')) return undefined
     const hostname = task?.hostname ?? ''
     return { network: endpoint.network, address: endpoint.address, mac: endpoint.mac,
-      task: task?.name ?? 'ingress-endpoint', taskId: task?.id ?? 'ingress',
+      task: task?.name ?? 'ingress-endpoint', taskId: task?.id ?? INGRESS_TASK,
       interface: endpoint.interface ?? INGRESS_DEVICE, promiscuous: task?.promiscuous ?? false,
       // A default host name follows from the id, and one that is no DNS name is not announced.
       ...hostname.length <= HOSTNAME_MAX && /^[\w.-]+$/.test(hostname) && { hostname } }

@@ -209,3 +209,15 @@ test('full cluster tables hold up only new rows, which are written when there is
   link.write = write
   t.deepEqual(announced(), ['me/3'])
 })
+
+test("the previous daemon's ingress row stays while the resumed tables are in force", t => {
+  const node = member()
+  Object.assign(node.tunnel, { resumed: { ports: [] } })
+  node.endpoint('me/7', 'red', '10.0.1.7', { taskId: 'ingress' })
+  node.endpoint('me/8', 'red', '10.0.1.8')
+  node.publisher.publish()
+  node.publisher.publish()
+  t.deepEqual(node.writes.splice(0), [{ table: 'endpoint', key: 'me/8', value: null }])
+  node.publisher.release()
+  t.deepEqual(node.writes, [{ table: 'endpoint', key: 'me/7', value: null }])
+})

@@ -152,7 +152,7 @@ export class Publisher {
     this.#isDue = false
     this.#areKeysStale ||= areNew
     this.#networks.update(underlay.mtu)
-    const writes = this.#own.endpointWrites()
+    const writes = this.#own.endpointWrites(this.isHeld)
     const refusal = link && this.#own.write(link, writes, this.#areKeysStale && !this.#isFrozen)
     if (refusal === null) this.#once.forget('refused')
     else if (this.#once.isNew('refused')) {

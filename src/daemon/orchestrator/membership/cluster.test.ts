@@ -30,7 +30,7 @@ function nodeBench(isManager = true) {
       }
     },
   } as unknown as ClusterLife
-  const view = () => nodeViews({ records, nodeId: 'n2', epoch: 1, members: [] })[1]!
+  const view = () => nodeViews({ records, nodeId: 'n2', epoch: 1, members: [], restarts: new Map() })[1]!
   return { records, view, update: (change: Parameters<typeof updateNode>[2]) =>
     updateNode(life, view(), change) }
 }

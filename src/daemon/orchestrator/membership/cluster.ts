@@ -206,7 +206,7 @@ export class Cluster {
     const life = this.#needed()
     const { epoch } = life.node
     return nodeViews({ records: life.records, nodeId: life.nodeId, epoch,
-      members: life.health.members() })
+      members: life.health.members(), restarts: life.node.tables.restarts(this.#host.clock.nowMs()) })
   }
 
   node(which: string): NodeView {

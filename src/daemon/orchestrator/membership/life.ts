@@ -116,10 +116,10 @@ export class ClusterLife implements ClusterLink {
     return { host, port: config.mesh.port }
   }
 
-  /** Managers that are here, this node perhaps among them. @param all also those that are not */
+  /** Managers that are here, this node perhaps among them. @param all also those that are not, or are restarting */
   managers(all = false): { id: string; address: MeshAddress }[] {
     return [...this.records.nodes]
-      .filter(([, node]) => node.role === 'manager' && (all || !node.hidden))
+      .filter(([id, node]) => node.role === 'manager' && (all || !(node.hidden || this.records.restarting.has(id))))
       .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
   }
 
@@ -142,7 +142,8 @@ export class ClusterLife implements ClusterLink {
   }
 
   get isSplit(): boolean {
-    return this.node.members().some(member => member.state === 'dead' && member.id !== null)
+    return this.records.restarting.size > 0
+      || this.health.members().some(member => member.state === 'dead' && member.id !== null)
   }
 
   get isCaughtUp(): boolean {

@@ -15,7 +15,8 @@ function peerOf(change: Partial<GossipMember>, keepAlive?: Partial<KeepAliveStat
   const parts = { plane: { underlay: { address: '192.168.56.11', mtu: 1500 } }, state: { pathMtu: null } }
   const host = { clock: new FakeClock(1000), log: pino({ level: 'silent' }), ...parts } as unknown as ClusterHost
   const node = { epoch: 1, members: () => [{ ...MEMBER, ...change }], mesh: { keepAliveOf: () => keepAlive },
-    tables: { peers: () => [{ name: 'node2', isEqual: false, clockAheadMs: 3 }] } } as unknown as ClusterNode
+    tables: { peers: () => [{ name: 'node2', isEqual: false, clockAheadMs: 3 }], isOverdue: () => false },
+  } as unknown as ClusterNode
   return new PeerHealth(host, { node, records: new ClusterRecords(), isRemoved: () => isRemoved }, 'node1').peers()[0]!
 }
 

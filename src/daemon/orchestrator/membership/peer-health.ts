@@ -37,14 +37,16 @@ export class PeerHealth {
     this.tunnels.start()
   }
 
-  /** Members or node rows have changed. Only the nodes that are present are probed. */
+  /** Members or node rows have changed. Only present nodes are probed, and of restarting ones only the path. */
   follow(): void {
     const { node, records } = this.#cluster
-    const present = node.members().filter(member => member.id !== null && isPresent(member))
+    const present = node.members()
+      .filter(member => member.id !== null && (isPresent(member) || records.restarting.has(member.id)))
     this.#paths.setMembers(present.map(({ address, name }) => ({ name, address: address.host })))
     this.tunnels.follow(present.flatMap(({ id, name }) => {
       const row = records.nodes.get(id!)
-      return row === undefined ? [] : [{ name, address: row.address, port: row.port, meshPort: row.meshPort }]
+      return row === undefined || records.restarting.has(id!) ? []
+        : [{ name, address: row.address, port: row.port, meshPort: row.meshPort }]
     }))
   }
 
@@ -58,9 +60,11 @@ export class PeerHealth {
 
   /** A removed node that still gossips, for example from a backup of its identity, counts as gone. */
   members(): GossipMember[] {
-    return this.#cluster.node.members().map(member =>
-      member.id === null || !isPresent(member) || !this.#cluster.isRemoved(member.id) ? member
-        : { ...member, state: 'left', reason: 'no longer in the cluster; being notified' })
+    const { node } = this.#cluster
+    return node.members().map(member => member.id === null || !isPresent(member) ? member
+      : this.#cluster.isRemoved(member.id)
+        ? { ...member, state: 'left', reason: 'no longer in the cluster; being notified' }
+        : node.tables.isOverdue(member.id) ? { ...member, state: 'dead', reason: 'restart timed out' } : member)
   }
 
   peers(): PeerView[] {

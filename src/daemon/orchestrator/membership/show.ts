@@ -2,6 +2,7 @@
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
 import { withoutOwnLabels } from '../../../cluster/services/capabilities.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
+import type { Tables } from '../../../cluster/tables/tables.ts'
 import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import type { NodeRow } from '../../store/records/shapes.ts'
 import type { GossipMember } from './node.ts'
@@ -14,6 +15,7 @@ type Whole = Readonly<{
   nodeId: string
   epoch: number
   members: readonly GossipMember[]
+  restarts: ReturnType<Tables['restarts']>
 }>
 
 export function nodeViews(whole: Whole): NodeView[] {
@@ -27,7 +29,7 @@ export function nodeViews(whole: Whole): NodeView[] {
 function leaderOf({ records, nodeId, members }: Whole): string | null {
   const present = new Set(members.filter(isPresent).map(({ id }) => id)).add(nodeId)
   const managers = [...records.nodes]
-    .filter(([id, row]) => row.role === 'manager' && present.has(id)).map(([id]) => id)
+    .filter(([id, row]) => row.role === 'manager' && present.has(id) && !records.restarting.has(id)).map(([id]) => id)
   return rendezvousFirst('leader', managers)
 }
 
@@ -44,9 +46,12 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
   const self = id === whole.nodeId
   const spec = whole.records.nodeSpecs.get(id)
   const member = whole.members.find(one => one.id === id)
-  const ready = self || (member !== undefined && isPresent(member))
+  const restart = whole.restarts.get(id)
+  const isRestarting = restart?.isAssumed === false
+  const ready = !isRestarting && (self || (member !== undefined && isPresent(member)))
   return {
-    id, self, name: row.name, role: row.role, status: ready ? 'Ready' : 'Down',
+    id, self, name: row.name, role: row.role, status: ready ? 'Ready' : isRestarting ? 'Restarting' : 'Down',
+    ...isRestarting && { restartSecondsLeft: Math.ceil(restart.leftMs / 1000) },
     availability: AVAILABILITY[spec?.availability ?? 'active'],
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
       : id === leader ? 'Leader' : 'Reachable',

@@ -49,7 +49,9 @@ export const nodeShape = z.strictObject({
   name: z.string(),
   self: z.boolean(),
   role,
-  status: z.enum(['Ready', 'Down']),
+  status: z.enum(['Ready', 'Down', 'Restarting'])
+    .describe('"Restarting": the node has announced a restart, and its tasks still serve'),
+  restartSecondsLeft: count.optional().describe('Time until a restarting node is treated as failed'),
   availability: z.enum(['Active', 'Pause', 'Drain'])
     .describe('Whether the node accepts new service tasks (Active), only keeps its tasks (Pause), '
       + 'or has them moved away (Drain)'),

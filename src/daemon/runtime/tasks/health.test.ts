@@ -34,6 +34,14 @@ test('who is well at once is healthy within a moment, whatever the interval', as
   t.deepEqual(monitor.of('a'), { status: 'healthy', failures: 0, output: 'fine' })
 })
 
+test('a task that was healthy before a restart stays so, and gets no new start period', async t => {
+  const { monitor, pass } = bench()
+  monitor.watch('a', { ...CHECK, intervalMs: 1000, startPeriodMs: 600_000 }, async () => ILL, 'healthy')
+  t.is(monitor.of('a')?.status, 'healthy')
+  await pass(3500)
+  t.is(monitor.of('a')?.status, 'unhealthy')
+})
+
 test('who begins slowly has as many intervals as there are retries', async t => {
   const { clock, monitor, pass } = bench()
   const beganMs = clock.nowMs()

@@ -52,12 +52,15 @@ export class HealthMonitor {
     this.#clock = clock
   }
 
-  /** @param check does one check, bounded in time; it never rejects */
-  watch(id: string, spec: HealthCheck, check: () => Promise<Verdict>): void {
+  /**
+   * @param check does one check, bounded in time; it never rejects
+   * @param status what is known from before a restart of the daemon
+   */
+  watch(id: string, spec: HealthCheck, check: () => Promise<Verdict>, status: HealthStatus = 'starting'): void {
     this.end(id)
     const one: Watched = {
       spec, check, alarm: makeAlarm(this.#clock), awaited: [], gapMs: STARTING_GAP_MS, isSlow: false,
-      health: { status: 'starting', failures: 0, output: '' },
+      health: { status, failures: 0, output: '' },
       countsAtMs: this.#clock.nowMs() + Math.max(spec.startPeriodMs, spec.intervalMs),
     }
     this.#watched.set(id, one)

@@ -286,7 +286,8 @@ export class Tasks {
     await this.attach(task, isHurried && task.givenNetns === null && restoreNetns(this.#parts, task))
     if (!lives) return
     this.#watchExit(task, untilEnded(task.pid!, task.pidStart!))
-    this.#watchHealth(task)
+    const wasInService = this.#parts.state.link?.restoredTasks.get(task.service?.taskId ?? '')?.state === 'running'
+    this.#watchHealth(task, wasInService ? 'healthy' : 'starting')
   }
 
   /**
@@ -420,9 +421,9 @@ export class Tasks {
     this.#exits.watch(task, ended.then(() => this.#streams.met(task)), () => this.#finish(task))
   }
 
-  #watchHealth(task: TaskRecord): void {
+  #watchHealth(task: TaskRecord, status?: HealthStatus): void {
     const { health } = task
-    if (health !== null) this.health.watch(task.id, health, () => this.#check(task, health))
+    if (health !== null) this.health.watch(task.id, health, () => this.#check(task, health), status)
   }
 
   async #check(task: TaskRecord, { command, tcpPort, timeoutMs }: HealthCheck): Promise<Verdict> {

@@ -21,6 +21,7 @@ export const gossip: Check = {
       const now = doubtsOf(cluster.peers())
       doubted = new Map([...doubted].filter(([name, reason]) => now.get(name) === reason))
     }
+    for (const { name, status } of cluster.nodes()) if (status === 'Restarting') doubted.delete(name)
     const self = config.node.name
     return findingsOf(NAME, parts, [...doubted].map(([peer, reason]) => {
       const [from, to] = reason === 'silent' ? [peer, self] : [self, peer]

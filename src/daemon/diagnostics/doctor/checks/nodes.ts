@@ -15,8 +15,9 @@ export const nodes: Check = {
     if (parts.state.link === null) return IN_NO_CLUSTER
     // One that has fallen silent this moment is not called dead yet.
     const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
-    const asked = cluster.nodes().filter(({ id, status }) => status === 'Down' || silent.has(id))
-    const found = await Promise.all(asked.map(async ({ address, mesh, name, status }) => {
+    const asked = cluster.nodes().filter(({ id, status }) => status !== 'Ready' || silent.has(id))
+    const found = await Promise.all(asked.map(async ({ address, mesh, name, restartSecondsLeft, status }) => {
+      if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
       const answer = await call(mesh, signal)
       return answer === 'daemon' && status === 'Ready' ? []
         : [{ node: name, ...downWords(answer, { address, mesh, name, self: plane.underlay.address }) }]
@@ -26,6 +27,11 @@ export const nodes: Check = {
 }
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
+
+function restartWords(name: string, seconds: number): Problem {
+  return { text: `the daemon is restarting; its tasks are moved if it is not back in ${seconds} s`, severity: 'warning',
+    mend: `wait, or run: systemctl status tapmesh   # on ${name}` }
+}
 
 export function downWords(answer: Answer, { address, mesh, name, self }: Place): Problem {
   const port = mesh.split(':')[1] ?? ''

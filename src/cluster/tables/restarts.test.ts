@@ -1,0 +1,71 @@
+import test from 'ava'
+import type { Restored } from './events.ts'
+import { EPOCH_GRACE_MS, KEPT_GRACE_MS } from './owners.ts'
+import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
+import { encodeRoots } from './item-codec.ts'
+import { RESTART_MAX_MS, RESTARTS_TABLE } from './restarts.ts'
+import { ENDPOINTS, TABLE_SPECS } from './simulation.test-kit.ts'
+
+const OPTIONS = { tables: [...TABLE_SPECS, { name: RESTARTS_TABLE, owned: true }], keepsRows: true }
+const keeping = (epoch: number) => ({ ...peer('b', 'alive', epoch), keepsRows: true })
+
+/** The machine `a`, which has two endpoints of `b`. */
+function withEndpoints(): Bench {
+  const a = acquainted(OPTIONS)
+  a.peers(keeping(100), peer('c'))
+  a.get(peer('b'), [rowOf('b', ENDPOINTS, 'b-id/1', 'one'), rowOf('b', ENDPOINTS, 'b-id/2', 'two')])
+  return a
+}
+
+test('a start keeps the own rows, in the transaction that makes the old ones void', t => {
+  const before = new Bench('a', OPTIONS)
+  before.write(ENDPOINTS, 'a-id/1', 'one')
+  const restored: Restored = { meta: before.persisted.at(-1)!.meta, rows: before.persisted.flatMap(({ rows }) => rows) }
+  const after = new Bench('a', { ...OPTIONS, epoch: 200, restored })
+  t.is(after.tables.get(ENDPOINTS, 'a-id/1')?.stamp.epoch, 200)
+  t.deepEqual(after.persisted.map(({ removed, rows }) => [rows.map(({ row }) => row.key).sort(), removed]),
+    [[['a-id/', 'a-id/1'], []]])
+  t.true(after.changes.every(({ isShown }) => isShown))
+})
+
+test('rows of the previous boot stay until their replacements arrive, but not for ever', t => {
+  const a = withEndpoints()
+  a.peers(keeping(200), peer('c'))
+  a.get(keeping(200), [epochRow('b', 200)])
+  a.pass(10 * EPOCH_GRACE_MS)
+  a.get(keeping(200), [rowOf('b', ENDPOINTS, 'b-id/1', 'again', 1, 200)])
+  t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', 'two'])
+  a.pass(KEPT_GRACE_MS)
+  t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', null])
+})
+
+test('a row that the new boot does not have goes once the tables of both nodes are equal', t => {
+  const a = withEndpoints()
+  a.peers(keeping(200), peer('c'))
+  a.get(keeping(200), [epochRow('b', 200)])
+  a.hear(keeping(200), encodeRoots([{ table: ENDPOINTS, high: 0, low: 0, count: 0 }]))
+  a.pass(EPOCH_GRACE_MS)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+})
+
+test('a peer of a release without the table is not waited for to confirm', t => {
+  const a = acquainted(OPTIONS)
+  a.step({ type: 'restart', waitMs: 60_000 })
+  a.hear(peer('b'), encodeRoots([{ table: ENDPOINTS, high: 0, low: 0, count: 0 }]))
+  a.hear(peer('c'), encodeRoots([{ table: RESTARTS_TABLE, high: 0, low: 0, count: 0 }]))
+  t.false(a.tables.isRestartKnown)
+  a.peers(peer('b'), peer('c', 'failed'))
+  t.true(a.tables.isRestartKnown)
+})
+
+test('the wait is limited, counts the age of the announcement, and needs a well-formed one', t => {
+  const leftAfter = (key: string, value: string | null, ageMs = 0) => {
+    const a = withEndpoints()
+    a.get(peer('c'), [rowOf('b', RESTARTS_TABLE, key, value)], ageMs)
+    return a.tables.restarts(a.nowMs).get('b-id')?.leftMs
+  }
+  t.is(leftAfter('b-id/60000', null, 20_000), 40_000)
+  t.is(leftAfter(`b-id/${'9'.repeat(200)}`, null), RESTART_MAX_MS)
+  for (const key of ['b-id/', 'b-id/-5', 'b-id/1e9', 'c-id/60000']) t.is(leftAfter(key, null), undefined, key)
+  t.is(leftAfter('b-id/60000', 'value'), undefined)
+})
