@@ -16,7 +16,7 @@ import { COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counter
 import { hash3 } from '../hash.ts'
 import {
   BACKEND_ID_SHIFT, CHUNK_ROWS, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_BACKEND,
-  FLOW_CHECK, FLOW_CLIENT, FLOW_HEARD, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER,
+  FLOW_CHECK, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER,
   FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, FLOW_WORDS,
   type FlowMemory, FLOWS_DEFAULT, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING,
   PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST,
@@ -197,13 +197,22 @@ export function enterFlow(t: Flows, row: number, state: number, backendId: numbe
   return t.mine << SHARD_SHIFT | row
 }
 
-/** Enter a copy of the row at `from` in `words`. */
+/**
+ * Enter a copy of the row at `from` in `words`, while no other thread uses the table. Without atomic stores, the cache
+ * misses of consecutive rows overlap.
+ */
 export function enterCopy(t: Flows, words: Int32Array, from: number, seenSeconds: number): void {
   const row = takeRow(t)
-  const { rows } = t.own
-  for (let n = 0; n <= FLOW_HEARD; n++) rows[(row << FLOW_SHIFT) + n] = words[from + n]!
-  const state = words[from + FLOW_STATE]!
-  enterFlow(t, row, state & ((1 << BACKEND_ID_SHIFT) - 1), state >>> BACKEND_ID_SHIFT, seenSeconds)
+  const { forward, head, mask, reply, rows } = t.own
+  const at = row << FLOW_SHIFT
+  for (let n = 0; n < FLOW_WORDS; n++) rows[at + n] = words[from + n]!
+  rows[at + FLOW_SEEN_SECONDS] = seenSeconds
+  const byClient = forwardHash(t, at)
+  const byBackend = replyHash(t, at)
+  forward[byClient & mask] = linkTo(rows, row, byClient, FLOW_NEXT, forward[byClient & mask]!)
+  reply[byBackend & mask] = linkTo(rows, row, byBackend, FLOW_NEXT_REPLY, reply[byBackend & mask]!)
+  appendFlow(t.own, row)
+  head[SHARD_USED]! += 1
 }
 
 /** The FLOW_CHECK of a row; never 0. */
@@ -246,11 +255,13 @@ function replyHash(t: Flows, at: number): number {
 /** Put the row at the head of its chain. Others may look: it is whole before it is found. */
 function link(heads: Int32Array, rows: Int32Array, row: number, hash: number, mask: number,
   next: number): void {
-  const chain = hash & mask
-  const before = heads[chain]!
+  Atomics.store(heads, hash & mask, linkTo(rows, row, hash, next, heads[hash & mask]!))
+}
+
+/** Put the row in front of the link `before`, and return the link to it. */
+function linkTo(rows: Int32Array, row: number, hash: number, next: number, before: number): number {
   rows[(row << FLOW_SHIFT) + next] = before
-  Atomics.store(heads, chain, hash >>> TAG_OF_HASH << TAG_SHIFT | (before === 0 ? 0 : MORE_FOLLOW)
-    | row)
+  return hash >>> TAG_OF_HASH << TAG_SHIFT | (before === 0 ? 0 : MORE_FOLLOW) | row
 }
 
 /** Whoever led to the row before it goes on saying that more may follow, which costs one look. */

@@ -9,7 +9,7 @@ import { makeCounters } from '../../../path/counters.ts'
 import { hash3 } from '../../../path/hash.ts'
 import { workerOf } from '../../../path/steering.ts'
 import {
-  CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_NEXT, FLOW_PORTS, FLOW_SHIFT,
+  CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_PORTS, FLOW_SEEN_SECONDS,
   FLOW_VIRTUAL, type FlowMemory, keptBytes, makeFlowMemory, ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE,
   SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
 } from '../../../path/conntrack/memory.ts'
@@ -112,13 +112,16 @@ function load(path: string, nowSeconds: number, onWarning: FlowStoreSpec['onWarn
 /** Enters the oldest flows first, which orders the lists. A table that is too small evicts as usual. */
 function restore(tables: readonly Flows[], saved: readonly SavedShard[], senders: number, nowSeconds: number): void {
   const isResharded = saved.length !== tables.length
+  const positions = saved.map(() => 0)
   for (let age = ESTABLISHED_SECONDS - 1; age >= 0; age--) {
     for (let worker = 0; worker < saved.length; worker++) {
-      const { byAge, rows } = saved[worker]!
-      for (let at = byAge[age]! << FLOW_SHIFT; at !== 0; at = rows[at + FLOW_NEXT]! << FLOW_SHIFT) {
-        const owner = isResharded ? workerOf(clientHash(rows, at), tables.length, senders) : worker
-        enterCopy(tables[owner]!, rows, at, nowSeconds - age)
+      const { order, rows } = saved[worker]!
+      let n = positions[worker]!
+      for (; n < order.length && rows[order[n]! + FLOW_SEEN_SECONDS] === age; n++) {
+        const owner = isResharded ? workerOf(clientHash(rows, order[n]!), tables.length, senders) : worker
+        enterCopy(tables[owner]!, rows, order[n]!, nowSeconds - age)
       }
+      positions[worker] = n
     }
   }
   saved.forEach(({ cursors, rows }, worker) => {

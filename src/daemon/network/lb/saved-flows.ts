@@ -1,11 +1,12 @@
 // Reads the flows that an earlier process left in its file. It may have been killed at any line, and the file may be
 // damaged, so no link, list or count is trusted: only rows with a correct checksum are taken.
 import { closeSync, fstatSync, readSync } from 'node:fs'
+import { preferHugePages } from '../../../kernel/io/huge-pages.ts'
 import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import { WORKERS_MAX } from '../../../path/steering.ts'
 import {
-  CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION, FLOW_KIND, FLOW_NEXT, FLOW_SEEN_SECONDS,
+  CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION, FLOW_KIND, FLOW_SEEN_SECONDS,
   FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS, keptBytes, PHASE_DATAGRAMS, PHASE_MASK, ROWS_OFFSET,
   SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_FRESH,
 } from '../../../path/conntrack/memory.ts'
@@ -16,8 +17,8 @@ export type SavedShard = Readonly<{
   /** The cursors, then their marks. */
   cursors: Int32Array
   rows: Int32Array<ArrayBuffer>
-  /** By the seconds since they were last seen: the first valid row, or 0. FLOW_NEXT leads to the others. */
-  byAge: Int32Array
+  /** Offsets of the valid rows, oldest first. Their FLOW_SEEN_SECONDS has been replaced by their age. */
+  order: Int32Array
   damaged: number
 }>
 
@@ -32,6 +33,7 @@ export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
   // Not mapped: reading a hole of a mapping needs space, which a full file system does not have.
   const read = (offset: number, count: number): Int32Array<ArrayBuffer> => {
     const words = new Int32Array(count)
+    preferHugePages(words.buffer)
     readSync(fd, words, 0, words.byteLength, SHARED_CHUNK_BYTES + offset)
     return words
   }
@@ -48,20 +50,20 @@ export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
       const used = head[SHARD_FRESH]!
       if (used < 0 || used > capacity) throw new Error('its row count is damaged')
       const rows = read(offset + ROWS_OFFSET, (used + 1) * FLOW_WORDS)
-      const byAge = new Int32Array(ESTABLISHED_SECONDS)
-      const damaged = sortRows(rows, byAge, nowSeconds - head[SHARD_CLOCK_BASE]!)
-      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS), rows, byAge, damaged }
+      const { damaged, valid } = checkRows(rows, nowSeconds - head[SHARD_CLOCK_BASE]!)
+      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS), rows, order: oldestFirst(rows, valid), damaged }
     })
   } finally {
     closeSync(fd)
   }
 }
 
-/** Links the rows that have not expired into `byAge`, and returns the number of damaged rows. */
-function sortRows(rows: Int32Array, byAge: Int32Array, nowSeconds: number): number {
+/** @returns the offsets of the rows that are intact and have not expired, and the number of damaged rows */
+function checkRows(rows: Int32Array, nowSeconds: number): { valid: Int32Array; damaged: number } {
+  const valid = new Int32Array(rows.length >> FLOW_SHIFT)
+  let count = 0
   let damaged = 0
-  for (let row = (rows.length >> FLOW_SHIFT) - 1; row > 0; row--) {
-    const at = row << FLOW_SHIFT
+  for (let at = FLOW_WORDS; at < rows.length; at += FLOW_WORDS) {
     if (rows[at + FLOW_CHECK] === 0) continue
     const state = rows[at + FLOW_STATE]!
     // The worker that owned the row may not have followed what another one noted.
@@ -70,11 +72,20 @@ function sortRows(rows: Int32Array, byAge: Int32Array, nowSeconds: number): numb
     if (rows[at + FLOW_CHECK] !== checkOf(rows, at) || age < -2
       || (phase === PHASE_DATAGRAMS) !== (rows[at + FLOW_KIND]! >>> 24 === PROTOCOL_UDP)) damaged += 1
     else if (age < phaseSeconds(phase)) {
-      const bucket = Math.max(0, age) // both clocks are rounded
       rows[at + FLOW_STATE] = state & ~PHASE_MASK | phase
-      rows[at + FLOW_NEXT] = byAge[bucket]!
-      byAge[bucket] = row
+      rows[at + FLOW_SEEN_SECONDS] = Math.max(0, age) // both clocks are rounded
+      valid[count++] = at
     }
   }
-  return damaged
+  return { valid: valid.subarray(0, count), damaged }
+}
+
+/** A counting sort. */
+function oldestFirst(rows: Int32Array, valid: Int32Array): Int32Array {
+  const ends = new Int32Array(ESTABLISHED_SECONDS)
+  const order = new Int32Array(valid.length)
+  for (let n = 0; n < valid.length; n++) ends[rows[valid[n]! + FLOW_SEEN_SECONDS]!]! += 1
+  for (let age = ends.length - 2; age >= 0; age--) ends[age]! += ends[age + 1]!
+  for (let n = valid.length - 1; n >= 0; n--) order[--ends[rows[valid[n]! + FLOW_SEEN_SECONDS]!]!] = valid[n]!
+  return order
 }
