@@ -113,6 +113,16 @@ lab.test('an upgraded worker keeps its tasks, and follows an old manager', async
   await update('b', 'a b')
 })
 
+lab.test('old nodes ignore the announcement of a planned restart', async t => {
+  await untilEqual(lab)
+  const before = await Promise.all(lab.nodes.map(stateOf))
+  await lab.daemon('node2', 'planned-restart')
+  await untilWhole(lab)
+  await untilEqual(lab)
+  await untilConnected()
+  t.hasStrict(await Promise.all(lab.nodes.map(stateOf)), before)
+})
+
 lab.test('an upgraded manager keeps its tasks and secrets, and leads an old worker', async t => {
   await upgrade(t, MANAGER)
   await untilPrinted('web', 'b a b site a')
