@@ -11,10 +11,11 @@ import { takeLock } from '../common/lock.ts'
 import { change } from './change.ts'
 import { deploy, idle, restart, tasks } from './daemon-costs.ts'
 import { type Figures, type Measurement, median } from './measurement.ts'
+import { packagedPause, pause } from './pause.ts'
 import { spread } from './spread.ts'
 import { start } from './start.ts'
 
-const MEASUREMENTS = [tasks, deploy, idle, start, restart, change, spread]
+const MEASUREMENTS = [tasks, deploy, idle, start, restart, pause, packagedPause, change, spread]
 
 const HELP = `Usage: bench/daemon [OPTION...] [MEASUREMENT...]
 

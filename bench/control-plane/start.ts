@@ -24,6 +24,11 @@ async function packageOwnTree(): Promise<string> {
   return tree
 }
 
+/** This tree as a package; another tree as it is. */
+export async function asPackaged(tree: string): Promise<string> {
+  return tree === ROOT ? packaged ??= packageOwnTree() : tree
+}
+
 async function measure(tree: string): Promise<Figures> {
   const lab = new Lab({ nodes: 1, timers: false, tree })
   const starts: { cpuMs: number; megabytes: number }[] = []
@@ -44,7 +49,7 @@ async function measure(tree: string): Promise<Figures> {
 export const start: Measurement = {
   name: 'start',
   about: 'CPU time to start this tree as a package, and memory afterward; --against runs its tree as it is',
-  run: async tree => measure(tree === ROOT ? await (packaged ??= packageOwnTree()) : tree),
+  run: async tree => measure(await asPackaged(tree)),
   targets: (own, other) => [
     { what: 'resident memory, in MB', value: own.megabytes!, max: 122 },
     ...other === undefined ? [] : [{ what: 'CPU time to start, against the other tree',

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { exec, type ExecResult } from '../../src/base/exec.ts'
 import { cgroupMount } from '../../src/kernel/process/cgroup.ts'
+import { Running } from '../harness/running.ts'
 import { until, within } from '../harness/wait.ts'
 
 const PACKAGES = 'systemd,systemd-sysv,iproute2,iputils-ping,nftables,curl,crun,busybox-static'
@@ -108,8 +109,16 @@ export class DebianHost {
 
   /** Run a command to its end; it may fail. */
   run(...command: string[]): Promise<ExecResult> {
-    return exec(['nsenter', '--target', String(this.#pid), ...SPACES, '--',
-      ...ENVIRONMENT, ...command], COMMAND_TIMEOUT_MS)
+    return exec(this.#inside(command), COMMAND_TIMEOUT_MS)
+  }
+
+  /** Starts a command, which runs until it is stopped or the host ends. */
+  start(...command: string[]): Running {
+    return new Running(this.#inside(['setpriv', '--pdeathsig', 'TERM', ...command]))
+  }
+
+  #inside(command: readonly string[]): string[] {
+    return ['nsenter', '--target', String(this.#pid), ...SPACES, '--', ...ENVIRONMENT, ...command]
   }
 
   /** Run a command that must not fail; answers its stdout. */

@@ -51,7 +51,7 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Daemon startup under systemd',
     `${duration(START_SILENCE_MS)} without progress, or ${duration(START_PROCESSOR_MS_MAX)} of CPU time`,
     'systemd restarts it.'],
-  ['Daemon starts under systemd',
+  ['Daemon starts after failures under systemd',
     `${unitSetting('tapmesh', 'StartLimitBurst')} in ${unitSetting('tapmesh', 'StartLimitIntervalSec')} s`,
     'The unit fails; run `systemctl reset-failed tapmesh`.'],
   ['Time for all tasks to stop at shutdown', `${unitSetting('tapmesh-tasks', 'TimeoutStopSec')} s`,
