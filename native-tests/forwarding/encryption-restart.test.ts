@@ -19,6 +19,10 @@ let inner = ''
 const datagrams: Buffer[] = []
 const spis = () => new Set(datagrams.map(datagram => datagram.readUInt32BE(8)))
 
+async function keyDrops(node: string): Promise<number> {
+  return await lab.drops(node, 'sealed_no_key') + await lab.drops(node, 'sealed_unknown_key')
+}
+
 async function record(): Promise<void> {
   const inside = await tcpdump(lab, 'node2/b', 'eth0', `ether proto 0x${EXPERIMENT}`)
   datagrams.push(await recordedAgain(lab, inner))
@@ -49,6 +53,8 @@ lab.test('a cluster with encrypted networks', async t => {
 lab.test('after a planned restart and a kill, keys stay, nonces are new, and replays are dropped', async t => {
   const sent = await tcpdump(lab, 'node1', 'eth1', `src ${NODE2} and ${TUNNELLED} and udp[12:4] >> 8 = ${VNI}`)
   await untilReached(lab, 'node1/a', B)
+  const before = await keyDrops('node1')
+  const pings = lab.start('node1/a', 'ping', '-q', '-i', '0.02', B)
   await record()
   await lab.daemon('node2', 'hand-over')
   await untilReached(lab, 'node1/a', B)
@@ -61,8 +67,11 @@ lab.test('after a planned restart and a kill, keys stay, nonces are new, and rep
   await inside.stop()
   t.equal(inside.frames().length, 1, 'the standby delivers only the new frame')
   await checkReplays(t, /sealed_replayed/)
+  t.equal(await keyDrops('node2'), 0, 'the keys are there from the first packet after a planned restart')
   await lab.daemon('node2', 'crash-restart')
   await checkReplays(t, /sealed_replayed/)
+  t.same([await keyDrops('node1'), await keyDrops('node2')], [before, 0], 'and after a kill, and on the peer')
+  await pings.stop()
   await sent.atLeast(4)
   await sent.stop()
   const nonces = sent.frames().map(frame => frame.toString('hex', NONCE_AT, NONCE_AT + 12))
