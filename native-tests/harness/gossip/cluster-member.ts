@@ -50,6 +50,7 @@ const node = new ClusterNode({
   onTls: socket => socket.destroy(),
   onRows: tellRows,
   onMembers: () => {},
+  onRestarting: () => {},
   onRemoved: () => {},
   onDrain: () => {}, onTunnel: () => {},
   onEvent: tellMember,
