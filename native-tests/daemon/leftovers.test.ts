@@ -90,7 +90,7 @@ lab.test('devices that go while tasks come and go cost the daemon nothing', asyn
   t.same((await lab.client(NODE).tasks()).map(({ name }) => name), ['echo'])
   t.same((await lab.out(NODE, 'ls', '/run/netns')).trim(), 'tm-echo')
   await untilSame(t, 'one descriptor for one device', async () =>
-    Number(await lab.sh(NODE, `readlink /proc/${pid}/fd/* | grep -c net/tun || true`)), 1)
+    Number(await lab.sh(NODE, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)), 1)
 })
 
 /** Ids of tasks that have a folder or a control group. */

@@ -116,7 +116,7 @@ lab.test('SIGTERM stops it cleanly and leaves tasks running', async t => {
     t.equal(await command.exited(), 1)
     t.match(command.stderr, /^tapmesh: [^\n]+\n$/, 'who waits is told in one line')
   }
-  t.equal(await lab.out(NODE, 'ls', RUN), '', 'no socket and no pid file')
+  t.equal(await lab.out(NODE, 'ls', RUN), 'forwarding\n', 'no socket and no pid file')
   t.equal((await lab.run(NODE, 'test', '-e', `/proc/${pid}`)).code, 0)
   t.match(await lab.out('node1/web', 'ip', 'address'), '10.0.1.2/24', 'its device is still there')
   t.equal((await ping(lab, 'node2/user', '10.0.1.2', '-c1', '-W1')).received, 0)

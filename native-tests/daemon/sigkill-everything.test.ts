@@ -26,7 +26,7 @@ async function held(node: string) {
   const pid = (await lab.status(node)).pid
   return {
     namespaces: (await lab.out(node, 'ls', '/run/netns')).split('\n').filter(name => name !== ''),
-    taps: Number(await lab.sh(node, `readlink /proc/${pid}/fd/* | grep -c net/tun || true`)),
+    taps: Number(await lab.sh(node, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)),
     groups: (await kernelState(lab, node)).groups.length,
     left: (await lab.sh(node, "pgrep -fx 'sleep 7777' || true")).trim(),
   }

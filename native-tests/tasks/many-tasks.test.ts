@@ -15,7 +15,7 @@ async function held() {
   const { pid } = await lab.status(NODE)
   const status = await lab.out(NODE, 'cat', `/proc/${pid}/status`)
   return {
-    taps: Number(await lab.sh(NODE, `readlink /proc/${pid}/fd/* | grep -c net/tun || true`)),
+    taps: Number(await lab.sh(NODE, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)),
     descriptors: Number(await lab.sh(NODE, `ls /proc/${pid}/fd | wc -l`)),
     memoryKb: Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]),
   }

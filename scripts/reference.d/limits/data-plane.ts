@@ -60,7 +60,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
     'The oldest is removed; `tapmesh status` lists nodes that have no other key.'],
   ['Start of the standby in a planned restart', duration(STANDBY_START_MS), 'Forwarding stops until the next start.'],
   ['Stop of the standby for the next daemon', duration(STANDBY_STOP_MS), 'It is killed.'],
-  ['Time without forwarding before a start', duration(SNAPSHOT_AGE_MS_MAX), 'Saved flows and tables are discarded.'],
+  ['Time without forwarding before a start', duration(SNAPSHOT_AGE_MS_MAX), 'The saved tables are discarded.'],
   ['Injected faults', count(FAULTS_MAX), ERROR],
   ['Injected delay', duration(FAULT_DELAY_MS_MAX), ERROR],
   ['Frames queued by injected faults',

@@ -144,7 +144,7 @@ export class Forwarding {
     throw new ConflictError(`another daemon is using ${directory}; stop it first`, { directory })
   }
 
-  /** @param wanted null: it is not known yet */
+  /** @param wanted null: it is not known yet, and nothing is discarded, because the start may still fail */
   async #resume(directory: string, wanted: Wanted | null): Promise<void> {
     try {
       const snapshot = readSnapshot(directory)
@@ -152,13 +152,15 @@ export class Forwarding {
       const standby = readOffer(directory, 'standby')
       const reason = (wanted && mismatchOf(snapshot.origin, wanted))
         ?? this.#stalenessOf(directory, snapshot, standby !== null)
-      if (reason !== null) return this.#discard(directory, reason)
+      if (reason !== null) throw new Error(reason)
       const spec: HolderSpec = { ...this.#specOf(snapshot.origin), directory }
       this.#holder = await Holder.resume(spec, snapshot, 'standby')
       this.#standbyUntilMs = standby?.untilMs ?? 0
       this.#note('info', { from: standby === null ? 'snapshot' : 'standby', ports: this.#holder.tunnel.ports.length,
         afterMs: Math.round(process.uptime() * 1000) }, 'forwarding resumed')
     } catch (error) {
+      // If the port or the lock is taken, a fresh start would fail, too.
+      if (wanted === null || error instanceof ConflictError) throw error
       this.#discard(directory, messageOf(error))
     }
   }
