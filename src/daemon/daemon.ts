@@ -158,13 +158,14 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const resumption = new Resumption({ ...base, changes, cluster, ingress })
   const order: Component[] = [
     { start: () => plane.publisher.publish() },
-    { stop: () => dns.close() },
     { stop: () => wayOut.end() },
     { stop: () => tasks.closeStreams() },
     { stop: () => changes.close(async () => {}) },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.
     // Any other node may have to release tasks of a former cluster, which it must have adopted.
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
+    // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
+    { stop: () => dns.close() },
     ingress,
     { stop: () => keeper.close() },
     { stop: () => leases.close() },

@@ -32,6 +32,7 @@ export class DnsServers {
   readonly #once = new LogOnce()
   #addresses: readonly string[] = []
   #servers: readonly NameServer[] = []
+  #isClosed = false
 
   constructor(owner: DirectoryOwner, clock: Clock, log: Log) {
     this.#log = log
@@ -83,7 +84,7 @@ export class DnsServers {
     const netns = netnsOf(task)
     const inode = netnsInode(`${NETNS_DIRECTORY}/${netns}`)
     const served = this.#served.get(task.id)
-    if (inode === null) return
+    if (inode === null || this.#isClosed) return
     try {
       if (served?.inode === inode) served.sockets.look()
       else this.#serve(task, netns, inode, isKept)
@@ -120,6 +121,7 @@ export class DnsServers {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const id of [...this.#served.keys()]) this.#close(id)
     this.#parts.forwarder.close()
   }
