@@ -173,7 +173,7 @@ const giveBack = await takeLock()
 const sockets = openSockets(WORKER, PORT)
 const bench = new Bench(await PacketWorker.start({ sockets, spinMicros: 20, nice: 0,
   inheritDscp: false, uring: { reads: true, writes: true }, offload: { tcp: true, udp: true }, folds: true, seed: 1,
-  worker: 0, workers: 1, directory: null, isResumed: false,
+  hasCache: true, worker: 0, workers: 1, directory: null, isResumed: false,
   news: [], traffic: makeTraffic(), trace: { control: makeTraceControl(), ring: makeTraceRing() },
   flows: { memories: [makeFlowMemory(FLOWS)], mine: 0, capacity: FLOWS } }, () => {}))
 try {

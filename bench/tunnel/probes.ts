@@ -44,6 +44,7 @@ export async function prepare(path: DataPath, effort: Effort): Promise<void> {
   await startEchoes(to)
   await iperf(path, path.warmUpSeconds ?? 1)
   await sendDatagrams(from, to, SMALL_OCTETS, 0, effort.stepSeconds)
+  await askForAnswers(from, to, SMALL_OCTETS, effort.stepSeconds, false)
 }
 
 export async function tcpOne(path: DataPath, effort: Effort): Promise<Readings> {

@@ -128,6 +128,12 @@ class Wire {
     this.port.flush()
   }
 
+  sendSingle(bytes: number, to: number): boolean {
+    for (const at of [this.#heads, this.#bodies]) this.#ring.view.setUint32(at, this.#number)
+    this.#number += 1
+    return this.port.sendSingle(to, 1, this.#heads, HEAD_OCTETS, this.#bodies, bytes - HEAD_OCTETS)
+  }
+
   /** What one place got since the last look: how many datagrams each message had. */
   async trains(count: number, place = 0): Promise<Train[]> {
     const got: Train[] = []
@@ -326,6 +332,13 @@ check('a train to nowhere is counted datagram by datagram, and others go on', as
   t.equal(wire.port.refused[ENETUNREACH], 7)
   t.equal(wire.port.refusedOctets[0], 7 * 900)
   t.ok(wire.port.hasTrains(NOWHERE), 'for that is no reason to give trains up')
+})
+
+check('sendSingle() sends at once, and counts what is refused', async (t, wire) => {
+  t.same([wire.sendSingle(100, 1), wire.sendSingle(200, NOWHERE), wire.sendSingle(300, 0)], [true, false, true])
+  t.match(await wire.trains(1, 1), [{ octets: 100, tos: 0, numbers: [0] }])
+  t.match(await wire.trains(1, 0), [{ octets: 300, tos: 0, numbers: [2] }])
+  t.same([wire.port.refused[0], wire.port.refused[ENETUNREACH], wire.port.refusedOctets[0]], [1, 1, 200])
 })
 
 // ---- what a kernel takes and loses all the same ----

@@ -6,8 +6,9 @@ import { download, streamHash, streamServer, untilStreams, upload } from '../har
 import { tcpdump } from '../harness/tcpdump.ts'
 import { iperf, iperfServer, pingEach } from '../harness/traffic.ts'
 import { echoUdp } from '../harness/udp-echo.ts'
+import { until } from '../harness/wait.ts'
 import type { StatusView } from '../../src/daemon/diagnostics/status/views.ts'
-import { type Feature, FEATURES, restartWithout } from './plane-settings.ts'
+import { type Feature, FEATURES, restartWith, restartWithout } from './plane-settings.ts'
 
 const lab = useLab({ nodes: 2, needs: {
   tools: ['ping', 'curl', 'iperf3', 'tcpdump', 'ethtool', 'perl'],
@@ -75,6 +76,17 @@ lab.test('with all features: status shows them, and they are used', async t => {
   t.ok(await sendsTrains())
   const [segmented, coalesced] = await inSuperFrames()
   t.ok(segmented > 5000 && coalesced > 5000, `${segmented} segmented, ${coalesced} coalesced`)
+})
+
+lab.test('single frames use the flow cache, unless it is disabled', async t => {
+  const hits = async () => (await lab.status('node1')).counters['flow_cache.hits']!
+  const before = await hits()
+  await until('pings hit the cache', async () => (await pingEach(lab, B, A_ADDRESS, 5)).received === 5
+    && await hits() > before)
+  await restartWith(lab, 'node1', { flowCache: false })
+  await untilStreams(lab, B, URL)
+  t.equal((await pingEach(lab, B, A_ADDRESS, 5)).received, 5)
+  t.equal(await hits(), 0)
 })
 
 for (const off of [...FEATURES.map(feature => [feature]), [...FEATURES]]) {

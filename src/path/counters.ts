@@ -82,7 +82,7 @@ export const COUNT_NAMES = [
   'flows.made', 'flows.aged', 'flows.evicted', 'flows.unserved', 'flows.reset', 'vip.echoed',
   'vip.unreachable_sent', 'vip.unreachable_limited', 'tcp.mss_clamped', 'tcp.acks_folded',
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
-  'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso',
+  'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso', 'flow_cache.hits',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -140,10 +140,11 @@ export const COUNT_PIECES_JOINED = FIRST + 38
 export const COUNT_MLD_SUPPRESSED = FIRST + 39
 /** Frames of frames.underlay_out that left in a GSO packet through the TUN: see offload/tunnel-gso.ts. */
 export const COUNT_TUNNEL_GSO = FIRST + 40
+export const COUNT_CACHE_HITS = FIRST + 41
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 41
+export const GAUGE_LEARNED = FIRST + 42
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 42
+export const GAUGE_GENERATION = FIRST + 43
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -151,7 +152,7 @@ export const GAUGE_GENERATION = FIRST + 42
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 43
+export const COUNTERS = FIRST + 44
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

@@ -6,7 +6,7 @@ import { COUNT_BREATHS } from './counters.ts'
 import { hear } from './fdb/apply-updates.ts'
 import { age } from './fdb/fdb.ts'
 import { flushAll } from './flush.ts'
-import { fromPort } from './inside.ts'
+import { fromOnlyPort, fromPort } from './inside.ts'
 import { fromUnderlay } from './outside.ts'
 import type { Plane } from './plane.ts'
 
@@ -30,7 +30,9 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   for (let i = 0; i < ready; i++) {
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
-    else if (token !== TOKEN_UNDERLAY) received += fromPort(plane, token - TOKEN_FIRST_PORT)
+    else if (token === TOKEN_UNDERLAY) continue
+    else if (ready === 1 && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
+    else received += fromPort(plane, token - TOKEN_FIRST_PORT)
   }
   if (received > 0) flushAll(plane)
   plane.counters[COUNT_BREATHS]! += 1

@@ -28,6 +28,7 @@ export function testNoGarbage(name: string, traffic: Traffic, batch: number): vo
     const report = await measure(traffic, batch)
     t.true(report.forwarded >= FRAMES)
     t.is(report.drops, 0)
+    t.is(report.cacheHits >= FRAMES, traffic.endsWith('-cached'))
     t.is(report.collections, 0)
     t.true(report.heapOctets < HEAP_OCTETS_MAX, `${report.heapOctets} octets`)
   })

@@ -8,7 +8,7 @@ import { ERRNO_MAX, type FramePort, type Underlay, type Waiter } from '../kernel
 import { makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { GSO_TCPV4, writeVirtioChecksum, writeVirtioGso } from '../wire/virtio.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'
-import { COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, DROP_NAMES, makeCounters } from './counters.ts'
+import { COUNT_CACHE_HITS, COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, DROP_NAMES, makeCounters } from './counters.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
 import { makeRule } from './faults/faults.test-kit.ts'
 import { PlaneFaults } from './faults/plane-faults.ts'
@@ -26,17 +26,18 @@ import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
  * `begin` every frame begins a flow, in a table that is always full; with `host` it goes to a
  * published port, and comes from there. Of `out-folded` every other frame goes with the next, and
  * `out-late` has faults that hold frames back, double them and have them pass each other.
- * `recorded` is with the flight recorder on.
+ * `recorded` is with the flight recorder on, and `cached` with the flow cache.
  * `wasteful` is `in` to a port that makes one object of each frame, to see that it would be seen.
  */
 export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'in-given'
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
-  | 'out-late' | 'out-fragments'
+  | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
 
 export type GarbageReport = {
   forwarded: number
   drops: number
+  cacheHits: number
   collections: number
   /** Growth of the heap, which is what was allocated when nothing was collected. */
   heapOctets: number
@@ -213,6 +214,12 @@ class ReplayUnderlay implements Underlay {
       + bodyOctets) | 0
   }
 
+  sendSingle(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
+    bodyBytes: number): boolean {
+    this.queue(destination, flow, 0, headAt, headBytes, bodyAt, bodyBytes)
+    return true
+  }
+
   flush(): void {}
   close(): void {}
 }
@@ -303,12 +310,13 @@ function makeTarget(traffic: string, batch: number): Plane {
   const ring = makeRing(memory, 0)
   const isTrain = traffic.startsWith('in-train')
   const isVirtual = traffic.includes('vip')
-  const underlay = new ReplayUnderlay(ring, incoming(isTrain), batch, isVirtual)
+  const hasCache = traffic.endsWith('-cached')
+  const underlay = new ReplayUnderlay(ring, incoming(isTrain), batch, isVirtual || hasCache)
   const isHost = traffic.includes('host')
   const flows = traffic.endsWith('-begin')
     ? { memories: [makeFlowMemory(FLOWS)], mine: 0, capacity: FLOWS } : undefined
   const plane = makePlane({ ring, underlay, counters: makeCounters(), clock: quickClock,
-    inheritDscp: true, offload: { tcp: true, udp: true }, folds: true, seed: OWN_ADDRESS,
+    inheritDscp: true, offload: { tcp: true, udp: true }, folds: true, seed: OWN_ADDRESS, hasCache,
     ...flows && { flows } })
   if (traffic.endsWith('-recorded')) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const Port = traffic === 'wasteful' ? WastefulPort : ReplayPort
@@ -382,6 +390,7 @@ function measure(traffic: string, batch: number, frames: number): GarbageReport 
   return {
     forwarded: forwarded(plane) - before,
     drops: DROP_NAMES.reduce((sum, _, n) => sum + plane.counters[n]!, 0),
+    cacheHits: plane.counters[COUNT_CACHE_HITS]!,
     collections: profiler.stop().statistics.length,
     heapOctets,
     elapsedMs,

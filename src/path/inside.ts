@@ -1,32 +1,49 @@
 // hot: frames that an endpoint sends: checked, then switched to a neighbour, the tunnel, or all
 import { ETHERTYPE_ARP, isGroupMac } from '../wire/ether.ts'
 import { PROTOCOL_ICMPV6 } from '../wire/ipv6.ts'
-import { isHolding } from './conntrack/table.ts'
+import { forwardFromPort } from './cache/forward.ts'
+import { cacheFromPort } from './cache/rows.ts'
+import { NO_HIT } from './cache/state.ts'
 import {
   COUNT_TAP_IN, DROP_MALFORMED, DROP_NO_VTEP, DROP_SOURCE_IS_GROUP, DROP_TO_ITSELF,
 } from './counters.ts'
 import { findLearned, learn } from './fdb/fdb.ts'
 import {
-  NETWORK_LEARNED_MAX, NETWORK_VNI, NOWHERE, PORT_BALANCED, PORT_NETWORK, PORT_ROLE, ROLE_HOST,
+  NETWORK_LEARNED_MAX, NETWORK_VNI, PORT_NETWORK, PORT_ROLE, ROLE_HOST,
   ROLE_PUBLISHED, STATION_PLACE,
 } from './fib/image.ts'
 import { findMember, findStation, networkWord, portWord, stationWord } from './fib/tables.ts'
 import { floodPorts, floodTunnel, floodUnknown, isListenerReport } from './flood.ts'
-import { flushMany } from './flush.ts'
+import { flushAll, flushMany } from './flush.ts'
 import { orderFragments } from './fragment-order.ts'
-import { flowHash, parseFrame } from './frame.ts'
+import { parseFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
-import { answerFromPort } from './lb/reverse-nat.ts'
-import { toVirtual } from './lb/vip.ts'
 import { clampFromPort, isSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
 import { answerSolicitation, switchArp } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
-import { tunnelAlone } from './offload/gso.ts'
 import { countFrame, deliver, drop, outerTos, type Plane } from './plane.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
+import { toPlace } from './to-place.ts'
 import { beginBatch, followFromPort } from './trace/follow.ts'
 import { CONTROL_ON, ON_EACH } from './trace/memory.ts'
+
+/**
+ * As fromPort() and flushAll(), for a port that is the only ready device. While single frames come from different
+ * devices in turn, no second read looks for more: if there is more, the port is ready again and is then read in full.
+ */
+export function fromOnlyPort(plane: Plane, slot: number): void {
+  const { ring } = plane
+  const port = plane.ports[slot]
+  if (port === undefined) return
+  const count = port.receive(plane.lastHit !== NO_HIT && plane.lastHit !== slot)
+  const isSingle = count === 1 && plane.trace.control[CONTROL_ON] === 0
+  plane.lastHit = isSingle && forwardFromPort(plane, slot, ring.at[0]!, ring.length[0]!) ? slot : NO_HIT
+  if (plane.lastHit === slot) return
+  plane.isSingle = isSingle
+  if (switchBatch(plane, slot, count) > 0) flushAll(plane)
+  plane.isSingle = false
+}
 
 /**
  * Receive one batch from the port in `slot` and send every frame where it belongs; what goes into
@@ -34,8 +51,11 @@ import { CONTROL_ON, ON_EACH } from './trace/memory.ts'
  */
 export function fromPort(plane: Plane, slot: number): number {
   const port = plane.ports[slot]
-  if (port === undefined) return 0
-  const count = port.receive()
+  return port === undefined ? 0 : switchBatch(plane, slot, port.receive(false))
+}
+
+/** @param count the result of the port's receive() */
+function switchBatch(plane: Plane, slot: number, count: number): number {
   const isHost = portWord(plane.tables, slot, PORT_ROLE) === ROLE_HOST
   if (count < 0) {
     plane.deadSlot = slot
@@ -94,18 +114,7 @@ function switchGroup(plane: Plane, slot: number, network: number): void {
 function switchUnicast(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
-  if (station >= 0) {
-    const place = stationWord(tables, station, STATION_PLACE)
-    if (place === slot) return drop(plane, DROP_TO_ITSELF)
-    if (place >= 0) {
-      if (portWord(tables, slot, PORT_BALANCED) !== 0 || isHolding(plane.flows)) answerFromPort(plane, network)
-      return deliver(plane, place, frame)
-    }
-    if (place < NOWHERE) return toVirtual(plane, slot, network, place)
-    if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
-    return tunnelAlone(plane, network, ~place, flowHash(plane.ring.view, frame),
-      outerTos(plane, frame))
-  }
+  if (station >= 0) return toKnown(plane, slot, network, stationWord(tables, station, STATION_PLACE))
   const entry = findLearned(plane.learned, networkWord(tables, network, NETWORK_VNI),
     frame.destinationHigh, frame.destinationLow)
   if (entry >= 0) {
@@ -113,10 +122,12 @@ function switchUnicast(plane: Plane, slot: number, network: number): void {
     if (port === slot) return drop(plane, DROP_TO_ITSELF)
     if (port >= 0) return deliver(plane, port, frame)
     const member = findMember(tables, network, plane.learned.address[entry]!)
-    if (member >= 0) {
-      return tunnelAlone(plane, network, member, flowHash(plane.ring.view, frame),
-        outerTos(plane, frame))
-    }
+    if (member >= 0) return toKnown(plane, slot, network, ~member)
   }
   if (floodUnknown(plane, slot, network) === 0) drop(plane, DROP_NO_VTEP)
+}
+
+function toKnown(plane: Plane, slot: number, network: number, place: number): void {
+  if (plane.isSingle) cacheFromPort(plane, slot, network, place, outerTos(plane, plane.frame))
+  toPlace(plane, slot, network, place)
 }

@@ -37,6 +37,7 @@ export type LabOptions = {
   isSealed?: boolean
   inheritDscp?: boolean
   folds?: boolean
+  hasCache?: boolean
   faults?: WireFaults
   /** Frames that may wait for an endpoint or in front of a host. */
   queueMax?: number
@@ -147,6 +148,7 @@ export class LabHost {
     this.#area = makeMemoryArea(ring)
     this.plane = makePlane({ ring, underlay: this.underlay, counters: makeCounters(),
       clock: lab.clock, inheritDscp, offload: { tcp: true, udp: true }, folds, seed: 7,
+      hasCache: options.hasCache ?? true,
       flows: options.flows
         ?? { memories: [makeFlowMemory(LAB_FLOWS)], mine: 0, capacity: LAB_FLOWS },
       ...options.news && { news: options.news, workers: options.workers ?? 1 } })

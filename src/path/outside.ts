@@ -6,6 +6,9 @@ import { setIpv4Tos } from '../wire/ipv4.ts'
 import { setIpv6TrafficClass } from '../wire/ipv6.ts'
 import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
 import { VXLAN_HEADER_OCTETS, vxlanHasRemoteChecksum, vxlanMark, vxlanVni } from '../wire/vxlan.ts'
+import { forwardFromTunnel } from './cache/forward.ts'
+import { cacheFromTunnel } from './cache/rows.ts'
+import { NO_HIT } from './cache/state.ts'
 import { isHolding } from './conntrack/table.ts'
 import {
   COUNT_MLD_SUPPRESSED, COUNT_TAP_OUT, COUNT_UNDERLAY_IN, DROP_BAD_FLAGS, DROP_ECN_CONGESTION, DROP_MALFORMED,
@@ -43,6 +46,8 @@ export function fromUnderlay(plane: Plane): number {
   const { ring } = plane
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
+  plane.isSingle = count === 1 && on === 0 && plane.hasCache
+  plane.lastHit = NO_HIT
   for (let i = 0; i < count; i++) {
     const lengthOctets = ring.length[i]! - VXLAN_HEADER_OCTETS
     countFrame(plane.counters, COUNT_UNDERLAY_IN, Math.max(0, lengthOctets))
@@ -60,12 +65,14 @@ export function fromUnderlay(plane: Plane): number {
     // Only now, because a trace would take the segments for copies.
     if (plane.unsegmentedCopies > 0) countSegments(plane)
   }
-  flushBundles(plane)
+  plane.isSingle = false
+  if (plane.lastHit === NO_HIT) flushBundles(plane)
   return count
 }
 
 /** @param on what is looked for, as CONTROL_ON says it */
 function takeDatagram(plane: Plane, at: number, lengthOctets: number, on: number): void {
+  if (plane.isSingle && forwardFromTunnel(plane, at, lengthOctets)) return
   if ((on & ON_TUNNEL) !== 0 || vxlanMark(plane.ring.view, at) !== 0) {
     return followFromTunnel(plane, at, lengthOctets, on, open)
   }
@@ -147,6 +154,7 @@ function toOne(plane: Plane, network: number, vni: number): void {
       // What was given to another VTEP came here by mistake, and is nobody's here.
       return drop(plane, DROP_UNKNOWN_MAC)
     }
+    if (plane.isSingle) cacheFromTunnel(plane, network, place)
     if (networkWord(tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
       return deliverBundled(plane, place)
     }

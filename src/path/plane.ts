@@ -10,6 +10,7 @@ import { ipv4Tos } from '../wire/ipv4.ts'
 import { ipv6TrafficClass } from '../wire/ipv6.ts'
 import { VIRTIO_HEADER_OCTETS } from '../wire/virtio.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../wire/vxlan.ts'
+import { CACHE_WORDS, type CacheState, clearCache, NO_HIT } from './cache/state.ts'
 import { followTables } from './conntrack/ageing.ts'
 import { type Fragments, makeFragments } from './conntrack/fragments.ts'
 import { type Flows, type FlowShards, makeFlows } from './conntrack/table.ts'
@@ -43,7 +44,7 @@ export const HEAD_LEAD_OCTETS = 10
 /** What may be put together, by what the receiving kernels take. */
 export type Offload = Readonly<{ tcp: boolean; udp: boolean }>
 
-export type Plane = {
+export type Plane = CacheState & {
   readonly ring: Ring
   /** While there are faults, a stand-in: see faults/. */
   underlay: Underlay
@@ -143,21 +144,27 @@ type PlaneParts = Pick<Plane,
   trace?: Trace
   /** Reads `clock` in a cheaper way. */
   stamp?: Stamp
+  hasCache?: boolean
 }
 
 export function makePlane(parts: PlaneParts): Plane {
   const { seed, news = makeNews(), workers = 1, flows, traffic = makeTraffic(),
     trace = makeTrace({ control: makeTraceControl(), ring: makeTraceRing() }, 0, seed), ...kept } = parts
   const icmpPerSecond = Math.ceil(ICMP_PER_SECOND / workers)
-  return {
+  const plane: Plane = {
     ...kept,
+    hasCache: parts.hasCache ?? false,
+    cacheRows: makeRoom(parts.ring, CACHE_WORDS * 4) >> 2,
+    isCacheEmpty: false,
+    isSingle: false,
+    lastHit: NO_HIT,
     stamp: parts.stamp ?? ((timesMs, index) => { timesMs[index] = parts.clock.nowMs() }),
     nowMs: new Float64Array(1),
     ports: new Array<FramePort | undefined>(PORTS_MAX).fill(undefined),
     writes: null,
     sealing: null,
     gso: null,
-    learned: makeLearned(seed, parts.counters, news),
+    learned: makeLearned(seed, parts.counters, news, () => clearCache(plane, parts.ring.words)),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
     news,
@@ -200,6 +207,8 @@ export function makePlane(parts: PlaneParts): Plane {
     deadSlot: -1,
     deadErrno: 0,
   }
+  clearCache(plane, parts.ring.words)
+  return plane
 }
 
 /** Ports let writes wait from now on. What is refused later was counted as sent, and becomes a drop. */
@@ -227,6 +236,7 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
       memberWord(tables, m, MEMBER_PORT))
   }
   plane.tables = tables
+  clearCache(plane, plane.ring.words)
   followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)
   plane.news.generation[0] = tables.generation
   plane.counters[GAUGE_GENERATION] = tables.generation

@@ -6,6 +6,7 @@ import { STANDBY_STOP_MS } from '../../../src/daemon/network/dataplane/holder.ts
 import { SNAPSHOT_AGE_MS_MAX } from '../../../src/daemon/network/dataplane/journal.ts'
 import { STANDBY_START_MS } from '../../../src/daemon/network/dataplane/standby.ts'
 import { SOCKET_BUFFER_OCTETS } from '../../../src/kernel/io/underlay.ts'
+import { CACHE_ROWS } from '../../../src/path/cache/state.ts'
 import { FRAGMENTS_MAX, FRAGMENT_SECONDS } from '../../../src/path/conntrack/fragments.ts'
 import {
   BACKENDS_MAX, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
@@ -40,6 +41,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Buffer of each underlay socket', bytes(SOCKET_BUFFER_OCTETS), 'Drop `underlay_receive_full` or `underlay_full`.'],
   ['VLAN tags in a frame', count(VLAN_TAGS_MAX), 'Drop `too_many_tags`, unless the sender may use any address.'],
   ['IPv6 extension headers', count(IPV6_EXTENSIONS_MAX), 'Drop `malformed`, unless the sender may use any address.'],
+  ['Flow cache entries', `${count(CACHE_ROWS)} per packet worker`, 'A new entry replaces an old one.'],
   ['Flows through VIPs (`plane.flows`)', `${count(FLOWS_DEFAULT)}, at most ${count(FLOWS_MAX)}`,
     'A half-open flow is evicted, else a closed one, else the longest idle; counter `flows.evicted`.'],
   ['Idle time of a TCP flow',

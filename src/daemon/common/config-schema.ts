@@ -153,6 +153,8 @@ export const configSchema = z.strictObject({
       .describe('Microseconds that an idle packet worker busy-polls before it sleeps.'),
     nice: z.int().min(-20).max(19).default(NICE)
       .describe('Nice value of the packet workers. A negative value needs `CAP_SYS_NICE`.'),
+    flowCache: yesNo.default(true)
+      .describe('Reuse forwarding decisions for frames that arrive singly, which lowers latency.'),
     coalesceAcks,
     foldSegments: coalesceAcks,
     recorderBytes,

@@ -30,7 +30,7 @@ const SETTINGS = {
   plane: { tcpSegmentation: false, udpSegmentation: false, udpSegment: false, udpGro: false,
     uringReads: false, uringWrites: false,
     remoteChecksum: true, workers: 2, multiQueue: false, flows: 2048, spinMicros: 7, nice: 3,
-    foldSegments: false },
+    foldSegments: false, flowCache: false },
   paths: { run: '/run/other', state: '/srv/state' },
   log: { level: 'debug', format: 'json' },
   addresses: { restSeconds: 1.5 },

@@ -173,6 +173,15 @@ export class MemoryUnderlay implements Underlay {
     this.#queued.length = 0
   }
 
+  sendSingle(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
+    bodyBytes: number): boolean {
+    assert(this.#queued.length === 0, 'nothing else is queued')
+    const refused = this.refused[0]
+    this.queue(destination, flow, 0, headAt, headBytes, bodyAt, bodyBytes)
+    this.flush()
+    return this.refused[0] === refused
+  }
+
   close(): void {
     this.#network.delete(this.#address)
   }

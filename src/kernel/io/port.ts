@@ -10,8 +10,9 @@ export interface FramePort {
   /**
    * Fill ring.at and ring.length from index 0; answers how many, 0 when none has come. The frames
    * lie behind ring.taken, which grows by what they take, and stay until it is set back.
+   * @param expectsOne it may stop after the first frame
    */
-  receive(): number
+  receive(expectsOne?: boolean): number
   /** Hand over the frame at `at` and the virtio header in front of it. Answers 0 or minus errno. */
   send(at: number, lengthOctets: number): number
   /**
@@ -49,6 +50,12 @@ export interface Underlay {
     bodyAt: number, bodyOctets: number): void
   /** Send what was queued. What the kernel refuses is counted in `refused` and let go. */
   flush(): void
+  /**
+   * As queue() with a TOS of 0 and then flush(), when nothing else is queued. Returns false if it added to the
+   * errors below.
+   */
+  sendSingle?(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
+    bodyBytes: number): boolean
   /** Datagrams refused since the start, by errno; at index 0 all together. */
   readonly refused: Float64Array
   /** Octets, heads and bodies, of those datagrams; at index 0. */

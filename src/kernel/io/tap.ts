@@ -48,7 +48,7 @@ export class TapPort implements FramePort {
     this.fd = fd
   }
 
-  receive(): number {
+  receive(expectsOne = false): number {
     const ring = this.#ring
     const end = this.#area.frames + AREA_OCTETS - TAP_SLOT_OCTETS
     let at = this.#area.frames + ring.taken[0]!
@@ -73,6 +73,7 @@ export class TapPort implements FramePort {
       count += 1
       smallFrames = octets <= BATCHED_OCTETS_MAX ? smallFrames + 1 : 0
       at = (at + octets + 63) & ~63
+      if (expectsOne) break
     }
     ring.taken[0] = at - this.#area.frames
     return count

@@ -58,6 +58,8 @@ type SendHeaders = Readonly<{
   messages: number
   vectors: number
   controls: number
+  /** The message of sendSingle(), followed by its two vectors. */
+  single: number
 }>
 
 // What waits in each sender: a row of STATE_WORDS numbers in one list, to share a cache line.
@@ -149,6 +151,23 @@ export class UdpPort implements Underlay {
     for (let sender = 0; sender < this.#sockets.senders.length; sender++) {
       if (this.#state[sender * STATE_WORDS + MESSAGES] !== 0) this.#flushSender(sender)
     }
+  }
+
+  sendSingle(destination: number, flow: number, headAt: number, headBytes: number, bodyAt: number,
+    bodyBytes: number): boolean {
+    const { view } = this.#ring
+    const { senders } = this.#sockets
+    const { names, single } = this.#out
+    const vector = single + MESSAGE_OCTETS
+    const lateErrors = this.lateErrors[0]
+    view.setInt32(single + NAME, this.#low + names + destination * SOCKADDR_OCTETS, true)
+    view.setInt32(vector, this.#low + headAt, true)
+    view.setInt32(vector + IOVEC_LENGTH, headBytes, true)
+    view.setInt32(vector + IOVEC_OCTETS, this.#low + bodyAt, true)
+    view.setInt32(vector + IOVEC_OCTETS + IOVEC_LENGTH, bodyBytes, true)
+    const sent = this.#send(senders[flow & (senders.length - 1)]!, single, 1)
+    if (sent <= 0) this.#refuse(-sent, single)
+    return sent > 0 && this.lateErrors[0] === lateErrors
   }
 
   /** Whether trains are in use on the way there: a device or a tunnel of the host may take none. */
@@ -361,7 +380,13 @@ function makeSendHeaders(ring: Ring): SendHeaders {
     messages: makeAddressedRoom(ring, SENDERS_MAX * SEND_BATCH * MESSAGE_OCTETS),
     vectors: makeRoom(ring, SENDERS_MAX * SEND_PAIRS * 2 * IOVEC_OCTETS),
     controls: makeRoom(ring, SENDERS_MAX * SEND_BATCH * SEND_CONTROL_OCTETS),
+    single: makeAddressedRoom(ring, MESSAGE_OCTETS + 2 * IOVEC_OCTETS),
   }
+  for (const at of [NAME, IOV, MESSAGE_OCTETS, MESSAGE_OCTETS + IOVEC_OCTETS]) {
+    writePointer(ring, headers.single + at, headers.single + MESSAGE_OCTETS)
+  }
+  ring.view.setInt32(headers.single + NAME_OCTETS, SOCKADDR_OCTETS, true)
+  ring.view.setInt32(headers.single + IOV_COUNT, 2, true)
   for (let i = 0; i < SENDERS_MAX * SEND_PAIRS * 2; i++) {
     writePointer(ring, headers.vectors + i * IOVEC_OCTETS, 0)
   }

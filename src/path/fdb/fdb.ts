@@ -49,9 +49,11 @@ export type Learned = Readonly<{
   free: Int32Array
   counters: Counters
   news: News
+  /** Called when an entry moves or is removed. */
+  onChange: () => void
 }>
 
-export function makeLearned(seed: number, counters: Counters, news = makeNews()): Learned {
+export function makeLearned(seed: number, counters: Counters, news = makeNews(), onChange = (): void => {}): Learned {
   const entries = () => new Int32Array(LEARNED_MAX)
   const lists = () => new Int32Array(NETWORKS_MAX).fill(-1)
   const next = entries()
@@ -69,6 +71,7 @@ export function makeLearned(seed: number, counters: Counters, news = makeNews())
     free: new Int32Array(1),
     counters,
     news,
+    onChange,
   }
 }
 
@@ -98,6 +101,7 @@ export function learn(t: Learned, vni: number, networkMax: number, high: number,
       t.port[known] = port
       t.address[known] = address
       t.counters[COUNT_MOVED]! += 1
+      t.onChange()
       tellOthers(t, known, nowSeconds)
     }
     if (t.seenSeconds[known] !== nowSeconds) touch(t, known, nowSeconds)
@@ -118,6 +122,7 @@ export function learnTold(t: Learned, vni: number, networkMax: number, high: num
   const known = findLearned(t, vni, high, low)
   const entry = known >= 0 ? known : insert(t, vni, networkMax, high, low, nowSeconds)
   if (entry < 0) return
+  if (known >= 0 && (t.port[entry] !== port || t.address[entry] !== address)) t.onChange()
   t.port[entry] = port
   t.address[entry] = address
   t.toldSeconds[entry] = nowSeconds
@@ -180,6 +185,7 @@ function remove(t: Learned, entry: number): void {
   t.next[entry] = t.free[0]!
   t.free[0] = entry
   t.counters[GAUGE_LEARNED]! -= 1
+  t.onChange()
 }
 
 /** A new entry, which place and owner are to be written into; -1 when there is no room. */

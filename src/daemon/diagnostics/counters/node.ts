@@ -52,6 +52,7 @@ export const PATH_TEXTS: CounterTexts<(typeof COUNT_NAMES)[number]> = {
   'vip.echoed': 'ICMP echo replies sent for a VIP.',
   'vip.unreachable_sent': 'ICMP host unreachable errors sent for a VIP.',
   'vip.unreachable_limited': 'ICMP host unreachable errors suppressed by the rate limit.',
+  'flow_cache.hits': 'Frames that arrived singly and were handled by the flow cache.',
   'plane.breaths': 'Poll iterations of the packet workers.',
 }
 

@@ -58,6 +58,7 @@ const plane = makePlane({
   stamp: makeStamp(ring),
   inheritDscp: spec.inheritDscp,
   folds: spec.folds,
+  hasCache: spec.hasCache,
   offload: spec.offload,
   seed: spec.seed,
   news: makeNews(spec.news, spec.worker),

@@ -26,6 +26,7 @@ export type PlaneSpec = {
   sockets: UnderlaySockets
   inheritDscp: boolean
   folds: boolean
+  hasCache: boolean
   offload: TapFeatures
   uring: UringUse
   spinMicros: number

@@ -152,6 +152,7 @@ export class Tunnel {
     const observed = { traces: this.watches.memories, traffics: this.traffic.tables }
     const datapath = await Datapath.start({
       sockets, offload, uring, spinMicros: config.plane.spinMicros, nice: config.plane.nice,
+      hasCache: config.plane.flowCache,
       inheritDscp: config.underlay.dscp === 'inherit', folds: config.plane.foldSegments, seed,
       directory, isResumed: resumed !== undefined, onWarning, clock,
     }, config.plane.flows, observed, dead => this.onPortDead(dead), threads).catch(error => {

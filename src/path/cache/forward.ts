@@ -1,0 +1,112 @@
+// hot: forwards a single frame by its row in the flow cache. After a sleep the CPU's caches are cold, so latency
+// depends on how much code and data a frame touches. Connection tracking and encryption use their ordinary functions.
+import { foldSum } from '../../wire/checksum.ts'
+import { macHigh, macLow } from '../../wire/ether.ts'
+import { TCP_CHECKSUM_FIELD } from '../../wire/tcp.ts'
+import { UDP_CHECKSUM_FIELD } from '../../wire/udp.ts'
+import { clearVirtio, VIRTIO_HEADER_OCTETS, writeVirtioChecksum } from '../../wire/virtio.ts'
+import { VXLAN_HEADER_OCTETS } from '../../wire/vxlan.ts'
+import { isHolding } from '../conntrack/table.ts'
+import { COUNT_CACHE_HITS, COUNT_PARTIAL, COUNT_TAP_IN, COUNT_UNDERLAY_OUT } from '../counters.ts'
+import { FROM_UNDERLAY, learn } from '../fdb/fdb.ts'
+import { NETWORK_LEARNED_MAX, NETWORK_VNI } from '../fib/image.ts'
+import { networkWord } from '../fib/tables.ts'
+import { flushAll } from '../flush.ts'
+import { parseFrame } from '../frame.ts'
+import { hash3 } from '../hash.ts'
+import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
+import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
+import { toPlace } from '../to-place.ts'
+import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
+import {
+  AT_DESTINATION, AT_L4, AT_SOURCE, findRow, IS_FROM_BACKEND, IS_PLAIN, IS_SOURCE_LEARNED, MAY_BE_PARTIAL, protocolAt,
+  ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS, ROW_TRAFFIC, TCP, UDP,
+} from './rows.ts'
+import { TUNNEL_HIT } from './state.ts'
+
+// In the first and the last little-endian word of a virtio header.
+const NEEDS_CHECKSUM = 1
+const GSO_TYPE = 0xff00
+const CHECKSUM_START = 0xffff
+
+/** Sends the only frame that was read, from the port in `slot`. Returns false, with nothing changed, on a miss. */
+export function forwardFromPort(plane: Plane, slot: number, at: number, length: number): boolean {
+  const { counters, ring, underlay } = plane
+  const { view, words } = ring
+  const row = findRow(plane, slot, 0, 0, at, length)
+  const offload = view.getInt32(at - VIRTIO_HEADER_OCTETS, true)
+  const checksum = view.getInt32(at - 4, true)
+  const field = AT_L4 + (checksum >>> 16)
+  const badChecksum = checksum & CHECKSUM_START ^ AT_L4 | length - 2 - field >> 31
+  if (row < 0 || (offload & GSO_TYPE | -(offload & NEEDS_CHECKSUM) & badChecksum) !== 0) return false
+  const network = words[row + ROW_NETWORK]!
+  const place = words[row + ROW_PLACE]!
+  if (words[row + ROW_FLAGS] !== IS_PLAIN || underlay.sendSingle === undefined) {
+    parseFrame(view, at, length, plane.frame)
+    toPlace(plane, slot, network, place)
+    flushAll(plane)
+  } else {
+    const protocol = protocolAt(view, at)
+    const ports = view.getInt32(at + AT_L4) & ((protocol ^ TCP) - 1 | (protocol ^ UDP) - 1) >> 31
+    const flow = hash3(protocol, view.getInt32(at + AT_SOURCE), view.getInt32(at + AT_DESTINATION), ports)
+    if ((offload & NEEDS_CHECKSUM) !== 0) {
+      const sum = ~ring.sum(at + AT_L4, length - AT_L4) & 0xffff
+      view.setInt16(at + field, sum === 0 ? 0xffff : sum)
+    }
+    const isClean = underlay.sendSingle(~place, flow, headerOf(plane, network), VXLAN_HEADER_OCTETS, at, length)
+    countFrame(counters, COUNT_UNDERLAY_OUT, length)
+    countTraffic(plane.traffic, words[row + ROW_TRAFFIC]!, TRAFFIC_OUT_FRAMES, 1, length)
+    if (isClean) ring.taken[0] = 0
+    else flushAll(plane) // counts the errors
+  }
+  countFrame(counters, COUNT_TAP_IN, length)
+  counters[COUNT_CACHE_HITS]! += 1
+  return true
+}
+
+/** As forwardFromPort(), for the only datagram of a batch, after decryption. The virtio header replaces its header. */
+export function forwardFromTunnel(plane: Plane, header: number, length: number): boolean {
+  const { view, words } = plane.ring
+  const at = header + VXLAN_HEADER_OCTETS
+  const row = findRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
+  if (row < 0 || (plane.tos & 3) !== 0 || at === plane.superframeAt) return false
+  const flags = words[row + ROW_FLAGS]!
+  const network = words[row + ROW_NETWORK]!
+  const field = (flags & MAY_BE_PARTIAL) === 0 ? 0 : partialField(view, at, length)
+  if (field === 0) clearVirtio(view, at - VIRTIO_HEADER_OCTETS)
+  else {
+    writeVirtioChecksum(view, at - VIRTIO_HEADER_OCTETS, AT_L4, field)
+    plane.counters[COUNT_PARTIAL]! += 1
+  }
+  if ((flags & IS_FROM_BACKEND) !== 0 || ((flags & IS_SOURCE_LEARNED) === 0 && isHolding(plane.flows))) {
+    parseFrame(view, at, length, plane.frame)
+    if (findAnswer(plane, network)) applyAnswer(plane, plane.frame, field !== 0)
+  }
+  sendTo(plane, words[row + ROW_PLACE]!, at, length)
+  countTraffic(plane.traffic, words[row + ROW_TRAFFIC]!, TRAFFIC_IN_FRAMES, 1, length)
+  plane.counters[COUNT_CACHE_HITS]! += 1
+  plane.lastHit = TUNNEL_HIT
+  if ((flags & IS_SOURCE_LEARNED) !== 0 && words[row + ROW_SEEN_SECONDS] !== plane.nowSeconds) {
+    words[row + ROW_SEEN_SECONDS] = plane.nowSeconds
+    refreshSource(plane, network, at)
+  }
+  return true
+}
+
+/** The offset in the TCP or UDP header of a checksum that was left partial, or 0: see offload/partial-checksum.ts. */
+function partialField(view: DataView, at: number, length: number): number {
+  const protocol = protocolAt(view, at)
+  const source = view.getInt32(at + AT_SOURCE)
+  const destination = view.getInt32(at + AT_DESTINATION)
+  const pseudo = foldSum((source >>> 16) + (source & 0xffff) + (destination >>> 16) + (destination & 0xffff) + protocol
+    + length - AT_L4)
+  const field = TCP_CHECKSUM_FIELD & (protocol ^ TCP) - 1 >> 31 | UDP_CHECKSUM_FIELD & (protocol ^ UDP) - 1 >> 31
+  return view.getInt32(at + AT_L4 + field) >>> 16 === pseudo ? field : 0
+}
+
+function refreshSource(plane: Plane, network: number, at: number): void {
+  const { tables } = plane
+  const { view } = plane.ring
+  learn(plane.learned, networkWord(tables, network, NETWORK_VNI), networkWord(tables, network, NETWORK_LEARNED_MAX),
+    macHigh(view, at + 6), macLow(view, at + 6), FROM_UNDERLAY, plane.source, plane.nowSeconds)
+}
