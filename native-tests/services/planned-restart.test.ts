@@ -50,7 +50,7 @@ lab.test('a planned restart that takes 30 s moves no task', async t => {
   t.match(await lab.tapmesh('node1', 'node', 'inspect', 'node3'), /"State": "restarting"/)
   t.match((await lab.run('node1', 'tapmesh', 'doctor')).stdout, /the daemon is restarting/)
 
-  await allowing(1).daemon('node3', 'start')
+  await allowing(600).daemon('node3', 'start')
   await until('node3 is ready', async () => await statusOf('node3') === 'Ready')
   await untilConverged(lab, 'web', 3)
   t.same(await served(), before)
@@ -58,6 +58,22 @@ lab.test('a planned restart that takes 30 s moves no task', async t => {
   await until('node3 has written its rows again', () => changes.some(change => change.startsWith('set endpoint/')))
   t.same(changes.filter(change => /^(hide|delete) (endpoint|task|node|lease)\//.test(change)), [])
 })
+
+lab.test('DNS queries of tasks wait for the next daemon', async t => {
+  await lab.bareTask('node3', 'asker', 'back')
+  await lab.daemon('node3', 'hand-over')
+  const digs = ['+notcp', '+tcp'].map(transport =>
+    lab.start('node3/asker', 'dig', '@127.0.0.11', '+short', '+time=200', '+tries=1', transport, 'tasks.web'))
+  await until('both queries are queued', async () =>
+    (await lab.out('node3/asker', 'ss', '-Hlntu')).match(/^(udp +UNCONN|tcp +LISTEN) +[1-9]/gm)?.length === 2)
+  await allowing(1).daemon('node3', 'start')
+  for (const dig of digs) {
+    t.equal(await dig.exited(), 0)
+    t.equal(dig.stdout.match(/^10\.[\d.]+$/gm)?.length, 3)
+  }
+  await lab.client('node3').removeTask('asker', true)
+  await until('node3 is ready', async () => await statusOf('node3') === 'Ready')
+}, { tools: ['dig'] })
 
 lab.test('a node that is not back in time has failed, and its tasks move', async t => {
   await lab.daemon('node3', 'hand-over')

@@ -102,7 +102,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   // network
   const networks = new Networks(base, host)
   const dns = new DnsServers({ state, directory: plane.publisher.directory }, clock,
-    log.child({ room: 'dns' }))
+    log.child({ room: 'dns' }), tunnel.held)
   const wayOut = new WayOut(base, host)
   const leases = new Leases(base, networks, changes)
   const ingress = new Ingress({ ...base, host, changes })
@@ -151,6 +151,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const recovery = {
     async start() {
       await changes.run(() => recoverTasks(base, tasks, engines))
+      dns.passed.closeRest()
       // New tasks wait for egress; the daemon's start does not.
       changes.run(() => wayOut.look()).catch(err => log.error({ err }, 'failed to set up egress; will retry'))
     },
@@ -165,7 +166,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     // Any other node may have to release tasks of a former cluster, which it must have adopted.
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
     // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
-    { stop: () => dns.close() },
+    { stop: () => dns.close(plane.isRestarting) },
     ingress,
     { stop: () => keeper.close() },
     { stop: () => leases.close() },

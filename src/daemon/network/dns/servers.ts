@@ -13,6 +13,7 @@ import { dnsCountsView, makeDnsCounts } from './counts.ts'
 import { type DirectoryOwner, type NamedTask, NameDirectory } from './directory.ts'
 import { Forwarder } from './forwarder.ts'
 import { HostResolver } from './host.ts'
+import { PassedSockets } from './passed-sockets.ts'
 import { CONTAINER_NAME_SERVER, searchOf, TASK_NAME_SERVER } from './resolv-conf.ts'
 import { DNS_PORT, DnsSockets } from './sockets.ts'
 import { type NameParts, TaskNames } from './task.ts'
@@ -22,6 +23,7 @@ import type { NameServer } from './upstream.ts'
 type Served = Readonly<{ sockets: DnsSockets; inode: number; forwarder: Forwarder | null }>
 
 export class DnsServers {
+  readonly passed: PassedSockets
   readonly #counts = makeDnsCounts()
   readonly #pending = { count: 0 }
   readonly #host: HostResolver
@@ -34,7 +36,9 @@ export class DnsServers {
   #servers: readonly NameServer[] = []
   #isClosed = false
 
-  constructor(owner: DirectoryOwner, clock: Clock, log: Log) {
+  /** @param held see Tunnel.held */
+  constructor(owner: DirectoryOwner, clock: Clock, log: Log, held = new Map<string, number>()) {
+    this.passed = new PassedSockets(held)
     this.#log = log
     this.#host = new HostResolver(clock)
     this.#parts = {
@@ -101,7 +105,7 @@ export class DnsServers {
     const names = this.namesFor(task, forwarder)
     const isOfEngine = task.endpoints.some(({ engineId }) => engineId !== undefined)
     const sockets = DnsSockets.open(netns, {
-      address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER, isKept,
+      address: isOfEngine ? CONTAINER_NAME_SERVER : TASK_NAME_SERVER, isKept, passed: this.passed.take(inode),
       answer: (octets, isTcp) => names.answer(octets, isTcp),
       onLack: error => this.#lacks(error),
       onFull: () => { this.#counts.streams_full += 1 },
@@ -120,8 +124,14 @@ export class DnsServers {
     this.#once.forget(id)
   }
 
-  close(): void {
+  /** @param isRestarting the sockets stay open for the next daemon */
+  close(isRestarting = false): void {
     this.#isClosed = true
+    try {
+      if (isRestarting) for (const { inode, sockets } of this.#served.values()) this.passed.give(inode, sockets.bound)
+    } catch (error) {
+      this.#log.warn({ err: error }, 'failed to keep the DNS sockets open; queries fail until the next start')
+    }
     for (const id of [...this.#served.keys()]) this.#close(id)
     this.#parts.forwarder.close()
   }

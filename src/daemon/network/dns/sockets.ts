@@ -30,12 +30,17 @@ export const STREAM_IDLE_MS = 10_000
 /** null: nothing is answered. */
 export type Answer = (octets: Buffer, isTcp: boolean) => Buffer | null | Promise<Buffer | null>
 
+/** Both sockets, and their port. */
+export type Bound = Readonly<{ udp: number; tcp: number; port: number }>
+
 export type DnsSocketsParts = Readonly<{
   /** In the task's namespace, "127.0.0.11" */
   address: string
   answer: Answer
   /** The rules of an earlier daemon are taken for good until the next look(). */
   isKept?: boolean
+  /** The sockets of an earlier daemon, to use instead of new ones. */
+  passed?: Bound | null
   /** The kernel does not rewrite ports, so the sockets are at port 53 itself. */
   onLack: (error: KernelError) => void
   /** A connection was refused, because there are STREAMS_MAX. */
@@ -45,11 +50,12 @@ export type DnsSocketsParts = Readonly<{
 }>
 
 export class DnsSockets {
+  /** Valid until close(). */
+  readonly bound: Bound
   readonly #udp: UdpSocket
   readonly #tcp: Server
   readonly #streams = new Set<Socket>()
   readonly #address: number
-  readonly #port: number
   /** A socket to the task's packet filter; -1: the kernel rewrites no ports. */
   readonly #filter: number
   /** Of the packet filter, when the rules were made. */
@@ -68,7 +74,7 @@ export class DnsSockets {
   /** Takes the descriptors over. */
   private constructor({ filter, generation, port, tcp, udp }: Opened, parts: DnsSocketsParts) {
     this.#address = parseIpv4(parts.address)
-    this.#port = port
+    this.bound = { port, tcp, udp }
     this.#filter = filter
     this.#generation = generation
     const { answer, onFailure, onFull } = parts
@@ -98,7 +104,7 @@ export class DnsSockets {
    */
   look(): void {
     if (this.#filter < 0 || filterGeneration(this.#filter) === this.#generation) return
-    this.#generation = rewrite(this.#filter, this.#address, this.#port)
+    this.#generation = rewrite(this.#filter, this.#address, this.bound.port)
   }
 
   /** The namespace is free of us when this returns, but for rules that lead nowhere. */
@@ -134,10 +140,11 @@ export function removeNameRules(netns: string): void {
   }
 }
 
-type Opened = Readonly<{ udp: number; tcp: number; port: number; filter: number; generation: number }>
+type Opened = Bound & Readonly<{ filter: number; generation: number }>
 
-function openHere(address: number, { isKept = false, onLack }: DnsSocketsParts): Opened {
-  const served = openBoth(address, SERVED_PORT, SERVED_PORTS)
+function openHere(address: number, { isKept = false, onLack, passed }: DnsSocketsParts): Opened {
+  if (passed?.port === DNS_PORT) return { ...passed, filter: -1, generation: 0 }
+  const served = passed ?? openBoth(address, SERVED_PORT, SERVED_PORTS)
   let filter = -1
   try {
     filter = openFilter()
@@ -162,7 +169,7 @@ function rewrite(filter: number, address: number, served: number): number {
 }
 
 /** Both sockets at one port, the first of `tries` from `port` downwards that is free. */
-function openBoth(address: number, port: number, tries: number): Pick<Opened, 'udp' | 'tcp' | 'port'> {
+function openBoth(address: number, port: number, tries: number): Bound {
   let udp = -1
   try {
     udp = openBound('udp', address, port)
