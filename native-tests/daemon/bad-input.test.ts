@@ -13,13 +13,14 @@ const NOBODY = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', '
 /**
  * All that a failed command could have left in the kernel and on disk. Carrier states and link-local addresses are
  * left out: the kernel sets them some time after a device is created. So are the owners of sockets, which include a
- * child of the daemon between fork and exec.
+ * child of the daemon between fork and exec, and the saved forwarding state, which a failed start may discard.
  */
 function state(): Promise<string> {
   return lab.sh(NODE, `
     ip -o link | sed -E 's/NO-CARRIER,|,LOWER_UP| state [A-Z]+//g'; ip -o address | grep -v ' inet6 fe80:'
     ip netns; ss -Huln | awk '{ print $4 }' | sort
-    find /sys/class/net /run/netns /run/tapmesh /var/lib/tapmesh -printf '%p %y\\n' | sort
+    find /sys/class/net /run/netns /run/tapmesh /var/lib/tapmesh -path '*/forwarding/*' -prune \\
+      -o -printf '%p %y\\n' | sort
     pgrep -fxc 'sleep 999' || true`)
 }
 

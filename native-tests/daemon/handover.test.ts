@@ -31,7 +31,8 @@ async function outcomesOf(action: () => Promise<unknown>): Promise<string[]> {
   await ping()
   await untilNoStandby()
   const log = await until('resumed tables are replaced or discarded', async () => {
-    const text = (await lab.log('node1')).slice(before)
+    const all = await lab.log('node1')
+    const text = all.slice(before, all.lastIndexOf('\n')) // the rest is still being written
     return [REPLACED, DISCARDED].some(line => text.lastIndexOf(line) > text.lastIndexOf(RESUMED)) && text
   })
   return log.split('\n').filter(line => line.startsWith('{'))

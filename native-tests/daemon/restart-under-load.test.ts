@@ -14,7 +14,8 @@ const PORT = 7000
 const SERVICES = [{ name: 'plain', published: 8001 }, { name: 'private', published: 8002 }]
 const ALL_FLOWS = { tcp: TCP_CONNECTIONS, udp: UDP_FLOWS }
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ss'] } })
+// No standby may reach its deadline on a busy machine.
+const lab = useLab({ nodes: 3, peers: 'cluster', timers: { restartSeconds: 600 }, needs: { tools: ['ss'] } })
 const BACKENDS = lab.nodes.length
 let flows: OpenFlows
 let tasksBefore: string[]

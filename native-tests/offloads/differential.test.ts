@@ -27,6 +27,7 @@ const OURS = '192.168.56.11'
 const KERNELS = '192.168.56.1'
 /** Of the outer frame: Ethernet, IPv4 and UDP without options, VXLAN. */
 const INNER_AT = 14 + 20 + 8 + 8
+const VNI_AT = INNER_AT - 4
 const OUTER_SOURCE_AT = 26
 const MTU = 1450
 /** Of a packet socket Linux 7.3 takes no smaller segments of TCP: it makes them so large. */
@@ -81,11 +82,11 @@ function byFlow(frames: readonly Uint8Array[]): string[] {
     .map(frame => Buffer.from(frame).toString('hex'))
 }
 
-/** The inner frames that left one host, in the order in which the wire had them. */
+/** The inner frames that left one host, in the order in which the wire had them. Probes, with VNI 0, are left out. */
 function innerOf(capture: Tcpdump, source: string): Buffer[] {
   const octets = Buffer.from(source.split('.').map(Number))
   return capture.frames().filter(frame =>
-    frame.subarray(OUTER_SOURCE_AT, OUTER_SOURCE_AT + 4).equals(octets))
+    frame.subarray(OUTER_SOURCE_AT, OUTER_SOURCE_AT + 4).equals(octets) && frame.readUIntBE(VNI_AT, 3) !== 0)
     .map(frame => frame.subarray(INNER_AT))
     .filter(frame => frame.readUInt16BE(12) !== 0x0806 && shapeOf(frame)?.protocol !== 58)
 }

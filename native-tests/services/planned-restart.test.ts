@@ -1,6 +1,6 @@
 // Services while the daemon of one of three nodes restarts on purpose.
 import { setTimeout as pause } from 'node:timers/promises'
-import { DEATH_DEADLINE_MS, stateOf, untilWhole } from '../harness/cluster.ts'
+import { DEATH_DEADLINE_MS, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { liveTasksOf, untilConverged } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
@@ -24,6 +24,7 @@ lab.test('a planned restart that takes 30 s moves no task', async t => {
   await allowing(600).daemon('node3', 'restart')
   await untilWhole(lab)
   await lab.createNetwork('back', ['node1'])
+  await untilEqual(lab)
   await lab.client('node1').createService({ name: 'web', replicas: 3, command: ['sleep', '100000'],
     networks: [{ network: 'back' }] })
   t.ok((await untilConverged(lab, 'web', 3)).some(({ node }) => node!.name === 'node3'))

@@ -71,7 +71,8 @@ export class History {
     const names = new Set(differing.map(({ name }) => name))
     for (const name of this.#apart.keys()) if (!names.has(name)) this.#apart.delete(name)
     for (const name of names) if (!this.#apart.has(name)) this.#apart.set(name, nowMs)
-    this.#staleSinceMs = this.#parts.plane.publisher.isCurrent ? null : this.#staleSinceMs ?? nowMs
+    const { isCurrent, isHeld } = this.#parts.plane.publisher // resumed tables are held on purpose
+    this.#staleSinceMs = isCurrent || isHeld ? null : this.#staleSinceMs ?? nowMs
   }
 
   /** null: this daemon is too young to tell. */
