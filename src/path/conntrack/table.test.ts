@@ -279,6 +279,20 @@ test('a connection whose answers come by another worker opens and closes', t => 
   t.is(used(one!), 1)
 })
 
+for (const [end, flags] of [['closed', FIN | ACK], ['reset', RST]] as const) {
+  test(`the port of a ${end} connection is used again through a worker that does not own its row`, t => {
+    const [owner, other] = makeTable(4, 2)
+    const flow = put(owner, 1, STATE_IN_MIDDLE)
+    forward(owner, flow, flags, 0)
+    reply(owner, flow, flags, 0)
+    t.true(forward(other, flow, SYN, 1))
+    t.true(reply(other, flow, SYN | ACK, 1), 'the reply is translated')
+    forward(other, flow, ACK, 1)
+    ageFlows(owner, CLOSING_SECONDS, 10)
+    t.is(owner.own.head[SHARD_SIZE + PHASE_ESTABLISHED], 1)
+  })
+}
+
 test('a reset is undone by the other worker, which hears who goes on', t => {
   const [one, two] = makeTable(8, 2)
   const flow = put(one!, 1, STATE_IN_MIDDLE)

@@ -25,6 +25,7 @@ const BACKEND_RESET = 0x200
 const CLIENT_HEARD = 0x400
 const BACKEND_HEARD = 0x800
 const HEARD = CLIENT_HEARD | BACKEND_HEARD
+const PROGRESS = ANSWERED | CONFIRMED | CLIENT_DONE | BACKEND_DONE | CLIENT_RESET | BACKEND_RESET
 const CLIENT_HALF = 0
 const BACKEND_HALF = 16
 
@@ -56,9 +57,13 @@ export function trackForward(t: Flows, flow: number, flags: number, sequence: nu
     bits = CLIENT_HEARD
     noteHeard(rows, at, CLIENT_HALF, acknowledgment)
   } else if ((flags & TCP_SYN) !== 0) {
-    if (isOver(state) && isOwnFlow(t, flow)) {
-      removeFlow(t, flow & ROW_MASK)
-      return false
+    if (isOver(phaseOf(state))) {
+      if (isOwnFlow(t, flow)) {
+        removeFlow(t, flow & ROW_MASK)
+        return false
+      }
+      // After a restart, another worker may own the row. Only the owner can remove it, so it is reused.
+      Atomics.and(rows, at + FLOW_STATE, ~PROGRESS)
     }
     // Its numbers are new, if it is true; if not, the next segments bring the old ones back.
     if ((state & HEARD) !== 0) Atomics.and(rows, at + FLOW_STATE, ~HEARD)
@@ -79,7 +84,7 @@ export function trackReply(t: Flows, flow: number, flags: number, sequence: numb
     const isTrue = (state & CLIENT_HEARD) === 0 || isNear(rows, at, CLIENT_HALF, sequence)
     if (isTrue) bits = (flags & TCP_RST) !== 0 ? BACKEND_RESET : BACKEND_DONE
   } else {
-    if ((flags & TCP_SYN) !== 0 && isOver(state)) {
+    if ((flags & TCP_SYN) !== 0 && isOver(phaseOf(state))) {
       // The client has called the backend itself, from the port of a connection that is over.
       if (isOwnFlow(t, flow)) removeFlow(t, flow & ROW_MASK)
       return false
