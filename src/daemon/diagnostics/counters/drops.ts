@@ -181,7 +181,7 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   ingress_no_flow: {
     description: 'the packet matches no published port or known connection',
-    remedy: 'Expected after a daemon restart. Otherwise it may be a port scan; `tapmesh lb rules` lists the ports.',
+    remedy: 'Expected after a long daemon outage. Otherwise it may be a port scan; `tapmesh lb rules` lists the ports.',
     lookAt: () => 'tapmesh lb rules',
   },
   too_many_tags: { description: 'more than two VLAN tags', remedy: CHECK_SENDER, lookAt: sender },
@@ -199,7 +199,7 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   sealed_unknown_key: {
     description: 'encrypted with a key that this node does not have',
-    remedy: 'Expected briefly after a daemon restart. If it continues, run `tapmesh doctor`.',
+    remedy: 'Expected briefly after a reboot or a long daemon outage. If it continues, run `tapmesh doctor`.',
     lookAt: network,
   },
   sealed_bad_tag: {
