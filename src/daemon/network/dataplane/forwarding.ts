@@ -17,7 +17,7 @@ import { readOffer } from './offer.ts'
 import { type Origin, readSnapshot, removeSnapshot, type Snapshot, snapshotPath } from './snapshot.ts'
 import { handOver } from './standby.ts'
 import { Tunnel, type TunnelSpec } from './tunnel.ts'
-import type { TunnelSettings } from './tunnel-settings.ts'
+import { type TunnelSettings, withNewSettings } from './tunnel-settings.ts'
 
 /** How long each stage waits for the previous daemon to exit. */
 const EARLY_LOCK_WAIT_MS = 250
@@ -150,10 +150,12 @@ export class Forwarding {
       const snapshot = readSnapshot(directory)
       if (snapshot === null) return
       const standby = readOffer(directory, 'standby')
-      const reason = (wanted && mismatchOf(snapshot.origin, wanted))
+      const { origin } = snapshot
+      const saved = wanted === null ? origin : { ...origin, settings: withNewSettings(origin.settings, wanted.settings) }
+      const reason = (wanted && mismatchOf(saved, wanted))
         ?? this.#stalenessOf(directory, snapshot, standby !== null)
       if (reason !== null) throw new Error(reason)
-      const spec: HolderSpec = { ...this.#specOf(snapshot.origin), directory }
+      const spec: HolderSpec = { ...this.#specOf(saved), directory }
       this.#holder = await Holder.resume(spec, snapshot, 'standby')
       this.#standbyUntilMs = standby?.untilMs ?? 0
       this.#note('info', { from: standby === null ? 'snapshot' : 'standby', ports: this.#holder.tunnel.ports.length,

@@ -20,6 +20,13 @@ export function tunnelConfigOf({ plane, underlay }: Config): TunnelSettings['con
   return { plane: pick(plane, PLANE), underlay: pick(underlay, UNDERLAY) }
 }
 
+/** `saved`, completed with the settings that the release which saved it did not have. */
+export function withNewSettings(saved: TunnelSettings, { config }: TunnelSettings): TunnelSettings {
+  return { ...saved, config: {
+    plane: { ...config.plane, ...saved.config.plane }, underlay: { ...config.underlay, ...saved.config.underlay },
+  } }
+}
+
 function pick<T, Key extends keyof T>(from: T, keys: readonly Key[]): Pick<T, Key> {
   return Object.fromEntries(keys.map(key => [key, from[key]])) as Pick<T, Key>
 }
