@@ -73,6 +73,13 @@ const TOS = 4
 const COUNT = 5
 const OCTETS = 6
 
+export type UdpArea = Readonly<{ receive: ReceiveHeaders; send: SendHeaders }>
+
+/** The message headers of one port. Writing them takes milliseconds and needs no socket. */
+export function makeUdpArea(ring: Ring): UdpArea {
+  return { receive: makeReceiveHeaders(ring), send: makeSendHeaders(ring) }
+}
+
 export class UdpPort implements Underlay {
   readonly refused = new Float64Array(ERRNO_MAX)
   readonly refusedOctets = new Float64Array(1)
@@ -92,13 +99,13 @@ export class UdpPort implements Underlay {
   readonly #alone = new Int32Array(DESTINATIONS_MAX)
 
   /** @param receiver which of the receiving sockets this worker reads */
-  constructor(ring: Ring, sockets: UnderlaySockets, receiver = 0) {
+  constructor(ring: Ring, sockets: UnderlaySockets, receiver = 0, area = makeUdpArea(ring)) {
     this.#ring = ring
     this.#sockets = sockets
     this.#receiver = sockets.receivers[receiver]!
     this.#low = (ring.base % 2 ** 32) | 0
-    this.#in = makeReceiveHeaders(ring)
-    this.#out = makeSendHeaders(ring)
+    this.#in = area.receive
+    this.#out = area.send
     this.#segmentMax = sockets.segmentMax
   }
 

@@ -14,7 +14,7 @@ import { makeRoom } from '../../../kernel/io/ring.ts'
 import { makeStamp } from '../../../kernel/io/stamp.ts'
 import { makeTapArea, TapPort } from '../../../kernel/io/tap.ts'
 import { BatchedReads, BatchedWrites } from '../../../kernel/io/tap-batches.ts'
-import { UdpPort } from '../../../kernel/io/udp-port.ts'
+import { makeUdpArea, UdpPort } from '../../../kernel/io/udp-port.ts'
 import { Uring, URING_ENTRIES } from '../../../kernel/io/uring.ts'
 import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../../kernel/libcrypto.ts'
@@ -45,6 +45,7 @@ const control = parentPort
 // In a takeover, forwarding pauses from the arrival of the spec, so whatever does not need it comes first.
 const ring = makeArena()
 const tapArea = makeTapArea(ring)
+const udpArea = makeUdpArea(ring)
 flushCompileCache() // the next start need not load the TypeScript compiler
 if (workerData === undefined) say({ type: 'loaded' })
 const spec = (workerData ?? awaitMessage()) as WorkerSpec
@@ -52,7 +53,7 @@ const nice = takePriority()
 
 const plane = makePlane({
   ring,
-  underlay: new UdpPort(ring, spec.sockets, spec.worker),
+  underlay: new UdpPort(ring, spec.sockets, spec.worker, udpArea),
   counters: spec.counters,
   clock: systemClock,
   stamp: makeStamp(ring),
