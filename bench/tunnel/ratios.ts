@@ -22,7 +22,8 @@ const EARLIER: Readonly<Record<string, string>> = { tapmesh: 'before', sealed: '
 export function roundRatiosOf(samples: readonly Sample[]): RoundRatio[] {
   const changes = new Map(samples.flatMap(({ setting, row, subject }) => {
     const reference = EARLIER[subject]
-    return reference === undefined ? [] : [[`${subject} ${setting} ${row}`, { setting, row, subject, reference }] as const]
+    if (reference === undefined) return []
+    return [[`${subject} ${setting} ${row}`, { setting, row, subject, reference }] as const]
   }))
   return [...COMPARISONS, ...changes.values()].flatMap(comparison => {
     const ofRow = samples.filter(({ setting, row }) => setting === comparison.setting && row === comparison.row)

@@ -64,7 +64,8 @@ export function targetsOf({ byRound = [] }: Report): string {
     const { quartiles: [, median], target } = ratio
     if (target === undefined) return ''
     const isFloor = rowOf(ratio).better === 'higher'
-    return `Target ${(isFloor ? median >= target : median <= target) ? 'met' : 'missed'}: ${rowOf(ratio).title}, setting `
+    const isMet = isFloor ? median >= target : median <= target
+    return `Target ${isMet ? 'met' : 'missed'}: ${rowOf(ratio).title}, setting `
       + `${ratio.setting}: ${median.toFixed(2)} of ${ratio.reference} (at ${isFloor ? 'least' : 'most'} ${target})\n`
   }).join('')
 }

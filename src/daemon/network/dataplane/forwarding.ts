@@ -151,7 +151,7 @@ export class Forwarding {
       if (snapshot === null) return
       const standby = readOffer(directory, 'standby')
       const { origin } = snapshot
-      const saved = wanted === null ? origin : { ...origin, settings: withNewSettings(origin.settings, wanted.settings) }
+      const saved = { ...origin, settings: withNewSettings(origin.settings, (wanted ?? origin).settings) }
       const reason = (wanted && mismatchOf(saved, wanted))
         ?? this.#stalenessOf(directory, snapshot, standby !== null)
       if (reason !== null) throw new Error(reason)
