@@ -88,7 +88,8 @@ export async function smallBlast(path: DataPath, effort: Effort): Promise<Readin
 }
 
 export async function largeBlast({ ends: [from, to] }: DataPath, effort: Effort): Promise<Readings> {
-  return { udp1400_full: (await sendDatagrams(from, to, LARGE_OCTETS, 0, effort.blastSeconds)).receivedPerSecond / 1e3 }
+  const seen = await sendDatagrams(from, to, LARGE_OCTETS, 0, effort.blastSeconds)
+  return { udp1400_full: seen.receivedPerSecond / 1e3, udp1400_full_loss: seen.loss * 100 }
 }
 
 export async function smallClean(path: DataPath, effort: Effort): Promise<Readings> {

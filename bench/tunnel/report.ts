@@ -54,7 +54,7 @@ const NOTES = [
   + 'ROW_SETTING_br, the best other tunnel for ROW_SETTING_peer, and the named subject for ROW_SETTING_limit and '
   + 'ROW_SETTING_before. ROW_SETTING_sealed divides encrypted by unencrypted tapmesh, and ROW_SETTING_sealed_peer by '
   + 'the best other encrypted tunnel.',
-  'Higher is better, except for ping*, rr_p50, rr_p99, udp64_loss, cpu, cpu_tunnel and rss.',
+  'Higher is better, except for ping*, rr_p50, rr_p99, *_loss, cpu, cpu_tunnel and rss.',
   'udp64 is the received rate at full load; udp64_clean is the highest rate with under 1% loss.',
   'ping is the median at 10 ms intervals on an otherwise idle machine; ping_1ms at 1 ms intervals.',
   'cpu is the time of all CPUs per GB of the single TCP stream, including load tools and interrupts '

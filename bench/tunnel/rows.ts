@@ -1,7 +1,8 @@
 // The rows of the table: what they are called, in which unit, and which way is better.
 
 export type RowKey = 'tcp1' | 'tcp1r' | 'tcp4' | 'udp64' | 'udp64_loss' | 'udp64_clean' | 'udp1400'
-  | 'udp1400_full' | 'rr' | 'rr_p50' | 'rr_p99' | 'rr_apart' | 'ping' | 'ping_avg' | 'ping_p99' | 'ping_1ms'
+  | 'udp1400_full' | 'udp1400_full_loss'
+  | 'rr' | 'rr_p50' | 'rr_p99' | 'rr_apart' | 'ping' | 'ping_avg' | 'ping_p99' | 'ping_1ms'
   | 'cpu' | 'cpu_tunnel' | 'rss'
 
 export type Row = Readonly<{
@@ -29,6 +30,7 @@ export const ROWS: readonly Row[] = [
   row('udp64_loss', 'UDP 64 bytes, loss at full load', '%', 'lower', 1, -0.01, 99.9),
   row('udp64_clean', 'UDP 64 bytes, under 1% loss', 'k/s', 'higher', 0, 5, 20_000),
   row('udp1400_full', 'UDP 1400 bytes, received at full load', 'k/s', 'higher', 0, 5, 20_000),
+  row('udp1400_full_loss', 'UDP 1400 bytes, loss at full load', '%', 'lower', 1, -0.01, 99.9),
   row('udp1400', 'UDP 1400 bytes, under 1% loss', 'Gbit/s', 'higher', 2, 0.05, 400),
   row('rr', 'Request/response', '/s', 'higher', 0, 500, 1_000_000),
   row('rr_p50', 'Request/response, p50', 'us', 'lower', 0, 1, 5_000),

@@ -106,13 +106,13 @@ function tableFor(report: Report, setting: Setting, subjects: readonly string[])
   const references = subjects.includes('tapmesh') ? ['kvxlan', 'before'].filter(one => subjects.includes(one)) : []
   // A row that only `limit` has compares nothing. Loss is shown beside its packet rate.
   const compared = subjects.length > 1 ? subjects.filter(subject => subject !== 'limit') : subjects
-  const rows = ROWS.filter(({ key }) => key !== 'udp64_loss' && compared.some(one => figure(one, key) !== undefined))
+  const rows = ROWS.filter(({ key }) => !key.endsWith('_loss') && compared.some(one => figure(one, key) !== undefined))
   return tableOf([
     ['Metric', 'Unit', ...subjects.map(labelOf), ...references.map(other => `tapmesh ÷ ${other}`)],
     ...rows.map(row => [
       row.title, row.unit,
       ...subjects.map(subject =>
-        cellOf(row, figure(subject, row.key), row.key === 'udp64' ? figure(subject, 'udp64_loss') : undefined)),
+        cellOf(row, figure(subject, row.key), figure(subject, `${row.key}_loss` as RowKey))),
       ...references.map(other =>
         ratioCell(ratioOf(figure('tapmesh', row.key)?.median, figure(other, row.key)?.median), row.better)),
     ]),
