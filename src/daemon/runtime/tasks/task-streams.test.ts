@@ -118,6 +118,7 @@ test('who lets go of a task loses nothing of what it has read', async t => {
     if (n % 100 === 0) await new Promise(resolve => setImmediate(resolve)) // some of it is read, and held back
   }
   await streams.close()
+  await streams.end(HOW) // waits for any write that is still pending
   over()
   const rest = Buffer.alloc(65_536)
   const octets = readSync(kept, rest)

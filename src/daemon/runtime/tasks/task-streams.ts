@@ -107,6 +107,7 @@ export class TaskStreams {
     this.#clients.clear()
     this.#input?.destroy()
     for (const [from, source] of this.#sources) {
+      source.removeAllListeners('data') // read() emits it, which would log the same bytes again
       const octets = source.destroyed ? null : source.pause().read() as Buffer | null
       source.destroy()
       if (octets !== null) void this.#keep(from, octets)
