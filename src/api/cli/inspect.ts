@@ -1,7 +1,7 @@
 // tapmesh inspect: a JSON array of tasks, networks, volumes, services, nodes, secrets and configs,
 // whatever has the names.
 import type { Command } from 'commander'
-import { NotFoundError } from '../../base/errors.ts'
+import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
 import { addHelpList, addHelpSection } from './help.ts'
 import { defineInspect } from './inspections.ts'
@@ -54,23 +54,35 @@ function dockerFields(task: TaskView): Record<string, unknown> {
   }
 }
 
+type Found = Readonly<{ name: string; inspection: unknown }>
+
+async function found<T extends { name: string }>(view: Promise<T>, inspect: (view: T) => unknown): Promise<Found> {
+  const object = await view
+  return { name: object.name, inspection: inspect(object) }
+}
+
+/** The name of an object of any type wins over an ID prefix. */
 async function anything(client: Client, name: string): Promise<unknown> {
-  const kinds: (() => Promise<unknown>)[] = [
-    async () => taskInspection(await client.task(name)), async () => networkInspection(await client.network(name)),
-    async () => volumeInspection(await client.volume(name)),
+  const kinds: (() => Promise<Found>)[] = [
+    () => found(client.task(name), taskInspection), () => found(client.network(name), networkInspection),
+    () => found(client.volume(name), volumeInspection),
     ...await client.cluster() === null ? [] : [
-      async () => serviceInspection(await client.service(name)),
-      async () => nodeInspection(await client.node(name)),
-      async () => secretInspection(await client.secret(name)),
-      async () => configInspection(await client.config(name)),
+      () => found(client.service(name), serviceInspection), () => found(client.node(name), nodeInspection),
+      () => found(client.secret(name), secretInspection), () => found(client.config(name), configInspection),
     ],
   ]
-  for (const inspect of kinds) {
+  let byId: Found | Error | undefined
+  for (const find of kinds) {
     try {
-      return await inspect()
+      const object = await find()
+      if (object.name === name) return object.inspection
+      byId ??= object
     } catch (error) {
-      if (!(error instanceof NotFoundError)) throw error
+      if (error instanceof ConflictError) byId ??= error
+      else if (!(error instanceof NotFoundError)) throw error
     }
   }
-  throw new NotFoundError(`no such object: ${name}`, { name })
+  if (byId === undefined) throw new NotFoundError(`no such object: ${name}`, { name })
+  if (byId instanceof Error) throw byId
+  return byId.inspection
 }

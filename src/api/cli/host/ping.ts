@@ -29,10 +29,11 @@ export function define(command: Command): void {
       const client = clientOf(command)
       const showNode = viewPrinter(options, pingText)
       const showEcho = viewPrinter(options, echoText)
-      const stranger = from === undefined ? await showIfNode(client, target, count, showNode) : new NotFoundError('')
+      const isOverlay = from !== undefined || await isOverlayName(client, target)
+      const stranger = isOverlay ? new NotFoundError('') : await showIfNode(client, target, count, showNode)
       if (stranger === null) return
       const echo = await echoes({ client, to: target, from, count, repeat }).catch((error: unknown) => {
-        if (!(error instanceof NotFoundError) || from !== undefined) throw error
+        if (!(error instanceof NotFoundError) || isOverlay) throw error
         // In no cluster, or an ambiguous id: there is more to say than that nothing is called so.
         throw stranger instanceof ConflictError ? stranger
           : new NotFoundError(`node "${target}" not found; ${error.message}`)
@@ -42,6 +43,12 @@ export function define(command: Command): void {
     })
   addViewOptions(command, '{{.pathMtuOctets}}')
   addExample(command, 'tapmesh ping node2', 'tapmesh ping web', 'tapmesh ping --from web.1 10.0.1.7')
+}
+
+/** The name of a task or service wins over a prefix of a node's ID, but not over a node's name. */
+async function isOverlayName(client: Client, target: string): Promise<boolean> {
+  if (!(await client.dnsNames()).some(({ name }) => name === target.toLowerCase())) return false
+  return await client.cluster() === null || !(await client.nodes()).some(({ name }) => name === target)
 }
 
 /** @returns why the daemon knows no such node; null: it was one */

@@ -239,7 +239,7 @@ export class Services {
     }
     const tasks = services.flatMap(service => serviceTaskViews(records, service))
       .filter(({ id }) => id !== '' && id.startsWith(which))
-    if (tasks.length === 1) {
+    if (tasks.length === 1 && !services.some(({ name }) => name === which)) {
       const { id, service } = tasks[0]!
       return () => ofService(service)?.filter(task => task.id === id) ?? null
     }
