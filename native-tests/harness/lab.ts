@@ -42,6 +42,8 @@ export type LabOptions = Readonly<{
   daemons?: boolean
   /** A registry of images on the client, in which nodes look for short names. */
   registry?: boolean
+  /** The nodes behind 1:1 NAT, as for `scripts/lab up --nat`. Commands can run in their routers ("router2"). */
+  nat?: string
   /** Whose daemons and commands run in the hosts: of this working tree, or of another one. */
   tree?: string
   /**
@@ -95,11 +97,12 @@ export class Lab {
 
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
-    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, tree = ROOT, timers = tree === ROOT && {},
+    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, tree = ROOT,
+    timers = tree === ROOT && {},
   }: LabOptions) {
     this.#tree = tree
     this.#script = scriptOf(tree)
-    this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : []]
+    this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : [], ...nat ? ['--nat', nat] : []]
     this.#peers = daemons ? peers : null
     this.#timers = timers && { ...TEST_TIMERS, ...timers }
     this.lacks = lacking(needs)
