@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { accessSync, constants, existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { join } from 'node:path'
 import { pcapLibrary } from '../../src/kernel/libpcap.ts'
 import { type Controller, findHierarchies } from '../../src/kernel/process/cgroup-limits.ts'
 
@@ -24,7 +25,12 @@ export type Needs = Readonly<{
   rawSocket?: boolean
   /** A commit of this project, which an unpacked archive or a shallow clone does not have. */
   commit?: string
+  /** Kubernetes and Nomad. */
+  orchestrators?: boolean
 }>
+
+/** Where `scripts/setup --full` puts Kubernetes and Nomad: bin/ and lib/cni/. */
+export const ORCHESTRATORS = join(import.meta.dirname, '..', '..', 'node_modules', '.orchestrators')
 
 const LINKS = {
   vxlan: ['lack1', 'type', 'vxlan', 'id', '1', 'dstport', '4789'],
@@ -39,6 +45,11 @@ const CGROUP = 'group=$(awk \'$3 == "cgroup2" { print $2; exit }\' /proc/self/mo
 export function lacking(needs: Needs): string | false {
   if (process.getuid?.() !== 0) return 'needs root'
   if (!usable('/dev/net/tun')) return 'needs /dev/net/tun'
+  if (needs.orchestrators === true && !existsSync(join(ORCHESTRATORS, '.complete'))) {
+    // SKIPS-ALLOWED has the first reason only.
+    return works(['sh', '-c', '! command -v micromamba']) ? 'needs micromamba, to install Kubernetes and Nomad'
+      : 'needs Kubernetes and Nomad from scripts/setup --full'
+  }
   const tool = needs.tools?.find(name => !works(['sh', '-c', `command -v ${name}`]))
   if (tool !== undefined) return `needs the command "${tool}"`
   const file = needs.files?.find(path => !existsSync(path))

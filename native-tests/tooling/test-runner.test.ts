@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
+import { judgeSkip } from '../../scripts/test.d/report.ts'
 import { TapReader } from '../../scripts/test.d/tap.ts'
 import type { Result, Style } from '../../scripts/test.d/tap.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
@@ -111,6 +112,15 @@ t.test('a bail out is a failure', async t => {
   t.match(read('flat', 'ok 1 - fine\nBail out! no more'), [
     { outcome: 'passed' }, { outcome: 'failed', text: 'Bail out! no more' },
   ])
+})
+
+t.test('in CI the tests of orchestrators may be skipped only for lack of micromamba', async t => {
+  t.intercept(process, 'env', { value: { CI: 'true' } })
+  const judge = (name: string, text: string) => judgeSkip({ name, outcome: 'skipped', text }).outcome
+  const reason = 'needs micromamba, to install Kubernetes and Nomad'
+  t.equal(judge('orchestrators/a.test.ts > b', reason), 'skipped')
+  t.equal(judge('orchestrators/a.test.ts > b', 'needs root'), 'failed')
+  t.equal(judge('tasks/a.test.ts > b', reason), 'failed')
 })
 
 const SCRIPTS = join(import.meta.dirname, '..', '..', 'scripts')

@@ -8,19 +8,20 @@ import type { FileTime } from './unit.ts'
 const SKIPS_ALLOWED = 'native-tests/SKIPS-ALLOWED'
 const SLOWEST_SHOWN = 10
 
-/** A line is "NAME -- REASON"; "#" starts a comment. */
-function allowedSkips(): string[] {
+/** A line is "NAME -- REASON"; "#" starts a comment. "PREFIX*" allows only the skips with that very reason. */
+function isAllowed(skip: Result): boolean {
   const lines = readFileSync(join(ROOT, SKIPS_ALLOWED), 'utf8').split('\n').map(line => line.trim())
-  return lines.filter(line => line !== '' && !line.startsWith('#')).map(line => {
+  return lines.filter(line => line !== '' && !line.startsWith('#')).some(line => {
     const [name = '', reason = ''] = line.split(' -- ')
     if (reason.trim() === '') throw new Error(`${SKIPS_ALLOWED}: no reason after " -- ": ${line}`)
-    return name.trim()
+    return name.endsWith('*') ? skip.name.startsWith(name.slice(0, -1)) && skip.text === reason
+      : skip.name === name.trim()
   })
 }
 
 /** In CI, a skipped test fails unless it is listed. */
 export function judgeSkip(result: Result): Result {
-  if (process.env['CI'] !== 'true' || result.outcome !== 'skipped' || allowedSkips().includes(result.name)) return result
+  if (process.env['CI'] !== 'true' || result.outcome !== 'skipped' || isAllowed(result)) return result
   return { name: result.name, outcome: 'failed', text: `skipped in CI and not listed in ${SKIPS_ALLOWED}: ${result.text}` }
 }
 
