@@ -11,6 +11,7 @@ import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { makeDrainCounters } from '../../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
+import { type AddressPair, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
@@ -28,8 +29,6 @@ import type { ClusterHost } from './host.ts'
 import { ClusterNode } from './node.ts'
 import { PeerHealth } from './peer-health.ts'
 import { ClusterTrust } from './trust.ts'
-
-const meshAddressOf = (node: NodeRow): MeshAddress => ({ host: node.address, port: node.meshPort })
 
 export class ClusterLife implements ClusterLink {
   readonly records = new ClusterRecords()
@@ -114,6 +113,10 @@ export class ClusterLife implements ClusterLink {
     const { config, plane: { underlay } } = this.#host
     const host = underlay === NO_UNDERLAY ? this.identity.certificate.address : underlay.address
     return { host, port: config.mesh.port }
+  }
+
+  get dataAddress(): AddressPair {
+    return { advertised: this.address.host, local: this.address.host }
   }
 
   /** Managers that are here, this node perhaps among them. @param all also those that are not, or are restarting */

@@ -89,7 +89,11 @@ const tunnelShape = z.strictObject({
 export const peerShape = z.strictObject({
   name: z.string(),
   id: z.string().nullable(),
-  mesh: z.string(),
+  mesh: z.string().describe('Advertised gossip address'),
+  localMesh: z.string().optional().describe('Local gossip address of a peer behind NAT'),
+  usesLocal: z.boolean().optional().describe('Whether this node sends to `localMesh`; absent without NAT'),
+  source: z.string().optional()
+    .describe("Address and port from which the peer's last authenticated gossip datagram arrived"),
   state: z.enum(['alive', 'suspect', 'dead', 'left']),
   reason: z.string().describe('Reason for the current state; may be empty'),
   doubtful: z.boolean().describe('Whether recent keepalives to or from the peer were lost'),

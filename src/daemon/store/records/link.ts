@@ -10,6 +10,7 @@ import type { DrainCounters } from '../../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import type { AddressPair } from './addresses.ts'
 import type { SealingView } from './views.ts'
 import type { ClusterRecords } from './records.ts'
 
@@ -31,6 +32,8 @@ export interface ClusterLink {
   readonly records: ClusterRecords
   readonly sealing: SealingLink
   readonly rpc: RpcClient
+  /** This node's VTEP. Those of the other nodes are in `records.dataAddresses`. */
+  readonly dataAddress: AddressPair
   /** It may write signed rows. */
   readonly isManager: boolean
   /** A member is missing: it may live on, and decide things on its side of a split. */

@@ -1,5 +1,6 @@
 // What the shared tables say, understood: nodes, networks and endpoints by their keys. It follows
 // every change of a row and is never written to by anything else.
+import { isDeepStrictEqual } from 'node:util'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
@@ -15,6 +16,7 @@ import {
 } from '../../../cluster/services/rows.ts'
 import { serviceRow } from '../../../cluster/services/service-codec.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
+import { type DataAddresses, dataAddressesOf } from './addresses.ts'
 import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
@@ -48,6 +50,8 @@ export type Known<T> = T & Readonly<{ key: string; hidden: boolean; stamp: bigin
 export class ClusterRecords {
   /** By node id. */
   readonly nodes = new WatchedMap<Known<NodeRow>>()
+  /** By node id, for every entry of `nodes`. An entry is updated before other watchers of `nodes` are called. */
+  readonly dataAddresses = new WatchedMap<DataAddresses>()
   /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
   readonly restarting = new WatchedMap<true>()
   /** By network id. */
@@ -83,9 +87,11 @@ export class ClusterRecords {
   /** The rows as the state machines of cluster/services/ take them. */
   readonly facts: ClusterFacts = new ClusterFacts(this)
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
+  #localPaths: ReadonlyMap<string, string> = new Map()
 
   constructor() {
     const { facts } = this
+    this.nodes.watch(id => this.#updateAddresses(id))
     for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
     }
@@ -131,9 +137,22 @@ export class ClusterRecords {
     for (const id of nodes) if (!this.restarting.has(id)) this.restarting.set(id, true)
   }
 
+  /** @param paths the local addresses in use, by advertised gossip address */
+  setLocalPaths(paths: ReadonlyMap<string, string>): void {
+    this.#localPaths = paths
+    for (const id of this.nodes.keys()) this.#updateAddresses(id)
+  }
+
   /** The endpoints of a network that are there now. */
   endpointsOf(networkId: string): Known<EndpointRow>[] {
     return [...this.endpoints.values()].filter(one => one.network === networkId && !one.hidden)
+  }
+
+  #updateAddresses(id: string): void {
+    const node = this.nodes.get(id)
+    if (node === undefined) return void this.dataAddresses.delete(id)
+    const addresses = dataAddressesOf(node, this.#localPaths)
+    if (!isDeepStrictEqual(addresses, this.dataAddresses.get(id))) this.dataAddresses.set(id, addresses)
   }
 
   #nodeFact(id: string): NodeFact | undefined {

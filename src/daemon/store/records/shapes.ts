@@ -56,8 +56,14 @@ export const nodeRow = z.object({
   name,
   role: z.enum(['manager', 'worker']),
   version: z.string().max(64),
-  /** Its VTEP. */
+  /** Its VTEP, as advertised. */
   address: ipv4,
+  /** Behind NAT: the address that its VTEP is bound to. */
+  localAddress: ipv4.optional(),
+  /** Its advertised gossip address. Released nodes do not write it, and use `address` for gossip too. */
+  meshAddress: ipv4.optional(),
+  /** Behind NAT: the address that its gossip is bound to. */
+  localMeshAddress: ipv4.optional(),
   port,
   /** Where its gossip arrives. */
   meshPort: port,
