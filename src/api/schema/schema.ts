@@ -106,6 +106,8 @@ export const taskRun = taskTemplate.extend({
   netns: absolutePath.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
     + '"/proc/7/ns/net". The task connects it to its networks and ends when it is removed. Cannot be combined with a '
     + 'command'),
+  routed: z.boolean().optional().describe('Route all traffic of `netns` through the host, as kube-proxy requires. '
+    + 'Requires a single network, which is exposed on this node'),
   orImage,
   user: user.optional().describe(taskTemplate.shape.user.description!),
   hostname: hostname.optional().describe(taskTemplate.shape.hostname.description!),
@@ -126,6 +128,8 @@ export const taskRun = taskTemplate.extend({
     'no command specified; --rootfs requires one')
   .refine(task => task.netns === undefined || !hasProcess(task),
     'conflicting options: specify either `netns` or a command, not both')
+  .refine(task => task.routed !== true || (task.netns !== undefined && task.networks.length === 1 && !task.promiscuous),
+    '`routed` requires `netns` and exactly one network, and cannot be combined with `promiscuous`')
   .refine(task => (!task.tty && task.stdin === 'none') || hasProcess(task),
     'a terminal or stdin requires a command or an image')
   .refine(task => task.health === undefined || hasProcess(task),

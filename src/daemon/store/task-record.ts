@@ -117,6 +117,8 @@ export const taskRecord = z.object({
   tty: z.boolean().default(false),
   /** The network namespace that somebody else has made for it, and what tells it from others; null: it has its own. */
   givenNetns: z.object({ path: z.string(), inode: z.int() }).nullable().default(null),
+  /** Its only interface is a veth pair to the host, which has its TAP: see network/routed/. */
+  routed: z.boolean().optional(),
   /** Its only endpoint is on its way, and the task has no namespace; absent: it has one. */
   handedOver: handedOver.readonly().optional(),
   /** "once": the first who has nothing more to say closes it; "none": it is empty. */

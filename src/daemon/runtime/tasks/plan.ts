@@ -13,6 +13,7 @@ import { hasNetnsName } from '../../../kernel/namespace/netns.ts'
 import type { WayOut } from '../../network/egress/way-out.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { Needs } from '../../network/parts.ts'
+import type { NetworkRecord } from '../../store/state.ts'
 import { newTaskRecord, type EndpointRecord, type PlugRecord, type TaskRecord } from '../../store/task-record.ts'
 import type { TaskSpec } from './views.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
@@ -58,6 +59,7 @@ export function planTask(
       + `run \`ip netns del ${netns}\` to remove it`, { netns })
   }
   checkTask(spec)
+  if (spec.routed === true) checkExposed(networks.find(spec.networks[0]!.network))
   const task = newTaskRecord({
     ...spec, id, name, image: imageOf(spec), health: healthOf(spec), contents: [...contents],
     resources: changeResources(undefined, spec.resources ?? {}),
@@ -85,6 +87,11 @@ export function checkTask(spec: TaskSpec): void {
     throw error instanceof UsageError ? ofImage(error, spec) : error
   }
   checkHost(changeResources(undefined, spec.resources ?? {}) ?? null, spec.service != null)
+}
+
+function checkExposed({ name }: NetworkRecord): void {
+  throw new ConflictError(`routed mode requires host access to network "${name}" on this node; `
+    + `run \`tapmesh network expose ${name}\``, { network: name })
 }
 
 /** People know the image, and not where it is mounted. */

@@ -4,6 +4,7 @@ import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import type { ServiceRow } from '../../../cluster/services/rows.ts'
 import { optionsOf } from '../../../cluster/services/task-options.ts'
 import { plugView } from '../../network/egress/show.ts'
+import { routedView } from '../../network/routed/names.ts'
 import type { NetworkRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { hasEnded, recordedOptions } from '../../store/task-record.ts'
 import type { TaskView } from './views.ts'
@@ -29,6 +30,7 @@ type Now = Readonly<{
 export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], wayOut: WayOutRecord | null,
   { cgroups, dataOf, directory, health }: Now, services: ReadonlyMap<string, Pick<ServiceRow, 'spec'>> = new Map(),
 ): TaskView {
+  const routedIn = task.routed === true ? networks.find(({ id }) => id === task.endpoints[0]?.network) : undefined
   return {
     id: task.id,
     name: task.name,
@@ -72,5 +74,6 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
       return network === undefined ? [] : [endpointView(task, endpoint, network)]
     }),
     wayOut: task.wayOut === null || wayOut === null ? null : plugView(task.wayOut, wayOut),
+    ...routedIn !== undefined && { routed: routedView(task, routedIn) },
   }
 }

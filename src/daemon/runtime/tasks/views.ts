@@ -7,6 +7,7 @@ import type { TaskTemplate } from '../../../cluster/services/task-template.ts'
 import { count, labels, portShape, time } from '../../common/view-parts.ts'
 import { plugShape } from '../../network/egress/views.ts'
 import { endpointShape, type Attachment } from '../../network/networks/views.ts'
+import { routedShape } from '../../network/routed/views.ts'
 import { recordedOptions } from '../../store/task-record.ts'
 import type { Covering } from './rootfs.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
@@ -65,6 +66,7 @@ export const taskShape = z.strictObject({
   remove: z.boolean().describe('The task is removed when its process exits'),
   endpoints: z.array(endpointShape),
   wayOut: plugShape.nullable().describe('Egress interface; null if the task has none'),
+  routed: routedShape.optional().describe('Present if all traffic of the task is routed through its host'),
 }).meta({ id: 'Task' })
 export interface TaskView extends z.output<typeof taskShape> {}
 
@@ -90,6 +92,8 @@ export type TaskSpec = Omit<TaskTemplate, 'secrets' | 'configs' | 'mounts'> & {
   networks: Attachment[]
   /** Path of a network namespace that somebody else has made: the task lives there, and has no command. */
   netns?: string | undefined
+  /** With `netns`: all of its traffic is routed through the host. */
+  routed?: boolean | undefined
   /** A container engine will make one, and put the device there. */
   isHandedOver?: boolean | undefined
   labels: Record<string, string>
