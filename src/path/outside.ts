@@ -33,6 +33,7 @@ import { prepareForPort } from './offload/partial-checksum.ts'
 import { isGsoProbe, takeGsoProbe } from './offload/tunnel-gso-probe.ts'
 import { countSegments, takeUnsegmented } from './offload/unsegmented.ts'
 import { countFrame, deliver, drop, innerTos, type Plane } from './plane.ts'
+import { identifySender } from './private-peers.ts'
 import { fromNoNetwork } from './probes.ts'
 import { unseal } from './sealing/unseal.ts'
 import { IS_FOR_CLIENT, IS_UNKNOWN, vtepSourceFault } from './source-guard.ts'
@@ -43,7 +44,7 @@ import { countTraffic, TRAFFIC_IN_FRAMES } from './traffic.ts'
 /** Receive one batch of datagrams and hand every frame to the local ports it is for. */
 export function fromUnderlay(plane: Plane): number {
   const count = plane.underlay.receive()
-  const { ring } = plane
+  const { privatePeers, ring } = plane
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)
   plane.isSingle = count === 1 && on === 0 && plane.hasCache
@@ -51,7 +52,7 @@ export function fromUnderlay(plane: Plane): number {
   for (let i = 0; i < count; i++) {
     const lengthOctets = ring.length[i]! - VXLAN_HEADER_OCTETS
     countFrame(plane.counters, COUNT_UNDERLAY_IN, Math.max(0, lengthOctets))
-    plane.source = ring.source[i]!
+    plane.source = privatePeers === null ? ring.source[i]! : identifySender(privatePeers, ring.source[i]!)
     plane.tos = ring.tos[i]!
     const at = ring.at[i]!
     const flags = lengthOctets < 0 ? 0 : ring.octets[at]!
@@ -83,7 +84,7 @@ function takeDatagram(plane: Plane, at: number, lengthOctets: number, on: number
 }
 
 function open(plane: Plane, at: number, lengthOctets: number): void {
-  const { frame, tables, source, tos } = plane
+  const { frame, tables, tos } = plane
   const view = plane.ring.view
   if (lengthOctets === -1 - VXLAN_HEADER_OCTETS) return drop(plane, DROP_TRUNCATED)
   if (lengthOctets < 0) return drop(plane, DROP_MALFORMED)
@@ -94,7 +95,12 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
     return isGsoProbe(view, vni, at + VXLAN_HEADER_OCTETS, lengthOctets)
       ? takeGsoProbe(plane, at + VXLAN_HEADER_OCTETS, lengthOctets) : fromNoNetwork(plane, vni, at, lengthOctets)
   }
-  const member = findMember(tables, network, source)
+  let member = findMember(tables, network, plane.source)
+  if (member < 0 && plane.privatePeers !== null) {
+    // A node may also have been added as a static VTEP, by its private address.
+    plane.source = plane.privatePeers.wireSource
+    member = findMember(tables, network, plane.source)
+  }
   if (member < 0) return drop(plane, DROP_UNKNOWN_VTEP)
   if (networkWord(tables, network, NETWORK_SEALED) !== 0 && view.getUint8(at) !== OPENED_FLAGS) {
     return drop(plane, DROP_NOT_SEALED)
@@ -114,7 +120,7 @@ function open(plane: Plane, at: number, lengthOctets: number): void {
   if (fault === IS_FOR_CLIENT) noteClient(plane, network)
   else if (fault === IS_UNKNOWN) {
     learn(plane.learned, vni, networkWord(tables, network, NETWORK_LEARNED_MAX), frame.sourceHigh,
-      frame.sourceLow, FROM_UNDERLAY, source, plane.nowSeconds)
+      frame.sourceLow, FROM_UNDERLAY, plane.source, plane.nowSeconds)
   }
   if (isGroupMac(view, frame.at)) toGroup(plane, network)
   else if (takeUnsegmented(plane, network)) toOneUnsegmented(plane, network, vni)

@@ -26,6 +26,7 @@ import { makeTables, memberWord, networkWord, type Tables } from './fib/tables.t
 import { type Frame, makeFrame } from './frame.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import type { GsoSender } from './offload/tunnel-gso-state.ts'
+import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
 import type { Sealing } from './sealing/associations.ts'
 import { makeTrace, makeTraceControl, makeTraceRing, type Trace } from './trace/memory.ts'
@@ -56,6 +57,7 @@ export type Plane = CacheState & {
   sealing: Sealing | null
   /** null: it has no TUN for tunnel GSO. */
   gso: GsoSender | null
+  privatePeers: PrivatePeers | null
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
@@ -164,6 +166,7 @@ export function makePlane(parts: PlaneParts): Plane {
     writes: null,
     sealing: null,
     gso: null,
+    privatePeers: null,
     learned: makeLearned(seed, parts.counters, news, () => clearCache(plane, parts.ring.words)),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
@@ -230,16 +233,28 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
     writeVxlan(plane.ring.view, plane.headers + n * VXLAN_HEADER_OCTETS,
       networkWord(tables, n, NETWORK_VNI))
   }
-  for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) {
-    const m = changes?.members[i] ?? i
-    plane.underlay.setDestination(m, memberWord(tables, m, MEMBER_ADDRESS),
-      memberWord(tables, m, MEMBER_PORT))
-  }
   plane.tables = tables
+  for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) aimAt(plane, changes?.members[i] ?? i)
   clearCache(plane, plane.ring.words)
   followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)
   plane.news.generation[0] = tables.generation
   plane.counters[GAUGE_GENERATION] = tables.generation
+}
+
+/** Replaces all private peers. Call it between two batches. */
+export function adoptPrivatePeers(plane: Plane, peers: readonly PrivatePeer[]): void {
+  plane.privatePeers = makePrivatePeers(peers)
+  for (let member = 0; member < plane.tables.memberCount; member++) aimAt(plane, member)
+}
+
+/** Where packets for this member are sent. */
+export function destinationOf(plane: Plane, member: number): number {
+  return wireAddress(plane.privatePeers, memberWord(plane.tables, member, MEMBER_ADDRESS))
+}
+
+/** Gives the sockets the address of this member. */
+export function aimAt(plane: Plane, member: number): void {
+  plane.underlay.setDestination(member, destinationOf(plane, member), memberWord(plane.tables, member, MEMBER_PORT))
 }
 
 export function drop(plane: Plane, reason: number): void {

@@ -4,10 +4,8 @@ import { DESTINATIONS_MAX } from '../kernel/io/port.ts'
 import { ETHER_HEADER_OCTETS, ETHER_TYPE, macLow, writeEtherHeader } from '../wire/ether.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../wire/vxlan.ts'
 import { COUNT_UNDERLAY_IN, COUNT_UNDERLAY_OUT, DROP_BAD_VNI } from './counters.ts'
-import { MEMBER_ADDRESS, MEMBER_PORT } from './fib/image.ts'
-import { memberWord } from './fib/tables.ts'
 import { flush } from './flush.ts'
-import { drop, type Plane } from './plane.ts'
+import { aimAt, drop, type Plane } from './plane.ts'
 import {
   PROBE_CONTENT_MAX, PROBE_HEAD_OCTETS, PROBE_PADDING_OCTETS, PROBES_TOGETHER_MAX,
 } from './probes-state.ts'
@@ -62,7 +60,7 @@ export function fromNoNetwork(plane: Plane, vni: number, at: number, lengthOctet
   octets.copyWithin(probes.in + probes.count * PROBE_CONTENT_MAX, from + CONTENT_AT,
     from + CONTENT_AT + contentOctets)
   probes.lengthOctets[probes.count] = contentOctets
-  probes.source[probes.count] = plane.source
+  probes.source[probes.count] = plane.privatePeers?.wireSource ?? plane.source
   probes.count += 1
   probes.left -= 1
 }
@@ -96,8 +94,5 @@ export function sendProbes(plane: Plane, address: number, port: number, flow: nu
   // Probes are not counted as frames, but flush() subtracts those that the kernel refused.
   counters[COUNT_UNDERLAY_OUT] = frames
   counters[COUNT_UNDERLAY_OUT + 1] = octets
-  if (tables.memberCount > DESTINATION) {
-    underlay.setDestination(DESTINATION, memberWord(tables, DESTINATION, MEMBER_ADDRESS),
-      memberWord(tables, DESTINATION, MEMBER_PORT))
-  }
+  if (tables.memberCount > DESTINATION) aimAt(plane, DESTINATION)
 }

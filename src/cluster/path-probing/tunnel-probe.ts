@@ -58,7 +58,7 @@ export type TunnelView = Readonly<{
 
 export type TunnelEffect =
   /** Through the tunnel. */
-  | Readonly<{ type: 'probe'; to: string; octets: Uint8Array }>
+  | Readonly<{ type: 'probe'; to: string; octets: Uint8Array; number: number }>
   /** By the mesh. */
   | Readonly<{ type: 'word'; to: string; octets: Uint8Array }>
   /**
@@ -113,6 +113,7 @@ export class TunnelProbe {
       if (peer === undefined) return
       peer.moved = peer.number
       peer.heard.from = 0
+      peer.beganMs = -1
       peer.dueMs = nowMs
     })
   }
@@ -249,7 +250,7 @@ export class TunnelProbe {
     peer.triedMs = nowMs
     // Who does not know probes would count them as faults: it is asked first whether it does.
     if (peer.isKnown) {
-      this.#effects.push({ type: 'probe', to: peer.name, octets: this.#sign(peer) })
+      this.#effects.push({ type: 'probe', to: peer.name, octets: this.#sign(peer), number: peer.number })
     }
     if (peer.isKnown && peer.out !== 'closed' && peer.tries === 1) return
     this.#effects.push({ type: 'turn', to: peer.name, purpose: 'question', about: peer.number })

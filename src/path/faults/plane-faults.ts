@@ -41,18 +41,18 @@ export class PlaneFaults {
     if (this.#standIn === null && rules.length === 0) return
     this.#standIn ??= new FaultyUnderlay({ ring, underlay: this.#port, counters,
       nowMicros, offsetMicros: this.#offsetMicros })
-    this.#standIn.makeAimed(aimsOf(rules, this.#faults, tables), null)
+    this.#standIn.makeAimed(aimsOf(rules, this.#faults, this.#plane), null)
     this.#places = placesOf(tables)
     this.#plane.underlay = this.#standIn
   }
 
-  /** The plane has adopted other tables. */
+  /** The plane has adopted other tables or private peers. */
   follow(): void {
     const { tables, underlay } = this.#plane
     if (this.#standIn === null || underlay !== this.#standIn) return
     const before = this.#places
     this.#places = placesOf(tables)
-    this.#standIn.makeAimed(aimsOf(this.#rules, this.#faults, tables), movedMembers(before, this.#places))
+    this.#standIn.makeAimed(aimsOf(this.#rules, this.#faults, this.#plane), movedMembers(before, this.#places))
   }
 
   /** How long the next breath may wait. */
@@ -72,7 +72,7 @@ export class PlaneFaults {
 }
 
 /** What the faults are for, in the numbers of these tables. */
-function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], tables: Tables): Aims {
+function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], { privatePeers, tables }: Plane): Aims {
   const masks = new Int32Array(DESTINATIONS_MAX)
   rules.forEach(({ addresses, vni }, n) => {
     const named = addresses === null ? null : new Set(addresses.map(address => address | 0))
@@ -82,8 +82,10 @@ function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], tables: T
       if (vni === null || networkWord(tables, network, NETWORK_VNI) === vni) masks[m]! |= 1 << n
     }
   })
+  const sourcesOf = (address: number): number[] => [address,
+    ...[...privatePeers?.advertisedOf ?? []].filter(([, known]) => known === (address | 0)).map(([local]) => local)]
   const cuts = rules.flatMap(({ addresses, isPartition }, n) =>
-    isPartition ? (addresses ?? []).map(address => [address, n] as const) : [])
+    isPartition ? (addresses ?? []).flatMap(sourcesOf).map(address => [address, n] as const) : [])
   return { faults, masks, cut: Int32Array.from(cuts, ([address]) => address),
     cutBy: Int32Array.from(cuts, ([, n]) => n),
     cutsAll: rules.findIndex(({ addresses, isPartition }) => isPartition && addresses === null) }

@@ -11,13 +11,11 @@ import { TCP_ACK, TCP_CHECKSUM_FIELD, TCP_HEADER_OCTETS } from '../../wire/tcp.t
 import { GSO_TCPV4, writeVirtioGso } from '../../wire/virtio.ts'
 import { VXLAN_HEADER_OCTETS, writeVxlan } from '../../wire/vxlan.ts'
 import { COUNT_UNDERLAY_IN, COUNT_UNDERLAY_OUT, DROP_BAD_VNI } from '../counters.ts'
-import {
-  MEMBER_ADDRESS, MEMBER_MARKS_PARTIAL, MEMBER_NETWORK, MEMBER_PORT, NETWORK_MTU, NETWORK_VNI,
-} from '../fib/image.ts'
+import { MEMBER_MARKS_PARTIAL, MEMBER_NETWORK, MEMBER_PORT, NETWORK_MTU, NETWORK_VNI } from '../fib/image.ts'
 import { findMember, findNetwork, memberWord, networkWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import { parseFrame } from '../frame.ts'
-import { drop, type Plane } from '../plane.ts'
+import { destinationOf, drop, type Plane } from '../plane.ts'
 import { ETHERTYPE_PROBE, GSO_PROBE_MAC_LOW, MAC_HIGH, MAC_LOW, PROBE_VNI } from '../probes.ts'
 import { isLeftPartial } from './partial-checksum.ts'
 import {
@@ -74,7 +72,7 @@ export function sendProbe(plane: Plane, sender: GsoSender, member: number, flow:
   view.setUint16(at + TCP + TCP_CHECKSUM_FIELD,
     foldSum(pseudoSumIpv4(view, ip, PROTOCOL_TCP, TCP_HEADER_OCTETS + payload)))
   writeVirtioGso(view, sender.probeAt, GSO_TCPV4, size, HEAD_BYTES, TCP, TCP_CHECKSUM_FIELD)
-  sender.port.send(memberWord(tables, member, MEMBER_ADDRESS), memberWord(tables, member, MEMBER_PORT), flow, 0,
+  sender.port.send(destinationOf(plane, member), memberWord(tables, member, MEMBER_PORT), flow, 0,
     at - VXLAN_HEADER_OCTETS, sender.probeAt, at, HEAD_BYTES + payload, HEAD_BYTES)
   return payload
 }

@@ -2,8 +2,10 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { makeRoom } from '../../kernel/io/ring.ts'
-import { MEMBER_MARKS_PARTIAL } from '../fib/image.ts'
+import { MEMBER_ADDRESS, MEMBER_MARKS_PARTIAL } from '../fib/image.ts'
+import { memberWord } from '../fib/tables.ts'
 import { viewOf } from '../frames.test-kit.ts'
+import { adoptPrivatePeers } from '../plane.ts'
 import { fromNoNetwork } from '../probes.ts'
 import { type HostOptions, OffloadHost, opened } from './offload-host.test-kit.ts'
 import { A, B, firstDifference, joined, segmentsOf, UDP, unpacked } from './offload.test-kit.ts'
@@ -38,6 +40,8 @@ class Pair {
   writeResult = 0
   /** Everything with VNI 0 that the sender has sent. */
   readonly probes: Sent[] = []
+  /** Of the packets written to the TUN. */
+  readonly addresses = new Set<number>()
   readonly #words = makeGsoMemory(1)
   readonly #written: (Sent & { size: number })[] = []
 
@@ -47,8 +51,9 @@ class Pair {
     this.to = new OffloadHost({ endpoints: [B], ...receiver })
     this.from.meet(B)
     this.to.meet(A)
-    const send = (_address: number, _port: number, _flow: number, _tos: number, vxlanAt: number, vnetAt: number,
+    const send = (address: number, _port: number, _flow: number, _tos: number, vxlanAt: number, vnetAt: number,
       at: number, bytes: number): number => {
+      this.addresses.add(address)
       if (this.writeResult === 0) {
         this.#written.push({ header: octets.slice(vxlanAt, vxlanAt + 8), frame: octets.slice(at, at + bytes),
           size: view.getUint16(vnetAt + 4, true) })
@@ -212,4 +217,13 @@ test('strangers get no reply, and damaged probes never reach a task or get more 
     return [pair.from, to].every(host => host.fromWire([{ ...probe, frame }]).length === 0
       && host.underlay.outbox.splice(0).reduce((sum, { octets }) => sum + octets.length - 8, 0) <= frame.length)
   }), { seed: SEED, numRuns: 500 })
+})
+
+test('the probe and the packets go to the private address of a peer that has one in use', t => {
+  const pair = new Pair()
+  const { plane } = pair.from
+  const local = 0x0a640002
+  adoptPrivatePeers(plane, [{ advertised: memberWord(plane.tables, 0, MEMBER_ADDRESS), local, isUsed: true }])
+  t.true(pair.stream(500).at(-1))
+  t.deepEqual([...pair.addresses], [local])
 })

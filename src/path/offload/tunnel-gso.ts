@@ -13,7 +13,7 @@ import {
 import { memberWord, networkWord } from '../fib/tables.ts'
 import { flush } from '../flush.ts'
 import { hash3 } from '../hash.ts'
-import { headerOf, type Plane } from '../plane.ts'
+import { destinationOf, headerOf, type Plane } from '../plane.ts'
 import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { isLeftPartial } from './partial-checksum.ts'
 import { HELLOS, sendHellos, sendProbe } from './tunnel-gso-probe.ts'
@@ -50,7 +50,7 @@ export function sendWhole(plane: Plane, sender: GsoSender, network: number, memb
   if (headBytes + size !== fullBytes || bytes <= fullBytes || !isLeftPartial(view, frame)) return false
   if (!isAllowed(plane, sender, member, flow)) return false
   flush(plane) // queued frames must not be overtaken
-  if (sender.port.send(memberWord(tables, member, MEMBER_ADDRESS), memberWord(tables, member, MEMBER_PORT), flow, tos,
+  if (sender.port.send(destinationOf(plane, member), memberWord(tables, member, MEMBER_PORT), flow, tos,
     headerOf(plane, network), frame.vnetAt, frame.at, bytes, headBytes) < 0) return false
   const segments = (bytes - headBytes + size - 1) / size | 0
   const wireBytes = bytes + (segments - 1) * headBytes

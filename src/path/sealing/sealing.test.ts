@@ -13,6 +13,7 @@ import { breathe } from '../engine.ts'
 import { payloadOf, udpFrame } from '../frames.test-kit.ts'
 import { Lab, VNI } from '../lab.test-kit.ts'
 import { specOf, superFrame } from '../offload/superpacket.test-kit.ts'
+import { adoptPrivatePeers } from '../plane.ts'
 import { Sealing } from './associations.ts'
 import { REASSEMBLED_MAX } from './reassembly.ts'
 import { admit, makeReplayWindows, REPLAY_WINDOW_RECORDS } from './replay-window.ts'
@@ -243,4 +244,20 @@ test('the window takes each number once, and all that are not too late', t => {
     })
   }), { numRuns: 500 })
   t.pass()
+})
+
+test('a switch to the private address keeps the sequence numbers and the replay window', t => {
+  const { arrive, far, lab, near, small, wire } = sealedLab()
+  const [nearLocal, farLocal] = [0x0a640001, 0x0a640002]
+  const before = wire(small())
+  t.is(arrive(before).length, 1)
+  lab.network.set(farLocal, far.underlay.inbound)
+  adoptPrivatePeers(near.plane, [{ advertised: far.address, local: farLocal, isUsed: true }])
+  const after = wire(small())
+  t.notDeepEqual(after, before)
+  t.is(arrive(after, nearLocal).length, 0)
+  adoptPrivatePeers(far.plane, [{ advertised: near.address, local: nearLocal, isUsed: false }])
+  t.is(arrive(after, nearLocal).length, 1)
+  t.is(arrive(before, nearLocal).length + arrive(after).length, 0)
+  t.deepEqual(far.drops(), { unknown_vtep: 1, sealed_replayed: 2 })
 })

@@ -56,6 +56,12 @@ export function settingText(setting: string): string {
   return `set ${setting} in the configuration file, then run: systemctl restart tapmesh`
 }
 
+/** The data path address at which this node reaches the node that advertises `advertised`. */
+export function currentAddress({ state }: Pick<DoctorParts, 'state'>, advertised: string): string {
+  return [...state.link?.records.dataAddresses.values() ?? []].find(one => one.advertised === advertised)?.current
+    ?? advertised
+}
+
 /** The fields of a check that come from its definition. */
 export function described(id: CheckId): Omit<Check, 'run'> {
   const { scope, title } = definitionOf(id)

@@ -30,7 +30,8 @@ export const DOCTOR_CHECKS = [
     description: 'Connects to each down or suspect node to distinguish an unreachable host, a stopped daemon and a '
       + 'blocked gossip port.' },
   { id: 'gossip', severity: 'error', scope: 'node', title: 'gossip works in both directions',
-    description: 'Reports pairs of nodes between which UDP gossip is blocked in one direction.' },
+    description: 'Reports pairs of nodes between which UDP gossip is blocked in one direction, and peers whose gossip '
+      + 'arrives from another address or port than they advertise.' },
   { id: 'tunnels', severity: 'error', scope: 'node', title: 'VXLAN tunnels work between all nodes',
     description: 'Probes each tunnel and reports a blocked VXLAN port or source NAT between two nodes.' },
   { id: 'arrival', severity: 'error', scope: 'node', title: 'the host firewall accepts VXLAN packets',

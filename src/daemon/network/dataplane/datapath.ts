@@ -10,6 +10,7 @@ import type { FaultRule } from '../../../path/faults/rules.ts'
 import { type LearnedRow, mergeLearnedRows } from '../../../path/fdb/rows.ts'
 import { makeNewsMemory } from '../../../path/fdb/updates.ts'
 import type { TableUpdate } from '../../../path/fib/editor.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
@@ -120,6 +121,10 @@ export class Datapath {
   /** Faults on purpose, all that there are from now on. */
   setFaults(rules: readonly FaultRule[]): void {
     for (const worker of this.#workers) worker.send({ type: 'faults', rules })
+  }
+
+  setPrivatePeers(peers: readonly PrivatePeer[]): void {
+    for (const worker of this.#workers) worker.send({ type: 'private-peers', peers })
   }
 
   /** null: the workers segment all GSO packets themselves. */

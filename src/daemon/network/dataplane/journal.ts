@@ -2,6 +2,7 @@
 import { readFileSync, statSync, utimesSync } from 'node:fs'
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import type { Patch } from '../../../path/fib/heap.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { OpenPort, TapChanges } from './ports.ts'
 import { type Origin, removeSnapshot, type SavedPort, snapshotPath, SnapshotWriter } from './snapshot.ts'
 
@@ -29,6 +30,8 @@ export class Journal {
   readonly #cancel: Cancel
   /** By slot. */
   readonly #ports: Map<number, OpenPort>
+  /** Those in the snapshot. */
+  #privatePeers: readonly PrivatePeer[] = []
   /** There is no snapshot, because a write failed. */
   #hasFailed = false
   #isRetryDue = false
@@ -47,15 +50,17 @@ export class Journal {
   }
 
   /** It never throws: without a snapshot, forwarding goes on. */
-  save(entry: Entry): void {
+  save(entry: Entry, privatePeers = this.#privatePeers): void {
     const { node, taps: { attached, detached }, update } = entry
     for (const slot of detached) this.#ports.delete(slot)
     for (const port of attached) this.#ports.set(port.slot, port)
     if (this.#isClosed || (this.#hasFailed && !this.#isRetryDue)) return
     this.#isRetryDue = false
+    const changed = privatePeers !== this.#privatePeers && { privatePeers }
+    this.#privatePeers = privatePeers
     try {
       if (update.isWhole || !this.#writer.canAppend) this.#replace(entry)
-      else this.#writer.append({ detached, attached: attached.map(savedPort), node }, update)
+      else this.#writer.append({ detached, attached: attached.map(savedPort), node, ...changed }, update)
       this.#hasFailed = false
     } catch (error) {
       this.#fail(error)
@@ -88,7 +93,7 @@ export class Journal {
   #replace({ copy, node }: Entry): void {
     const { origin } = this.#parts
     this.#writer.replace({ origin: { ...origin, identity: identityOf(origin.stateDirectory) }, words: copy(), node,
-      ports: this.ports.map(savedPort) })
+      ports: this.ports.map(savedPort), ...this.#privatePeers.length > 0 && { privatePeers: this.#privatePeers } })
   }
 
   #fail(error: unknown): void {

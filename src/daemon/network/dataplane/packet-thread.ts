@@ -29,7 +29,8 @@ import { NETWORK_VNI, PORT_NETWORK } from '../../../path/fib/image.ts'
 import { findNetwork, makeTables, networkWord, portWord } from '../../../path/fib/tables.ts'
 import { errorFromHost } from '../../../path/lb/published-ports.ts'
 import { PROBE_ROOM_BYTES } from '../../../path/offload/tunnel-gso-probe.ts'
-import { adoptTables, makePlane, makeWritesWait } from '../../../path/plane.ts'
+import { adoptPrivatePeers, adoptTables, makePlane, makeWritesWait } from '../../../path/plane.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import { sendProbes } from '../../../path/probes.ts'
 import { PROBE_CONTENT_MAX } from '../../../path/probes-state.ts'
 import { type SealedTunnel, Sealing } from '../../../path/sealing/associations.ts'
@@ -95,7 +96,8 @@ function run(): void {
 
 /** Packets that are already queued would be dropped without the tables. Returns false if told to stop instead. */
 function resume(): boolean {
-  const message = awaitMessage() as ToWorker
+  let message = awaitMessage() as ToWorker
+  for (; message.type === 'private-peers'; message = awaitMessage() as ToWorker) usePrivatePeers(message.peers)
   if (message.type !== 'tables') return stop()
   adopt(message.update, message.taps, message.tunnels)
   return true
@@ -148,6 +150,7 @@ function takeMessages(): boolean {
     else if (message.type === 'warm-trace') warmTrace(plane)
     else if (message.type === 'gso-tun') useGsoTun(message.tun)
     else if (message.type === 'faults') faults.set(message.rules)
+    else if (message.type === 'private-peers') usePrivatePeers(message.peers)
     else if (message.type === 'probes') {
       const { address, contents, flow, isTrain, port, sizeOctets } = message
       sendProbes(plane, address, port, flow, contents, sizeOctets, isTrain)
@@ -157,6 +160,11 @@ function takeMessages(): boolean {
       say({ type: 'answer', ask: message.ask, rows })
     }
   }
+}
+
+function usePrivatePeers(peers: readonly PrivatePeer[]): void {
+  adoptPrivatePeers(plane, peers)
+  faults.follow()
 }
 
 function useGsoTun(tun: GsoTun | null): void {

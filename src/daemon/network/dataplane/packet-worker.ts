@@ -10,6 +10,7 @@ import { type Counters, makeCounters } from '../../../path/counters.ts'
 import type { FaultRule } from '../../../path/faults/rules.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import type { TableUpdate } from '../../../path/fib/editor.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
@@ -68,6 +69,7 @@ export type ToWorker =
   | { type: 'tables'; update: TableUpdate; taps: WorkerTaps; tunnels: readonly SealedTunnel[] | null }
   | { type: 'error'; packet: Uint8Array }
   | { type: 'faults'; rules: readonly FaultRule[] }
+  | { type: 'private-peers'; peers: readonly PrivatePeer[] }
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive'; ask: number }
   | { type: 'gso-tun'; tun: GsoTun | null }

@@ -8,6 +8,7 @@ import {
   HEAD_GENERATION, HEAD_SEED, MEMBER_SEALED, MEMBER_WORDS, NETWORK_SEALED, NETWORK_WORDS,
 } from '../../../path/fib/image.ts'
 import { findMember, findNetwork, makeTables, type Tables } from '../../../path/fib/tables.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { Directory } from '../directory/directory.ts'
@@ -29,7 +30,7 @@ export type PublisherParts = Readonly<{
     datapath: Pick<Datapath, 'generation' | 'publish'> & Partial<Pick<Datapath, 'sealing'>>
     underlay: Readonly<{ mtu: number }>
     traffic: TrafficTable
-  }> & Partial<Pick<Tunnel, 'resumed' | 'save'>>
+  }> & Partial<Pick<Tunnel, 'resumed' | 'save' | 'setPrivatePeers'>>
   /** This node completes inner checksums. */
   remoteChecksum: boolean
 }>
@@ -52,6 +53,7 @@ export class Publisher {
   #datapath: object | null = null
   #tunnels: readonly SealedTunnel[]
   #areKeysStale = true
+  #arePeersUnsaved = false
   #isDue = false
 
   constructor(parts: PublisherParts) {
@@ -141,6 +143,14 @@ export class Publisher {
     this.publish()
   }
 
+  /** The workers get them at once, even while resumed tables are held. Returns whether they have changed. */
+  publishPrivatePeers(peers: readonly PrivatePeer[]): boolean {
+    if (this.#isFrozen || this.#parts.tunnel.setPrivatePeers?.(peers) !== true) return false
+    this.#arePeersUnsaved = true
+    this.#publishSoon()
+    return true
+  }
+
   /**
    * Sends the workers one update with all changes so far, if there are any. Local changes cause this by themselves; the
    * membership calls it after each batch of rows.
@@ -164,11 +174,16 @@ export class Publisher {
     this.balancing.update(link?.nodeId ?? '')
     this.#reportLeftOut()
     if (taps === null) return
-    if (!this.#editor.isChanged && !this.#areKeysStale && Object.values(taps).every(list => list.length === 0)) return
+    const isChanged = this.#editor.isChanged || this.#areKeysStale || this.#arePeersUnsaved
+    if (!isChanged && Object.values(taps).every(list => list.length === 0)) return
     this.#generation += 1
     if (this.#areKeysStale) this.#tunnels = link?.sealing.tunnels(this.#generation) ?? []
-    if (link === null) datapath.sealing?.clear()
+    if (link === null) {
+      datapath.sealing?.clear()
+      tunnel.setPrivatePeers?.([])
+    }
     this.#areKeysStale = false
+    this.#arePeersUnsaved = false
     this.#datapath = datapath
     // The resumed TAPs that are still wanted are attached again as duplicates.
     for (const { slot, tap } of resumed?.ports ?? []) {

@@ -20,10 +20,10 @@ function journalOf(t: ExecutionContext, words = 64) {
     journal.close()
     rmSync(directory, { recursive: true, force: true })
   })
-  const save = ({ attached = [], detached = [], isWhole = false, node = null } = {}) => journal.save({
+  const save = ({ attached = [], detached = [], isWhole = false, node = null } = {}, peers?) => journal.save({
     update: heap.takePatch(isWhole), node, copy: () => heap.copy(),
     taps: { detached, closed: [], attached: attached.map(port => ({ ...port, tap: { isMultiQueue: true } })) },
-  })
+  }, peers)
   heap.allocate(words)
   save({ isWhole: true, attached: [portIn(0)] })
   const path = snapshotPath(directory)
@@ -121,4 +121,16 @@ test('after a failed write there is one warning and no snapshot, until a later u
 test('a whole patch leaves nothing of the words that it replaces', t => {
   const words = Int32Array.from({ length: 48 }, (_, n) => n)
   t.deepEqual(applyPatch(new Int32Array(100).fill(-1), wholePatch(words)), words)
+})
+
+test('private peers are written when they change, and survive later updates and a rewrite', t => {
+  const { directory, save } = journalOf(t)
+  const peers = [{ advertised: 1, local: 2, isUsed: true }]
+  save({}, peers)
+  save({}, peers)
+  t.deepEqual(readSnapshot(directory).privatePeers, peers)
+  save({ isWhole: true }, peers)
+  t.deepEqual(readSnapshot(directory).privatePeers, peers)
+  save({}, [])
+  t.deepEqual(readSnapshot(directory).privatePeers, [])
 })

@@ -11,6 +11,7 @@ import { applyPatch, type Patch } from '../../../path/fib/heap.ts'
 import * as image from '../../../path/fib/image.ts'
 import * as published from '../../../path/fib/published.ts'
 import * as services from '../../../path/fib/services.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import type { TunnelSettings } from './tunnel-settings.ts'
 
@@ -49,6 +50,8 @@ export type Change = Readonly<{
   attached: readonly SavedPort[]
   /** This node's ID in its cluster. */
   node: string | null
+  /** Absent: unchanged. */
+  privatePeers?: readonly PrivatePeer[]
 }>
 
 export type Snapshot = Readonly<{
@@ -56,6 +59,7 @@ export type Snapshot = Readonly<{
   words: Int32Array
   ports: readonly SavedPort[]
   node: string | null
+  privatePeers?: readonly PrivatePeer[]
 }>
 
 export const snapshotPath = (directory: string): string => `${directory}/snapshot`
@@ -76,13 +80,13 @@ export class SnapshotWriter {
     return this.#fd >= 0 && this.#length <= this.#lengthMax
   }
 
-  replace({ node, origin, ports, words }: Snapshot): void {
+  replace({ node, origin, ports, privatePeers, words }: Snapshot): void {
     const fresh = `${this.#path}.new`
     this.close()
     this.#fd = openSync(fresh, 'w', 0o600)
     this.#length = HEADER_BYTES
     this.#checksum = 0
-    this.#write({ origin, detached: [], attached: ports, node }, words)
+    this.#write({ origin, detached: [], attached: ports, node, privatePeers }, words)
     this.#lengthMax = 2 * this.#length + LOG_SLACK_BYTES
     renameSync(fresh, this.#path)
   }

@@ -1,10 +1,12 @@
 // Where the tunnels of this node begin: an address of the underlay, the sockets that are bound to
 // it, and the packet workers that read from them. All three change together, or not at all.
+import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { closeTap, stopSharingTaps } from '../../../kernel/device/tap-device.ts'
 import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { wholeUpdate } from '../../../path/fib/editor.ts'
+import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import { Datapath } from './datapath.ts'
 import { type Entry, Journal, type OnWarning } from './journal.ts'
@@ -46,6 +48,7 @@ export class Tunnel {
   readonly #fail: (reason: unknown) => void
   readonly #spec: TunnelSpec
   #parts!: Parts
+  #privatePeers: readonly PrivatePeer[] = []
   #onProbes: (heard: HeardProbes) => void = () => {}
 
   private constructor(spec: TunnelSpec) {
@@ -74,6 +77,7 @@ export class Tunnel {
     const tunnel = new Tunnel(spec)
     await tunnel.#start(resumed.origin.underlay, { sockets, resumed, threads })
     const taps = { detached: [], closed: [], attached: [...resumed.ports] }
+    tunnel.setPrivatePeers(resumed.privatePeers ?? [])
     tunnel.datapath.publish(wholeUpdate(resumed.words), taps, tunnel.datapath.sealing.tunnels)
     tunnel.resumed = resumed
     tunnel.traffic.isResumed = true
@@ -102,10 +106,22 @@ export class Tunnel {
     return this.datapath.uringFault === null ? this.#spec.uring : { reads: false, writes: false }
   }
 
+  get privatePeers(): readonly PrivatePeer[] {
+    return this.#privatePeers
+  }
+
+  /** The workers get them at once, and the snapshot with the next update. Returns whether they have changed. */
+  setPrivatePeers(peers: readonly PrivatePeer[]): boolean {
+    if (isDeepStrictEqual(peers, this.#privatePeers)) return false
+    this.#privatePeers = peers
+    this.datapath.setPrivatePeers(peers)
+    return true
+  }
+
   /** Call it before the workers get the update, so that the snapshot is never behind them. */
   save(entry: Entry): void {
     this.#endResumption()
-    this.#parts.journal?.save(entry)
+    this.#parts.journal?.save(entry, this.#privatePeers)
   }
 
   /** From now on told of the probes of tunnels that come, wherever these begin. */
@@ -125,6 +141,7 @@ export class Tunnel {
     await this.stop()
     try {
       await this.#start(underlay, { sockets })
+      this.#privatePeers = []
       this.#endResumption()
     } catch (error) {
       this.#fail(error) // there is no way back

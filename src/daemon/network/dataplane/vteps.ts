@@ -28,7 +28,7 @@ export class Vteps {
     const { config, plane: { underlay }, state } = this.#parts
     const { address, port } = parseAddressPort(spec.address, config.underlay.port)
     const text = address.toString()
-    if (text === underlay.address) {
+    if (text === underlay.address || text === state.link?.dataAddress.advertised) {
       throw new ConflictError(`${text} is this node's own underlay address; specify the address of a remote VTEP`,
         { address: text })
     }

@@ -8,6 +8,7 @@ import { makeRandom } from '../../../base/prng.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
 import { PathProber } from '../../network/underlay/path-prober.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode, GossipMember } from './node.ts'
@@ -17,6 +18,7 @@ import { ClusterTunnels } from './tunnels.ts'
 import type { NodeView, PeerView, PingView } from './views.ts'
 
 type Cluster = Readonly<{ node: ClusterNode; records: ClusterRecords; isRemoved(nodeId: string): boolean }>
+  & Pick<ClusterLink, 'dataAddress'>
 
 export class PeerHealth {
   readonly tunnels: ClusterTunnels
@@ -30,6 +32,7 @@ export class PeerHealth {
     this.#cluster = cluster
     this.#paths = makeProber(host)
     this.tunnels = new ClusterTunnels(host, cluster.node, name)
+    this.tunnels.onSwitch = () => this.#followPaths()
   }
 
   start(): void {
@@ -39,15 +42,30 @@ export class PeerHealth {
 
   /** Members or node rows have changed. Only present nodes are probed, and of restarting ones only the path. */
   follow(): void {
-    const { node, records } = this.#cluster
-    const present = node.members()
-      .filter(member => member.id !== null && (isPresent(member) || records.restarting.has(member.id)))
-    this.#paths.setMembers(present.map(({ address, name }) => ({ name, address: address.host })))
-    this.tunnels.follow(present.flatMap(({ id, name }) => {
+    const { dataAddress, records } = this.#cluster
+    const ends = this.#present().flatMap(({ id, name }) => {
       const row = records.nodes.get(id!)
       return row === undefined || records.restarting.has(id!) ? []
-        : [{ name, address: row.address, port: row.port, meshPort: row.meshPort }]
-    }))
+        : [{ name, address: row.address, local: row.localAddress, port: row.port, meshPort: row.meshPort }]
+    })
+    // A node that is down may have the name of the one that replaced it, so it comes first.
+    const peers = [...records.nodes].toSorted(([, a], [, b]) => Number(b.hidden) - Number(a.hidden))
+      .map(([id, { name }]) => ({ name, ...records.dataAddresses.get(id)! }))
+    this.tunnels.follow(dataAddress, ends, peers)
+    this.#followPaths()
+  }
+
+  #present(): GossipMember[] {
+    const { node, records } = this.#cluster
+    return node.members()
+      .filter(member => member.id !== null && (isPresent(member) || records.restarting.has(member.id)))
+  }
+
+  /** The path MTU is measured where frames go. */
+  #followPaths(): void {
+    const { nodes } = this.#cluster.records
+    this.#paths.setMembers(this.#present().map(({ address, id, name }) =>
+      ({ name, address: this.tunnels.destinationOf(name, nodes.get(id!)?.address ?? address.host) })))
   }
 
   /** The underlay has another address, so all paths are new. */
@@ -96,7 +114,7 @@ export class PeerHealth {
     if (absent !== null) run.notes.push(`underlay latency not measured: ${absent}`)
     this.#paths.rise(name)
     const [underlay, mesh] = await Promise.all([
-      absent === null ? pingUnderlay(run, plane.underlay.address, address) : null,
+      absent === null ? pingUnderlay(run, plane.underlay.address, this.tunnels.destinationOf(name, address)) : null,
       pingMesh(run, () => this.#cluster.node.mesh.keepAliveOf(name)), this.tunnels.look(name),
     ])
     const tunnel = this.tunnels.view(name)

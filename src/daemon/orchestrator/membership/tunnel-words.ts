@@ -5,8 +5,10 @@ import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
 /** One end of a tunnel. */
 export type TunnelEnd = Readonly<{
   name: string
-  /** Its underlay address. */
+  /** Its advertised data path address. */
   address: string
+  /** The address that it binds, which is another one behind NAT. */
+  local?: string
   /** Where its frames arrive. */
   port: number
   meshPort: number
@@ -34,11 +36,16 @@ export function tunnelSentence({ from, source, to }: TunnelFault): string {
     ? `${title} is blocked, although port ${to.meshPort} is open. Tasks on these nodes cannot communicate. `
       + `Open the port on ${to.name}.`
     : `${title} arrives from ${source} instead of ${from.address}, so the frames are dropped. `
-      + `Disable source NAT for UDP ${to.port} on ${from.name} and along the path.`
+      + (isBehindNat(from) ? `Make the NAT translate ${from.local} to ${from.address} only.`
+        : `Disable source NAT for UDP ${to.port} on ${from.name} and along the path.`)
+}
+
+export function isBehindNat({ address, local = address }: TunnelEnd): boolean {
+  return local !== address
 }
 
 function faultsOf(from: TunnelEnd, to: TunnelEnd, way: TunnelView['out'], source: number): TunnelFault[] {
   if (way === 'closed') return [{ from, to, source: null }]
-  const isOther = way === 'open' && source !== 0 && formatIpv4(source) !== from.address
+  const isOther = way === 'open' && source !== 0 && ![from.address, from.local].includes(formatIpv4(source))
   return isOther ? [{ from, to, source: formatIpv4(source) }] : []
 }

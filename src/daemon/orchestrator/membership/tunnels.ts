@@ -5,10 +5,12 @@ import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Cancel } from '../../../base/clock.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { parseIpv4 } from '../../../base/text.ts'
+import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { type NatPeer, PrivatePaths } from '../../../cluster/path-probing/private-paths.ts'
 import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tunnel-message.ts'
 import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
 import type { HeardProbes, ProbesToSend } from '../../network/dataplane/packet-worker.ts'
+import type { AddressPair } from '../../store/records/addresses.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
 import { type TunnelEnd, type TunnelFault, tunnelFaults, tunnelSentence } from './tunnel-words.ts'
@@ -29,6 +31,8 @@ const ARRIVE_MS = 200
 type Waiting = Readonly<{ sinceMs: number; name: string | undefined; done: () => void }>
 
 export class ClusterTunnels {
+  /** Called when destinationOf() may have changed. */
+  onSwitch: () => void = () => {}
   readonly #host: ClusterHost
   readonly #node: ClusterNode
   readonly #name: string
@@ -36,7 +40,8 @@ export class ClusterTunnels {
   readonly #alarm: Alarm
   /** The other nodes by name, and the address from which they have been probed. */
   #ends = new Map<string, TunnelEnd>()
-  #ownAddress = ''
+  #ownAddress: AddressPair | null = null
+  #paths = new PrivatePaths()
   /** Faults that were logged, by name of the other node. */
   readonly #told = new Map<string, string>()
   readonly #waiting = new Set<Waiting>()
@@ -64,24 +69,43 @@ export class ClusterTunnels {
     this.#stopLooking = this.#host.clock.every(TRAFFIC_MS, () => this.#lookAtSilent())
   }
 
-  /** Probe the tunnels to these nodes. */
-  follow(ends: readonly TunnelEnd[]): void {
+  /** Probe the tunnels to `ends`. @param peers all nodes, also those that are down or restarting */
+  follow(own: AddressPair, ends: readonly TunnelEnd[], peers: readonly NatPeer[]): void {
     const before = this.#ends
-    const hasMoved = this.#ownAddress !== this.#own.address
-    this.#ownAddress = this.#own.address
+    const { advertised, local } = this.#ownAddress ?? own
+    const hasMoved = advertised !== own.advertised || local !== own.local
+    if (local !== own.local) this.#paths = new PrivatePaths()
+    const translated = peers.filter(peer => peer.local !== peer.advertised && peer.local !== own.local)
+    const isFirst = this.#ownAddress === null
+    const resumed = isFirst && translated.length > 0 ? this.#host.plane.tunnel.privatePeers : []
+    const switched = this.#paths.setPeers(translated, resumed.map(one =>
+      ({ ...one, advertised: formatIpv4(one.advertised), local: formatIpv4(one.local) })))
+    this.#ownAddress = own
+    this.#publishPaths()
     this.#ends = new Map(ends.map(end => [end.name, end]))
     for (const name of this.#told.keys()) if (!this.#ends.has(name)) this.#told.delete(name)
     this.#do(this.#probe.setPeers(this.#nowMs, [...this.#ends.keys()]))
-    for (const { address, name } of ends) {
-      const old = before.get(name)
-      if (old !== undefined && (hasMoved || old.address !== address)) this.#do(this.#probe.moved(this.#nowMs, name))
+    for (const end of ends) {
+      const old = before.get(end.name)
+      if (old === undefined) continue
+      if (hasMoved || old.address !== end.address || old.local !== end.local || switched.includes(end.name)) {
+        this.#do(this.#probe.moved(this.#nowMs, end.name))
+      }
     }
+  }
+
+  /** Where frames for this node are sent. */
+  destinationOf(name: string, advertised: string): string {
+    return this.#paths.usedFor(name) ?? advertised
   }
 
   /** A message has come by the mesh. */
   spoken(from: string | null, octets: Uint8Array): void {
     const message = decodeTunnel(octets)
-    if (message?.kind === 'word' && from !== null) this.#do(this.#probe.spoken(this.#nowMs, from, message))
+    if (message?.kind !== 'word' || from === null) return
+    if (message.heardEpoch === this.#node.epoch) this.#paths.confirmed(from, message.heardNumber)
+    this.#publishPaths()
+    this.#do(this.#probe.spoken(this.#nowMs, from, message))
   }
 
   /** null: that node is not here. */
@@ -156,7 +180,8 @@ export class ClusterTunnels {
 
   get #own(): TunnelEnd {
     const { config, plane: { underlay } } = this.#host
-    return { name: this.#name, address: underlay.address, port: config.underlay.port, meshPort: config.mesh.port }
+    return { name: this.#name, address: this.#ownAddress?.advertised ?? underlay.address, local: underlay.address,
+      port: config.underlay.port, meshPort: config.mesh.port }
   }
 
   /** What has come through the tunnel: strangers cannot seal, and get no answer. */
@@ -169,14 +194,29 @@ export class ClusterTunnels {
       this.#probe.counts.refused += 1
       return []
     })
-    this.#do(this.#probe.arrived(this.#nowMs, opened))
+    const effects = this.#probe.arrived(this.#nowMs, opened)
+    for (const effect of effects) {
+      if (effect.type !== 'change' || effect.direction !== 'in' || effect.way === 'unknown') continue
+      this.#paths.heard(effect.name, formatIpv4(this.#probe.view(effect.name)!.heardFrom))
+    }
+    this.#publishPaths() // before the confirmation, after which the peer sends frames from there
+    this.#do(effects)
+  }
+
+  #publishPaths(): void {
+    const peers = this.#paths.list().map(({ advertised, isUsed, local }) =>
+      ({ advertised: parseIpv4(advertised), local: parseIpv4(local), isUsed }))
+    if (this.#isClosed || this.#ownAddress === null) return
+    if (this.#host.plane.publisher.publishPrivatePeers(peers)) this.onSwitch()
   }
 
   #do(effects: readonly TunnelEffect[]): void {
     if (this.#isClosed) return
     for (const effect of effects) {
-      if (effect.type === 'probe') this.#send(effect.to, [effect.octets])
-      else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
+      if (effect.type === 'probe') {
+        this.#paths.sending(effect.to, effect.number, this.#probe.view(effect.to)?.out === 'closed')
+        this.#send(effect.to, [effect.octets])
+      } else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
       else if (effect.type === 'turn') void this.#takeTurn(effect)
     }
     for (const effect of effects) if (effect.type === 'change') this.#tell(effect.name)
@@ -191,7 +231,8 @@ export class ClusterTunnels {
     const end = this.#ends.get(to)
     if (end === undefined) return
     this.#flow += 1
-    this.#host.plane.tunnel.datapath.sendProbes({ address: parseIpv4(end.address), port: end.port, flow: this.#flow,
+    const address = parseIpv4(this.#paths.targetOf(to) ?? end.address)
+    this.#host.plane.tunnel.datapath.sendProbes({ address, port: end.port, flow: this.#flow,
       contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })
   }
 

@@ -7,7 +7,7 @@ import { OWN_TABLE } from '../../../network/egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../../network/host/filters.ts'
 import { fromNodes } from '../../../network/host/needs.ts'
 import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.ts'
-import { type Check, described, type DoctorParts, findingsOf } from '../check.ts'
+import { type Check, currentAddress, described, type DoctorParts, findingsOf } from '../check.ts'
 
 const NAME = 'arrival'
 /** A closed tunnel is probed each three seconds. */
@@ -24,7 +24,8 @@ export const arrival: Check = {
     const { device } = plane.underlay
     if (state.link !== null) await cluster.lookAtTunnels()
     const closedNow = (): TunnelFault[] => state.link === null ? [] : cluster.tunnelFaults()
-      .filter(({ from, source, to }) => source === null && to.address === plane.underlay.address && from !== to)
+      .filter(({ from, source, to }) => source === null && to.address === state.link?.dataAddress.advertised
+        && from !== to)
     const closed = closedNow()
     // Where nobody has probed it the rules tell, as far as they can be understood.
     if (closed.length === 0) {
@@ -44,7 +45,7 @@ export const arrival: Check = {
           + 'itself, change underlay.port on all nodes' }
       }
       const packet = { input: device, output: '', protocol: 'udp', port, sourcePort: null, state: 'new',
-        source: from.address, destination: plane.underlay.address } as const
+        source: currentAddress(parts, from.address), destination: plane.underlay.address } as const
       const drop = await whatDrops(filters, packet, fromNodes(device, 'udp', port))
         ?? await whatDrops(filters, { ...packet, state: 'untracked' }, fromNodes(device, 'udp', port))
       return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
@@ -65,12 +66,17 @@ export async function remainingFaults(before: readonly TunnelFault[], current: (
 }
 
 /** Of which of these addresses datagrams for the tunnel arrive at the device. @throws AbsentError it cannot be looked at */
-async function sourcesSeen({ clock, config, plane }: DoctorParts, addresses: readonly string[], signal: AbortSignal,
+async function sourcesSeen(parts: DoctorParts, addresses: readonly string[], signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
+  const { clock, config, plane } = parts
+  const advertised = new Map(addresses.map(address => [currentAddress(parts, address), address]))
   const seen = new Set<string>()
   const end = watchArrivals(plane.underlay.device,
     `udp dst port ${config.underlay.port} and dst host ${plane.underlay.address}`,
-    frame => void seen.add(formatIpv4(frame.getUint32(IP_SOURCE))))
+    frame => {
+      const source = formatIpv4(frame.getUint32(IP_SOURCE))
+      seen.add(advertised.get(source) ?? source)
+    })
   try {
     const endMs = clock.nowMs() + WITNESS_MS
     while (clock.nowMs() < endMs && !addresses.every(address => seen.has(address))) {

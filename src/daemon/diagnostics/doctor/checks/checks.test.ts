@@ -8,6 +8,7 @@ import { lossesOf } from './buffers.ts'
 import { endingSoon } from './certificate.ts'
 import { wrongClocks } from './clocks.ts'
 import { fullFlows } from './flows.ts'
+import { sourceProblem } from './gossip.ts'
 import { leftoverWords } from './leftovers.ts'
 import { silentServers } from './names.ts'
 import { downWords } from './nodes.ts'
@@ -131,4 +132,13 @@ test('what status complains of is found, and once', t => {
   t.regex(complaints({ ...status, faults: 2 })[0]!.mend, /^tapmesh fault rm --all/)
   t.is(complaints({ ...status, underlay: { ...status.underlay, fault: 'eth1 has none' },
     unsaved: [{ path: '/var/lib/tapmesh/state.db', error: 'disk full', since: at(9) }] }).length, 2)
+})
+
+test('gossip from another port or address is reported, but not from the local address', t => {
+  const peer = { name: 'b', state: 'alive', mesh: '203.0.113.2:7946', localMesh: '10.1.0.2:7946' } as const
+  const from = (source?: string) => sourceProblem({ ...peer, source }, 'a')
+  t.deepEqual([from(), from(peer.mesh), from(peer.localMesh)], [null, null, null])
+  t.like(from('203.0.113.2:40000'), { node: 'b → a', text: 'gossip arrives from 203.0.113.2:40000 instead of the '
+    + 'advertised 203.0.113.2:7946: NAT between the nodes changes ports' })
+  t.regex(from('203.0.113.9:7946')!.mend, /translate b to 203.0.113.2 only[^]*--advertise-addr 203.0.113.9$/)
 })

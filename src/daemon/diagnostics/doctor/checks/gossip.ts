@@ -1,7 +1,7 @@
-// Ways between nodes that are open in one direction only, as the keep-alives of the mesh find them.
+// Gossip that is blocked in one direction, or that arrives from another address or port than the advertised one.
 import { sleep } from '../../../../base/clock.ts'
 import type { PeerView } from '../../../orchestrator/membership/views.ts'
-import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
+import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'gossip'
 /** A machine that is busy is not heard for a moment. */
@@ -23,7 +23,9 @@ export const gossip: Check = {
     }
     for (const { name, status } of cluster.nodes()) if (status === 'Restarting') doubted.delete(name)
     const self = config.node.name
-    return findingsOf(NAME, parts, [...doubted].map(([peer, reason]) => {
+    const peers = new Map(cluster.peers().map(peer => [peer.name, peer]))
+    return findingsOf(NAME, parts, [...doubted].flatMap(([peer, reason]) => {
+      if (reason === 'translated') return sourceProblem(peers.get(peer), self) ?? []
       const [from, to] = reason === 'silent' ? [peer, self] : [self, peer]
       const port = config.mesh.port
       // Both ends say the same, so that it is told once.
@@ -34,6 +36,30 @@ export const gossip: Check = {
 }
 
 function doubtsOf(peers: readonly PeerView[]): Map<string, string> {
-  return new Map(peers.filter(({ doubtful, reason, state }) =>
-    doubtful && state === 'alive' && (reason === 'silent' || reason === 'deaf')).map(({ name, reason }) => [name, reason]))
+  return new Map(peers.flatMap((peer): [string, string][] => {
+    const { doubtful, name, reason, state } = peer
+    if (sourceProblem(peer, '') !== null) return [[name, 'translated']]
+    return doubtful && state === 'alive' && (reason === 'silent' || reason === 'deaf') ? [[name, reason]] : []
+  }))
+}
+
+type Peer = Pick<PeerView, 'name' | 'state' | 'mesh' | 'localMesh' | 'source'>
+
+export function sourceProblem(peer: Peer | undefined, self: string): Problem | null {
+  if (peer?.source === undefined || peer.state === 'left') return null
+  const { localMesh, mesh, name, source } = peer
+  if (source === mesh || source === localMesh) return null
+  const [host = '', port = ''] = mesh.split(':')
+  const [sourceHost = ''] = source.split(':')
+  const node = `${name} → ${self}`
+  const text = `gossip arrives from ${source} instead of the advertised ${mesh}`
+  return sourceHost === host ? {
+    node, text: `${text}: NAT between the nodes changes ports`,
+    mend: `use 1:1 NAT, or map port ${port} to itself in both directions, then flush the NAT's connection tracking`,
+  } : {
+    node, text: `${text}: NAT translates it to another address`,
+    mend: `make the NAT translate ${name} to ${host} only, then flush its connection tracking\n`
+      + `if ${sourceHost} is the right address, leave the cluster on ${name} and join with `
+      + `--advertise-addr ${sourceHost}`,
+  }
 }

@@ -11,22 +11,28 @@ type Answer = 'daemon' | 'refused' | 'silent'
 export const nodes: Check = {
   ...described(NAME),
   run: async (parts, signal) => {
-    const { cluster, plane } = parts
+    const { cluster } = parts
     if (parts.state.link === null) return IN_NO_CLUSTER
     // One that has fallen silent this moment is not called dead yet.
     const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
-    const asked = cluster.nodes().filter(({ id, status }) => status !== 'Ready' || silent.has(id))
-    const found = await Promise.all(asked.map(async ({ address, mesh, name, restartSecondsLeft, status }) => {
+    const all = cluster.nodes()
+    const asked = all.filter(({ id, status }) => status !== 'Ready' || silent.has(id))
+    const self = hostOf(all.find(node => node.self)?.mesh ?? parts.plane.underlay.address)
+    const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
+    const found = await Promise.all(asked.map(async ({ id, mesh: advertised, name, restartSecondsLeft, status }) => {
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
+      const mesh = local.get(id) ?? advertised
       const answer = await call(mesh, signal)
       return answer === 'daemon' && status === 'Ready' ? []
-        : [{ node: name, ...downWords(answer, { address, mesh, name, self: plane.underlay.address }) }]
+        : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }) }]
     }))
     return findingsOf(NAME, parts, found.flat())
   },
 }
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
+
+const hostOf = (place: string): string => place.split(':')[0]!
 
 function restartWords(name: string, seconds: number): Problem {
   return { text: `the daemon is restarting; its tasks are moved if it is not back in ${seconds} s`, severity: 'warning',

@@ -3,7 +3,7 @@
 import { readSysctl } from '../../../../kernel/device/sysctl.ts'
 import { links } from '../../../../kernel/netlink/link.ts'
 import { deviceTowards } from '../../../../kernel/netlink/route.ts'
-import { type Check, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
+import { type Check, currentAddress, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'return-way'
 const STRICT = 1
@@ -21,7 +21,8 @@ async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<
   if (state.link === null || !isStrict(device)) return []
   const names = new Map((await links(host)).map(({ index, name }) => [index, name]))
   const found: Problem[] = []
-  for (const { address, name, self } of cluster.nodes()) {
+  for (const { address: advertised, name, self } of cluster.nodes()) {
+    const address = currentAddress({ state }, advertised)
     const back = self ? null : await deviceTowards(host, address)
     const other = back === null ? undefined : names.get(back)
     if (other === undefined || other === device) continue

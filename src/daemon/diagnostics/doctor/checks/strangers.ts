@@ -1,7 +1,7 @@
 // Who sends frames of a network here and is no node of it: `unknown_vtep`. Of totals nothing is said, for
 // some are dropped while a node joins.
 import { sleep } from '../../../../base/clock.ts'
-import { type Check, described, findingsOf } from '../check.ts'
+import { type Check, currentAddress, described, findingsOf } from '../check.ts'
 
 const NAME = 'strangers'
 const WATCH_MS = 3000
@@ -26,7 +26,8 @@ export const strangers: Check = {
       stop()
     }
     const port = config.underlay.port
-    const nodes = new Set(state.link === null ? [] : cluster.nodes().map(({ address }) => address))
+    const nodes = new Set(state.link === null ? []
+      : cluster.nodes().flatMap(({ address }) => [address, currentAddress(parts, address)]))
     return findingsOf(NAME, parts, [...counts].filter(([address]) => address !== '' && !nodes.has(address))
       .map(([address, count]) => ({
         text: `unknown VTEP ${address} sends packets to UDP port ${port}: ${count} dropped in ${WATCH_MS / 1000} s`,

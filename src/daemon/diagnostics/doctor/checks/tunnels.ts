@@ -1,4 +1,5 @@
 // Ways between nodes by which no frame gets through, as the probes of the tunnels find them.
+import { isBehindNat } from '../../../orchestrator/membership/tunnel-words.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tunnels'
@@ -14,11 +15,14 @@ export const tunnels: Check = {
       node: `${from.name} → ${to.name}`,
       ...source === null ? {
         text: `UDP port ${to.port} is blocked (gossip port ${to.meshPort} is open): tasks cannot communicate`,
-        mend: `allow UDP port ${to.port} from ${from.name} on ${to.name}`,
+        mend: `allow UDP port ${to.port} from ${from.name} on ${to.name}`
+          + (isBehindNat(to) ? `, and forward it from ${to.address} to ${to.local} without changing the port` : ''),
       } : {
         text: `packets to UDP port ${to.port} are dropped because their source is ${source} `
           + `instead of ${from.address}`,
-        mend: `exempt UDP port ${to.port} from source NAT (masquerading) on ${from.name} and on routers along the path`,
+        mend: isBehindNat(from) ? `make the NAT translate ${from.local} to ${from.address} only, then flush its `
+          + 'connection tracking'
+          : `exempt UDP port ${to.port} from source NAT (masquerading) on ${from.name} and on routers along the path`,
       },
     })))
   },
