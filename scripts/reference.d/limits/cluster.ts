@@ -1,4 +1,6 @@
 // User-visible limits: cluster.
+import { REQUEST_TIMEOUT_MS, RESPONSE_BYTES_MAX } from '../../../src/api/kubernetes/api.ts'
+import { ABSENT_MS } from '../../../src/api/kubernetes/membership.ts'
 import { FAILURES_MAX, FAILURE_WINDOW_MS } from '../../../src/cluster/identity/join-authority.ts'
 import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
@@ -50,6 +52,9 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'Further attempts are rejected unchecked.'],
   ['Time for a manager to reach a joining node', duration(REACH_TIMEOUT_MS), 'Error that names the blocked direction.'],
   ['Wait of a join for a node name that is in use', duration(NAME_WAIT_MS), ERROR],
+  ['Time that a Kubernetes node is down and has no tapmesh pod', duration(ABSENT_MS), 'The node is removed.'],
+  ['Response of the Kubernetes API', `${duration(REQUEST_TIMEOUT_MS)}, ${bytes(RESPONSE_BYTES_MAX)}`,
+    'Logged and retried.'],
   ['Revoked nodes', `${count(REVOCATIONS_MAX)}, for ${duration(REVOCATION_MS)} each`,
     'The certificates closest to expiry become valid again; counter `joins.revocationsCut`.'],
   ['Time between key rotations (`timers.keyRotationGapSeconds`)', `at least ${duration(ROTATE_GAP_MS)}`, ERROR],

@@ -9,12 +9,14 @@ const COMPLETE: Row = ['__complete', 'Print completions for a command line',
   () => import('./completion/complete.ts')]
 /** bin/tapmesh-plugin asks it. */
 const PLUGIN: Row = ['_plugin', 'Handle a container engine plugin call', () => import('./host/plugin.ts')]
+const KUBERNETES: Row = ['_kubernetes', 'Run the agent of the Kubernetes DaemonSet',
+  () => import('../kubernetes/command.ts')]
 
 /** Runs one command line, and returns its exit code. */
 export async function runCommandLine(typed: string[]): Promise<number> {
   const words = withoutDockerWords(typed)
   let asked: Command | null = null
-  const program = makeProgram({ more: [COMPLETE, PLUGIN], onAsked: command => (asked = command) })
+  const program = makeProgram({ more: [COMPLETE, PLUGIN, KUBERNETES], onAsked: command => (asked = command) })
   try {
     // "help X" is "X --help": the hook that loads a command does not run for commander's own help.
     const helpFirst = words[0] === 'help' ? [...words.slice(1), '--help'] : words

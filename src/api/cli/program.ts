@@ -147,7 +147,7 @@ const SECTIONS: readonly (readonly [heading: string, rows: readonly Row[]])[] = 
 ]
 
 /** These commands do not call a daemon. All others get --socket. */
-const WITHOUT_DAEMON = ['daemon', 'whoami', 'completion', 'stack config', '__complete', '_plugin']
+const WITHOUT_DAEMON = ['daemon', 'whoami', 'completion', 'stack config', '__complete', '_plugin', '_kubernetes']
 
 const FOOTER = `
 Refer to an object by its name, its ID, or a unique prefix of its ID.

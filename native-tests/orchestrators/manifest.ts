@@ -1,0 +1,111 @@
+// Installs packaging/kubernetes/tapmesh.yaml on a cluster whose nodes run no daemon, and checks its life cycle.
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { exec } from '../../src/base/exec.ts'
+import { ROOT } from '../harness/lab.ts'
+import { DEADLINE_MS } from '../harness/wait.ts'
+import { isReady, type Pod, type Status } from './kubernetes-api.ts'
+import { HOME } from './kubernetes-config.ts'
+import type { Kubernetes } from './kubernetes.ts'
+
+const MANIFEST = join(ROOT, 'packaging', 'kubernetes', 'tapmesh.yaml')
+const AGENTS = '/api/v1/namespaces/tapmesh/pods'
+const DAEMON_SET = '/apis/apps/v1/namespaces/tapmesh/daemonsets/tapmesh'
+const SETTINGS = '{timers: {failureDetectionMultiplier: 20, restartSeconds: 600}}'
+
+type Agent = Pod & { spec: { containers: { env: { name: string; value?: string }[] }[] } }
+
+/** Builds the image's files in a temporary directory, which installManifest removes. It needs no cluster. */
+export async function buildImage(): Promise<string> {
+  const root = mkdtempSync(join(tmpdir(), 'tapmesh-image-'))
+  process.once('exit', () => rmSync(root, { recursive: true, force: true }))
+  const { code, stderr } = await exec(['env', '-u', 'NODE_OPTIONS', join(import.meta.dirname, 'manifest-image.sh'),
+    root, process.execPath, process.arch], 5 * DEADLINE_MS)
+  if (code !== 0) throw new Error(`cannot build the image: ${stderr}`)
+  return root
+}
+
+/** Returns when all nodes are ready. @param image from buildImage() */
+export async function installManifest(k8s: Kubernetes, image: string): Promise<void> {
+  const { lab } = k8s
+  await Promise.all(lab.nodes.map(node =>
+    k8s.importImage(node, 'localhost/tapmesh:latest', image, { Env: ['PATH=/usr/sbin:/usr/bin:/sbin:/bin'] })))
+  rmSync(image, { recursive: true })
+  writeFileSync(lab.path('node1', `${HOME}/tapmesh.yaml`),
+    readFileSync(MANIFEST, 'utf8').replace(/(name: TAPMESH_SETTINGS\n +value: )""/, `$1"${SETTINGS}"`))
+  await k8s.kubectl('apply', '-f', `${HOME}/tapmesh.yaml`)
+  await untilAgents(k8s, () => true)
+  await k8s.until('all nodes are ready', async () =>
+    (await k8s.api.list<{ status: Status }>('/api/v1/nodes')).every(isReady))
+}
+
+export async function checkInstallation(t: Test, k8s: Kubernetes): Promise<void> {
+  const { lab } = k8s
+  const { token } = await lab.client('node1').joinToken('manager')
+  const { id } = (await lab.client('node1').cluster())!
+  for (const node of lab.nodes) {
+    t.match(await lab.client(node).cluster(), { id, role: 'manager' }, `${node} is a manager of the one cluster`)
+    t.equal((await lab.client(node).network('pods')).subnet, '10.244.0.0/16')
+    const log = await agentLog(k8s, node)
+    t.ok(log.includes('API ready') && !log.includes(token), 'its log has no join token')
+  }
+}
+
+/** Each new daemon takes over from a standby, so forwarding never stops. */
+export async function checkRollingUpdate(t: Test, k8s: Kubernetes): Promise<void> {
+  const before = await otherContainers(k8s)
+  await setVariable(k8s, 'REVISION', '2')
+  for (const node of k8s.lab.nodes) {
+    t.match(await agentLog(k8s, node), /"from":"standby".*"forwarding resumed"/, `${node} kept forwarding`)
+  }
+  t.same(await otherContainers(k8s), before, 'no other pod was restarted')
+}
+
+export async function checkPodReplacement(t: Test, k8s: Kubernetes, node = 'node2'): Promise<void> {
+  const client = k8s.lab.client(node)
+  const state = async () => ({ nodeId: (await client.cluster())!.nodeId, containers: await otherContainers(k8s),
+    addresses: (await client.tasks()).flatMap(({ endpoints }) => endpoints.map(({ address }) => address)).sort() })
+  const before = await state()
+  const { name } = (await agentOn(k8s, node)).metadata
+  await k8s.api.call('DELETE', `${AGENTS}/${name}`)
+  await untilAgents(k8s, ({ metadata }) => metadata.name !== name)
+  t.same(await state(), before, 'the node keeps its identity and its pods')
+}
+
+/** It must be the last check. */
+export async function checkUninstallation(t: Test, k8s: Kubernetes): Promise<void> {
+  await setVariable(k8s, 'TAPMESH_UNINSTALL', 'true')
+  for (const node of k8s.lab.nodes) {
+    const left = await k8s.lab.sh(node, `find /etc/cni/net.d /var/lib/tapmesh -mindepth 1; ls /opt/cni/bin /run/netns
+      ip -brief link; nft list tables`)
+    t.same(left.split('\n').filter(line => /tapmesh|^tm/.test(line)), [], `nothing is left on ${node}`)
+  }
+}
+
+async function setVariable(k8s: Kubernetes, name: string, value: string): Promise<void> {
+  await k8s.api.call('PATCH', DAEMON_SET,
+    { spec: { template: { spec: { containers: [{ name: 'tapmesh', env: [{ name, value }] }] } } } })
+  await untilAgents(k8s, ({ spec }) => spec.containers[0]!.env.some(one => one.name === name && one.value === value))
+}
+
+async function untilAgents(k8s: Kubernetes, isWanted: (agent: Agent) => boolean): Promise<void> {
+  await k8s.until('each node has one ready tapmesh pod', async () => {
+    const agents = await k8s.api.list<Agent>(AGENTS)
+    return agents.length === k8s.lab.nodes.length && agents.every(agent => isWanted(agent) && isReady(agent))
+  })
+}
+
+async function agentOn(k8s: Kubernetes, node: string): Promise<Agent> {
+  return (await k8s.api.list<Agent>(AGENTS)).find(({ spec }) => spec.nodeName === node)!
+}
+
+async function agentLog(k8s: Kubernetes, node: string): Promise<string> {
+  return k8s.lab.sh(node, `cat /var/log/pods/tapmesh_${(await agentOn(k8s, node)).metadata.name}_*/tapmesh/*.log`)
+}
+
+async function otherContainers(k8s: Kubernetes): Promise<unknown[]> {
+  return (await k8s.api.list<Pod>('/api/v1/pods')).filter(({ metadata }) => metadata.namespace !== 'tapmesh')
+    .map(({ status }) => [status.podIP, status.containerStatuses?.map(one => [one.containerID, one.restartCount])])
+}

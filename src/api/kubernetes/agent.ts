@@ -1,0 +1,151 @@
+// The main process of the DaemonSet's pod: runs the daemon, joins the cluster and installs the CNI plugin.
+import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { type Clock, sleep } from '../../base/clock.ts'
+import { ConflictError, messageOf } from '../../base/errors.ts'
+import { exec } from '../../base/exec.ts'
+import type { Log } from '../../base/log.ts'
+import { type Client, makeClient } from '../client.ts'
+import { connectKubernetes, KubernetesError } from './api.ts'
+import { Membership, POD_NETWORK } from './membership.ts'
+import type { AgentOptions } from './options.ts'
+import { copyProgram } from './program.ts'
+import { takeTurns } from './turns.ts'
+
+/** The manifest mounts these three from the host, at the same paths. */
+const RUN = '/run/tapmesh'
+const STATE = '/var/lib/tapmesh'
+const CACHE = '/var/cache/tapmesh'
+const SOCKET = `${RUN}/tapmesh.sock`
+const CONFIG = `${RUN}/kubernetes.yaml`
+/** For the readiness probe. It is not on the host. */
+const READY = '/run/tapmesh-ready'
+
+const START_POLL_MS = 100
+const RETRY_MS_MIN = 250
+const RETRY_MS_MAX = 10_000
+const RECONCILE_MS = 30_000
+const COMMAND_TIMEOUT_MS = 120_000
+
+type Parts = Readonly<{ options: AgentOptions; clock: Clock; log: Log; client: Client }>
+
+/** Returns after `stop` aborts. @throws if the daemon cannot start */
+export async function runAgent(options: AgentOptions, clock: Clock, log: Log, stop: AbortSignal): Promise<void> {
+  const parts = { options, clock, log, client: makeClient({ socketPath: SOCKET }) }
+  await takeTurns(RUN, clock, stop, async signal => {
+    if (await responds(parts.client)) {
+      throw new ConflictError('another tapmesh daemon is running on this node; run `systemctl disable --now tapmesh` '
+        + 'there, or use `tapmesh cni install` instead of the DaemonSet')
+    }
+    chmodSync(STATE, 0o700)
+    writeFileSync(CONFIG, options.configText)
+    if (options.uninstall) return uninstall(parts, signal)
+    // SIGUSR2 makes the other nodes wait for this one, and keeps the forwarding state for the next daemon.
+    while (!signal.aborted) await withDaemon(parts, signal, 'SIGUSR2', running => maintain(parts, running))
+    if (!stop.aborted) log.info('daemon handed over to a newer pod')
+  })
+}
+
+/** Starts a daemon, runs `work` while it responds, and stops it. */
+async function withDaemon({ client, clock, log }: Parts, signal: AbortSignal, stopSignal: NodeJS.Signals,
+  work: (running: AbortSignal) => Promise<void>): Promise<void> {
+  const daemon: ChildProcess = spawn(process.execPath, [...ownArguments(), 'daemon', '--config', CONFIG],
+    { stdio: ['ignore', 'inherit', 'inherit'] })
+  const ending = new AbortController()
+  const exited = once(daemon, 'exit').finally(() => ending.abort())
+  const running = AbortSignal.any([signal, ending.signal])
+  running.addEventListener('abort', () => daemon.kill(stopSignal))
+  let hasStarted = false
+  try {
+    while (!running.aborted && !(hasStarted = await responds(client))) await sleep(clock, START_POLL_MS, running)
+    if (hasStarted) await work(running)
+  } finally {
+    const hasFailed = ending.signal.aborted && !signal.aborted
+    ending.abort()
+    const [code, killedBy] = await exited as [number | null, string | null]
+    if (hasFailed) {
+      setReady(false)
+      log.error({ code, signal: killedBy }, 'daemon exited')
+    }
+  }
+  if (!hasStarted && !signal.aborted) throw new ConflictError('the daemon failed to start; see its messages above')
+}
+
+async function maintain({ client, clock, log, options }: Parts, signal: AbortSignal): Promise<void> {
+  const kubernetes = connectKubernetes(options.server, signal)
+  const membership = new Membership({ client, clock, kubernetes, log }, options)
+  let isInstalled = false
+  let retryMs = RETRY_MS_MIN
+  let reported = ''
+  while (!signal.aborted) {
+    try {
+      if (await membership.reconcile() && !signal.aborted) {
+        if (!isInstalled) await install(options, log)
+        isInstalled = true
+        setReady(true)
+        reported = ''
+        retryMs = RETRY_MS_MIN
+        await sleep(clock, RECONCILE_MS, signal)
+        continue
+      }
+    } catch (error) {
+      if (signal.aborted) return
+      // The pod network does not depend on the API server.
+      if (!(error instanceof KubernetesError)) {
+        isInstalled = false
+        setReady(false)
+      }
+      if (messageOf(error) !== reported) log.warn({ reason: messageOf(error) }, 'node setup failed; will retry')
+      reported = messageOf(error)
+    }
+    await sleep(clock, retryMs, signal)
+    retryMs = Math.min(2 * retryMs, RETRY_MS_MAX)
+  }
+}
+
+async function install({ subnet }: AgentOptions, log: Log): Promise<void> {
+  const copy = await copyProgram(fileURLToPath(new URL('../../../', import.meta.url)), `${STATE}/program`)
+  await tapmesh(log, 'cni', 'install', '--network', POD_NETWORK, '--subnet', subnet,
+    '--plugin', `${copy}/bin/tapmesh-plugin`)
+}
+
+/** Then waits, because a DaemonSet restarts a container that exits. */
+async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
+  const { client, log } = parts
+  await withDaemon(parts, signal, 'SIGTERM', async () => {
+    await tapmesh(log, 'cni', 'uninstall', '--force')
+    if (await client.cluster() !== null) await client.leaveCluster(true)
+  })
+  if (signal.aborted) return
+  // Each fails if its object does not exist.
+  await exec(['nft', 'delete', 'table', 'ip', 'tapmesh'], COMMAND_TIMEOUT_MS)
+  await exec(['nft', 'delete', 'table', 'ip', 'tapmesh_host'], COMMAND_TIMEOUT_MS)
+  await exec(['ip', 'link', 'delete', 'tapmesh_gw'], COMMAND_TIMEOUT_MS)
+  for (const directory of [STATE, CACHE, RUN]) {
+    for (const name of readdirSync(directory)) {
+      if (!name.endsWith('agent.lock')) rmSync(join(directory, name), { recursive: true, force: true })
+    }
+  }
+  log.info('tapmesh is uninstalled from this node')
+  setReady(true)
+  while (!signal.aborted) await sleep(parts.clock, RECONCILE_MS, signal)
+}
+
+async function tapmesh(log: Log, ...words: string[]): Promise<void> {
+  const { code, stderr, stdout } =
+    await exec([process.execPath, ...ownArguments(), '--socket', SOCKET, ...words], COMMAND_TIMEOUT_MS)
+  if (code !== 0) throw new ConflictError(stderr.trim())
+  log[stderr === '' ? 'info' : 'warn']({ output: (stdout + stderr).trim() }, 'CNI configuration updated')
+}
+
+const ownArguments = (): string[] => [...process.execArgv, process.argv[1]!]
+
+const responds = (client: Client): Promise<boolean> => client.cluster().then(() => true, () => false)
+
+function setReady(isReady: boolean): void {
+  if (isReady) writeFileSync(READY, '')
+  else rmSync(READY, { force: true })
+}

@@ -1,0 +1,112 @@
+// The requests that the agent makes to the Kubernetes API server, all within its own namespace.
+import { readFileSync } from 'node:fs'
+import { request } from 'node:https'
+import { z } from 'zod'
+import { messageOf, TapmeshError } from '../../base/errors.ts'
+
+export const REQUEST_TIMEOUT_MS = 30_000
+export const RESPONSE_BYTES_MAX = 128 << 20
+const SECRET = 'tapmesh'
+const POD_SELECTOR = 'app.kubernetes.io/name=tapmesh'
+const CONFLICT = 409
+
+const memberShape = z.object({ name: z.string(), address: z.string() })
+const recordShape = z.object({ id: z.string(), token: z.string(), members: z.array(memberShape) })
+const secretShape = z.object({
+  metadata: z.object({ resourceVersion: z.string() }),
+  data: z.object({ cluster: z.string().optional() }).nullish(),
+})
+const podsShape = z.object({ items: z.array(z.object({ spec: z.object({ nodeName: z.string().optional() }) })) })
+
+/** The tapmesh cluster that all nodes must be in, with its manager token. */
+export type ClusterRecord = z.output<typeof recordShape>
+
+export type Kubernetes = Readonly<{
+  /** `record` is null until a node has published its cluster. */
+  read(): Promise<{ record: ClusterRecord | null; version: string }>
+  /** @returns false if the Secret has changed since `version` was read */
+  write(record: ClusterRecord | null, version: string): Promise<boolean>
+  /** The nodes that have a pod of the DaemonSet, running or not. */
+  nodeNames(): Promise<string[]>
+}>
+
+export type ApiServer = Readonly<{
+  host: string
+  port: number
+  /** The directory with the service account's `token`, `ca.crt` and `namespace`. */
+  account: string
+}>
+
+export class KubernetesError extends TapmeshError {
+  constructor(message: string, status?: number) {
+    super('TM_KUBERNETES', message, { status })
+  }
+}
+
+export function connectKubernetes(server: ApiServer, signal: AbortSignal): Kubernetes {
+  return {
+    async read() {
+      const { data, metadata } = parse(secretShape, await call(server, signal, `secrets/${SECRET}`))
+      const text = Buffer.from(data?.cluster ?? '', 'base64').toString()
+      const record = text === '' ? null : parse(recordShape, text, `the key "cluster" of Secret ${SECRET}`,
+        'delete the Secret and apply the manifest again')
+      return { record, version: metadata.resourceVersion }
+    },
+    async write(record, version) {
+      const cluster = record && Buffer.from(JSON.stringify(record)).toString('base64')
+      try {
+        await call(server, signal, `secrets/${SECRET}`, { metadata: { resourceVersion: version }, data: { cluster } })
+        return true
+      } catch (error) {
+        if (error instanceof KubernetesError && error.facts['status'] === CONFLICT) return false
+        throw error
+      }
+    },
+    async nodeNames() {
+      const text = await call(server, signal, `pods?labelSelector=${encodeURIComponent(POD_SELECTOR)}`)
+      return parse(podsShape, text).items.flatMap(({ spec }) => spec.nodeName ?? [])
+    },
+  }
+}
+
+/** The parser's own messages would quote the text, which contains the join token. */
+function parse<T>(shape: z.ZodType<T>, text: string, what = 'the response',
+  fix = 'check KUBERNETES_SERVICE_HOST'): T {
+  try {
+    return shape.parse(JSON.parse(text))
+  } catch {
+    throw new KubernetesError(`Kubernetes API: ${what} is not valid; ${fix}`)
+  }
+}
+
+/** A GET, or a merge patch. */
+async function call({ account, host, port }: ApiServer, signal: AbortSignal, resource: string, patch?: object,
+): Promise<string> {
+  // The kubelet replaces the token before it expires.
+  const read = (name: string): string => readFileSync(`${account}/${name}`, 'utf8').trim()
+  const method = patch === undefined ? 'GET' : 'PATCH'
+  const timeout = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
+  const { status, text } = await new Promise<{ status: number; text: string }>((resolve, reject) => {
+    const sent = request({
+      host, port, method, path: `/api/v1/namespaces/${read('namespace')}/${resource}`, ca: read('ca.crt'), agent: false,
+      headers: { authorization: `Bearer ${read('token')}`, 'content-type': 'application/merge-patch+json' },
+      signal: AbortSignal.any([signal, timeout]),
+    }, response => {
+      const parts: Buffer[] = []
+      let lengthBytes = 0
+      response.on('error', reject).on('data', (part: Buffer) => {
+        lengthBytes += part.length
+        if (lengthBytes <= RESPONSE_BYTES_MAX) parts.push(part)
+        else sent.destroy(new Error(`the response exceeds ${RESPONSE_BYTES_MAX} bytes`))
+      }).on('end', () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() }))
+    })
+    sent.on('error', reject).end(patch && JSON.stringify(patch))
+  }).catch((error: unknown) => {
+    throw new KubernetesError(`cannot reach the Kubernetes API server at ${host}:${port}: `
+      + `${timeout.aborted ? 'timed out' : messageOf(error)}; check that kube-proxy runs on this node, or set `
+      + 'KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT in the DaemonSet')
+  })
+  if (status === 200) return text
+  throw new KubernetesError(`Kubernetes API: ${method} ${resource} failed with status ${status}`
+    + (status === 403 || status === 404 ? '; apply the manifest again to restore its Role and Secret' : ''), status)
+}

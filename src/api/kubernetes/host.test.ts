@@ -1,0 +1,77 @@
+// The agent's options, its copy of the program, and its turns with other pods.
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { once } from 'node:events'
+import test, { type ExecutionContext } from 'ava'
+import { systemClock } from '../../base/clock.ts'
+import { until } from '../../base/until.test-kit.ts'
+import { parseConfig } from '../../daemon/common/config.ts'
+import { readOptions } from './options.ts'
+import { copyProgram } from './program.ts'
+import { takeTurns } from './turns.ts'
+
+const ENV = { NODE_NAME: 'a', NODE_IP: '192.0.2.1', TAPMESH_SUBNET: '10.244.0.0/16',
+  KUBERNETES_SERVICE_HOST: '192.0.2.2', KUBERNETES_SERVICE_PORT: '443' }
+const configOf = (env: object) => parseConfig(readOptions({ ...ENV, ...env }).configText, 'test')
+
+function temporary(t: ExecutionContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-agent-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+test('the daemon gets the name and IP of the node, unless the settings name a device', t => {
+  t.like(configOf({ TAPMESH_SETTINGS: 'underlay: {port: 4790}' }),
+    { node: { name: 'a' }, underlay: { address: '192.0.2.1', port: 4790 } })
+  t.like(configOf({ NODE_IP: 'fd00::1', TAPMESH_SETTINGS: 'underlay: {device: eth1}' }).underlay,
+    { address: undefined, device: 'eth1' })
+  const [one, other] = ['1', '2'].map(end => configOf({ NODE_NAME: 'n'.repeat(200) + end }).node.name)
+  t.not(one, other)
+})
+
+test('an invalid option is named', t => {
+  const cases = [['NODE_NAME', ''], ['TAPMESH_SUBNET', '10.244.0.1/16'], ['TAPMESH_ENCRYPTED', 'yes'],
+    ['TAPMESH_SETTINGS', '{'], ['TAPMESH_SETTINGS', 'plane: {workers: 0}'], ['TAPMESH_SETTINGS', 'paths: {run: /x}']]
+  for (const [name, value] of cases) t.throws(() => configOf({ [name!]: value }), { message: new RegExp(`^${name}`) })
+  t.throws(() => configOf({ NODE_IP: 'fd00::1' }), { message: /not an IPv4 address; set underlay.device/ })
+})
+
+test('a damaged copy of the program is repaired, and an upgrade keeps only the previous one', async t => {
+  const [source, host] = [temporary(t), temporary(t)]
+  const copyOf = async (version: number) => {
+    writeFileSync(join(source, 'main'), String(version))
+    const copy = await copyProgram(source, host)
+    utimesSync(copy, version, version)
+    return copy
+  }
+  const first = await copyOf(1)
+  writeFileSync(join(first, 'main'), '')
+  mkdirSync(join(host, 'interrupted.partial'))
+  t.is(await copyOf(1), first)
+  t.is(readFileSync(join(first, 'main'), 'utf8'), '1')
+  const copies = [join(host, 'interrupted.partial'), first, await copyOf(2), await copyOf(3)]
+  t.deepEqual(copies.map(existsSync), [false, false, true, true])
+})
+
+test('a new pod takes over, and the old one resumes if it exits', async t => {
+  const directory = temporary(t)
+  const events: string[] = []
+  const start = (name: string) => {
+    const stop = new AbortController()
+    const ended = takeTurns(directory, systemClock, stop.signal, async signal => {
+      events.push(`+${name}`)
+      await once(signal, 'abort')
+      events.push(`-${name}`)
+    })
+    return () => (stop.abort(), ended)
+  }
+  const stopOld = start('old')
+  await until(() => events.length >= 1, 'the old pod')
+  const stopNew = start('new')
+  await until(() => events.length >= 3, 'the new pod')
+  await stopNew()
+  await until(() => events.length >= 5, 'the old pod again')
+  await stopOld()
+  t.deepEqual(events, ['+old', '-old', '+new', '-new', '+old', '-old'])
+})
