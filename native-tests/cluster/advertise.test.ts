@@ -23,7 +23,7 @@ lab.test('without a configured underlay it is that of the default route', async 
 })
 
 lab.test('what this machine does not have is refused, and nothing is moved', async t => {
-  for (const wanted of ['eth9', '192.168.56.99', 'lo0']) {
+  for (const wanted of ['eth9', '224.0.0.1', 'lo0']) {
     const answer = await lab.run('node1', 'tapmesh', 'init', '--advertise-addr', wanted)
     t.equal(answer.code, 2, wanted)
     t.match(answer.stderr, new RegExp(`^tapmesh: invalid --advertise-addr ${wanted}: must be an IPv4 address`))

@@ -172,7 +172,8 @@ export function makeClient(options: ClientOptions = {}) {
 
     /** null: this node is in no cluster. */
     cluster: (): Promise<ClusterView | null> => call('cluster'),
-    initCluster: (body: ClusterInit): Promise<{ cluster: ClusterView; worker: TokenView }> => call('initCluster', body),
+    initCluster: (body: ClusterInit): Promise<{ cluster: ClusterView; worker: TokenView; notices?: string[] }> =>
+      call('initCluster', body),
     joinCluster: (body: ClusterJoin): Promise<JoinedView> => call('joinCluster', body, { timeoutMs: JOIN_TIMEOUT_MS }),
     leaveCluster: (force = false) => call('leaveCluster', { force }),
     joinToken: (role: NodeRole): Promise<TokenView> => call('joinToken', role),

@@ -139,6 +139,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       const goBack = await advertise(base, tasks, host, wanted)
       return () => changes.run(goBack)
     },
+    devices: () => addressedDevices(host),
     addresses: async () => hostAddresses(await addressedDevices(host)),
   })
 

@@ -6,6 +6,7 @@ import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
 import { REACH_TIMEOUT_MS } from '../../../src/cluster/identity/reach.ts'
 import { BLOCKS_MAX } from '../../../src/cluster/leases/share.ts'
+import { LOCAL_PATHS_MAX } from '../../../src/cluster/mesh/local-paths.ts'
 import { HELD_OCTETS_MAX, HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX } from '../../../src/cluster/mesh/transport.ts'
 import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
@@ -24,6 +25,7 @@ import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
 export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Gossip members, including departed ones', count(MEMBERS_MAX),
     'New members are ignored; counter `swim.membersFull`.'],
+  ['Nodes behind NAT whose local address is probed', count(LOCAL_PATHS_MAX), 'Others are reached through NAT.'],
   ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
   ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
     'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],

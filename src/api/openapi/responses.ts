@@ -1,6 +1,6 @@
 // Every response shape, under the name by which the route table refers to it. The daemon does not load this file.
 import { z } from 'zod'
-import { clusterShape, tokenShape } from '../../daemon/orchestrator/membership/views.ts'
+import { clusterShape, notices, tokenShape } from '../../daemon/orchestrator/membership/views.ts'
 import { changedShape, problemShape } from '../../daemon/orchestrator/services/views.ts'
 
 export * from '../../daemon/diagnostics/doctor/views.ts'
@@ -22,6 +22,6 @@ export * from '../../daemon/runtime/volumes/views.ts'
 
 export const string = z.string()
 export const clusterOrNull = clusterShape.nullable()
-export const newCluster = z.strictObject({ cluster: clusterShape, worker: tokenShape })
+export const newCluster = z.strictObject({ cluster: clusterShape, worker: tokenShape, notices })
 export const serviceProblems = z.strictObject({ problems: z.array(problemShape) })
 export const serviceRemoved = z.strictObject({ pending: changedShape.shape.pending })

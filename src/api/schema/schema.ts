@@ -193,11 +193,15 @@ export const taskLogs = z.strictObject({
 
 /** As the daemon finds out. */
 const place = text.min(1).max(255)
-const advertise = place.optional()
-  .describe('Address or interface advertised to other nodes; default: the underlay address')
+const addresses = {
+  advertise: place.optional()
+    .describe('Address or interface advertised to other nodes, or a 1:1 NAT address; default: the underlay address'),
+  listen: place.optional().describe('Local address or interface for gossip'),
+  dataPath: place.optional().describe('Address or interface for VXLAN; default: that of gossip'),
+}
 /** POST /v1/cluster/init */
 export const clusterInit = z.strictObject({
-  advertise,
+  ...addresses,
   name: name.optional().describe('Cluster name'),
   insecure: z.boolean().default(false).describe('Leave gossip unencrypted, for debugging'),
 })
@@ -208,7 +212,7 @@ export const clusterJoin = z.strictObject({
   token: text.min(1),
   seeds: z.array(place).min(1, 'specify the address of at least one cluster node').max(16)
     .describe('Nodes to contact, such as "192.168.56.11" or "192.168.56.11:7946"'),
-  advertise,
+  ...addresses,
 })
 export type ClusterJoin = z.input<typeof clusterJoin>
 

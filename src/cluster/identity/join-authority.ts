@@ -13,7 +13,7 @@ import type { Identity } from './identity.ts'
 import { proofOctets } from './join-answers.ts'
 import { encodeRing } from './keyring.ts'
 import type { Member, Role } from './member.ts'
-import type { Reached, ReachRequest } from './reach.ts'
+import type { ReachRequest } from './reach.ts'
 import { roleOfSecret, SECRET_OCTETS } from './token.ts'
 
 /** When one that finds its name taken may ask again. */
@@ -55,7 +55,7 @@ export type JoinAuthorityOptions = Readonly<{
   objection: (candidate: Candidate) => Objection | null | Promise<Objection | null>
   isRemoved: (nodeId: string) => boolean
   /** Call a newcomer back where it says that it is. */
-  reach: (request: ReachRequest) => Promise<Reached>
+  reach: (request: ReachRequest, source: string) => Promise<Response<'reach'>>
   onCertified: (candidate: Candidate) => void
 }>
 
@@ -72,7 +72,7 @@ export class JoinAuthority {
     // Only the holder of a token can make this node connect somewhere.
     handlers.register('reach', (request, { source }) => {
       const role = this.#roleOf(request.secret, source)
-      return isRefused(role) ? role : options.reach(request)
+      return isRefused(role) ? role : options.reach(request, source)
     })
   }
 

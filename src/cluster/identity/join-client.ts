@@ -12,7 +12,7 @@ import { formatBase36 } from './base36.ts'
 import { isPairOf, makeKeyPair, tryPrivateKey, type KeyPair } from './certificates.ts'
 import { checkMember, type Identity } from './identity.ts'
 import { certificateIn, keyRequest, keysIn } from './join-answers.ts'
-import { beReached, type ReachOptions } from './join-reach.ts'
+import { beReached, NOTHING_FOUND, type ReachOptions, type ReachResult } from './join-reach.ts'
 import { parseToken, type JoinToken } from './token.ts'
 
 /** Managers that are called after a worker has named them. */
@@ -25,7 +25,7 @@ export type JoinOptions = Readonly<{
   /** As it was printed. */
   token: string
   nodeName: string
-  /** Underlay address of this node, IPv4, and the port of its mesh. */
+  /** The advertised gossip address of this node, IPv4, and its port. */
   address: string
   port: number
   version: string
@@ -40,7 +40,7 @@ export type JoinOptions = Readonly<{
   signal?: AbortSignal
 }>
 
-export type Joined = Readonly<{
+export type Joined = ReachResult & Readonly<{
   identity: Identity
   /** Members to meet first. */
   seeds: readonly MeshAddress[]
@@ -105,13 +105,14 @@ async function enterAt(
   options: JoinOptions, token: JoinToken, keys: KeyPair, target: Target,
 ): Promise<Joined | Refused | SentOn> {
   const { reach } = options
+  let found = NOTHING_FOUND
   const sentOn = reach === undefined ? null : await callAt(options, target, token, async line => {
     if (line.peer.role !== 'manager') return sentOnBy(line)
-    await beReached(options, reach, formatBase36(token.secret), line)
+    found = await beReached({ ...options, target }, reach, formatBase36(token.secret), line)
     return null
   })
   return sentOn ?? await callAt(options, target, token, async line =>
-    line.peer.role === 'manager' ? await enter(options, token, keys, line) : sentOnBy(line))
+    line.peer.role === 'manager' ? await enter(options, token, keys, line, found) : sentOnBy(line))
 }
 
 function sentOnBy({ hello, peer }: Line): SentOn {
@@ -128,7 +129,7 @@ function callAt<T>(
 
 /** The secret is shown here and nowhere else: to a manager of the cluster that the token pins. */
 async function enter(
-  options: JoinOptions, { secret }: JoinToken, keys: KeyPair, line: Line,
+  options: JoinOptions, { secret }: JoinToken, keys: KeyPair, line: Line, found: ReachResult,
 ): Promise<Joined | Refused> {
   const { nodeName, address, port } = options
   const answer = await line.exchange('join',
@@ -148,5 +149,5 @@ async function enter(
     cluster: { id: authority.clusterId, name: hello.clusterName, insecure },
     authority, certificate, privateKey: keys.privateKey, ring, authorityKey, secrets,
   }
-  return { identity, seeds, through: peer.nodeName }
+  return { ...found, identity, seeds, through: peer.nodeName }
 }

@@ -2,20 +2,27 @@
 // member that is alone.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
+import type { NatAddress } from '../mesh/local-paths.ts'
+import type { Response } from '../rpc/calls.ts'
 import type { Line } from '../rpc/dial.ts'
 import { refusalError, RpcError } from '../rpc/error.ts'
 import { isRefused } from '../rpc/protocol.ts'
-import { ReachListener, type Reached } from './reach.ts'
+import { isReached, ReachListener } from './reach.ts'
 
 const WORD_OCTETS = 16
 /** Checks for the manager's datagrams on the VXLAN port. A deadline would also pass while this node is stalled. */
 const TUNNEL_LOOKS = 50
 const TUNNEL_LOOK_MS = 20
 
-/** This node, as it says who it is. */
-type Newcomer = Readonly<{ address: string; port: number }>
+/** This node, as it advertises itself, and the manager that it calls. */
+type Newcomer = Readonly<{ address: string; port: number; target: Target }>
 
 export type ReachOptions = Readonly<{
+  /** The address that gossip binds; default: the advertised one. */
+  localAddress?: string
+  /** The data path; default: the addresses of gossip. */
+  data?: Readonly<{ advertised: string; local: string }>
   /** UDP port of the tunnels. */
   tunnelPort: number
   /** Whether something has come to that port by now. */
@@ -26,26 +33,55 @@ export type ReachOptions = Readonly<{
   explain: (error: NodeJS.ErrnoException) => Error
 }>
 
+/** `behindNat` has the manager, if it is. */
+export type ReachResult = Readonly<{ behindNat: readonly NatAddress[]; notices: readonly string[] }>
+export const NOTHING_FOUND: ReachResult = { behindNat: [], notices: [] }
+
+/** The response, and what this node knows itself. */
+type Findings = Response<'reach'> & Readonly<{
+  peer: string
+  address: string
+  localAddress: string
+  port: number
+  isHeard: boolean
+  /** Of the manager's datagrams. */
+  sources: readonly MeshAddress[]
+}>
+
 /**
  * Settles when `line` has reached this machine at its address; also when the other side is older and
  * does not understand the question.
  * @throws RpcError which way is shut; what the system says when the address cannot be had
  */
-export async function beReached(newcomer: Newcomer, reach: ReachOptions, secret: string,
-  line: Line): Promise<void> {
-  const { address, port } = newcomer
-  const { tunnelPort } = reach
+export async function beReached({ address, port, target }: Newcomer, reach: ReachOptions, secret: string,
+  line: Line): Promise<ReachResult> {
+  const { localAddress = address, data = { advertised: address, local: localAddress }, tunnelPort } = reach
   const word = randomBytes(WORD_OCTETS).toString('hex')
-  const listener = await ReachListener.open({ host: address, port }, word)
+  const listener = await ReachListener.open({ host: localAddress, port }, word)
     .catch(error => Promise.reject(reach.explain(error)))
   try {
-    const answer = await line.exchange('reach', { secret, address, port, tunnelPort, word })
-    if (isRefused(answer) && answer.reason === 'bad-request') return
+    const knowsNat = line.hello.knowsNat === true
+    if (knowsNat && localAddress !== address) await listener.sendFirst(target)
+    const answer = await line.exchange('reach', { secret, address, port, tunnelPort, word, ...knowsNat && {
+      localAddress, dataAddress: data.advertised, localDataAddress: data.local, sparePort: listener.sparePort } })
+    if (isRefused(answer) && answer.reason === 'bad-request') return NOTHING_FOUND
     if (isRefused(answer)) throw refusalError(answer)
-    const isTunnelHeard = !answer.datagram || await untilHeard(reach)
-    const fault = faultOf(answer, listener.isHeard, isTunnelHeard, newcomer, reach,
-      line.peer.nodeName)
-    if (fault !== null) throw new RpcError('not-reached', `${fault}; ${reach.hint}`, { address })
+    const { isLocal, manager, witness } = answer
+    const peer = line.peer.nodeName
+    const fault = gossipFault({ ...answer, peer, address, localAddress, port, isHeard: listener.isHeard,
+      sources: [...listener.sources.values()] }, reach.hint)
+    if (fault !== null) throw new RpcError('not-reached', fault, { address })
+    // An older manager tests the VXLAN port at the gossip address.
+    if ((knowsNat || data.advertised === address) && !await untilHeard(reach)) {
+      const host = isLocal === true && data.local === localAddress ? localAddress : data.advertised
+      throw new RpcError('not-reached', `${peer} cannot reach ${host}:${tunnelPort}/udp, the VXLAN port; ${reach.hint}`,
+        { address })
+    }
+    return {
+      behindNat: manager === undefined ? [] : [manager],
+      notices: isReached(answer) || witness !== undefined ? [] : [`${peer} reaches this node only at ${localAddress}, `
+        + `and no node outside that network could test ${address}; check that address`],
+    }
   } finally {
     await listener.close()
   }
@@ -56,9 +92,37 @@ async function untilHeard({ isTunnelHeard }: ReachOptions): Promise<boolean> {
   return isTunnelHeard()
 }
 
-/** Which way is shut, in words; null: none. */
-function faultOf({ datagram, stream }: Reached, isHeard: boolean, isTunnelHeard: boolean,
-  { address, port }: Newcomer, { tunnelPort }: ReachOptions, peer: string): string | null {
+/** Why gossip would not work, and the fix; null if it would. */
+function gossipFault(findings: Findings, hint: string): string | null {
+  const { address, datagramSource, isLocal, localAddress, manager, peer, port, source, witness } = findings
+  // A router need not hairpin, so a manager behind the same one cannot test the advertised address itself.
+  if (isLocal === true && (isReached(findings) || manager !== undefined)) {
+    return witness?.isReached === false ? `${witness.name} cannot reach ${address}:${port}; ${hint}` : null
+  }
+  const changed = datagramSource?.host === address && datagramSource.port !== port
+  if (changed) return portFault('this node', datagramSource, port)
+  const closed = closedPort(findings)
+  if (closed !== null) {
+    if (source === undefined || source === address || (source === localAddress && isLocal !== true)) {
+      return `${closed}; ${hint}`
+    }
+    return `${closed}; it sees this node at ${source}, so try --advertise-addr ${source}, or ${hint}`
+  }
+  if (datagramSource !== undefined && datagramSource.host !== address) {
+    return `this node's datagrams reach ${peer} from ${datagramSource.host}, not from the advertised address `
+      + `${address}; translate ${localAddress} to ${address} in both directions (1:1 NAT)`
+  }
+  const moved = findings.sources.find(from => from.host === manager?.advertised.host
+    && from.port !== manager.advertised.port)
+  return moved === undefined ? null : portFault(peer, moved, manager!.advertised.port)
+}
+
+function portFault(node: string, source: MeshAddress, port: number): string {
+  return `NAT changes ports: datagrams from port ${port} of ${node} arrive from ${formatMeshAddress(source)}; `
+    + `give ${node} a 1:1 NAT mapping that keeps ports, or connect the nodes through a VPN`
+}
+
+function closedPort({ address, datagram, isHeard, peer, port, stream }: Findings): string | null {
   const at = `${address}:${port}`
   if (stream === 'taken') return `${peer} reaches a different host at ${at}`
   if (!datagram && isHeard) {
@@ -67,9 +131,5 @@ function faultOf({ datagram, stream }: Reached, isHeard: boolean, isTunnelHeard:
   const why = stream === 'refused' ? ' (refused)' : ''
   if (!datagram && stream !== 'reached') return `${peer} cannot reach ${at} over UDP or TCP${why}`
   if (!datagram) return `${peer} cannot reach ${at}/udp, although TCP works`
-  if (stream !== 'reached') return `${peer} cannot reach ${at}/tcp${why}, although UDP works`
-  if (!isTunnelHeard) {
-    return `${peer} cannot reach ${address}:${tunnelPort}/udp, the VXLAN port`
-  }
-  return null
+  return stream === 'reached' ? null : `${peer} cannot reach ${at}/tcp${why}, although UDP works`
 }

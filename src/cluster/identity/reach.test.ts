@@ -11,6 +11,7 @@ import { RpcError } from '../rpc/error.ts'
 import { refuse } from '../rpc/protocol.ts'
 import { joinToken } from './identity.ts'
 import { joinCluster } from './join-client.ts'
+import type { Response } from '../rpc/calls.ts'
 import { makeCluster, NOW_MS, startedFor } from './join.test-kit.ts'
 import { ReachCaller, ReachListener, REACH_TIMEOUT_MS, type Reached } from './reach.ts'
 
@@ -124,6 +125,41 @@ for (const [name, reached, isTunnelHeard, says] of ways) {
     const error = await t.throwsAsync<RpcError>(joining, { instanceOf: RpcError, message: says })
     t.is(error?.reason, 'not-reached')
     t.false(member.events.some(({ type }) => type === 'joined'), 'nothing is to be undone')
+  })
+}
+
+const SILENT = { stream: 'silent', datagram: false } as const
+const REACHED = { stream: 'reached', datagram: true } as const
+const BEHIND_NAT = { advertised: { host: '203.0.113.11', port: 7946 }, local: '172.30.0.11' }
+/** Null: admitted without a notice. The manager is a stub, so nothing is sent to these addresses. */
+const natWays: [name: string, response: Response<'reach'>, says: RegExp | null][] = [
+  ['1:1 NAT', { ...REACHED, source: '203.0.113.12' }, null],
+  ['a mistyped address', { ...SILENT, source: '203.0.113.21' },
+    /^refused: node-1 cannot reach 203.0.113.12:\d+ over UDP or TCP; .* try --advertise-addr 203.0.113.21, or /],
+  ['changed ports', { ...REACHED, datagramSource: { host: '203.0.113.12', port: 1 } },
+    /^refused: NAT changes ports: .* from 203.0.113.12:1; give this node a 1:1 NAT mapping/],
+  ['another outbound address', { ...REACHED, datagramSource: { host: '203.0.113.1', port: 1 } },
+    /^refused: .* from 203.0.113.1, not from the advertised address/],
+  ['only the local address works, and the manager has no NAT', { ...SILENT, isLocal: true },
+    /^refused: node-1 cannot reach 203.0.113.12/],
+  ['no hairpin, and no node outside', { ...SILENT, isLocal: true, manager: BEHIND_NAT },
+    /^node-1 reaches this node only at .* could test 203.0.113.12/],
+  ['no hairpin, and a node outside succeeds',
+    { ...SILENT, isLocal: true, manager: BEHIND_NAT, witness: { name: 'far', isReached: true } }, null],
+  ['no hairpin, and a node outside fails',
+    { ...SILENT, isLocal: true, manager: BEHIND_NAT, witness: { name: 'far', isReached: false } },
+    /^refused: far cannot reach 203.0.113.12/],
+]
+for (const [name, response, says] of natWays) {
+  test(`a join from behind NAT: ${name}`, async t => {
+    const member = await startedFor(t, manager, { reach: async () => response })
+    const outcome = await joinCluster({
+      target: member.target, token: joinToken(manager, 'worker')!, nodeName: 'node-4', address: '203.0.113.12',
+      port: unusedPort(), version: '0.1.0', clock: new FakeClock(NOW_MS),
+      reach: { localAddress: OWN_HOST, tunnelPort: 4789, isTunnelHeard: () => true, hint: '', explain: error => error },
+    }).then(({ notices }) => notices.join(), error => `refused: ${error.message}`)
+    t.regex(outcome, says ?? /^$/)
+    t.is(member.events.some(({ type }) => type === 'joined'), !outcome.startsWith('refused'))
   })
 }
 

@@ -1,95 +1,142 @@
-// Whether a newcomer is reached where it says that it is. Before a manager lets it in, it calls back:
-// by TCP and UDP to the port of its mesh, and by UDP to that of its tunnels. The newcomer listens
-// there for as long as that takes. A word that both know tells it from others at the same address.
+// Checks that a joining node is reachable at the address that it advertises. Before a manager admits it, the manager
+// calls back: by TCP and UDP to its gossip port, and by UDP to its VXLAN port. The joining node listens there
+// meanwhile. A word that both know distinguishes it from other hosts at the same address.
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createConnection, createServer, type Server } from 'node:net'
-import type { MeshAddress } from '../mesh/address.ts'
+import type { MeshAddress, Target } from '../mesh/address.ts'
 
 /** From the first packet to the last answer. */
 export const REACH_TIMEOUT_MS = 3000
 /** Datagrams get lost. */
 const RESEND_MS = 200
 const TUNNEL_DATAGRAMS = 5
-/** No message of memberlist, and no label, begins so. */
-const MARK = 'tapmesh-reach '
-const WORD = /^[0-9a-f]{32}$/
+/**
+ * No message of memberlist, and no label, begins like these. `reach` goes to the advertised address and `local` to the
+ * local one, and both are echoed. `first` starts a flow, because NAT never changes the port of a reply.
+ */
+const DATAGRAM = /^tapmesh-(reach|local|first) ([0-9a-f]{32})$/
+const DATAGRAM_BYTES = 46
+type Kind = 'reach' | 'local' | 'first'
 /** A VXLAN header without the I flag (RFC 7348 section 5): every VTEP drops and counts it. */
 const VXLAN_NOTHING = new Uint8Array(8)
 
-export type ReachRequest = Readonly<{ address: string; port: number; tunnelPort: number; word: string }>
+/** `localAddress` differs from `address` behind NAT. */
+export type CallBack = Readonly<{ address: string; localAddress?: string | undefined; port: number; word: string }>
+export type ReachRequest = CallBack & Readonly<{
+  tunnelPort: number
+  /** The advertised data path address; default: `address`. */
+  dataAddress?: string | undefined
+  localDataAddress?: string | undefined
+  /** A second UDP port of the joining node, which shows it whether the manager's own NAT changes ports. */
+  sparePort?: number | undefined
+}>
 
 /** What came of a stream: `taken`: something else listens there. */
 export const STREAM_RESULTS = ['reached', 'refused', 'silent', 'taken'] as const
 export type Reached = Readonly<{
   stream: (typeof STREAM_RESULTS)[number]
-  /** The newcomer got a datagram, and its answer came back. */
+  /** The joining node got a datagram, and its answer came back. */
   datagram: boolean
+  /** Both TCP and UDP work at `localAddress`. Absent without NAT. */
+  isLocal?: boolean | undefined
+  /** Where the joining node's `first` datagram came from. */
+  datagramSource?: MeshAddress | undefined
 }>
 
-/** The side of the manager. */
+export function isReached({ datagram, stream }: Reached): boolean {
+  return datagram && stream === 'reached'
+}
+
+/** The side of the cluster. */
 export class ReachCaller {
   readonly #send: (to: MeshAddress, octets: Uint8Array) => void
   readonly #own: () => string
-  /** By word: who waits for it. */
-  readonly #waiting = new Map<string, () => void>()
+  /** By the text of the awaited datagram. */
+  readonly #waiting = new Map<string, (from: MeshAddress | undefined) => void>()
 
   /**
    * @param send from the socket of the mesh, for what firewalls let through depends on both ports
-   * @param own address of this node
+   * @param own the local data path address of this node
    */
   constructor(send: (to: MeshAddress, octets: Uint8Array) => void, own: () => string) {
     this.#send = send
     this.#own = own
   }
 
+  /** Tests both ports. */
   async reach(request: ReachRequest): Promise<Reached> {
-    const { address, port, tunnelPort, word } = request
+    const { address, dataAddress = address, localAddress, localDataAddress, sparePort, tunnelPort, word } = request
     const tunnel = createSocket('udp4').bind({ address: this.#own() })
     await once(tunnel, 'listening').catch(error => {
       tunnel.close()
       throw error
     })
     tunnel.on('error', () => {})
-    const answered = Promise.withResolvers<boolean>()
-    const knock = (): void => this.#send({ host: address, port }, textOctets(word))
-    const resend = setInterval(knock, RESEND_MS)
-    const late = setTimeout(() => answered.resolve(false), REACH_TIMEOUT_MS)
-    this.#waiting.set(word, () => answered.resolve(true))
     try {
-      knock()
-      const [stream, datagram] = await Promise.all([callBack(request), answered.promise])
+      if (sparePort !== undefined) this.#send({ host: address, port: sparePort }, Buffer.from(textOf('first', word)))
+      const reached = await this.callBack(request)
+      const host = reached.isLocal === true && localDataAddress === localAddress ? localAddress : dataAddress
       // Nothing answers these, so there are several; and all have left before the socket closes.
       await Promise.all(Array.from({ length: TUNNEL_DATAGRAMS }, () => new Promise<void>(resolve => {
-        tunnel.send(VXLAN_NOTHING, tunnelPort, address, () => resolve())
+        tunnel.send(VXLAN_NOTHING, tunnelPort, host, () => resolve())
       })))
-      return { stream, datagram }
+      return reached
     } finally {
-      clearInterval(resend)
-      clearTimeout(late)
-      this.#waiting.delete(word)
       tunnel.close()
     }
   }
 
+  /** Tests the gossip port. */
+  async callBack({ address, localAddress = address, port, word }: CallBack): Promise<Reached> {
+    const advertised = this.#call({ host: address, port }, 'reach', word)
+    if (localAddress === address) return advertised
+    let datagramSource: MeshAddress | undefined
+    this.#waiting.set(textOf('first', word), from => { datagramSource = from })
+    const [reached, local] = await Promise.all([advertised, this.#call({ host: localAddress, port }, 'local', word)])
+    this.#waiting.delete(textOf('first', word))
+    return { ...reached, isLocal: isReached(local), datagramSource }
+  }
+
   /** A datagram has come to the mesh. @returns whether it was for here */
-  hear(octets: Uint8Array): boolean {
-    const word = wordIn(octets)
-    if (word === null) return false
-    this.#waiting.get(word)?.()
-    return true
+  hear(octets: Uint8Array, from?: MeshAddress): boolean {
+    const found = parse(octets)
+    if (found !== null) this.#waiting.get(found[0])?.(from)
+    return found !== null
+  }
+
+  async #call(to: MeshAddress, kind: Kind, word: string): Promise<Reached> {
+    const text = textOf(kind, word)
+    const answered = Promise.withResolvers<boolean>()
+    const knock = (): void => this.#send(to, Buffer.from(text))
+    const resend = setInterval(knock, RESEND_MS)
+    const late = setTimeout(() => answered.resolve(false), REACH_TIMEOUT_MS)
+    // An answer that passed NAT does not show a shared private network.
+    this.#waiting.set(text, from => { if (kind === 'reach' || from?.host === to.host) answered.resolve(true) })
+    try {
+      knock()
+      const [stream, datagram] = await Promise.all([connectBack(to, word), answered.promise])
+      return { stream, datagram }
+    } finally {
+      clearInterval(resend)
+      clearTimeout(late)
+      this.#waiting.delete(text)
+    }
   }
 }
 
-/** The side of the newcomer: it answers whoever knows the word. */
+/** The side of the joining node: it answers whoever knows the word. */
 export class ReachListener {
-  /** A datagram with the word has come. */
-  isHeard = false
-  readonly #udp: DatagramSocket
+  /** Where datagrams for the advertised address came from: the first at the gossip port, and one at the spare port. */
+  readonly sources = new Map<Kind, MeshAddress>()
+  readonly #word: string
+  readonly #udp = createSocket('udp4')
+  readonly #spare = createSocket('udp4')
   readonly #tcp: Server
+  #manager: Target | null = null
 
   private constructor(word: string) {
-    this.#udp = createSocket('udp4')
+    this.#word = word
     this.#tcp = createServer(socket => {
       socket.on('error', () => {})
       socket.setTimeout(REACH_TIMEOUT_MS, () => socket.destroy())
@@ -105,31 +152,55 @@ export class ReachListener {
     try {
       listener.#tcp.listen({ host, port })
       await once(listener.#tcp, 'listening')
-      listener.#udp.bind({ address: host, port, exclusive: true })
-      await once(listener.#udp, 'listening')
+      await listener.#bind(listener.#udp, address)
+      await listener.#bind(listener.#spare, { host, port: 0 })
     } catch (error) {
       await listener.close()
       throw error
     }
-    listener.#udp.on('error', () => {})
-    listener.#udp.on('message', (octets, from) => {
-      if (wordIn(octets) !== word) return
-      listener.isHeard = true
-      listener.#udp.send(octets, from.port, from.address, () => {})
-    })
     return listener
+  }
+
+  /** A datagram with the word has come to the advertised gossip address. */
+  get isHeard(): boolean {
+    return this.sources.has('reach')
+  }
+
+  get sparePort(): number {
+    return this.#spare.address().port
+  }
+
+  /** Starts a flow to the manager before it calls back, and repeats that datagram before each answer. */
+  async sendFirst(manager: Target): Promise<void> {
+    this.#manager = manager
+    await new Promise(resolve => this.#udp.send(textOf('first', this.#word), manager.port, manager.host, resolve))
   }
 
   async close(): Promise<void> {
     const isClosed = this.#tcp.listening && once(this.#tcp, 'close')
     this.#tcp.close()
-    await Promise.all([isClosed, new Promise<void>(resolve => { this.#udp.close(resolve) })])
+    const closing = [this.#udp, this.#spare].map(socket => new Promise<void>(resolve => { socket.close(resolve) }))
+    await Promise.all([isClosed, ...closing])
+  }
+
+  async #bind(socket: DatagramSocket, { host, port }: MeshAddress): Promise<void> {
+    socket.bind({ address: host, port, exclusive: true })
+    await once(socket, 'listening')
+    socket.on('error', () => {})
+    socket.on('message', (octets, from) => {
+      const [, kind, word] = parse(octets) ?? []
+      if (kind === undefined || word !== this.#word) return
+      if (kind !== 'local' && !this.sources.has(kind)) this.sources.set(kind, { host: from.address, port: from.port })
+      if (kind === 'first') return
+      if (this.#manager !== null) void this.sendFirst(this.#manager)
+      socket.send(octets, from.port, from.address, () => {})
+    })
   }
 }
 
 /** Whoever is there says the word, and nothing else. */
-async function callBack({ address, port, word }: ReachRequest): Promise<Reached['stream']> {
-  const socket = createConnection({ host: address, port })
+async function connectBack(to: MeshAddress, word: string): Promise<Reached['stream']> {
+  const socket = createConnection(to)
   const timer = setTimeout(() => socket.destroy(new Error('late')), REACH_TIMEOUT_MS)
   let isThere = false
   let said = ''
@@ -149,13 +220,11 @@ async function callBack({ address, port, word }: ReachRequest): Promise<Reached[
   }
 }
 
-function textOctets(word: string): Uint8Array {
-  return Buffer.from(`${MARK}${word}`)
+function textOf(kind: Kind, word: string): string {
+  return `tapmesh-${kind} ${word}`
 }
 
-function wordIn(octets: Uint8Array): string | null {
-  if (octets.length !== MARK.length + 32 || octets[0] !== MARK.charCodeAt(0)) return null
-  const text = Buffer.from(octets).toString('latin1')
-  const word = text.slice(MARK.length)
-  return text.startsWith(MARK) && WORD.test(word) ? word : null
+function parse(octets: Uint8Array): [text: string, kind: Kind, word: string] | null {
+  if (octets.length !== DATAGRAM_BYTES) return null
+  return DATAGRAM.exec(Buffer.from(octets).toString('latin1')) as [string, Kind, string] | null
 }

@@ -2,6 +2,7 @@
 import type { SwimEffect } from '../swim/events.ts'
 import type { MeshAddress } from './address.ts'
 import type { ReadMessage } from './transport.ts'
+import type { NatAddress } from './local-paths.ts'
 import type { DoubtReason } from './keepalive-peer.ts'
 
 /** Tried in this order to open; `primary`, one of them, seals. None: everything is in the clear. */
@@ -16,8 +17,8 @@ export type MeshEvent =
   | Readonly<{ type: 'tick' }>
   /** Ask all members that were not heard for a moment for a sign of life. */
   | Readonly<{ type: 'call' }>
-  /** Become a member through these; they replace the seeds that were given before. */
-  | Readonly<{ type: 'join'; seeds: readonly MeshAddress[] }>
+  /** Become a member through these; they replace the seeds that were given before. `behindNat`: some of the seeds. */
+  | Readonly<{ type: 'join'; seeds: readonly MeshAddress[]; behindNat?: readonly NatAddress[] }>
   | Readonly<{ type: 'leave' }>
   /** Drop what is known of a member that is gone. */
   | Readonly<{ type: 'forget'; name: string }>
@@ -25,7 +26,7 @@ export type MeshEvent =
   | Readonly<{ type: 'meta'; meta: Uint8Array }>
   | Readonly<{ type: 'keys'; keys: MeshKeys }>
   /** This node is there from now on; the others find out whether it is no longer where it was. */
-  | Readonly<{ type: 'address'; address: MeshAddress }>
+  | Readonly<{ type: 'address'; address: MeshAddress; localHost?: string }>
   /**
    * A user message: in a datagram, which may be lost, up to USER_OCTETS_MAX; in a stream when
    * `reliable`.
@@ -47,6 +48,8 @@ export type MeshNews =
   | Readonly<{ type: 'user'; from: string | null; address: MeshAddress; octets: Uint8Array }>
   /** Traffic should not go there (`reason`), or may again (null). Nobody is dead by this. */
   | Readonly<{ type: 'doubt'; name: string; reason: DoubtReason | null; silentMs: number }>
+  /** A member behind NAT is now reached at its `local` host, or again (null) at its advertised address. */
+  | Readonly<{ type: 'path'; advertised: MeshAddress; local: string | null }>
   /** A reliable user message did not get there. */
   | Readonly<{ type: 'undelivered'; to: string; reason: string }>
   /** `count` refusals of this source since the last time, `reason` is that of the newest. */

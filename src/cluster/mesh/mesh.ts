@@ -14,11 +14,13 @@ import type { SwimEffect, SwimEvent } from '../swim/events.ts'
 import { isGone, type MemberView } from '../swim/members.ts'
 import { Swim } from '../swim/swim.ts'
 import { LAN_TIMINGS, type SwimTimings } from '../swim/timings.ts'
-import type { MeshAddress } from './address.ts'
+import { addressOf, type MeshAddress, sameAddress } from './address.ts'
 import type { MeshEffect, MeshEvent, MeshKeys } from './events.ts'
 import { KeepAlive, type KeepAliveEffect, type KeepAliveState } from './keepalive.ts'
 import { KEEP_ALIVE } from './keepalive-message.ts'
+import { LocalPaths, type NatAddress } from './local-paths.ts'
 import { openPacket, packetOverheadOctets, sealPacket, type SealTerms } from './packet.ts'
+import { PATH_MESSAGE } from './path-message.ts'
 import type { RandomOctets } from './seal.ts'
 import { sealStream, StreamReader } from './stream.ts'
 import type { ReadMessage, StreamReading } from './transport.ts'
@@ -35,7 +37,7 @@ const CHECKSUM_PROTOCOL = 5
 
 export const MESH_COUNTERS = [
   'userIn', 'userOut', 'userUnknown', 'userGone', 'userTooLarge', 'deliveries', 'deliveriesFailed',
-  'deliveriesFull', 'keepAlivesUnknown',
+  'deliveriesFull', 'keepAlivesUnknown', 'pathProbesRefused',
 ] as const
 type MeshCounters = Record<(typeof MESH_COUNTERS)[number], number>
 
@@ -45,7 +47,12 @@ export type MeshOptions = Readonly<{
   /** For nonces: not to be foretold. */
   randomOctets: RandomOctets
   name: string
+  /** As advertised. */
   address: MeshAddress
+  /** Behind NAT: the host that the transport is bound to. */
+  localHost?: string
+  /** The `localHost` in a member's metadata, if it has one. */
+  localHostOf?: (meta: Uint8Array) => string | undefined
   /** Seconds of the boot, higher than those of any boot before. */
   epoch: number
   meta: Uint8Array
@@ -64,12 +71,19 @@ export type MeshOptions = Readonly<{
 export class Mesh {
   readonly swim: Swim
   readonly keepAlive: KeepAlive
+  readonly paths: LocalPaths
   readonly counters: MeshCounters = zeroCounters(MESH_COUNTERS)
   readonly #options: MeshOptions
   readonly #envelope: Envelope
   readonly #refusals = new RateLimit<string>()
   /** Exchanges are numbered here: whose are they? */
   readonly #exchanges = new Map<number, { swimId: number } | { to: string }>()
+  /** By member name. */
+  readonly #sources = new Map<string, MeshAddress>()
+  readonly #localHosts = new WeakMap<Uint8Array, string | undefined>()
+  #seeds: readonly MeshAddress[] = []
+  /** Seeds that have not been members yet. */
+  #seedsBehindNat: readonly NatAddress[] = []
   #exchangeId = 0
   #deliveries = 0
   #nowMs: number
@@ -83,6 +97,11 @@ export class Mesh {
     const packetOctetsMax = this.#envelope.roomOctets
     this.swim = new Swim({ ...options, incarnation: epoch, packetOctetsMax })
     this.keepAlive = new KeepAlive({ epoch, name, nowMs, timings: options.keepAliveTimings })
+    const { address: { host }, localHost = host, random } = options
+    this.paths = new LocalPaths({ advertised: host, local: localHost }, {
+      random, onChange: (advertised, local) => this.#pathChanged(advertised, local),
+      send: (to, bytes) => this.#effects.push({ type: 'datagram', to, octets: this.seal(bytes) }),
+    })
   }
 
   /** What has to be done because of `event`. Nothing that comes from outside makes it throw. */
@@ -92,13 +111,14 @@ export class Mesh {
     this.#handle(event)
     if (this.#nowMs >= this.swim.nextMs()) this.#swim({ type: 'tick' })
     if (this.#nowMs >= this.keepAlive.nextMs()) this.#kept(this.keepAlive.tick(this.#nowMs))
+    this.paths.tick(this.#nowMs)
     for (const refusal of this.#refusals.due(this.#nowMs)) this.#tellRefusal(refusal)
     return this.#effects
   }
 
   /** When the next tick is due. */
   nextMs(): number {
-    return Math.min(this.swim.nextMs(), this.keepAlive.nextMs(), this.#refusals.nextMs())
+    return Math.min(this.swim.nextMs(), this.keepAlive.nextMs(), this.paths.nextMs(), this.#refusals.nextMs())
   }
 
   /** Reads one stream; `side` is who speaks in it. */
@@ -126,21 +146,45 @@ export class Mesh {
     return this.keepAlive.stateOf(this.#nowMs, name)
   }
 
+  /** Where the member's last authenticated datagram came from, even if that is not one of its addresses. */
+  sourceOf(name: string): MeshAddress | undefined {
+    return this.#sources.get(name)
+  }
+
   #handle(event: MeshEvent): void {
     switch (event.type) {
       case 'datagram': return this.#open(event.from, event.octets)
-      case 'stream': return this.#asked(event.id, event.from, event.read)
+      case 'stream': return this.#asked(event.id, this.paths.senderOf(event.from), event.read)
       case 'exchanged': return this.#exchanged(event.id, event.read, event.reason)
       case 'send': return this.#send(event.to, event.octets, event.reliable === true)
       case 'keys':
         this.#envelope.keys = event.keys
         return
+      case 'join':
+        this.#seeds = event.seeds
+        this.#seedsBehindNat = event.behindNat ?? []
+        this.#declarePaths()
+        return this.#swim(event)
+      case 'address':
+        this.paths.own = { advertised: event.address.host, local: event.localHost ?? event.address.host }
+        return this.#swim(event)
       default: return this.#swim(event)
     }
   }
 
-  #open(from: MeshAddress, octets: Uint8Array): void {
-    const messages = this.#envelope.open(octets, fault => this.#refuse(from, fault))
+  #open(source: MeshAddress, octets: Uint8Array): void {
+    const messages = this.#envelope.open(octets, fault => this.#refuse(source, fault))
+    const [first] = messages
+    if (first === undefined) return
+    if (first.type === 'user' && first.octets[0] === PATH_MESSAGE) {
+      if (!this.paths.receive(this.#nowMs, source, first.octets)) this.counters.pathProbesRefused += 1
+      return
+    }
+    const from = this.paths.senderOf(source)
+    // Only a ping names its sender.
+    const isNamed = first.type === 'ping' && first.sourceAddress.length > 0
+    const sender = this.swim.memberAt(isNamed ? addressOf(first.sourceAddress, first.sourcePort) : from)
+    if (sender !== undefined) this.#sources.set(sender.name, source)
     const forSwim = messages.filter(message => message.type !== 'user')
     if (forSwim.length > 0) this.#swim({ type: 'packet', from, messages: forSwim })
     for (const message of messages) {
@@ -239,7 +283,13 @@ export class Mesh {
       case 'answer': return this.#answer(effect.id, effect.message)
       case 'member':
         this.#effects.push(effect)
+        if (effect.change === 'forgotten') this.#sources.delete(effect.member.name)
+        this.#declarePaths()
         return this.#choosePeers()
+      case 'contest': {
+        const local = this.#localHostOf(effect.meta)
+        return local === undefined ? undefined : this.paths.suggest(this.#nowMs, { advertised: effect.address, local })
+      }
       default: this.#effects.push(effect)
     }
   }
@@ -254,7 +304,10 @@ export class Mesh {
       } else {
         this.#effects.push(effect)
         // Whether it lives is for SWIM to say, and better soon.
-        if (effect.reason === 'silent') this.#swim({ type: 'doubt', name: effect.name })
+        if (effect.reason !== 'silent') continue
+        this.#swim({ type: 'doubt', name: effect.name })
+        const member = this.swim.member(effect.name)
+        if (member !== undefined) this.paths.hurry(this.#nowMs, member.address)
       }
     }
   }
@@ -267,9 +320,36 @@ export class Mesh {
     this.#kept(this.keepAlive.setPeers(this.#nowMs, peers.map(({ name }) => name)))
   }
 
+  /** Dead members count, because they may be reachable only at their local address when they return. */
+  #declarePaths(): void {
+    const { swim } = this
+    this.#seedsBehindNat = this.#seedsBehindNat.filter(({ advertised }) => swim.memberAt(advertised) === undefined)
+    const members = swim.members().flatMap((member): NatAddress[] => {
+      const local = this.#localHostOf(member.meta)
+      const isCurrent = local !== undefined && member.state !== 'left' && swim.memberAt(member.address) === member
+      return isCurrent ? [{ advertised: member.address, local }] : []
+    })
+    this.paths.declare(this.#nowMs, [...members, ...this.#seedsBehindNat])
+  }
+
+  /** Metadata is replaced, never changed, so each is parsed once. */
+  #localHostOf(meta: Uint8Array): string | undefined {
+    if (!this.#localHosts.has(meta)) this.#localHosts.set(meta, this.#options.localHostOf?.(meta))
+    return this.#localHosts.get(meta)
+  }
+
+  #pathChanged(advertised: MeshAddress, local: string | null): void {
+    this.#effects.push({ type: 'path', advertised, local })
+    // The first calls to the seeds may have gone to a router that does not hairpin.
+    const isWayIn = local !== null && this.swim.phase === 'member' && this.paths.inUse().size === 1
+      && this.#seedsBehindNat.some(seed => sameAddress(seed.advertised, advertised))
+    if (!isWayIn) return
+    this.#swim({ type: 'join', seeds: [advertised, ...this.#seeds.filter(seed => !sameAddress(seed, advertised))] })
+  }
+
   #datagram(to: MeshAddress, parts: readonly Uint8Array[], checksum: boolean): void {
     const octets = this.#envelope.packet(parts, checksum)
-    this.#effects.push({ type: 'datagram', to, octets })
+    this.#effects.push({ type: 'datagram', to: this.paths.route(to), octets })
   }
 
   #exchange(to: MeshAddress, message: StreamMessage, awaitsAnswer: boolean, timeoutMs: number,
@@ -277,7 +357,7 @@ export class Mesh {
     const id = ++this.#exchangeId
     this.#exchanges.set(id, whose)
     const octets = this.#envelope.stream(message, 'caller')
-    this.#effects.push({ type: 'exchange', id, to, octets, awaitsAnswer, timeoutMs })
+    this.#effects.push({ type: 'exchange', id, to: this.paths.route(to), octets, awaitsAnswer, timeoutMs })
   }
 
   #answer(id: number, message: StreamMessage | null): void {

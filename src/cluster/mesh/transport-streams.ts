@@ -35,6 +35,7 @@ export class NodeStreams {
   readonly #incoming = new Map<Socket, Held>()
   readonly #connections = new ConnectionLimit<Socket>(STREAMS_MAX)
   readonly #sockets = new Set<Socket>()
+  #second: Readonly<{ host: string; server: Server }> | null = null
   #handlers: TransportHandlers | undefined
   #id = 0
 
@@ -57,6 +58,20 @@ export class NodeStreams {
     this.#server.on('error', () => { this.#counters.streamsFailed += 1 })
     const bound = this.#server.address()
     return typeof bound === 'object' && bound !== null ? bound.port : address.port
+  }
+
+  /** Accepts streams at a second address too; null stops that. Repeat the call after `onError`. */
+  listenAlso(address: MeshAddress | null, onError: (error: Error) => void): void {
+    if (this.#second?.host === address?.host) return
+    this.#second?.server.close()
+    this.#second = null
+    if (address === null || this.#handlers === undefined) return
+    const server = createServer({ noDelay: true }, socket => this.#accept(socket))
+    this.#second = { host: address.host, server }
+    server.listen(address).on('error', error => {
+      if (!server.listening && this.#second?.server === server) this.#second = null
+      onError(error)
+    })
   }
 
   exchange({ id, to, octets, awaitsAnswer, timeoutMs }: Exchange): void {
@@ -95,6 +110,7 @@ export class NodeStreams {
 
   async close(): Promise<void> {
     this.#handlers = undefined
+    this.#second?.server.close()
     for (const socket of this.#sockets) socket.destroy()
     await new Promise<void>(resolve => { this.#server.close(() => resolve()) })
   }

@@ -17,7 +17,7 @@ export type NodeTransportOptions = StreamOptions & Readonly<{
   /** IPv4 to listen at, port 0 takes any; null: none yet, so nothing comes and nothing goes. */
   address: MeshAddress | null
   /** Takes datagrams that are not for the mesh; false: it is for the mesh. */
-  onOther?: (octets: Uint8Array) => boolean
+  onOther?: (octets: Uint8Array, from: MeshAddress) => boolean
 }>
 
 const NOWHERE: MeshAddress = { host: '0.0.0.0', port: 0 }
@@ -62,6 +62,11 @@ export class NodeTransport implements MeshTransport {
     if (this.#isClosed) return closeSockets(sockets)
     this.#sockets = sockets
     if (before !== null) await closeSockets(before)
+  }
+
+  /** Accepts streams at a second host too, until the next move; null stops that. */
+  listenAlso(host: string | null, onError: (error: Error) => void): void {
+    this.#sockets?.streams.listenAlso(host === null ? null : { host, port: this.address.port }, onError)
   }
 
   send(to: MeshAddress, octets: Uint8Array): void {
@@ -124,8 +129,8 @@ export class NodeTransport implements MeshTransport {
         if (isCut(from.address)) return
         this.counters.datagramsIn += 1
         this.counters.datagramOctetsIn += octets.length
-        if (this.#options.onOther?.(octets) === true) return
-        handlers.datagram({ host: from.address, port: from.port }, octets)
+        const source = { host: from.address, port: from.port }
+        if (this.#options.onOther?.(octets, source) !== true) handlers.datagram(source, octets)
       })
       return { address: { host, port }, udp, streams }
     } catch (error) {

@@ -46,6 +46,15 @@ const keys = {
   /** Join secrets in base 36; null for workers. */
   secrets: z.strictObject({ worker: z.string().length(25), manager: z.string().length(25) }).nullable(),
 }
+const ipv4AndPort = z.strictObject({ host: z.ipv4(), port })
+/** See identity/reach.ts. */
+const callBack = {
+  address: z.ipv4(), localAddress: z.ipv4().optional(), port, word: z.string().regex(/^[0-9a-f]{32}$/),
+}
+const reached = {
+  stream: z.enum(STREAM_RESULTS), datagram: z.boolean(),
+  isLocal: z.boolean().optional(), datagramSource: ipv4AndPort.optional(),
+}
 
 export const CALLS = {
   'join': {
@@ -103,12 +112,25 @@ export const CALLS = {
     request: { subject: z.string().regex(/^[a-z][a-z-]{0,31}$/), body: z.unknown() },
     response: { body: z.unknown() },
   },
-  /** Connect back to a node before it joins: see identity/reach.ts. */
+  /** Connect back to a node before it joins. The optional fields are only for a request with `localAddress`. */
   'reach': {
     access: 'token',
-    request: { secret, address: z.ipv4(), port, tunnelPort: port, word: z.string().regex(/^[0-9a-f]{32}$/) },
-    response: { stream: z.enum(STREAM_RESULTS), datagram: z.boolean() },
+    request: {
+      ...callBack, secret, tunnelPort: port,
+      dataAddress: z.ipv4().optional(), localDataAddress: z.ipv4().optional(), sparePort: port.optional(),
+    },
+    response: {
+      ...reached,
+      /** Of the request's connection. */
+      source: z.ipv4().optional(),
+      /** The server's addresses, if it is behind NAT. */
+      manager: z.strictObject({ advertised: ipv4AndPort, local: z.ipv4() }).optional(),
+      /** A node outside the private network that has tested the advertised address. */
+      witness: z.strictObject({ name: z.string().regex(NODE_NAME), isReached: z.boolean() }).optional(),
+    },
   },
+  /** Connect to a joining node, for a manager that is behind the same NAT as that node. */
+  'call-back': { access: 'manager', action: () => 'test joining nodes', request: callBack, response: reached },
 } as const satisfies Record<string, Call>
 
 type Calls = typeof CALLS

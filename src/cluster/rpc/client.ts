@@ -9,6 +9,8 @@ import { RpcError } from './error.ts'
 export type RpcCluster = Readonly<{
   identity: Identity
   addressOf(nodeId: string): MeshAddress | undefined
+  /** Where the node with this advertised address is reached now. */
+  route?(address: MeshAddress): MeshAddress
   /** @param all include those that are down */
   managers(all?: boolean): readonly Readonly<{ id: string; address: MeshAddress }>[]
   isRemoved(nodeId: string): boolean
@@ -69,7 +71,8 @@ export class RpcClient {
     throw new RpcError('no-manager', `no manager could handle the request: ${why}`)
   }
 
-  #dial<T>(target: MeshAddress, { signal, timeoutMs }: CallOptions, use: Use<T>): Promise<T> {
+  #dial<T>(address: MeshAddress, { signal, timeoutMs }: CallOptions, use: Use<T>): Promise<T> {
+    const target = this.#cluster.route?.(address) ?? address
     const own = this.#cluster.identity
     return dial({ target, authorityDigest: own.authority.digest, own, signal, timeoutMs,
       clock: this.clock, version: this.#version }, use)

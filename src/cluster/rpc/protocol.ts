@@ -42,6 +42,8 @@ export const hello = z.object({
   managers: addresses,
   /** The server accepts `asStored` in a log request. Earlier releases refuse that field. */
   hasStoredLogs: z.boolean().optional(),
+  /** The server accepts the optional fields of a reach request. */
+  knowsNat: z.boolean().optional(),
 })
 export type Hello = z.output<typeof hello>
 

@@ -32,7 +32,14 @@ const SEGMENT_RETRY_MS = 200
 
 const IN_PARTS = 1 << 20
 
+/** NAT. Transports are attached, and cut, by their public addresses. */
+export interface Translator {
+  /** The source that the receiver sees, and the receiver's public address; null if there is no route. */
+  translate(from: MeshAddress, to: MeshAddress): Readonly<{ source: MeshAddress; destination: MeshAddress }> | null
+}
+
 export class FakeNetwork {
+  translator: Translator = { translate: (source, destination) => ({ source, destination }) }
   conditions: NetworkConditions
   readonly time: FakeClock
   readonly #random: Random32
@@ -167,11 +174,13 @@ export class FakeTransport implements MeshTransport {
     this.counters.datagramsOut += 1
     this.counters.datagramOctetsOut += octets.length
     const network = this.#network
+    const route = network.translator.translate(this.address, to)
+    if (route === null) return
     const copies = network.chance(network.conditions.duplication) ? 2 : 1
     for (let copy = 0; copy < copies; copy += 1) {
-      const arrivalMs = network.arrivalMs(this.address, to)
+      const arrivalMs = network.arrivalMs(this.address, route.destination)
       if (arrivalMs === null) continue
-      network.time.at(arrivalMs, () => network.at(to)?.receive(this.address, octets))
+      network.time.at(arrivalMs, () => network.at(route.destination)?.receive(route.source, octets))
     }
   }
 
@@ -184,7 +193,7 @@ export class FakeTransport implements MeshTransport {
     })
   }
 
-  exchange({ id, to, octets, awaitsAnswer, timeoutMs }: Exchange): void {
+  exchange({ id, to: target, octets, awaitsAnswer, timeoutMs }: Exchange): void {
     this.counters.exchanges += 1
     const network = this.#network
     const deadlineMs = network.time.nowMs() + timeoutMs
@@ -196,6 +205,9 @@ export class FakeTransport implements MeshTransport {
       this.#handlers?.exchanged(id, octets && this.#read('answerer', octets), reason)
     })
     network.time.at(deadlineMs, () => done(null, 'no answer in time'))
+    const route = network.translator.translate(this.address, target)
+    if (route === null) return
+    const { destination: to, source } = route
     const back = (run: () => void, retryMs: number) => {
       network.deliver(to, this.address, retryMs, deadlineMs, run)
     }
@@ -203,7 +215,7 @@ export class FakeTransport implements MeshTransport {
       const host = network.at(to)
       if (host === undefined) return back(() => done(null, 'connection reset'), SEGMENT_RETRY_MS)
       if (!awaitsAnswer) back(() => done(null, ''), SEGMENT_RETRY_MS)
-      host.ask(this.address.host, octets, answer => {
+      host.ask(source.host, octets, answer => {
         back(() => done(answer, answer === null ? 'closed without an answer' : ''),
           SEGMENT_RETRY_MS)
       })

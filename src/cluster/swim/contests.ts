@@ -53,7 +53,7 @@ export class Contests {
     if (!this.#begin(claim)) return
     counters.contests += 1
     let claimedAnswers = false
-    this.#ask(claim.node, addressOfClaim(claim), () => { claimedAnswers = true })
+    this.#ask(claim.node, this.#announce(claim), () => { claimedAnswers = true })
     this.#ask(claim.node, held.address, () => { held.heardMs = this.#context.nowMs })
     this.#decideLater(claim.node, () => {
       if (!claimedAnswers || isAtClaimed(held, claim)) return
@@ -72,7 +72,7 @@ export class Contests {
     if (!this.#begin(claim)) return
     counters.contests += 1
     let isThere = false
-    const there = addressOfClaim(claim)
+    const there = this.#announce(claim)
     this.#ask(self.name, there, () => { isThere = true })
     this.#decideLater(self.name, () => {
       if (this.#context.phase !== 'member') return
@@ -85,12 +85,19 @@ export class Contests {
   look(claim: AliveMessage, then: (isFree: boolean) => void): void {
     const { self, nowMs, timers, timings } = this.#context
     let isFree = true
-    const there = addressOfClaim(claim)
+    const there = this.#announce(claim)
     this.#ask(self.name, there, () => { isFree = false })
     timers.set('look', nowMs + timings.contestMs, () => {
       if (!isFree) this.#wait(there)
       then(isFree)
     })
+  }
+
+  /** Lets the mesh look for a local path to the claimant, which is not a member. @returns its address */
+  #announce(claim: AliveMessage): MeshAddress {
+    const address = addressOfClaim(claim)
+    this.#context.effects.push({ type: 'contest', address, meta: claim.meta })
+    return address
   }
 
   /** One contest for a name at a time; what is claimed meanwhile, or soon after, has to wait. */

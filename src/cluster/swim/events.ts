@@ -52,6 +52,8 @@ export type SwimEffect =
   | Readonly<{ type: 'member'; change: MemberChange; member: MemberView; reason: string }>
   | Readonly<{ type: 'joined'; by: MeshAddress; members: number }>
   | Readonly<{ type: 'join-failed'; by: MeshAddress; reason: string }>
+  /** A node that is not a member claims a name at this address, and is about to be asked. */
+  | Readonly<{ type: 'contest'; address: MeshAddress; meta: Uint8Array }>
   /** Two live nodes have one name. */
   | Readonly<{ type: 'conflict'; name: string; role: ConflictRole; here: MeshAddress
       there: MeshAddress }>

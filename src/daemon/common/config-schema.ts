@@ -26,6 +26,11 @@ export function isWayOutSubnet(text: string): boolean {
   }
 }
 
+/** An IPv4 address that is not in 0/8, loopback, link-local, multicast or reserved. */
+export function isAdvertisable(text: string): boolean {
+  return isAddress(text) && !/^(?:0|127|169\.254)\./.test(text) && Number.parseInt(text) < 224
+}
+
 /**
  * Long enough to span a round trip between two hosts of one room, short enough to cost an idle
  * machine nothing. With one core the endpoint needs it more.
@@ -50,6 +55,7 @@ const RECORDER_OCTETS_MAX = 2 ** 30
 const path = z.string().startsWith('/', 'must be an absolute path').max(4096)
 const port = z.int().min(1).max(65_535)
 const address = z.string().refine(isAddress, 'not an IPv4 address')
+const advertised = z.string().refine(isAdvertisable, 'not an IPv4 address that other hosts can reach')
 
 /** YAML 1.1 and systemd take these words for true and false, and people write them. */
 const YES_NO: Readonly<Record<string, boolean>> = { yes: true, on: true, no: false, off: false }
@@ -106,10 +112,12 @@ export const configSchema = z.strictObject({
   }),
   underlay: section({
     address: address.optional().meta({ defaultText: 'the address of `underlay.device`' })
-      .describe('IPv4 address at which other nodes reach this node. Set either this or `underlay.device`.'),
+      .describe('Local IPv4 address for traffic to other nodes. Set either this or `underlay.device`.'),
     device: z.string().min(1).max(15).optional()
       .meta({ defaultText: 'the interface with `underlay.address`, or that of the default route' })
       .describe('Interface that carries traffic to other nodes.'),
+    advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
+      .describe('Address to which other nodes send VXLAN, like `--data-path-addr`.'),
     port: port.default(4789).describe('UDP port for VXLAN.'),
     ttl: z.int().min(1).max(255).default(64).describe('TTL of outer packets.'),
     udpChecksum: yesNo.default(true).describe('Compute the outer UDP checksum. With `false` it is zero, as RFC 7348 '
@@ -122,6 +130,12 @@ export const configSchema = z.strictObject({
         + 'Must be at least `plane.workers`.'),
   }),
   mesh: section({
+    advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
+      .describe('Public address of a node behind 1:1 NAT, like `--advertise-addr`.'),
+    listenAddress: z.string().min(1).max(15)
+      .refine(text => text !== '0.0.0.0' && !/:\d+$/.test(text), 'must be one address or interface, without a port')
+      .optional().meta({ defaultText: 'as chosen by `init` or `join`' })
+      .describe('Local address or interface for gossip, like `--listen-addr`.'),
     port: port.default(7946).describe('UDP and TCP port for gossip and joining. Use the same value on all nodes.'),
   }),
   plane: section({

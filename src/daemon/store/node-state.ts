@@ -35,6 +35,7 @@ export class NodeState {
   declare readonly pathMtu: Settings['pathMtu']
   declare readonly advertise: Settings['advertise']
   declare readonly advertiseDevice: Settings['advertiseDevice']
+  declare readonly clusterAddresses: Settings['clusterAddresses']
   declare readonly wayOut: Settings['wayOut']
   declare readonly lastCluster: Settings['lastCluster']
   /** Present while ports are published. Its TAP is one of `taps`. */

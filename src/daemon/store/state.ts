@@ -70,6 +70,13 @@ export const settings = z.object({
   advertise: z.string().nullable().default(null),
   /** The device that had it: when it gets another address, that one is advertised. */
   advertiseDevice: z.string().nullable().default(null),
+  /** What `init` or `join` chose besides the underlay address; null: nothing. */
+  clusterAddresses: z.object({
+    /** Advertised addresses that are not on this host. */
+    advertise: z.string().nullable(), dataPath: z.string().nullable(),
+    /** Where gossip listens, if the data path has its own address. */
+    listen: z.object({ address: z.string(), device: z.string() }).nullable(),
+  }).nullable().default(null),
   /** The gateway network; null: no task had one yet. */
   wayOut: wayOut.nullable().default(null),
   lastCluster: lastCluster.nullable().default(null),

@@ -2,11 +2,12 @@
 import { type Command, Option } from 'commander'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
+import { addAddressOptions, addressesOf, type AddressOptions } from './address-options.ts'
 
-type Options = {
-  advertiseAddr?: string
+type Options = AddressOptions & {
   cluster?: string
   insecure?: boolean
   encryptIngress?: boolean
@@ -14,18 +15,18 @@ type Options = {
 }
 
 export function define(command: Command): void {
+  addAddressOptions(command, "the host's only address")
   command
     .description('Initialize a cluster with this node as its first manager.')
-    .option('--advertise-addr <ip|dev>', 'underlay address or interface to advertise to other nodes and use for '
-      + "tunnels (default: the configured underlay, or the host's only address)")
     .option('--cluster <name>', 'cluster name (default: "tapmesh")')
     .option('--insecure', 'disable gossip encryption, for debugging on a trusted network only')
     .addOption(new Option('--encrypt-ingress', 'encrypt routing mesh traffic between nodes').conflicts('insecure'))
     // The released name of --encrypt-ingress.
     .addOption(new Option('--seal-ingress').hideHelp().conflicts('insecure'))
-    .action(async ({ advertiseAddr, cluster: name, insecure, encryptIngress, sealIngress }: Options) => {
-      const { cluster, worker } = await clientOf(command)
-        .initCluster({ advertise: advertiseAddr, name, insecure })
+    .action(async ({ cluster: name, insecure, encryptIngress, sealIngress, ...addresses }: Options) => {
+      const { cluster, notices = [], worker } = await clientOf(command)
+        .initCluster({ ...addressesOf(addresses), name, insecure })
+      for (const notice of notices) complain(notice)
       if (encryptIngress === true || sealIngress === true) {
         await clientOf(command).createNetwork({ name: INGRESS_NETWORK, encrypted: true })
       }

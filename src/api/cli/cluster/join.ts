@@ -6,8 +6,9 @@ import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample } from '../words.ts'
+import { addAddressOptions, addressesOf, type AddressOptions } from './address-options.ts'
 
-type Options = { token?: string; tokenFile?: string; advertiseAddr?: string }
+type Options = AddressOptions & { token?: string; tokenFile?: string }
 
 export function define(command: Command): void {
   command
@@ -16,17 +17,17 @@ export function define(command: Command): void {
     .argument('<host[:port]...>', 'addresses of cluster nodes; one reachable node is enough')
     .option('--token <token>', 'join token, as printed by `tapmesh join-token` on a manager')
     .option('--token-file <path>', 'read the token from a file, or "-" for stdin, to keep it out of the process list')
-    .option('--advertise-addr <ip|dev>', 'underlay address or interface to advertise to other nodes and use for '
-      + 'tunnels (default: the configured underlay, or the source address of the route to the host)')
-    .action(async (seeds: string[], { token, tokenFile, advertiseAddr }: Options) => {
+    .action(async (seeds: string[], { token, tokenFile, ...addresses }: Options) => {
       const cluster = await clientOf(command)
-        .joinCluster({ token: tokenOf(token, tokenFile), seeds, advertise: advertiseAddr })
+        .joinCluster({ token: tokenOf(token, tokenFile), seeds, ...addressesOf(addresses) })
+      for (const notice of cluster.notices ?? []) complain(notice)
       print(`This node joined the cluster "${cluster.name}" as a ${cluster.role}.`)
       // Docker Swarm's managers listen there, and who comes from there names it by habit.
       if (seeds.some(seed => seed.endsWith(':2377')) && !cluster.through.endsWith(':2377')) {
         complain(`port 2377 belongs to Docker Swarm; joined through ${cluster.through} instead`)
       }
     })
+  addAddressOptions(command, 'the source address of the route to the host')
   addExample(command, 'tapmesh join --token TMTKN-1-... 192.168.56.11:7946')
 }
 

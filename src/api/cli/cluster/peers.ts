@@ -14,6 +14,7 @@ const LISTING: Listing<PeerView> = {
     Name: { heading: 'PEER', of: ({ name }) => name },
     ID: { heading: 'ID', of: ({ id }) => id ?? '' },
     Address: { heading: 'ADDRESS', of: ({ mesh }) => mesh },
+    LocalAddress: { heading: 'LOCAL ADDRESS', of: localOf },
     State: { heading: 'STATE', of: stateOf },
     RTT: { heading: 'RTT', of: ({ rttMs }) => rttMs === null ? '-' : `${rttMs.toFixed(2)} ms` },
     Tables: { heading: 'TABLES', of: ({ tables }) => tables },
@@ -39,6 +40,10 @@ function stateOf({ doubtful, state }: PeerView): string {
   return doubtful && state === 'alive' ? 'doubtful' : state
 }
 
+function localOf({ localMesh, usesLocal }: PeerView): string {
+  return localMesh === undefined ? '-' : `${localMesh} (${usesLocal === true ? 'in use' : 'unused'})`
+}
+
 /** Whether frames get there and back. */
 function tunnelOf({ tunnel }: PeerView): string {
   if (tunnel === undefined) return '-'
@@ -54,10 +59,15 @@ function sealedOf({ sealed = [] }: PeerView): string {
     `${network} (${keyMadeAt === null ? 'no key' : `key ${elapsedText(keyMadeAt, Date.now()).toLowerCase()} old`})`).join(', ') || '-'
 }
 
-/** With the column of sealed networks, for clusters that have some. */
-function withSealed({ table, terminal, ...rest }: Listing<PeerView>): Listing<PeerView> {
-  return { ...rest, table: table.toSpliced(-1, 0, 'Sealed'),
-    terminal: { ...terminal!, columns: terminal!.columns.toSpliced(-1, 0, 'Sealed') } }
+/** With the columns for NAT and encrypted networks, in clusters that have them. */
+function listingFor(peers: readonly PeerView[]): Listing<PeerView> {
+  const { table, terminal } = LISTING
+  const more = [
+    ...peers.some(({ localMesh }) => localMesh !== undefined) ? ['LocalAddress'] : [],
+    ...peers.some(({ sealed }) => sealed !== undefined) ? ['Sealed'] : [],
+  ]
+  return { ...LISTING, table: table.toSpliced(-1, 0, ...more),
+    terminal: { ...terminal!, columns: terminal!.columns.toSpliced(-1, 0, ...more) } }
 }
 
 export function define(command: Command): void {
@@ -69,7 +79,7 @@ export function define(command: Command): void {
     const client = clientOf(command)
     // A daemon from before an upgrade cannot look.
     const peers = await client.peers(true).catch(() => client.peers())
-    printList(peers.some(({ sealed }) => sealed !== undefined) ? withSealed(LISTING) : LISTING, peers, options)
+    printList(listingFor(peers), peers, options)
     const faults = peers.flatMap(({ name, sealed = [], tunnel }) => [...tunnel?.faults ?? [],
       ...sealed.flatMap(({ fault, network }) =>
         fault === null ? [] : [`${name} in encrypted network ${network}: ${fault}`])])

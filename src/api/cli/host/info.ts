@@ -3,6 +3,7 @@ import { cpus, release, totalmem, type } from 'node:os'
 import type { Command } from 'commander'
 import type { Client, NodeView, StatusView, TaskView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
+import { hostOf } from '../node/text.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -33,10 +34,12 @@ async function infoOf(client: Client) {
   }
 }
 
-function swarmOf({ cluster, underlay }: StatusView, nodes: readonly NodeView[]) {
+function swarmOf({ cluster }: StatusView, nodes: readonly NodeView[]) {
   const managers = nodes.filter(({ role }) => role === 'manager')
   return {
-    NodeID: cluster?.nodeId ?? '', NodeAddr: cluster === null ? '' : underlay.address,
+    NodeID: cluster?.nodeId ?? '', NodeAddr: cluster === null ? '' : hostOf(cluster.address),
+    ...cluster?.localAddress !== undefined && { ListenAddr: cluster.localAddress },
+    ...cluster?.dataPathAddress !== undefined && { DataPathAddr: cluster.dataPathAddress },
     LocalNodeState: cluster === null ? 'inactive' : 'active',
     ControlAvailable: cluster?.role === 'manager', Error: '',
     RemoteManagers: managers.map(({ id, mesh }) => ({ NodeID: id, Addr: mesh })),
@@ -62,7 +65,10 @@ function swarmLines(swarm: Info['Swarm']): string[] {
     ` Swarm: ${swarm.LocalNodeState}`, `  NodeID: ${swarm.NodeID}`,
     `  Is Manager: ${swarm.ControlAvailable}`, `  ClusterID: ${swarm.Cluster.ID}`,
     `  Managers: ${swarm.Managers}`, `  Nodes: ${swarm.Nodes}`,
-    `  Node Address: ${swarm.NodeAddr}`, '  Manager Addresses:',
+    `  Node Address: ${swarm.NodeAddr}`,
+    ...swarm.ListenAddr === undefined ? [] : [`  Listen Address: ${swarm.ListenAddr}`],
+    ...swarm.DataPathAddr === undefined ? [] : [`  Data Path Address: ${swarm.DataPathAddr}`],
+    '  Manager Addresses:',
     ...swarm.RemoteManagers.map(({ Addr }) => `   ${Addr}`),
   ]
 }

@@ -109,9 +109,9 @@ function workersText({ workers, ports, multiQueuePorts }: StatusView['plane']): 
 
 function clusterText(cluster: StatusView['cluster']): string {
   if (cluster === null) return 'inactive'
-  const { name, role, members, address, insecure } = cluster
+  const { name, role, members, address, localAddress, insecure } = cluster
   return `${name}, ${role}, ${plural(members, 'member')}, gossip on ${address}`
-    + (insecure ? ', unencrypted' : '')
+    + (localAddress === undefined ? '' : ` (local ${localAddress})`) + (insecure ? ', unencrypted' : '')
 }
 
 function metricsRows({ metrics }: StatusView): [string, string][] {

@@ -2,7 +2,7 @@
 import { octetsText, printableLine } from '../../../base/text.ts'
 import type { NodeView } from '../../client.ts'
 
-/** A node as `docker node inspect` shows it, and our own Self and Mesh. */
+/** A node as `docker node inspect` shows it, and our own Self, Mesh and DataPath. */
 export function nodeInspection(node: NodeView): Record<string, unknown> {
   const { id, name, self, role, labels, joinedAt, version, address, mesh, managerStatus, resources } = node
   return {
@@ -11,13 +11,14 @@ export function nodeInspection(node: NodeView): Record<string, unknown> {
     Description: { Hostname: name, ...resources == null ? {}
       : { Resources: { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryOctets } },
     Engine: { EngineVersion: version } },
-    Status: { State: node.status.toLowerCase(), Addr: address,
+    Status: { State: node.status.toLowerCase(), Addr: hostOf(mesh),
       ...node.restartSecondsLeft !== undefined && { Message: `expected back within ${node.restartSecondsLeft} s` } },
     ...managerStatus === '' ? {} : { ManagerStatus: {
       Leader: managerStatus === 'Leader', Addr: mesh,
       Reachability: managerStatus === 'Unreachable' ? 'unreachable' : 'reachable',
     } },
-    Mesh: { Addr: mesh, Epoch: node.epoch },
+    Mesh: { Addr: mesh, Epoch: node.epoch, ...node.localMesh !== undefined && { LocalAddr: node.localMesh } },
+    DataPath: { Addr: address, ...node.localAddress !== undefined && { LocalAddr: node.localAddress } },
   }
 }
 
@@ -30,14 +31,26 @@ export function nodeText(node: NodeView): string {
     ...labels.map(([key, value]): [string, string] => [` - ${key}=${value}`, '']),
     ['Hostname:', node.name], ['Joined at:', node.joinedAt],
     ['Status:', ''], [' State:', node.status], [' Availability:', node.availability],
-    [' Address:', node.address],
+    [' Address:', hostOf(node.mesh)],
     ...managerRows(node),
     ...node.resources == null ? [] : [['Resources:', ''], [' CPUs:', String(node.resources.nanoCpus / 1e9)],
       [' Memory:', octetsText(node.resources.memoryOctets).replace(' ', '')]] as [string, string][],
-    ['Gossip Address:', node.mesh], ['Engine Version:', node.version],
+    ['Gossip Address:', withLocal(node.mesh, node.localMesh)],
+    ...node.address === hostOf(node.mesh) ? []
+      : [['Data Path:', withLocal(node.address, node.localAddress)] as [string, string]],
+    ['Engine Version:', node.version],
   ]
   return rows.map(([name, value]) =>
     printableLine(value === '' ? name : `${name.padEnd(18)}${value}`)).join('\n')
+}
+
+function withLocal(advertised: string, local: string | undefined): string {
+  return local === undefined ? advertised : `${advertised} (local ${local})`
+}
+
+/** The host of "192.168.56.11:7946". */
+export function hostOf(address: string): string {
+  return address.replace(/:\d+$/, '')
 }
 
 function managerRows({ managerStatus, mesh }: NodeView): [name: string, value: string][] {

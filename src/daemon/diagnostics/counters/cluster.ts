@@ -60,6 +60,7 @@ export const JOIN_TEXTS: CounterTexts<
   'network-key': 'Requests for the key of an encrypted network served.',
   'program': 'Requests to check whether a program exists on this host served.',
   'observe': 'Diagnostic requests from managers served.',
+  'call-back': 'Reachability checks of joining nodes performed for a manager behind the same NAT.',
   'reach': 'Reachability checks performed for joining nodes.',
   'wrong-token': ['Requests rejected for an invalid join token.', FIND_CLIENT],
   'too-many-failures': 'Requests rejected because the source address sent too many invalid tokens.',

@@ -81,6 +81,7 @@ export const MESH_TEXTS: CounterTexts<(typeof MESH_COUNTERS)[number]> = {
   deliveriesFailed: 'Application messages whose delivery over TCP failed.',
   deliveriesFull: 'Application messages not sent because too many TCP deliveries were in progress.',
   keepAlivesUnknown: 'Keepalives received from an address that is not a member.',
+  pathProbesRefused: 'Probes of a private address that were meant for another node or had passed NAT.',
 }
 
 export const REFUSED_TEXTS: CounterTexts<MemberlistFault> = {

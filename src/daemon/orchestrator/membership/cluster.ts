@@ -10,7 +10,7 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
-import { formatMeshAddress, type MeshAddress } from '../../../cluster/mesh/address.ts'
+import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { notInCluster } from '../../store/records/link.ts'
@@ -22,10 +22,12 @@ import { removeVault } from '../../runtime/secrets/vault.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { LastCluster } from '../../store/state.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
-import { addressForInit, addressForJoin, type WayBack } from './address.ts'
+import { chooseAddresses, type WayBack } from './address.ts'
 import type { ClusterHost } from './host.ts'
 import { clusterView, tableRows, tableSums } from './inspect.ts'
 import type { ClusterLife } from './life.ts'
+import type { Seeds } from './node.ts'
+import { OwnAddresses } from './own-addresses.ts'
 import type { Gone } from './revocations.ts'
 import { nodeViews, specVersionOf } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
@@ -43,6 +45,9 @@ const ANNOUNCE_TIMEOUT_MS = 3000
 const ROWS_TIMEOUT_MS = 5000
 
 const hasIdentity = (stateDirectory: string): boolean => isThere(`${stateDirectory}/identity`)
+
+const noticesField = (notices: readonly string[]): { notices?: string[] } =>
+  notices.length === 0 ? {} : { notices: [...notices] }
 
 /** Load now what a member will need, while something else is waited for. What fails is told by start(). */
 export async function preloadCluster(stateDirectory: string): Promise<void> {
@@ -84,7 +89,7 @@ export class Cluster {
       }
       const { loadIdentity } = await import('../../../cluster/identity/files.ts')
       const identity = loadIdentity(this.#stateDirectory)
-      if (identity !== null) await this.#begin(identity, [])
+      if (identity !== null) await this.#begin(identity)
     })
   }
 
@@ -140,18 +145,17 @@ export class Cluster {
   }
 
   /** @throws ConflictError when this node is in a cluster already */
-  init(spec: InitSpec): Promise<{ cluster: ClusterView; worker: TokenView }> {
+  init(spec: InitSpec): Promise<{ cluster: ClusterView; worker: TokenView; notices?: string[] }> {
     return this.#turns.run(async () => {
       this.#checkAlone()
-      const { clock, config, plane } = this.#host
+      const { clock, config } = this.#host
       const { createCluster } = await import('../../../cluster/identity/identity.ts')
-      const goBack = await addressForInit(this.#host, spec.advertise)
-      const identity = await createCluster({
+      const { goBack, notices, own } = await chooseAddresses(this.#host, spec, null)
+      const life = await this.#becomeOr(goBack, async () => this.#become(await createCluster({
         clusterName: spec.name ?? CLUSTER_NAME, insecure: spec.insecure,
-        nodeName: config.node.name, address: plane.underlay.address,
-      }, clock.wallMs())
-      const life = await this.#becomeOr(goBack, () => this.#become(identity, []))
-      return { cluster: clusterView(life), worker: life.trust.token('worker') }
+        nodeName: config.node.name, address: own.mesh.advertised,
+      }, clock.wallMs())))
+      return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
     })
   }
 
@@ -160,12 +164,12 @@ export class Cluster {
     return this.#turns.run(async () => {
       this.#checkAlone()
       const { joinCluster, targetsOf } = await import('./join.ts')
-      const goBack = await addressForJoin(this.#host, targetsOf(spec.seeds), spec.advertise)
+      const { goBack, notices, own } = await chooseAddresses(this.#host, spec, targetsOf(spec.seeds))
       return this.#becomeOr(goBack, async () => {
-        const { identity, place, seeds } = await joinCluster(this.#host, spec)
-        const life = await this.#become(identity, seeds)
+        const joined = await joinCluster(this.#host, spec, own)
+        const life = await this.#become(joined.identity, joined)
         await this.#untilJoined(life)
-        return { ...clusterView(life), through: place }
+        return { ...clusterView(life), through: joined.place, ...noticesField([...notices, ...joined.notices]) }
       })
     })
   }
@@ -325,7 +329,7 @@ export class Cluster {
   }
 
   /** On disk first: a daemon that dies at any later line is a member at its next start. */
-  async #become(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
+  async #become(identity: Identity, seeds?: Seeds): Promise<ClusterLife> {
     const { createIdentity } = await import('../../../cluster/identity/files.ts')
     this.#checkRunning()
     removeStore(this.#stateDirectory)
@@ -341,11 +345,13 @@ export class Cluster {
     }
   }
 
-  async #begin(identity: Identity, seeds: readonly MeshAddress[]): Promise<ClusterLife> {
+  async #begin(identity: Identity, seeds?: Seeds): Promise<ClusterLife> {
     const { ClusterLife } = await import('./life.ts')
+    const own = new OwnAddresses(this.#host, identity.certificate.address)
+    await own.refresh().catch(err => this.#host.log.warn({ err }, 'waiting for the gossip address'))
     this.#checkRunning()
     const life = new ClusterLife(this.#host, identity,
-      by => this.#removed(identity.certificate.nodeId, by))
+      by => this.#removed(identity.certificate.nodeId, by), own)
     this.#life = life
     this.#host.state.set({ link: life })
     try {
@@ -378,6 +384,7 @@ export class Cluster {
     await this.#close()
     this.#host.state.set({ lastCluster: last })
     removeIdentity(this.#stateDirectory)
+    this.#host.state.set({ clusterAddresses: null })
     removeStore(this.#stateDirectory)
     removeVault(this.#stateDirectory)
     this.#host.shared.release()
@@ -448,12 +455,12 @@ function lastCluster(life: ClusterLife, end: LastCluster['end'], by: string | nu
   wallMs: number): LastCluster {
   const { certificate, cluster } = life.identity
   const manager = life.managers(true).find(({ id }) => id !== certificate.nodeId)
-  const place = manager === undefined ? 'MANAGER' : formatMeshAddress(manager.address)
+  const place = manager === undefined ? 'MANAGER' : formatMeshAddress(life.route(manager.address))
   return {
     name: cluster.name, nodeId: certificate.nodeId, role: certificate.role, end,
     by: by === null ? null : life.records.nodes.get(by)?.name ?? by,
     at: new Date(wallMs).toISOString(),
-    again: `tapmesh join --token TOKEN ${place}`,
+    again: ['tapmesh join --token TOKEN', ...life.own.options, place].join(' '),
     certificateUntil: new Date(certificate.notAfterMs).toISOString(),
   }
 }

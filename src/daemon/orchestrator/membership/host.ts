@@ -1,4 +1,5 @@
 // What the cluster needs of the daemon that it lives in.
+import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import type { SharedNetworks } from '../../network/networks/shared-networks.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -17,6 +18,8 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
    * Answers the way back, which takes its turn itself.
    */
   advertise: (wanted: string) => Promise<() => Promise<void>>
+  /** All IPv4 addresses of this host. */
+  devices: () => Promise<AddressedDevice[]>
   /** By which others may reach this machine. */
   addresses: () => Promise<HostAddress[]>
   /** Called when rows have changed, after networks, addresses and the packet path followed them. */

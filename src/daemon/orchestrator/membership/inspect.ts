@@ -12,11 +12,14 @@ import type { ClusterView, TableRowView, TableView } from './views.ts'
 export function clusterView(life: ClusterLife): ClusterView {
   const { cluster, certificate, ring } = life.identity
   const { nodeId, nodeName, notAfterMs, role } = certificate
+  const { address, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
-    address: formatMeshAddress(life.address),
+    address: formatMeshAddress(address),
+    ...localAddress.host !== address.host && { localAddress: formatMeshAddress(localAddress) },
+    ...dataAddress.advertised !== address.host && { dataPathAddress: dataAddress.advertised },
     members: 1 + life.node.members().filter(isPresent).length,
     keys: cluster.insecure ? null : {
       generation: noticeOf(ring).lamport, rotatedAt: new Date(ring.rotatedAtMs).toISOString(),

@@ -1,14 +1,12 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
 import { UsageError } from '../../../base/errors.ts'
-import type { Identity } from '../../../cluster/identity/identity.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
-import {
-  formatMeshAddress, MESH_PORT, type MeshAddress, type Target,
-} from '../../../cluster/mesh/address.ts'
+import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import { reachHint } from './address.ts'
 import type { ClusterHost } from './host.ts'
 import { listenError } from './node.ts'
+import type { OwnAddresses } from './own-addresses.ts'
 import type { JoinSpec } from './views.ts'
 
 /** Of Docker Swarm's managers: who comes from there names it by habit. */
@@ -24,25 +22,28 @@ const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
  * @returns also `place`, the one of the named nodes that answered: "192.168.56.11:7946"
  * @throws UsageError, RpcError, ConflictError: nothing was changed
  */
-export async function joinCluster(host: ClusterHost, spec: JoinSpec,
-): Promise<{ identity: Identity; seeds: readonly MeshAddress[]; place: string }> {
+export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAddresses,
+): Promise<Joined & { place: string }> {
   const targets = targetsOf(spec.seeds)
+  const failures: string[] = []
   for (const [n, target] of targets.entries()) {
     try {
-      return { ...await joinOne(host, spec, target), place: formatMeshAddress(target) }
+      return { ...await joinOne(host, spec, own, target), place: formatMeshAddress(target) }
     } catch (error) {
-      const isLast = n === targets.length - 1
-      if (isLast || !(error instanceof RpcError) || !NOBODY_THERE.has(error.reason)) throw error
+      if (!(error instanceof RpcError) || !NOBODY_THERE.has(error.reason)) throw error
+      const next = targets[n + 1]
+      if (next?.host !== target.host) failures.push(error.message)
+      if (next === undefined) throw failures.length === 1 ? error : new RpcError(error.reason, failures.join('; '))
       host.log.warn({ err: error }, 'join failed; trying the next address')
     }
   }
   throw new UsageError('specify the address of at least one cluster node')
 }
 
-async function joinOne(host: ClusterHost, spec: JoinSpec, target: Target): Promise<Joined> {
+async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, target: Target): Promise<Joined> {
   const { clock, config, log, plane, version } = host
   const { mesh, node, underlay } = config
-  const { address } = plane.underlay
+  const { advertised: address, local } = own.mesh
   // What a manager sends to see whether it arrives is dropped there, and counted so.
   const strangeFrames = (): number => plane.datapath.drops()['bad_flags'] ?? 0
   const before = strangeFrames()
@@ -50,9 +51,9 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, target: Target): Promi
     target, token: spec.token, nodeName: node.name, address, clock, version: version + LARGE_ROWS_SUFFIX,
     port: mesh.port, waitMs: NAME_WAIT_MS,
     reach: {
-      tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before,
-      hint: reachHint(host, await host.addresses()),
-      explain: error => listenError(error, { host: address, port: mesh.port }),
+      localAddress: local, data: own.data, tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before,
+      hint: reachHint(host, own, await host.addresses()),
+      explain: error => listenError(error, { host: local, port: mesh.port }),
     },
     onWait: text => log.warn({ reason: text }, 'waiting to join'),
   })

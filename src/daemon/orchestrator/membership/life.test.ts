@@ -25,7 +25,7 @@ function lifeOf(t: ExecutionContext, clock = new FakeClock(NOW_MS)): ClusterLife
   createIdentity(state, manager)
   const log = pino({ level: 'silent' })
   const parts = { state: { pathMtu: null, unsaved: new Map() }, plane: { underlay: NO_UNDERLAY, tunnel: { hearProbes() {} } },
-    config: { paths: { state }, mesh: { port: 7946 }, timers: {} } }
+    config: { paths: { state }, mesh: { port: 7946 }, underlay: {}, timers: {} } }
   const host = { ...parts, log, clock, followers: [], notify() {} } as unknown as ClusterHost
   const life = new ClusterLife(host, manager, () => {})
   t.teardown(async () => {

@@ -1,6 +1,7 @@
 // One membership of this node in a cluster, from its start to its end: rows of the tables become
 // networks, addresses and table images here, and what this node has becomes rows there.
 import { cpus, totalmem } from 'node:os'
+import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
@@ -23,12 +24,16 @@ import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
 import { openStore, type Store } from '../../store/store.ts'
 import { StoreKeeper } from '../../store/store-keeper.ts'
-import { NO_UNDERLAY } from '../../network/underlay/address.ts'
 import { Followers, where } from './followers.ts'
 import type { ClusterHost } from './host.ts'
-import { ClusterNode } from './node.ts'
+import { ClusterNode, type Seeds } from './node.ts'
+import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
 import { ClusterTrust } from './trust.ts'
+
+type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
+
+const NO_SEEDS: Seeds = { seeds: [], behindNat: [] }
 
 export class ClusterLife implements ClusterLink {
   readonly records = new ClusterRecords()
@@ -41,19 +46,24 @@ export class ClusterLife implements ClusterLink {
   readonly drainCounters = makeDrainCounters()
   /** Calls newcomers back. */
   readonly reachCaller = new ReachCaller((to, octets) => this.node.transport.send(to, octets),
-    () => this.address.host)
+    () => this.dataAddress.local)
+  readonly own: OwnAddresses
   readonly #host: ClusterHost
   readonly #store: Store
   readonly #keeper: StoreKeeper
   readonly #followers: Followers
   /** Changes that the packet path does not have yet. */
   readonly #pending: Change[] = []
+  /** The addresses in this node's row. */
+  #published: RowAddresses | undefined
   #isFirst = false
   #isClosed = false
 
-  constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void) {
-    const { clock, config, log, plane } = host
+  constructor(host: ClusterHost, identity: Identity, onRemoved: (by: string) => void,
+    own = new OwnAddresses(host, identity.certificate.address)) {
+    const { clock, config, log } = host
     this.#host = host
+    this.own = own
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
@@ -65,12 +75,13 @@ export class ClusterLife implements ClusterLink {
     this.node = new ClusterNode({
       nodeId: identity.certificate.nodeId, name: identity.certificate.nodeName,
       label: identity.cluster.id, keys: this.trust.keys.meshKeys(), address: this.address,
-      isAddressAbsent: plane.underlay === NO_UNDERLAY, store: this.#keeper, clock,
+      localHost: own.mesh.local, isAddressAbsent: !own.isPresent, store: this.#keeper, clock,
       log: log.child({ room: 'cluster' }),
       failureDetectionMultiplier: config.timers.failureDetectionMultiplier,
       check: row => this.trust.faultOf(row), prove: row => this.trust.proofOf(row),
       onTls: socket => this.trust.server.accept(socket),
-      onOther: octets => this.reachCaller.hear(octets),
+      onOther: (octets, from) => this.reachCaller.hear(octets, from),
+      onPaths: () => this.records.setLocalPaths(this.node.mesh.paths.inUse()),
       onRows: changes => this.#changed(changes),
       onRestarting: nodes => this.#restartingChanged(nodes),
       onMembers: left => this.#membersChanged(left),
@@ -87,7 +98,8 @@ export class ClusterLife implements ClusterLink {
           after === undefined && state.endpointsIn(before!.endpoint.network).size === 0)] },
       { follow: () => this.#publish() },
       ...host.followers,
-      { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes] },
+      { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
+      { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
     ])
     const { tables } = this.node
     for (const { name } of SHARED_TABLES) {
@@ -108,15 +120,17 @@ export class ClusterLife implements ClusterLink {
     return this.identity.certificate.nodeId
   }
 
-  /** Where this node's gossip arrives, or is to arrive as soon as the underlay has an address. */
+  /** Where other nodes send gossip, or will as soon as this host has its address. */
   get address(): MeshAddress {
-    const { config, plane: { underlay } } = this.#host
-    const host = underlay === NO_UNDERLAY ? this.identity.certificate.address : underlay.address
-    return { host, port: config.mesh.port }
+    return { host: this.own.mesh.advertised, port: this.#host.config.mesh.port }
+  }
+
+  get localAddress(): MeshAddress {
+    return { host: this.own.mesh.local, port: this.#host.config.mesh.port }
   }
 
   get dataAddress(): AddressPair {
-    return { advertised: this.address.host, local: this.address.host }
+    return this.own.data
   }
 
   /** Managers that are here, this node perhaps among them. @param all also those that are not, or are restarting */
@@ -124,6 +138,17 @@ export class ClusterLife implements ClusterLink {
     return [...this.records.nodes]
       .filter(([id, node]) => node.role === 'manager' && (all || !(node.hidden || this.records.restarting.has(id))))
       .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
+  }
+
+  managerPlaces(): MeshAddress[] {
+    return this.managers().flatMap(({ address, id }) => {
+      const host = this.records.nodes.get(id)?.localMeshAddress
+      return host === undefined ? [address] : [address, { ...address, host }]
+    })
+  }
+
+  route(address: MeshAddress): MeshAddress {
+    return this.node.mesh.paths.route(address)
   }
 
   addressOf(nodeId: string): MeshAddress | undefined {
@@ -158,29 +183,32 @@ export class ClusterLife implements ClusterLink {
   }
 
   /** Starts nothing if `close` is called meanwhile. @throws ConflictError when the address cannot be had */
-  async open(seeds: readonly MeshAddress[]): Promise<void> {
-    this.#isFirst = seeds.length + this.#knownPlaces().length === 0
-    await this.node.open([...seeds, ...this.#knownPlaces()])
+  async open({ behindNat, seeds }: Seeds = NO_SEEDS): Promise<void> {
+    const known = this.#knownSeeds()
+    this.#isFirst = seeds.length + known.seeds.length === 0
+    await this.node.open([...seeds, ...known.seeds], [...behindNat, ...known.behindNat])
     if (this.#isClosed) return
-    this.node.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId),
-      value: encodeRow(this.#ownNode()) }])
+    this.#writeOwnNode()
     this.trust.begin()
     this.health.start()
     this.#followers.start()
   }
 
   /**
-   * Follow the underlay to the address that it has now. Nothing happens when it has the same.
+   * Follows this host to the addresses that it has now. Nothing happens when they are the same.
    * @throws ConflictError when gossip cannot listen there
    */
   async move(): Promise<void> {
-    if (this.#host.plane.underlay === NO_UNDERLAY) return
+    await this.own.refresh()
+    if (!this.own.isPresent || this.#isClosed) return
     this.#host.shared.follow(this) // the MTU of networks depends on that of the underlay
-    if (this.node.isAt(this.address)) return
-    await this.node.move(this.address, this.#knownPlaces())
-    if (this.#isClosed) return
-    this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value: encodeRow(this.#ownNode()) }])
-    this.health.move()
+    if (!this.node.isAt(this.localAddress) || !isDeepStrictEqual(this.#published, this.#rowAddresses())) {
+      await this.node.move(this.address, this.localAddress, this.#knownSeeds())
+      if (this.#isClosed) return
+      this.#writeOwnNode()
+      this.health.move()
+    }
+    this.#serveOlderNodes()
   }
 
   write(writes: readonly Write[]): void {
@@ -227,12 +255,33 @@ export class ClusterLife implements ClusterLink {
     this.#store.close()
   }
 
+  #writeOwnNode(): void {
+    this.#published = this.#rowAddresses()
+    this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value: encodeRow(this.#ownNode()) }])
+  }
+
+  #rowAddresses(): RowAddresses {
+    const { data, mesh } = this.own
+    const localOf = ({ advertised, local }: AddressPair): string | undefined => local === advertised ? undefined : local
+    return { address: data.advertised, localAddress: localOf(data),
+      meshAddress: mesh.advertised, localMeshAddress: localOf(mesh) }
+  }
+
+  /** Released nodes call a node at the address of its VTEP. */
+  #serveOlderNodes(): void {
+    const { data, mesh } = this.own
+    const isNeeded = data.local !== mesh.local
+      && [...this.records.nodes.values()].some(({ meshAddress }) => meshAddress === undefined)
+    this.node.transport.listenAlso(isNeeded ? data.local : null, err =>
+      this.#host.log.warn({ err }, 'failed to listen on the data path address for nodes of an older release'))
+  }
+
   #ownNode(): NodeRow {
     const { clock, config, version } = this.#host
     const { nodeName, role } = this.identity.certificate
     const before = this.records.nodes.get(this.nodeId)
     return {
-      name: nodeName, role, version, address: this.address.host,
+      name: nodeName, role, version, ...this.#rowAddresses(),
       port: config.underlay.port, meshPort: config.mesh.port,
       joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
       remoteChecksum: config.plane.remoteChecksum && config.underlay.udpChecksum,
@@ -242,8 +291,13 @@ export class ClusterLife implements ClusterLink {
   }
 
   /** Where the others were when they were seen last. */
-  #knownPlaces(): MeshAddress[] {
-    return [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => meshAddressOf(node))
+  #knownSeeds(): Seeds {
+    const others = [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => node)
+    return {
+      seeds: others.map(meshAddressOf),
+      behindNat: others.flatMap(node =>
+        node.localMeshAddress === undefined ? [] : [{ advertised: meshAddressOf(node), local: node.localMeshAddress }]),
+    }
   }
 
   #changed(changes: readonly Change[]): void {

@@ -8,10 +8,11 @@ import { ConflictError } from '../../../base/errors.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
-import { formatMeshAddress, type MeshAddress, sameAddress } from '../../../cluster/mesh/address.ts'
+import { formatMeshAddress, type MeshAddress, sameAddress, sameOctets } from '../../../cluster/mesh/address.ts'
 import { MeshDriver } from '../../../cluster/mesh/driver.ts'
 import type { MeshKeys, MeshNews } from '../../../cluster/mesh/events.ts'
 import { failureDetectionTimings } from '../../../cluster/mesh/failure-detection.ts'
+import type { NatAddress } from '../../../cluster/mesh/local-paths.ts'
 import { Mesh } from '../../../cluster/mesh/mesh.ts'
 import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
 import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
@@ -35,7 +36,14 @@ export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'hear
   epoch: number
   /** Why it is not alive; may be empty. */
   reason: string
+  /** The address that it binds, if it is behind NAT. */
+  localHost?: string | undefined
+  /** Of its last authenticated datagram. */
+  source?: MeshAddress | undefined
 }>
+
+/** The advertised addresses at which to look for the cluster, and the local ones of those behind NAT. */
+export type Seeds = Readonly<{ seeds: readonly MeshAddress[]; behindNat: readonly NatAddress[] }>
 
 type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   nodeId: string
@@ -43,7 +51,10 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** Label of every packet: the cluster's id. */
   label: string
   keys: MeshKeys
+  /** As advertised. */
   address: MeshAddress
+  /** The address to bind; default: the advertised one. */
+  localHost?: string
   /** The address is not this machine's yet: `move` says when it is. */
   isAddressAbsent: boolean
   /** It keeps rows also while the disk does not take them: saving never fails. */
@@ -56,7 +67,9 @@ type ClusterNodeParts = Needs<'log' | 'clock'> & Readonly<{
   /** A connection that begins with TLS: somebody wants to join, or asks for keys. */
   onTls: (socket: Socket) => void
   /** A datagram of another protocol, perhaps; false: it is for the mesh. */
-  onOther?: (octets: Uint8Array) => boolean
+  onOther?: (octets: Uint8Array, from: MeshAddress) => boolean
+  /** A member behind NAT is now reached at its other address. */
+  onPaths?: () => void
   onRows: (changes: readonly Change[]) => void
   /** The nodes that are waited for have changed. */
   onRestarting: (nodes: ReadonlySet<string>) => void
@@ -93,7 +106,7 @@ export class ClusterNode {
   #isClosed = false
 
   constructor(parts: ClusterNodeParts) {
-    const { address, clock, isAddressAbsent, keys, label, name, nodeId, onTls } = parts
+    const { address, clock, isAddressAbsent, keys, label, localHost = address.host, name, onTls } = parts
     const { epoch, restored } = parts.store
     this.#parts = parts
     this.#alarm = makeAlarm(clock)
@@ -101,7 +114,8 @@ export class ClusterNode {
     const random = makeRandom(randomInt(2 ** 32))
     this.mesh = new Mesh({
       nowMs: clock.nowMs(), random, randomOctets: octets => randomBytes(octets), name, address,
-      epoch, meta: encodeMeta({ id: nodeId, epoch }), label, keys,
+      epoch, meta: this.#meta(address.host, localHost), label, keys,
+      localHost, localHostOf: meta => decodeMeta(meta)?.local,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
       hasKeepAlive: member => decodeMeta(member.meta) !== null,
       ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
@@ -110,14 +124,14 @@ export class ClusterNode {
     this.#crowded = limited('gossip connection limit reached, mostly by one source address')
     this.#conflicts = limited('node name conflict; the newer node must wait')
     this.#twins = limited(NOTICES.twin)
-    this.transport = new NodeTransport({ address: isAddressAbsent ? null : address, onTls,
+    this.transport = new NodeTransport({ address: isAddressAbsent ? null : { ...address, host: localHost }, onTls,
       ...parts.onOther === undefined ? {} : { onOther: parts.onOther },
       onCrowd: source => this.#crowded.warn(source, { limit: STREAMS_MAX }) })
     this.#driver = new MeshDriver({
       mesh: this.mesh, transport: this.transport, clock, onNews: news => this.#heard(news),
     })
     this.tables = new Tables({
-      name, node: nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
+      name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, keepsRows: true,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
@@ -128,11 +142,11 @@ export class ClusterNode {
   }
 
   /** @throws ConflictError when the address is in use or is not this machine's */
-  async open(seeds: readonly MeshAddress[]): Promise<void> {
+  async open(seeds: readonly MeshAddress[], behindNat: readonly NatAddress[] = []): Promise<void> {
     await this.#driver.open()
-      .catch(error => Promise.reject(listenError(error, this.#parts.address)))
+      .catch(error => Promise.reject(listenError(error, this.transport.address)))
     this.#step({ type: 'start' })
-    this.#driver.handle({ type: 'join', seeds })
+    this.#driver.handle({ type: 'join', seeds, behindNat })
   }
 
   /** Whether its gossip is received there. */
@@ -144,11 +158,13 @@ export class ClusterNode {
    * Be at another address from now on, and look for the others from there.
    * @throws ConflictError when it cannot be had; this node stays where it was
    */
-  async move(address: MeshAddress, seeds: readonly MeshAddress[]): Promise<void> {
-    await this.transport.move(address)
-      .catch(error => Promise.reject(listenError(error, address)))
-    this.#driver.handle({ type: 'address', address })
-    this.#driver.handle({ type: 'join', seeds })
+  async move(address: MeshAddress, local: MeshAddress, seeds: Seeds): Promise<void> {
+    await this.transport.move(local)
+      .catch(error => Promise.reject(listenError(error, local)))
+    const meta = this.#meta(address.host, local.host)
+    this.#driver.handle({ type: 'address', address, localHost: local.host })
+    if (!sameOctets(meta, this.mesh.swim.self.meta)) this.#driver.handle({ type: 'meta', meta })
+    this.#driver.handle({ type: 'join', ...seeds })
   }
 
   /** Settles when somebody has answered, or on `close`; rejects with the last reason when the time is over. */
@@ -199,8 +215,9 @@ export class ClusterNode {
   members(): GossipMember[] {
     return this.mesh.swim.members().filter(({ name }) => name !== this.#parts.name).map(member => {
       const { address, heardMs, name, roundTripMs, state } = member
-      const { epoch = 0, id = null } = decodeMeta(member.meta) ?? {}
-      return { name, id, epoch, address, state, heardMs, roundTripMs, reason: this.#reasons.get(name) ?? '' }
+      const { epoch = 0, id = null, local } = decodeMeta(member.meta) ?? {}
+      return { name, id, epoch, address, state, heardMs, roundTripMs, reason: this.#reasons.get(name) ?? '',
+        localHost: local, source: this.mesh.sourceOf(name) }
     })
   }
 
@@ -224,6 +241,10 @@ export class ClusterNode {
     for (const check of this.#checks) check()
     for (const limited of [this.#crowded, this.#conflicts, this.#twins]) limited.close()
     await this.#driver.close()
+  }
+
+  #meta(advertised: string, local: string): Uint8Array {
+    return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local })
   }
 
   #heard(news: MeshNews): void {
@@ -251,6 +272,10 @@ export class ClusterNode {
         log.info({ member: news.name, doubt: news.reason, silentMs: news.silentMs },
           news.reason === null ? 'tunnel keepalives restored' : 'tunnel keepalives missed')
         return onEvent('tunnel', news.name, { doubt: news.reason })
+      case 'path':
+        log.info({ mesh: formatMeshAddress(news.advertised), local: news.local },
+          news.local === null ? 'no longer using the local address of a node' : 'using the local address of a node')
+        return this.#parts.onPaths?.()
       case 'joined':
         log.info({ by: formatMeshAddress(news.by), members: news.members }, 'joined the gossip cluster')
         return this.#joined.resolve()
@@ -288,7 +313,7 @@ export class ClusterNode {
   }
 
   #do(effect: TablesEffect): void {
-    const { log, nodeId, onRestarting, onRows, store } = this.#parts
+    const { log, onRestarting, onRows, store } = this.#parts
     switch (effect.type) {
       case 'persist': return store.save(effect.change)
       case 'send': return this.send(effect.to, effect.octets, effect.reliable)
@@ -297,7 +322,7 @@ export class ClusterNode {
       case 'epoch':
         this.#epoch = effect.epoch
         return this.#driver.handle({ type: 'meta',
-          meta: encodeMeta({ id: nodeId, epoch: effect.epoch }) })
+          meta: this.#meta(this.mesh.paths.own.advertised, this.mesh.paths.own.local) })
       case 'notice': return this.#notice(effect.notice)
       default: return log.warn({ effect }, 'unknown table effect')
     }
@@ -362,12 +387,14 @@ const shape = z.object({
   large: z.boolean().optional(),
   /** It keeps its rows when it restarts. */
   keeps: z.boolean().optional(),
+  /** The address that it binds, if it is behind NAT. */
+  local: z.ipv4().optional(),
 })
 
-type NodeMeta = Readonly<{ id: string; epoch: number; large?: boolean; keeps?: boolean }>
+type NodeMeta = Omit<z.output<typeof shape>, 'tapmesh'>
 
-function encodeMeta({ id, epoch }: NodeMeta): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true }))
+function encodeMeta({ id, epoch, local }: NodeMeta): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true, local }))
 }
 
 /** null: this member is no node of ours, but another program that speaks the same gossip. */

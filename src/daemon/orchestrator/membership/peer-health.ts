@@ -89,13 +89,17 @@ export class PeerHealth {
     const { mesh, tables } = this.#cluster.node
     const nowMs = this.#host.clock.nowMs()
     const replicas = new Map(tables.peers().map(peer => [peer.name, peer]))
-    return this.members().map(({ address, heardMs, id, name, reason, roundTripMs, state }): PeerView => {
+    return this.members().map((member): PeerView => {
+      const { address, heardMs, id, localHost, name, reason, roundTripMs, source, state } = member
       const keepAlive = mesh.keepAliveOf(name)
       const doubt = keepAlive?.doubt ?? null
       const { clockAheadMs = null, isEqual = null } = replicas.get(name) ?? {}
       const tunnel = this.tunnels.view(name)
       return {
         name, id, mesh: formatMeshAddress(address), state,
+        ...localHost !== undefined && { localMesh: formatMeshAddress({ ...address, host: localHost }),
+          usesLocal: mesh.paths.route(address).host === localHost },
+        ...source !== undefined && { source: formatMeshAddress(source) },
         reason: state === 'left' ? reason : doubt ?? reason, doubtful: doubt !== null,
         // Keepalives are more frequent than the probes of SWIM.
         rttMs: keepAlive?.roundTripMs ?? roundTripMs,

@@ -8,6 +8,7 @@ import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
 import { LARGE_ROWS_SUFFIX } from './join.ts'
 import type { KeyRotation } from './key-rotation.ts'
+import { checkReach } from './reach-check.ts'
 import { isPresent } from './show.ts'
 import type { TrustParts } from './trust-parts.ts'
 
@@ -33,7 +34,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   const authority = new JoinAuthority(handlers, {
     clock, identity, isRemoved,
     seeds: () => cluster.places(),
-    reach: request => cluster.reachCaller.reach(request),
+    reach: (request, source) => checkReach(cluster, request, source),
     objection: async candidate => {
       if (!candidate.isRenewal) await keys.untilSwitched()
       return objectionTo(candidate, cluster, identity())
@@ -41,9 +42,10 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
     onCertified: ({ isRenewal, nodeName, role, source }) =>
       log.info({ member: nodeName, role, source }, isRenewal ? 'node renewed' : 'node joined'),
   })
+  handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
     clock, version, handlers, identity, isRemoved,
-    managers: () => cluster.managers().map(({ address }) => address),
+    managers: () => cluster.managerPlaces(),
     onRefusal: (source, refusal) => refused.warn(source, refusal),
   })
   const server = new RpcServer(
@@ -58,7 +60,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
 }
 
 /**
- * No two live nodes have one name, or one underlay address. A removed node holds neither, although the mesh lists it
+ * No two live nodes have one name, or one advertised address. A removed node holds neither, although the mesh lists it
  * as alive until failure detection ends.
  */
 function objectionTo(candidate: Candidate, { address: own, health, node }: TrustParts['cluster'],

@@ -1,8 +1,10 @@
 // How nodes are shown: their rows, joined with their health.
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
+import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { withoutOwnLabels } from '../../../cluster/services/capabilities.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
+import { meshAddressOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import type { NodeRow } from '../../store/records/shapes.ts'
 import type { GossipMember } from './node.ts'
@@ -55,7 +57,9 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     availability: AVAILABILITY[spec?.availability ?? 'active'],
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
       : id === leader ? 'Leader' : 'Reachable',
-    version: row.version, address: row.address, mesh: `${row.address}:${row.meshPort}`,
+    version: row.version, address: row.address, mesh: formatMeshAddress(meshAddressOf(row)),
+    ...row.localAddress !== undefined && { localAddress: row.localAddress },
+    ...row.localMeshAddress !== undefined && { localMesh: `${row.localMeshAddress}:${row.meshPort}` },
     joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 
     labels: { ...withoutOwnLabels(row.labels), ...spec?.labels },
     resources: row.resources ?? null, specVersion: specVersionOf(spec),

@@ -39,7 +39,7 @@ for (const step of ['open', 'move'] as const) {
     life.trust.begin = () => void calls.push('trust.begin')
     life.health.start = () => void calls.push('health.start')
     life.health.move = () => void calls.push('health.move')
-    await Promise.all([step === 'open' ? life.open([]) : life.move(), life.close()])
+    await Promise.all([step === 'open' ? life.open() : life.move(), life.close()])
     t.deepEqual(calls, [])
     t.false(life.node.transport.isListening)
   })

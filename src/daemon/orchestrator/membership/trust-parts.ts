@@ -12,12 +12,17 @@ import type { Revocations } from './revocations.ts'
 export interface ClusterAccess {
   readonly node: Pick<ClusterNode,
     'members' | 'remove' | 'setKeys' | 'tables' | 'transport' | 'write'>
-  /** Where this node's gossip arrives. */
+  /** The advertised gossip address of this node, and the one that it binds. */
   readonly address: MeshAddress
+  readonly localAddress: MeshAddress
   readonly isCaughtUp: boolean
   readonly health: Pick<PeerHealth, 'members'>
   readonly rpc: RpcClient
-  readonly reachCaller: Pick<ReachCaller, 'reach'>
+  readonly reachCaller: Pick<ReachCaller, 'callBack' | 'reach'>
+  /** Where the node with this advertised address is reached now. */
+  route(address: MeshAddress): MeshAddress
+  /** The addresses of the live managers, each advertised one followed by its local one. */
+  managerPlaces(): MeshAddress[]
   /** Managers that are here, this node perhaps among them. @param all also those that are not */
   managers(all?: boolean): { id: string; address: MeshAddress }[]
   /** Where gossip of this node and of the others that are here arrives. */

@@ -105,7 +105,8 @@ export class ClusterTrust {
   token(role: NodeRole): TokenView {
     this.#cluster.checkManager('view join tokens')
     const token = joinToken(this.identity, role)!
-    const place = formatMeshAddress(this.#cluster.address)
+    // Nodes behind the same router may reach only the local address.
+    const place = [...new Set([this.#cluster.address, this.#cluster.localAddress].map(formatMeshAddress))].join(' ')
     return { role, token, command: `tapmesh join --token ${token} ${place}` }
   }
 

@@ -15,6 +15,8 @@ export const clusterShape = z.strictObject({
   role: role.describe('Role of this node'),
   insecure: z.boolean().describe('Whether gossip is unencrypted'),
   address: z.string().describe('Gossip address of this node, such as "192.168.56.11:7946"'),
+  localAddress: z.string().optional().describe('Address that gossip listens on, if this node is behind NAT'),
+  dataPathAddress: z.string().optional().describe('Advertised VXLAN address, if it is not that of gossip'),
   members: count.describe('Number of live nodes, including this one'),
   keys: z.strictObject({ generation: count, rotatedAt: time }).nullable()
     .describe('Key ring generation and time of the last rotation; null in an insecure cluster'),
@@ -39,8 +41,11 @@ export const lastClusterShape = z.strictObject({
 /** Why this node is in no cluster any more, when nobody here wanted that. */
 export interface LastClusterView extends z.output<typeof lastClusterShape> {}
 
+export const notices = z.array(z.string()).optional().describe('Remarks on the chosen addresses; absent if none')
+
 export const joinedShape = clusterShape.extend({
   through: z.string().describe('The specified node address that responded'),
+  notices,
 }).meta({ id: 'Joined' })
 export interface JoinedView extends z.output<typeof joinedShape> {}
 
@@ -58,8 +63,10 @@ export const nodeShape = z.strictObject({
   managerStatus: z.enum(['Leader', 'Reachable', 'Unreachable', ''])
     .describe('"Leader" is a label computed from the list of live managers; there is no election'),
   version: z.string(),
-  address: z.string().describe("Underlay address of the node's VTEP"),
-  mesh: z.string().describe('Gossip address of the node'),
+  address: z.string().describe("Advertised address of the node's VTEP"),
+  localAddress: z.string().optional().describe('Local address of the VTEP, if it is behind NAT'),
+  mesh: z.string().describe('Advertised gossip address of the node'),
+  localMesh: z.string().optional().describe('Local gossip address, if it is behind NAT'),
   joinedAt: time,
   epoch: count.describe("Time of the node's last start, in Unix seconds"),
   labels,
@@ -160,13 +167,13 @@ export const pingShape = z.strictObject({
 }).meta({ id: 'Ping' })
 export interface PingView extends z.output<typeof pingShape> {}
 
-export type InitSpec = {
-  /** An address or a device of this machine; absent: the underlay's. */
-  advertise?: string | undefined
+/** --advertise-addr, --listen-addr and --data-path-addr. */
+export type AddressSpec = Partial<Record<'advertise' | 'listen' | 'dataPath', string | undefined>>
+export type InitSpec = AddressSpec & {
   name?: string | undefined
   insecure: boolean
 }
-export type JoinSpec = { token: string; seeds: string[]; advertise?: string | undefined }
+export type JoinSpec = AddressSpec & { token: string; seeds: string[] }
 
 /** Datagrams of one length, with their VXLAN header; 0: as short as they can be. */
 export type TriedDatagrams = Readonly<{ count: number; sizeOctets: number; isTrain: boolean }>
