@@ -63,7 +63,8 @@ export async function checkRollingUpdate(t: Test, k8s: Kubernetes): Promise<void
   t.same(await otherContainers(k8s), before, 'no other pod was restarted')
 }
 
-export async function checkPodReplacement(t: Test, k8s: Kubernetes, node = 'node2'): Promise<void> {
+export async function checkPodReplacement(t: Test, k8s: Kubernetes): Promise<void> {
+  const node = 'node2'
   const client = k8s.lab.client(node)
   const state = async () => ({ nodeId: (await client.cluster())!.nodeId, containers: await otherContainers(k8s),
     addresses: (await client.tasks()).flatMap(({ endpoints }) => endpoints.map(({ address }) => address)).sort() })

@@ -1,5 +1,5 @@
 // The main process of the DaemonSet's pod: runs the daemon, joins the cluster and installs the CNI plugin.
-import { type ChildProcess, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -52,7 +52,8 @@ export async function runAgent(options: AgentOptions, clock: Clock, log: Log, st
 /** Starts a daemon, runs `work` while it responds, and stops it. */
 async function withDaemon({ client, clock, log }: Parts, signal: AbortSignal, stopSignal: NodeJS.Signals,
   work: (running: AbortSignal) => Promise<void>): Promise<void> {
-  const daemon: ChildProcess = spawn(process.execPath, [...ownArguments(), 'daemon', '--config', CONFIG],
+  if (signal.aborted) return
+  const daemon = spawn(process.execPath, [...ownArguments(), 'daemon', '--config', CONFIG],
     { stdio: ['ignore', 'inherit', 'inherit'] })
   const ending = new AbortController()
   const exited = once(daemon, 'exit').finally(() => ending.abort())

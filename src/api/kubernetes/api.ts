@@ -45,13 +45,7 @@ export class KubernetesError extends TapmeshError {
 
 export function connectKubernetes(server: ApiServer, signal: AbortSignal): Kubernetes {
   return {
-    async read() {
-      const { data, metadata } = parse(secretShape, await call(server, signal, `secrets/${SECRET}`))
-      const text = Buffer.from(data?.cluster ?? '', 'base64').toString()
-      const record = text === '' ? null : parse(recordShape, text, `the key "cluster" of Secret ${SECRET}`,
-        'delete the Secret and apply the manifest again')
-      return { record, version: metadata.resourceVersion }
-    },
+    read: async () => parseSecret(await call(server, signal, `secrets/${SECRET}`)),
     async write(record, version) {
       const cluster = record && Buffer.from(JSON.stringify(record)).toString('base64')
       try {
@@ -67,6 +61,14 @@ export function connectKubernetes(server: ApiServer, signal: AbortSignal): Kuber
       return parse(podsShape, text).items.flatMap(({ spec }) => spec.nodeName ?? [])
     },
   }
+}
+
+export function parseSecret(response: string): { record: ClusterRecord | null; version: string } {
+  const { data, metadata } = parse(secretShape, response)
+  const text = Buffer.from(data?.cluster ?? '', 'base64').toString()
+  const record = text === '' ? null : parse(recordShape, text, `the key "cluster" of Secret ${SECRET}`,
+    'delete the Secret and apply the manifest again')
+  return { record, version: metadata.resourceVersion }
 }
 
 /** The parser's own messages would quote the text, which contains the join token. */

@@ -1,14 +1,14 @@
 // Copies the packaged program, with its Node, to the host, where the container runtime runs the CNI plugin.
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
-import { cp, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
+import { cpSync, createReadStream, readFileSync, statSync } from 'node:fs'
+import { mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 
 const DIGEST_DIGITS = 16
 /** A plugin call that started before an upgrade still reads the previous version. */
 const COPIES_MAX = 2
-
-const isCache = (path: string): boolean => path.split('/').includes('.cache')
+/** Larger files are streamed. For the thousands of small ones, synchronous calls are cheaper. */
+const SMALL_BYTES_MAX = 1 << 20
 
 /** @returns the copy, which is a subdirectory of `directory` named after its contents */
 export async function copyProgram(source: string, directory: string): Promise<string> {
@@ -19,7 +19,7 @@ export async function copyProgram(source: string, directory: string): Promise<st
   if (await digestOf(copy).catch(() => null) !== digest) {
     const partial = `${copy}.partial`
     await rm(partial, { recursive: true, force: true })
-    await cp(source, partial, { recursive: true, filter: path => !isCache(relative(source, path)) })
+    cpSync(source, partial, { recursive: true })
     await rm(copy, { recursive: true, force: true })
     await rename(partial, copy)
   }
@@ -36,11 +36,13 @@ export async function copyProgram(source: string, directory: string): Promise<st
 
 async function digestOf(root: string): Promise<string> {
   const files = (await readdir(root, { recursive: true, withFileTypes: true })).filter(entry => entry.isFile())
-    .map(({ name, parentPath }) => relative(root, join(parentPath, name))).filter(path => !isCache(path)).sort()
+    .map(({ name, parentPath }) => relative(root, join(parentPath, name))).sort()
   const hash = createHash('sha256')
   for (const file of files) {
     hash.update(`\0${file}\0`)
-    for await (const part of createReadStream(join(root, file))) hash.update(part as Buffer)
+    const path = join(root, file)
+    if (statSync(path).size <= SMALL_BYTES_MAX) hash.update(readFileSync(path))
+    else for await (const part of createReadStream(path)) hash.update(part as Buffer)
   }
   return hash.digest('hex').slice(0, DIGEST_DIGITS)
 }
