@@ -41,6 +41,23 @@ export async function installManifest(k8s: Kubernetes, image: string): Promise<v
     (await k8s.api.list<{ status: Status }>('/api/v1/nodes')).every(isReady))
 }
 
+/** Runs `body` while the daemon of `node` is down. Its agent, which would restart it at once, is paused meanwhile. */
+export async function withDaemonDown(k8s: Kubernetes, node: string, signal: 'TERM' | 'KILL', body: () => Promise<void>,
+): Promise<void> {
+  const { lab } = k8s
+  const agent = (await lab.sh(node, `daemon=$(cat /run/tapmesh/tapmesh.pid)
+    agent=$(awk '/^PPid:/ { print $2 }' "/proc/$daemon/status")
+    kill -STOP "$agent"
+    until grep -q '^State:.T' "/proc/$agent/status"; do sleep 0.01; done
+    kill -${signal} "$daemon"
+    until [ "$(grep -cE '^(State:.Z|Threads:.1$)' "/proc/$daemon/status")" = 2 ]; do sleep 0.05; done
+    echo "$agent"`)).trim()
+  await body().finally(() => lab.sh(node, `kill -CONT ${agent}`))
+  await k8s.until('the daemon responds', () => lab.client(node).cluster().catch(() => null))
+  await k8s.until('its agent is ready', async () =>
+    (await lab.run(node, 'test', '-e', `/proc/${agent}/root/run/tapmesh-ready`)).code === 0)
+}
+
 export async function checkInstallation(t: Test, k8s: Kubernetes): Promise<void> {
   const { lab } = k8s
   const { token } = await lab.client('node1').joinToken('manager')
