@@ -254,6 +254,8 @@ t.test('bad input gets one line that names the thing', async t => {
     [['up', '--name', 'ninechars'], 2, '"ninechars"'],
     [['exec', 'node1'], 2, 'exec HOST -- CMD'],
     [['status', '--nodes', '2'], 2, 'apply only to "up"'],
+    [['up', '--nat', '2,4'], 2, 'there is no node4'],
+    [['up', '--nat', '2+2'], 2, 'node2 is listed twice'],
     [['exec', '--name', OTHER, 'node1', '--', 'true'], 1, `lab "${OTHER}" does not exist`],
     [['logs', '--name', OTHER, 'node1'], 1, `lab "${OTHER}" does not exist`],
   ]

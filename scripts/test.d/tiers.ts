@@ -55,6 +55,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'offloads/workers',
     'offloads/tunnel-gso',
     'offloads/tunnel-gso-vteps',
+    'cluster/nat',
     'cluster/addresses',
     'cluster/gone-nodes',
     'services/node-death services/planned-restart',

@@ -27,6 +27,7 @@ const ROWS: [name: string, traffic: Traffic, batch: number][] = [
   ['TAP to tunnel, with the flight recorder', 'out-recorded', 64],
   ['tunnel to TAP, with the flight recorder', 'in-recorded', 64],
   ['from a backend, segments put together', 'in-train-vip', 64],
+  ['tunnel to TAP, from a private address', 'in-private', 64],
   ['TAP to tunnel, by the flow cache', 'out-cached', 1],
   ['tunnel to TAP, by the flow cache', 'in-cached', 1],
   ['to a VIP, by the flow cache', 'out-vip-cached', 1],

@@ -17,7 +17,7 @@ import type { PublishedRow, RemoteRow, ServiceRow } from './fib/rows.ts'
 import {
   ether, ipv4, payloadOf, type Station, station, tcp, viewOf, withChecksum,
 } from './frames.test-kit.ts'
-import { adoptTables, makePlane, type Plane } from './plane.ts'
+import { adoptPrivatePeers, adoptTables, makePlane, type Plane } from './plane.ts'
 import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
 
 /**
@@ -33,6 +33,7 @@ export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'i
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
+  | 'in-private'
 
 export type GarbageReport = {
   forwarded: number
@@ -325,6 +326,8 @@ function makeTarget(traffic: string, batch: number): Plane {
   const address = parseIpv4(HERE.address)
   const mac = macOfAddress(address)
   const [macHigh, macLow] = parseMac(mac)
+  const advertised = traffic === 'in-private' ? parseIpv4('203.0.113.2') : PEER_ADDRESS
+  if (advertised !== PEER_ADDRESS) adoptPrivatePeers(plane, [{ advertised, local: PEER_ADDRESS, isUsed: true }])
   adoptTables(plane, buildTables({
     generation: 1,
     networks: [{ vni: VNI, mtu: 1450, learnedMax: 4096, strict: isGiven,
@@ -333,7 +336,7 @@ function makeTarget(traffic: string, batch: number): Plane {
     published: isHost ? published(traffic) : [],
     ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,
       linkLocal: linkLocalWords(mac), promiscuous: false, ...isHost && { role: 'host' } }],
-    members: [{ network: 0, address: PEER_ADDRESS, port: 4789 }],
+    members: [{ network: 0, address: advertised, port: 4789 }],
     remotes: isGiven ? given() : [],
   }))
   // One batch begins the flows that are answered, and one teaches where THERE is.

@@ -184,6 +184,7 @@ export class Mesh {
     // Only a ping names its sender.
     const isNamed = first.type === 'ping' && first.sourceAddress.length > 0
     const sender = this.swim.memberAt(isNamed ? addressOf(first.sourceAddress, first.sourcePort) : from)
+      ?? this.swim.memberAtHost(from.host)
     if (sender !== undefined) this.#sources.set(sender.name, source)
     const forSwim = messages.filter(message => message.type !== 'user')
     if (forSwim.length > 0) this.#swim({ type: 'packet', from, messages: forSwim })

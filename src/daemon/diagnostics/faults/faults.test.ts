@@ -19,7 +19,7 @@ function faultsOf(t: ExecutionContext) {
     [`id${n + 1}`, { name, address: `192.168.56.1${n + 1}` }]))
   const state = memoryState({ networks: [{ id: 'n1', name: 'mynet', vni: 4097 }],
     vteps: [{ address: '192.168.56.20', port: 4789, network: null }] })
-  state.set({ link: { nodeId: 'id1', records: { nodes } } })
+  state.set({ link: { nodeId: 'id1', records: { nodes, dataAddresses: new Map([['id2', { current: '10.1.0.2' }]]) } } })
   const plane = { datapath: makeDatapath() }
   const log = { warn: () => {} } as unknown as Log
   const faults = new Faults({ plane, state, clock, log } as unknown as Parts)
@@ -83,6 +83,7 @@ test.serial('a partition cuts gossip, others do not unless it is said', t => {
   t.deepEqual(['192.168.56.12', '192.168.56.13'].map(isCut), [true, false])
   t.deepEqual(['192.168.56.12', '192.168.56.13'].map(arrived), [0, 100])
   t.is(faults.list()[0]!.counts.lost, 100)
+  t.true(isCut('10.1.0.2'), 'the private address of node2')
   faults.removeAll()
   faults.add({ to: ['node3'], lossPercent: 50, duplicatePercent: 100, mesh: true, seed: 1 })
   t.is(arrived('192.168.56.12'), 100)

@@ -117,7 +117,8 @@ export class Faults {
     const over = this.#held.filter(({ endMs }) => endMs <= nowMs)
     if (over.length > 0) return this.#end(over)
     const rules = this.#held.map(held => this.#rule(held))
-    const told = JSON.stringify(this.#held.map(({ id }, n) => [id, rules[n]!.addresses]))
+    const hosts = this.#held.map(({ to }) => to?.flatMap(which => this.#gossipHosts(which)))
+    const told = JSON.stringify(this.#held.map(({ id }, n) => [id, rules[n]!.addresses, hosts[n]]))
     if (told !== this.#told || plane.datapath !== this.#toldTo) {
       this.#told = told
       this.#toldTo = plane.datapath
@@ -126,7 +127,7 @@ export class Faults {
         const rule = rules[n]!
         if (!rule.isPartition && spec.mesh !== true) return []
         return [{ fault: makeFault({ ...rule, bitsPerSecond: 0 }, plane.datapath.workers),
-          hosts: rule.addresses === null ? null : new Set(rule.addresses.map(formatIpv4)),
+          hosts: rule.addresses === null ? null : new Set([...rule.addresses.map(formatIpv4), ...hosts[n]!]),
           isPartition: rule.isPartition }]
       }))
     }
@@ -151,6 +152,12 @@ export class Faults {
     if (node.id !== link?.nodeId) return node.id
     throw new NotFoundError(`cannot inject a fault toward ${which}: it is the local node; specify another node`,
       { which })
+  }
+
+  /** The other addresses of a node: that of its gossip, and its private one while that is in use. */
+  #gossipHosts(id: string): string[] {
+    const records = this.#parts.state.link?.records
+    return [records?.nodes.get(id)?.meshAddress ?? [], records?.dataAddresses.get(id)?.current ?? []].flat()
   }
 
   #rule({ memory, network, seed, spec, to }: Held): FaultRule {
