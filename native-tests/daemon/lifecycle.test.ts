@@ -36,7 +36,7 @@ lab.test('pid file, socket and log', async t => {
   t.equal(await lab.out(NODE, 'cat', `${RUN}/tapmesh.pid`), `${pid}\n`)
   // A child of the daemon has the same name between fork and exec.
   await untilSame(t, 'pgrep finds only the daemon', () => lab.out(NODE, 'pgrep', '-x', 'tapmesh'), `${pid}\n`)
-  t.match(await lab.sh(NODE, `tr '\\0' ' ' </proc/${pid}/cmdline`), /main\.ts daemon/)
+  t.match(await lab.sh(NODE, `tr '\\0' ' ' </proc/${pid}/cmdline`), /main\.(?:ts|cjs) daemon/)
   t.equal(await lab.out(NODE, 'stat', '-c', '%a %F', `${RUN}/tapmesh.sock`), '660 socket\n')
   const [ready] = await logged('daemon ready')
   t.match(ready, { level: 30, node: NODE, time: /^\d{4}-\d\d-\d\dT[\d:.]+Z$/ })

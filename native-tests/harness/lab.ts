@@ -18,6 +18,8 @@ import { DEADLINE_MS } from './wait.ts'
 
 /** This working tree. */
 export const ROOT = join(import.meta.dirname, '..', '..')
+/** What labs run by default: this working tree, or its packaged form (scripts/test.d/packaged-tree.ts). */
+const OWN_TREE = process.env['PACKAGED_TREE'] ?? ROOT
 /** Where the API of a node answers. */
 export const SOCKET = '/run/tapmesh/tapmesh.sock'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
@@ -97,8 +99,8 @@ export class Lab {
 
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
-    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, tree = ROOT,
-    timers = tree === ROOT && {},
+    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, tree = OWN_TREE,
+    timers = [ROOT, OWN_TREE].includes(tree) && {},
   }: LabOptions) {
     this.#tree = tree
     this.#script = scriptOf(tree)

@@ -40,14 +40,15 @@ class FileOutput {
   }
 }
 
-export async function runNative(files: readonly string[], onFile: (report: FileReport) => void): Promise<void> {
+export async function runNative(files: readonly string[], onFile: (report: FileReport) => void,
+  env: Readonly<Record<string, string>> = {}): Promise<void> {
   let current = files[0]!
   let output = new FileOutput(current, Date.now())
   let sawFailure = false
   const { problem, stderr } = await runProgram([process.execPath, RUN_FILES, ...files], {
     // tap's own timeout comes first, because it names the test.
     timeoutMs: (JOB_SECONDS + 60) * 1000,
-    env: { TAP_TIMEOUT: String(JOB_SECONDS) },
+    env: { ...env, TAP_TIMEOUT: String(JOB_SECONDS) },
     onLine: line => {
       const [, startMs, next = current] = FILE_START.exec(line) ?? []
       sawFailure ||= line.startsWith('not ok')

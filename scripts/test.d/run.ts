@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { globSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runNative } from './native.ts'
+import { buildPackagedTree } from './packaged-tree.ts'
 import { npmProgram, ROOT, runProgram } from './program.ts'
 import { failureText, judgeSkip, resultLine, slowestFiles, totals } from './report.ts'
 import { type Choice, chooseJobs, type Job, type Stage, tierProblems } from './selection.ts'
@@ -79,6 +80,12 @@ async function unitStage(jobs: readonly Job[]): Promise<Result[]> {
 async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
   const found: Result[] = []
   const waiting = [...jobs]
+  const packaged: Record<string, string> = {}
+  try {
+    if (jobs.some(({ tier }) => tier === 'full')) packaged['PACKAGED_TREE'] = await buildPackagedTree()
+  } catch (error) {
+    found.push({ name: 'packaged tree', outcome: 'failed', text: (error as Error).message })
+  }
   await Promise.all(Array.from({ length: NATIVE_PROCESSES }, async () => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
       await runNative(job.files, ({ name, results: ofFile, seconds }) => {
@@ -86,7 +93,7 @@ async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
         console.log(judged.map(resultLine).join('\n'))
         found.push(...judged)
         times.push({ name: `native-tests/${name}`, seconds })
-      })
+      }, job.tier === 'full' ? packaged : {})
     }
   }))
   return found

@@ -28,8 +28,13 @@ export function load<V>(map: WatchedMap<V>, entries: Iterable<readonly [string, 
 }
 
 const emptyFacts = (): ClusterFacts => new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
-const nodesText = ({ nodes }: Snapshot) => nodes.map(({ availability, id, isAlive, isRestarting, labels, role }) =>
-  `${id} ${role} ${isAlive} ${isRestarting} ${availability} ${JSON.stringify(labels)}`).join()
+const hasSameNodes = (a: Snapshot, b: Snapshot): boolean => a.nodes.length === b.nodes.length
+  && a.nodes.every((one, n) => {
+    const { availability, id, isAlive, isRestarting, labels, role } = b.nodes[n]!
+    return one.id === id && one.role === role && one.isAlive === isAlive && one.isRestarting === isRestarting
+      && one.availability === availability
+      && (one.labels === labels || JSON.stringify(one.labels) === JSON.stringify(labels))
+  })
 
 /**
  * @param facts those to update
@@ -37,7 +42,7 @@ const nodesText = ({ nodes }: Snapshot) => nodes.map(({ availability, id, isAliv
  */
 export function factsOf(snapshot: Snapshot, facts = emptyFacts(), before?: Snapshot): ClusterFacts {
   const { leases, networks, nodes, rollouts, rows, services, tasks } = snapshot
-  if (before === undefined || nodesText(before) !== nodesText(snapshot)) {
+  if (before === undefined || !hasSameNodes(before, snapshot)) {
     load(facts.nodes, nodes.map(node => [node.id, { ...node, contact: undefined }]))
   }
   if (rows !== before?.rows) load(facts.rows, rows)

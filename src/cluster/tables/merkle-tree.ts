@@ -11,6 +11,7 @@ export const DEPTH_MAX = 4
 const LEAF_ROWS_MAX = 48
 
 const SPAN_BITS = [32, 26, 20, 14, 8] as const
+const SPANS = SPAN_BITS.map(bits => 2 ** bits)
 
 export type Entry = {
   row: Row
@@ -159,12 +160,12 @@ export class MerkleTree {
 
 /** The last place of the stretch at `depth` that begins at `first`. */
 export function lastOf(depth: number, first: number): number {
-  return first + 2 ** SPAN_BITS[depth]! - 1
+  return first + SPANS[depth]! - 1
 }
 
 /** Where part `index` of the stretch at `depth` that begins at `first` begins itself. */
 export function partOf(depth: number, first: number, index: number): number {
-  return first + index * 2 ** SPAN_BITS[depth + 1]!
+  return first + index * SPANS[depth + 1]!
 }
 
 function digit(place: number, depth: number): number {

@@ -43,7 +43,9 @@ export class Tombstones {
   /** Those that have expired since the last call. */
   * takeDue(runMs: number): Generator<Entry> {
     for (; this.#firstSecond * 1000 <= runMs; this.#firstSecond += 1) {
-      for (const entry of this.#bySecond.get(this.#firstSecond) ?? []) {
+      const filed = this.#bySecond.get(this.#firstSecond)
+      if (filed === undefined) continue
+      for (const entry of filed) {
         this.expired.add(entry)
         yield entry
       }

@@ -275,9 +275,9 @@ test('more than the limits is a mistake that shows', t => {
   t.throws(() => buildTables({ ...EMPTY, networks }), { message: /networks fit/ })
   t.throws(() => buildTables({ ...EMPTY, ports: [portRow(PORTS_MAX)] }), { message: /ports fit/ })
   const members = Array.from({ length: MEMBERS_MAX + 1 }, (_, address) => ({
-    network: 0, address, port: 4789,
+    network: address % NETWORKS_MAX, address, port: 4789,
   }))
-  t.throws(() => buildTables({ ...EMPTY, networks: networks.slice(0, 1), members }),
+  t.throws(() => buildTables({ ...EMPTY, networks: networks.slice(0, NETWORKS_MAX), members }),
     { message: /members fit/ })
 })
 
