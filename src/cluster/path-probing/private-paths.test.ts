@@ -12,8 +12,8 @@ function pathsOf(...peers: (typeof FAR)[]): PrivatePaths {
   return paths
 }
 
-function probe(paths: PrivatePaths, number: number, isClosed = false): string | undefined {
-  paths.sending('b', number, isClosed)
+function probe(paths: PrivatePaths, number: number): string | undefined {
+  paths.sent('b', number, paths.targetOf('b')!)
   return paths.targetOf('b')
 }
 
@@ -46,9 +46,12 @@ test('a local address is accepted while the probes of its own node come from the
 
 test('a closed tunnel is probed at both addresses, and keeps the one that is confirmed, however late', t => {
   const paths = pathsOf(NEAR)
-  t.deepEqual([1, 2, 3].map(number => probe(paths, number, true)), [local, advertised, local])
-  paths.confirmed('b', 2)
-  t.deepEqual([paths.list(), probe(paths, 4)], [[], advertised])
+  t.deepEqual(paths.bothOf('b'), [advertised, local])
+  for (const [n, address] of [advertised, local, advertised, local].entries()) paths.sent('b', n + 1, address)
+  paths.confirmed('b', 1)
+  t.deepEqual([paths.list(), paths.targetOf('b')], [[], advertised])
+  paths.confirmed('b', 4)
+  t.deepEqual([paths.list(), paths.targetOf('b')], [USED, local])
 })
 
 test('a resumed path stays in use until the node or its address changes', t => {

@@ -1,6 +1,6 @@
 // Chooses between the advertised and the local address of each node behind NAT, for frames and tunnel probes.
 //
-// Probes go where gossip goes, and to both addresses in turn while the tunnel is closed. Frames follow only when the
+// Probes go where gossip goes, and to both addresses while the tunnel is closed. Frames follow only when the
 // node has confirmed a probe, and it accepts frames from wherever that probe came. So the two ends need not agree, and
 // a node whose daemon is down keeps its path.
 import { HEARD_BITS } from './tunnel-message.ts'
@@ -15,7 +15,7 @@ export type PrivatePath = Addresses & Readonly<{ isUsed: boolean }>
 
 type Path = Addresses & {
   current: string
-  /** Where the last probe went, or the first one goes. */
+  /** Where probes go while the tunnel is not closed. */
   target: string
   /** The targets of unconfirmed probes, by number. */
   readonly sent: Map<number, string>
@@ -52,12 +52,17 @@ export class PrivatePaths {
     return this.#paths.get(name)?.target
   }
 
-  /** Call it before targetOf() for a probe that the node is to confirm. */
-  sending(name: string, number: number, isClosed: boolean): void {
+  /** Where a closed tunnel is probed. Gossip's choice comes last, because the newest confirmed probe wins. */
+  bothOf(name: string): readonly [string, string] | undefined {
+    const path = this.#paths.get(name)
+    return path && [path.current === path.local ? path.advertised : path.local, path.current]
+  }
+
+  /** Notes a probe that the node is to confirm. */
+  sent(name: string, number: number, address: string): void {
     const path = this.#paths.get(name)
     if (path === undefined) return
-    if (isClosed && path.sent.size > 0) path.target = path.target === path.local ? path.advertised : path.local
-    path.sent.set(number, path.target)
+    path.sent.set(number, address)
     if (path.sent.size > HEARD_BITS) path.sent.delete(path.sent.keys().next().value!)
   }
 

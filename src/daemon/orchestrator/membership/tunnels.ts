@@ -213,10 +213,8 @@ export class ClusterTunnels {
   #do(effects: readonly TunnelEffect[]): void {
     if (this.#isClosed) return
     for (const effect of effects) {
-      if (effect.type === 'probe') {
-        this.#paths.sending(effect.to, effect.number, this.#probe.view(effect.to)?.out === 'closed')
-        this.#send(effect.to, [effect.octets])
-      } else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
+      if (effect.type === 'probe') this.#sendProbe(effect)
+      else if (effect.type === 'word') this.#node.send(effect.to, effect.octets)
       else if (effect.type === 'turn') void this.#takeTurn(effect)
     }
     for (const effect of effects) if (effect.type === 'change') this.#tell(effect.name)
@@ -226,12 +224,23 @@ export class ClusterTunnels {
     this.#alarm.set(this.#probe.nextMs() - this.#nowMs, () => this.#do(this.#probe.tick(this.#nowMs)))
   }
 
-  #send(to: string, contents: readonly Uint8Array[],
-    how: Partial<Pick<ProbesToSend, 'sizeOctets' | 'isTrain'>> = {}): void {
+  #sendProbe(probe: Extract<TunnelEffect, { type: 'probe' }>): void {
+    const { to } = probe
+    const both = this.#probe.view(to)?.out === 'closed' ? this.#paths.bothOf(to) : undefined
+    for (const [n, target] of (both ?? [this.#paths.targetOf(to)]).entries()) {
+      const one = n === 0 ? probe : this.#probe.sign(to)
+      if (one === null) continue
+      if (target !== undefined) this.#paths.sent(to, one.number, target)
+      this.#send(to, [one.octets], {}, target)
+    }
+  }
+
+  #send(to: string, contents: readonly Uint8Array[], how: Partial<Pick<ProbesToSend, 'sizeOctets' | 'isTrain'>>,
+    target = this.#paths.targetOf(to)): void {
     const end = this.#ends.get(to)
     if (end === undefined) return
     this.#flow += 1
-    const address = parseIpv4(this.#paths.targetOf(to) ?? end.address)
+    const address = parseIpv4(target ?? end.address)
     this.#host.plane.tunnel.datapath.sendProbes({ address, port: end.port, flow: this.#flow,
       contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })
   }
