@@ -13,6 +13,7 @@ import { makeDoctor } from './diagnostics/doctor/doctor.ts'
 import type { History } from './diagnostics/doctor/history.ts'
 import { gatewayNetwork, gatewayNetworks, wayOutView } from './network/egress/show.ts'
 import type { WayOut } from './network/egress/way-out.ts'
+import type { Exposures } from './network/exposure/exposures.ts'
 import type { Faults } from './diagnostics/faults/faults.ts'
 import type { Obstacles } from './network/host/obstacles.ts'
 import type { Ingress } from './network/ingress/ingress.ts'
@@ -54,6 +55,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   services: Services
   secrets: Secrets
   networks: Networks
+  exposures: Exposures
   obstacles: Obstacles
   tunnelGso: TunnelGso
   faults: Faults
@@ -93,7 +95,13 @@ export function makeControl(parts: Parts) {
       const network = networks.find(which)
       return { ...networks.view(network), lacks: networkLacks(parts, network, clock) }
     },
-    createNetwork: (spec: NetworkSpec) => changes.run(() => networks.create(spec)),
+    createNetwork: (spec: NetworkSpec) => parts.exposures.create(spec),
+    exposeNetwork: async (which: string, route: boolean | undefined) => {
+      const view = await parts.exposures.expose(which, route)
+      await parts.obstacles.look()
+      return view
+    },
+    hideNetwork: (which: string) => parts.exposures.hide(which),
     removeNetwork: (which: string) => changes.run(() => networks.remove(which)),
     networkServices: (which: string) => gatewayNetwork(parts, which) === undefined
       ? networkServices(parts, networks.find(which)) : [],

@@ -17,6 +17,7 @@ import { History } from './diagnostics/doctor/history.ts'
 import { WayOut } from './network/egress/way-out.ts'
 import { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import { Exclusive } from './common/exclusive.ts'
+import { Exposures } from './network/exposure/exposures.ts'
 import { Faults } from './diagnostics/faults/faults.ts'
 import { Obstacles } from './network/host/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
@@ -105,6 +106,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     log.child({ room: 'dns' }), tunnel.held)
   const wayOut = new WayOut(base, host)
   const leases = new Leases(base, networks, changes)
+  const exposures = new Exposures({ ...base, host, changes, networks, dns, addresses: leases.client })
   const ingress = new Ingress({ ...base, host, changes })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
@@ -151,6 +153,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
 
   const recovery = {
     async start() {
+      await changes.run(() => exposures.restore())
       await changes.run(() => recoverTasks(base, tasks, engines))
       dns.passed.closeRest()
       // New tasks wait for egress; the daemon's start does not.
@@ -171,6 +174,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     ingress,
     { stop: () => keeper.close() },
     { stop: () => leases.close() },
+    exposures,
     { stop: () => tasks.health.close() },
     agent,
     new LogCutter(base, clock),
@@ -193,7 +197,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     control: makeControl({
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, tunnelGso, addresses: leases.client,
-      tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
+      exposures, tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
     }),
     engines,
     failed: tunnel.failed,

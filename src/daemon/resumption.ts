@@ -19,7 +19,7 @@ export class Resumption {
   start(): void {
     const { log, plane: { publisher }, state } = this.#parts
     if (!publisher.isHeld) return
-    for (const table of [state.endpoints, state.networks, state.vteps]) {
+    for (const table of [state.endpoints, state.exposures, state.networks, state.vteps]) {
       let isWatching = false // a new watcher is first called with each existing entry
       table.watch(() => { this.#hasChanges ||= isWatching })
       isWatching = true

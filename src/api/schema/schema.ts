@@ -49,6 +49,7 @@ export const networkCreate = z.strictObject({
   internal: z.boolean().default(false).describe('Provide no egress to tasks on this network'),
   encrypted: z.boolean().optional()
     .describe('Encrypt traffic between nodes; also allows creating an encrypted "ingress" network'),
+  expose: z.boolean().optional().describe('Expose the network on every node, including nodes that join later'),
 })
 export type NetworkCreate = z.input<typeof networkCreate>
 
@@ -61,6 +62,11 @@ export const networkConnect = z.strictObject({
   task, address: ipv4.optional().describe('Default: the next free address'), interface: device,
 })
 export type NetworkConnect = z.input<typeof networkConnect>
+
+/** POST /v1/networks/:network/expose */
+export const networkExpose = z.strictObject({
+  route: z.boolean().optional().describe('Forward traffic from other hosts into the network; default: unchanged'),
+})
 
 /** POST /v1/networks/:network/disconnect */
 export const networkDisconnect = z.strictObject({ task })

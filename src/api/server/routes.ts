@@ -34,9 +34,11 @@ export function makeHandlers(control: Control): Handlers {
     removeFault: id => applied(faults.remove(id)),
 
     networks: () => control.networks(),
-    createNetwork: ({ name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted }) =>
+    createNetwork: ({ name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted, expose }) =>
       applied(control.createNetwork({ name, subnet, gateway, vni, mtu, labels, attachable, internal,
-        ...encrypted === true && { encrypted } })),
+        ...encrypted === true && { encrypted }, expose })),
+    exposeNetwork: (which, { route }) => applied(control.exposeNetwork(which, route)),
+    hideNetwork: which => applied(control.hideNetwork(which)),
     pruneNetworks: spec => control.pruneNetworks(spec),
     network: which => control.network(which),
     removeNetwork: which => applied(control.removeNetwork(which)),

@@ -97,7 +97,7 @@ replacements.set('node:fs', { chownSync: nothing, fchownSync: nothing, lchownSyn
 // These reach the host through Node: its name servers, sockets for a task's namespace, and mount points for secrets.
 replacements.set('daemon/network/dns/resolv-conf.ts', { HOST_RESOLV_CONF: '/nonexistent/resolv.conf' })
 replacements.set('daemon/network/dns/sockets.ts',
-  { DnsSockets: { open: () => ({ look: nothing, close: nothing }) }, removeNameRules: nothing })
+  { DnsSockets: { open: () => ({ look: nothing, close: nothing, bound: { port: 65_053 } }) }, removeNameRules: nothing })
 replacements.set('daemon/runtime/tasks/secret-files.ts', { missingPlaces: () => [] })
 
 let hosts = 0

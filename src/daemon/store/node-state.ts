@@ -8,8 +8,8 @@ import { PORTS_MAX } from '../../path/fib/image.ts'
 import type { ClusterLink } from './records/link.ts'
 import type { UnsavedFiles } from './saver.ts'
 import {
-  type EndpointRecord, type HostEndpoint, type NetworkRecord, type Settings, settings, type State, type TaskRecord,
-  vtepKey, type VtepRecord,
+  type EndpointRecord, type ExposureRecord, type HostEndpoint, type NetworkRecord, type Settings, settings, type State,
+  type TaskRecord, vtepKey, type VtepRecord,
 } from './state.ts'
 import { NamedTable, type StateWriter, Table } from './table.ts'
 
@@ -19,6 +19,12 @@ type Values = Pick<NodeState, keyof Settings | 'host' | 'link'>
 
 export class NodeState {
   readonly networks: NamedTable<NetworkRecord>
+  /** By network ID. Their TAPs are in `taps`. */
+  readonly exposures: Table<ExposureRecord>
+  /** Why a network is not exposed although it should be, by network ID. */
+  readonly exposureErrors = new Map<string, string>()
+  /** Why the host has no resolver although a network is exposed. */
+  resolverError: string | null = null
   readonly vteps: Table<VtepRecord>
   readonly tasks: NamedTable<TaskRecord>
   /** The endpoints of all tasks by port ID, derived from `tasks`. */
@@ -38,6 +44,7 @@ export class NodeState {
   declare readonly clusterAddresses: Settings['clusterAddresses']
   declare readonly wayOut: Settings['wayOut']
   declare readonly lastCluster: Settings['lastCluster']
+  declare readonly hasHostRules: boolean
   /** Present while ports are published. Its TAP is one of `taps`. */
   readonly host: HostEndpoint | null = null
   /** The cluster that this node is in. */
@@ -48,11 +55,12 @@ export class NodeState {
   /** 1 for each port slot that a task uses. */
   readonly #slots = new Uint8Array(PORTS_MAX)
 
-  constructor({ networks, tasks, vteps, ...values }: State, writer: StateWriter, unsaved: UnsavedFiles) {
+  constructor({ exposures, networks, tasks, vteps, ...values }: State, writer: StateWriter, unsaved: UnsavedFiles) {
     Object.assign(this, values)
     this.#writer = writer
     this.unsaved = unsaved
     this.networks = new NamedTable('network', writer, networks)
+    this.exposures = new Table<ExposureRecord>('exposures', ({ network }) => network, writer, exposures)
     this.vteps = new Table<VtepRecord>('vteps', vtepKey, writer, vteps)
     this.tasks = new NamedTable('task', writer, tasks)
     for (const { complete, id } of tasks) if (complete) this.awaited.set(id, true)
@@ -86,13 +94,18 @@ export class NodeState {
    * @param planned endpoints that have their numbers but are not stored yet
    */
   nextPort(planned: readonly Pick<EndpointRecord, 'slot'>[] = []): Pick<EndpointRecord, 'portId' | 'slot'> {
+    const reserved = [...planned, ...this.exposures.list()]
     for (let slot = this.#slots.indexOf(0); slot >= 0; slot = this.#slots.indexOf(0, slot + 1)) {
-      if (slot === this.host?.slot || planned.some(one => one.slot === slot)) continue
+      if (slot === this.host?.slot || reserved.some(one => one.slot === slot)) continue
       const portId = this.nextPortId
       this.set({ nextPortId: portId + 1 })
       return { portId, slot }
     }
     throw new LimitError(`this node has reached the limit of ${PORTS_MAX} endpoints`)
+  }
+
+  exposureAt(portId: number): ExposureRecord | undefined {
+    return this.exposures.size === 0 ? undefined : this.exposures.list().find(one => one.portId === portId)
   }
 
   /** Records a change of one endpoint of a task. */

@@ -154,7 +154,7 @@ export class StateFile implements StateWriter {
       log.error({ record: labelOf(row), reason, keptIn: `${this.#directory}/${damagedStateName(this.#damaged!)}` },
         'skipped invalid record in state file')
     }
-    const portIds = state.tasks.flatMap(task => task.endpoints.map(({ portId }) => portId + 1))
+    const portIds = [...state.tasks.flatMap(task => task.endpoints), ...state.exposures].map(({ portId }) => portId + 1)
     return { ...state, nextPortId: Math.max(state.nextPortId, ...portIds) }
   }
 

@@ -21,9 +21,28 @@ const network = z.object({
   internal: z.boolean().default(false),
   /** Frames between nodes are sealed; absent: they are not. */
   encrypted: z.boolean().optional(),
+  /** Every node exposes it, unless it was hidden there. */
+  expose: z.boolean().optional(),
+  isHiddenHere: z.boolean().optional(),
   skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
   /** Address that was given last, for serial allocation; null before the first. */
   lastGiven: z.number().nullable(),
+})
+
+/** The host's own endpoint in an exposed network. */
+const exposure = z.object({
+  network: z.string(),
+  portId: z.int(),
+  slot: z.int(),
+  interface: z.string(),
+  address: z.string(),
+  mac: z.string(),
+  /** Key of its lease; null in a local network. */
+  lease: z.string().nullable(),
+  /** Its DNS name. */
+  name: z.string(),
+  /** The host forwards traffic from other hosts into the network. */
+  route: z.boolean(),
 })
 
 const vtep = z.object({
@@ -80,9 +99,12 @@ export const settings = z.object({
   /** The gateway network; null: no task had one yet. */
   wayOut: wayOut.nullable().default(null),
   lastCluster: lastCluster.nullable().default(null),
+  /** Devices or rules of exposed networks may be in the kernel. */
+  hasHostRules: z.boolean().default(false),
 })
 
 export type NetworkRecord = Readonly<z.output<typeof network>>
+export type ExposureRecord = Readonly<z.output<typeof exposure>>
 export type VtepRecord = Readonly<z.output<typeof vtep>>
 export type WayOutRecord = Readonly<z.output<typeof wayOut>>
 export type LastCluster = z.output<typeof lastCluster>
@@ -94,6 +116,7 @@ export type HostEndpoint = Pick<EndpointRecord, 'portId' | 'slot' | 'network' | 
 /** All stored records as plain data. */
 export type State = Settings & Readonly<{
   networks: readonly NetworkRecord[]
+  exposures: readonly ExposureRecord[]
   vteps: readonly VtepRecord[]
   tasks: readonly TaskRecord[]
 }>
@@ -104,10 +127,11 @@ export const vtepKey = (one: Pick<VtepRecord, 'address' | 'network'>): string =>
 
 export const TABLES = {
   networks: { schema: network, keyOf: idOf },
+  exposures: { schema: exposure, keyOf: (one: ExposureRecord): string => one.network },
   vteps: { schema: vtep, keyOf: vtepKey },
   tasks: { schema: taskRecord, keyOf: idOf },
 } as const
 
 export function emptyState(): State {
-  return { ...settings.parse({}), networks: [], vteps: [], tasks: [] }
+  return { ...settings.parse({}), networks: [], exposures: [], vteps: [], tasks: [] }
 }

@@ -15,6 +15,7 @@ type Options = {
   label?: string[]
   attachable?: boolean
   internal?: boolean
+  expose?: boolean
   /** Commander's name of the option --attachable=false. */
   'attachable=false'?: boolean
 }
@@ -41,11 +42,13 @@ export function define(command: Command): void {
     // An option with a value that may be left out would take the name of the network for it.
     .option('--attachable=false', 'allow only service tasks to attach')
     .option('--internal', 'give tasks no egress through this network')
+    .option('--expose', 'give every node access, as `tapmesh network expose` does; older releases do not follow')
     .action(async (name: string, options: Options) => {
       const { driver, subnet, gateway, vni, mtu, label, internal = false } = options
       const attachable = options['attachable=false'] !== true
       const labels = labelsOf(label ?? [])
       const body = { name, driver, subnet, gateway, vni, mtu, labels, attachable, internal,
+        ...options.expose === true && { expose: true },
         ...asksForSealing(options.opt ?? []) && { encrypted: true } }
       print((await clientOf(command).createNetwork(body)).id)
     })

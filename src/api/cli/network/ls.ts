@@ -19,6 +19,7 @@ const LISTING: Listing<NetworkView> = {
     Internal: { heading: 'INTERNAL', of: ({ internal }) => String(internal) },
     Attachable: { heading: 'ATTACHABLE', of: ({ attachable }) => String(attachable) },
     Encrypted: { heading: 'ENCRYPTED', of: ({ encrypted = false }) => String(encrypted) },
+    HostIP: { heading: 'HOST IP', of: ({ exposure }) => exposure?.address ?? '' },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
     CreatedAt: { heading: 'CREATED AT', of: ({ createdAt }) => createdAt },
   },

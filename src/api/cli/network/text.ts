@@ -12,7 +12,7 @@ const GATEWAY_OPTIONS = {
 }
 
 /**
- * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks and Sealing.
+ * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks, Sealing and Exposure.
  * Containers are tasks of this node.
  */
 export function networkInspection(network: NetworkView): Record<string, unknown> {
@@ -32,8 +32,15 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,
     Skipped: network.skipped.map(skip => ({ Subnet: skip.subnet, Reason: skip.reason })),
     Lacks: (network.lacks ?? []).map(lack => ({ Name: lack.holder, Reason: lack.reason })),
+    ...network.expose === true && { ExposeOnAllNodes: true },
+    ...network.exposure !== undefined && { Exposure: exposureInspection(network.exposure) },
     ...network.sealing !== undefined && { Sealing: sealingInspection(network.sealing) },
   }
+}
+
+function exposureInspection(exposure: NonNullable<NetworkView['exposure']>): object {
+  const { address, error, interface: device, resolver, route } = exposure
+  return { Interface: device, Address: address, Route: route, Resolver: resolver, Error: error }
 }
 
 function sealingInspection({ faults, key, peers, state }: NonNullable<NetworkView['sealing']>): object {

@@ -9,7 +9,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { Known } from '../../store/records/records.ts'
 import {
-  encodeRow, endpointKey, type EndpointRow, HOSTNAME_MAX, ownerOf, TABLE_ENDPOINT,
+  encodeRow, endpointKey, type EndpointRow, HOSTNAME_MAX, hostTaskId, ownerOf, TABLE_ENDPOINT,
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
@@ -99,9 +99,14 @@ export class OwnRows {
 
   /** An endpoint in a network of the cluster has a row while its device is held, or soon will be. */
   #rowOf(portId: number): EndpointRow | undefined {
-    const { awaited, networks, taps } = this.#state
-    const { endpoint, task } = localEndpoint(this.#state, portId) ?? {}
+    const { awaited, link, networks, taps } = this.#state
+    const { endpoint, exposure, task } = localEndpoint(this.#state, portId) ?? {}
     if (endpoint === undefined || networks.get(endpoint.network)?.scope !== 'swarm') return undefined
+    if (exposure !== undefined) {
+      const { address, interface: device, mac, name, network } = exposure
+      return { network, address, mac, task: name, taskId: hostTaskId(link?.nodeId ?? ''), interface: device,
+        promiscuous: false }
+    }
     if (!taps.has(portId) && !awaited.has(task?.id ?? '')) return undefined
     const hostname = task?.hostname ?? ''
     return { network: endpoint.network, address: endpoint.address, mac: endpoint.mac,

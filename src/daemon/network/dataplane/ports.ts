@@ -42,7 +42,7 @@ export class PortRows {
     watchLocalEndpoints(state, portId => this.#stale.add(portId))
     networks.placed.watch(id => {
       for (const portId of state.endpointsIn(id).keys()) this.#stale.add(portId)
-      if (state.host !== null) this.#stale.add(state.host.portId)
+      for (const one of [state.host, state.exposures.get(id)]) if (one != null) this.#stale.add(one.portId)
     })
     state.taps.watch((_, after, before) => {
       if (before !== undefined) this.#removed.add(before)
@@ -95,11 +95,11 @@ export class PortRows {
   }
 
   #write(id: number): void {
-    const { endpoint: { address, mac, network, slot }, task } = localEndpoint(this.#state, id)!
+    const { endpoint: { address, mac, network, slot }, exposure, task } = localEndpoint(this.#state, id)!
     const { index, isIngress } = this.#networks.placed.get(network)!
     const [macHigh, macLow] = parseMac(mac)
     this.#editor.setPort(slot, { id, slot, network: index, macHigh, macLow, address: parseIpv4(address),
       linkLocal: linkLocalWords(mac), promiscuous: task?.promiscuous ?? false,
-      ...task === undefined ? { role: 'host' } : isIngress && { role: 'published' } })
+      ...(task ?? exposure) === undefined ? { role: 'host' } : isIngress && { role: 'published' } })
   }
 }

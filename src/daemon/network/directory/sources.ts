@@ -2,7 +2,7 @@
 import type { WatchedMap, Watcher } from '../../../base/watched-map.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import type { EndpointRecord, ExposureRecord, TaskRecord } from '../../store/state.ts'
 
 /** Watches a table of whichever cluster this node is in. When the node leaves it, each row is reported as deleted. */
 export function watchRows<V>(state: NodeState, tableOf: (records: ClusterRecords) => WatchedMap<V>,
@@ -36,13 +36,16 @@ export function drain<K>(keys: Set<K>): K[] {
   return all
 }
 
-/** The endpoint of a task, or that of the host in the ingress network, which has no task. */
+/** The endpoint of a task, or that of the host in an exposed network or in the ingress network. */
 export type LocalEndpoint = Readonly<{
   endpoint: Pick<EndpointRecord, 'address' | 'mac' | 'network' | 'slot'> & { interface?: string }
   task?: TaskRecord
+  exposure?: ExposureRecord
 }>
 
 export function localEndpoint(state: NodeState, portId: number): LocalEndpoint | undefined {
+  const exposure = state.exposureAt(portId)
+  if (exposure !== undefined) return { endpoint: exposure, exposure }
   return state.host?.portId === portId ? { endpoint: state.host } : state.endpoints.get(portId)
 }
 
@@ -55,6 +58,9 @@ export function watchLocalEndpoints(state: NodeState, changed: (portId: number) 
     host = state.host
   }
   state.endpoints.watch(changed)
+  state.exposures.watch((_, after, before) => {
+    for (const one of [before, after]) if (one !== undefined) changed(one.portId)
+  })
   state.taps.watch(changed)
   state.awaited.watch(taskChanged)
   state.watch('host', hostChanged)
@@ -65,6 +71,8 @@ export function watchLocalEndpoints(state: NodeState, changed: (portId: number) 
   state.networks.watch((id, after, before) => {
     if (after?.scope === before?.scope) return
     for (const portId of state.endpointsIn(id).keys()) changed(portId)
+    const exposure = state.exposures.get(id)
+    if (exposure !== undefined) changed(exposure.portId)
     hostChanged()
   })
 }

@@ -6,6 +6,7 @@ import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
 import type { NodeState } from '../../store/node-state.ts'
+import { hostTaskId } from '../../store/records/shapes.ts'
 import type { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { leadOutside } from '../egress/outside.ts'
@@ -15,6 +16,8 @@ export type NamedTask = Readonly<{
   endpoints: readonly Readonly<{ network: string }>[]
   service?: Readonly<{ service: string }> | null
   name?: string
+  /** The host, which has other name servers for other names. */
+  isHost?: boolean
   dns?: readonly string[] | undefined
   dnsSearch?: readonly string[] | undefined
 }>
@@ -38,6 +41,11 @@ export class NameDirectory {
     const localTasks = new WatchedMap<DirectoryTask, number>()
     localTasks.watch(presence((task, isPresent) => this.#local.toggleTask(task, isPresent)))
     watchLocalEndpoints(state, portId => {
+      const exposure = state.exposureAt(portId)
+      if (exposure !== undefined) {
+        return void localTasks.set(portId,
+          endpointTask({ ...exposure, task: exposure.name, taskId: hostTaskId('') }, '', 0n))
+      }
       const { endpoint, task } = state.endpoints.get(portId) ?? {}
       if (endpoint === undefined || task === undefined) return void localTasks.delete(portId)
       localTasks.set(portId,

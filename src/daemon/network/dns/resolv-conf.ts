@@ -7,6 +7,8 @@ import { SILENCE_MS } from './patience.ts'
 export const TASK_NAME_SERVER = '127.0.0.11'
 /** The same in containers whose engine answers at the other address itself. */
 export const CONTAINER_NAME_SERVER = '127.0.0.12'
+/** Where the host resolves the names of exposed networks. */
+export const HOST_NAME_SERVER = '127.0.0.13'
 export const HOST_RESOLV_CONF = '/etc/resolv.conf'
 
 /** resolver(5): more name servers than MAXNS are not asked by anybody. */
@@ -77,7 +79,7 @@ export function searchOf(host: Pick<ResolvConf, 'search'>, domains: readonly str
  * host is a container of Docker: in the host's namespace it is another server than in a task's.
  */
 export function upstreamsOf(host: ResolvConf): string[] {
-  return [...new Set(host.nameServers)].slice(0, UPSTREAMS_MAX)
+  return [...new Set(host.nameServers)].filter(address => address !== HOST_NAME_SERVER).slice(0, UPSTREAMS_MAX)
 }
 
 export type ResolverOptions = Readonly<{

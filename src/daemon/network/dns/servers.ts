@@ -2,6 +2,7 @@
 // task is there.
 import { randomBytes, randomInt } from 'node:crypto'
 import type { Clock } from '../../../base/clock.ts'
+import { messageOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { makeRandom } from '../../../base/prng.ts'
@@ -14,13 +15,16 @@ import { type DirectoryOwner, type NamedTask, NameDirectory } from './directory.
 import { Forwarder } from './forwarder.ts'
 import { HostResolver } from './host.ts'
 import { PassedSockets } from './passed-sockets.ts'
-import { CONTAINER_NAME_SERVER, searchOf, TASK_NAME_SERVER } from './resolv-conf.ts'
+import { CONTAINER_NAME_SERVER, HOST_NAME_SERVER, searchOf, TASK_NAME_SERVER } from './resolv-conf.ts'
 import { DNS_PORT, DnsSockets } from './sockets.ts'
 import { type NameParts, TaskNames } from './task.ts'
 import type { NameServer } from './upstream.ts'
 
 /** The sockets of a task, the namespace that they are in, and the forwarder to its own servers. */
 type Served = Readonly<{ sockets: DnsSockets; inode: number; forwarder: Forwarder | null }>
+
+/** In place of a namespace's inode, for the host's sockets. */
+const HOST_INODE = 0
 
 export class DnsServers {
   readonly passed: PassedSockets
@@ -34,12 +38,15 @@ export class DnsServers {
   readonly #once = new LogOnce()
   #addresses: readonly string[] = []
   #servers: readonly NameServer[] = []
+  readonly #state: DirectoryOwner['state']
+  #hostSockets: DnsSockets | null = null
   #isClosed = false
 
   /** @param held see Tunnel.held */
   constructor(owner: DirectoryOwner, clock: Clock, log: Log, held = new Map<string, number>()) {
     this.passed = new PassedSockets(held)
     this.#log = log
+    this.#state = owner.state
     this.#host = new HostResolver(clock)
     this.#parts = {
       clock, counts: this.#counts, host: this.#host, directory: new NameDirectory(owner),
@@ -118,6 +125,32 @@ export class DnsServers {
     this.#served.set(task.id, { sockets, inode, forwarder })
   }
 
+  /** Starts or stops the host's resolver for exposed networks. @returns its port; null if it does not run */
+  serveHost(isWanted: boolean): number | null {
+    const state = this.#state
+    const onFailure = (error: unknown): void => {
+      this.#hostSockets = null
+      if (state.resolverError === null) this.#log.warn({ err: error }, "failed to start the host's resolver")
+      state.resolverError = `the resolver at ${HOST_NAME_SERVER} has failed: ${messageOf(error)}; check \`ss -ltunp\``
+    }
+    try {
+      if (!isWanted || this.#isClosed) {
+        this.#hostSockets?.close()
+        this.#hostSockets = null
+      } else if (this.#hostSockets === null) {
+        const names = this.namesFor({ isHost: true, get endpoints() { return state.exposures.list() } })
+        this.#hostSockets = DnsSockets.open(null, {
+          address: HOST_NAME_SERVER, passed: this.passed.take(HOST_INODE), onFailure, onLack: () => {},
+          answer: (octets, isTcp) => names.answer(octets, isTcp), onFull: () => { this.#counts.streams_full += 1 },
+        })
+      }
+      state.resolverError = null
+    } catch (error) {
+      onFailure(error)
+    }
+    return this.#hostSockets?.bound.port ?? null
+  }
+
   /** The task is served no more. Its namespace may go when this returns. */
   end({ id }: Pick<TaskRecord, 'id'>): void {
     this.#close(id)
@@ -129,10 +162,12 @@ export class DnsServers {
     this.#isClosed = true
     try {
       if (isRestarting) for (const { inode, sockets } of this.#served.values()) this.passed.give(inode, sockets.bound)
+      if (isRestarting && this.#hostSockets !== null) this.passed.give(HOST_INODE, this.#hostSockets.bound)
     } catch (error) {
       this.#log.warn({ err: error }, 'failed to keep the DNS sockets open; queries fail until the next start')
     }
     for (const id of [...this.#served.keys()]) this.#close(id)
+    this.serveHost(false)
     this.#parts.forwarder.close()
   }
 

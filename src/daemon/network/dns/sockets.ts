@@ -64,10 +64,14 @@ export class DnsSockets {
 
   /**
    * Open them in a task's network namespace.
-   * @param netns its name, or a descriptor of it
+   * @param netns its name, or a descriptor of it; null for the host's, where the caller redirects port 53
    * @throws KernelError EADDRINUSE when a process of the task has the port
    */
-  static open(netns: string | number, parts: DnsSocketsParts): DnsSockets {
+  static open(netns: string | number | null, parts: DnsSocketsParts): DnsSockets {
+    if (netns === null) {
+      const bound = parts.passed ?? openBoth(parseIpv4(parts.address), SERVED_PORT, SERVED_PORTS)
+      return new DnsSockets({ ...bound, filter: -1, generation: 0 }, parts)
+    }
     return new DnsSockets(withNetns(netns, () => openHere(parseIpv4(parts.address), parts)), parts)
   }
 

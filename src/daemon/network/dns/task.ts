@@ -96,6 +96,8 @@ export class TaskNames {
 
   #forward(query: Query, below: string | null, way: Way, note?: Note): Buffer | Promise<Buffer> {
     const { counts, directory, forwarder } = this.#parts
+    // The host's own name servers may forward to this one, so asking them could loop.
+    if (this.#task.isHost === true) return writeReply(query, 'REFUSED', [], way.limitOctets)
     if ((this.#task.dns ?? []).length === 0 && !directory.mayAskOutside(this.#task)) {
       counts.internal += 1
       note?.('all networks of the task are internal, so the query is not forwarded: NXDOMAIN')

@@ -1,6 +1,7 @@
 // What the packet filter of the host is told, so that tasks get out and nothing else changes: one
 // table of nftables, replaced as a whole. Pure.
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { EXPOSURE_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 
 /** Beginning of the names of the host's ends; `iifname "tmg*"` finds them all. */
 export const HOST_END_PREFIX = 'tmg'
@@ -50,7 +51,9 @@ NftCommand[] {
     rule('forward', 'drop other inbound traffic', device('oifname', ours), COUNTED, DROP),
     ...opened.length === 0 ? [] : [rule('forward', 'do not forward unrelated traffic',
       match('==', meta('iifname'), { set: [...opened] }),
-      match('!=', meta('oifname'), ingressDevice), COUNTED, DROP)],
+      // The table of exposed networks decides about their devices.
+      ...[ingressDevice, `${EXPOSURE_PREFIX}*`, `${POD_VETH_PREFIX}*`].map(name => match('!=', meta('oifname'), name)),
+      COUNTED, DROP)],
     ...isUsed ? [chain('postrouting', 'nat', 'postrouting', PRIORITY_SOURCE_NAT),
       rule('postrouting', 'masquerade egress traffic', match('==', field('saddr'),
         prefixOf(subnet)), match('!=', meta('oifname'), ours), { masquerade: null })] : [],
@@ -62,9 +65,9 @@ export function noRules(): NftCommand[] {
   return [{ add: { table: TABLE } }, { delete: { table: TABLE } }]
 }
 
-const COUNTED: Expression = { counter: null }
-const DROP: Expression = { drop: null }
-const ACCEPT: Expression = { accept: null }
+export const COUNTED: Expression = { counter: null }
+export const DROP: Expression = { drop: null }
+export const ACCEPT: Expression = { accept: null }
 const NOTRACK: Expression = { notrack: null }
 
 function chain(name: string, type: 'filter' | 'nat', hook: string, prio: number): NftCommand {
@@ -77,23 +80,23 @@ function rule(inChain: string, comment: string, ...expr: Expression[]): NftComma
     expr } } }
 }
 
-function device(key: 'iifname' | 'oifname', name: string): Expression {
+export function device(key: 'iifname' | 'oifname', name: string): Expression {
   return match('==', meta(key), name)
 }
 
-function match(op: string, left: object, right: unknown): Expression {
+export function match(op: string, left: object, right: unknown): Expression {
   return { match: { op, left, right } }
 }
 
-function meta(key: string): object {
+export function meta(key: string): object {
   return { meta: { key } }
 }
 
-function field(name: string, protocol = 'ip'): object {
+export function field(name: string, protocol = 'ip'): object {
   return { payload: { protocol, field: name } }
 }
 
-function prefixOf(subnet: string): object {
+export function prefixOf(subnet: string): object {
   const [addr, len] = subnet.split('/')
   return { prefix: { addr, len: Number(len) } }
 }

@@ -7,6 +7,7 @@ import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { linkByIndex, linkByName } from '../../../kernel/netlink/link.ts'
 import { routes } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { isOverlayDevice } from '../exposure/names.ts'
 import { GATEWAY_DEVICE } from './devices.ts'
 import { HOST_END_PREFIX } from './rules.ts'
 
@@ -47,7 +48,7 @@ export function closeUplinks(devices: readonly string[]): void {
 }
 
 function isForeign(name: string): boolean {
-  return name !== LOOPBACK && name !== GATEWAY_DEVICE && !name.startsWith(HOST_END_PREFIX)
+  return name !== LOOPBACK && name !== GATEWAY_DEVICE && !name.startsWith(HOST_END_PREFIX) && !isOverlayDevice(name)
 }
 
 function isRouter(): boolean {

@@ -117,7 +117,8 @@ export class WayOut {
 
   /** A change: the daemon ends. */
   async end(): Promise<void> {
-    if (!this.#isUsed()) await this.#takeDown()
+    // Routing into exposed networks depends on the opened uplinks.
+    if (!this.#isUsed() && this.#parts.state.exposures.size === 0) await this.#takeDown()
     this.#nftables?.close()
   }
 

@@ -47,11 +47,11 @@ const DOCKER_CHAIN = 'DOCKER-USER'
 
 /**
  * Those of nftables.
- * @param own name of our table
+ * @param own names of our tables
  * @throws as listNft
  */
-export async function nftFilters(own: string): Promise<HostFilter[]> {
-  const bases = nftBases(await listNft('chains')).filter(({ table }) => table !== own)
+export async function nftFilters(...own: string[]): Promise<HostFilter[]> {
+  const bases = nftBases(await listNft('chains')).filter(({ table }) => !own.includes(table))
   const tables = new Set(bases.map(({ family, table }) => `${family} ${table}`))
   const filters: HostFilter[] = []
   for (const name of tables) {

@@ -10,12 +10,15 @@ export const PORTS_LOOKED_AT_MAX = 32
 /** Of a multiport rule of iptables; beyond, all of them are let through. */
 const NAMED_PORTS_MAX = 15
 
+type Exposed = Readonly<{ interface: string; address: string; route: boolean }>
+
 export type Passing = Readonly<{
   /** Devices by which packets come from outside and leave. */
   uplinks: readonly string[]
   /** Address of a task in the gateway network; null: tasks have no way out by us. */
   wayOut: string | null
   published: readonly Steered[]
+  exposed?: readonly Exposed[]
   /** Device and ports by which other nodes reach this one; null: there are none. */
   underlay: Readonly<{ device: string; tunnels: number; gossip: number | null }> | null
 }>
@@ -23,12 +26,26 @@ export type Passing = Readonly<{
 const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
   source: null, destination: null, state: 'new' }
 
-export function needsOf({ published, underlay, uplinks, wayOut }: Passing): Need[] {
+export function needsOf({ exposed = [], published, underlay, uplinks, wayOut }: Passing): Need[] {
   return [
     ...wayOut === null ? [] : wayOutNeeds(uplinks, wayOut),
     ...published.length === 0 ? [] : publishedNeeds(uplinks, published),
     ...underlay === null ? [] : underlayNeeds(underlay),
+    ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
   ]
+}
+
+/** A firewall that keeps tasks from connecting to the host is no obstacle. */
+function exposureNeeds(uplinks: readonly string[], { address, interface: device, route }: Exposed): Need[] {
+  const packet = { ...ANYTHING, protocol: 'tcp' } as const
+  const reply = { ...packet, input: device, state: 'established' } as const
+  const replies = { what: `replies from ${device}`, nft: `iifname ${device} ct state established,related accept`,
+    iptables: `-i ${device} -m conntrack --ctstate ESTABLISHED,RELATED -j ACCEPT` }
+  return [need('host access', 'input', [{ ...reply, destination: address }], replies), ...route ? [
+    need('host access', 'forward', uplinks.map(input => ({ ...packet, input, output: device })),
+      { what: `routed traffic to ${device}`, nft: `oifname ${device} accept`, iptables: `-o ${device} -j ACCEPT` }),
+    need('host access', 'forward', uplinks.map(output => ({ ...reply, output })), replies),
+  ] : []]
 }
 
 function wayOutNeeds(uplinks: readonly string[], address: string): Need[] {

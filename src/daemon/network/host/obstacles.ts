@@ -10,6 +10,7 @@ import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import { defaultRouteDevice } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { OWN_TABLE } from '../egress/rules.ts'
+import { EXPOSURE_TABLE } from '../exposure/rules.ts'
 import type { Steered } from '../ingress/steered-ports.ts'
 import type { Needs } from '../parts.ts'
 import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
@@ -76,7 +77,7 @@ export class Obstacles {
     const wayOut = state.wayOut?.isStanding === true ? state.wayOut : null
     const ports = published()
     const isAlone = link === null && state.vteps.size === 0
-    const needs = needsOf({ uplinks, published: ports,
+    const needs = needsOf({ uplinks, published: ports, exposed: state.exposures.list(),
       wayOut: wayOut === null ? null
         : parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString(),
       underlay: isAlone ? null : { device: underlay.device, tunnels: config.underlay.port,
@@ -99,7 +100,7 @@ export class Obstacles {
     this.#nftables ??= openNftables()
     const generation = await nftGeneration(this.#nftables)
     if (generation === this.#generation) return
-    this.#filters = await nftFilters(OWN_TABLE)
+    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE)
     this.#generation = generation
   }
 

@@ -3,6 +3,7 @@
 // as its endpoint does.
 import { ConflictError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
+import { macOf } from '../../../base/ip.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
@@ -13,6 +14,7 @@ import { renumber } from '../networks/renumber.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskEndpoint } from '../../store/node-state.ts'
+import type { ExposureRecord } from '../../store/state.ts'
 import type { Attachment } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 
@@ -34,6 +36,7 @@ export class AddressClient {
   readonly #pending = new Map<string, Pending>()
   /** This node's endpoints by the key of their lease. */
   readonly #usersOf: Index<TaskEndpoint, number>
+  readonly #exposuresOf: Index<ExposureRecord>
   /** Keys of the leases whose row, request or endpoints have changed. */
   #changed = new Set<string>()
   /** Keys of the leases that may have another address than their endpoints. */
@@ -44,6 +47,10 @@ export class AddressClient {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
+    this.#exposuresOf = parts.state.exposures.index(({ lease }) => lease)
+    parts.state.exposures.watch((_, after, before) => {
+      for (const one of [after, before]) if (one?.lease) this.#changed.add(one.lease)
+    })
     parts.state.endpoints.watch((_, after, before) => {
       for (const user of [after, before]) if (user?.endpoint.lease) this.#changed.add(user.endpoint.lease)
     })
@@ -79,6 +86,7 @@ export class AddressClient {
     for (const key of keys) {
       if (isHeld(link.records.leases.get(key))) this.#pending.get(key)?.given()
       this.#moved.add(key)
+      this.#renumberHost(key)
     }
     const writes = [...keys].flatMap(key => this.#request(link, key) ?? [])
     if (writes.length > 0) link.write(writes)
@@ -90,8 +98,9 @@ export class AddressClient {
     for (const { endpoint } of this.#parts.state.endpoints.values()) {
       if (endpoint.lease) this.#changed.add(endpoint.lease)
     }
+    for (const { lease } of this.#parts.state.exposures.list()) if (lease !== null) this.#changed.add(lease)
     records.leases.watch(key => {
-      if (this.#pending.has(key) || this.#usersOf(key).size > 0) this.#changed.add(key)
+      if (this.#pending.has(key) || this.#addressOf(key) !== undefined) this.#changed.add(key)
     })
     records.requests.watch((key, after, before) => {
       const [node = '', request = ''] = key.split('/')
@@ -129,14 +138,31 @@ export class AddressClient {
     if (parsed?.holder.kind !== 'ask' || parsed.holder.node !== nodeId) return null
     const key = `${nodeId}/${parsed.holder.request}`
     const known = records.requests.get(key)
-    const [user] = this.#usersOf(lease).values()
-    const wanted = this.#pending.has(lease) ? this.#pending.get(lease)!.wanted : user?.endpoint.address
+    const wanted = this.#pending.has(lease) ? this.#pending.get(lease)!.wanted : this.#addressOf(lease)
     if (wanted === undefined) return known === undefined ? null : { table: TABLE_REQUEST, key, value: null }
     // After a split the other half may hear of the request before it hears of the lease, so the request has to name
     // an address that was given in one half.
     const row = records.leases.get(lease)
     const isStale = known === undefined || (wanted !== known.wanted && isHeld(row) && row.apart)
     return isStale ? { table: TABLE_REQUEST, key, value: encodeRow({ network: parsed.network, wanted }) } : null
+  }
+
+  /** The address of the local endpoint that has this lease. */
+  #addressOf(lease: string): string | undefined {
+    const [user] = this.#usersOf(lease).values()
+    const [exposure] = this.#exposuresOf(lease).values()
+    return (user?.endpoint ?? exposure)?.address
+  }
+
+  /** The host's device follows its record. */
+  #renumberHost(key: string): void {
+    const { log, state } = this.#parts
+    const lease = state.link?.records.leases.get(key)
+    const [exposure] = this.#exposuresOf(key).values()
+    if (exposure === undefined || !isHeld(lease) || exposure.address === lease.address) return
+    const { address } = lease
+    log.warn({ before: exposure.address, address }, 'duplicate address; the host was assigned a new one')
+    state.exposures.update(exposure, { address, mac: macOf(address) })
   }
 
   /** Endpoints whose lease is of another address now get that. */

@@ -12,6 +12,7 @@ import { routes } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
+import { isOverlayDevice } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { GSO_DEVICE } from '../underlay/gso-device.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -34,16 +35,20 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
   }
   const all = (await addresses(host)).filter(one => !one.address.includes(':'))
   await lookUp(all.map(({ index }) => index))
-  const hostAddresses = all.filter(one => ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
+  const inOverlay = all.filter(({ index }) => isOverlayDevice(names.get(index) ?? ''))
+  const hostAddresses = all
+    .filter(one => !inOverlay.includes(one)
+      && ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
   // Those to tasks are known without the names of their hundreds of devices.
   const gateway = all.find(({ index }) => names.get(index) === GATEWAY_DEVICE)?.address
-  const others = (await routes(host)).filter(({ destination, source }) => source !== gateway || !destination.endsWith('/32'))
+  const others = (await routes(host)).filter(({ destination, source }) => !destination.endsWith('/32')
+    || (source !== gateway && !inOverlay.some(({ address }) => address === source)))
   await lookUp(others.map(({ device }) => device))
   const hostRoutes = others
     .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))
     .filter(({ device }) => device === null || !(device === exceptDevice
-      || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX)))
+      || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX) || isOverlayDevice(device)))
     .map(({ destination, device }) => takenByRoute(destination, device))
   return [...hostAddresses, ...hostRoutes]
 }

@@ -18,10 +18,12 @@ import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 import type { DirectoryTask } from '../../../cluster/services/directory.ts'
 import { vtepsOf } from '../dataplane/remotes.ts'
 import { checkMembers } from '../dataplane/vteps.ts'
+import { HOST_NAME_SERVER } from '../dns/resolv-conf.ts'
+import { exposureDevice } from '../exposure/names.ts'
 import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { encodeRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK } from '../../store/records/shapes.ts'
+import { encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { endpointView } from './endpoints.ts'
@@ -117,6 +119,7 @@ export class Networks {
   adopt(record: Omit<NetworkRecord, 'lastGiven'>): void {
     const { networks } = this.#parts.state
     const known = networks.get(record.id)
+    if (known?.scope === 'local') this.#pools.delete(record.id)
     if (known === undefined) networks.adopt({ ...record, lastGiven: null })
     else networks.update(known, record)
   }
@@ -126,6 +129,8 @@ export class Networks {
     const { state } = this.#parts
     state.networks.update(network, { scope: 'local' })
     for (const one of state.endpointsIn(network.id).values()) state.updateEndpoint(one, { lease: null })
+    const exposure = state.exposures.get(network.id)
+    if (exposure !== undefined) state.exposures.update(exposure, { lease: null })
     this.#pools.set(network.id, poolOf(this.#parts, network))
   }
 
@@ -133,9 +138,22 @@ export class Networks {
   drop(network: NetworkRecord): void {
     const { state } = this.#parts
     for (const vtep of state.vteps.list()) if (vtep.network === network.id) state.vteps.delete(vtep)
+    this.dropExposure(network.id)
     state.networks.delete(network)
     this.#pools.delete(network.id)
     this.#parts.log.info({ network: network.name, vni: network.vni }, 'network removed')
+  }
+
+  /** Removes the host's endpoint from the records. @returns whether there was one */
+  dropExposure(networkId: string): boolean {
+    const { exposureErrors, exposures, taps } = this.#parts.state
+    const exposure = exposures.get(networkId)
+    exposureErrors.delete(networkId)
+    if (exposure === undefined) return false
+    exposures.delete(exposure)
+    taps.delete(exposure.portId)
+    this.releaseAddress(networkId, exposure.address)
+    return true
   }
 
   /**
@@ -168,10 +186,11 @@ export class Networks {
     const { state } = this.#parts
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
-    const { lastGiven: _, ...shown } = network
+    const { lastGiven: _, isHiddenHere: __, ...shown } = network
     return {
       ...shown,
       driver: 'overlay',
+      ...exposureView(state, network),
       ingress: network.vni === VNI_INGRESS,
       peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
       ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
@@ -218,6 +237,7 @@ export class Networks {
       labels: spec.labels,
       attachable: spec.attachable,
       internal: spec.internal,
+      ...spec.expose === true && { expose: true },
       skipped: [...choice.skipped],
       lastGiven: null,
     }
@@ -247,6 +267,16 @@ function checkNotReserved(name: string): void {
   throw new ConflictError(`the network name "${name}" is reserved: ${reason}; choose another name`, { name })
 }
 
+function exposureView(state: Parts['state'], { expose, id, isHiddenHere }: NetworkRecord,
+): Pick<NetworkView, 'exposure'> {
+  const exposure = state.exposures.get(id)
+  if (exposure === undefined && (expose !== true || isHiddenHere === true)) return {}
+  return { exposure: { interface: exposureDevice(id), address: exposure?.address ?? null,
+    route: exposure?.route ?? false,
+    resolver: exposure !== undefined && state.resolverError === null ? HOST_NAME_SERVER : null,
+    error: state.exposureErrors.get(id) ?? state.resolverError } }
+}
+
 function lacksIngress(cluster: ClusterLink | null): cluster is ClusterLink {
   return cluster !== null && !cluster.records.networks.has(networkIdOf(INGRESS_NETWORK))
 }
@@ -260,6 +290,8 @@ function gatewayOf(subnet: string, wanted: string | undefined): string {
 
 function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
   const taken = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint }) => parseAddress(endpoint.address))
+  const exposure = parts.state.exposures.get(network.id)
+  if (exposure !== undefined) taken.push(parseAddress(exposure.address))
   const subnet = parsePrefix(network.subnet)
   const last = network.lastGiven === null ? subnet.first : fromUint32(network.lastGiven)
   return new AddressPool(subnet, parseAddress(network.gateway), { last, taken },
@@ -269,7 +301,8 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
 /** What goes into the tables when a network is created. */
 function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
   const { name, subnet, gateway, vni, labels, createdAt, attachable, internal } = network
-  const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null }
+  const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
+    ...spec.expose === true && { expose: true } }
   return spec.encrypted === true ? { sealed: row } : row
 }
 
@@ -302,7 +335,11 @@ function peersOf(cluster: ClusterLink, networkId: string): NetworkView['peers'] 
   })
 }
 
-/** Who uses a network, on all nodes: services, and tasks that belong to none. */
+function isExposed({ state: { exposures, link } }: Parts, { id }: NetworkRecord): boolean {
+  return exposures.get(id) !== undefined || link?.records.endpointsOf(id).some(isHostRow) === true
+}
+
+/** Who uses a network, on all nodes: services, and tasks that belong to none. Hosts do not count. */
 export function usersOf({ state, state: { link: cluster } }: Parts, network: NetworkRecord): string[] {
   const here = [...state.endpointsIn(network.id).values()].map(({ task }) => task)
   if (cluster === null || network.scope === 'local') return here.map(task => task.name)
@@ -311,7 +348,7 @@ export function usersOf({ state, state: { link: cluster } }: Parts, network: Net
     !key.includes('/') && spec.task.networks.some(({ id }) => id === network.id))
   const ofServices = new Set([...tasks.values()].map(({ container }) => container))
   const elsewhere = cluster.records.endpointsOf(network.id)
-    .filter(({ key, taskId }) => ownerOf(key) !== cluster.nodeId && !ofServices.has(taskId))
+    .filter(row => ownerOf(row.key) !== cluster.nodeId && !ofServices.has(row.taskId) && !isHostRow(row))
   return [
     ...users.map(([, { spec }]) => `service ${spec.name}`),
     ...here.filter(task => !ofServices.has(task.id)).map(task => task.name),
@@ -362,14 +399,14 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
 }
 
 /**
- * Removes networks that no task and no service has, and answers their names. The network of
+ * Removes networks that no task, service or host uses, and returns their names. The network of
  * published ports is nobody's to remove.
  * @throws ConflictError on a worker when one of them is the cluster's
  */
 export function pruneNetworks(parts: Parts, networks: Networks,
   { untilMs, labels, labelsNot }: PruneSpec): string[] {
   const unused = parts.state.networks.list().filter(network =>
-    usersOf(parts, network).length === 0 && !networks.view(network).ingress
+    usersOf(parts, network).length === 0 && !isExposed(parts, network) && !networks.view(network).ingress
     && (untilMs === undefined || Date.parse(network.createdAt) < untilMs)
     && labels.every(label => hasLabel(network.labels, label))
     && !labelsNot.some(label => hasLabel(network.labels, label)))

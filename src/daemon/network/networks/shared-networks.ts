@@ -72,6 +72,7 @@ export class SharedNetworks {
     const mtuMax = this.#parts.plane.underlay.mtu - tunnelOverheadOctets(encrypted)
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
+      ...claim.expose === true || known?.expose === true ? { expose: claim.expose === true } : {},
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
       ...encrypted || known?.encrypted === true ? { encrypted } : {},
     }

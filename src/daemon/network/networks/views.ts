@@ -18,6 +18,14 @@ export const endpointShape = z.strictObject({
 /** The interface of a task in a network. */
 export interface EndpointView extends z.output<typeof endpointShape> {}
 
+const exposureShape = z.strictObject({
+  interface: z.string().describe('Interface name on the host'),
+  address: z.string().nullable().describe('null until the host has an address'),
+  route: z.boolean().describe('The host forwards traffic from other hosts into the network'),
+  resolver: z.string().nullable().describe('Where the host resolves the names of the network; null: nowhere'),
+  error: z.string().nullable().describe('Why the interface or the resolver does not work'),
+})
+
 export const networkShape = z.strictObject({
   id: z.string().describe('25 base-36 digits; 64 hex digits for a "bridge" network'),
   name: z.string(),
@@ -33,6 +41,8 @@ export const networkShape = z.strictObject({
   internal: z.boolean().describe('The network provides no egress'),
   encrypted: z.boolean().optional().describe('Traffic between nodes is encrypted; absent if it is not'),
   sealing: sealingShape.optional().describe('Encryption state of an encrypted cluster network'),
+  expose: z.boolean().optional().describe('The network is exposed on every node where it was not hidden'),
+  exposure: exposureShape.optional().describe("This host's interface; absent if the network is not exposed here"),
   ingress: z.boolean().describe('This is the ingress network, which carries the routing mesh'),
   skipped: z.array(z.strictObject({ subnet: z.string(), reason: z.string() }))
     .describe('Subnets skipped during automatic allocation'),
@@ -73,6 +83,7 @@ export type NetworkSpec = {
   attachable: boolean
   internal: boolean
   encrypted?: boolean | undefined
+  expose?: boolean | undefined
 }
 
 export const networkServiceShape = z.strictObject({

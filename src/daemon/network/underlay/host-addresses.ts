@@ -3,6 +3,7 @@
 import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
+import { isOverlayDevice } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 
 export type HostAddress = Readonly<{ device: string; address: string }>
@@ -21,7 +22,7 @@ export function hostAddresses(there: readonly AddressedDevice[]): HostAddress[] 
   const found = new Map<string, HostAddress>()
   for (const { address, device, isUp } of there) {
     const isOurs = [INGRESS_DEVICE, GATEWAY_DEVICE].includes(device)
-      || device.startsWith(HOST_END_PREFIX)
+      || device.startsWith(HOST_END_PREFIX) || isOverlayDevice(device)
     const isLocal = address.startsWith(LOOPBACK) || address.startsWith(LINK_LOCAL)
     if (!isUp || isOurs || isLocal || OF_CONTAINERS.test(device) || found.has(device)) continue
     found.set(device, { device, address })

@@ -87,6 +87,8 @@ const plainNetwork = z.object({
   attachable: z.boolean().default(true),
   /** Its tasks get no way out of the cluster. */
   internal: z.boolean().default(false),
+  /** Every node exposes it. Older releases ignore this. */
+  expose: z.boolean().optional(),
   createdAt: z.string().max(32),
 })
 
@@ -170,6 +172,9 @@ export type RemovedRow = z.output<typeof removedRow>
 
 export const nodeKey = (nodeId: string): string => `${nodeId}/self`
 export const endpointKey = (nodeId: string, portId: number): string => `${nodeId}/${portId}`
+/** The `taskId` of a host's endpoint in an exposed network. */
+export const hostTaskId = (nodeId: string): string => `host:${nodeId}`
+export const isHostRow = ({ taskId }: Pick<EndpointRow, 'taskId'>): boolean => taskId.startsWith(hostTaskId(''))
 /** Whose row it is: what stands before the slash. */
 export const ownerOf = (key: string): string => key.slice(0, Math.max(0, key.indexOf('/')))
 

@@ -16,4 +16,5 @@ const EFFECTS: Readonly<Record<ObstacleView['hinders'], string>> = {
   'published ports': 'published ports are unreachable',
   tunnels: 'tasks on other nodes cannot reach tasks on this node',
   cluster: 'other nodes cannot reach this node',
+  'host access': 'an exposed network is unreachable',
 }

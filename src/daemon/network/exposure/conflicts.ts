@@ -1,0 +1,42 @@
+// Reasons why a network cannot be exposed on this host.
+import { ConflictError, LimitError } from '../../../base/errors.ts'
+import { parsePrefix } from '../../../base/ip.ts'
+import { obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import type { NetworkRecord } from '../../store/state.ts'
+
+/** Their rules must fit one nftables transaction. */
+export const EXPOSURES_MAX = 16
+
+/** @throws ConflictError or LimitError */
+export function checkExposable({ exposures }: NodeState, { id, internal, name, vni }: NetworkRecord,
+  route: boolean): void {
+  if (vni === VNI_INGRESS) {
+    throw new ConflictError(`network "${name}" carries the routing mesh and cannot be exposed; `
+      + 'use the published ports instead', { network: name })
+  }
+  if (route && internal) {
+    throw new ConflictError(`network "${name}" is internal, so other hosts cannot be routed into it; omit --route`,
+      { network: name })
+  }
+  if (exposures.get(id) === undefined && exposures.size >= EXPOSURES_MAX) {
+    throw new LimitError(`cannot expose network "${name}": this node has reached the limit of ${EXPOSURES_MAX} exposed `
+      + 'networks; run `tapmesh network hide` for another one')
+  }
+}
+
+/** @throws ConflictError if the network's route would take addresses that the host reaches in another way */
+export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost: readonly Taken[]): void {
+  const taken = [
+    ...ofHost,
+    ...state.networks.list().filter(({ id }) => id !== network.id && state.exposures.get(id) !== undefined)
+      .map(({ name, subnet }) => takenByNetwork(subnet, name)),
+    ...[...state.link?.records.nodes.values() ?? [], ...state.vteps.list()]
+      .map(({ address }) => ({ cidr: `${address}/32`, reason: `underlay address ${address}` })),
+  ]
+  const { name, subnet } = network
+  const reason = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(parsePrefix(subnet)))?.reason
+  if (reason === undefined) return
+  throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
+    + 'remove that, or recreate the network with another --subnet', { network: name, reason })
+}
