@@ -156,6 +156,12 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.same(await cni('CHECK', {}, { prevResult: first.answer }), { code: 0, answer: null })
   await untilReached(lab, 'node2/far', '10.0.1.99')
   await untilResolved('node2/far', 'box', /10\.0\.1\.99/)
+  // The daemon restores the address periodically, possibly before CHECK looks.
+  await until('CHECK finds the address missing', async () => {
+    await lab.sh(NODE, 'ip -n hand -4 address flush dev eth0')
+    return /does not have the address 10\.0\.1\.99\/24/.test(String((await cni('CHECK')).answer?.['msg']))
+  })
+  await lab.sh(NODE, 'ip -n hand address replace 10.0.1.99/24 dev eth0')
 
   t.match(await cni('ADD', { CNI_IFNAME: 'eth1' }, { network: 'second', cniVersion: '0.4.0' }),
     { code: 0, answer: { cniVersion: '0.4.0', ips: [{ version: '4' }] } })
@@ -174,6 +180,29 @@ lab.test('CNI: each call may come twice, in any order, and for what is gone', as
   t.same(await cni('GC', {}, { 'cni.dev/valid-attachments': [] }), { code: 0, answer: null })
   t.ok(await isLeft('other'))
   for (const _ of ['once', 'again']) t.same(await cni('DEL', { CNI_NETNS: '' }), { code: 0, answer: null })
+  await checkNothingIsLeft(t)
+})
+
+lab.test('cni install: a routed pod has its name on all nodes, and uninstall leaves nothing', async t => {
+  const directories = ['--bin-dir', '/run/cni/bin', '--conf-dir', '/run/cni/net.d']
+  await lab.sh(NODE, 'mkdir -p /run/cni/bin /run/cni/net.d')
+  await lab.out(NODE, 'tapmesh', 'cni', 'install', '--network', 'mynet', ...directories)
+  const { cniVersion, name, plugins: [own] } = JSON.parse(await lab.out(NODE, 'cat', '/run/cni/net.d/10-tapmesh.conflist'))
+  const installed = (command: string): Promise<string> => lab.out(NODE, 'sh', '-c',
+    'input=$1; shift; echo "$input" | env -i "$@" /run/cni/bin/tapmesh', 'sh', JSON.stringify({ cniVersion, name, ...own }),
+    `CNI_COMMAND=${command}`, `CNI_CONTAINERID=${BOX}`, 'CNI_NETNS=/run/netns/hand', 'CNI_IFNAME=eth0',
+    'CNI_ARGS=K8S_POD_NAME=web-0;K8S_POD_NAMESPACE=shop;IP=10.0.1.96')
+  const result = JSON.parse(await installed('ADD'))
+  const { device, gateway, mac } = (await lab.task(NODE, 'web-0_shop_b0c5b0c5')).routed!
+  t.same(result.interfaces.at(-1), { name: device, mac })
+  t.same(result.ips, [{ interface: 0, address: '10.0.1.96/24', gateway }])
+  t.equal(await installed('CHECK'), '')
+  await untilReached(lab, 'node2/far', '10.0.1.96')
+  await until('node2 knows the name', async () => (await lab.client('node2').networkServices('mynet'))
+    .some(({ tasks }) => tasks.some(task => task.name === 'web-0_shop_b0c5b0c5')))
+  await lab.out(NODE, 'tapmesh', 'cni', 'uninstall', '--force', ...directories)
+  t.equal(await lab.out(NODE, 'find', '/run/cni', '-type', 'f'), '')
+  t.ok(await isLeft('hand'))
   await checkNothingIsLeft(t)
 })
 

@@ -5,6 +5,7 @@ import { CONNECTIONS_MAX as WHOAMI_CONNECTIONS_MAX, DRAIN_MS_MAX } from '../../.
 import { NESTING_MAX } from '../../../src/api/cli/template/parse.ts'
 import { TEMPLATE_LENGTH_MAX } from '../../../src/api/cli/template/tokens.ts'
 import { ANSWER_TIMEOUT_MS } from '../../../src/api/client.ts'
+import { POD_LABELS_MAX } from '../../../src/api/engines/cni-identity.ts'
 import { ANSWER_OCTETS_MAX } from '../../../src/api/http-client.ts'
 import { TRACED_MAX, TRACE_MS_MAX } from '../../../src/api/limits.ts'
 import { NAMED_MAX } from '../../../src/api/metrics/families.ts'
@@ -58,6 +59,7 @@ export const API_LIMITS: readonly Limit[] = [
   ['Log messages caused by unauthenticated senders',
     `one per address in ${duration(SAY_EVERY_MS)}, for ${count(SOURCES_MAX)} addresses`,
     'Counted in the next message.'],
+  ['Labels and annotations of a pod', count(POD_LABELS_MAX), 'The rest are omitted.'],
   ['Concurrent traces on a node', count(TRACES_MAX), ERROR],
   ['Length of a trace', `${count(TRACED_MAX)} packets, ${duration(TRACE_MS_MAX)}`, ERROR],
   ['Wait of a trace for a reply packet', duration(SILENCE_MS), 'The trace reports no reply.'],

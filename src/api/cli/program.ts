@@ -13,6 +13,7 @@ const GROUPS: readonly (readonly [word: string, summary: string])[] = [
   ['network', 'Manage networks'],
   ['volume', 'Manage volumes on this node'],
   ['vtep', 'Manage static VXLAN tunnel endpoints (VTEPs)'],
+  ['cni', 'Manage the CNI plugin for Kubernetes and Nomad'],
   ['cluster', 'Inspect cluster state and rotate gossip keys'],
   ['node', 'Manage nodes'],
   ['service', 'Manage services'],
@@ -59,6 +60,8 @@ const MANAGEMENT: readonly Row[] = [
   ['vtep add', 'Add one or more static VTEPs', () => import('./vtep/add.ts')],
   ['vtep ls', 'List static VTEPs', () => import('./vtep/ls.ts')],
   ['vtep rm', 'Remove a static VTEP', () => import('./vtep/rm.ts')],
+  ['cni install', 'Install the CNI plugin and a pod network on this node', () => import('./cni/install.ts')],
+  ['cni uninstall', 'Remove the CNI plugin from this node', () => import('./cni/uninstall.ts')],
 ]
 
 const CLUSTER: readonly Row[] = [

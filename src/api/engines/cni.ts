@@ -1,13 +1,14 @@
-// A plugin of CNI, the Container Network Interface, versions 0.4.0 to 1.1.0: what podman 4, containerd and
-// Kubernetes call. The command stands in the environment, the network's configuration comes on stdin.
+// The CNI (Container Network Interface) plugin, for containerd, CRI-O, Nomad and podman 4. The command is in the
+// environment, and the network configuration on stdin.
 import { ApiError, ConflictError, messageOf, TapmeshError, UsageError } from '../../base/errors.ts'
-import type { Client } from '../client.ts'
+import type { Client, TaskView } from '../client.ts'
+import { identityOf } from './cni-identity.ts'
 import {
   connectContainer, type ContainerPort, containerOf, disconnectContainer, findPort, tasksOfContainers,
 } from './containers.ts'
 import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
 
-const VERSIONS = ['0.4.0', '1.0.0', '1.1.0']
+const VERSIONS = ['0.3.1', '0.4.0', '1.0.0', '1.1.0']
 /** Name of the configuration by which a container came. */
 const NETWORK_LABEL = 'tapmesh.cni'
 
@@ -17,6 +18,7 @@ const INVALID_ENVIRONMENT = 4
 const INVALID_CONFIGURATION = 7
 const TRY_AGAIN_LATER = 11
 const NOT_AVAILABLE = 50
+const NOT_AVAILABLE_AND_DISCONNECTED = 51
 const REFUSED = 100
 
 type Environment = Readonly<Record<string, string | undefined>>
@@ -34,7 +36,7 @@ export async function answerCni(client: Client, env: Environment, input: () => P
         `unsupported CNI version ${version}; set "cniVersion" to one of ${VERSIONS.join(', ')}`)
     }
     cniVersion = version
-    const answer = await obey(client, command, env, conf)
+    const answer = await obey(client, command, env, { ...conf, cniVersion })
     return { exitCode: 0, answer: answer === null ? null : { cniVersion, ...answer } }
   } catch (error) {
     const msg = messageOf(error)
@@ -50,54 +52,86 @@ async function obey(client: Client, command: string, env: Environment, conf: Fie
       await disconnectContainer(client, needed(env, 'CNI_CONTAINERID'), needed(env, 'CNI_IFNAME'))
       return null
     case 'GC': return collect(client, conf)
-    case 'STATUS':
-      await client.network(networkOf(conf)).catch((error: Error) => { throw refusal(NOT_AVAILABLE, error.message) })
-      return null
+    case 'STATUS': return status(client, conf)
     default: throw refusal(INVALID_ENVIRONMENT, `unknown CNI_COMMAND "${command}"`)
   }
 }
 
 /** The result extends that of the earlier plugins in the chain. */
 async function add(client: Client, port: ContainerPort, conf: Fields): Promise<object> {
-  const { endpoint, task: { wayOut } } = await connectContainer(client, port)
-  const isOld = textIn(conf, 'cniVersion') === '0.4.0'
+  const { endpoint, task: { routed, wayOut } } = await connectContainer(client, port)
+  const version = textIn(conf, 'cniVersion')!
   const previous = fieldsIn(conf, 'prevResult')
   const interfaces = listIn(previous, 'interfaces')
   const dns = fieldsIn(previous, 'dns')
+  const gateway = (routed ?? wayOut)?.gateway
   return {
-    interfaces: [...interfaces, { name: endpoint.interface, mac: endpoint.mac, sandbox: port.netns }],
-    ips: [...listIn(previous, 'ips'), { ...isOld ? { version: '4' } : {}, interface: interfaces.length,
-      address: `${endpoint.address}/${endpoint.prefix}` }],
-    routes: [...listIn(previous, 'routes'), ...wayOut === null ? [] : [{ dst: '0.0.0.0/0', gw: wayOut.gateway }]],
+    interfaces: [...interfaces,
+      { name: endpoint.interface, mac: endpoint.mac, ...version === '1.1.0' && { mtu: endpoint.mtu },
+        sandbox: port.netns },
+      // The bandwidth plugin looks here for the host's end of the veth pair.
+      ...routed === undefined ? [] : [{ name: routed.device, mac: routed.mac }]],
+    ips: [...listIn(previous, 'ips'), { ...version.startsWith('0.') && { version: '4' }, interface: interfaces.length,
+      address: `${endpoint.address}/${endpoint.prefix}`, ...routed !== undefined && { gateway } }],
+    routes: [...listIn(previous, 'routes'), ...gateway === undefined ? [] : [{ dst: '0.0.0.0/0', gw: gateway }]],
     // Resolvers ask the first server, and only ours knows the cluster's names.
     dns: { ...dns, nameservers: [...new Set(['127.0.0.11', ...listIn(dns, 'nameservers')])],
       options: [...new Set(['ndots:0', ...listIn(dns, 'options')])] },
   }
 }
 
-/** What the engine remembers of the interface must still be so. */
+/** The runtime's record, the daemon's record and the device itself must agree. */
 async function check(client: Client, env: Environment, conf: Fields): Promise<null> {
-  const { address, interface: device, prefix } = await findPort(client, { container: needed(env, 'CNI_CONTAINERID'),
-    interface: needed(env, 'CNI_IFNAME'), netns: needed(env, 'CNI_NETNS') })
+  const netns = needed(env, 'CNI_NETNS')
+  const { endpoint, task } = await findPort(client,
+    { container: needed(env, 'CNI_CONTAINERID'), interface: needed(env, 'CNI_IFNAME'), netns })
+  const { address, interface: device, prefix } = endpoint
   const known = listIn(fieldsIn(conf, 'prevResult'), 'ips').map(ip => (ip as Fields | null)?.['address'])
-  if (known.length === 0 || known.includes(`${address}/${prefix}`)) return null
-  throw new ConflictError(`${device} has address ${address}/${prefix}, expected ${known.join(', ')}`)
+  if (known.length > 0 && !known.includes(`${address}/${prefix}`)) {
+    throw new ConflictError(`${device} has address ${address}/${prefix}, expected ${known.join(', ')}`)
+  }
+  const fault = await (await import('./cni-device.ts')).deviceFault(netns, endpoint, task.routed?.device)
+  if (fault === null) return null
+  throw new ConflictError(`interface ${device} of ${task.name} ${fault}; check for chained plugins or programs that `
+    + 'change it, and recreate the container')
 }
 
-/** Take away what came by this configuration and is not in the engine's list. */
+/** Whether ADD can succeed. */
+async function status(client: Client, conf: Fields): Promise<null> {
+  const [which, routed] = [networkOf(conf), isRouted(conf)]
+  const { attachable, exposure, name } = await client.network(which).catch((error: Error) => {
+    throw refusal(error instanceof ApiError ? NOT_AVAILABLE_AND_DISCONNECTED : NOT_AVAILABLE, error.message)
+  })
+  if (!attachable) throw refusal(NOT_AVAILABLE, `network "${name}" is not attachable; recreate it`)
+  if (!routed || exposure?.address != null) return null
+  throw refusal(NOT_AVAILABLE, `network "${name}" has no host access on this node`
+    + (exposure?.error == null ? `; run \`tapmesh network expose ${name}\`` : `: ${exposure.error}`))
+}
+
+/** The containers that the configuration with this name has added. */
+export async function containersOfConfig(client: Client, name: string): Promise<TaskView[]> {
+  return (await tasksOfContainers(client)).filter(({ labels }) => labels[NETWORK_LABEL] === name)
+}
+
+/** Removes the attachments of this configuration that the runtime does not list. One failure does not stop it. */
 async function collect(client: Client, conf: Fields): Promise<null> {
   const given = conf['cni.dev/valid-attachments']
   const valid = given === null ? [] : given // Go encodes a nil slice as null
-  if (!Array.isArray(valid)) throw new UsageError('GC requires the list "cni.dev/valid-attachments"')
-  const kept = new Set(valid.map((one: Fields | null) => `${one?.['containerID']} ${one?.['ifname']}`))
+  if (!Array.isArray(valid) || !valid.every((one: Fields | null) => one?.['containerID'] && one['ifname'])) {
+    throw new UsageError('GC requires the list "cni.dev/valid-attachments", each with "containerID" and "ifname"')
+  }
+  const kept = new Set(valid.map((one: Fields) => `${one['containerID']} ${one['ifname']}`))
+  const tasks = await containersOfConfig(client, textIn(conf, 'name') ?? '')
+  if (tasks.length === 0) return null
   const { name } = await client.network(networkOf(conf))
-  for (const task of await tasksOfContainers(client)) {
-    if (task.labels[NETWORK_LABEL] !== textIn(conf, 'name')) continue
+  const failures: unknown[] = []
+  for (const task of tasks) {
     for (const { interface: device, network } of task.endpoints) {
       if (network !== name || kept.has(`${containerOf(task)} ${device}`)) continue
-      await disconnectContainer(client, containerOf(task), device)
+      await disconnectContainer(client, containerOf(task), device).catch((error: unknown) => failures.push(error))
     }
   }
+  if (failures.length > 0) throw failures[0]
   return null
 }
 
@@ -110,13 +144,22 @@ function portOf(env: Environment, conf: Fields): ContainerPort {
   const ips = listIn(runtime, 'ips')
   const address = oneAddress(ips.length > 0 ? ips : args.get('IP')?.split(',') ?? [])
   checkMac(textIn(runtime, 'mac') ?? args.get('MAC'), address)
+  const container = needed(env, 'CNI_CONTAINERID')
+  const { labels, name } = identityOf(container, args, conf)
   return {
-    container: needed(env, 'CNI_CONTAINERID'), netns: needed(env, 'CNI_NETNS'), interface: needed(env, 'CNI_IFNAME'),
-    network: networkOf(conf), address,
-    // Pods are called alike in different namespaces of Kubernetes.
-    name: args.has('K8S_POD_NAMESPACE') ? undefined : args.get('K8S_POD_NAME'),
-    labels: { [NETWORK_LABEL]: textIn(conf, 'name') ?? '' },
+    container, netns: needed(env, 'CNI_NETNS'), interface: needed(env, 'CNI_IFNAME'), network: networkOf(conf),
+    address, name, routed: isRouted(conf), labels: { ...labels, [NETWORK_LABEL]: textIn(conf, 'name') ?? '' },
   }
+}
+
+function isRouted(conf: Fields): boolean {
+  const mode = textIn(conf, 'mode')
+  if (mode === undefined) return false
+  if (mode !== 'routed') throw new UsageError(`unknown "mode" "${mode}"; set it to "routed", or remove it`)
+  // Configurations without a mode may have these keys, because earlier releases ignored them.
+  const key = fieldsIn(conf, 'ipam')['type'] ? 'ipam' : conf['mtu'] ? 'mtu' : undefined
+  if (key === undefined) return true
+  throw new UsageError(`"${key}" is not supported, because the tapmesh network determines addresses and MTU; remove it`)
 }
 
 function networkOf(conf: Fields): string {

@@ -20,6 +20,8 @@ export type ContainerPort = Readonly<{
   /** By which others find it, if no task has the name. */
   name: string | undefined
   labels?: Readonly<Record<string, string>>
+  /** All its traffic crosses the host. */
+  routed?: boolean
 }>
 
 export type Connected = Readonly<{ task: TaskView; endpoint: EndpointView }>
@@ -37,7 +39,7 @@ export async function connectContainer(client: Client, port: ContainerPort): Pro
   const tasks = await client.tasks()
   let task = tasks.find(one => containerOf(one) === container)
   if (task !== undefined && inodeOf(`${NETNS_DIRECTORY}/${task.netns}`) !== netns) {
-    await client.removeTask(task.id, true) // from before the container was started again
+    await removeContainer(client, task) // from before the container was started again
     task = undefined
   }
   const there = task?.endpoints.find(one => one.interface === device)
@@ -47,12 +49,16 @@ export async function connectContainer(client: Client, port: ContainerPort): Pro
     throw new ConflictError(`container ${container} already has interface ${device}: ${there.address} in network `
       + `"${there.network}"`)
   }
+  if (task !== undefined && port.routed === true) {
+    throw new ConflictError(`container ${container} already has a tapmesh interface, and a routed one must be its only `
+      + 'one; remove "mode" from the CNI configurations, or attach one network')
+  }
   const wanted = { address, interface: device }
   const made = task !== undefined ? await client.connectTask(network, { ...wanted, task: task.id })
     : await client.runTask({
       name: nameFor(port, new Set(tasks.map(one => one.name))), netns: port.netns, networks: [{ ...wanted, network }],
       hostname: /^[0-9a-f]{64}$/.test(container) ? container.slice(0, SHORT_ID_DIGITS) : undefined,
-      labels: { ...port.labels, [CONTAINER_LABEL]: container }, remove: true,
+      labels: { ...port.labels, [CONTAINER_LABEL]: container }, remove: true, routed: port.routed || undefined,
     })
   return { task: made, endpoint: made.endpoints.find(one => one.interface === device)! }
 }
@@ -62,20 +68,25 @@ export async function disconnectContainer(client: Client, container: string, dev
   const task = (await tasksOfContainers(client)).find(one => containerOf(one) === container)
   if (task === undefined) return
   const endpoint = task.endpoints.find(one => one.interface === device)
-  try {
-    if (task.endpoints.every(one => one === endpoint)) await client.removeTask(task.id, true)
-    else if (endpoint !== undefined) await client.disconnectTask(endpoint.network, task.id)
-  } catch (error) {
-    if (!(error instanceof NotFoundError)) throw error // somebody else was quicker
-  }
+  if (task.endpoints.every(one => one === endpoint)) await removeContainer(client, task)
+  else if (endpoint !== undefined) await client.disconnectTask(endpoint.network, task.id).catch(ignoreNotFound)
+}
+
+export async function removeContainer(client: Client, task: TaskView): Promise<void> {
+  await client.removeTask(task.id, true).catch(ignoreNotFound)
+}
+
+/** Another call, or the daemon itself, has already removed it. */
+function ignoreNotFound(error: unknown): void {
+  if (!(error instanceof NotFoundError)) throw error
 }
 
 /** @throws NotFoundError when the container does not have this interface, or not there */
 export async function findPort(client: Client, { container, interface: device, netns }:
-Pick<ContainerPort, 'container' | 'interface' | 'netns'>): Promise<EndpointView> {
+Pick<ContainerPort, 'container' | 'interface' | 'netns'>): Promise<Connected> {
   const task = (await tasksOfContainers(client)).find(one => containerOf(one) === container)
   const endpoint = task?.endpoints.find(one => one.interface === device)
-  if (endpoint !== undefined && inodeOf(`${NETNS_DIRECTORY}/${task?.netns}`) === inodeOf(netns)) return endpoint
+  if (task && endpoint && inodeOf(`${NETNS_DIRECTORY}/${task.netns}`) === inodeOf(netns)) return { task, endpoint }
   throw new NotFoundError(`container ${container} has no tapmesh interface ${device} in ${netns}`)
 }
 

@@ -22,6 +22,13 @@ const rows: [what: string, env: Record<string, string>, input: string, code: num
     /derives the MAC address/],
   ['no such namespace', { ...ENV, CNI_COMMAND: 'ADD' }, JSON.stringify(CONF), 7, /namespace .* not found/],
   ['GC without a list', { ...ENV, CNI_COMMAND: 'GC' }, JSON.stringify(CONF), 7, /valid-attachments/],
+  ['GC with a malformed list', { CNI_COMMAND: 'GC' }, JSON.stringify({ ...CONF, 'cni.dev/valid-attachments': ['a1'] }),
+    7, /"containerID" and "ifname"/],
+  ['an unknown mode', { ...ENV, CNI_COMMAND: 'ADD' }, JSON.stringify({ ...CONF, mode: 'bridge' }), 7, /unknown "mode"/],
+  ['another IPAM', { ...ENV, CNI_COMMAND: 'ADD' }, JSON.stringify({ ...CONF, mode: 'routed', ipam: { type: 'dhcp' } }),
+    7, /"ipam" is not supported/],
+  ['STATUS without host access', { CNI_COMMAND: 'STATUS' }, JSON.stringify({ ...CONF, mode: 'routed' }), 50,
+    /run `tapmesh network expose mynet`/],
   ['STATUS without the network', { CNI_COMMAND: 'STATUS' }, JSON.stringify({ ...CONF, name: 'other' }), 50, /other/],
 ]
 
@@ -39,8 +46,9 @@ test('cni says its versions, and "try again later" without a daemon', async t =>
   const client = makeClient({ socketPath: '/nowhere/tapmesh.sock' })
   const input = async () => JSON.stringify(CONF)
   t.deepEqual(await answerCni(client, { CNI_COMMAND: 'VERSION' }, input),
-    { exitCode: 0, answer: { cniVersion: '1.0.0', supportedVersions: ['0.4.0', '1.0.0', '1.1.0'] } })
+    { exitCode: 0, answer: { cniVersion: '1.0.0', supportedVersions: ['0.3.1', '0.4.0', '1.0.0', '1.1.0'] } })
   t.like((await answerCni(client, { ...ENV, CNI_COMMAND: 'DEL' }, input)).answer, { code: 11 })
+  t.like((await answerCni(client, { CNI_COMMAND: 'STATUS' }, input)).answer, { code: 51 })
 })
 
 test('netavark is told what is wrong in its own form', async t => {
@@ -102,4 +110,24 @@ test('cni GC takes null for an empty list', async t => {
   t.is((await client.tasks()).length, 1)
   t.deepEqual(await cni('GC', { 'cni.dev/valid-attachments': null }), { exitCode: 0, answer: null })
   t.is((await client.tasks()).length, 0)
+})
+
+test('cni ADD returns the result shape of each version', async t => {
+  const { cni, client, folder } = await daemon(t)
+  const [ip, device] = [{ interface: 0, address: '10.0.1.2/24' }, { name: 'eth0', mac: MAC, sandbox: folder }]
+  const { mtu } = await client.network('mynet')
+  for (const [cniVersion, ips, interfaces] of [['0.3.1', [{ version: '4', ...ip }], [device]],
+    ['0.4.0', [{ version: '4', ...ip }], [device]], ['1.0.0', [ip], [device]], ['1.1.0', [ip], [{ ...device, mtu }]]]) {
+    const { dns: _, ...result } = (await cni('ADD', { cniVersion }, 'IP=10.0.1.2')).answer as Record<string, unknown>
+    t.deepEqual(result, { cniVersion, ips, interfaces, routes: [] })
+  }
+})
+
+test('cni GC leaves the containers of other configurations, and needs no network if it has none', async t => {
+  const { cni, client } = await daemon(t)
+  await cni('ADD', {}, 'K8S_POD_NAME=web;K8S_POD_NAMESPACE=shop')
+  for (const network of ['mynet', 'gone']) {
+    t.like(await cni('GC', { name: 'other', network, 'cni.dev/valid-attachments': [] }), { exitCode: 0 })
+  }
+  t.like(await client.tasks(), [{ name: 'web_shop_a1', labels: { 'io.kubernetes.pod.namespace': 'shop' } }])
 })

@@ -8,15 +8,15 @@ export type Fields = Readonly<Record<string, unknown>>
 export type EngineAnswer = Readonly<{ exitCode: 0 | 1; answer: object | null }>
 
 /** @throws UsageError when it is no object */
-export function parseFields(text: string): Fields {
+export function parseFields(text: string, source = 'stdin'): Fields {
   let value: unknown
   try {
-    value = JSON.parse(text)
+    value = JSON.parse(text.replace(/^\uFEFF/, ''))
   } catch {
-    throw new UsageError('stdin is not valid JSON')
+    throw new UsageError(`${source} is not valid JSON`)
   }
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
-  throw new UsageError('stdin must be a JSON object')
+  throw new UsageError(`${source} must be a JSON object`)
 }
 
 /** An object in a field; an empty one when there is none. */

@@ -5,7 +5,8 @@ import { answerCni } from '../../engines/cni.ts'
 import { answerNetavark } from '../../engines/netavark.ts'
 import { clientOf } from '../connect.ts'
 
-const INPUT_OCTETS_MAX = 1 << 20
+/** A pod can have 256 KiB of annotations, and JSON escapes take six bytes per character. */
+const INPUT_OCTETS_MAX = 4 << 20
 
 export function define(command: Command): void {
   command.argument('[words...]').action(async (words: string[]) => {

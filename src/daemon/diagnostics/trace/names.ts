@@ -5,7 +5,7 @@ import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { servedFacts } from '../../store/records/facts.ts'
-import { ownerOf } from '../../store/records/shapes.ts'
+import { isHostRow, ownerOf } from '../../store/records/shapes.ts'
 
 type Parts = Needs<'config' | 'state' | 'plane'>
 
@@ -146,7 +146,7 @@ export class NameBook {
    */
   command(word: 'exec' | 'inspect', vni: number, address: string, more = ''): string | null {
     const task = this.task(vni, address)
-    if (task === undefined) return null
+    if (task === undefined || isHostRow({ taskId: task.id })) return null
     const { id, name, node, service } = task
     return `tapmesh ${word} ${service === null ? name : id.slice(0, SHORT_ID_DIGITS)}${more}`
       + (node === this.names.node ? '' : `, on ${node}`)
