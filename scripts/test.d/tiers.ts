@@ -70,7 +70,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'package/npm',
     'offloads/features-off',
     'tooling/demo',
-    'networking/published-ports observability/metrics',
+    'networking/published-ports observability/metrics networking/routed',
     'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
     'networking/egress-recovery',
     'daemon/timers',

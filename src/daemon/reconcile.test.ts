@@ -29,3 +29,7 @@ test('tasks with a fault and containers of others do not wait for their turn', t
     t.is(due.length, 3 + ROUND_TASKS_MAX)
   }
 })
+
+test('routed containers take turns', t => {
+  t.is(new Rota().take(tasksOf(250, { givenNetns: {}, routed: true })).length, ROUND_TASKS_MAX)
+})

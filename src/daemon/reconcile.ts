@@ -8,6 +8,8 @@ import type { Needs } from './network/parts.ts'
 import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import type { TaskRecord } from './store/state.ts'
 import { configureEndpoint, netnsOf } from './network/networks/endpoints.ts'
+import { configureRouted } from './network/routed/devices.ts'
+import { sweepRouted } from './network/routed/sweep.ts'
 import { isHalfMade } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { hasEnded } from './store/task-record.ts'
@@ -26,6 +28,7 @@ export async function recoverTasks(parts: Parts, tasks: Tasks, engines: EngineEn
   const beganMs = parts.clock.nowMs()
   // Of containers that have left, before a device is made for them again.
   await engines.sweep().catch(err => parts.log.warn({ err }, 'failed to check container devices; will retry'))
+  await sweepRouted(parts).catch(err => parts.log.warn({ err }, 'failed to check routed containers; will retry'))
   const waiting = parts.state.tasks.list()
   const count = waiting.length
   const takeTurns = async () => {
@@ -61,10 +64,13 @@ export class Rota {
   /** Those that are well; the first has waited longest. */
   #waiting = new Set<TaskRecord>()
 
-  /** All that have a fault or depend on a container of others, and of the rest those whose turn it is. */
+  /**
+   * All that have a fault or depend on a container of others, and of the rest those whose turn it is. Routed tasks take
+   * turns too, because a node may have hundreds.
+   */
   take(tasks: readonly TaskRecord[]): TaskRecord[] {
-    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn), ({ error, givenNetns, handedOver }) =>
-      error !== null || givenNetns !== null || handedOver !== undefined ? 'always' : 'well')
+    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn), task => task.error !== null
+      || (task.givenNetns !== null && task.routed !== true) || task.handedOver !== undefined ? 'always' : 'well')
     const here = new Set(well)
     const line = [...new Set([...this.#waiting, ...well])].filter(task => here.has(task))
     const due = line.splice(0, ROUND_TASKS_MAX)
@@ -126,12 +132,13 @@ export class Reconciler {
         this.#pending = false
         await changes.runSurely(() => wayOut.look())
         await changes.runSurely(() => engines.sweep())
+        await changes.runSurely(() => sweepRouted(this.#parts))
         const tasks = state.tasks.list()
-        const due = this.#isAllWanted ? tasks : this.#rota.take(tasks)
+        const due = new Set(this.#isAllWanted ? tasks : this.#rota.take(tasks))
         this.#isAllWanted = false
-        for (const task of due) {
+        for (const task of new Set([...due, ...tasks.filter(({ routed }) => routed)])) {
           if (this.#isStopped) return
-          await changes.runSurely(() => this.#look(task))
+          await changes.runSurely(() => this.#look(task, due.has(task)))
         }
       }
     } catch (error) {
@@ -141,17 +148,20 @@ export class Reconciler {
     }
   }
 
-  async #look(task: TaskRecord): Promise<void> {
+  /** @param isDue false: only checks that its container still exists */
+  async #look(task: TaskRecord, isDue: boolean): Promise<void> {
     const { engines, log, plane, state, tasks } = this.#parts
     if (!state.tasks.has(task)) return // removed since
     if (!livesOn(task)) return
     try {
-      if (await engines.look(task) || await tasks.endAbandoned(task)) return
+      if (await engines.look(task) || await tasks.endAbandoned(task) || !isDue) return
       await tasks.attach(task)
       plane.queueDrops.look(netnsOf(task), task.endpoints)
       for (const endpoint of task.endpoints) {
         const network = state.networks.get(endpoint.network)
-        if (network !== undefined) await configureEndpoint(netnsOf(task), endpoint, plane.inUse(network))
+        if (network === undefined) continue
+        if (task.routed === true) await configureRouted(state, { task, endpoint, network: plane.inUse(network) })
+        else await configureEndpoint(netnsOf(task), endpoint, plane.inUse(network))
       }
       state.tasks.update(task, { error: null })
     } catch (error) {

@@ -23,6 +23,7 @@ import { enforceMtu } from './mtu.ts'
 import { answerSolicitation, switchArp } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
 import { countFrame, deliver, drop, outerTos, type Plane } from './plane.ts'
+import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
 import { toPlace } from './to-place.ts'
 import { beginBatch, followFromPort } from './trace/follow.ts'
@@ -115,6 +116,7 @@ function switchUnicast(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
   if (station >= 0) return toKnown(plane, slot, network, stationWord(tables, station, STATION_PLACE))
+  if (isForRouter(frame)) return route(plane, slot, network)
   const entry = findLearned(plane.learned, networkWord(tables, network, NETWORK_VNI),
     frame.destinationHigh, frame.destinationLow)
   if (entry >= 0) {

@@ -4,7 +4,7 @@ import { parseIpv4 } from '../../base/text.ts'
 import { AF_INET, EEXIST, ENOENT } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
 import { ipOfOctets, octetsOfIpv4 } from './ip-octets.ts'
-import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
+import { type Attribute, type Attributes, formatBody, parseAttributes, text, textOf, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Rule = Readonly<{
@@ -25,6 +25,8 @@ export type Rule = Readonly<{
   destination: string | null
   /** Routes of the table with a prefix as short as this do not count; null: all count. */
   suppressedPrefix: number | null
+  /** The only input device that it is for; absent: any. Such a rule is not plain. */
+  inputDevice?: string
   /** Who made it, of linux/rtnetlink.h: RULE_OF_KERNEL, 3 for ip-rule(8), … */
   origin: number
   /** Nothing else is asked of a packet than what stands here. */
@@ -33,7 +35,11 @@ export type Rule = Readonly<{
 
 export type RuleSpec = Pick<Rule, 'priority' | 'table'>
   & Partial<Pick<Rule,
-    'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'destination' | 'suppressedPrefix'>>
+    'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'destination' | 'suppressedPrefix' | 'inputDevice'>>
+  & Readonly<{
+    /** It is only for packets that have none of these bits in their mark. */
+    withoutMark?: number
+  }>
 
 /** RTPROT_KERNEL. What systemd-networkd did not make itself it removes, but not such rules. */
 const RULE_OF_KERNEL = 2
@@ -41,10 +47,12 @@ const RULE_OF_KERNEL = 2
 // linux/fib_rules.h
 const FRA_DST = 1
 const FRA_SRC = 2
+const FRA_IIFNAME = 3
 const FRA_PRIORITY = 6
 const FRA_SUPPRESS_IFGROUP = 13
 const FRA_SUPPRESS_PREFIXLEN = 14
 const FRA_TABLE = 15
+const FRA_FWMASK = 16
 const FRA_PROTOCOL = 21
 const FRA_IP_PROTO = 22
 const FRA_SPORT_RANGE = 23
@@ -113,6 +121,8 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
   if (destination != null) attributes.push([FRA_DST, octetsOfIpv4(parseIpv4(destination))])
   if (protocol != null) attributes.push([FRA_IP_PROTO, Uint8Array.of(protocol)])
   if (suppressedPrefix != null) attributes.push([FRA_SUPPRESS_PREFIXLEN, u32(suppressedPrefix)])
+  if (spec.inputDevice !== undefined) attributes.push([FRA_IIFNAME, text(spec.inputDevice)])
+  if (spec.withoutMark !== undefined) attributes.push([FRA_FWMASK, u32(spec.withoutMark)])
   // struct fib_rule_port_range { u16 start, end; }, both in it.
   for (const [type, first, last] of [[FRA_SPORT_RANGE, sourcePort, sourcePort],
     [FRA_DPORT_RANGE, port, spec.lastPort ?? port]] as const) {
@@ -132,7 +142,9 @@ function parseRule(message: Buffer): Rule | null {
   const suppressed = attributes.get(FRA_SUPPRESS_PREFIXLEN)?.readUInt32LE(0) ?? NOT_SUPPRESSED
   const source = attributes.get(FRA_SRC)
   const destination = attributes.get(FRA_DST)
+  const inputDevice = textOf(attributes, FRA_IIFNAME)
   return Object.freeze({
+    ...inputDevice !== null && { inputDevice },
     priority: u32Of(attributes, FRA_PRIORITY),
     table: u32Of(attributes, FRA_TABLE) || message.readUInt8(TABLE_AT),
     protocol: attributes.get(FRA_IP_PROTO)?.readUInt8(0) ?? null,

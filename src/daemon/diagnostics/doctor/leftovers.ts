@@ -55,11 +55,15 @@ export async function removeLeftovers(parts: Parts): Promise<string[]> {
   return removable.map(({ name }) => name)
 }
 
-/** Only tapmesh makes a TAP with a MAC that follows from its address; and nobody reads this one any more. */
+/**
+ * Only tapmesh makes a TAP with a MAC that follows from its address; and nobody reads this one any more. A routed task
+ * has a veth instead, whose host end the daemon has set down.
+ */
 async function isOurs(netns: string): Promise<boolean> {
   try {
     return await withRtnetlink(netns, async rt => {
-      const taps = (await links(rt)).filter(({ kind }) => kind === 'tun')
+      const { tun, veth } = Object.groupBy(await links(rt), ({ kind }) => kind ?? '')
+      const taps = tun ?? veth ?? []
       const given = await addresses(rt)
       return taps.length > 0 && taps.every(({ index, mac, running }) => !running && given.some(one =>
         one.index === index && !one.address.includes(':') && macOf(one.address) === mac))

@@ -7,6 +7,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { netnsOf } from '../networks/endpoints.ts'
+import { tapOf } from '../routed/names.ts'
 import type { NetworkRows } from './networks.ts'
 
 /** `netns` is null for the host's namespace. */
@@ -88,9 +89,10 @@ export class PortRows {
     const { endpoint, task } = localEndpoint(this.#state, portId) ?? {}
     if (tap === undefined || endpoint === undefined || (this.#owners.get(tap) ?? workers) !== workers) return null
     if (!this.#networks.placed.has(endpoint.network)) return null
-    // A device for a container engine waits in the host's namespace.
-    const netns = task === undefined || task.handedOver !== undefined ? null : netnsOf(task)
-    const device = task?.handedOver?.device ?? endpoint.interface ?? INGRESS_DEVICE
+    // A device for a container engine waits in the host's namespace, and that of a routed task stays there.
+    const netns = task === undefined || task.handedOver !== undefined || task.routed === true ? null : netnsOf(task)
+    const device = task?.routed === true ? tapOf(task)
+      : task?.handedOver?.device ?? endpoint.interface ?? INGRESS_DEVICE
     return { portId, slot: endpoint.slot, network: endpoint.network, tap, netns, device }
   }
 

@@ -8,6 +8,7 @@ import { linkByIndex, linkByName } from '../../../kernel/netlink/link.ts'
 import { routes } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { isOverlayDevice } from '../exposure/names.ts'
+import { isRoutedTable } from '../routed/routing.ts'
 import { GATEWAY_DEVICE } from './devices.ts'
 import { HOST_END_PREFIX } from './rules.ts'
 
@@ -20,7 +21,8 @@ const LOOPBACK = 'lo'
  */
 export async function closedUplinks(host: Rtnetlink, opened: readonly string[], gateway: string): Promise<string[]> {
   if (isRouter()) return []
-  const routed = new Set((await routes(host)).flatMap(({ device, source }) => source === gateway ? [] : device ?? []))
+  const routed = new Set((await routes(host)).flatMap(({ device, source, table }) =>
+    source === gateway || isRoutedTable(table) ? [] : device ?? []))
   const closed = new Set<string>()
   for (const name of opened) if (await linkByName(host, name) !== null) closed.add(name)
   for (const index of routed) {

@@ -40,3 +40,11 @@ export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost:
   throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
     + 'remove that, or recreate the network with another --subnet', { network: name, reason })
 }
+
+/** @throws ConflictError if tasks on this node depend on the network's rules */
+export function checkNoRoutedTasks(state: NodeState, { id, name }: NetworkRecord): void {
+  const task = [...state.endpointsIn(id).values()].find(one => one.task.routed === true)?.task.name
+  if (task === undefined) return
+  throw new ConflictError(`cannot hide network "${name}": routed containers on this node use it, such as "${task}"; `
+    + 'remove them first', { network: name, task })
+}

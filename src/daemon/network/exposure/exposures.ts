@@ -14,7 +14,7 @@ import { hostSubnets } from '../networks/host-subnets.ts'
 import type { Networks } from '../networks/networks.ts'
 import type { Attachment, NetworkSpec, NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
-import { checkExposable, checkNoOverlap } from './conflicts.ts'
+import { checkExposable, checkNoOverlap, checkNoRoutedTasks } from './conflicts.ts'
 import { configureDevice, removeDevices } from './device.ts'
 import { ExposureFilter } from './filter.ts'
 import { exposureDevice } from './names.ts'
@@ -99,6 +99,7 @@ export class Exposures {
     const { changes, log, networks, state } = this.#parts
     return changes.run(async () => {
       const network = networks.find(which)
+      checkNoRoutedTasks(state, network)
       if (network.expose === true) state.networks.commit(network, { isHiddenHere: true })
       if (networks.dropExposure(network.id)) log.info({ network: network.name }, 'network hidden from the host')
       await this.#apply()

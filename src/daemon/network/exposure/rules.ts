@@ -3,6 +3,7 @@ import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { HOST_NAME_SERVER } from '../dns/resolv-conf.ts'
 import { ACCEPT, COUNTED, device, DROP, field, HOST_END_PREFIX, match, meta, prefixOf } from '../egress/rules.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { HOST_REPLY_MARK } from '../routed/names.ts'
 import { EXPOSURE_PREFIX, OVERLAY_PREFIXES, POD_TAP_PREFIX, POD_VETH_PREFIX } from './names.ts'
 
 export const EXPOSURE_TABLE = 'tapmesh_host'
@@ -55,6 +56,15 @@ export function exposureRules(networks: readonly ExposedNetwork[], resolverPort:
     ...networks.flatMap(forwardRules),
     ...OVERLAY.flatMap(name => (['iifname', 'oifname'] as const).map(key =>
       rule('forward', 'drop other overlay traffic', device(key, name), COUNTED, DROP))),
+
+    chain('prerouting', 'filter', PRIORITY_FILTER),
+    rule('prerouting', 'route replies of mapped ports like those of the host', device('iifname', VETHS), IS_DNAT,
+      match('==', { ct: { key: 'direction' } }, 'reply'),
+      { mangle: { key: meta('mark'), value: { '|': [meta('mark'), HOST_REPLY_MARK] } } }),
+
+    // The first NAT rule wins. kube-proxy would masquerade a pod's connections to node ports, which its TAP refuses.
+    chain('postrouting', 'nat', PRIORITY_SOURCE_NAT - 1, 'pod-sources'),
+    rule('pod-sources', 'keep the addresses of pods', device('oifname', TAPS), { snat: { addr: field('saddr') } }),
 
     chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
     ...networks.flatMap(sourceNatRules),

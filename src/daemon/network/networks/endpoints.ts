@@ -32,7 +32,7 @@ export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
     address: endpoint.address,
     prefix: parsePrefix(network.subnet).length,
     mac: endpoint.mac,
-    ipv6: hasIpv6(network) ? linkLocalOfMac(endpoint.mac) : '',
+    ipv6: hasIpv6(network) && task.routed !== true ? linkLocalOfMac(endpoint.mac) : '',
     mtu: network.mtu,
     promiscuous: task.promiscuous,
   }

@@ -14,6 +14,7 @@ import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { isOverlayDevice } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { isRoutedTable } from '../routed/routing.ts'
 import { GSO_DEVICE } from '../underlay/gso-device.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -42,8 +43,8 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
   // Those to tasks are known without the names of their hundreds of devices.
   const gateway = all.find(({ index }) => names.get(index) === GATEWAY_DEVICE)?.address
-  const others = (await routes(host)).filter(({ destination, source }) => !destination.endsWith('/32')
-    || (source !== gateway && !inOverlay.some(({ address }) => address === source)))
+  const others = (await routes(host)).filter(({ destination, source, table }) => !isRoutedTable(table)
+    && (source !== gateway || !destination.endsWith('/32')))
   await lookUp(others.map(({ device }) => device))
   const hostRoutes = others
     .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))

@@ -2,6 +2,7 @@
 import { macOf, parsePrefix } from '../../../base/ip.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
+import { configureRouted } from '../routed/devices.ts'
 import { configureEndpoint, dropAddress, netnsOf } from './endpoints.ts'
 import { routeMulticast } from './multicast.ts'
 import type { Networks } from './networks.ts'
@@ -15,7 +16,8 @@ export async function renumber(parts: Parts, networks: Networks, task: TaskRecor
   const before = old.address
   const endpoint = { ...old, address, mac: macOf(address) }
   parts.state.updateEndpoint({ task, endpoint: old }, endpoint)
-  if (task.handedOver === undefined) {
+  if (task.routed === true) await configureRouted(parts.state, { task, endpoint, network })
+  else if (task.handedOver === undefined) {
     await dropAddress(netnsOf(task), endpoint.interface,
       `${before}/${parsePrefix(network.subnet).length}`)
     await configureEndpoint(netnsOf(task), endpoint, network)

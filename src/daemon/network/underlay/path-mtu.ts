@@ -2,6 +2,7 @@
 import { takeOverPathMtu } from '../../../kernel/io/underlay.ts'
 import { netnsOf, setEndpointMtu } from '../networks/endpoints.ts'
 import type { Needs } from '../parts.ts'
+import { configureRouted } from '../routed/devices.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane'>
 
@@ -24,7 +25,8 @@ export async function setPathMtu(parts: Parts, octets: number | null): Promise<v
     for (const endpoint of task.endpoints) {
       const network = networks.get(endpoint.network)
       if (network === undefined) continue
-      await setEndpointMtu(netnsOf(task), endpoint, network).catch(error =>
+      await (task.routed === true ? configureRouted(parts.state, { task, endpoint, network })
+        : setEndpointMtu(netnsOf(task), endpoint, network)).catch(error =>
         parts.log.warn({ task: task.name, err: error }, 'failed to set the MTU of a task; will retry'))
     }
   }

@@ -49,6 +49,10 @@ export function restoreNetns(parts: Parts, task: TaskRecord): boolean {
   if (pid !== null && pidStart !== null && isProcess(pid, pidStart)) {
     return nameAgain(parts, task, `/proc/${pid}/ns/net`)
   }
+  if (task.routed === true) { // its TAP is on the host
+    const path = task.givenNetns?.path ?? ''
+    return task.complete && task.endpoints.length > 0 && inodeAt(path) !== null && nameAgain(parts, task, path)
+  }
   for (const { portId } of task.endpoints) {
     const queue = parts.state.taps.get(portId)?.fds[0]
     const fd = queue === undefined ? null : openNetnsOfTap(queue)

@@ -59,7 +59,7 @@ export function planTask(
       + `run \`ip netns del ${netns}\` to remove it`, { netns })
   }
   checkTask(spec)
-  if (spec.routed === true) checkExposed(networks.find(spec.networks[0]!.network))
+  if (spec.routed === true) checkExposed(parts, networks.find(spec.networks[0]!.network))
   const task = newTaskRecord({
     ...spec, id, name, image: imageOf(spec), health: healthOf(spec), contents: [...contents],
     resources: changeResources(undefined, spec.resources ?? {}),
@@ -89,7 +89,8 @@ export function checkTask(spec: TaskSpec): void {
   checkHost(changeResources(undefined, spec.resources ?? {}) ?? null, spec.service != null)
 }
 
-function checkExposed({ name }: NetworkRecord): void {
+function checkExposed({ state }: Parts, { id, name }: NetworkRecord): void {
+  if (state.exposures.get(id) !== undefined) return
   throw new ConflictError(`routed mode requires host access to network "${name}" on this node; `
     + `run \`tapmesh network expose ${name}\``, { network: name })
 }
@@ -162,8 +163,8 @@ function checkCrun(): void {
 function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: string, spec: TaskSpec,
 ): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
   const endpoints: EndpointRecord[] = []
-  // Engines lead their containers outside by themselves.
-  const hasWayOut = spec.isHandedOver !== true
+  // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
+  const hasWayOut = spec.isHandedOver !== true && spec.routed !== true
     && wayOut.isFor(spec.networks.map(({ network }) => networks.find(network)))
   try {
     for (const [n, wanted] of spec.networks.entries()) {

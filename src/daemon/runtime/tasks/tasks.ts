@@ -23,6 +23,7 @@ import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
 import { routeMulticast } from '../../network/networks/multicast.ts'
 import type { Networks } from '../../network/networks/networks.ts'
+import { openRouted, removeRouted } from '../../network/routed/devices.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } from './views.ts'
 import { Volumes } from '../volumes/volumes.ts'
@@ -243,8 +244,9 @@ export class Tasks {
       for (const endpoint of task.endpoints) {
         if (this.#parts.state.taps.has(endpoint.portId)) continue
         const network = this.#parts.plane.inUse(this.#parts.networks.find(endpoint.network))
-        const tap = isKept ? openTap(netns, endpoint, this.#parts.plane.tapKind)
-          : await openEndpoint(netns, endpoint, network, this.#parts.plane.tapKind)
+        const { tapKind } = this.#parts.plane
+        const tap = task.routed === true ? await openRouted(this.#parts.state, { task, endpoint, network }, tapKind)
+          : isKept ? openTap(netns, endpoint, tapKind) : await openEndpoint(netns, endpoint, network, tapKind)
         opened.set(endpoint.portId, tap)
         this.#noteKind(task, endpoint, tap)
       }
@@ -463,6 +465,7 @@ export class Tasks {
     this.health.end(task.id)
     if (task.complete) restoreNetns(this.#parts, task) // what is left in it is found by its name
     await leaveGivenNetns(task)
+    if (task.routed === true) await removeRouted(this.#parts.state, task)
     const endpoints = task.endpoints
     this.#update(task, { endpoints: [] })
     this.#parts.plane.queueDrops.end(netnsOf(task), endpoints)

@@ -3,6 +3,7 @@
 import { readSysctl } from '../../../../kernel/device/sysctl.ts'
 import { links } from '../../../../kernel/netlink/link.ts'
 import { deviceTowards } from '../../../../kernel/netlink/route.ts'
+import { isOverlayDevice } from '../../../network/exposure/names.ts'
 import { type Check, currentAddress, described, type DoctorParts, findingsOf, type Problem } from '../check.ts'
 
 const NAME = 'return-way'
@@ -37,7 +38,8 @@ async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<
 async function strayed({ history, host, ingress }: DoctorParts): Promise<Problem[]> {
   const growth = history.growth()
   if (growth === null || growth.strayed < STRAYED_MIN || ingress.published.length === 0) return []
-  const strict = (await links(host)).filter(({ kind, name }) => kind !== 'veth' && name !== 'lo' && isStrict(name))
+  const strict = (await links(host))
+    .filter(({ kind, name }) => kind !== 'veth' && name !== 'lo' && !isOverlayDevice(name) && isStrict(name))
   return strict.length === 0 ? [] : [{
     text: `rp_filter dropped ${growth.strayed} packets in ${growth.seconds} s because replies would leave through `
       + 'a different interface', mend: strict.map(({ name }) => mendOf(name)).join('\n') }]

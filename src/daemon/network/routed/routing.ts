@@ -1,0 +1,55 @@
+// The host's policy routing for routed tasks. Routes disappear with their devices; rules must be deleted.
+//
+//   1000: lookup LOCAL_TASKS_TABLE          a /32 route to each routed task of this host
+//   1001: iif tmr… lookup the task's table  the rest of its network, through its TAP
+//
+// All other traffic follows the host's own rules. Those of published ports come earlier.
+import { EINVAL } from '../../../kernel/constants.ts'
+import { ignoring } from '../../../kernel/node-error.ts'
+import { putRoute } from '../../../kernel/netlink/route.ts'
+import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { addRule, deleteRule, type RuleSpec } from '../../../kernel/netlink/rule.ts'
+import { PORTS_MAX } from '../../../path/fib/image.ts'
+import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
+import { HOST_REPLY_MARK, vethOf } from './names.ts'
+
+/** "tm" in the upper half. Each port slot has one of the following tables. */
+const LOCAL_TASKS_TABLE = 0x746d0000
+export const LOCAL_TASKS_RULE: RuleSpec = { priority: 1000, table: LOCAL_TASKS_TABLE }
+const TASK_PRIORITY = 1001
+
+export const tableOf = ({ slot }: Pick<EndpointRecord, 'slot'>): number => LOCAL_TASKS_TABLE + 1 + slot
+
+export const isRoutedTable = (table: number): boolean =>
+  table >= LOCAL_TASKS_TABLE && table <= LOCAL_TASKS_TABLE + PORTS_MAX
+
+function ruleOf(task: TaskRecord, endpoint: EndpointRecord): RuleSpec {
+  return { priority: TASK_PRIORITY, table: tableOf(endpoint), inputDevice: vethOf(task), withoutMark: HOST_REPLY_MARK }
+}
+
+export async function addTaskRules(host: Rtnetlink, task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
+  await addRule(host, LOCAL_TASKS_RULE)
+  await addRule(host, ruleOf(task, endpoint))
+}
+
+/** @param isLast the host has no other routed task */
+export async function deleteTaskRules(host: Rtnetlink, task: TaskRecord, endpoint: EndpointRecord, isLast: boolean,
+): Promise<void> {
+  await deleteRule(host, ruleOf(task, endpoint))
+  if (isLast) await deleteRule(host, LOCAL_TASKS_RULE)
+}
+
+/** With the gateway as next hop, the host needs only one neighbor entry on the TAP: see path/router.ts. */
+export async function routeToTap(host: Rtnetlink, device: number, endpoint: EndpointRecord,
+  { gateway, subnet }: NetworkRecord): Promise<void> {
+  const table = tableOf(endpoint)
+  await putRoute(host, { destination: `${gateway}/32`, device, table })
+  await putRoute(host, { destination: subnet, gateway, device, table })
+}
+
+/** @param source the host's address in the network. While no device has it, the kernel chooses another. */
+export async function routeToTask(host: Rtnetlink, device: number, { address }: EndpointRecord,
+  source: string | null | undefined): Promise<void> {
+  const route = { destination: `${address}/32`, device, table: LOCAL_TASKS_TABLE }
+  if (await putRoute(host, { ...route, source }).catch(ignoring(EINVAL)) === null) await putRoute(host, route)
+}

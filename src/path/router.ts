@@ -1,0 +1,32 @@
+// hot: frames of routed tasks. Their host sends every packet to one MAC address, and the destination's MAC is looked
+// up here. With ARP, the host would ask from an address that is not the task's, and need a neighbor entry for each
+// pair of a task and a peer.
+import { ETHERTYPE_IPV4, writeMac } from '../wire/ether.ts'
+import { ipv4Destination } from '../wire/ipv4.ts'
+import { DROP_UNKNOWN_ADDRESS } from './counters.ts'
+import { STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from './fib/image.ts'
+import { findStationByAddress, stationWord } from './fib/tables.ts'
+import type { Frame } from './frame.ts'
+import { drop, type Plane } from './plane.ts'
+import { toPlace } from './to-place.ts'
+
+/** The MAC of 0.0.0.0, which no endpoint has. */
+export const ROUTER_MAC = '02:42:00:00:00:00'
+const ROUTER_MAC_HIGH = 0x0242
+
+export function isForRouter(frame: Frame): boolean {
+  return frame.destinationLow === 0 && frame.destinationHigh === ROUTER_MAC_HIGH
+    && frame.etherType === ETHERTYPE_IPV4 && frame.ipHeaderOctets !== 0
+}
+
+/** Sends plane.frame to the owner of its destination address. It is not cached, because the cache rewrites no MAC. */
+export function route(plane: Plane, slot: number, network: number): void {
+  const { frame, tables } = plane
+  const view = plane.ring.view
+  const station = findStationByAddress(tables, network, ipv4Destination(view, frame.l3At))
+  if (station < 0) return drop(plane, DROP_UNKNOWN_ADDRESS)
+  frame.destinationHigh = stationWord(tables, station, STATION_KEY) & 0xffff
+  frame.destinationLow = stationWord(tables, station, STATION_MAC_LOW)
+  writeMac(view, frame.at, frame.destinationHigh, frame.destinationLow)
+  toPlace(plane, slot, network, stationWord(tables, station, STATION_PLACE))
+}
