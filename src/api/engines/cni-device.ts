@@ -1,6 +1,6 @@
 // CHECK's look at the real device in a container. It is loaded only for CHECK, because it needs the native modules.
 import { closeSync, constants, openSync } from 'node:fs'
-import { withNetns } from '../../kernel/namespace/netns.ts'
+import { primeThreadPool, withNetns } from '../../kernel/namespace/netns.ts'
 import { addresses } from '../../kernel/netlink/address.ts'
 import { linkByName } from '../../kernel/netlink/link.ts'
 import { routes } from '../../kernel/netlink/route.ts'
@@ -12,6 +12,7 @@ import type { EndpointView } from '../client.ts'
  * @returns how the device differs from the endpoint, or null
  */
 export async function deviceFault(netns: string, endpoint: EndpointView, hostEnd?: string): Promise<string | null> {
+  await primeThreadPool()
   const fd = openSync(netns, constants.O_RDONLY | constants.O_NONBLOCK)
   let rt: Rtnetlink | undefined
   try {

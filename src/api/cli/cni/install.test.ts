@@ -67,6 +67,8 @@ test('a failed install names the cause and leaves nothing behind', async t => {
     writeFileSync(file, text)
     await fails(/10-tapmesh\.conflist.*remove the file/)
   }
+  writeFileSync(file, '{"name":"pods","plugins":[{"type":"tapmesh"},{"type":"tuning","mac":"02:00:00:00:00:09"}]}')
+  await fails(/sets "mac" for the tuning plugin/)
   writeFileSync(file, '{"name":"other","plugins":[{"type":"tapmesh"}]}')
   await fails(/installed for network "other"/)
 })

@@ -83,6 +83,10 @@ function configList(path: string, { binDir, network }: Options): ConfigList {
       : `${path} is installed for network "${other}", not "${network}"; specify --network ${other}, or run `
         + '`tapmesh cni uninstall` first')
   }
+  if (old?.plugins.some(plugin => plugin['type'] === 'tuning' && plugin['mac'])) {
+    throw new ConflictError(`${path} sets "mac" for the tuning plugin, but tapmesh derives the MAC address from the IP `
+      + 'address; remove that key')
+  }
   const plugins = (old?.plugins ?? [{ type: PLUGIN_NAME }]).map(plugin => !isTapmesh(plugin) ? plugin
     : { type: PLUGIN_NAME, network, mode: 'routed', capabilities: { 'io.kubernetes.cri.pod-annotations': true },
       ...plugin })
@@ -114,8 +118,9 @@ async function createNetwork(client: Client, name: string, subnet: string | unde
     return network
   } catch (error) {
     const concurrent = await findNetwork(client, name)
-    if (concurrent === undefined) throw error
-    return concurrent
+    if (concurrent !== undefined) return concurrent
+    const isOverlap = error instanceof ConflictError && error.message.endsWith('; choose another')
+    throw isOverlap ? new ConflictError(`${error.message} with --subnet`, error.facts) : error
   }
 }
 
