@@ -75,7 +75,7 @@ export const FLAGS = {
     `--token-auth-file=${HOME}/tokens.csv`, '--allow-privileged', '--kubelet-preferred-address-types=InternalIP',
     `--service-account-key-file=${KEY}`, `--service-account-signing-key-file=${KEY}`,
     `--service-account-issuer=${SERVER}`, '--enable-priority-and-fairness=false', '--kubelet-timeout=2m',
-    '--endpoint-reconciler-type=master-count'],
+    '--endpoint-reconciler-type=master-count', '--feature-gates=SizeBasedListCostEstimate=false'],
   'kube-controller-manager': [...CLIENT, `--root-ca-file=${CERTIFICATE}`, '--kube-api-qps=200',
     '--controllers=daemonset,endpointslice,garbagecollector,nodelifecycle,root-ca-cert-publisher,serviceaccount',
     '--node-monitor-grace-period=1h', '--node-startup-grace-period=1h'],

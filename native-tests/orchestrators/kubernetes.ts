@@ -22,7 +22,7 @@ export const KUBERNETES_NEEDS: Needs = {
 }
 /** Rarer garbage collection and fewer idle threads save CPU. */
 const ENVIRONMENT = ['env', `TMPDIR=${HOME}`, `HOME=${HOME}`, 'GOGC=400', 'GOMAXPROCS=1',
-  `PATH=${BIN}:${CONTAINERD_BIN}:${CONTAINERD_BIN}/../sbin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`]
+  `PATH=${BIN}:${CONTAINERD_BIN}:${CONTAINERD_BIN}/../sbin:/usr/sbin:/usr/bin:/sbin:/bin`]
 /** The test process is outside the lab's network, but can open its Unix sockets. */
 const RELAY = `net.createServer(near => stream.pipeline(near, net.connect({ host: '${API_ADDRESS}', port: ${API_PORT},
   noDelay: true }), near, () => {})).listen('${HOME}/api.sock')`

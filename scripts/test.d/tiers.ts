@@ -20,6 +20,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'tooling/test-runner',
   ],
   full: [
+    'orchestrators/kubernetes',
     'package/debian',
     'daemon/restart-under-load',
     'daemon/handover',
