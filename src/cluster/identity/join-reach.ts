@@ -119,7 +119,7 @@ function gossipFault(findings: Findings, hint: string): string | null {
 
 function portFault(node: string, source: MeshAddress, port: number): string {
   return `NAT changes ports: datagrams from port ${port} of ${node} arrive from ${formatMeshAddress(source)}; `
-    + `give ${node} a 1:1 NAT mapping that keeps ports, or connect the nodes through a VPN`
+    + `give ${node} a 1:1 NAT mapping that keeps ports, then flush the router's connection tracking`
 }
 
 function closedPort({ address, datagram, isHeard, peer, port, stream }: Findings): string | null {

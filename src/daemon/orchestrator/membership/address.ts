@@ -58,8 +58,11 @@ export function reachHint({ config }: Pick<ClusterHost, 'config'>, { data, mesh 
   const others = found.filter(({ address }) => address !== mesh.local)
   const ports = `allow inbound TCP and UDP port ${config.mesh.port} and UDP port ${config.underlay.port}`
   const nat = [mesh, data].find(({ advertised, local }) => advertised !== local)
-  if (nat !== undefined) return `check that 1:1 NAT maps ${nat.advertised} to ${nat.local}, and ${ports}`
-  if (data.local !== mesh.local) return `check that the other nodes have a route to ${data.local}, and ${ports}`
+  const checks = [
+    ...nat === undefined ? [] : [`1:1 NAT maps ${nat.advertised} to ${nat.local}`],
+    ...data.advertised === mesh.advertised ? [] : [`the other nodes have a route to ${data.advertised}`],
+  ]
+  if (checks.length > 0) return `check that ${checks.join(' and that ')}, and ${ports}`
   if (others.length === 0) return ports
   const how = isOpen({ config }) ? '--advertise-addr' : 'underlay.address in the configuration file'
   return `${ports}, or specify another address of this host with ${how}: ${addressesText(others)}`
