@@ -145,4 +145,7 @@ lab.test('pods leave nothing behind', async t => {
   await lab.out('node1', 'ip', 'rule', 'add', 'priority', '1001', 'iif', 'tmr0123456789ab', 'table', `${0x746d0001}`)
   await until('a rule without a task is removed', async () => await lab.sh('node1', LEFT) === '')
   await lab.client('node1').hideNetwork('pods')
+  for (const node of lab.nodes) {
+    await lab.sh(node, 'nft delete table ip proxy; sysctl -qw net.ipv4.conf.all.rp_filter=0')
+  }
 })
