@@ -187,9 +187,11 @@ lab.test('cni install: a routed pod has its name on all nodes, and uninstall lea
   const directories = ['--bin-dir', '/run/cni/bin', '--conf-dir', '/run/cni/net.d']
   await lab.sh(NODE, 'mkdir -p /run/cni/bin /run/cni/net.d')
   await lab.out(NODE, 'tapmesh', 'cni', 'install', '--network', 'mynet', ...directories)
-  const { cniVersion, name, plugins: [own] } = JSON.parse(await lab.out(NODE, 'cat', '/run/cni/net.d/10-tapmesh.conflist'))
+  const { cniVersion, name, plugins: [own] } =
+    JSON.parse(await lab.out(NODE, 'cat', '/run/cni/net.d/10-tapmesh.conflist'))
   const installed = (command: string): Promise<string> => lab.out(NODE, 'sh', '-c',
-    'input=$1; shift; echo "$input" | env -i "$@" /run/cni/bin/tapmesh', 'sh', JSON.stringify({ cniVersion, name, ...own }),
+    'input=$1; shift; echo "$input" | env -i "$@" /run/cni/bin/tapmesh', 'sh',
+    JSON.stringify({ cniVersion, name, ...own }),
     `CNI_COMMAND=${command}`, `CNI_CONTAINERID=${BOX}`, 'CNI_NETNS=/run/netns/hand', 'CNI_IFNAME=eth0',
     'CNI_ARGS=K8S_POD_NAME=web-0;K8S_POD_NAMESPACE=shop;IP=10.0.1.96')
   const result = JSON.parse(await installed('ADD'))
@@ -200,7 +202,8 @@ lab.test('cni install: a routed pod has its name on all nodes, and uninstall lea
   await untilReached(lab, 'node2/far', '10.0.1.96')
   await until('node2 knows the name', async () => (await lab.client('node2').networkServices('mynet'))
     .some(({ tasks }) => tasks.some(task => task.name === 'web-0_shop_b0c5b0c5')))
-  t.match(await lab.out('node2', 'tapmesh', 'trace', '--what-if', 'tcp far:5000 > 10.0.1.96:80'), /web-0_shop_b0c5b0c5/)
+  t.match(await lab.out('node2', 'tapmesh', 'trace', '--what-if', 'tcp far:5000 > 10.0.1.96:80'),
+    /web-0_shop_b0c5b0c5/)
   t.ok((await lab.client(NODE).traffic()).nodes[0]!.tasks.some(({ task }) => task === 'web-0_shop_b0c5b0c5'))
   await lab.out(NODE, 'tapmesh', 'cni', 'uninstall', '--force', ...directories)
   t.equal(await lab.out(NODE, 'find', '/run/cni', '-type', 'f'), '')

@@ -14,7 +14,8 @@ const podName = (name: string, namespace: string, id = ID) =>
 test('a pod is named by its name, namespace and sandbox', t => {
   t.deepEqual(identity({ K8S_POD_NAME: 'web-0', K8S_POD_NAMESPACE: 'shop', K8S_POD_UID: 'u-1' }), {
     name: 'web-0_shop_3f2a1b9c',
-    labels: { 'io.kubernetes.pod.name': 'web-0', 'io.kubernetes.pod.namespace': 'shop', 'io.kubernetes.pod.uid': 'u-1' },
+    labels: { 'io.kubernetes.pod.name': 'web-0', 'io.kubernetes.pod.namespace': 'shop',
+      'io.kubernetes.pod.uid': 'u-1' },
   })
   t.is(podName('web-0', 'shop', 'ab'.repeat(32)), 'web-0_shop_abababab')
   t.is(podName('tasks.web', 'com'), 'tasks-web_com_3f2a1b9c', 'no dots, which would make it a domain name')
@@ -38,7 +39,8 @@ test('only harmless annotations become labels', t => {
     'tapmesh.container': 'other', 'com.docker.stack.namespace': 'shop',
   }
   const args = { cni: { labels: [{ key: 'app', value: 'web' }, null, { key: '', value: 'x' }] } }
-  t.deepEqual(identity({}, { args, runtimeConfig: { [ANNOTATIONS]: annotations } }).labels, { app: 'web', team: 'blue' })
+  t.deepEqual(identity({}, { args, runtimeConfig: { [ANNOTATIONS]: annotations } }).labels,
+    { app: 'web', team: 'blue' })
 })
 
 test('many annotations do not displace the name', t => {
