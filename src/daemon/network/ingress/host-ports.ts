@@ -6,6 +6,7 @@ import { ConflictError } from '../../../base/errors.ts'
 import { can } from '../../../cluster/services/capabilities.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import { localAddressesOf } from '../../store/records/addresses.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import {
   encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_LETTERS_MAX, TABLE_PORTS,
@@ -21,7 +22,8 @@ const PORT_OF_THE_MOMENT = 32_768
 /** @throws ConflictError when a program of another node that is here has the port */
 export function checkElsewhere(records: ClusterRecords, self: string, wanted: Steered): void {
   for (const [id, { hidden, ports }] of records.ports) {
-    const isThere = wanted.hostIp === undefined || isLoopback(wanted) || records.nodes.get(id)?.address === wanted.hostIp
+    const isThere = wanted.hostIp === undefined || isLoopback(wanted)
+      || localAddressesOf(records.nodes.get(id)).includes(wanted.hostIp)
     if (hidden || id === self || !isThere) continue
     const found = ports.find(({ port, protocol }) =>
       port === wanted.published && protocol === wanted.protocol)
@@ -35,7 +37,7 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
 
 /** Warnings about host addresses that may be mistyped, and about nodes that do not support them. */
 export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
-  const known = new Set([...records.nodes.values()].map(({ address }) => address))
+  const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
   const old = [...records.nodes.values()].filter(({ labels }) => !can(labels, 'standby')).map(({ name }) => name)
   return [

@@ -13,6 +13,12 @@ export function meshAddressOf(node: NodeRow): MeshAddress {
   return { host: node.meshAddress ?? node.address, port: node.meshPort }
 }
 
+/** The addresses that the node binds. */
+export function localAddressesOf(node: NodeRow | undefined): string[] {
+  if (node === undefined) return []
+  return [node.localAddress ?? node.address, node.localMeshAddress ?? meshAddressOf(node).host]
+}
+
 /** @param localPaths the local addresses in use, by advertised gossip address */
 export function dataAddressesOf(node: NodeRow, localPaths: ReadonlyMap<string, string>): DataAddresses {
   const { address: advertised, localAddress: local = advertised } = node
