@@ -41,6 +41,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
       + 'networking/ingress-recovery',
     'observability/doctor',
+    'orchestrators/nomad',
     'services/drain services/cli services/large',
     'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers',
     'daemon/leftovers daemon/lifecycle',
