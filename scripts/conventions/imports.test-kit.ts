@@ -6,7 +6,8 @@ const ROOMS = ['base', 'wire', 'kernel', 'path', 'cluster', 'daemon', 'api']
 const NATIVE_PACKAGES = ['cap', 'koffi', 'netlink', 'raw-socket']
 const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
 const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts', 'kernel/io/shared-file.ts']
-const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts', 'api/server/resume.ts']
+const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts', 'api/server/resume.ts',
+  'api/kubernetes/options.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
 const DAEMON_SHARES = /^daemon\/diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
@@ -128,7 +129,7 @@ function roomFault(
   if (DAEMON_SHARES.test(target)) return undefined
   if (DAEMON_SHARES.test(path) && other === 'daemon' && !typeOnly) return 'clients load this file'
   if (own === 'api' && other === 'daemon' && !typeOnly && !API_SEES_DAEMON.includes(path)) {
-    return 'in api only server.ts, routes.ts, serve.ts and resume.ts know the daemon'
+    return 'in api only server.ts, routes.ts, serve.ts, resume.ts and kubernetes/options.ts know the daemon'
   }
   return target === 'kernel/syscalls.ts' && own !== 'kernel'
     ? 'system calls are made in kernel alone' : undefined

@@ -1,8 +1,9 @@
 // The requests that the agent makes to the Kubernetes API server, all within its own namespace.
 import { readFileSync } from 'node:fs'
-import { request } from 'node:https'
 import { z } from 'zod'
 import { messageOf, TapmeshError } from '../../base/errors.ts'
+
+const { request } = process.getBuiltinModule('node:https') // see node-http.ts
 
 export const REQUEST_TIMEOUT_MS = 30_000
 export const RESPONSE_BYTES_MAX = 128 << 20
