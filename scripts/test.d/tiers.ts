@@ -72,7 +72,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'package/npm',
     'offloads/features-off',
     'tooling/demo',
-    'networking/published-ports networking/routed observability/metrics',
+    'networking/host-access networking/published-ports networking/routed observability/metrics',
     'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
     'networking/egress-recovery',
     'daemon/timers',

@@ -18,6 +18,7 @@ import { WayOut } from './network/egress/way-out.ts'
 import { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import { Exclusive } from './common/exclusive.ts'
 import { Exposures } from './network/exposure/exposures.ts'
+import { isOverlayDevice } from './network/exposure/names.ts'
 import { Faults } from './diagnostics/faults/faults.ts'
 import { Obstacles } from './network/host/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
@@ -141,7 +142,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       const goBack = await advertise(base, tasks, host, wanted)
       return () => changes.run(goBack)
     },
-    devices: () => addressedDevices(host),
+    devices: async () => (await addressedDevices(host)).filter(({ device }) => !isOverlayDevice(device)),
     addresses: async () => hostAddresses(await addressedDevices(host)),
   })
 

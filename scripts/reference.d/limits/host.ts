@@ -8,6 +8,7 @@ import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cl
 import { VTEPS_MAX } from '../../../src/daemon/network/dataplane/vteps.ts'
 import { WAY_OUT_MTU_OCTETS } from '../../../src/daemon/network/egress/devices.ts'
 import { CANDIDATES } from '../../../src/daemon/network/egress/subnet.ts'
+import { EXPOSURES_MAX } from '../../../src/daemon/network/exposure/conflicts.ts'
 import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
 import { MTU_MIN_OCTETS } from '../../../src/daemon/network/networks/mtu.ts'
 import { STATE_OCTETS_MAX } from '../../../src/daemon/store/state-file.ts'
@@ -19,6 +20,7 @@ import { bytes, count, duration, ERROR, type Limit, longest, unitSetting } from 
 
 export const HOST_LIMITS: readonly Limit[] = [
   ['Networks', count(NETWORKS_MAX), ERROR],
+  ['Exposed networks', count(EXPOSURES_MAX), ERROR],
   ['Endpoints', count(PORTS_MAX), ERROR],
   ['Tasks, including exited ones', count(TASKS_MAX), ERROR],
   ['Static VTEPs', count(VTEPS_MAX), ERROR],

@@ -100,6 +100,8 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/networks', [], { name: 'other', subnet: '10.9.0.0/24' }],
   ['POST /v1/networks/:network/connect', ['other'], { task: 'one', address: '10.9.0.9' }],
   ['POST /v1/networks/:network/disconnect', ['other'], { task: 'one' }],
+  ['POST /v1/networks/:network/expose', ['other'], { route: true }],
+  ['POST /v1/networks/:network/hide', ['other']],
   ['GET /v1/status', []],
   ['GET /v1/traffic', ['?node=all']],
   ['POST /v1/packets', [], { nodes: 'all', network: 'mynet', hops: ['dropped'] }],

@@ -9,6 +9,7 @@ import { flows } from './checks/flows.ts'
 import { forwarding } from './checks/forwarding.ts'
 import { generation } from './checks/generation.ts'
 import { gossip } from './checks/gossip.ts'
+import { hostAccess } from './checks/host-access.ts'
 import { leftovers } from './checks/leftovers.ts'
 import { names } from './checks/names.ts'
 import { nodes } from './checks/nodes.ts'
@@ -27,7 +28,7 @@ import { vxlanPort } from './checks/vxlan-port.ts'
 
 export const CHECKS: readonly Check[] = [
   status, nodes, gossip, tunnels, arrival, sizes, strangers, vxlanPort,
-  firewall, forwarding, returnWay, rules, ports, subnets,
+  firewall, forwarding, returnWay, rules, ports, subnets, hostAccess,
   clocks, tables, generation, buffers, flows,
   services, names, certificate, versions, leftovers,
 ]

@@ -58,6 +58,8 @@ export const DOCTOR_CHECKS = [
       + 'that concurrent changes gave to two services.' },
   { id: 'subnets', severity: 'warning', scope: 'node', title: 'no network overlaps a host route or address',
     description: 'Reports overlay subnets that hide a route or address of the host from tasks.' },
+  { id: 'host-access', severity: 'warning', scope: 'node', title: 'the host can reach CNI and exposed networks',
+    description: 'Reports a network with CNI containers that is not exposed, and one that could not be exposed.' },
   { id: 'clocks', severity: 'error', scope: 'cluster', title: 'node clocks are synchronized',
     description: 'Reports nodes whose clock is far enough from the majority to affect certificates and replicated '
       + 'state.' },

@@ -60,7 +60,8 @@ test('tunnels are not followed, neither in nor out', t => {
 test('devices that were opened pass on nothing for others, but for published ports', t => {
   const rules = wayOutRules({ ...PLAN, opened: ['eth0', 'eth1'] })
   t.is(rulesOf(rules, 'forward').at(-1),
-    'iifname == {"set":["eth0","eth1"]}, oifname != "tm-ingress", counter, drop')
+    'iifname == {"set":["eth0","eth1"]}, oifname != "tm-ingress", oifname != "tmh*", oifname != "tmr*", '
+    + 'counter, drop')
 })
 
 test('all of it is in one table, which is made anew, and hooks accept what is not ours', t => {

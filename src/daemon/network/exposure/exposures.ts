@@ -90,7 +90,7 @@ export class Exposures {
     const { networks, state } = this.#parts
     const network = networks.find(which)
     while (this.#requests.has(network.id)) await this.#requests.get(network.id)
-    await this.#request(network, route, () => true)
+    await this.#request(network, given => this.#expose(given, route), route)
     state.networks.update(network, { isHiddenHere: undefined })
     return networks.view(network)
   }
@@ -107,8 +107,8 @@ export class Exposures {
     })
   }
 
-  /** @param isWanted is asked again when the address has arrived */
-  #request(network: NetworkRecord, route: boolean | undefined, isWanted: () => boolean): Promise<void> {
+  /** Gets an address if the host needs one, and then makes the change in its turn. */
+  #request(network: NetworkRecord, change: (given: Attachment) => unknown, route?: boolean): Promise<void> {
     const { addresses, changes, host, state } = this.#parts
     const request = (async () => {
       checkExposable(state, network, route === true)
@@ -116,13 +116,13 @@ export class Exposures {
       const hasAddress = known !== undefined && fits(known, network)
       if (!hasAddress) checkNoOverlap(state, network, await hostSubnets(host))
       await addresses.with(hasAddress ? [] : [{ network: network.id }], ([given = { network: network.id }]) =>
-        changes.run(async () => { if (isWanted()) await this.#add(given, route) }))
+        changes.run(() => change(given)))
     })().finally(() => this.#requests.delete(network.id))
     this.#requests.set(network.id, request.catch(() => {}))
     return request
   }
 
-  async #add(given: Attachment, route: boolean | undefined): Promise<void> {
+  #record(given: Attachment, route?: boolean): void {
     const { config, log, networks, state } = this.#parts
     const network = networks.find(given.network)
     checkExposable(state, network, route === true)
@@ -142,15 +142,22 @@ export class Exposures {
         throw error
       }
     }
+    log.info({ network: network.name, route: route ?? routeBefore }, 'exposing a network')
+  }
+
+  /** A user's request. If it fails, it is undone. */
+  async #expose(given: Attachment, route: boolean | undefined): Promise<void> {
+    const { networks, state } = this.#parts
+    const id = given.network
+    const routeBefore = state.exposures.get(id)?.route
+    this.#record(given, route)
     const failures = await this.#apply()
-    const exposure = state.exposures.get(network.id)
-    if (!failures.has(network.id)) {
-      return log.info({ network: network.name, address: exposure?.address, route: exposure?.route }, 'network exposed')
-    }
-    if (known === undefined) networks.dropExposure(network.id)
-    else if (exposure !== undefined) state.exposures.update(exposure, { route: routeBefore })
+    if (!failures.has(id)) return
+    const exposure = state.exposures.get(id)
+    if (routeBefore === undefined) networks.dropExposure(id)
+    else if (exposure !== undefined) state.exposures.update(exposure, { route: routeBefore && exposure.route })
     await this.#apply()
-    throw failures.get(network.id)
+    throw failures.get(id)
   }
 
   /** @param retries also repeats requests that have failed */
@@ -164,7 +171,8 @@ export class Exposures {
       }
       if (!isWanted() || this.#requests.has(network.id) || (network.scope === 'swarm' && state.link === null)) continue
       if (!retries && state.exposureErrors.has(network.id)) continue
-      this.#request(network, undefined, isWanted).catch(error => this.#failed(network, error))
+      this.#request(network, given => isWanted() && this.#record(given))
+        .catch(error => { if (isWanted()) this.#failed(network, error) })
     }
     if (this.#isPending || (!state.hasHostRules && state.exposures.size === 0)) return
     this.#isPending = true
@@ -182,7 +190,7 @@ export class Exposures {
     // Copies, because the cluster changes networks outside the queue.
     const exposed = state.exposures.list().flatMap(exposure => {
       const network = state.networks.get(exposure.network)
-      return network === undefined || !fits(exposure, network) ? [] : [{ exposure, network: plane.inUse(network) }]
+      return network === undefined ? [] : [{ exposure, network: plane.inUse(network) }]
     })
     state.set({ hasHostRules: true })
     try {
@@ -200,6 +208,7 @@ export class Exposures {
       for (const { network } of exposed) failures.set(network.id, err)
     }
     for (const { exposure, network } of exposed) {
+      if (!fits(exposure, network)) continue
       if (!failures.has(network.id)) await this.#attach(exposure, network).catch(err => failures.set(network.id, err))
       if (failures.has(network.id)) this.#failed(network, failures.get(network.id))
       else state.exposureErrors.delete(network.id)

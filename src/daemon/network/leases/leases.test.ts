@@ -242,3 +242,19 @@ test('a command does not wait for the addresses of a large service', async t => 
   for (let n = 0; n < 4; n += 1) await world.pass(0)
   t.is(new Set(Object.values(world.held())).size, 1001)
 })
+
+test("the host keeps its lease while the network is exposed, and follows the lease's address", async t => {
+  const world = new World(t, '10.0.1.0/24', MANAGERS)
+  const { leases: { client }, state: { exposures } } = world.nodes.get('w')!
+  await client.with([{ network: 'mynet' }], async ([given]) => exposures.add({ ...given, network: 'net' } as never))
+  const exposure = exposures.get('net')!
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(Object.values(world.held()), ['10.0.1.2'])
+  exposures.update(exposure, { address: '10.0.1.99', mac: '' })
+  client.follow()
+  t.like(exposure, { address: '10.0.1.2', mac: '02:42:0a:00:01:02' })
+  exposures.delete(exposure)
+  await world.pass(0)
+  await world.pass(FREE_DELAY_MS)
+  t.deepEqual(world.held(), {})
+})

@@ -23,7 +23,9 @@ import { exposureDevice } from '../exposure/names.ts'
 import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK } from '../../store/records/shapes.ts'
+import {
+  encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
+} from '../../store/records/shapes.ts'
 import type { EndpointRecord, NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { endpointView } from './endpoints.ts'

@@ -5,6 +5,7 @@ import {
   addressedDevices, type AddressedDevice, defaultRouteDevice, deviceOfAddress,
 } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import { isOverlayDevice } from '../exposure/names.ts'
 import { addressesText, hostAddresses } from './host-addresses.ts'
 
 export type UnderlayAddress = Readonly<{
@@ -31,7 +32,7 @@ const NOTHING_ADVERTISED: Advertised = { address: null, device: null }
  */
 export async function findUnderlay(rt: Rtnetlink, named: Named,
   advertised = NOTHING_ADVERTISED, current: UnderlayAddress | null = null): Promise<UnderlayAddress> {
-  const there = await addressedDevices(rt)
+  const there = (await addressedDevices(rt)).filter(({ device }) => !isOverlayDevice(device))
   if (named.address !== undefined) return underlayAt(named.address, named.device, there)
   if (named.device !== undefined) {
     return underlayOf(named.device, `underlay.device ${named.device}`, there, current)
