@@ -10,6 +10,8 @@ const HOOKS = { FORWARD: 'forward', INPUT: 'input' } as const
 /** Targets after which the next rule is asked. */
 const PASSING = ['LOG', 'NFLOG', 'ULOG', 'MARK', 'CONNMARK', 'CONNSECMARK', 'SECMARK', 'SET',
   'TCPMSS', 'TOS', 'DSCP', 'TTL', 'CLASSIFY', 'TRACE', 'AUDIT', 'NOTRACK', 'CT', 'ECN', 'TEE']
+/** kube-proxy sets it only on connections to Kubernetes Services, which no packet here belongs to. */
+const KUBE_PROXY_MARK = '0x4000/0x4000'
 
 type Option = Readonly<{ name: string; isNot: boolean; words: readonly string[] }>
 
@@ -68,6 +70,7 @@ function conditionOf({ name, words: [value = ''] }: Option): Condition {
     case '--sport': case '--sports': return ({ sourcePort }) => isPort(sourcePort, value)
     case '--ctstate': case '--state': return ({ state }) =>
       value.toLowerCase().split(',').includes(state)
+    case '--mark': return () => value === KUBE_PROXY_MARK ? false : null
     default: return () => null
   }
 }

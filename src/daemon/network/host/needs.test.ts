@@ -54,3 +54,18 @@ test('other nodes are to be let in', t => {
       help: ['-i eth1 -p udp --dport 7946 -j ACCEPT'] },
   ])
 })
+
+test('a forward policy that drops pod traffic is reported, also with the rules of kube-proxy', t => {
+  const needs = needsOf({ ...NOTHING, pod: '10.244.0.6' })
+  const kubeProxy = [':KUBE-FORWARD - [0:0]', '-A FORWARD -j KUBE-FORWARD',
+    '-A KUBE-FORWARD -m conntrack --ctstate INVALID -j DROP',
+    '-A KUBE-FORWARD -m mark --mark 0x4000/0x4000 -j ACCEPT',
+    '-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT']
+  const help = ['-i tmr+ -j ACCEPT', '-o tmr+ -j ACCEPT']
+  for (const rules of [[], kubeProxy]) {
+    t.deepEqual(filteredOut(filters(...rules), needs),
+      [{ hinders: 'pods', reason: 'FORWARD drops traffic from pods and traffic to pods', help }])
+    t.deepEqual(filteredOut(filters(...rules, ...help.map(rule => `-A FORWARD ${rule}`)), needs), [])
+  }
+  t.deepEqual(filteredOut(filters('-A FORWARD -s 10.244.0.0/16 -j ACCEPT'), needs), [])
+})

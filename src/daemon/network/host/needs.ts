@@ -1,5 +1,6 @@
 // What of tapmesh passes the firewalls of its host. Pure.
 import { HOST_END_PREFIX } from '../egress/rules.ts'
+import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { isLoopback, type Steered } from '../ingress/steered-ports.ts'
 import type { Need, NeedWords } from './filters.ts'
@@ -19,6 +20,8 @@ export type Passing = Readonly<{
   wayOut: string | null
   published: readonly Steered[]
   exposed?: readonly Exposed[]
+  /** Address of a routed pod, if this node has one. */
+  pod?: string | undefined
   /** Device and ports by which other nodes reach this one; null: there are none. */
   underlay: Readonly<{ device: string; tunnels: number; gossip: number | null }> | null
 }>
@@ -26,12 +29,25 @@ export type Passing = Readonly<{
 const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
   source: null, destination: null, state: 'new' }
 
-export function needsOf({ exposed = [], published, underlay, uplinks, wayOut }: Passing): Need[] {
+export function needsOf({ exposed = [], pod, published, underlay, uplinks, wayOut }: Passing): Need[] {
   return [
     ...wayOut === null ? [] : wayOutNeeds(uplinks, wayOut),
     ...published.length === 0 ? [] : publishedNeeds(uplinks, published),
     ...underlay === null ? [] : underlayNeeds(underlay),
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
+    ...pod === undefined ? [] : podNeeds(pod),
+  ]
+}
+
+/** The host forwards all traffic of a routed pod, between its veth and its TAP. */
+function podNeeds(address: string): Need[] {
+  const [veth, tap] = [`${POD_VETH_PREFIX}0`, `${POD_TAP_PREFIX}0`]
+  const packet = { ...ANYTHING, protocol: 'tcp' } as const
+  return [
+    need('pods', 'forward', [{ ...packet, input: veth, output: tap, source: address }], { what: 'traffic from pods',
+      nft: `iifname "${POD_VETH_PREFIX}*" accept`, iptables: `-i ${POD_VETH_PREFIX}+ -j ACCEPT` }),
+    need('pods', 'forward', [{ ...packet, input: tap, output: veth, destination: address }], { what: 'traffic to pods',
+      nft: `oifname "${POD_VETH_PREFIX}*" accept`, iptables: `-o ${POD_VETH_PREFIX}+ -j ACCEPT` }),
   ]
 }
 

@@ -78,6 +78,7 @@ export class Obstacles {
     const ports = published()
     const isAlone = link === null && state.vteps.size === 0
     const needs = needsOf({ uplinks, published: ports, exposed: state.exposures.list(),
+      pod: state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]?.address,
       wayOut: wayOut === null ? null
         : parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString(),
       underlay: isAlone ? null : { device: underlay.device, tunnels: config.underlay.port,

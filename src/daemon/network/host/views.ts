@@ -2,7 +2,7 @@
 import { z } from 'zod'
 
 export const obstacleShape = z.strictObject({
-  hinders: z.enum(['way out', 'published ports', 'tunnels', 'cluster', 'host access']),
+  hinders: z.enum(['way out', 'published ports', 'tunnels', 'cluster', 'host access', 'pods']),
   reason: z.string().describe('The host setting and its effect'),
   help: z.array(z.string()).describe('Commands that fix the problem, to be run as root'),
 }).meta({ id: 'Obstacle' })

@@ -17,4 +17,5 @@ const EFFECTS: Readonly<Record<ObstacleView['hinders'], string>> = {
   tunnels: 'tasks on other nodes cannot reach tasks on this node',
   cluster: 'other nodes cannot reach this node',
   'host access': 'an exposed network is unreachable',
+  pods: 'pods cannot reach each other',
 }
