@@ -204,6 +204,8 @@ lab.test('cni install: a routed pod has its name on all nodes, and uninstall lea
     .some(({ tasks }) => tasks.some(task => task.name === 'web-0_shop_b0c5b0c5')))
   t.match(await lab.out('node2', 'tapmesh', 'trace', '--what-if', 'tcp far:5000 > 10.0.1.96:80'),
     /web-0_shop_b0c5b0c5/)
+  t.match(await lab.out(NODE, 'tapmesh', 'trace', '--what-if', `tcp ${NODE}-host > 10.0.1.96:80`),
+    /web-0_shop_b0c5b0c5/)
   t.ok((await lab.client(NODE).traffic()).nodes[0]!.tasks.some(({ task }) => task === 'web-0_shop_b0c5b0c5'))
   await lab.out(NODE, 'tapmesh', 'cni', 'uninstall', '--force', ...directories)
   t.equal(await lab.out(NODE, 'find', '/run/cni', '-type', 'f'), '')

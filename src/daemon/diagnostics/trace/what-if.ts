@@ -145,8 +145,9 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
 ): Promise<Rehearsed> {
   const address = formatIpv4(packet.from)
   const networks = new Map(parts.state.networks.list().map(one => [one.id, one.vni]))
-  const endpoint = isFromHost ? parts.state.host : parts.state.tasks.list().flatMap(({ endpoints }) => endpoints)
-    .find(one => one.address === address && networks.get(one.network) === vni)
+  const endpoint = isFromHost ? parts.state.host
+    : [...parts.state.tasks.list().flatMap(({ endpoints }) => endpoints), ...parts.state.exposures.list()]
+      .find(one => one.address === address && networks.get(one.network) === vni)
   const tap = endpoint == null ? undefined : parts.state.taps.get(endpoint.portId)
   if (endpoint == null || tap === undefined) {
     throw new NotFoundError(isFromHost ? `${parts.config.node.name} currently has no published ports`
