@@ -79,6 +79,18 @@ test('the state of release 6749a84 is migrated whole, and exported whole', t => 
   t.false(existsSync(join(at, 'state.db')))
 })
 
+test('state that the releases would misread is not exported', t => {
+  const exposure = { network: 'n', portId: 1, slot: 0, interface: 'tmhn', address: '10.0.1.2', mac: '02:42:0a:00:01:02',
+    lease: null, name: 'node1-host', route: false }
+  const clusterAddresses = { advertise: '203.0.113.11', dataPath: null, listen: null }
+  for (const [records, message] of [[{ exposures: [exposure] }, /network hide/], [{ clusterAddresses }, /leave/]]) {
+    const at = directoryWith(t, records)
+    const state = restart(at)
+    t.throws(() => open(at).file.export(), { message })
+    t.deepEqual(restart(at), state)
+  }
+})
+
 for (const action of ['start', 'export']) {
   test(`kill -9 before any disk operation of ${action} loses nothing, and leaves no stale state.json`, t => {
     t.timeout(600_000)

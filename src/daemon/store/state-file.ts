@@ -8,7 +8,7 @@ import type { StatementSync } from 'node:sqlite'
 import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-files.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ConfigError, LimitError } from '../../base/errors.ts'
+import { ConfigError, ConflictError, LimitError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { errnoName, isThere, storageText, unwritable } from '../../base/storage-error.ts'
 import { damagedStateName } from './damaged-states.ts'
@@ -118,6 +118,7 @@ export class StateFile implements StateWriter {
   export(): void {
     if (this.#database === null) return
     try {
+      checkExportable(this.loaded)
       this.#keepDamaged()
       this.#replace(JSON_FILE, JSON.stringify({ format: 1, ...this.loaded }, null, 1))
     } finally {
@@ -256,5 +257,17 @@ function readJsonFile(path: string): z.output<typeof jsonFile> | null {
     const what = error instanceof z.ZodError ? issuesOf(error) : String(error)
     throw new ConfigError(`${path} is corrupt (${what}); restore it from a backup, or move it aside to start with `
       + 'what is in state.db, if anything', { path }, error)
+  }
+}
+
+/** An older release would leave the host's devices and rules behind, or advertise another address. */
+function checkExportable({ clusterAddresses, exposures }: State): void {
+  if (exposures.length > 0) {
+    throw new ConflictError('cannot export the state: older releases cannot expose networks to the host; '
+      + 'start the daemon and run `tapmesh network hide` for each exposed network')
+  }
+  if (clusterAddresses !== null) {
+    throw new ConflictError('cannot export the state: older releases support neither NAT nor a separate data path '
+      + 'address; start the daemon and run `tapmesh leave`')
   }
 }
