@@ -38,11 +38,13 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
 /** Warnings about host addresses that may be mistyped, and about nodes that do not support them. */
 export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
   const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
+  const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
   const old = [...records.nodes.values()].filter(({ labels }) => !can(labels, 'standby')).map(({ name }) => name)
   return [
     ...[...named].filter(address => !known.has(address)).map(address =>
-      `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
+      translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
+        : `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
     ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
       : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
   ]

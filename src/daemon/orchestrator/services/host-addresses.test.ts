@@ -3,6 +3,7 @@ import test from 'ava'
 import { serviceIdOf } from '../../../cluster/services/rows.ts'
 import { conflictProblems } from '../../diagnostics/doctor/checks/ports.ts'
 import { Directory } from '../../network/directory/directory.ts'
+import { unservedAddresses } from '../../network/ingress/host-ports.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { portConflictsOf } from '../../store/records/facts.ts'
 import { bench, INGRESS, input, port } from './services.test-kit.ts'
@@ -31,6 +32,16 @@ test('one port can have several addresses, each with its own target', async t =>
 test('an address that no node advertises gives a warning', async t => {
   const { pending } = await bench().services.create(input({ ports: [port(9001, 80, { hostIp: '192.168.65.11' })] }))
   t.regex(pending.join(), /^no node advertises 192\.168\.65\.11/)
+})
+
+test('the public address of a node behind NAT gives a warning that names its local one', t => {
+  const node = { name: 'node1', address: '203.0.113.11', localAddress: '172.30.0.11',
+    localMeshAddress: '172.30.0.11', labels: {} }
+  const records = { nodes: new Map([['a', node]]),
+    dataAddresses: new Map([['a', { advertised: node.address, local: node.localAddress }]]) }
+  const warnings = hostIp => unservedAddresses(records, [port(9001, 80, { hostIp })]).join()
+  t.regex(warnings(node.address), /^203\.0\.113\.11 is translated by NAT; publish on 172\.30\.0\.11 instead/)
+  t.notRegex(warnings(node.localAddress), /NAT|no node advertises/)
 })
 
 test('a program on another node does not block a port on the address of this one', async t => {
