@@ -136,7 +136,7 @@ export function makeClient(options: ClientOptions = {}) {
     network: (which: string): Promise<NetworkView> => call('network', which),
     createNetwork: (body: NetworkCreate): Promise<NetworkView> => call('createNetwork', body),
     removeNetwork: (which: string) => call('removeNetwork', which),
-    exposeNetwork: (which: string, body: { route?: boolean } = {}): Promise<NetworkView> =>
+    exposeNetwork: (which: string, body: { route?: boolean; pods?: boolean } = {}): Promise<NetworkView> =>
       call('exposeNetwork', which, body),
     hideNetwork: (which: string): Promise<NetworkView> => call('hideNetwork', which),
     networkServices: (which: string): Promise<NetworkServiceView[]> => call('networkServices', which),

@@ -96,9 +96,9 @@ export function makeControl(parts: Parts) {
       return { ...networks.view(network), lacks: networkLacks(parts, network, clock) }
     },
     createNetwork: (spec: NetworkSpec) => parts.exposures.create(spec),
-    exposeNetwork: async (which: string, route: boolean | undefined) => {
+    exposeNetwork: async (which: string, route: boolean | undefined, pods = false) => {
       const view = await parts.exposures.expose(which, route)
-      await parts.obstacles.look()
+      await (pods ? parts.obstacles.expectPods(view.id) : parts.obstacles.look())
       return view
     },
     hideNetwork: (which: string) => parts.exposures.hide(which),

@@ -37,7 +37,7 @@ export function makeHandlers(control: Control): Handlers {
     createNetwork: ({ name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted, expose }) =>
       applied(control.createNetwork({ name, subnet, gateway, vni, mtu, labels, attachable, internal,
         ...encrypted === true && { encrypted }, expose })),
-    exposeNetwork: (which, { route }) => applied(control.exposeNetwork(which, route)),
+    exposeNetwork: (which, { pods, route }) => applied(control.exposeNetwork(which, route, pods)),
     hideNetwork: which => applied(control.hideNetwork(which)),
     pruneNetworks: spec => control.pruneNetworks(spec),
     network: which => control.network(which),

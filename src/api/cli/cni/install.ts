@@ -48,16 +48,20 @@ async function install(client: Client, options: Options): Promise<void> {
     const network = await findNetwork(client, options.network)
       ?? await createNetwork(client, options.network, subnet, undo)
     checkNetwork(network, subnet)
-    await client.exposeNetwork(network.id)
+    await client.exposeNetwork(network.id, { pods: true })
     if (network.exposure === undefined) undo.push(() => client.hideNetwork(network.id))
     // Another manager may have created the network at the same time, with another subnet.
     checkNetwork(await client.network(network.id), subnet)
+    const { obstacles } = await client.status()
     if (!existsSync(pluginPath)) undo.push(() => rmSync(pluginPath, { force: true }))
     installFile(pluginPath, script, 0o755)
     // Last, because the runtime starts pods as soon as it sees this file.
     installFile(configPath, `${JSON.stringify(config, null, 2)}\n`, 0o644)
     print(`Installed ${pluginPath} and ${configPath} for network ${network.name} (${network.subnet})`)
     for (const warning of warnings(network, options)) complain(`warning: ${warning}`)
+    for (const { help, hinders, reason } of obstacles) {
+      if (hinders === 'pods') complain(`warning: ${reason}; run: ${help.join(' && ')}`)
+    }
   } catch (error) {
     for (const step of undo.toReversed()) await Promise.resolve().then(step).catch(() => {})
     throw error

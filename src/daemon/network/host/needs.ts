@@ -20,7 +20,7 @@ export type Passing = Readonly<{
   wayOut: string | null
   published: readonly Steered[]
   exposed?: readonly Exposed[]
-  /** Address of a routed pod, if this node has one. */
+  /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
   /** Device and ports by which other nodes reach this one; null: there are none. */
   underlay: Readonly<{ device: string; tunnels: number; gossip: number | null }> | null

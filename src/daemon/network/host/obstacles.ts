@@ -9,6 +9,7 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import { defaultRouteDevice } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import type { ExposureRecord } from '../../store/state.ts'
 import { OWN_TABLE } from '../egress/rules.ts'
 import { EXPOSURE_TABLE } from '../exposure/rules.ts'
 import type { Steered } from '../ingress/steered-ports.ts'
@@ -38,6 +39,8 @@ export class Obstacles {
   #looking: Promise<void> | null = null
   #lookedMs = -Infinity
   #found: readonly ObstacleView[] = []
+  /** Exposures that were made for routed pods. */
+  readonly #forPods = new WeakSet<ExposureRecord>()
   readonly #once = new LogOnce()
 
   constructor(parts: ObstaclesParts) {
@@ -62,6 +65,14 @@ export class Obstacles {
     return this.#found.map(one => ({ ...one, help: [...one.help] }))
   }
 
+  /** Also checks what routed pods need while this network stays exposed, even if there are none yet. */
+  async expectPods(networkId: string): Promise<void> {
+    const exposure = this.#parts.state.exposures.get(networkId)
+    if (exposure !== undefined) this.#forPods.add(exposure)
+    await this.#looking // it began without them
+    await this.look()
+  }
+
   look(): Promise<void> {
     this.#looking ??= this.#look().catch(error => this.#complain(String(error))).finally(() => {
       this.#looking = null
@@ -77,8 +88,10 @@ export class Obstacles {
     const wayOut = state.wayOut?.isStanding === true ? state.wayOut : null
     const ports = published()
     const isAlone = link === null && state.vteps.size === 0
-    const needs = needsOf({ uplinks, published: ports, exposed: state.exposures.list(),
-      pod: state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]?.address,
+    const exposed = state.exposures.list()
+    const needs = needsOf({ uplinks, published: ports, exposed,
+      pod: state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]?.address
+        ?? exposed.find(one => this.#forPods.has(one))?.address,
       wayOut: wayOut === null ? null
         : parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString(),
       underlay: isAlone ? null : { device: underlay.device, tunnels: config.underlay.port,
