@@ -1,6 +1,11 @@
 // Which places are asked for the nodes that somebody names.
+import { once } from 'node:events'
+import { createServer } from 'node:net'
 import test from 'ava'
-import { targetsOf } from './join.ts'
+import { systemClock } from '../../../base/clock.ts'
+import { formatToken, SECRET_OCTETS } from '../../../cluster/identity/token.ts'
+import { CONNECTION_TIMEOUT_MS } from '../../../cluster/rpc/protocol.ts'
+import { joinCluster, targetsOf } from './join.ts'
 
 const rows: [seed: string, asked: string[]][] = [
   ['node1', ['node1 7946']],
@@ -18,4 +23,25 @@ test('what is no place is refused', t => {
   for (const seed of ['a:0', 'a:65536', ':2377', 'a b:x']) {
     t.throws(() => targetsOf([seed]), { code: 'TM_USAGE' }, seed)
   }
+})
+
+test('a node behind NAT whose join times out is told to try the private address', async t => {
+  const server = createServer(socket => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const setTimer = setTimeout
+  globalThis.setTimeout = (run, ms, ...args) => setTimer(run, ms === CONNECTION_TIMEOUT_MS ? 0 : ms, ...args)
+  t.teardown(() => {
+    globalThis.setTimeout = setTimer
+    server.close()
+  })
+  const host = { clock: systemClock, version: '1', addresses: async () => [],
+    plane: { datapath: { drops: () => ({}) } },
+    config: { node: { name: 'node2' }, mesh: { port: 7946 }, underlay: { port: 4789 } } }
+  const token = formatToken({ authorityDigest: new Uint8Array(32), secret: new Uint8Array(SECRET_OCTETS) })
+  const joinAs = (advertised: string) => {
+    const pair = { advertised, local: '127.0.0.1' }
+    return joinCluster(host, { token, seeds: [`127.0.0.1:${server.address().port}`] }, { mesh: pair, data: pair })
+  }
+  await t.throwsAsync(joinAs('203.0.113.12'), { message: /timed out.*same NAT.*its private address/ })
+  await t.throwsAsync(joinAs('127.0.0.1'), { message: /timed out.*to that port$/ })
 })

@@ -17,6 +17,8 @@ export const NAME_WAIT_MS = 20_000
 export const LARGE_ROWS_SUFFIX = '+large-rows'
 /** After these the next of the named nodes may still help. */
 const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
+/** Many routers do not hairpin. */
+const SAME_NAT_HINT = 'if that node is behind the same NAT as this one, specify its private address instead'
 
 /**
  * @returns also `place`, the one of the named nodes that answered: "192.168.56.11:7946"
@@ -33,6 +35,9 @@ export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAdd
       if (!(error instanceof RpcError) || !NOBODY_THERE.has(error.reason)) throw error
       const next = targets[n + 1]
       if (next?.host !== target.host) failures.push(error.message)
+      if (next === undefined && error.reason === 'no-answer' && own.mesh.advertised !== own.mesh.local) {
+        throw new RpcError(error.reason, [...failures, SAME_NAT_HINT].join('; '), error.facts)
+      }
       if (next === undefined) throw failures.length === 1 ? error : new RpcError(error.reason, failures.join('; '))
       host.log.warn({ err: error }, 'join failed; trying the next address')
     }
