@@ -1,5 +1,6 @@
 // Ways between nodes by which no frame gets through, as the probes of the tunnels find them.
-import { isBehindNat } from '../../../orchestrator/membership/tunnel-words.ts'
+import { isBehindNat, type TunnelEnd } from '../../../orchestrator/membership/tunnel-words.ts'
+import { meshAddressOf } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER } from '../check.ts'
 
 const NAME = 'tunnels'
@@ -9,13 +10,18 @@ export const tunnels: Check = {
   run: async parts => {
     const { cluster, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
+    const { nodes } = state.link.records
+    const hasSeparateDataPath = ({ address, name }: TunnelEnd): boolean => [...nodes.values()]
+      .some(row => row.name === name && row.address === address && meshAddressOf(row).host !== address)
     await cluster.lookAtTunnels()
     // Both ends say the same, so that it is told once.
     return findingsOf(NAME, parts, cluster.tunnelFaults().map(({ from, source, to }) => ({
       node: `${from.name} → ${to.name}`,
       ...source === null ? {
         text: `UDP port ${to.port} is blocked (gossip port ${to.meshPort} is open): tasks cannot communicate`,
-        mend: `allow UDP port ${to.port} from ${from.name} on ${to.name}`
+        mend: (hasSeparateDataPath(to) ? `${from.name} probably has no route to ${to.address}, the --data-path-addr of `
+          + `${to.name}: add one, or make ${to.name} leave and join without that option; otherwise, ` : '')
+          + `allow UDP port ${to.port} from ${from.name} on ${to.name}`
           + (isBehindNat(to) ? `, and forward it from ${to.address} to ${to.local} without changing the port` : ''),
       } : {
         text: `packets to UDP port ${to.port} are dropped because their source is ${source} `
