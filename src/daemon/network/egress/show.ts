@@ -92,9 +92,11 @@ export function checkNetworkName(name: string): void {
 }
 
 /** @throws ConflictError for the one network that belongs to the node itself */
-export function checkNotGateway(parts: Parts, which: string): void {
+export function checkNotGateway(parts: Parts, which: string, action: 'removed' | 'exposed' | 'hidden'): void {
   const network = gatewayNetwork(parts, which)
   if (network === undefined) return
-  throw new ConflictError(`"${network.name}" is a pre-defined network and cannot be removed; `
-    + 'to disable it, set egress.enabled: false in the configuration file', { network: network.name })
+  const next = action === 'exposed' ? 'it carries only egress, so run `tapmesh network expose` for an overlay network'
+    : 'to disable it, set egress.enabled: false in the configuration file'
+  throw new ConflictError(`"${network.name}" is a pre-defined network and cannot be ${action}; ${next}`,
+    { network: network.name })
 }

@@ -8,6 +8,7 @@ import { makeTap } from '../../../kernel/device/tap-device.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
 import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { DnsServers } from '../dns/servers.ts'
+import { checkNotGateway } from '../egress/show.ts'
 import { beginForwarding, isForwarding } from '../ingress/device.ts'
 import type { AddressClient } from '../leases/client.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
@@ -88,6 +89,7 @@ export class Exposures {
   /** @param route undefined keeps the current setting */
   async expose(which: string, route?: boolean): Promise<NetworkView> {
     const { networks, state } = this.#parts
+    checkNotGateway(this.#parts, which, 'exposed')
     const network = networks.find(which)
     while (this.#requests.has(network.id)) await this.#requests.get(network.id)
     await this.#request(network, given => this.#expose(given, route), route)
@@ -98,6 +100,7 @@ export class Exposures {
   hide(which: string): Promise<NetworkView> {
     const { changes, log, networks, state } = this.#parts
     return changes.run(async () => {
+      checkNotGateway(this.#parts, which, 'hidden')
       const network = networks.find(which)
       checkNoRoutedTasks(state, network)
       if (network.expose === true) state.networks.commit(network, { isHiddenHere: true })

@@ -106,7 +106,7 @@ export class Networks {
   }
 
   remove(which: string): void {
-    checkNotGateway(this.#parts, which)
+    checkNotGateway(this.#parts, which, 'removed')
     const network = this.find(which)
     checkUnused(this.#parts, network)
     const { link: cluster } = this.#parts.state
