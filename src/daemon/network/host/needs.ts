@@ -23,7 +23,7 @@ export type Passing = Readonly<{
   /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
   /** Device and ports by which other nodes reach this one; null: there are none. */
-  underlay: Readonly<{ device: string; tunnels: number; gossip: number | null }> | null
+  underlay: Readonly<{ device: string; tunnels: number; gossip: number | null; gossipDevice?: string }> | null
 }>
 
 const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
@@ -117,13 +117,13 @@ export function fromNodes(device: string, protocol: 'udp' | 'tcp', port: number)
   }
 }
 
-function underlayNeeds({ device, gossip, tunnels }: NonNullable<Passing['underlay']>): Need[] {
-  const from = (hinders: Need['hinders'], protocol: 'udp' | 'tcp', port: number): Need =>
+function underlayNeeds({ device, gossip, gossipDevice = device, tunnels }: NonNullable<Passing['underlay']>): Need[] {
+  const from = (hinders: Need['hinders'], input: string, protocol: 'udp' | 'tcp', port: number): Need =>
     // Tunnels are not tracked while there is a way out.
     need(hinders, 'input', (['new', 'untracked'] as const).map(state =>
-      ({ ...ANYTHING, input: device, protocol, port, state })), fromNodes(device, protocol, port))
-  return [from('tunnels', 'udp', tunnels), ...gossip === null ? []
-    : [from('cluster', 'udp', gossip), from('cluster', 'tcp', gossip)]]
+      ({ ...ANYTHING, input, protocol, port, state })), fromNodes(input, protocol, port))
+  return [from('tunnels', device, 'udp', tunnels), ...gossip === null ? []
+    : [from('cluster', gossipDevice, 'udp', gossip), from('cluster', gossipDevice, 'tcp', gossip)]]
 }
 
 function need(hinders: Need['hinders'], hook: Need['hook'], packets: readonly Packet[],

@@ -3,11 +3,11 @@
 // looked at while the daemon runs, and told in `status` and once in the log.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError } from '../../../base/errors.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { isAddress, parsePrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
-import { defaultRouteDevice } from '../../../kernel/netlink/device.ts'
+import { addressedDevices, defaultRouteDevice, deviceOfAddress } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { ExposureRecord } from '../../store/state.ts'
 import { OWN_TABLE } from '../egress/rules.ts'
@@ -85,6 +85,7 @@ export class Obstacles {
     const { config, plane: { underlay }, state, state: { link }, host, published } = this.#parts
     const uplinks = [...new Set([underlay.device, await defaultRouteDevice(host)
       ?? underlay.device])]
+    const gossipDevice = await this.#gossipDevice() ?? underlay.device
     const wayOut = state.wayOut?.isStanding === true ? state.wayOut : null
     const ports = published()
     const isAlone = link === null && state.vteps.size === 0
@@ -95,7 +96,7 @@ export class Obstacles {
       wayOut: wayOut === null ? null
         : parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString(),
       underlay: isAlone ? null : { device: underlay.device, tunnels: config.underlay.port,
-        gossip: link === null ? null : config.mesh.port } })
+        gossip: link === null ? null : config.mesh.port, gossipDevice } })
     let complaint = ''
     await this.#readNft().catch(error => {
       this.#filters = []
@@ -107,6 +108,14 @@ export class Obstacles {
     this.#tell([...filteredOut(filters, needs),
       ...settingObstacles(uplinks, { wayOut: wayOut !== null, published: ports.length > 0 })])
     this.#complain(complaint)
+  }
+
+  /** Undefined if gossip follows the underlay, or if this host lacks its address. */
+  async #gossipDevice(): Promise<string | undefined> {
+    const { config, host, state } = this.#parts
+    const wanted = config.mesh.listenAddress ?? state.clusterAddresses?.listen?.device
+    if (wanted === undefined || !isAddress(wanted)) return wanted
+    return deviceOfAddress(await addressedDevices(host), wanted)?.device
   }
 
   /** Only when somebody has changed something. */

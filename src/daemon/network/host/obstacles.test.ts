@@ -1,0 +1,29 @@
+// On which interface the firewall is checked for gossip.
+import test from 'ava'
+import '../../fake-kernel/kernel.test-kit.ts' // first, because one of its replacements is overridden here
+import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
+
+replacements.set('kernel/firewall/iptables.ts',
+  { hasLegacyFilter: () => true, savedFilter: async () => '*filter\n:INPUT DROP [0:0]\nCOMMIT' })
+const { Obstacles } = await importCopy('daemon/network/host/obstacles.ts')
+
+/** The data path is on eth2, and the fake kernel has 192.0.2.1 on eth1. */
+const ROWS: [name: string, listenAddress: string | undefined, stored: string | undefined, device: string][] = [
+  ['gossip shares the interface of the data path by default', undefined, undefined, 'eth2'],
+  ['gossip is checked on the interface that join stored', undefined, 'eth3', 'eth3'],
+  ['mesh.listenAddress overrides that with an interface', 'eth4', 'eth3', 'eth4'],
+  ['mesh.listenAddress overrides that with an address', '192.0.2.1', 'eth3', 'eth1'],
+]
+for (const [name, listenAddress, stored, device] of ROWS) {
+  test(name, async t => {
+    const none = { list: () => [] }
+    const obstacles = new Obstacles({
+      config: { underlay: { port: 4789 }, mesh: { port: 7946, listenAddress } }, log: { warn() {}, info() {} },
+      plane: { underlay: { device: 'eth2' } }, host: { address: '192.0.2.1' }, published: none.list,
+      state: { link: {}, tasks: none, exposures: none, clusterAddresses: stored && { listen: { device: stored } } },
+    })
+    await obstacles.look()
+    const rules = (await obstacles.view()).flatMap(({ help }) => help)
+    t.deepEqual(rules.map(rule => /-i (\S+)/.exec(rule)![1]), ['eth2', device, device])
+  })
+}
