@@ -32,7 +32,7 @@ import { checkFiles, plannedFiles } from './runtime/secrets/plan.ts'
 import type { Secrets } from './runtime/secrets/secrets.ts'
 import { hasProgram } from './orchestrator/services/programs.ts'
 import type { Services } from './orchestrator/services/services.ts'
-import { endpointView, netnsOf } from './network/networks/endpoints.ts'
+import { endpointView } from './network/networks/endpoints.ts'
 import { searchPathOf } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { makeTrace } from './diagnostics/trace/control.ts'
@@ -214,7 +214,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
 /** The devices are asked at this moment, so that what is shown is true. */
 function queueDropsOf({ plane, state }: Parts): number {
   for (const task of state.tasks.list()) {
-    if (task.endpoints.length > 0) plane.queueDrops.look(netnsOf(task), task.endpoints)
+    if (task.endpoints.length > 0) plane.queueDrops.look(task, task.endpoints)
   }
   return plane.queueDrops.total
 }

@@ -156,7 +156,7 @@ export class Reconciler {
     try {
       if (await engines.look(task) || await tasks.endAbandoned(task) || !isDue) return
       await tasks.attach(task)
-      plane.queueDrops.look(netnsOf(task), task.endpoints)
+      plane.queueDrops.look(task, task.endpoints)
       for (const endpoint of task.endpoints) {
         const network = state.networks.get(endpoint.network)
         if (network === undefined) continue

@@ -50,7 +50,7 @@ const KERNEL: Record<string, object> = {
   'syscalls': Object.fromEntries(Object.keys(syscalls).filter(name => !HARMLESS_CALLS.includes(name))
     .map(name => [name, absent(`system call ${name}`)])),
   'native-package': { loadNativePackage: absent('native package') },
-  'device/counters': { readDeviceCounts: () => new Map() },
+  'device/counters': { readDeviceCounts: () => new Map(), readSendDropped: nothing },
   'device/features': { checkMachine: nothing, probeTap: (wanted: unknown) => wanted, probeSteering: () => -1,
     probeUringReads: () => false },
   'device/sysctl': { readSysctl: () => 1, writeSysctl: nothing, switchIpv6Off: nothing, readConntrack: () => null },

@@ -1,6 +1,7 @@
 // Counters that the kernel keeps for each device. Synchronous, and one short file for all devices
 // of a network namespace, so that many namespaces can be looked at in one go.
 import { readFileSync } from 'node:fs'
+import { readOrEmpty } from '../../base/read-file.ts'
 
 /** Columns of numbers behind a device's name: include/linux/netdevice.h, dev_seq_printf_stats(). */
 const COLUMNS = 16
@@ -18,6 +19,12 @@ export type DeviceCounts = Readonly<{
 /** By device, of the network namespace of the calling thread. */
 export function readDeviceCounts(): Map<string, DeviceCounts> {
   return parseDeviceCounts(readFileSync('/proc/thread-self/net/dev', 'utf8'))
+}
+
+/** `sendDropped` of one device of the host, without reading the others; undefined if it does not exist. */
+export function readSendDropped(device: string): number | undefined {
+  const text = readOrEmpty(`/sys/class/net/${device}/statistics/tx_dropped`)
+  return text === '' ? undefined : Number(text)
 }
 
 /** @param text of /proc/net/dev: two lines of headings, then a device in each line */

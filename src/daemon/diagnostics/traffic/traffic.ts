@@ -2,7 +2,6 @@
 // tasks have counted. Only rows where anything has passed, so that a large cluster fits into one look.
 import { compareText } from '../../../base/text.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../../../path/counters.ts'
-import { netnsOf } from '../../network/networks/endpoints.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { LinkView, NodeTrafficView, TaskTrafficView } from './views.ts'
 
@@ -42,7 +41,7 @@ function taskTraffic(parts: Parts): TaskTrafficView[] {
   const services = parts.state.link?.records.services
   const networks = new Map(parts.state.networks.list().map(({ id, name }) => [id, name]))
   return parts.state.tasks.list().filter(({ endpoints }) => endpoints.length > 0).flatMap(task => {
-    const devices = parts.plane.queueDrops.look(netnsOf(task), task.endpoints)
+    const devices = parts.plane.queueDrops.look(task, task.endpoints)
     return task.endpoints.flatMap(endpoint => {
       const counts = devices.get(endpoint.interface)
       if (counts === undefined || counts.received + counts.sent === 0) return []

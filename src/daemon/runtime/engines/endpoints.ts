@@ -296,7 +296,7 @@ export class EngineEndpoints {
   /** With its last endpoint the task ends. The device is the engine's to bring back. */
   async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
     const { log, networks, plane, state, tasks } = this.#parts
-    plane.queueDrops.end(netnsOf(task), [endpoint])
+    plane.queueDrops.end(task, [endpoint])
     state.tasks.update(task, { endpoints: task.endpoints.filter(one => one.portId !== endpoint.portId) })
     state.taps.delete(endpoint.portId)
     networks.releaseAddress(endpoint.network, endpoint.address)

@@ -139,7 +139,7 @@ export class Attachments {
   }
 
   async #letGo(task: TaskRecord, endpoint: EndpointRecord): Promise<void> {
-    this.#parts.plane.queueDrops.end(netnsOf(task), [endpoint])
+    this.#parts.plane.queueDrops.end(task, [endpoint])
     await removeEndpoint(netnsOf(task), endpoint)
     const others = (): EndpointRecord[] => task.endpoints.filter(one => one.portId !== endpoint.portId)
     // Egress goes first: a daemon that is killed here must not leave it to a task with only internal networks.

@@ -262,7 +262,7 @@ export class Tasks {
       throw error
     }
     if (opened.size === 0) return
-    this.#parts.plane.queueDrops.look(netns, task.endpoints)
+    this.#parts.plane.queueDrops.look(task, task.endpoints)
     for (const [portId, tap] of opened) this.#parts.state.taps.set(portId, tap)
   }
 
@@ -465,10 +465,13 @@ export class Tasks {
     this.health.end(task.id)
     if (task.complete) restoreNetns(this.#parts, task) // what is left in it is found by its name
     await leaveGivenNetns(task)
-    if (task.routed === true) await removeRouted(this.#parts.state, task)
+    if (task.routed === true) {
+      this.#parts.plane.queueDrops.look(task, task.endpoints) // while its TAP exists
+      await removeRouted(this.#parts.state, task)
+    }
     const endpoints = task.endpoints
     this.#update(task, { endpoints: [] })
-    this.#parts.plane.queueDrops.end(netnsOf(task), endpoints)
+    this.#parts.plane.queueDrops.end(task, endpoints)
     this.#parts.dns.end(task)
     await this.#parts.wayOut.detach(task)
     for (const endpoint of endpoints) {
