@@ -93,7 +93,9 @@ lab.test('an update to another image loses no request', async t => {
 })
 
 lab.test('podman cleans up, crun and the daemon are killed, and tasks go on', async t => {
-  await lab.out(NODE, 'podman', 'system', 'prune', '-af')
+  // An empty default store: podman cannot open the machine's own through the lab's overlay.
+  await lab.out(NODE, 'unshare', '--mount', 'sh', '-ec',
+    'mkdir -p /var/lib/containers; mount -t tmpfs containers /var/lib/containers; podman system prune -af')
   await lab.out(NODE, ...podmanWords, 'system', 'prune', '-af')
   // Not even somebody who means the store of the daemon takes their files away.
   await lab.run(NODE, 'podman', '--root', '/var/lib/tapmesh/images/store', '--runroot', '/run/tapmesh/images',
