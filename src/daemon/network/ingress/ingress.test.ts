@@ -93,3 +93,36 @@ test('a stop removes the ports, and a planned restart does not', async t => {
     t.is(await removalsAfter(0), isRestarting ? 0 : 1)
   }
 })
+
+test('a port can be published again before the workers have closed the previous device', async t => {
+  const records = new ClusterRecords()
+  records.leases.set(leaseKey('net', { kind: 'node', node: 'n1' }), { address: '10.0.0.2', state: 'held' })
+  const published = new Map()
+  const plane = { tunnel: { held: new Map() }, balancing: { published }, addressWatch: { listen: () => () => {} },
+    publisher: { isHeld: false }, datapath: { caughtUp: async () => {}, flows: [] },
+    networksInUse: () => [{ id: 'net', vni: VNI_INGRESS, scope: 'swarm' }] }
+  let exists = false
+  const opened = []
+  const device = {
+    isForwarding: () => true, steer: async () => {},
+    async openIngress() {
+      opened.push(exists ? 'busy' : 'new')
+      exists = true
+      return {}
+    },
+    // An open device is only marked to disappear with its last descriptor.
+    unsteer: async (_, tap) => { exists &&= tap !== undefined },
+  }
+  const changes = new Exclusive()
+  const ingress = new Ingress({ plane, changes, state: memoryState({ link: { nodeId: 'n1', records } }),
+    clock: new FakeClock(), config: { timers: { reconcileSeconds: 1 } }, log: pino({ level: 'silent' }) }, device)
+  ingress.ports.take = () => []
+  ingress.start()
+  await nextTurn()
+  for (const ports of [[{ protocol: 'tcp', published: 9001 }], [], [{ protocol: 'tcp', published: 9001 }]]) {
+    published.set('web', { service: 'web', ports })
+    ingress.look()
+    await changes.runSurely(() => {})
+  }
+  t.deepEqual(opened, ['new', 'new'])
+})

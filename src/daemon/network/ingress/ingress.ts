@@ -180,7 +180,7 @@ export class Ingress {
   }
 
   async #clear(): Promise<void> {
-    const { state } = this.#parts
+    const { host, state } = this.#parts
     await this.#withdraw()
     this.#errors.take([])
     this.#published = []
@@ -189,7 +189,9 @@ export class Ingress {
     if (state.host === null) return
     const { portId } = state.host
     state.set({ host: null })
-    state.taps.delete(portId) // the workers close the device, which goes with them
+    state.taps.delete(portId)
+    // The workers close the device later. Until then, it would keep the next port from creating its own.
+    await this.#device.unsteer(host, undefined)
     this.#tell([])
   }
 
