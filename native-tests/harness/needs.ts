@@ -27,10 +27,20 @@ export type Needs = Readonly<{
   commit?: string
   /** Kubernetes and Nomad. */
   orchestrators?: boolean
+  /** The programs of DOCKER_CLIENTS. */
+  dockerClients?: boolean
 }>
 
 /** Where `scripts/setup --full` puts Kubernetes and Nomad: bin/ and lib/cni/. */
 export const ORCHESTRATORS = join(import.meta.dirname, '..', '..', 'node_modules', '.orchestrators')
+
+const CLIENTS = join(import.meta.dirname, '..', '..', 'node_modules', '.docker-clients')
+/** Clients of the Docker API, as `scripts/setup --full` installs them. Always set DOCKER_HOST for `docker`. */
+export const DOCKER_CLIENTS = {
+  docker: join(CLIENTS, 'bin', 'docker'),
+  traefik: join(CLIENTS, 'bin', 'traefik'),
+  prometheus: join(CLIENTS, 'bin', 'prometheus'),
+} as const
 
 const LINKS = {
   vxlan: ['lack1', 'type', 'vxlan', 'id', '1', 'dstport', '4789'],
@@ -45,11 +55,9 @@ const CGROUP = 'group=$(awk \'$3 == "cgroup2" { print $2; exit }\' /proc/self/mo
 export function lacking(needs: Needs): string | false {
   if (process.getuid?.() !== 0) return 'needs root'
   if (!usable('/dev/net/tun')) return 'needs /dev/net/tun'
-  if (needs.orchestrators === true && !existsSync(join(ORCHESTRATORS, '.complete'))) {
-    // SKIPS-ALLOWED has the first reason only.
-    return works(['sh', '-c', '! command -v micromamba']) ? 'needs micromamba, to install Kubernetes and Nomad'
-      : 'needs Kubernetes and Nomad from scripts/setup --full'
-  }
+  const unpacked = needs.orchestrators === true && lackingFromConda(ORCHESTRATORS, 'Kubernetes and Nomad')
+    || needs.dockerClients === true && lackingFromConda(CLIENTS, 'clients of the Docker API')
+  if (unpacked !== false) return unpacked
   const tool = needs.tools?.find(name => !works(['sh', '-c', `command -v ${name}`]))
   if (tool !== undefined) return `needs the command "${tool}"`
   const file = needs.files?.find(path => !existsSync(path))
@@ -70,6 +78,13 @@ export function lacking(needs: Needs): string | false {
   }
   if (needs.cap === true && !loads('cap')) return 'needs the optional package "cap"'
   return needs.libpcap === true && !hasLibpcap() ? 'needs libpcap' : false
+}
+
+function lackingFromConda(directory: string, name: string): string | false {
+  if (existsSync(join(directory, '.complete'))) return false
+  // SKIPS-ALLOWED has the first reason only.
+  return works(['sh', '-c', '! command -v micromamba']) ? `needs micromamba, to install ${name}`
+    : `needs ${name} from scripts/setup --full`
 }
 
 function usable(path: string): boolean {
