@@ -43,6 +43,9 @@ export class ConflictError extends TapmeshError {
   }
 }
 
+/** The request needs a manager, and this node is a worker or in no cluster. */
+export class NotManagerError extends ConflictError {}
+
 /** A limit with a name has been reached: 409 in the API. */
 export class LimitError extends TapmeshError {
   constructor(message: string, facts?: Facts) {

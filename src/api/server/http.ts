@@ -17,7 +17,7 @@ const DISCARD_OCTETS_MAX = 64 << 20
 export const FAULTS_MAX = 20
 
 /** The body is longer than BODY_OCTETS_MAX: 413. */
-class OversizeError extends LimitError {}
+export class OversizeError extends LimitError {}
 
 /** The method is not for this path: 405. */
 export class MethodError extends UsageError {}
@@ -48,7 +48,7 @@ async function* lines(things: AsyncIterable<unknown>): AsyncGenerator<string> {
  * @throws LimitError   longer than `octetsMax`
  * @throws UsageError   not JSON
  */
-export async function readJson(request: IncomingMessage, octetsMax = BODY_OCTETS_MAX): Promise<unknown> {
+export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): Promise<unknown> {
   const parts: Buffer[] = []
   let lengthOctets = 0
   for await (const part of request as AsyncIterable<Buffer>) {

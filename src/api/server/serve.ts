@@ -12,6 +12,7 @@ import { loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
 import type { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
+import { serveHostSocket } from '../docker/host-socket.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { MetricsListener } from './metrics-listener.ts'
 import { checkPluginSocket, startPluginServer } from './plugin-server.ts'
@@ -73,6 +74,7 @@ export async function serve(
     const server = await startServer({ socketPath: config.paths.socket, handlers, log: log.child({ room: 'api' }) })
     undo.push(() => server.close())
     const { control, engines } = daemon
+    undo.push(await serveHostSocket(config, control, log.child({ room: 'docker' })))
     if (plugin !== undefined && engines !== undefined) {
       const driver = await startPluginServer({ settings: { engine, plugin }, control, engines, log: log.child({ room: 'docker' }) })
       undo.push(() => driver.close())

@@ -208,6 +208,12 @@ export const configSchema = z.strictObject({
     engine: path.default('/run/docker.sock')
       .describe('Socket of the Docker Engine API, from which the daemon reads container names.'),
   }),
+  dockerApi: section({
+    enabled: yesNo.default(true).describe('Serve the Docker Engine API to clients on the host. Tasks that mount '
+      + '`/var/run/docker.sock` are not affected.'),
+    socket: path.optional().meta({ defaultText: '`docker.sock` in `paths.run`' })
+      .describe('Socket for the Docker Engine API. The daemon never replaces a socket that is in use.'),
+  }),
   tasks: section({ logMaxBytes, logOctetsMax: logMaxBytes }),
   metrics: section({
     listen: listenAddress.optional().meta(RELOADS).describe('TCP address on which the daemon serves Prometheus '

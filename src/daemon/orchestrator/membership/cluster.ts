@@ -191,6 +191,11 @@ export class Cluster {
     })
   }
 
+  /** @param what completes "only managers can …" @throws NotManagerError */
+  checkManager(what: string): void {
+    this.#needed().checkManager(what)
+  }
+
   /** @throws ConflictError on a worker */
   token(role: NodeRole): TokenView {
     return this.#needed().trust.token(role)

@@ -2,7 +2,7 @@
 // networks, addresses and table images here, and what this node has becomes rows there.
 import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { ConflictError } from '../../../base/errors.ts'
+import { NotManagerError } from '../../../base/errors.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
@@ -230,13 +230,13 @@ export class ClusterLife implements ClusterLink {
   /** @throws ConflictError on a worker, and once this node has announced that it leaves: its writes are dropped */
   checkManager(what: string): void {
     if (this.node.tables.hasLeft) {
-      throw new ConflictError(
+      throw new NotManagerError(
         `this node is leaving the cluster, and only managers can ${what}; run this command on another manager`)
     }
     if (this.isManager) return
     const managers = [...this.records.nodes.values()]
       .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
-    throw new ConflictError(`this node is a worker, and only managers can ${what}; `
+    throw new NotManagerError(`this node is a worker, and only managers can ${what}; `
       + `run this command on a manager${managers.length > 0 ? `: ${managers.join(', ')}` : ''}`)
   }
 

@@ -1,6 +1,6 @@
 // What the daemon's own tables (networks, tasks) need of the cluster: its rows, and a way to write
 // those that are this node's to write.
-import { ConflictError } from '../../../base/errors.ts'
+import { NotManagerError } from '../../../base/errors.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { Contact } from '../../../cluster/mesh/contact.ts'
@@ -62,7 +62,7 @@ export interface ClusterLink {
   checkDisk(): void
 }
 
-export function notInCluster(): ConflictError {
-  return new ConflictError(
+export function notInCluster(): NotManagerError {
+  return new NotManagerError(
     'this node is not part of a cluster; run `tapmesh init` to create one, or `tapmesh join` to join one')
 }

@@ -1,0 +1,114 @@
+// Serves one request of the Docker Engine API: version, route, access, body, handler and response.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { Readable } from 'node:stream'
+import { UsageError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { Control } from '../../daemon/control.ts'
+import { BODY_OCTETS_MAX, type Exchange, OversizeError, readJson } from '../server/http.ts'
+import { DockerError, sendError, sendJson } from './errors.ts'
+import type { Access, Context, Route } from './route.ts'
+import { ROUTES } from './routes.ts'
+import { API_VERSION, splitVersion } from './versions.ts'
+
+export type Served = Readonly<{ control: Control; access: Access; log: Log }>
+/** `isUpgrade`: Node has stopped parsing the connection after the headers. */
+type DockerExchange = Exchange & Readonly<{ isUpgrade: boolean }>
+
+const PATTERNS = ROUTES.map(route => ({
+  route, pattern: new RegExp(`^${route.path.replaceAll(/:(\w+)/g, '(?<$1>[^/]+)').replaceAll(/\*(\w+)/g, '(?<$1>.+)')}/?$`),
+}))
+
+/** Never rejects. */
+export async function serveRequest(served: Served, exchange: DockerExchange): Promise<void> {
+  const { request, response, signal } = exchange
+  response.setHeader('Api-Version', API_VERSION).setHeader('Ostype', 'linux').setHeader('Docker-Experimental', 'false')
+  try {
+    signal.throwIfAborted()
+    await dispatch(served, exchange)
+  } catch (error) {
+    if (response.destroyed || request.errored !== null || request.socket.destroyed) return
+    if (signal.aborted && response.headersSent) response.end()
+    else sendError(response, error, served.log)
+  }
+}
+
+async function dispatch(served: Served, exchange: DockerExchange): Promise<void> {
+  const { request, response, signal, isUpgrade } = exchange
+  const { method = 'GET', socket, url = '/' } = request
+  const [fullPath = ''] = url.split('?', 1)
+  const { apiMinor, path } = splitVersion(fullPath)
+  const found = findRoute(method, path)
+  if (served.access !== 'full' && !(found?.route.reads ?? ['GET', 'HEAD'].includes(method))) {
+    throw new DockerError(403, `${method} ${path} is not allowed, because this Docker API socket is read-only; for full `
+      + 'access, give the service the option --docker-api full or the label tapmesh.docker-api=full')
+  }
+  if (found === undefined) {
+    throw new DockerError(501, `tapmesh does not implement ${method} ${path}; it serves the Swarm subset of the `
+      + 'Docker Engine API')
+  }
+  const { route, params } = found
+  // Routes that only read have no body, so a client with read-only access cannot make the daemon buffer one.
+  const hasBody = method === 'POST' && route.rawBody !== true && !route.reads
+  const body = hasBody ? await readJson(isUpgrade ? bodyOfUpgrade(request) : request) : {}
+  if (route.manager !== undefined) served.control.cluster.checkManager(route.manager)
+  if (route.slow === true) socket.setTimeout(0)
+  let isHijacked = false
+  const context: Context = {
+    ...served, apiMinor, params, query: new URLSearchParams(url.slice(fullPath.length)), body, signal, request, response,
+    stream: contentType => startStream(response, contentType),
+    hijack: contentType => {
+      isHijacked = true
+      socket.setTimeout(0)
+      const status = isUpgrade ? '101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp' : '200 OK\r\nConnection: close'
+      socket.write(`HTTP/1.1 ${status}\r\nContent-Type: ${contentType}\r\nApi-Version: ${API_VERSION}\r\n\r\n`)
+      return { socket, isUpgraded: isUpgrade }
+    },
+  }
+  try {
+    const result = await route.handle(context)
+    if (isHijacked) socket.destroySoon()
+    else if (response.headersSent) response.end()
+    else sendJson(response, route.status ?? 200, route.status === 204 ? undefined : result)
+  } catch (error) {
+    if (!isHijacked) throw error
+    if (!signal.aborted && !socket.destroyed) served.log.warn({ err: error, path }, 'Docker API stream failed')
+    socket.destroy()
+  }
+}
+
+function findRoute(method: string, path: string): { route: Route; params: Record<string, string> } | undefined {
+  for (const { route, pattern } of PATTERNS) {
+    const match = route.method === method ? pattern.exec(path) : null
+    if (match === null) continue
+    try {
+      const params = Object.entries(match.groups ?? {}).map(([name, value]) => [name, decodeURIComponent(value)])
+      return { route, params: Object.fromEntries(params) }
+    } catch {
+      throw new UsageError(`invalid percent-encoding in the path ${path}`)
+    }
+  }
+  return undefined
+}
+
+function startStream(response: ServerResponse, contentType: string): ServerResponse {
+  response.req.socket.setTimeout(0)
+  response.writeHead(200, { 'Content-Type': contentType }).flushHeaders()
+  return response
+}
+
+/** The body of an upgrade request is still in the socket, followed by the input of the stream. */
+function bodyOfUpgrade({ headers, socket }: IncomingMessage): Readable {
+  if (headers['transfer-encoding'] !== undefined) throw new UsageError('an upgrade request requires Content-Length')
+  let leftBytes = Number(headers['content-length'] ?? 0)
+  if (leftBytes > BODY_OCTETS_MAX) throw new OversizeError(`request body exceeds ${BODY_OCTETS_MAX} bytes`)
+  async function* parts(): AsyncGenerator<Buffer> {
+    if (leftBytes === 0) return
+    for await (const part of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+      if (part.length > leftBytes) socket.unshift(part.subarray(leftBytes))
+      yield part.subarray(0, leftBytes)
+      leftBytes -= part.length
+      if (leftBytes <= 0) return
+    }
+  }
+  return Readable.from(parts())
+}
