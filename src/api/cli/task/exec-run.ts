@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { AbsentError } from '../../../base/errors.ts'
 import { EXIT_SIGNAL_BASE } from '../failure.ts'
-import type { ExecWords } from './exec-words.ts'
+import type { ExecWords } from '../../../daemon/runtime/tasks/exec-words.ts'
 
 const PASSED_ON = ['SIGTERM', 'SIGHUP'] as const
 /** The terminal sends these to the program itself; we only must not end before it. */

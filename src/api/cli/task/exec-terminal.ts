@@ -11,7 +11,7 @@ import {
 } from '../../../kernel/process/terminal.ts'
 import type { TaskOutput } from '../../client.ts'
 import { type AttachedTo, type AttachHow, stayAttached } from './attached.ts'
-import type { ExecWords } from './exec-words.ts'
+import type { ExecWords } from '../../../daemon/runtime/tasks/exec-words.ts'
 import { ownWindow } from './own-terminal.ts'
 
 /**

@@ -9,7 +9,7 @@ import { ExitError } from '../failure.ts'
 import { addExample, collect, environmentOf } from '../words.ts'
 import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
 import { runInBackground, runInherited } from './exec-run.ts'
-import { earlierPlaceOf, execWords, netnsPathOf } from './exec-words.ts'
+import { earlierPlaceOf, execWords, netnsPathOf } from '../../../daemon/runtime/tasks/exec-words.ts'
 import { checkOwnTerminal, ownWindow } from './own-terminal.ts'
 
 /** What a terminal is, where nothing says which. */

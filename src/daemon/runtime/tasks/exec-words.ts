@@ -4,7 +4,7 @@ import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
 import { setprivArguments } from '../../../kernel/process/setpriv.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
-import type { ExecPlaceView, TaskView } from '../../client.ts'
+import type { ExecPlaceView, TaskView } from './views.ts'
 
 const NETNS_FOLDER = '/run/netns'
 /**
