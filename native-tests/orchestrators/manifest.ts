@@ -72,6 +72,8 @@ export async function checkInstallation(t: Test, k8s: Kubernetes): Promise<void>
 
 /** Each new daemon takes over from a standby, so forwarding never stops. */
 export async function checkRollingUpdate(t: Test, k8s: Kubernetes): Promise<void> {
+  // Kubernetes deletes an old pod that is not ready, and its standby, without waiting for the new pod.
+  await untilAgents(k8s, () => true)
   const before = await otherContainers(k8s)
   await setVariable(k8s, 'REVISION', '2')
   for (const node of k8s.lab.nodes) {
