@@ -1,23 +1,22 @@
 // A hundred tasks on one node come up one after the other, and all go away, and leave nothing: no
 // process, namespace, device, mount, control group, folder, address, and no memory.
-import { kernelState } from '../harness/kernel-state.ts'
+import { awaitKernelState, kernelState } from '../harness/kernel-state.ts'
 import { useLab } from '../harness/lab.ts'
+import { liveMemoryKb } from '../harness/live-memory.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 1, needs: { tools: ['pgrep'] } })
 const NODE = 'node1'
 const MANY = Number(process.env['TASKS'] ?? 100)
 /** What the daemon may hold more after the second round than after the first. */
-const GROWTH_KB = 16_384
+const GROWTH_KB = 4096
 
 /** What the daemon's process holds. */
 async function held() {
   const { pid } = await lab.status(NODE)
-  const status = await lab.out(NODE, 'cat', `/proc/${pid}/status`)
   return {
     taps: Number(await lab.sh(NODE, `grep -hs ^iff: /proc/${pid}/fdinfo/* | grep -vc tm-gso || true`)),
     descriptors: Number(await lab.sh(NODE, `ls /proc/${pid}/fd | wc -l`)),
-    memoryKb: Number(/VmRSS:\s+(\d+)/.exec(status)?.[1]),
   }
 }
 
@@ -46,9 +45,10 @@ async function comeAndGo(): Promise<[startMs: number, removeMs: number]> {
 lab.test(`${MANY} tasks come up and go away, twice, and leave nothing`, async t => {
   await lab.createNetwork('mynet', [NODE], { subnet: '10.7.0.0/20' })
   const before = await kernelState(lab, NODE)
+  const emptyKb = await liveMemoryKb(lab, NODE)
   const empty = await held()
   const first = await comeAndGo()
-  const between = await held()
+  const betweenKb = await liveMemoryKb(lab, NODE)
   const second = await comeAndGo()
   const after = await until('the daemon has closed what it opened', async () => {
     const now = await held()
@@ -57,11 +57,11 @@ lab.test(`${MANY} tasks come up and go away, twice, and leave nothing`, async t 
   for (const [startMs, removeMs] of [first, second]) {
     t.comment(`${MANY} tasks: ${Math.round(startMs)} ms up, ${Math.round(removeMs)} ms down`)
   }
-  t.comment(`memory: ${empty.memoryKb}, ${between.memoryKb}, ${after.memoryKb} kB`)
+  const afterKb = await liveMemoryKb(lab, NODE)
   t.equal(after.taps, 0)
   t.ok(after.descriptors <= empty.descriptors, `${empty.descriptors} descriptors, then ${after.descriptors}`)
-  t.ok(after.memoryKb - between.memoryKb < GROWTH_KB, 'the daemon does not grow with them')
-  t.same(await kernelState(lab, NODE), before)
+  t.ok(afterKb - betweenKb < GROWTH_KB, `the daemon retains ${emptyKb}, ${betweenKb}, then ${afterKb} KiB`)
+  t.same(await awaitKernelState(lab, NODE, before), before)
   t.same(await lab.api(NODE, 'tasks'), [])
   t.equal((await lab.status(NODE)).endpoints.length, 0)
 })
