@@ -11,7 +11,8 @@ import { orImage, taskTemplate } from './task-template.ts'
 export const SERVICE_LABELS_MAX = 1024
 const ATTEMPTS_MAX = 1_000_000
 
-const ms = whole(0, DURATION_MS_MAX)
+/** Docker's clients specify nanoseconds, so there may be a fraction. */
+const ms = z.number({ error: `must be a number from 0 to ${DURATION_MS_MAX}` }).min(0).max(DURATION_MS_MAX)
 const port = whole(1, 65_535)
 const which = z.string().min(1).max(63)
 /** The size of the whole service limits the values. */

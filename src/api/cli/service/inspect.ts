@@ -2,7 +2,8 @@
 import type { Command } from 'commander'
 import { defineInspect } from '../inspections.ts'
 import { addExample } from '../words.ts'
-import { serviceInspection, servicePretty } from './inspection.ts'
+import { serviceInspection } from '../../docker/views/service.ts'
+import { servicePretty } from './inspection.ts'
 
 export function define(command: Command): void {
   command.argument('<service...>', 'service names or IDs')

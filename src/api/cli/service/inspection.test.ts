@@ -1,7 +1,8 @@
 import test from 'ava'
 import { shownSpec } from '../../../cluster/services/service-codec.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
-import { serviceInspection, servicePretty } from './inspection.ts'
+import { serviceInspection } from '../../docker/views/service.ts'
+import { servicePretty } from './inspection.ts'
 
 test('task options have the names that Docker gives them', t => {
   const spec = shownSpec(specOf('web', 1, { init: true, stopSignal: 'INT', capAdd: ['ALL'], hosts: ['db:::1'],

@@ -46,13 +46,15 @@ export type PlanFacts = Readonly<{
 
 /** An image as all nodes are to have it. `name`: as people say it. */
 export type ServiceImage = Readonly<{ name: string; reference: string }>
+/** `force` is Docker's ForceUpdate: a value above the service's counter replaces the tasks. */
+export type ForcibleInput = ServiceInput & { force?: number | undefined }
 type WithImage<T> = Omit<T, 'image' | 'orImage'> & { image?: ServiceImage | undefined }
 
 /**
  * @param before the service that the new one replaces
  * @throws TapmeshError that says what cannot be
  */
-export function planService(name: string, input: WithImage<ServiceInput>, facts: PlanFacts, before?: ServiceSpec,
+export function planService(name: string, input: WithImage<ForcibleInput>, facts: PlanFacts, before?: ServiceSpec,
 ): ServiceSpec {
   checkName(name)
   if (before === undefined && facts.services.some(({ spec }) => spec.name === name)) {
@@ -76,7 +78,7 @@ export function planService(name: string, input: WithImage<ServiceInput>, facts:
       secrets: plannedFiles('secret', task.secrets ?? [], facts.contents),
       configs: plannedFiles('config', task.configs ?? [], facts.contents),
       networks: task.networks.map(one => attachmentOf(one, facts)),
-      force: before?.task.force ?? 0,
+      force: Math.max(task.force ?? 0, before?.task.force ?? 0),
     },
   }, before, facts)
 }

@@ -25,13 +25,16 @@ import { dryRun } from './dry-run.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
-import { changeService, planService, restoreService, type PlanFacts, type ServiceImage } from './plan.ts'
+import {
+  changeService, type ForcibleInput, planService, restoreService, type PlanFacts, type ServiceImage,
+} from './plan.ts'
 import { lackOfRoom } from './room.ts'
 import {
   awayNodes, awayTasks, type NamedService, namedServices, serviceTaskViews, serviceView,
 } from './show.ts'
 import { checkLength } from './size.ts'
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
+import { listTasks, type ListedTask } from './task-list.ts'
 import { unusedHealth } from './unused-health.ts'
 import type {
   ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
@@ -86,8 +89,13 @@ export class Services {
       ? { ...task, flows: this.#parts.flowsTo(taskName(service.name, task.slot, task.id)) } : task)
   }
 
+  /** The tasks of these services, or of all. @throws NotFoundError */
+  listTasks(services?: readonly string[]): ListedTask[] {
+    return listTasks(this.#needed().records, services)
+  }
+
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
-  async create(input: ServiceInput, known?: PinnedImage): Promise<ServiceChanged> {
+  async create(input: ForcibleInput, known?: PinnedImage): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
     const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name)))
     this.#managing('create services').checkDisk()
@@ -124,8 +132,9 @@ export class Services {
   }
 
   /** All of it is as `input` says from now on, but for name and mode, which it keeps. */
-  replace(which: string, input: ServiceInput, version?: number, known?: PinnedImage): Promise<ServiceChanged> {
+  replace(which: string, input: ForcibleInput, version?: number, known?: PinnedImage): Promise<ServiceChanged> {
     return this.#change(which, { version, image: input.image, known, isCommandNew: true,
+      isForced: input.force !== undefined && input.force > this.#find(which).spec.task.force,
       planned: ({ name, spec }, image, facts) => planService(name, { ...input, image }, facts, spec) })
   }
 

@@ -58,11 +58,14 @@ function lostChangeOf(records: ClusterRecords, { createdAt, id }: NamedService):
   return { lostChange: { at: moment(at), fields, node, version, winner } }
 }
 
-/** Its tasks by slot, the newest of each first; a slot without a task waits. */
+/**
+ * Its tasks by slot, the newest of each first; a slot without a task waits.
+ * @param allPlans to share one result of clusterPlans() among many services
+ */
 export function serviceTaskViews(records: ClusterRecords, service: NamedService,
-): ServiceTaskView[] {
+  allPlans = () => clusterPlans(records)): ServiceTaskView[] {
   const nodes = nodeFacts(records)
-  const plans = plansOf(records, service)
+  const plans = plansOf(records, service, allPlans)
   // Of slots that are not wanted any more a row says where they were: nobody needs to see that.
   const unwanted = new Set(plans.filter(plan => !plan.isWanted).map(plan => plan.slot))
   const shown = tasksOf(records, service.id)
@@ -75,12 +78,19 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService,
 }
 
 /** What all nodes find out from the rows as they are now. Other services matter only to a slot that needs a node. */
-function plansOf(records: ClusterRecords, { id }: NamedService): readonly SlotPlan[] {
+function plansOf(records: ClusterRecords, { id }: NamedService, allPlans: () => Plans): readonly SlotPlan[] {
   const { rollouts, services } = records.facts
   const nodes = nodeFacts(records)
   const alone = decide({ nodes, rollouts, services: [services.get(id)!], tasks: tasksOf(records, id) }).get(id)!
-  return !alone.some(plan => plan.isVacant && plan.delayMs !== null) ? alone
-    : decide({ nodes, rollouts, services: [...services.values()], tasks: taskFacts(records) }).get(id)!
+  return !alone.some(plan => plan.isVacant && plan.delayMs !== null) ? alone : allPlans().get(id)!
+}
+
+/** By service id. */
+export type Plans = ReturnType<typeof decide>
+
+export function clusterPlans(records: ClusterRecords): Plans {
+  const { rollouts, services } = records.facts
+  return decide({ nodes: nodeFacts(records), rollouts, services: [...services.values()], tasks: taskFacts(records) })
 }
 
 /** Nodes that are down and have tasks of the service that would have to change. */

@@ -1,0 +1,70 @@
+// The tasks of services as the Docker Engine API shows them.
+import { createHash } from 'node:crypto'
+import { present } from '../../base/present.ts'
+import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
+import type { ServiceSpec } from '../client.ts'
+import type { Access } from './route.ts'
+import { dockerPort, dockerSpec, INGRESS_ID, withoutEmpty } from './service-view.ts'
+
+const MESSAGES: Partial<Record<ListedTask['state'], string>> = {
+  pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
+  complete: 'finished', failed: 'started', rejected: 'preparing',
+}
+
+/** A slot that waits for a node has no task yet. Clients need an ID for it, which stays the same while it waits. */
+export function taskId({ generation, id, service, slot }: ListedTask): string {
+  if (id !== '') return id
+  const digest = createHash('sha256').update(`pending ${service} ${slot} ${generation}`).digest('hex')
+  return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
+}
+
+/** Null for the task of a global service, whose slot is the ID of its node. */
+function slotNumber({ slot }: ListedTask): number | null {
+  return /^\d{1,9}$/.test(slot) ? Number(slot) : null
+}
+
+export function nodeId(task: ListedTask): string | null {
+  return task.node?.id ?? (slotNumber(task) === null ? task.slot : null)
+}
+
+/** Proxies must not send new requests to a task that is draining. */
+export function desiredState({ desired, state }: ListedTask): string {
+  return state === 'draining' ? 'shutdown' : desired
+}
+
+export function dockerTasks(tasks: readonly ListedTask[], access: Access): object[] {
+  const templates = new Map<ServiceSpec, unknown>()
+  return tasks.map(task => {
+    const { attachments, container, createdAt, error, exitCode, ports, spec, stateAt } = task
+    if (!templates.has(spec)) templates.set(spec, dockerSpec(spec, { access })['TaskTemplate'])
+    const state = task.state === 'draining' ? 'running' : task.state
+    return present({
+      ID: taskId(task),
+      // Tasks have no version. This number also grows with each change of state.
+      Version: { Index: Date.parse(stateAt) },
+      CreatedAt: createdAt, UpdatedAt: stateAt, Labels: {}, Spec: templates.get(spec),
+      ServiceID: task.service, Slot: slotNumber(task), NodeID: nodeId(task),
+      Status: present({
+        Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: error || null,
+        ContainerStatus: container === null ? null : { ContainerID: container, ExitCode: exitCode ?? 0 },
+        PortStatus: withoutEmpty({ Ports: ports.map(dockerPort) }),
+      }),
+      DesiredState: desiredState(task),
+      ...withoutEmpty({ NetworksAttachments: attachments.map(dockerAttachment) }),
+    })
+  })
+}
+
+function dockerAttachment({ address, network }: ListedTask['attachments'][number]): object {
+  const { attachable, createdAt, gateway, id, internal, labels, name, subnet } = network
+  return {
+    Network: {
+      ID: id, CreatedAt: createdAt, UpdatedAt: createdAt,
+      Spec: { Name: name, Labels: labels, DriverConfiguration: { Name: 'overlay' }, Scope: 'swarm',
+        ...withoutEmpty({ Attachable: attachable, Ingress: id === INGRESS_ID, Internal: internal }) },
+      DriverState: { Name: 'overlay' },
+      IPAMOptions: { Driver: { Name: 'default' }, Configs: [{ Subnet: subnet, Gateway: gateway }] },
+    },
+    Addresses: [address],
+  }
+}

@@ -1,0 +1,44 @@
+// The routes of the Docker Engine API for the tasks of services, on all nodes.
+import { findNamed } from '../../base/ids.ts'
+import { taskName } from '../../cluster/services/rows.ts'
+import type { Control } from '../../daemon/control.ts'
+import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
+import { type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import type { Context, Route } from './route.ts'
+import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
+
+const nameOf = (task: ListedTask): string => taskName(task.spec.name, task.slot, taskId(task))
+
+const FILTERS: FilterTests<ListedTask> = {
+  'desired-state': (task, value) => desiredState(task) === value.toLowerCase(),
+  'id': (task, value) => taskId(task).startsWith(value),
+  // As in Docker, these are the labels of the service: `docker stack ps` relies on it.
+  'label': ({ spec }, value) => hasLabel(spec.labels, value),
+  'name': (task, value) => nameOf(task).startsWith(value),
+  'node': (task, id) => nodeId(task) === id,
+  'runtime': (_, value) => value === 'container',
+  // Only the tasks of these services are listed in the first place.
+  'service': () => true,
+  '_up-to-date': ({ isUpToDate }) => isUpToDate,
+}
+
+export const TASK_ROUTES: readonly Route[] = [
+  { method: 'GET', path: '/tasks', reads: true, summary: 'List tasks', manager: 'list tasks', handle: list },
+  { method: 'GET', path: '/tasks/:id', reads: true, summary: 'Inspect a task', manager: 'inspect tasks',
+    handle: ({ access, control, params }) => dockerTasks([findTask(control, params['id']!)], access)[0] },
+]
+
+function list({ access, control, query }: Context): object[] {
+  const filters = new Map(parseFilters(query, Object.keys(FILTERS)))
+  if (filters.has('node')) {
+    filters.set('node', filters.get('node')!.map(which => control.cluster.node(which).id))
+  }
+  const tasks = control.services.listTasks(filters.get('service')).filter(task => matches(task, filters, FILTERS))
+  return dockerTasks(tasks, access)
+}
+
+/** By ID, ID prefix or full name. @throws NotFoundError */
+export function findTask(control: Control, which: string): ListedTask {
+  const named = control.services.listTasks().map(task => ({ id: taskId(task), name: nameOf(task), task }))
+  return findNamed('task', named, which).task
+}

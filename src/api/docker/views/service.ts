@@ -1,0 +1,148 @@
+// A service in Docker's names and nesting, with tapmesh's own fields: the JSON of `tapmesh service inspect`.
+// ../service-view.ts derives the responses of the Docker Engine API from it.
+import { present } from '../../../base/present.ts'
+import { givenHealth } from '../../../cluster/services/given-health.ts'
+import { withDigest } from '../../../cluster/services/image-names.ts'
+import { optionsOf, taskOptions } from '../../../cluster/services/task-options.ts'
+import type { ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy } from '../../client.ts'
+
+export const NS_PER_MS = 1_000_000
+
+/** Docker's names and nesting. Image is the program; Args is what follows it. */
+export function serviceInspection(service: ServiceView) {
+  const { id, version, createdAt, updatedAt, spec, previous, vips, update, lostChange: lost } = service
+  return {
+    ID: id,
+    Version: { Index: version },
+    CreatedAt: createdAt,
+    UpdatedAt: updatedAt,
+    Spec: specInspection(spec),
+    ...previous === null ? {} : { PreviousSpec: specInspection(previous) },
+    Endpoint: {
+      Spec: endpointInspection(spec),
+      Ports: spec.ports.map(portInspection),
+      VirtualIPs: vips.map(({ network, address }) => ({ NetworkID: network, Addr: address })),
+    },
+    ...update === null ? {} : { UpdateStatus: {
+      State: update.state, StartedAt: update.startedAt, CompletedAt: update.finishedAt,
+      Message: update.message,
+    } },
+    ...lost === undefined ? {} : { LostChange: {
+      Version: lost.version, UpdatedAt: lost.at, Node: lost.node, ReplacedBy: lost.winner, Fields: lost.fields,
+    } },
+    ServiceStatus: { RunningTasks: service.running, DesiredTasks: service.wanted,
+      CompletedTasks: service.completed },
+  }
+}
+
+export function specInspection(spec: ServiceSpec) {
+  const { name, labels, mode, replicas, task } = spec
+  return {
+    Name: name,
+    Labels: labels,
+    TaskTemplate: {
+      ContainerSpec: containerInspection(spec),
+      Resources: resourcesInspection(spec.resources),
+      RestartPolicy: { Condition: task.restart.condition,
+        Delay: task.restart.delayMs * NS_PER_MS, MaxAttempts: task.restart.maxAttempts ?? 0,
+        ...task.restartWindowMs && { Window: task.restartWindowMs * NS_PER_MS } },
+      Placement: present({ Constraints: task.constraints, MaxReplicas: task.maxReplicasPerNode,
+        Preferences: task.placementPrefs
+          ?.map(one => ({ Spread: { SpreadDescriptor: one.slice('spread='.length) } })) }),
+      Networks: task.networks.map(({ id, aliases }) => ({ Target: id, Aliases: aliases })),
+      ForceUpdate: task.force,
+      Runtime: task.runtime,
+    },
+    Mode: mode === 'global' ? { Global: {} } : { Replicated: { Replicas: replicas } },
+    UpdateConfig: policyInspection(spec.update),
+    RollbackConfig: policyInspection(spec.rollback),
+    EndpointSpec: endpointInspection(spec),
+  }
+}
+
+function containerInspection(spec: ServiceSpec) {
+  const { configs, health, image, mounts, readOnly, resources, secrets, task, tty } = spec
+  return present({
+    Image: wholeImage(spec), Command: image?.entrypoint, Args: task.command.slice(1), Env: task.env,
+    Dir: task.workdir ?? '', User: task.user ?? '', Hostname: task.hostname ?? '',
+    StopGracePeriod: task.stopGraceMs * NS_PER_MS, Rootfs: task.rootfs ?? '', TTY: tty,
+    Healthcheck: health === undefined ? image?.noHealthcheck && { Test: ['NONE'] } : healthInspection(health),
+    Ulimits: resources?.ulimits?.map(({ name, soft, hard }) => ({ Name: name, Soft: soft, Hard: hard })),
+    Secrets: secrets?.map(file => fileInspection('Secret', file)),
+    Configs: configs?.map(file => fileInspection('Config', file)),
+    Mounts: mounts?.map(mountInspection), ReadOnly: readOnly,
+    ...optionsInspection(task),
+  })
+}
+
+/** Docker's name of most options is the capitalized name of the field. */
+export function optionsInspection(task: ServiceSpec['task']): Record<string, unknown> {
+  const { capAdd, capDrop, containerLabels, dns, dnsSearch, hosts, ...others } = optionsOf(taskOptions, task)
+  return present({
+    ...Object.fromEntries(Object.entries(others)
+      .map(([name, value]) => [name[0]!.toUpperCase() + name.slice(1), value])),
+    CapabilityAdd: capAdd, CapabilityDrop: capDrop, Labels: containerLabels,
+    Hosts: hosts?.map(entry => entry.replace(/^(.*?):(.*)$/, '$2 $1')),
+    DNSConfig: (dns ?? dnsSearch) && present({ Nameservers: dns, Search: dnsSearch }),
+  })
+}
+
+/** Docker's shows the digest, too. */
+export function wholeImage({ image, task }: ServiceSpec): string {
+  const name = task.command[0] ?? ''
+  return image === undefined ? name : withDigest(name, image)
+}
+
+/** What is not limited is left out, as Docker does it. */
+function resourcesInspection(resources: ServiceSpec['resources'] = {}) {
+  const { limitMemoryOctets, limitNanoCpus, limitPids, reserveMemoryOctets, reserveNanoCpus } = resources
+  return { Limits: present({ NanoCPUs: limitNanoCpus, MemoryBytes: limitMemoryOctets, Pids: limitPids }),
+    Reservations: present({ NanoCPUs: reserveNanoCpus, MemoryBytes: reserveMemoryOctets }) }
+}
+
+/** A port stands in the place of the command: Docker has no such check. */
+function healthInspection(health: NonNullable<ServiceSpec['health']>) {
+  const { command, tcpPort, intervalMs, timeoutMs, retries, startPeriodMs } = givenHealth(health)
+  const ns = (ms: number | undefined): number | undefined => ms === undefined ? undefined : ms * NS_PER_MS
+  const test = tcpPort == null ? command && ['CMD', ...command] : ['TCP', String(tcpPort)]
+  return present({
+    Test: test, Interval: ns(intervalMs), Timeout: ns(timeoutMs), Retries: retries, StartPeriod: ns(startPeriodMs),
+  })
+}
+
+function fileInspection(kind: 'Secret' | 'Config', file: ContentFile) {
+  const { name, uid = 0, gid = 0, mode = 0o444 } = file
+  return { File: { Name: placeOf(kind, file), UID: String(uid), GID: String(gid), Mode: mode }, [`${kind}Name`]: name }
+}
+
+function endpointInspection({ endpointMode, ports, scheduler, weights }: ServiceSpec) {
+  return { Mode: endpointMode, Ports: ports.map(portInspection), Scheduler: scheduler,
+    Weights: weights }
+}
+
+function portInspection({ protocol, target, published, mode, source, hostIp }: PublishedPort) {
+  return { Protocol: protocol, TargetPort: target, PublishedPort: published, PublishMode: mode,
+    Source: source, ...hostIp === undefined ? {} : { HostIp: hostIp } }
+}
+
+function mountInspection({ type, source, target, readOnly, propagation, noCopy, labels, sizeOctets, mode }: MountInput) {
+  return {
+    Type: type, ...source === undefined ? {} : { Source: source }, Target: target,
+    ...readOnly === true ? { ReadOnly: true } : {},
+    ...propagation === undefined ? {} : { BindOptions: { Propagation: propagation } },
+    ...noCopy === undefined && labels === undefined ? {} : { VolumeOptions: { NoCopy: noCopy, Labels: labels } },
+    ...sizeOctets === undefined && mode === undefined ? {} : { TmpfsOptions: { SizeBytes: sizeOctets, Mode: mode } },
+  }
+}
+
+function policyInspection(policy: UpdatePolicy): Record<string, unknown> {
+  return {
+    Parallelism: policy.parallelism, Delay: policy.delayMs * NS_PER_MS,
+    FailureAction: policy.failureAction, Monitor: policy.monitorMs * NS_PER_MS,
+    MaxFailureRatio: policy.maxFailureRatio ?? 0, Order: policy.order,
+  }
+}
+
+export function placeOf(kind: 'Secret' | 'Config', { name, target }: ContentFile): string {
+  return target ?? (kind === 'Secret' ? name : `/${name}`)
+}

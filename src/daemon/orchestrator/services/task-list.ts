@@ -1,0 +1,52 @@
+// The tasks of many services at once, each with the spec that it was started with.
+import { findNamed } from '../../../base/ids.ts'
+import { existingRow } from '../../../cluster/services/removals.ts'
+import { previousKey, serviceIdOf } from '../../../cluster/services/rows.ts'
+import { shownSpec } from '../../../cluster/services/service-codec.ts'
+import { isCurrent } from '../../../cluster/services/templates.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import type { NetworkRow } from '../../store/records/shapes.ts'
+import { clusterPlans, type NamedService, namedServices, type Plans, serviceTaskViews } from './show.ts'
+import type { ServiceSpec, ServiceTaskView } from './views.ts'
+
+export type ListedTask = ServiceTaskView & Readonly<{
+  /** Whether it has the current task template of its service. */
+  isUpToDate: boolean
+  /** Only the current and the previous spec are stored: an older task has the current one. Tasks share these objects. */
+  spec: ServiceSpec
+  /** `addresses`, each with its network. */
+  attachments: readonly Readonly<{ network: NetworkRow & { id: string }; address: string }>[]
+}>
+
+/** @param names of services, or their IDs or ID prefixes; default: all @throws NotFoundError */
+export function listTasks(records: ClusterRecords, names?: readonly string[]): ListedTask[] {
+  const services = names === undefined ? namedServices(records)
+    : [...new Map(names.map(name => findService(records, name)).map(one => [one.id, one])).values()]
+  let plans: Plans | undefined
+  return services.flatMap(service => {
+    const facts = new Map([...records.facts.tasksOf(service.id).values()].map(task => [task.id, task]))
+    const previous = records.services.get(previousKey(service.id))
+    const spec = shownSpec(service.spec)
+    const previousSpec = previous && shownSpec(previous.spec)
+    const networks = service.spec.task.networks.flatMap(({ id }) => {
+      const row = records.networks.get(id)
+      return row === undefined ? [] : [{ ...row, id }]
+    })
+    return serviceTaskViews(records, service, () => plans ??= clusterPlans(records)).map(task => {
+      const fact = facts.get(task.id)
+      const isUpToDate = fact === undefined || isCurrent(fact, service)
+      return { ...task, isUpToDate, spec: !isUpToDate && previous && isCurrent(fact, previous) ? previousSpec! : spec,
+        attachments: task.addresses.map(({ address, network }) =>
+          ({ address, network: networks.find(({ name }) => name === network)! })) }
+    })
+  })
+}
+
+/** Proxies ask for the tasks of each service in turn, so a name or a whole ID must not need a search. */
+function findService(records: ClusterRecords, which: string): NamedService {
+  for (const id of which.includes('/') ? [] : [serviceIdOf(which), which]) {
+    const row = existingRow(records.services, id)
+    if (row !== undefined) return { ...row, id, name: row.spec.name }
+  }
+  return findNamed('service', namedServices(records), which)
+}
