@@ -127,7 +127,7 @@ export const configSchema = z.strictObject({
     sourcePorts: z.literal(SOURCE_PORTS, `not one of ${SOURCE_PORTS.join(', ')}`).optional()
       .meta({ defaultText: `${SOURCE_PORTS_PER_WORKER} per packet worker, rounded up, at most ${SENDERS_MAX}` })
       .describe('Number of outer UDP source ports, which let routers spread flows over paths (ECMP). '
-        + 'Must be at least `plane.workers`.'),
+        + 'More ports shorten UDP GSO batches. Must be at least `plane.workers`.'),
   }),
   mesh: section({
     advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
@@ -157,7 +157,8 @@ export const configSchema = z.strictObject({
     remoteChecksum: yesNo.default(false).describe('Use remote checksum offload between nodes that both enable it. '
       + 'tcpdump on the underlay then reports inner checksums as incorrect.'),
     workers: z.int().min(1).max(WORKERS_MAX).default(1)
-      .describe('Number of packet workers: threads that forward frames. Each flow is handled by one of them.'),
+      .describe('Number of packet workers: threads that forward frames. Each uses at most one CPU. A flow stays on '
+        + 'one worker to keep its order, so more help only with many flows and spare CPUs.'),
     multiQueue: yesNo.default(true)
       .describe("Let all packet workers share each task's TAP device. With `false`, one worker reads each device."),
     flows: z.int().min(1024).max(FLOWS_MAX).default(FLOWS_DEFAULT)
@@ -166,7 +167,8 @@ export const configSchema = z.strictObject({
       .meta({ defaultText: `\`${MULTI_CPU_SPIN_MICROS}\`, or \`0\` with one CPU` })
       .describe('Microseconds that an idle packet worker busy-polls before it sleeps.'),
     nice: z.int().min(-20).max(19).default(NICE)
-      .describe('Nice value of the packet workers. A negative value needs `CAP_SYS_NICE`.'),
+      .describe('Nice value of the packet workers. A negative value, which needs `CAP_SYS_NICE`, lets them preempt '
+        + 'applications as kernel forwarding does. From about -10, a flood starves the tasks that receive it.'),
     flowCache: yesNo.default(true)
       .describe('Reuse forwarding decisions for frames that arrive singly, which lowers latency.'),
     coalesceAcks,
