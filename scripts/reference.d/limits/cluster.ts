@@ -8,6 +8,7 @@ import { REACH_TIMEOUT_MS } from '../../../src/cluster/identity/reach.ts'
 import { BLOCKS_MAX } from '../../../src/cluster/leases/share.ts'
 import { LOCAL_PATHS_MAX } from '../../../src/cluster/mesh/local-paths.ts'
 import { HELD_OCTETS_MAX, HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX } from '../../../src/cluster/mesh/transport.ts'
+import { POOL_RANGES_MAX, SUBNET_SIZE_MAX } from '../../../src/cluster/networks/subnet-pool.ts'
 import { SUBNETS_TOLD_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { TUNNELS_MAX } from '../../../src/cluster/path-probing/tunnel-probe.ts'
 import { MEMBERS_MAX } from '../../../src/cluster/swim/members.ts'
@@ -18,6 +19,7 @@ import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/t
 import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
 import { NAME_WAIT_MS } from '../../../src/daemon/orchestrator/membership/join.ts'
 import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
+import { CLUSTER_LABELS_BYTES_MAX } from '../../../src/daemon/orchestrator/membership/settings.ts'
 import { WATCH_BEHIND_MAX } from '../../../src/daemon/orchestrator/membership/watch.ts'
 import { STREAM_OCTETS_MAX } from '../../../src/wire/memberlist/stream-decoder.ts'
 import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
@@ -41,6 +43,8 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Wait for an address', duration(REQUEST_WAIT_MS), 'Error that names the allocating node.'],
   ['Blocks into which a subnet is divided while a manager is unreachable', count(BLOCKS_MAX),
     'Error when a manager has used up its own blocks.'],
+  ['Default address pool', `${count(POOL_RANGES_MAX)} ranges; subnets of at least /${SUBNET_SIZE_MAX}`, ERROR],
+  ['Labels of the cluster', bytes(CLUSTER_LABELS_BYTES_MAX), ERROR],
   ['Host subnets that a node reports to the cluster', `the ${count(SUBNETS_TOLD_MAX)} widest`, OMITTED],
   ['Concurrent gossip connections', count(STREAMS_MAX),
     'The source address with the most loses one, or the new one is closed; counters '

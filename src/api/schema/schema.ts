@@ -211,6 +211,8 @@ const addresses = {
 export const clusterInit = z.strictObject({
   ...addresses,
   name: name.optional().describe('Cluster name'),
+  addressPool: z.array(text).optional().describe('Ranges from which networks get their subnets; default: 10.0.0.0/8'),
+  subnetSize: z.int().optional().describe('Prefix length of those subnets; default: 24'),
   insecure: z.boolean().default(false).describe('Leave gossip unencrypted, for debugging'),
 })
 export type ClusterInit = z.input<typeof clusterInit>

@@ -6,10 +6,12 @@ import { fromUint32, parseAddress, parsePrefix, toUint32 } from '../../../base/i
 import { hasLabel } from '../../../base/labels.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
+import { chooseFromPool } from '../../../cluster/networks/subnet-pool.ts'
 import {
   checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
   takenByNetwork, VNI_INGRESS,
 } from '../../../cluster/networks/subnets.ts'
+import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { can } from '../../../cluster/services/capabilities.ts'
 import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
@@ -223,9 +225,10 @@ export class Networks {
       checkVni(spec.vni, state.networks.list().map(({ vni, name }) => ({ vni, network: name })))
     }
     if (spec.subnet !== undefined) checkSubnet(spec.subnet, taken)
-    const choice = spec.subnet === undefined
-      ? isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
-      : { subnet: parsePrefix(spec.subnet).toString(), skipped: [] }
+    const pool = cluster?.records.settings.get(KEY_SETTINGS)?.pool
+    const choice = spec.subnet !== undefined ? { subnet: parsePrefix(spec.subnet).toString(), skipped: [] }
+      : pool !== undefined ? chooseFromPool(pool, taken, derived ? spec.name : undefined)
+      : isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
     return {
       id: cluster === null ? makeObjectId() : networkIdOf(spec.name),
       name: spec.name,

@@ -11,6 +11,7 @@ import { isThere } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
+import { subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import { Exclusive } from '../../common/exclusive.ts'
 import { notInCluster } from '../../store/records/link.ts'
@@ -33,7 +34,8 @@ import { nodeViews, specVersionOf } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
 import type {
   ClusterChangeView, ClusterView, InitSpec, JoinedView, JoinSpec, NodeChange,
-  NodeRole, NodeView, PeerView, PingView, TableRowView, TableView, TokenView, TriedDatagrams,
+  NodeRole, NodeView, PeerView, PingView, SettingsChange, SettingsView, TableRowView, TableView, TokenView,
+  TriedDatagrams,
 } from './views.ts'
 import { Watchers } from './watch.ts'
 
@@ -150,11 +152,15 @@ export class Cluster {
       this.#checkAlone()
       const { clock, config } = this.#host
       const { createCluster } = await import('../../../cluster/identity/identity.ts')
+      const { checkLabels, writeFirstSettings } = await import('./settings.ts')
+      const pool = subnetPoolOf(spec.addressPool, spec.subnetSize)
+      checkLabels(spec.labels)
       const { goBack, notices, own } = await chooseAddresses(this.#host, spec, null)
       const life = await this.#becomeOr(goBack, async () => this.#become(await createCluster({
         clusterName: spec.name ?? CLUSTER_NAME, insecure: spec.insecure,
         nodeName: config.node.name, address: own.mesh.advertised,
       }, clock.wallMs())))
+      writeFirstSettings(life, spec.labels ?? {}, pool, clock.wallMs())
       return { cluster: clusterView(life), worker: life.trust.token('worker'), ...noticesField(notices) }
     })
   }
@@ -194,6 +200,20 @@ export class Cluster {
   /** @param what completes "only managers can …" @throws NotManagerError */
   checkManager(what: string): void {
     this.#needed().checkManager(what)
+  }
+
+  settings(): SettingsView {
+    return this.#needed().settings()
+  }
+
+  /** @throws ConflictError on a worker, or for a stale version */
+  updateSettings(change: SettingsChange): void {
+    this.#needed().updateSettings(change)
+  }
+
+  /** The UDP port of VXLAN. */
+  get dataPathPort(): number {
+    return this.#host.config.underlay.port
   }
 
   /** @throws ConflictError on a worker */

@@ -4,6 +4,7 @@ import { digestOf } from '../../../cluster/identity/certificates.ts'
 import { noticeOf } from '../../../cluster/identity/keyring.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
+import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import type { ClusterLife } from './life.ts'
 import { isPresent } from './show.ts'
 import { tunnelSentence } from './tunnel-words.ts'
@@ -15,6 +16,7 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { address, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
+  const pool = life.records.settings.get(KEY_SETTINGS)?.pool
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
@@ -24,6 +26,7 @@ export function clusterView(life: ClusterLife): ClusterView {
     keys: cluster.insecure ? null : {
       generation: noticeOf(ring).lamport, rotatedAt: new Date(ring.rotatedAtMs).toISOString(),
     },
+    ...pool !== undefined && { addressPool: pool },
     certificate: {
       expiresAt: new Date(notAfterMs).toISOString(),
       fingerprint: Buffer.from(digestOf(certificate.octets)).toString('hex'),

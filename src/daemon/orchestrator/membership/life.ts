@@ -29,7 +29,9 @@ import type { ClusterHost } from './host.ts'
 import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
+import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
+import type { SettingsChange, SettingsView } from './views.ts'
 
 type RowAddresses = Pick<NodeRow, 'address' | 'localAddress' | 'meshAddress' | 'localMeshAddress'>
 
@@ -238,6 +240,14 @@ export class ClusterLife implements ClusterLink {
       .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
     throw new NotManagerError(`this node is a worker, and only managers can ${what}; `
       + `run this command on a manager${managers.length > 0 ? `: ${managers.join(', ')}` : ''}`)
+  }
+
+  settings(): SettingsView {
+    return settingsView(this)
+  }
+
+  updateSettings(change: SettingsChange): void {
+    updateSettings(this, change, this.#host.clock.wallMs())
   }
 
   checkDisk(): void {

@@ -6,6 +6,7 @@ import { type Candidate, JoinAuthority, type Objection } from '../../../cluster/
 import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
+import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { LARGE_ROWS_SUFFIX } from './join.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { checkReach } from './reach-check.ts'
@@ -63,11 +64,14 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
  * No two live nodes have one name, or one advertised address. A removed node holds neither, although the mesh lists it
  * as alive until failure detection ends.
  */
-function objectionTo(candidate: Candidate, { address: own, health, node }: TrustParts['cluster'],
+function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   { certificate }: Identity): Objection | null {
-  if (!candidate.isRenewal && node.tables.hasLargeRows && !candidate.version.includes(LARGE_ROWS_SUFFIX)) {
-    return { reason: 'not-admitted', retryAfterMs: null, text: `${candidate.nodeName} runs an older release that `
-      + 'cannot read the services over 4 KiB in this cluster; upgrade it, then join again' }
+  const { address: own, health } = cluster
+  const isOld = !candidate.isRenewal && !candidate.version.includes(LARGE_ROWS_SUFFIX)
+  const lack = isOld ? lackOfOldRelease(candidate, cluster) : null
+  if (lack !== null) {
+    return { reason: 'not-admitted', retryAfterMs: null,
+      text: `${candidate.nodeName} runs an older release that cannot ${lack}; upgrade it, then join again` }
   }
   const here = health.members().filter(isPresent).map(({ address, id, name }) => ({ id, name, address: address.host }))
   here.push({ id: certificate.nodeId, name: certificate.nodeName, address: own.host })
@@ -81,6 +85,15 @@ function objectionTo(candidate: Candidate, { address: own, health, node }: Trust
       return { reason: 'not-admitted', retryAfterMs: NAME_RETRY_MS,
         text: `the address ${address} is already in use by live node ${name}` }
     }
+  }
+  return null
+}
+
+/** What a node of release 3c06d54 would get wrong in this cluster. */
+function lackOfOldRelease({ role }: Candidate, { node, records }: TrustParts['cluster']): string | null {
+  if (node.tables.hasLargeRows) return 'read the services over 4 KiB in this cluster'
+  if (role === 'manager' && records.settings.get(KEY_SETTINGS)?.pool !== undefined) {
+    return 'use the default address pool of this cluster'
   }
   return null
 }

@@ -2,6 +2,7 @@
 import type { ReachCaller } from '../../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
 import type { ClusterNode } from './node.ts'
 import type { OwnIdentity } from './own-identity.ts'
@@ -15,6 +16,7 @@ export interface ClusterAccess {
   /** The advertised gossip address of this node, and the one that it binds. */
   readonly address: MeshAddress
   readonly localAddress: MeshAddress
+  readonly records: ClusterRecords
   readonly isCaughtUp: boolean
   readonly health: Pick<PeerHealth, 'members'>
   readonly rpc: RpcClient

@@ -1,6 +1,7 @@
 // What the daemon shows of its cluster, and what it can be asked to do with it. As in views.ts,
 // nothing here is a live object.
 import { z } from 'zod'
+import type { SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { peerSealingShape } from '../../store/records/views.ts'
 import { count, counters, labels, time } from '../../common/view-parts.ts'
 
@@ -20,6 +21,8 @@ export const clusterShape = z.strictObject({
   members: count.describe('Number of live nodes, including this one'),
   keys: z.strictObject({ generation: count, rotatedAt: time }).nullable()
     .describe('Key ring generation and time of the last rotation; null in an insecure cluster'),
+  addressPool: z.strictObject({ ranges: z.array(z.string()), subnetSize: count }).optional()
+    .describe('Ranges and prefix length for the subnets of new networks; absent for the default'),
   certificate: z.strictObject({ expiresAt: time, fingerprint: z.string() }),
   tunnelFaults: z.array(z.string()).optional()
     .describe('Tunnel connectivity problems with other nodes, and their fixes; absent if there are none'),
@@ -172,7 +175,24 @@ export type AddressSpec = Partial<Record<'advertise' | 'listen' | 'dataPath', st
 export type InitSpec = AddressSpec & {
   name?: string | undefined
   insecure: boolean
+  labels?: Record<string, string> | undefined
+  addressPool?: string[] | undefined
+  subnetSize?: number | undefined
 }
+export type SettingsView = Readonly<{
+  id: string; name: string; version: number; createdAt: string; updatedAt: string
+  labels: Record<string, string>
+  pool: SubnetPool
+  /** The CA certificate, as PEM. */
+  authority: string
+  certificateLifeMs: number
+  /** Exited tasks kept per slot. */
+  taskHistory: number
+}>
+/** It is refused unless the settings have this `version`. Without `labels`, they stay. */
+export type SettingsChange = Readonly<{
+  version: number; labels?: Record<string, string> | undefined; rotateTokens: readonly NodeRole[]
+}>
 export type JoinSpec = AddressSpec & { token: string; seeds: string[] }
 
 /** Datagrams of one length, with their VXLAN header; 0: as short as they can be. */

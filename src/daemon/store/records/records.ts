@@ -17,6 +17,7 @@ import {
 import { serviceRow } from '../../../cluster/services/service-codec.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
+import { KEY_SETTINGS, type SettingsRow, settingsRow } from './cluster-rows.ts'
 import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
@@ -70,6 +71,8 @@ export class ClusterRecords {
   readonly rollouts = new WatchedMap<Known<RolloutRow>>()
   /** By lostKey(). */
   readonly lostChanges = new WatchedMap<Known<LostRow>>()
+  /** Has only KEY_SETTINGS. */
+  readonly settings = new WatchedMap<Known<SettingsRow>>()
   /** By node id. */
   readonly nodeSpecs = new WatchedMap<Known<NodeSpecRow>>()
   /** By leaseKey(). */
@@ -124,7 +127,9 @@ export class ClusterRecords {
       case TABLE_LEASE: return this.#put(this.leases, row.key, row, leaseRow)
       case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
       case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
-      case TABLE_CLUSTER: return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
+      case TABLE_CLUSTER:
+        if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)
+        return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
       default: {
         const kind = CONTENT_KINDS.find(one => one === row.table)
         return kind !== undefined && this.#put(this.contents[kind], row.key, row, contentRow)

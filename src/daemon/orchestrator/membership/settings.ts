@@ -1,0 +1,56 @@
+// The settings of the whole cluster, which managers write.
+import { ConflictError, UsageError } from '../../../base/errors.ts'
+import { BACKDATE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
+import { formatPem } from '../../../cluster/identity/certificates.ts'
+import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
+import { HISTORY_TASKS } from '../../../cluster/services/restarts.ts'
+import { KEY_SETTINGS, type SettingsRow } from '../../store/records/cluster-rows.ts'
+import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import type { ClusterLife } from './life.ts'
+import type { SettingsChange, SettingsView } from './views.ts'
+
+/** As JSON. The rest of the row is left for the address pool. */
+export const CLUSTER_LABELS_BYTES_MAX = 3072
+
+/** @throws UsageError */
+export function checkLabels(labels: Record<string, string> = {}): void {
+  const bytes = encodeRow(labels).length
+  if (bytes <= CLUSTER_LABELS_BYTES_MAX) return
+  throw new UsageError(`the labels of the cluster take ${bytes} bytes (maximum ${CLUSTER_LABELS_BYTES_MAX}); shorten them`)
+}
+
+export function settingsView({ identity: { authority, cluster }, records }: ClusterLife): SettingsView {
+  const row = records.settings.get(KEY_SETTINGS)
+  const createdMs = authority.notBeforeMs + BACKDATE_MS
+  return {
+    id: cluster.id, name: cluster.name, version: row?.version ?? 1, labels: row?.labels ?? {},
+    createdAt: new Date(createdMs).toISOString(), updatedAt: new Date(row?.updatedAt ?? createdMs).toISOString(),
+    pool: row?.pool ?? DEFAULT_POOL, authority: formatPem(authority.octets),
+    certificateLifeMs: MEMBER_LIFE_MS, taskHistory: HISTORY_TASKS,
+  }
+}
+
+/** For a new cluster. */
+export function writeFirstSettings(life: ClusterLife, labels: Record<string, string>, pool: SubnetPool | undefined,
+  wallMs: number): void {
+  if (pool !== undefined || Object.keys(labels).length > 0) write(life, { version: 1, updatedAt: wallMs, labels }, pool)
+}
+
+/** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
+export function updateSettings(life: ClusterLife, change: SettingsChange, wallMs: number): void {
+  life.checkManager('update the cluster')
+  life.checkDisk()
+  checkLabels(change.labels)
+  const { labels, version } = settingsView(life)
+  if (change.version !== version) {
+    throw new ConflictError(`update out of sequence: the cluster is at version ${version}, not ${change.version}; `
+      + 'inspect it again and retry', { version })
+  }
+  write(life, { version: version + 1, updatedAt: wallMs, labels: change.labels ?? labels },
+    life.records.settings.get(KEY_SETTINGS)?.pool)
+  for (const role of change.rotateTokens) life.trust.rotateToken(role)
+}
+
+function write(life: ClusterLife, row: SettingsRow, pool: SubnetPool | undefined): void {
+  life.write([{ table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow({ ...row, pool }) }])
+}

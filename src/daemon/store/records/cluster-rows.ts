@@ -1,0 +1,16 @@
+// Rows of TABLE_CLUSTER that release 3c06d54 replicates without reading them.
+import { z } from 'zod'
+import { tryPrefix } from '../../../base/ip.ts'
+
+/** Absent until a setting differs from its default. */
+export const KEY_SETTINGS = 'settings'
+export const settingsRow = z.object({
+  version: z.int().min(1),
+  /** Milliseconds since 1970. */
+  updatedAt: z.number().min(0).max(8.64e15),
+  labels: z.record(z.string(), z.string()),
+  pool: z.object({
+    ranges: z.array(z.string().refine(text => tryPrefix(text) !== null)).min(1), subnetSize: z.int().min(1).max(32),
+  }).optional(),
+})
+export type SettingsRow = z.output<typeof settingsRow>
