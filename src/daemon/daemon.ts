@@ -40,6 +40,7 @@ import { ServiceAgent } from './orchestrator/services/agent.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
 import { Services } from './orchestrator/services/services.ts'
+import { type ServeDocker, serveTaskSockets } from './runtime/tasks/docker-listeners.ts'
 import { LogCutter } from './runtime/tasks/log-cutter.ts'
 import { TaskMounts } from './runtime/tasks/mounts.ts'
 import { Tasks } from './runtime/tasks/tasks.ts'
@@ -56,6 +57,8 @@ export type Daemon = Readonly<{
   control: Control
   /** For drivers of container engines. */
   engines: EngineEndpoints
+  /** Has `serve` answer on the Docker API socket of each running task, until closed. */
+  serveTaskSockets(serve: ServeDocker): Readonly<{ close(): Promise<void> }>
   /** Use what of the new configuration can change while running; the rest is logged. */
   reload(config: Config): void
   /** Rejects when the daemon cannot go on. */
@@ -201,6 +204,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
     }),
     engines,
+    serveTaskSockets: serve => serveTaskSockets(base, serve),
     failed: tunnel.failed,
     alive: () => tunnel.datapath.alive(),
     statusText: () => plane.underlayFault === null ? '' : `waiting for the underlay address: ${plane.underlayFault}`,

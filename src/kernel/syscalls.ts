@@ -161,6 +161,9 @@ const cBind = libc.func('int bind(int, void *, unsigned int)')
 export const bind = (fd: number, address: Uint8Array): number =>
   answer(cBind(fd, address, address.length))
 
+const cListen = libc.func('int listen(int, int)')
+export const listen = (fd: number, backlog: number): number => answer(cListen(fd, backlog))
+
 const cConnect = libc.func('int connect(int, void *, unsigned int)')
 export const connect = (fd: number, address: Uint8Array): number =>
   answer(cConnect(fd, address, address.length))

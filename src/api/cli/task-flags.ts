@@ -110,6 +110,9 @@ export const TASK_FLAGS: readonly Flag[] = [
   { flags: '--tmpfs <directory[:options]>', field: 'mounts', only: NEW, list: each(tmpfsOf), help: 'mount a tmpfs',
     hint: '--tmpfs is only valid for service create; use --mount-add type=tmpfs,target=DIRECTORY or --mount-rm '
       + 'DIRECTORY' },
+  { flags: '--docker-api <access>', field: 'dockerApi',
+    help: "what a bind mount of /var/run/docker.sock provides: tapmesh's Docker API with read-only or full access "
+      + "(root on every node), or host for the socket of the host's Docker engine (default: read-only)" },
   { flags: '--read-only', field: 'readOnly',
     help: 'mount the root filesystem read-only, including /tmp; mounts stay writable' },
   { flags: '--read-only=false', field: 'readOnly', only: ['update'], help: 'make the root filesystem writable' },

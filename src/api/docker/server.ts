@@ -1,5 +1,4 @@
 // Listens for clients of the Docker Engine API. The routes are loaded at the first request.
-import { chmodSync } from 'node:fs'
 import { setMaxListeners } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -13,8 +12,8 @@ const CHECK_INTERVAL_MS = 5_000
 
 export type DockerApiOptions = Served & Readonly<{
   socketPath: string
-  /** Of the socket file. Default: 0660. */
-  mode?: number
+  /** A socket that listens already. `socketPath` is then only its name in the log. */
+  fd?: number
   connectionsMax?: number
 }>
 
@@ -24,8 +23,8 @@ export type DockerApiOptions = Served & Readonly<{
  * @throws ConfigError the path cannot be used
  */
 export async function serveDockerApi(options: DockerApiOptions): Promise<{ close(): Promise<void> }> {
-  const { socketPath, mode, connectionsMax = DOCKER_CONNECTIONS_MAX, control, access, log } = options
-  await refuseIfAnswered(socketPath, async () => `another process is listening on ${socketPath}`)
+  const { socketPath, fd, connectionsMax = DOCKER_CONNECTIONS_MAX, control, access, log } = options
+  if (fd === undefined) await refuseIfAnswered(socketPath, async () => `another process is listening on ${socketPath}`)
   const stopping = new AbortController()
   setMaxListeners(0, stopping.signal)
   const exchange = async (request: IncomingMessage, response: ServerResponse, isUpgrade: boolean): Promise<void> => {
@@ -59,8 +58,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
     socket.on('drain', () => response.emit('drain'))
     void exchange(request, response, true)
   })
-  await listen(server, socketPath, connectionsMax, log)
-  if (mode !== undefined) chmodSync(socketPath, mode)
+  await listen(server, socketPath, connectionsMax, log, fd)
   return {
     close: async () => {
       const closed = close(server, stopping)

@@ -49,7 +49,8 @@ async function start(t: ExecutionContext, name: string) {
     }, `the process of ${task}`)
     return found!
   }
-  return { ...served, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop }
+  return { ...served, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop,
+    serveTaskSockets: daemon.serveTaskSockets }
 }
 
 /** A rotation is refused for a second after the previous one, and after `init`. */

@@ -13,6 +13,7 @@ import type { Daemon } from '../../daemon/daemon.ts'
 import type { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
 import { serveHostSocket } from '../docker/host-socket.ts'
+import { taskServer } from '../docker/task-socket.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
 import { MetricsListener } from './metrics-listener.ts'
 import { checkPluginSocket, startPluginServer } from './plugin-server.ts'
@@ -25,8 +26,9 @@ export const STOP_TIMEOUT_MS = 10_000
 /** Added for a planned restart, which also announces itself and starts the standby. */
 export const RESTART_EXTRA_MS = 25_000
 
-/** Without `engines` it serves no container engine. */
-type Served = Omit<Daemon, 'engines'> & Partial<Pick<Daemon, 'engines'>>
+/** Without these it serves no container engine and no task. */
+type Optional = 'engines' | 'serveTaskSockets'
+type Served = Omit<Daemon, Optional> & Partial<Pick<Daemon, Optional>>
 export type Start = (config: Config, log: Log) => Promise<Served>
 
 /** Prepares the state directory for an older release. @throws if a daemon is running */
@@ -75,6 +77,8 @@ export async function serve(
     undo.push(() => server.close())
     const { control, engines } = daemon
     undo.push(await serveHostSocket(config, control, log.child({ room: 'docker' })))
+    const taskSockets = daemon.serveTaskSockets?.(taskServer(control, log.child({ room: 'docker' })))
+    undo.push(() => taskSockets?.close())
     if (plugin !== undefined && engines !== undefined) {
       const driver = await startPluginServer({ settings: { engine, plugin }, control, engines, log: log.child({ room: 'docker' }) })
       undo.push(() => driver.close())

@@ -1,5 +1,6 @@
 // The API of the daemon: HTTP with JSON over a Unix socket, bounded in time, size and number.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { once } from 'node:events'
 import { lstatSync, unlinkSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import { dirname } from 'node:path'
@@ -102,9 +103,11 @@ async function nameOfOther(socketPath: string): Promise<string> {
 
 /**
  * Answer at `socketPath` (mode 0660), with limits for whoever asks there.
+ * @param fd a socket that listens already; `socketPath` is then only its name in the log
  * @throws ConfigError the path cannot be used
  */
-export async function listen(server: Server, socketPath: string, connectionsMax: number, log: Log): Promise<void> {
+export async function listen(server: Server, socketPath: string, connectionsMax: number, log: Log, fd?: number,
+): Promise<void> {
   server.headersTimeout = HEADERS_TIMEOUT_MS
   server.requestTimeout = REQUEST_TIMEOUT_MS
   server.keepAliveTimeout = KEEP_ALIVE_MS
@@ -113,7 +116,7 @@ export async function listen(server: Server, socketPath: string, connectionsMax:
   const refused = new RateLimitedLog(log, systemClock, 'API connection refused: connection limit reached')
   server.on('drop', () => refused.warn(socketPath, { limit: connectionsMax }))
   server.on('close', () => refused.close())
-  await bind(server, socketPath)
+  await (fd === undefined ? bind(server, socketPath) : once(server.listen({ fd }), 'listening'))
   server.on('error', err => log.error({ err, socketPath }, 'API socket failed'))
 }
 

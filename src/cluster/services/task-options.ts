@@ -2,13 +2,14 @@
 // and inspection, and nodes advertise a capability for it. An absent field means the default.
 import { isIP, isIPv4 } from 'node:net'
 import { z } from 'zod'
-import { text, whole } from '../../base/schemas.ts'
+import { oneOf, text, whole } from '../../base/schemas.ts'
 import { parseSignal } from '../../base/signals.ts'
 import { DURATION_MS_MAX } from './limits.ts'
 
 /** Entries of each option that is a list or a mapping. */
 export const OPTION_ENTRIES_MAX = 256
 export const PLACEMENT_PREFS_MAX = 8
+export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
 
 /** In the order of their numbers: capabilities(7). */
 export const LINUX_CAPABILITIES: readonly string[] = [
@@ -69,6 +70,8 @@ export const taskOptions = z.object({
   sysctls: sysctls.describe('Namespaced kernel parameters'),
   groups: listOf(text.regex(/^\w[\w.$-]{0,63}$/, 'must be a group name or ID')).describe('Supplementary groups'),
   containerLabels: mappingOf(text).describe('Labels of each task'),
+  dockerApi: oneOf(...DOCKER_API_LEVELS).describe('What a bind mount of /var/run/docker.sock provides: the Docker API '
+    + 'of tapmesh with "read-only" (default) or "full" access, or the socket of the Docker engine on the "host"'),
 }).partial()
 export type TaskOptions = z.output<typeof taskOptions>
 

@@ -10,7 +10,7 @@ import type { Config } from '../common/config.ts'
 import type { Daemon } from '../daemon.ts'
 import { steadyClock } from './clock.test-kit.ts'
 import { importCopy, replacements } from './loader.test-kit.ts'
-import { processFakes, spawnFakes } from './processes.test-kit.ts'
+import { listenerFakes, processFakes, spawnFakes } from './processes.test-kit.ts'
 import { FakeWorker } from './workers.test-kit.ts'
 
 /** The others throw, so that a kernel function without a replacement cannot change the host of a test run as root. */
@@ -87,6 +87,7 @@ const KERNEL: Record<string, object> = {
   'socket/listening': { openReserved: descriptor },
   'socket/pmtu-errors': { hearNarrowPaths: () => nothing },
   'socket/port-holders': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },
+  'socket/unix-listener': listenerFakes,
 }
 for (const [name, fakes] of Object.entries(KERNEL)) replacements.set(`kernel/${name}.ts`, fakes)
 replacements.set('node:worker_threads', { Worker: FakeWorker })

@@ -2,8 +2,9 @@
 import { writeFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { copyDescriptor } from '../../kernel/descriptor.ts'
+import { closeDescriptor, copyDescriptor } from '../../kernel/descriptor.ts'
 import type { Listener, Ran, SpawnSpec } from '../../kernel/process/spawn.ts'
+import { openUnixListener } from '../../kernel/socket/unix-listener.ts'
 import { logPath } from '../runtime/tasks/log-files.ts'
 import { LogWriter } from '../runtime/tasks/log-writer.ts'
 import type { OutputName } from '../runtime/tasks/views.ts'
@@ -23,8 +24,11 @@ export class FakeProcess {
   readonly ended = this.#ended.promise
   /** Of its task, if it has one. */
   readonly #directory: string | undefined
+  /** A real socket. */
+  readonly listener: number | undefined
 
-  constructor(argv: readonly string[]) {
+  constructor(argv: readonly string[], listener?: number) {
+    this.listener = listener === undefined ? undefined : copyDescriptor(listener)
     this.#directory = argv.find(word => /\/tasks\/[0-9a-f]{64}$/.test(word))
     processes.set(this.pid, this)
   }
@@ -38,7 +42,7 @@ export class FakeProcess {
 
   exit(code: number): void {
     if (this.#directory !== undefined) writeFileSync(`${this.#directory}/status`, `${code}\n`)
-    processes.delete(this.pid)
+    if (processes.delete(this.pid) && this.listener !== undefined) closeDescriptor(this.listener)
     this.#ended.resolve(code)
   }
 
@@ -50,7 +54,7 @@ export class FakeProcess {
 }
 
 function spawnProgram(spec: SpawnSpec): FakeProcess {
-  const child = new FakeProcess(spec.argv)
+  const child = new FakeProcess(spec.argv, spec.listener)
   if (spec.argv.some(word => word.endsWith('/log-copier-main.ts'))) serveCopier(child, spec as never)
   return child
 }
@@ -76,6 +80,11 @@ async function runProgram({ argv }: SpawnSpec, _timeoutMs: number, _bytesMax: nu
 }
 
 export const spawnFakes = { spawnProgram, runProgram }
+export const listenerFakes = {
+  openUnixListener,
+  copyListenerOf: (pid: number) => copyDescriptor(processes.get(pid)!.listener!),
+  canCopyListeners: () => true,
+}
 export const processFakes = {
   processStart: (pid: number) => processes.has(pid) ? '1' : null,
   isProcess: (pid: number) => processes.has(pid),

@@ -19,6 +19,8 @@ const SIGNAL_SET_OCTETS = 128
 const LIFE_DESCRIPTOR = 3
 /** By which it may be handed something to read. */
 const HANDED_DESCRIPTOR = 5
+/** A listening socket that it keeps open for others. */
+export const LISTENER_DESCRIPTOR = 8
 /** Between its last descriptor and its end a process has little left to do. */
 const REAP_PAUSE_MS = 1
 const REAP_TRIES_MAX = 5000
@@ -32,6 +34,8 @@ type Program = Readonly<{
   cwd: string
   /** It has this one as HANDED_DESCRIPTOR. */
   handed?: number | undefined
+  /** It has this one as LISTENER_DESCRIPTOR. */
+  listener?: number | undefined
 }>
 
 /** Descriptors that a program is given. */
@@ -78,7 +82,7 @@ export function spawnProgram(spec: SpawnSpec): Child {
 }
 
 function spawnHolding(spec: SpawnSpec, held: number): number {
-  const { argv, env, cwd, handed } = spec
+  const { argv, env, cwd, handed, listener } = spec
   const [path = ''] = argv
   const actions = new Uint8Array(RECORD_OCTETS)
   const attributes = makeAttributes()
@@ -87,6 +91,7 @@ function spawnHolding(spec: SpawnSpec, held: number): number {
     const steps = [
       ...'terminal' in spec ? terminalSteps(actions, spec) : streamSteps(actions, spec),
       ...handed === undefined ? [] : [sys.spawnActionsDup2(actions, handed, HANDED_DESCRIPTOR)],
+      ...listener === undefined ? [] : [sys.spawnActionsDup2(actions, listener, LISTENER_DESCRIPTOR)],
       sys.spawnActionsDup2(actions, held, LIFE_DESCRIPTOR),
       sys.spawnActionsChdir(actions, cwd),
     ]

@@ -25,6 +25,7 @@ import { hasProcess, taskTemplate } from '../../../cluster/services/task-templat
 import { encodeRow, networkIdOf } from '../../store/records/shapes.ts'
 import { changedFiles, checkFiles, type KnownContents, plannedFiles } from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
+import { withDockerAccess } from './docker-access.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/requests.ts'
@@ -251,8 +252,10 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
   }
   const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
-  const template = { ...task, constraints, networks, env: uniqueEnv(task.env) }
-  return specOf({ ...draft, task: withIdentity(template, before?.task, isSealed ? ['sealing'] : []),
+  const needs = isSealed ? ['sealing'] as const : []
+  const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env) }, draft.labels, before,
+    needs)
+  return specOf({ ...draft, task: withIdentity(template, before?.task, needs),
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
     ports: planPorts(serviceIdOf(name), name, draft.ports, facts) })
 }

@@ -1,8 +1,10 @@
 // The file "mounts" in the folder of a plain command: calls of the functions of task-mounts.sh, which
 // its shim has made before the command begins.
 import { realpathSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { DOCKER_SOCKET_NAME } from './docker-socket.ts'
 import { isBelow } from './rootfs.ts'
-import { isFile, mirroredFor, mountAbove, type OwnMount } from './own-mounts.ts'
+import { hidesEngineSocket, isFile, mirroredFor, mountAbove, type OwnMount } from './own-mounts.ts'
 
 /** Devices, and what tells of the kernel: they stay as they are where all else can only be read. */
 const LEFT_OPEN = ['/proc', '/dev']
@@ -13,10 +15,12 @@ const LEFT_OPEN = ['/proc', '/dev']
  */
 export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean): string {
   const open = mounts.filter(mount => !mount.isReadonly).map(({ target }) => target)
-  const mirrored = new Set(mounts.flatMap(({ target }) => mirroredFor(target, mounts) ?? []))
+  const mirrored = new Set(mounts.flatMap(mount => mirroredFor(mount, mounts) ?? []))
+  const omitted = (directory: string): string[] =>
+    mounts.some(mount => hidesEngineSocket(mount) && dirname(mount.target) === directory) ? [DOCKER_SOCKET_NAME] : []
   const calls = [
     ['open_host'],
-    ...[...mirrored].sort((a, b) => a.length - b.length).map(directory => ['mirror', directory]),
+    ...[...mirrored].sort((a, b) => a.length - b.length).map(directory => ['mirror', directory, ...omitted(directory)]),
     ...mounts.flatMap(mount => [...makeCalls(mount, mounts), mountCall(mount)]),
     ['close_host'],
     ['mount_sysfs'],
@@ -33,8 +37,9 @@ function mountCall({ options, propagation, source, target }: OwnMount): string[]
 }
 
 /** Mount points are created only in the task's own mounts and mirrors, never on the host. */
-function makeCalls({ source, target }: OwnMount, mounts: readonly OwnMount[]): string[][] {
-  if (mountAbove(target, mounts)?.takesFolders !== true && mirroredFor(target, mounts) === null) return []
+function makeCalls(mount: OwnMount, mounts: readonly OwnMount[]): string[][] {
+  const { source, target } = mount
+  if (mountAbove(target, mounts)?.takesFolders !== true && mirroredFor(mount, mounts) === null) return []
   return [[isFile(source) ? 'make_file' : 'make_folder', target]]
 }
 

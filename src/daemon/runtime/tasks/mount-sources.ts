@@ -1,14 +1,17 @@
 // Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
 // take in what the task's file system has there; that may take long, so it is done beforehand.
 import { existsSync, opendirSync, statSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { StorageError } from '../../../base/storage-error.ts'
+import { dockerApiOf, isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
 import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
 import type { TaskSpec } from './views.ts'
 import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
-import { inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
+import { dockerAccessOf, engineSocketAt } from './docker-socket.ts'
+import { hidesEngineSocket, inOrder, isFile, mirroredFor, mountAbove, ownMount, type OwnMount } from './own-mounts.ts'
 import { HOST_ROOT, inRoot, isBelow, withoutLinks } from './rootfs.ts'
 
 /** Of a plain command; the second is a place to work in while its mounts are made (task-mounts.sh). */
@@ -17,6 +20,8 @@ const KERNEL_FOLDERS = ['/proc', '/sys']
 export const MIRRORED_ENTRIES_MAX = 1024
 /** As Docker makes a source that is missing. */
 const SOURCE_MODE = 0o755
+/** In the checks, it stands for the Docker API socket, which is created with the task. */
+const ANY_FILE = '/dev/null'
 
 /**
  * Have all that a task mounts, and make the change that starts it. It copies files, so not in a turn.
@@ -28,11 +33,13 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   if (spec.mounts === undefined || spec.mounts.length === 0) return change(spec)
   const mounts = spec.mounts.map(named)
   const root = spec.rootfs ?? HOST_ROOT
+  const dockerApi = dockerApiOf(spec)
+  const socket = dockerAccessOf({ dockerApi }) === null ? null : ANY_FILE
   const prepared = new Map<string, string>()
   const release = volumes.reserve(mounts)
   try {
     for (const mount of mounts) {
-      if (mount.type === 'bind') checkSource(mount, node)
+      if (mount.type === 'bind' && (socket === null || !isDockerSocketMount(mount))) checkSource(mount, node)
       if (mount.type !== 'volume') continue
       const { source = '' } = mount
       checkVolumeName(source)
@@ -40,9 +47,12 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
       if (folder !== null) prepared.set(source, folder)
     }
     const dataOf = (name: string): string => volumes.dataOf(name, prepared.get(name))
-    const placed = inOrder(root, mounts.map(mount => ownMount(mount, dataOf)))
-    for (const mount of placed) checkTarget(mount, placed, root, node)
-    return await change({ ...spec, mounts, prepared: { volumes: prepared, mounts: placed } })
+    const placed = inOrder(root, mounts.map(mount => ownMount(mount, dataOf, socket)))
+    for (const mount of placed) {
+      if (mount.isDockerSocket) checkSocketTarget(mount, placed, spec, node)
+      else checkTarget(mount, placed, root, node)
+    }
+    return await change({ ...spec, mounts, dockerApi, prepared: { volumes: prepared, mounts: placed } })
   } finally {
     release()
     for (const folder of prepared.values()) volumes.drop(folder)
@@ -55,10 +65,11 @@ function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
     : mount
 }
 
-function checkSource({ createSource = false, source = '' }: TaskMount, node: string): void {
+function checkSource(mount: TaskMount, node: string): void {
+  const { createSource = false, source = '' } = mount
   if (!source.startsWith('/')) throw new UsageError(`invalid mount: source path "${source}" must be absolute`)
   if (existsSync(source)) return
-  if (!createSource) {
+  if (!createSource || isDockerSocketMount(mount)) {
     throw new UsageError(`invalid mount: bind source path does not exist on ${node}: ${source}`, { source })
   }
   makeDirectory(source, SOURCE_MODE)
@@ -80,13 +91,33 @@ function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string,
   const found = at === null ? undefined : statSync(at, { throwIfNoEntry: false })
   if (found === undefined) {
     if (root !== HOST_ROOT || mountAbove(target, mounts)?.takesFolders === true) return
-    const mirrored = mirroredFor(target, mounts)
+    const mirrored = mirroredFor(mount, mounts)
     if (mirrored !== null && canMirror(mirrored)) return
     throw new UsageError(`invalid mount: target ${kind} ${target} does not exist on ${node}; create it, choose `
       + 'another target, or mount a volume or tmpfs above it', { target })
   }
   if (found.isDirectory() === (kind === 'directory')) return
-  throw new UsageError(`invalid mount: ${source ?? 'a tmpfs'} is a ${kind}, but ${target} is not`, { target })
+  throw new UsageError(`invalid mount: ${mount.isDockerSocket ? 'the Docker socket' : source ?? 'a tmpfs'} is a ${
+    kind}, but ${target} is not`, { target })
+}
+
+/** The host's own docker.sock must not become the mount point, whether or not it exists. */
+function checkSocketTarget(mount: OwnMount, mounts: readonly OwnMount[], spec: TaskSpec, node: string): void {
+  const { target } = mount
+  const { rootfs = HOST_ROOT } = spec
+  const mirrored = spec.rootfs === undefined && hidesEngineSocket(mount) ? mirroredFor(mount, mounts) : null
+  if (mirrored !== null && canMirror(mirrored)) return
+  if (mirrored !== null) {
+    throw new UsageError(`invalid mount: ${mirrored} on ${node} has more than ${MIRRORED_ENTRIES_MAX} entries; `
+      + 'choose another target for the Docker socket', { target })
+  }
+  const others = mounts.filter(one => one !== mount)
+  const directory = inRoot(rootfs, dirname(target), others)
+  if (directory !== null && engineSocketAt(`${directory}/${basename(target)}`) !== null) {
+    throw new UsageError(`invalid mount: target ${target} is the host's own Docker socket, because ${dirname(target)} `
+      + 'is mounted from the host; remove that mount, or choose another target', { target })
+  }
+  checkTarget(mount, mounts, rootfs, node)
 }
 
 /** Not /dev: terminals cannot be opened through a bind mount of /dev/ptmx. */

@@ -1,6 +1,8 @@
 // Refuses task options that this node, or this kind of task, cannot apply.
 import { UsageError } from '../../../base/errors.ts'
+import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/docker-socket.ts'
 import { checkCapabilities } from './capabilities.ts'
+import { checkDockerSocket } from './docker-socket.ts'
 import { initProgram } from './init.ts'
 import { checkSysctls } from './sysctls.ts'
 import type { TaskSpec } from './views.ts'
@@ -13,6 +15,8 @@ export function checkOptions(spec: TaskSpec): void {
       + 'configure them where that namespace was created')
   }
   if (spec.init === true) initProgram()
+  if (spec.service == null) refuseDockerApiLabel(spec.labels, spec.containerLabels)
+  checkDockerSocket({ dockerApi: dockerApiOf(spec) })
   checkCapabilities(spec, isContainer)
   checkSysctls(spec, isContainer)
 }

@@ -3,10 +3,12 @@
 // with a root file system by oci-config.ts.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
 import type { Config } from '../../common/config.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { volumeData } from '../volumes/store.ts'
+import { dockerSocketOf, engineSocketAt } from './docker-socket.ts'
 import { type Covering, HOST_ROOT, isBelow, withoutLinks } from './rootfs.ts'
 import { secretMounts } from './secret-files.ts'
 
@@ -21,18 +23,22 @@ export type OwnMount = Covering & Readonly<{
   /** As mount(8) has them: "size=1024", "nodev". */
   options: readonly string[]
   propagation: NonNullable<TaskMount['propagation']>
+  /** The source is the task's own Docker API socket. */
+  isDockerSocket?: true
 }>
 
-type MountedTask = Pick<TaskRecord, 'contents' | 'mounts' | 'rootfs'>
+type MountedTask = Pick<TaskRecord, 'contents' | 'dockerApi' | 'mounts' | 'rootfs'>
 
 /**
  * All of a task, in the order in which they are mounted: none hides one before it.
  * @param directory the folder of the task
  */
-export function ownMounts({ config }: Readonly<{ config: Config }>, { contents, mounts, rootfs }: MountedTask,
+export function ownMounts({ config }: Readonly<{ config: Config }>, task: MountedTask,
   directory: string): OwnMount[] {
+  const { contents, mounts, rootfs } = task
+  const socket = dockerSocketOf(task, directory)
   return inOrder(rootfs ?? HOST_ROOT, [
-    ...mounts.map(mount => ownMount(mount, name => volumeData(config.paths.state, name))),
+    ...mounts.map(mount => ownMount(mount, name => volumeData(config.paths.state, name), socket)),
     ...secretMounts(directory, contents).map(({ isExecutable, source, target }) => ({
       ...ownMount({ type: 'bind', source, target, readOnly: true }, name => name),
       options: isExecutable ? ['exec'] : [],
@@ -42,8 +48,9 @@ export function ownMounts({ config }: Readonly<{ config: Config }>, { contents, 
 
 /** Those with the shortest way first. */
 export function inOrder(root: string, mounts: readonly OwnMount[]): OwnMount[] {
-  return mounts.map(mount => ({ ...mount, target: withoutLinks(root, mount.target) || mount.target }))
-    .sort((a, b) => depthOf(a.target) - depthOf(b.target))
+  const targetOf = ({ isDockerSocket, target }: OwnMount): string =>
+    isDockerSocket && root === HOST_ROOT && engineSocketAt(target) || withoutLinks(root, target) || target
+  return mounts.map(mount => ({ ...mount, target: targetOf(mount) })).sort((a, b) => depthOf(a.target) - depthOf(b.target))
 }
 
 export const depthOf = (path: string): number => path.split('/').length
@@ -57,11 +64,20 @@ export function mountAbove<T extends Covering>(path: string, mounts: readonly T[
  * For a target of a plain command that the host lacks, the deepest directory above it that the host has. The task
  * gets a private copy of that directory, in which the mount point is created. null: no copy is needed.
  */
-export function mirroredFor(target: string, mounts: readonly Covering[]): string | null {
-  if (mountAbove(target, mounts) !== undefined || existsSync(target)) return null
+export function mirroredFor(mount: OwnMount, mounts: readonly Covering[]): string | null {
+  const { target } = mount
+  if (mountAbove(target, mounts) !== undefined || (existsSync(target) && !hidesEngineSocket(mount))) return null
   let directory = dirname(target)
   while (!existsSync(directory)) directory = dirname(directory)
   return directory
+}
+
+/**
+ * The host's docker.sock cannot be a mount point: when its engine restarts, the mount would disappear and reveal the
+ * engine's new socket. So a plain command gets a copy of the directory without it.
+ */
+export function hidesEngineSocket({ isDockerSocket, target }: OwnMount): boolean {
+  return isDockerSocket === true && engineSocketAt(target) !== null
 }
 
 /** A file is mounted upon a file, all else upon a folder. */
@@ -69,8 +85,11 @@ export function isFile(source: string | null): boolean {
   return source !== null && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false
 }
 
-/** @param dataOf where the files of a volume are */
-export function ownMount(mount: TaskMount, dataOf: (volume: string) => string): OwnMount {
+/**
+ * @param dataOf where the files of a volume are
+ * @param socket what replaces Docker's socket as a source; null: nothing
+ */
+export function ownMount(mount: TaskMount, dataOf: (volume: string) => string, socket: string | null = null): OwnMount {
   const { type, source = '', target, readOnly: isReadonly = false, propagation = 'rprivate' } = mount
   return {
     source: type === 'tmpfs' ? null : type === 'volume' ? dataOf(source) : source,
@@ -78,6 +97,7 @@ export function ownMount(mount: TaskMount, dataOf: (volume: string) => string): 
     takesFolders: type !== 'bind',
     // A new volume gets the files of an image, which may include devices.
     options: type === 'tmpfs' ? memoryOptions(mount) : type === 'volume' ? ['nodev'] : [],
+    ...socket !== null && isDockerSocketMount(mount) && { source: socket, isDockerSocket: true },
   }
 }
 

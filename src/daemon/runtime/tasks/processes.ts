@@ -22,6 +22,7 @@ import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import { rootIn } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { hostCapabilities } from './capabilities.ts'
+import { openDockerSocket } from './docker-socket.ts'
 import { mountedAmong } from './files.ts'
 import { hostInitWords } from './init.ts'
 import { renderMountList } from './mount-list.ts'
@@ -93,9 +94,11 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   overwriteFile(statusPath(directory), '    \n', 0o600)
   if (cgroup !== null) makeCgroup(cgroup)
   const handed = contents.length === 0 ? undefined : openMemory(layOut(directory, contents))
-  const { command, env } = task.rootfs === null
-    ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
+  let listener: number | undefined
   try {
+    listener = openDockerSocket(task, directory)
+    const { command, env } = task.rootfs === null
+      ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
     const { pid, ended, notified } = withNetns(home.netns, () => spawnProgram({
       argv: [
         ...joinWords(task.resources === null || cgroup === null ? limiting : [cgroup, ...limiting]),
@@ -104,12 +107,13 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
         mounts.some(showsNetnsNames) ? '' : NETNS_DIRECTORY, searchPathOf(task), ...command,
       ],
       ...stdio,
-      handed,
+      handed, listener,
       cwd: task.rootfs === null && mounts.length === 0 ? task.workdir ?? '/' : '/',
       env: { ...env, PATH: hostPath() }, // the shim's own; the command gets another
     }))
     return { pid, pidStart: processStart(pid) ?? '', setUp: notified, ended }
   } finally {
+    if (listener !== undefined) closeDescriptor(listener)
     if (handed !== undefined) closeDescriptor(handed)
   }
 }

@@ -19,14 +19,14 @@ mount_sysfs() { mount -n -t sysfs task /sys; }
 make_folder() { mkdir -p -- "$1"; }
 make_file() { [ -e "$1" ] || { mkdir -p -- "${1%/*}"; : >"$1"; }; }
 
-# mirror DIRECTORY: replace it by a tmpfs on which each of its entries is mounted. The task sees the same files,
-# and mount points can be created there without changing the host.
+# mirror DIRECTORY [OMITTED]: replace it by a tmpfs on which each of its entries is mounted. The task sees the same
+# files, and mount points can be created there without changing the host.
 mirror() {
   from=$host${1%/}
   mkdir -p -- "$stage"
   mount -n -t tmpfs -o "nosuid,nodev,$(stat -c mode=%a,uid=%u,gid=%g -- "$from")" tmpfs "$stage"
   for entry in "$from"/* "$from"/.[!.]* "$from"/..?*; do
-    [ "$entry" != "$host$host" ] || continue
+    [ "$entry" != "$host$host" ] && [ "${entry##*/}" != "$2" ] || continue
     # An entry may be removed meanwhile, and a pattern without a match stays as it is.
     mirror_entry "$entry" "$stage/${entry##*/}" || [ ! -e "$entry" ] || exit 1
   done
@@ -88,7 +88,8 @@ EOF
 is_below() { case ${point%/}/ in "${1%/}"/*) ;; *) return 1 ;; esac; }
 remount() { mount -n -o remount,bind,ro -- "$point" 2>/dev/null || :; }
 check() {
-  [ -w "$point" ] || return 0
+  # A socket stays writable on a read-only mount.
+  [ -w "$point" ] && [ ! -S "$point" ] || return 0
   echo "tapmesh: cannot remount $point read-only" >&2
   exit 1
 }

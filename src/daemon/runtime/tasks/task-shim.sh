@@ -42,11 +42,12 @@ trap : 1 2 3 4 5 6 7 8 10 11 12 13 14 15 16 24 25 26 27 29 30 31 34 35 36 37 38 
   50 51 52 53 54 55 56 57 58 59 60 61 62 63 64
 # In a subshell, so that exec finds a program and nothing that the shell itself can do. Descriptor 3 tells the daemon
 # that the shim lives, so nobody else may hold it. Anything written to it reports that the task is set up.
+# Descriptor 8 is the listening Docker API socket, if the task has one; the shim holds it for the next daemon.
 if [ -e "$2/config.json" ]; then
   # crun writes the PID file when the container can be entered.
-  (PATH=$5 && set -- "$@" "--pid-file=/proc/$$/fd/3" "${2##*/}" && shift 5 && exec "$@") 3>&- 4>&- 6<&- 7<&-
+  (PATH=$5 && set -- "$@" "--pid-file=/proc/$$/fd/3" "${2##*/}" && shift 5 && exec "$@") 3>&- 4>&- 6<&- 7<&- 8<&-
 else
-  (PATH=$5 && shift 5 && echo >&3 && exec 3>&- && exec "$@") 4>&- 6<&- 7<&-
+  (PATH=$5 && shift 5 && echo >&3 && exec 3>&- && exec "$@") 4>&- 6<&- 7<&- 8<&-
 fi
 set -- "$?"
 # The file is there, with room for three digits: it takes them also when the disk is full.

@@ -1,6 +1,7 @@
 // What a stack file asks of the daemon: networks, secrets, configs and services, all with the name of the
 // stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
+import { splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
 import type { ContentCreate, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
@@ -174,13 +175,16 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     throw names.wrong([...where, 'deploy', 'mode'],
       `"${mode}" is not supported; use restart_policy: {condition: none} for tasks that run once`)
   }
+  const { dockerApi, labels } = at(names.locate([...where, 'deploy', 'labels']),
+    () => splitDockerApiLabel(deploy.labels ?? {}))
   const { limits, reservations } = deploy.resources ?? {}
   const cpus = (text: string | undefined): number | undefined => text === undefined ? undefined
     : at(names.locate([...where, 'deploy', 'resources']), () => nanoCpusOf('cpus')(text))
   const octets = (text: string | undefined): number | undefined => text === undefined ? undefined : Number(text)
   return {
     name: names.ofService(key), image, entrypoint, command: service.command ?? [],
-    labels: { ...deploy.labels, [STACK_LABEL]: names.stack, ...image === undefined ? {} : { 'com.docker.stack.image': image } },
+    dockerApi,
+    labels: { ...labels, [STACK_LABEL]: names.stack, ...image === undefined ? {} : { 'com.docker.stack.image': image } },
     mode, replicas: mode === 'global' ? null : deploy.replicas ?? null, endpointMode: deploy.endpoint_mode,
     env: Object.entries(service.environment ?? {}).flatMap(([name, value]) => value === null ? [] : [`${name}=${value}`]),
     // An unset variable leaves an empty text, which means the default.

@@ -1,0 +1,60 @@
+// Keeps the Docker API served on the sockets of running tasks. A bind mount refers to one inode, so a new daemon cannot
+// listen at the same path again. Instead the task's shim holds the listening socket, and each daemon copies it from
+// there. While no daemon runs, connections wait in the socket's backlog.
+import type { Cancel } from '../../../base/clock.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { isProcess } from '../../../kernel/process/processes.ts'
+import { copyListenerOf } from '../../../kernel/socket/unix-listener.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { type DockerAccess, dockerAccessOf } from './docker-socket.ts'
+
+type Parts = Needs<'clock' | 'config' | 'log' | 'state'>
+type Server = Readonly<{ close(): Promise<void> }>
+/** Takes over `fd`, also if it fails. */
+export type ServeDocker = (listener: Readonly<{ fd: number; access: DockerAccess; task: string }>) => Promise<Server>
+
+/** Calls `serve` for each task that has a socket, now and later, and closes the server when the task ends. */
+export function serveTaskSockets({ clock, config, log, state }: Parts, serve: ServeDocker): Server {
+  const servers = new Map<string, Promise<Server | null>>()
+  const retries = new Map<string, Cancel>()
+  const closing = new Set<Promise<unknown>>()
+  const once = new LogOnce()
+
+  const open = async (task: TaskRecord, access: DockerAccess): Promise<Server | null> => {
+    const isRunning = (): boolean => task.pid !== null && isProcess(task.pid, task.pidStart ?? '')
+    try {
+      if (!isRunning()) return null
+      return await serve({ fd: copyListenerOf(task.pid!), access, task: task.name })
+    } catch (error) {
+      await Promise.resolve() // until the caller has stored this attempt
+      if (!isRunning() || !servers.has(task.id)) return null
+      if (once.isNew(task.id)) log.error({ task: task.name, err: error }, 'failed to serve the Docker API; will retry')
+      retries.set(task.id, clock.after(config.timers.reconcileSeconds * 1000,
+        () => void servers.set(task.id, open(task, access))))
+      return null
+    }
+  }
+  const close = (id: string): void => {
+    retries.get(id)?.()
+    retries.delete(id)
+    const closed = servers.get(id)?.then(server => server?.close())
+      .catch(err => log.warn({ id, err }, 'failed to close the Docker API socket of a task'))
+    if (closed === undefined) return
+    servers.delete(id)
+    closing.add(closed)
+    void closed.then(() => closing.delete(closed))
+  }
+  const unwatch = state.tasks.watch((id, task) => {
+    const access = task === undefined || task.pid === null ? null : dockerAccessOf(task)
+    if (access === null) close(id)
+    else if (!servers.has(id)) servers.set(id, open(task!, access))
+  })
+  return {
+    async close() {
+      unwatch()
+      for (const id of servers.keys()) close(id)
+      await Promise.all(closing)
+    },
+  }
+}

@@ -1,0 +1,46 @@
+// The file that a task gets when it mounts Docker's socket. Each task has a listening socket of its own, in a directory
+// that only root can enter.
+import { basename, dirname } from 'node:path'
+import { AbsentError } from '../../../base/errors.ts'
+import { DOCKER_SOCKET_PATHS } from '../../../cluster/services/docker-socket.ts'
+import type { TaskOptions } from '../../../cluster/services/task-options.ts'
+import { canCopyListeners, openUnixListener } from '../../../kernel/socket/unix-listener.ts'
+import { HOST_ROOT, withoutLinks } from './rootfs.ts'
+
+export const DOCKER_SOCKET_NAME = 'docker.sock'
+/** Any user of the task may connect. */
+const SOCKET_MODE = 0o666
+
+export type DockerAccess = 'read-only' | 'full'
+type Task = Pick<TaskOptions, 'dockerApi'>
+
+/** null: the task has no socket of tapmesh. That includes tasks that an older release started. */
+export function dockerAccessOf({ dockerApi }: Task): DockerAccess | null {
+  return dockerApi === undefined || dockerApi === 'host' ? null : dockerApi
+}
+
+/** @param directory of the task */
+export function dockerSocketOf(task: Task, directory: string): string | null {
+  return dockerAccessOf(task) === null ? null : `${directory}/${DOCKER_SOCKET_NAME}`
+}
+
+/** @returns a listening descriptor for the task's shim, which the caller closes; undefined: the task needs none */
+export function openDockerSocket(task: Task, directory: string): number | undefined {
+  const path = dockerSocketOf(task, directory)
+  return path === null ? undefined : openUnixListener(path, SOCKET_MODE)
+}
+
+/** @throws AbsentError */
+export function checkDockerSocket(task: Task): void {
+  if (dockerAccessOf(task) === null || canCopyListeners()) return
+  throw new AbsentError('cannot mount /var/run/docker.sock: this node does not support pidfd_getfd(2); '
+    + 'run the task on a node with Linux 5.6 or later')
+}
+
+/** If a Docker engine on this host would listen at `path`: that path, without links in its directory. */
+export function engineSocketAt(path: string): string | null {
+  if (basename(path) !== DOCKER_SOCKET_NAME) return null
+  const directory = withoutLinks(HOST_ROOT, dirname(path))
+  return DOCKER_SOCKET_PATHS.some(one => withoutLinks(HOST_ROOT, dirname(one)) === directory)
+    ? `${directory}/${DOCKER_SOCKET_NAME}` : null
+}
