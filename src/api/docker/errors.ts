@@ -18,14 +18,14 @@ export class DockerError extends TapmeshError {
 /** Clients retry when they find these words. */
 export const OUT_OF_SEQUENCE = 'update out of sequence'
 
-export function statusOf(error: unknown): number {
+export function statusOf(error: unknown, conflictStatus = 409): number {
   if (error instanceof DockerError) return error.status
   if (error instanceof OversizeError) return 413
   if (error instanceof NotManagerError || error instanceof StoppingError) return 503
   if (error instanceof UsageError) return 400
   if (error instanceof NotFoundError) return 404
   // Docker reports a stale version index as 500. To its clients, 409 means that a name is in use.
-  if (error instanceof ConflictError) return error.message.startsWith(OUT_OF_SEQUENCE) ? 500 : 409
+  if (error instanceof ConflictError) return error.message.startsWith(OUT_OF_SEQUENCE) ? 500 : conflictStatus
   return error instanceof LimitError ? 409 : 500
 }
 

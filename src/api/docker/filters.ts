@@ -1,6 +1,8 @@
 // The `filters` query parameter of the Docker Engine API.
 import { UsageError } from '../../base/errors.ts'
 
+export { hasLabel } from '../../base/labels.ts'
+
 export type Filters = ReadonlyMap<string, readonly string[]>
 export type FilterTests<T> = Readonly<Record<string, (item: T, value: string) => boolean>>
 
@@ -54,13 +56,6 @@ export function matches<T>(item: T, filters: Filters, tests: FilterTests<T>): bo
 export function filtered<T>(items: readonly T[], query: URLSearchParams, tests: FilterTests<T>): T[] {
   const filters = parseFilters(query, Object.keys(tests))
   return items.filter(item => matches(item, filters, tests))
-}
-
-/** @param filter "KEY" or "KEY=VALUE" */
-export function hasLabel(labels: Readonly<Record<string, string>> | null | undefined, filter: string): boolean {
-  const at = filter.indexOf('=')
-  const key = at < 0 ? filter : filter.slice(0, at)
-  return labels != null && Object.hasOwn(labels, key) && (at < 0 || labels[key] === filter.slice(at + 1))
 }
 
 /** The value of a filter such as `dangling`. @throws UsageError */

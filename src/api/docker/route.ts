@@ -40,6 +40,8 @@ export type Route = Readonly<{
   summary: string
   /** On success. Default: 200. */
   status?: 200 | 201 | 204
+  /** The status for a ConflictError, where Docker's is not 409. */
+  conflict?: 400 | 403 | 503
   /** Respond with 503 unless this node is a manager. Completes "only managers can …". */
   manager?: string
   /** The handler may take longer than the idle timeout. */

@@ -1,11 +1,11 @@
 // Serves one request of the Docker Engine API: version, route, access, body, handler and response.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
-import { UsageError } from '../../base/errors.ts'
+import { ConflictError, UsageError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { BODY_OCTETS_MAX, type Exchange, OversizeError, readJson } from '../server/http.ts'
-import { DockerError, sendError, sendJson } from './errors.ts'
+import { DockerError, sendError, sendJson, statusOf } from './errors.ts'
 import type { Access, Context, Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 import { API_VERSION, splitVersion } from './versions.ts'
@@ -70,7 +70,9 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
     else if (response.headersSent) response.end()
     else sendJson(response, route.status ?? 200, route.status === 204 ? undefined : result)
   } catch (error) {
-    if (!isHijacked) throw error
+    if (!isHijacked) {
+      throw error instanceof ConflictError ? new DockerError(statusOf(error, route.conflict), error.message) : error
+    }
     if (!signal.aborted && !socket.destroyed) served.log.warn({ err: error, path }, 'Docker API stream failed')
     socket.destroy()
   }

@@ -1,13 +1,81 @@
-// The routes that describe this daemon.
+// The routes that describe this daemon: ping, version and info.
+import { existsSync } from 'node:fs'
+import { cpus, machine, release, totalmem } from 'node:os'
+import type { Control } from '../../daemon/control.ts'
 import { send } from '../server/http.ts'
 import type { Context, Route } from './route.ts'
+import { swarmView } from './swarm.ts'
+import { API_VERSION, API_VERSION_MIN } from './versions.ts'
+import { hostOf } from './views/node.ts'
 
-function ping({ response }: Context): void {
-  response.setHeader('Cache-Control', 'no-cache, no-store, must-revalidate')
-  send(response, 200, 'text/plain; charset=utf-8', 'OK')
-}
+/** Counting images starts podman, and the docker CLI requests /info before many commands. */
+const IMAGE_COUNT_AGE_MS = 30_000
+const imageCounts = new WeakMap<Control, { atMs: number; count: Promise<number> }>()
 
 export const SYSTEM_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/_ping', reads: true, summary: 'Check the connection', handle: ping },
   { method: 'HEAD', path: '/_ping', reads: true, summary: 'Negotiate the API version', handle: ping },
+  { method: 'GET', path: '/version', reads: true, summary: 'Show the versions of tapmesh and the API', handle: version },
+  { method: 'GET', path: '/info', reads: true, summary: 'Describe this node and its cluster', handle: info },
 ]
+
+function ping({ control, response }: Context): void {
+  const role = control.cluster.view()?.role
+  response.setHeader('Swarm', role === undefined ? 'inactive' : `active/${role}`)
+  response.setHeader('Cache-Control', 'no-cache, no-store, must-revalidate')
+  send(response, 200, 'text/plain; charset=utf-8', 'OK')
+}
+
+function version({ control: { about } }: Context): object {
+  const details = { ApiVersion: API_VERSION, MinAPIVersion: API_VERSION_MIN, Os: 'linux',
+    Arch: process.arch === 'x64' ? 'amd64' : process.arch, KernelVersion: release() }
+  return {
+    Platform: { Name: 'tapmesh' }, Version: about.version, ...details,
+    Components: [{ Name: 'Engine', Version: about.version, Details: { ...details, Experimental: 'false' } }],
+  }
+}
+
+async function info({ control }: Context): Promise<object> {
+  const images = await imageCount(control)
+  const { name, stateDirectory, version: serverVersion } = control.about
+  const tasks = control.tasks.list()
+  const running = tasks.filter(({ state }) => state === 'running' || state === 'stopping').length
+  return {
+    ID: control.cluster.view()?.nodeId ?? name, Name: name, ServerVersion: serverVersion,
+    Containers: tasks.length, ContainersRunning: running, ContainersPaused: 0, ContainersStopped: tasks.length - running,
+    Images: images, DockerRootDir: stateDirectory, LoggingDriver: 'local', DefaultRuntime: 'crun',
+    Plugins: { Volume: ['local'], Network: ['overlay'], Authorization: null, Log: ['local'] },
+    CgroupDriver: 'cgroupfs', CgroupVersion: existsSync('/sys/fs/cgroup/cgroup.controllers') ? '2' : '1',
+    OSType: 'linux', OperatingSystem: 'Linux', KernelVersion: release(), Architecture: machine(),
+    NCPU: cpus().length, MemTotal: totalmem(), SystemTime: new Date().toISOString(),
+    // The docker CLI takes the key for Docker Hub's credentials from here.
+    IndexServerAddress: 'https://index.docker.io/v1/',
+    Labels: [], SecurityOptions: [], ExperimentalBuild: false, LiveRestoreEnabled: true,
+    Swarm: swarmInfo(control), Warnings: null,
+  }
+}
+
+function imageCount(control: Control): Promise<number> {
+  let cached = imageCounts.get(control)
+  if (cached === undefined || performance.now() - cached.atMs > IMAGE_COUNT_AGE_MS) {
+    cached = { atMs: performance.now(), count: control.images.list().then(({ length }) => length, () => 0) }
+    imageCounts.set(control, cached)
+  }
+  return cached.count
+}
+
+function swarmInfo(control: Control): object {
+  const { cluster } = control
+  const view = cluster.view()
+  if (view === null) {
+    return { NodeID: '', NodeAddr: '', LocalNodeState: 'inactive', ControlAvailable: false, Error: '', RemoteManagers: null }
+  }
+  const nodes = cluster.nodes()
+  const managers = nodes.filter(({ role }) => role === 'manager')
+  return {
+    NodeID: view.nodeId, NodeAddr: hostOf(view.address), LocalNodeState: 'active',
+    ControlAvailable: view.role === 'manager', Error: '',
+    RemoteManagers: managers.map(({ id, mesh }) => ({ NodeID: id, Addr: mesh })),
+    ...view.role === 'manager' && { Nodes: nodes.length, Managers: managers.length, Cluster: swarmView(control) },
+  }
+}

@@ -23,6 +23,9 @@ export const contentRow = z.object({
   labels: z.record(z.string(), z.string()),
   /** Milliseconds since 1970. */
   createdAt: z.number().min(0),
+  /** Both are absent until the labels are changed. */
+  version: z.int().min(1).optional(),
+  updatedAt: z.number().min(0).optional(),
 })
 export type ContentRow = z.output<typeof contentRow>
 

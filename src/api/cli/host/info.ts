@@ -3,7 +3,7 @@ import { cpus, release, totalmem, type } from 'node:os'
 import type { Command } from 'commander'
 import type { Client, NodeView, StatusView, TaskView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
-import { hostOf } from '../node/text.ts'
+import { hostOf } from '../../docker/views/node.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 

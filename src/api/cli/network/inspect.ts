@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { defineInspect } from '../inspections.ts'
 import { addExample } from '../words.ts'
-import { networkInspection, servicesInspection } from './text.ts'
+import { networkInspection, servicesInspection } from '../../docker/views/network.ts'
 
 export function define(command: Command): void {
   command

@@ -1,26 +1,7 @@
-// One node in the words of Docker's `node inspect`.
+// The text of `node inspect --pretty`.
 import { octetsText, printableLine } from '../../../base/text.ts'
 import type { NodeView } from '../../client.ts'
-
-/** A node as `docker node inspect` shows it, and our own Self, Mesh and DataPath. */
-export function nodeInspection(node: NodeView): Record<string, unknown> {
-  const { id, name, self, role, labels, joinedAt, version, address, mesh, managerStatus, resources } = node
-  return {
-    ID: id, Version: { Index: node.specVersion }, CreatedAt: joinedAt, Self: self,
-    Spec: { Labels: labels, Role: role, Availability: node.availability.toLowerCase() },
-    Description: { Hostname: name, ...resources == null ? {}
-      : { Resources: { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryOctets } },
-    Engine: { EngineVersion: version } },
-    Status: { State: node.status.toLowerCase(), Addr: hostOf(mesh),
-      ...node.restartSecondsLeft !== undefined && { Message: `expected back within ${node.restartSecondsLeft} s` } },
-    ...managerStatus === '' ? {} : { ManagerStatus: {
-      Leader: managerStatus === 'Leader', Addr: mesh,
-      Reachability: managerStatus === 'Unreachable' ? 'unreachable' : 'reachable',
-    } },
-    Mesh: { Addr: mesh, Epoch: node.epoch, ...node.localMesh !== undefined && { LocalAddr: node.localMesh } },
-    DataPath: { Addr: address, ...node.localAddress !== undefined && { LocalAddr: node.localAddress } },
-  }
-}
+import { hostOf } from '../../docker/views/node.ts'
 
 /** As `node inspect --pretty` has it: only what people look for. */
 export function nodeText(node: NodeView): string {
@@ -46,11 +27,6 @@ export function nodeText(node: NodeView): string {
 
 function withLocal(advertised: string, local: string | undefined): string {
   return local === undefined ? advertised : `${advertised} (local ${local})`
-}
-
-/** The host of "192.168.56.11:7946". */
-export function hostOf(address: string): string {
-  return address.replace(/:\d+$/, '')
 }
 
 function managerRows({ managerStatus, mesh }: NodeView): [name: string, value: string][] {

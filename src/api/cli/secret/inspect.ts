@@ -1,9 +1,10 @@
 // tapmesh secret inspect, config inspect: a JSON array in Docker's shape, or lines for people. Nobody is
 // shown what a secret holds.
 import type { Command } from 'commander'
+import { configInspection, secretInspection } from '../../docker/views/secret.ts'
 import { defineInspect } from '../inspections.ts'
 import { addExample } from '../words.ts'
-import { configInspection, configPretty, kindOf, secretInspection, secretPretty } from './text.ts'
+import { configPretty, kindOf, secretPretty } from './text.ts'
 
 export function define(command: Command): void {
   const kind = kindOf(command)

@@ -9,19 +9,8 @@ export function kindOf(command: Command): ContentKind {
   return command.parent?.name() === 'config' ? 'config' : 'secret'
 }
 
-export function secretInspection({ id, createdAt, name, labels }: SecretView): Record<string, unknown> {
-  // They do not change, so there is one version of each.
-  return { ID: id, Version: { Index: 1 }, CreatedAt: createdAt, UpdatedAt: createdAt,
-    Spec: { Name: name, Labels: labels } }
-}
-
-export function configInspection(config: ConfigView): Record<string, unknown> {
-  const { Spec: spec, ...rest } = secretInspection(config)
-  return { ...rest, Spec: { ...spec as object, Data: config.data } }
-}
-
 /** The lines of `inspect --pretty`. */
-export function secretPretty({ id, name, labels, createdAt }: SecretView): string {
+export function secretPretty({ id, name, labels, createdAt, updatedAt }: SecretView): string {
   const entries = Object.entries(labels)
   return [
     `ID:              ${id}`,
@@ -29,7 +18,7 @@ export function secretPretty({ id, name, labels, createdAt }: SecretView): strin
     ...entries.length === 0 ? [] : ['Labels:'],
     ...entries.map(([key, value]) => printableLine(` - ${key}${value === '' ? '' : `=${value}`}`)),
     `Created at:      ${createdAt}`,
-    `Updated at:      ${createdAt}`,
+    `Updated at:      ${updatedAt ?? createdAt}`,
   ].join('\n')
 }
 

@@ -49,6 +49,7 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
   const spec = whole.records.nodeSpecs.get(id)
   const member = whole.members.find(one => one.id === id)
   const restart = whole.restarts.get(id)
+  const { 'tapmesh.platform.os': os, 'tapmesh.platform.arch': arch } = row.labels
   const isRestarting = restart?.isAssumed === false
   const ready = !isRestarting && (self || (member !== undefined && isPresent(member)))
   return {
@@ -62,6 +63,7 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     ...row.localMeshAddress !== undefined && { localMesh: `${row.localMeshAddress}:${row.meshPort}` },
     joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 
     labels: { ...withoutOwnLabels(row.labels), ...spec?.labels },
+    ...os !== undefined && arch !== undefined && { platform: { os, arch } },
     resources: row.resources ?? null, specVersion: specVersionOf(spec),
   }
 }

@@ -75,6 +75,8 @@ export const nodeShape = z.strictObject({
   labels,
   resources: z.strictObject({ memoryOctets: count, nanoCpus: count.describe('CPU capacity; 1000000000 is one CPU') })
     .nullable().describe("Resources available to tasks; null if the node's version does not report them"),
+  platform: z.strictObject({ os: z.string(), arch: z.string().describe('As `uname -m` prints it') }).optional()
+    .describe("Absent if the node's version does not report it"),
   specVersion: count.describe("Incremented when the node's availability or labels change"),
 }).meta({ id: 'Node' })
 export interface NodeView extends z.output<typeof nodeShape> {}

@@ -1,19 +1,20 @@
 // Secrets and configs as people and programs of this node ask for them: rows that all nodes read, and
 // content that the keeper has.
+import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import {
   CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind, CONTENTS_MAX,
 } from '../../../cluster/secrets/limits.ts'
 import { uses } from '../../../cluster/secrets/rights.ts'
-import { CONTENT_NAME, contentId, type ContentRow } from '../../../cluster/secrets/rows.ts'
+import { CONTENT_NAME, contentId, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { SecretKeeper } from './keeper.ts'
-import type { ConfigView, SecretInput, SecretView } from './views.ts'
+import type { ConfigView, SecretInput, SecretUpdate, SecretView } from './views.ts'
 
 /** For so long `create` waits until a second manager has a copy. */
 export const COPY_WAIT_MS = 3000
@@ -81,6 +82,29 @@ export class Secrets {
     return view
   }
 
+  /** Replaces the labels. @throws ConflictError for a stale version; UsageError for other content */
+  update(kind: ContentKind, which: string, { content, labels, version }: SecretUpdate): SecretView {
+    const link = this.#managing(`update ${kind}s`)
+    const { clock, keeper } = this.#parts
+    const before = findNamed(kind, namedOf(link, kind), which)
+    const { id, name, version: current = 1 } = before
+    if (version !== current) {
+      throw new ConflictError(`update out of sequence: ${kind} "${name}" is at version ${current}, not ${version}; `
+        + 'inspect it again and retry', { name, version: current })
+    }
+    if (content !== undefined && keeper.digestOf(link, kind, name, content) !== before.digest) {
+      throw new UsageError(`the data of ${kind} "${name}" cannot be changed: only updates to Labels are allowed; `
+        + 'create one with another name and update the services to use it', { name })
+    }
+    if (!isDeepStrictEqual(labels, before.labels)) {
+      const row = { ...contentRow.parse(before), labels, version: current + 1, updatedAt: clock.wallMs() }
+      checkRow(kind, row)
+      link.checkDisk()
+      link.write([{ table: kind, key: id, value: encodeRow(row) }])
+    }
+    return this.get(kind, id)
+  }
+
   /** @throws ConflictError that names the services that use it */
   async remove(kind: ContentKind, which: string): Promise<void> {
     const link = this.#managing(`remove ${kind}s`)
@@ -114,8 +138,10 @@ function namedOf({ records }: ClusterLink, kind: ContentKind): Named[] {
     .sort((a, b) => a.name < b.name ? -1 : 1)
 }
 
-function viewOf(link: ClusterLink, kind: ContentKind, { createdAt, id, labels, name, octets }: Named): SecretView {
+function viewOf(link: ClusterLink, kind: ContentKind, row: Named): SecretView {
+  const { createdAt, id, labels, name, octets, updatedAt, version } = row
   return { id, name, labels, octets, createdAt: new Date(createdAt).toISOString(),
+    ...updatedAt !== undefined && { updatedAt: new Date(updatedAt).toISOString(), version },
     services: usersOf(link, kind, name) }
 }
 

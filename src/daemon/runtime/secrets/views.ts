@@ -9,6 +9,8 @@ export const secretShape = z.strictObject({
   labels,
   octets: count.describe('Size of the data in bytes'),
   createdAt: time,
+  updatedAt: time.optional().describe('When the labels were last changed; absent if they never were'),
+  version: count.optional().describe('Incremented from 1 when the labels change; absent if they never did'),
   services: z.array(z.string()).describe('Names of the services that use it. It cannot be removed while in use'),
 }).meta({ id: 'Secret' })
 /** A secret or config, without its content. */
@@ -27,4 +29,12 @@ export type SecretInput = {
   keep?: boolean
   /** Replace one that has another content. Only for registry logins, which no task has as a file. */
   replace?: boolean
+}
+
+export type SecretUpdate = {
+  /** Compare-and-set: the update is refused unless the object has this version. */
+  version: number
+  labels: Record<string, string>
+  /** If present, the update is refused unless the object has this content. */
+  content?: Uint8Array | undefined
 }

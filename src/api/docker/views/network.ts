@@ -1,4 +1,4 @@
-// One network in the words of Docker's `network inspect`.
+// A network in Docker's shape, for the Docker API and `network inspect`.
 import type { NetworkServiceView, NetworkView } from '../../client.ts'
 
 /** Of a node's id in the name of a peer. */

@@ -1,0 +1,66 @@
+// Converts the body of Docker's POST /networks/create.
+import { z } from 'zod'
+import { UsageError } from '../../base/errors.ts'
+import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
+import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
+import { encryptedOf } from '../cli/network/options.ts'
+import { networkCreate } from '../schema/schema.ts'
+import { check } from '../server/http.ts'
+import { decode } from './body.ts'
+
+const MTU_OPTION = 'com.docker.network.driver.mtu'
+const VNI_OPTION = 'com.docker.network.driver.overlay.vxlanid_list'
+
+const strings = z.record(z.string(), z.string()).default({})
+const isEmpty = (map: object): boolean => Object.keys(map).length === 0
+const NO_CONFIG_NETWORKS = 'configuration-only networks are not supported; specify the subnet on the network itself'
+
+const request = z.object({
+  Name: networkCreate.shape.name,
+  Driver: z.enum(['', 'overlay'], 'only the "overlay" driver is supported; specify --driver overlay').optional(),
+  Scope: z.enum(['', 'swarm'], 'an overlay network has the scope "swarm"').optional(),
+  Labels: networkCreate.shape.labels,
+  Options: strings,
+  Attachable: z.boolean().default(false),
+  Internal: z.boolean().default(false),
+  Ingress: z.boolean().default(false),
+  EnableIPv4: z.literal(true, 'IPv4 cannot be disabled').optional(),
+  EnableIPv6: z.literal(false, 'IPv6 subnets are not supported').optional(),
+  ConfigOnly: z.literal(false, NO_CONFIG_NETWORKS).optional(),
+  ConfigFrom: z.object({ Network: z.literal('', NO_CONFIG_NETWORKS).optional() }).optional(),
+  IPAM: z.object({
+    Driver: z.enum(['', 'default'], 'only the "default" IPAM driver is supported').optional(),
+    Options: strings.refine(isEmpty, 'the "default" IPAM driver has no options'),
+    Config: z.array(z.object({
+      Subnet: z.string().optional(),
+      Gateway: z.string().optional(),
+      IPRange: z.literal('', 'address ranges are not supported; use a smaller subnet').optional(),
+      AuxiliaryAddresses: strings.refine(isEmpty, 'auxiliary addresses are not supported'),
+    })).max(1, 'a network has only one subnet').default([]),
+  }).optional(),
+})
+
+/** @throws UsageError */
+export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: string[] } {
+  const given = decode(request, body)
+  const { encrypted: encryption, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
+  const encrypted = encryption === undefined ? false : encryptedOf(encryption)
+  if (encrypted === null) throw new UsageError('Options.encrypted: must be "", "true" or "false"')
+  if (given.Ingress && !(given.Name === INGRESS_NETWORK && encrypted)) {
+    throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '
+      + `yourself, name it "${INGRESS_NETWORK}" and specify --opt encrypted`)
+  }
+  const pool = given.IPAM?.Config[0]
+  const { driver: _, ...spec } = check(networkCreate, {
+    name: given.Name, labels: given.Labels, attachable: given.Attachable, internal: given.Internal,
+    subnet: pool?.Subnet || undefined, gateway: pool?.Gateway || undefined,
+    mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
+  })
+  return { spec, warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }
+}
+
+function numberOf(option: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined
+  if (/^\d{1,9}$/.test(text)) return Number(text)
+  throw new UsageError(`Options.${option}: must be one whole number`)
+}

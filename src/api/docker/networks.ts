@@ -1,0 +1,119 @@
+// The /networks routes of the Docker Engine API.
+import { z } from 'zod'
+import { NotFoundError, UsageError } from '../../base/errors.ts'
+import type { Control } from '../../daemon/control.ts'
+import { momentMs } from '../cli/words.ts'
+import type { NetworkView } from '../client.ts'
+import { networkConnect } from '../schema/schema.ts'
+import { check } from '../server/http.ts'
+import { decode } from './body.ts'
+import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import { networkSpecOf } from './network-spec.ts'
+import { isSet } from './query.ts'
+import type { Context, Route } from './route.ts'
+import { networkInspection, servicesInspection } from './views/network.ts'
+
+const container = z.string().min(1).max(128)
+const unsupported = (what: string) => z.array(z.string()).max(0, `${what} are not supported`).optional()
+const connection = z.object({
+  Container: container,
+  EndpointConfig: z.object({
+    Aliases: unsupported('aliases of standalone tasks'),
+    Links: unsupported('links'),
+    MacAddress: z.literal('', 'the MAC address follows from the IP address and cannot be set').optional(),
+    DriverOpts: z.strictObject({}, 'driver options are not supported').optional(),
+    IPAMConfig: z.object({
+      IPv4Address: z.string().optional(),
+      IPv6Address: z.literal('', 'IPv6 addresses are not supported').optional(),
+      LinkLocalIPs: unsupported('link-local addresses'),
+    }).optional(),
+  }).optional(),
+})
+
+export const NETWORK_ROUTES: readonly Route[] = [
+  { method: 'GET', path: '/networks', reads: true, summary: 'List networks', handle: list },
+  { method: 'GET', path: '/networks/:id', reads: true, conflict: 400, summary: 'Inspect a network', handle: inspect },
+  { method: 'POST', path: '/networks/create', reads: false, manager: 'create networks', status: 201,
+    summary: 'Create an overlay network', handle: create },
+  { method: 'POST', path: '/networks/prune', reads: false, summary: 'Remove unused networks', handle: prune },
+  { method: 'POST', path: '/networks/:id/connect', reads: false, conflict: 403,
+    summary: 'Connect a standalone task of this node to a network', handle: connect },
+  { method: 'POST', path: '/networks/:id/disconnect', reads: false, conflict: 403,
+    summary: 'Disconnect a standalone task of this node from a network', handle: disconnect },
+  { method: 'DELETE', path: '/networks/:id', reads: false, status: 204, conflict: 403, summary: 'Remove a network',
+    handle: remove },
+]
+
+function list({ control, query }: Context): object[] {
+  const isBuiltIn = (network: NetworkView): boolean => network.driver !== 'overlay'
+  const tests: FilterTests<NetworkView> = {
+    id: (network, value) => network.id.startsWith(value),
+    name: (network, value) => matchesName(network.name, value),
+    driver: (network, value) => network.driver === value,
+    scope: (network, value) => network.scope === value,
+    label: (network, value) => hasLabel(network.labels, value),
+    type: (network, value) => isBuiltIn(network) === (value === 'builtin'),
+    dangling: (network, value) => booleanFilter('dangling', value)
+      === (!isBuiltIn(network) && !network.ingress && control.networkServices(network.id).length === 0),
+  }
+  const filters = parseFilters(query, Object.keys(tests))
+  const type = filters.get('type')?.find(value => value !== 'builtin' && value !== 'custom')
+  if (type !== undefined) throw new UsageError(`invalid filter 'type=${type}': must be builtin or custom`)
+  return control.networks().filter(network => matches(network, filters, tests))
+    .map(network => ({ ...networkView(network), Containers: {} }))
+}
+
+/** Docker takes a regular expression. Only its anchors are supported: a client's pattern could block the daemon. */
+function matchesName(name: string, pattern: string): boolean {
+  return `^${name}$`.includes(pattern)
+}
+
+function networkView(network: NetworkView): object {
+  return { ...networkInspection(network), EnableIPv4: true, ConfigOnly: false, ConfigFrom: { Network: '' } }
+}
+
+function inspect({ control, params, query }: Context): object {
+  const network = control.network(params['id']!)
+  const scope = query.get('scope') || network.scope
+  if (scope !== network.scope) throw new NotFoundError(`network "${params['id']}" not found in the scope "${scope}"`)
+  if (!isSet(query, 'verbose')) return networkView(network)
+  return { ...networkView(network), Services: servicesInspection(control.networkServices(network.id)) }
+}
+
+async function create({ body, control }: Context): Promise<object> {
+  const { spec, warnings } = networkSpecOf(body)
+  const { id } = await control.applied(control.createNetwork(spec))
+  return { Id: id, Warning: warnings.join('; ') }
+}
+
+async function remove({ control, params }: Context): Promise<void> {
+  const { id, scope } = control.network(params['id']!)
+  if (scope === 'swarm') control.cluster.checkManager('remove networks')
+  await control.applied(control.removeNetwork(id))
+}
+
+async function prune({ control, query }: Context): Promise<object> {
+  const filters = parseFilters(query, ['until', 'label', 'label!'])
+  const [until, ...more] = filters.get('until') ?? []
+  if (more.length > 0) throw new UsageError("invalid filter 'until': specify it only once")
+  return { NetworksDeleted: await control.pruneNetworks({
+    untilMs: until === undefined ? undefined : momentMs(until.replace(/^(\d+)\.\d+$/, '$1'), Date.now()),
+    labels: [...filters.get('label') ?? []], labelsNot: [...filters.get('label!') ?? []],
+  }) }
+}
+
+async function connect({ body, control, params }: Context): Promise<void> {
+  const { Container: which, EndpointConfig: endpoint } = decode(connection, body)
+  const spec = check(networkConnect, { task: taskOf(control, which), address: endpoint?.IPAMConfig?.IPv4Address || undefined })
+  await control.applied(control.connectTask(params['id']!, spec))
+}
+
+async function disconnect({ body, control, params }: Context): Promise<void> {
+  const { Container: which } = decode(z.object({ Container: container }), body)
+  await control.applied(control.disconnectTask(params['id']!, taskOf(control, which)))
+}
+
+/** Docker prints container names with a leading slash, and accepts them so. */
+function taskOf(control: Control, which: string): string {
+  return control.tasks.find(which.replace(/^\//, '')).id
+}
