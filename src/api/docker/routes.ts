@@ -1,6 +1,7 @@
 // All routes of the Docker Engine API, by subject. The first match wins.
 import { NETWORK_ROUTES } from './networks.ts'
 import { NODE_ROUTES } from './nodes.ts'
+import { DISTRIBUTION_ROUTES } from './registry.ts'
 import type { Route } from './route.ts'
 import { SERVICE_ROUTES } from './services.ts'
 import { SWARM_ROUTES } from './swarm.ts'
@@ -17,4 +18,5 @@ export const ROUTES: readonly Route[] = [
   ...SWARM_ROUTES,
   ...SERVICE_ROUTES,
   ...TASK_ROUTES,
+  ...DISTRIBUTION_ROUTES,
 ]

@@ -4,6 +4,7 @@ import { filtered, type FilterTests, hasLabel } from './filters.ts'
 import { isSet } from './query.ts'
 import type { Route } from './route.ts'
 import { dockerService } from './service-view.ts'
+import { createService, updateService } from './service-writes.ts'
 
 const FILTERS: FilterTests<ServiceView> = {
   id: ({ id }, value) => id.startsWith(value),
@@ -20,4 +21,10 @@ export const SERVICE_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/services/:id', reads: true, summary: 'Inspect a service', manager: 'inspect services',
     handle: ({ access, control, params, query }) =>
       dockerService(control.services.get(params['id']!), { access, insertDefaults: isSet(query, 'insertDefaults') }) },
+  { method: 'POST', path: '/services/create', reads: false, summary: 'Create a service', manager: 'create services',
+    status: 201, slow: true, handle: createService },
+  { method: 'POST', path: '/services/:id/update', reads: false, summary: 'Update or roll back a service',
+    manager: 'update services', slow: true, handle: updateService },
+  { method: 'DELETE', path: '/services/:id', reads: false, summary: 'Remove a service', manager: 'remove services',
+    handle: async ({ control, params }) => void await control.services.remove(params['id']!) },
 ]

@@ -51,6 +51,7 @@ export function makeImageControl(images: Images): ImageControl {
   return {
     list, get: find,
     pulls: () => images.pulls(),
+    pin: (name, auths) => images.pin(name, auths),
     pull: async said => {
       checkImageName(said)
       const name = withTag(said)

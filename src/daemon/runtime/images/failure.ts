@@ -11,6 +11,8 @@ export function noSuchImage(name: string, output: string): ImageError {
 }
 
 const REASON_LENGTH_MAX = 300
+/** How the reason starts when podman cannot resolve a short name. */
+export const NO_REGISTRY = 'the name has no registry'
 
 /** "": a registry has answered that there is none. */
 export function pullFailure(name: string, output: string): string {
@@ -27,7 +29,7 @@ export function pullFailure(name: string, output: string): string {
   }
   if (/no space left on device/i.test(text)) return 'no space left on device'
   if (/did not resolve to an alias|no unqualified-search registries/i.test(text)) {
-    return `the name has no registry; specify docker.io/library/${name}, or set `
+    return `${NO_REGISTRY}; specify docker.io/library/${name}, or set `
       + 'unqualified-search-registries = ["docker.io"] in /etc/containers/registries.conf'
   }
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''

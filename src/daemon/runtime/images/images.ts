@@ -11,7 +11,7 @@ import type { TaskSpec } from '../tasks/views.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
 import { hasHealthcheck, type ImageFacts, imageFacts, inImage, platformFault, withRawConfig } from './image-config.ts'
 import { sweepLayers } from './layers.ts'
-import { Logins } from './logins.ts'
+import { type Auths, Logins } from './logins.ts'
 import { Podman, PodmanError } from './podman.ts'
 import { pulledDigest, storedConfig } from './stored-documents.ts'
 import type { PullView } from './views.ts'
@@ -94,13 +94,14 @@ export class Images {
 
   /**
    * The newest image of this name, as all nodes are to have it.
+   * @param auths for this pull only, instead of the shared logins
    * @throws AbsentError without podman; UsageError for what is no name
    */
-  async pin(said: string): Promise<PinnedImage> {
+  async pin(said: string, auths?: Auths): Promise<PinnedImage> {
     checkImageName(said)
     const name = withTag(said)
     try {
-      const pulling = this.pull(name)
+      const pulling = this.pull(name, auths)
       const sinceMs = Date.parse(this.#pulls.get(name)!.view.since)
       const pulled = await pulling
       const { Id, RepoDigests } = await this.inspect(pulled)
@@ -119,7 +120,7 @@ export class Images {
    * @returns its name with the registry
    * @throws PodmanError
    */
-  pull(name: string): Promise<string> {
+  pull(name: string, auths?: Auths): Promise<string> {
     const known = this.#pulls.get(name)
     if (known !== undefined) return known.done
     const view = { name, layers: 0, since: new Date(this.#clock.wallMs()).toISOString() }
@@ -134,7 +135,7 @@ export class Images {
       }
       for (let tries = 1; ; tries += 1) {
         try {
-          await this.logins.pull(name, onLine)
+          await this.logins.pull(name, onLine, auths)
           break
         } catch (error) {
           // What has begun was there, and may be again soon. Layers that are whole are not pulled anew.

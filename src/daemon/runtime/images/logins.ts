@@ -85,10 +85,10 @@ export class Logins {
     return scope ?? null
   }
 
-  /** Run `podman pull` with the shared login, and with this node's own if the registry refuses that one. */
-  async pull(image: string, onLine: (line: string) => void): Promise<void> {
+  /** Run `podman pull` with the given or the shared login, and with this node's own if the registry refuses that one. */
+  async pull(image: string, onLine: (line: string) => void, given?: Auths): Promise<void> {
     const podman = this.#podman
-    const auths = await this.cluster?.authsFor(image) ?? {}
+    const auths = given ?? await this.cluster?.authsFor(image) ?? {}
     if (Object.keys(auths).length > 0) {
       try {
         // The standard input is a file in memory, so the login is on no disk and in no command line.

@@ -1,5 +1,6 @@
 // What the daemon shows of images, and what it can be asked to do with them.
 import { z } from 'zod'
+import type { pinnedShape } from '../../../cluster/services/requests.ts'
 import { count, time } from '../../common/view-parts.ts'
 
 export const pullShape = z.strictObject({
@@ -42,6 +43,8 @@ export interface ImageControl {
   get(which: string): Promise<ImageView>
   pulls(): PullView[]
   pull(name: string): Promise<ImageView>
+  /** Pulls it to learn its digest. @param auths for this pull only */
+  pin(name: string, auths?: Record<string, { auth: string }>): Promise<z.output<typeof pinnedShape>>
   /** Take in an archive of `docker save`. @returns names */
   load(path: string): Promise<string[]>
   /** @throws ConflictError that names who uses it */

@@ -1,0 +1,91 @@
+// What the Docker Engine API asks of registries: the digest of an image, and the credentials of X-Registry-Auth.
+import { z } from 'zod'
+import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { hasRegistry, scopeOf } from '../../cluster/secrets/registry-logins.ts'
+import { digestOf, repositoryOf } from '../../cluster/services/image-names.ts'
+import { NO_REGISTRY } from '../../daemon/runtime/images/failure.ts'
+import { checkImageName, type PinnedImage } from '../../daemon/runtime/images/images.ts'
+import type { Auths } from '../../daemon/runtime/images/logins.ts'
+import { decode } from './body.ts'
+import { DockerError } from './errors.ts'
+import type { Context, Route } from './route.ts'
+
+const field = z.string().default('')
+const authConfig = z.object({ username: field, password: field, auth: field, identitytoken: field, registrytoken: field })
+
+export const DISTRIBUTION_ROUTES: readonly Route[] = [
+  // It pulls the image, so it does not only read.
+  { method: 'GET', path: '/distribution/*name/json', reads: false, slow: true,
+    summary: 'Get the digest of an image, by pulling it', handle: inspectDistribution },
+]
+
+/** Without platforms, because podman fetches only this node's. Clients would restrict the service to those listed. */
+async function inspectDistribution(context: Context): Promise<object> {
+  const image = context.params['name']!
+  checkImageName(image)
+  const login = credentialsOf(context)
+  const auths = login === null || login === 'token' ? undefined
+    : { [loginScope(image)]: { auth: Buffer.from(`${login.username}:${login.password}`).toString('base64') } }
+  const { fault, name, reference } = await pin(context, image, auths)
+  if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
+  if (!fault) throw new NotFoundError(`image ${name} was not found on its registry; check its name and tag`)
+  throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)
+}
+
+/** Resolves the image of a service. Clients append the digest to the name, and tapmesh records the two apart. */
+export async function pinServiceImage(context: Context, image: string): Promise<PinnedImage> {
+  const pinned = await pin(context, image)
+  const tagged = image.split('@')[0]!
+  return pinned.fault === null && tagged !== repositoryOf(image) ? { ...pinned, name: tagged } : pinned
+}
+
+/** Clients remove "docker.io/" from a name, and podman may have no registry to search. */
+async function pin({ control }: Context, image: string, auths?: Auths): Promise<PinnedImage> {
+  const pinned = await control.images.pin(image, auths)
+  if (pinned.fault?.startsWith(NO_REGISTRY) !== true) return pinned
+  const { fault, reference } = await control.images.pin(fullName(image), auths)
+  return fault === null ? { ...pinned, fault, reference } : { ...pinned, fault }
+}
+
+/**
+ * Shares the credentials of `--with-registry-auth` with the nodes that run the image, as `tapmesh login` does. They
+ * apply only to its repository, so they replace no login that other images need.
+ * @returns warnings
+ */
+export async function shareCredentials(context: Context, image: string | undefined): Promise<string[]> {
+  const login = credentialsOf(context)
+  if (login === null) return []
+  const ignored = (reason: string): string[] => [`the registry credentials are ignored: ${reason}`]
+  if (image === undefined) return ignored('the service has no image')
+  if (login === 'token') return ignored('tokens are not supported; run `tapmesh login` with a user name and password')
+  checkImageName(image)
+  try {
+    await context.control.images.login({ ...login, registry: loginScope(image) })
+    return []
+  } catch (error) {
+    if (!(error instanceof ConflictError)) throw error
+    return ignored(error.message)
+  }
+}
+
+function fullName(image: string): string {
+  return hasRegistry(image) ? scopeOf(image) : `docker.io/${image.includes('/') ? '' : 'library/'}${image}`
+}
+
+const loginScope = (image: string): string => repositoryOf(fullName(image))
+
+/** Null if there are none: clients also send empty ones. @throws UsageError */
+function credentialsOf({ request }: Context): { username: string; password: string } | 'token' | null {
+  const header = String(request.headers['x-registry-auth'] ?? '')
+  if (header === '') return null
+  let config: z.output<typeof authConfig>
+  try {
+    config = decode(authConfig, JSON.parse(Buffer.from(header, 'base64url').toString()))
+  } catch {
+    throw new UsageError('invalid X-Registry-Auth header: it must be a JSON object in base64url encoding')
+  }
+  const [, username = config.username, password = config.password] =
+    /^([^:]*):(.*)$/s.exec(Buffer.from(config.auth, 'base64').toString()) ?? []
+  if (username !== '' && password !== '') return { username, password }
+  return config.identitytoken === '' && config.registrytoken === '' ? null : 'token'
+}
