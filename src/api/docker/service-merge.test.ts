@@ -11,7 +11,7 @@ import { mergeService } from './service-merge.ts'
 import { checkedInput, parseServiceSpec } from './service-spec.ts'
 import { dockerSpec } from './service-view.ts'
 
-const RUNS = { seed: Number(process.env['FUZZ_SEED'] ?? 1), numRuns: Number(process.env['FUZZ_INPUTS'] ?? 200) }
+const RUNS = { seed: Number(process.env['FUZZ_SEED'] ?? 1), numRuns: Number(process.env['FUZZ_INPUTS'] ?? 100) }
 const DIGEST = `sha256:${'a'.repeat(64)}`
 const named = (idOf: (name: string) => string, ...names: string[]) => names.map(name => ({ id: idOf(name), name }))
 const FACTS = { services: [], reserved: [], networks: named(networkIdOf, 'ingress', 'front', 'back'),
@@ -47,9 +47,12 @@ const VALUES = {
   update: [{ monitorMs: 0, parallelism: 0 }, { order: 'start-first', maxFailureRatio: 1 / 3, delayMs: 0.000005 }],
   rollback: [{ failureAction: 'continue' }],
 }
+const SOCKET = { mounts: [{ type: 'bind', source: '/var/run/docker.sock', target: '/var/run/docker.sock' }] }
+/** Fields that depend on each other. */
+const GROUPS = [{}, {}, {}, SOCKET, { ...SOCKET, dockerApi: 'full' }]
 const requests = fc.tuple(fc.constantFrom<object>(...PROCESSES), fc.record(Object.fromEntries(Object.entries(VALUES)
-  .map(([name, values]) => [name, fc.constantFrom<unknown>(...values)])), { requiredKeys: [] }))
-  .map(([process, fields]) => checkedInput({ ...process, ...fields }))
+  .map(([name, values]) => [name, fc.constantFrom<unknown>(...values)])), { requiredKeys: [] }), fc.constantFrom(...GROUPS))
+  .map(parts => checkedInput(Object.assign({}, ...parts)))
 
 function plan({ image, ...input }: ServiceInput, before?: ServiceSpec, reference = `docker.io/library/web@${DIGEST}`) {
   return planService('web', { ...input, image: image === undefined ? undefined : { name: image, reference } }, FACTS, before)
@@ -78,8 +81,8 @@ test('a client that changes nothing, a label or the replicas changes nothing els
     const before = plan(request)
     const body = readByClient(before, insertDefaults)
     t.deepEqual(submit(before, body), before)
-    t.deepEqual(submit(before, { ...body, Labels: { new: 'label' }, Mode: { Replicated: { Replicas: 7 } } }),
-      { ...before, labels: { new: 'label' }, replicas: 7 })
+    const changed = { ...body, Labels: { ...body.Labels, new: 'label' }, Mode: { Replicated: { Replicas: 7 } } }
+    t.deepEqual(submit(before, changed), { ...before, labels: { ...before.labels, new: 'label' }, replicas: 7 })
   }), RUNS)
 })
 

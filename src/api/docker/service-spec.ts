@@ -1,4 +1,5 @@
 // Converts Docker's ServiceSpec to the request for a service.
+import { splitDockerApiLabel } from '../../cluster/services/docker-socket.ts'
 import { serviceInput, type ServiceInput } from '../../cluster/services/requests.ts'
 import { check } from '../server/http.ts'
 import { containerInput } from './container-spec.ts'
@@ -21,7 +22,7 @@ export function parseServiceSpec(body: unknown): SubmittedSpec {
   const [networks, olderNetworks] = [template.children('Networks'), spec.children('Networks')].map(networksInput)
   template.ignore('LogDriver', 'tapmesh keeps the logs of tasks on their nodes')
   const input = {
-    name: spec.text('Name'), labels: spec.mapping('Labels'), ...mode, ...container,
+    name: spec.text('Name'), ...splitDockerApiLabel(spec.mapping('Labels') ?? {}), ...mode, ...container,
     resources: { ...container.resources, ...resourcesInput(template.child('Resources')) },
     restart: { condition: restart.text('Condition'), delayMs: restart.milliseconds('Delay'),
       maxAttempts: restart.number('MaxAttempts') || undefined },

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../base/present.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
+import { withDockerApiLabel } from '../../cluster/services/docker-socket.ts'
 import { serviceInput } from '../../cluster/services/requests.ts'
 import { networkIdOf } from '../../daemon/store/records/shapes.ts'
 import type { MountInput, PublishedPort, ServiceSpec, ServiceView } from '../client.ts'
@@ -43,7 +44,7 @@ export function dockerSpec(spec: ServiceSpec, { access, insertDefaults = false }
   const unlessDefault = <T>(shown: T, value: unknown, standard: unknown): T | undefined =>
     insertDefaults || !isDeepStrictEqual(value, standard) ? shown : undefined
   return present({
-    ...fields,
+    ...fields, Labels: dockerLabels(spec),
     TaskTemplate: present({
       ...template,
       ContainerSpec: present({ ...dockerContainer(spec, template.ContainerSpec, access),
@@ -61,6 +62,10 @@ export function dockerSpec(spec: ServiceSpec, { access, insertDefaults = false }
     RollbackConfig: unlessDefault(RollbackConfig, spec.rollback, DEFAULTS.rollback),
     EndpointSpec: withoutEmpty({ Mode: spec.endpointMode, Ports: spec.ports.map(dockerPort) }),
   })
+}
+
+export function dockerLabels({ labels, task }: ServiceSpec): Readonly<Record<string, string>> {
+  return withDockerApiLabel(labels, task)
 }
 
 function dockerContainer(spec: ServiceSpec, inspection: Json, access: Access): Json {

@@ -3,12 +3,12 @@ import type { ServiceView } from '../client.ts'
 import { filtered, type FilterTests, hasLabel } from './filters.ts'
 import { isSet } from './query.ts'
 import type { Route } from './route.ts'
-import { dockerService } from './service-view.ts'
+import { dockerLabels, dockerService } from './service-view.ts'
 import { createService, updateService } from './service-writes.ts'
 
 const FILTERS: FilterTests<ServiceView> = {
   id: ({ id }, value) => id.startsWith(value),
-  label: ({ spec }, value) => hasLabel(spec.labels, value),
+  label: ({ spec }, value) => hasLabel(dockerLabels(spec), value),
   mode: ({ spec }, value) => spec.mode === value,
   name: ({ name }, value) => name.startsWith(value),
   runtime: (_, value) => value === 'container',

@@ -5,6 +5,7 @@ import type { Control } from '../../daemon/control.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import { type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
 import type { Context, Route } from './route.ts'
+import { dockerLabels } from './service-view.ts'
 import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
 
 const nameOf = (task: ListedTask): string => taskName(task.spec.name, task.slot, taskId(task))
@@ -13,7 +14,7 @@ const FILTERS: FilterTests<ListedTask> = {
   'desired-state': (task, value) => desiredState(task) === value.toLowerCase(),
   'id': (task, value) => taskId(task).startsWith(value),
   // As in Docker, these are the labels of the service: `docker stack ps` relies on it.
-  'label': ({ spec }, value) => hasLabel(spec.labels, value),
+  'label': ({ spec }, value) => hasLabel(dockerLabels(spec), value),
   'name': (task, value) => nameOf(task).startsWith(value),
   'node': (task, id) => nodeId(task) === id,
   'runtime': (_, value) => value === 'container',
