@@ -36,6 +36,8 @@ export const O_CLOEXEC = 0o2000000
 // linux/fcntl.h
 export const AT_FDCWD = -100
 export const F_SETFL = 4
+export const F_SETFD = 2
+export const FD_CLOEXEC = 1
 export const F_DUPFD_CLOEXEC = 1030
 
 // asm-generic/ioctls.h

@@ -5,7 +5,7 @@ import { readdirSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { AbsentError, TapmeshError } from '../../base/errors.ts'
-import { SO_TYPE, SOCK_RAW, SOL_SOCKET } from '../constants.ts'
+import { F_SETFD, FD_CLOEXEC, SO_TYPE, SOCK_RAW, SOL_SOCKET } from '../constants.ts'
 import { loadNativePackage } from '../native-package.ts'
 import * as sys from '../syscalls.ts'
 
@@ -32,7 +32,11 @@ export function openRawIcmp(what: string): { socket: RawSocket; fd: number } {
   const before = new Set(rawDescriptors())
   const socket = openSocket(loadNativePackage('raw-socket', what) as RawSocketPackage, what)
   const fd = rawDescriptors().find(other => !before.has(other))
-  if (fd !== undefined) return { socket, fd }
+  if (fd !== undefined) {
+    // The package does not set this, and tasks would inherit the socket.
+    sys.fcntl(fd, F_SETFD, FD_CLOEXEC)
+    return { socket, fd }
+  }
   socket.close()
   throw new TapmeshError('TM_ECHO', 'cannot find the file descriptor of a new raw socket')
 }
