@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { cliPage } from './cli.ts'
 import { countersPage, dropReasonsPage } from './counters.ts'
+import { dockerApiPage } from './docker-api.ts'
 import { doctorPage } from './doctor.ts'
 import { limitsPage } from './limits.ts'
 import { metricsPage } from './metrics.ts'
@@ -19,6 +20,7 @@ export const PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'doctor.md': doctorPage,
   'limits.md': limitsPage,
   'routes.md': routesPage,
+  'docker-api.md': dockerApiPage,
   'metrics.md': metricsPage,
 }
 

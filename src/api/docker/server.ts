@@ -1,14 +1,20 @@
 // Listens for clients of the Docker Engine API. The routes are loaded at the first request.
 import { setMaxListeners } from 'node:events'
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { createServer, ServerResponse as Response } from '../node-http.ts'
 import { close, listen, refuseIfAnswered } from '../server/server.ts'
 import type { Served } from './router.ts'
 
 /** Per socket. Each `logs --follow`, `events` and `exec` holds one. */
 export const DOCKER_CONNECTIONS_MAX = 256
+/** Requests that a client may send on one connection before it has read their responses. */
+export const PIPELINED_MAX = 16
 const CHECK_INTERVAL_MS = 5_000
+
+/** Unfinished requests of each connection. */
+const pending = new WeakMap<Socket, number>()
 
 export type DockerApiOptions = Served & Readonly<{
   socketPath: string
@@ -27,6 +33,7 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
   if (fd === undefined) await refuseIfAnswered(socketPath, async () => `another process is listening on ${socketPath}`)
   const stopping = new AbortController()
   setMaxListeners(0, stopping.signal)
+  let turn = Promise.resolve()
   const exchange = async (request: IncomingMessage, response: ServerResponse, isUpgrade: boolean): Promise<void> => {
     const gone = new AbortController()
     const onStop = () => gone.abort(stopping.signal.reason)
@@ -34,6 +41,8 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
     stopping.signal.addEventListener('abort', onStop)
     response.on('close', () => gone.abort(new Error('the client disconnected')))
     try {
+      // One request starts per iteration of the event loop, so a busy client cannot delay gossip or other clients.
+      await (turn = turn.then(() => nextTurn()))
       const { serveRequest } = await import('./router.ts')
       await serveRequest({ control, access, log }, { request, response, signal: gone.signal, isUpgrade })
     } catch (error) {
@@ -44,10 +53,12 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
     }
   }
   const server = createServer({ connectionsCheckingInterval: CHECK_INTERVAL_MS },
-    (request, response) => void exchange(request, response, false))
+    inOrder((request, response) => void exchange(request, response, false)))
   // The HTTP server no longer times out or closes these.
   const upgraded = new Set<Socket>()
   server.on('upgrade', (request, socket: Socket, head) => {
+    // Node does not hold back an upgrade until earlier responses are sent, and assignSocket() would throw.
+    if (pending.get(socket)) return void socket.destroy()
     upgraded.add(socket)
     socket.on('error', () => {}).on('timeout', () => socket.destroy()).on('close', () => upgraded.delete(socket))
     if (head.length > 0) socket.unshift(head)
@@ -65,5 +76,21 @@ export async function serveDockerApi(options: DockerApiOptions): Promise<{ close
       for (const socket of upgraded) socket.destroy()
       await closed
     },
+  }
+}
+
+/**
+ * Node starts pipelined requests at once and without a limit, and never closes the response of one that is still
+ * queued when the connection ends. This starts each when its predecessor has finished.
+ */
+function inOrder(listener: RequestListener): RequestListener {
+  return (request, response) => {
+    const { socket } = request
+    const count = (pending.get(socket) ?? 0) + 1
+    pending.set(socket, count)
+    response.on('finish', () => pending.set(socket, pending.get(socket)! - 1))
+    if (count > PIPELINED_MAX) socket.destroy()
+    else if (response.socket === null) response.once('socket', () => listener(request, response))
+    else listener(request, response)
   }
 }
