@@ -1,9 +1,8 @@
 // Templates give what Go's text/template gives, and say what is wrong with those that are wrong.
 import test from 'ava'
 import { UsageError } from '../../../base/errors.ts'
-import { NESTING_MAX } from './parse.ts'
-import { compileTemplate } from './template.ts'
-import { TEMPLATE_LENGTH_MAX } from './tokens.ts'
+import { NESTING_MAX } from '../../../base/template/parse.ts'
+import { compileTemplate, TEMPLATE_LENGTH_MAX } from './template.ts'
 
 const DATA = {
   Name: 'my net', ID: 'a1b2', Empty: '', None: null, Yes: true, No: false, Count: 3,
@@ -45,6 +44,10 @@ const rows: [name: string, source: string, text: string][] = [
   ['range, deeper', '{{range .IPAM.Config}}{{.Subnet}}{{end}}', '10.0.1.0/24'],
   ['with', '{{with .IPAM}}{{len .Config}}{{end}}{{with .Empty}}x{{else}}y{{end}}', '1y'],
   ['a variable', '{{$x := .ID}}{{if $x}}{{$x}}{{end}}', 'a1b2'],
+  ['an assignment in a block outlasts it', '{{$x := 1}}{{if .Yes}}{{$x = 2}}{{end}}{{if .Yes}}{{$x := 3}}{{end}}{{$x}}', '2'],
+  ['and, or stop at the deciding argument', '{{or .ID .None.x}} {{and .No .None.x}}', 'a1b2 false'],
+  ['slice, urlquery', '{{slice .ID 1 3}} {{slice .List 1}} {{urlquery "a b&~*"}}', '1b [y] a+b%26~%2A'],
+  ['else with', '{{with .Empty}}a{{else with .ID}}{{.}}{{end}}', 'a1b2'],
   ['comments', 'a{{/* }} */}}b', 'ab'],
   ['spaces are trimmed', 'a \n{{- .ID -}}\n b{{- /* no */ -}} c', 'aa1b2bc'],
   ['an end in quotes', '{{"}}"}}', '}}'],

@@ -1,7 +1,9 @@
 // From the words of a template to its tree. Blocks are if, range and with; a pipeline is made of
 // calls, of which each gets the value of the one before as its last argument.
-import { UsageError } from '../../../base/errors.ts'
-import { cutTemplate, type Piece, type Token } from './tokens.ts'
+import { UsageError } from '../errors.ts'
+import type { Budget } from './budget.ts'
+import { atAction, TemplateError } from './error.ts'
+import { cutTemplate, type Piece, type Syntax, type Token } from './tokens.ts'
 
 export type Expression =
   | Readonly<{ kind: 'value'; value: string | number | boolean | null }>
@@ -14,13 +16,15 @@ export type Call = Readonly<{ head: Expression; arguments: readonly Expression[]
 export type Pipeline = Readonly<{
   /** Variables that get the value; of a range two may be named, for index and element. */
   variables: readonly string[]
+  /** "=" sets variables that exist; ":=" declares new ones. */
+  isAssignment: boolean
   calls: readonly Call[]
 }>
 
 export type Part =
   | Readonly<{ kind: 'text'; text: string }>
-  | Readonly<{ kind: 'print'; pipeline: Pipeline }>
-  | Readonly<{ kind: 'if' | 'range' | 'with'; pipeline: Pipeline; then: readonly Part[]
+  | Readonly<{ kind: 'print'; offset: number; pipeline: Pipeline }>
+  | Readonly<{ kind: 'if' | 'range' | 'with'; offset: number; pipeline: Pipeline; then: readonly Part[]
     otherwise: readonly Part[] }>
 
 /** Blocks and brackets inside each other. */
@@ -28,12 +32,12 @@ export const NESTING_MAX = 32
 const BLOCKS = ['if', 'range', 'with'] as const
 const CONSTANTS: Readonly<Record<string, boolean | null>> = { true: true, false: false, nil: null }
 
-/** @throws UsageError that says where the template goes wrong */
-export function parseTemplate(source: string): readonly Part[] {
-  const reader = new PieceReader(cutTemplate(source))
+/** @throws TemplateError */
+export function parseTemplate(source: string, syntax: Syntax, budget: Budget): readonly Part[] {
+  const reader = new PieceReader(cutTemplate(source, syntax, budget))
   const parts = reader.parts(0)
   if (reader.stopped !== null) {
-    throw new UsageError(`unexpected "{{${wordsOf(reader.stopped)}}}" outside a block`)
+    throw new TemplateError(`unexpected "{{${wordsOf(reader.stopped)}}}" outside a block`, reader.offset)
   }
   return parts
 }
@@ -43,6 +47,8 @@ class PieceReader {
   #at = 0
   /** The "else" or "end" that ended parts(); null at the end of the template. */
   stopped: readonly Token[] | null = null
+  /** Of the last action that was read. */
+  offset = 0
 
   constructor(pieces: readonly Piece[]) {
     this.#pieces = pieces
@@ -57,36 +63,38 @@ class PieceReader {
         parts.push({ kind: 'text', text: piece.text })
         continue
       }
-      const [first] = piece.action
+      const { action, offset } = piece
+      const [first] = action
+      this.offset = offset
       if (first?.kind === 'name' && (first.text === 'else' || first.text === 'end')) {
-        this.stopped = piece.action
+        this.stopped = action
         return parts
       }
       const block = BLOCKS.find(word => first?.kind === 'name' && first.text === word)
-      parts.push(block === undefined
-        ? { kind: 'print', pipeline: parsePipeline(piece.action) }
-        : this.#block(block, piece.action.slice(1), depth))
+      parts.push(atAction(offset, () => block === undefined
+        ? { kind: 'print', offset, pipeline: parsePipeline(action) } : this.#block(block, action.slice(1), depth)))
     }
     this.stopped = null
     return parts
   }
 
   #block(kind: typeof BLOCKS[number], words: readonly Token[], depth: number): Part {
-    const pipeline = parsePipeline(words)
+    const { offset } = this
+    const pipeline = atAction(offset, () => parsePipeline(words))
     const then = this.parts(depth + 1)
     const stop = this.stopped
     if (stop === null) throw new UsageError(`missing "{{end}}" for "{{${kind} …}}"`)
-    if (stop[0]!.text === 'end') return { kind, pipeline, then, otherwise: [] }
+    if (stop[0]!.text === 'end') return { kind, offset, pipeline, then, otherwise: [] }
     const [, next, ...rest] = stop
-    if (next?.kind === 'name' && next.text === 'if') {
-      return { kind, pipeline, then, otherwise: [this.#block('if', rest, depth + 1)] }
+    if (next?.kind === 'name' && (next.text === 'if' || next.text === 'with')) {
+      return { kind, offset, pipeline, then, otherwise: [this.#block(next.text, rest, depth + 1)] }
     }
     if (next !== undefined) throw new UsageError(`syntax error in "{{${wordsOf(stop)}}}"`)
     const otherwise = this.parts(depth + 1)
     if (this.stopped?.[0]?.text !== 'end') {
       throw new UsageError(`missing "{{end}}" after the "{{else}}" of "{{${kind} …}}"`)
     }
-    return { kind, pipeline, then, otherwise }
+    return { kind, offset, pipeline, then, otherwise }
   }
 }
 
@@ -116,19 +124,20 @@ class WordReader {
   pipeline(depth: number): Pipeline {
     if (depth > NESTING_MAX) throw tooDeep()
     const variables = this.#variables()
+    const isAssignment = variables.length > 0 && this.peek(-1)!.text === '='
     const calls: Call[] = []
     do calls.push(this.#call(depth))
     while (this.#takes('|'))
-    return { variables, calls }
+    return { variables, isAssignment, calls }
   }
 
   /** "$x :=", "$i, $x :=", or "$x =". */
   #variables(): string[] {
     const isVariable = (token: Token | undefined): boolean =>
       token?.kind === 'chain' && /^\$\w+$/.test(token.text)
-    const count = isVariable(this.peek()) && isAssignment(this.peek(1)) ? 1
+    const count = isVariable(this.peek()) && setsVariable(this.peek(1)) ? 1
       : isVariable(this.peek()) && this.peek(1)?.text === ',' && isVariable(this.peek(2))
-        && isAssignment(this.peek(3)) ? 2 : 0
+        && setsVariable(this.peek(3)) ? 2 : 0
     const variables = count === 0 ? [] : count === 1
       ? [this.peek()!.text] : [this.peek()!.text, this.peek(2)!.text]
     this.#at += 2 * count
@@ -167,7 +176,7 @@ class WordReader {
   }
 }
 
-function isAssignment(token: Token | undefined): boolean {
+function setsVariable(token: Token | undefined): boolean {
   return token?.kind === 'mark' && (token.text === ':=' || token.text === '=')
 }
 
