@@ -70,11 +70,11 @@ lab.test('a refused redeploy changes and prunes nothing, and names each service 
   web: {command: sleep 1000}
   os: {command: sleep 1000, deploy: {placement: {constraints: [node.platform.cpu==fast]}}}
   long: {command: sleep 1000, environment: {A: &long ${'x'.repeat(90_000)}, B: *long, C: *long}}
-  template: {command: sleep 1000, environment: {A: '{{if eq .Task.Slot "1"}}x{{end}}'}}`)
+  template: {command: sleep 1000, environment: {A: '{{if eq .Task.Slot "1"}}x'}}`)
   const { code, stderr, stdout } = await deploy('--prune')
   t.same([code, stdout], [1, ''])
   t.match(stderr, /stack\.yml:3: services\.os: invalid constraint .*stack\.yml:4: services\.long: /)
-  t.match(stderr, /stack\.yml:5: services\.template: environment variable A: unknown placeholder \{\{if /)
+  t.match(stderr, /stack\.yml:5: services\.template: environment variable A: invalid template: missing /)
   t.same(await state(), before)
 })
 

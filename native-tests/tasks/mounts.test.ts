@@ -122,6 +122,43 @@ lab.test('a program may lie in a mount', async t => {
 
 const tasksOf = (name: string) => lab.api<ServiceTaskView[]>(NODE, `services/${name}/tasks`)
 
+const volumeMounts = async () => (await lab.out(NODE, 'cat', '/proc/self/mountinfo')).match(/volume-mounts\/\w+/g) ?? []
+const untilUnmounted = () => until('no volume is mounted', async () => (await volumeMounts()).length === 0)
+
+lab.test('a bind volume is populated once, keeps its flags, and its data outlives it', async t => {
+  const device = '/var/lib/srv/with space'
+  await lab.run(NODE, 'mkdir', device)
+  await tapmesh('volume', 'create', '-o', 'type=none', '-o', 'o=bind', '-o', `device=${device}`, 'bound')
+  const box = ['--rootfs', BOX, '-v', 'bound:/var/lib/opt/full']
+  t.equal(await said(box, 'cd /var/lib/opt/full; ls -A; stat -c %u.%a .; echo changed >file'), 'file\n33.750')
+  for (const [kind, options] of kinds) {
+    const readOnly = `dst=/var/lib/opt/full,volume-opt=type=none,"volume-opt=o=bind,ro",volume-opt=device=${device}`
+    t.match(await said([...options, '--mount', readOnly], 'cat /var/lib/opt/full/file; grep opt/full /proc/mounts'),
+      /^changed\n.* ro,nodev/, kind)
+  }
+  await tapmesh('volume', 'rm', 'bound')
+  await untilUnmounted()
+  t.equal(await lab.out(NODE, 'cat', `${device}/file`), 'changed\n')
+  t.match(await run('--mount', 'dst=/mnt,volume-opt=type=nosuchfs,volume-opt=device=x,volume-opt=o=password=hush', '--', 'true'),
+    { code: 1, stderr: /cannot mount volume "\w+" \(type nosuchfs, device x\) on node1: unknown filesystem type/ })
+})
+
+lab.test('tasks share a tmpfs volume across a kill of the daemon, until the last one ends', async t => {
+  const mount = ['--mount', 'src=memory,dst=/mnt,volume-opt=type=tmpfs,volume-opt=device=tmpfs,volume-opt=o=size=1m']
+  await tapmesh('run', '-d', '--name', 'holder', '--network', 'mynet', ...mount, '--', 'sleep', '1000')
+  await said(mount, 'echo kept >/mnt/file')
+  await lab.daemon(NODE, 'kill')
+  await lab.sh(NODE, 'cd /run/tapmesh/volume-mounts; mkdir left.0; mount -t tmpfs tmpfs left.0')
+  await lab.daemon(NODE, 'start')
+  t.equal(await said(['-v', 'memory:/mnt'], 'cat /mnt/file'), 'kept')
+  await until('only the used volume is mounted', async () => (await volumeMounts()).join() === 'volume-mounts/memory')
+  await tapmesh('kill', 'holder')
+  await untilUnmounted()
+  await tapmesh('rm', '-f', 'holder')
+  await tapmesh('volume', 'rm', 'memory')
+  await untilEqual(lab)
+})
+
 /** Waits until the one task of a service runs, and its volume says how many have begun with it. */
 async function untilBegun(t: Test, name: string, times: number): Promise<void> {
   const text = await until(`${name} has begun ${times} times`, async () => {

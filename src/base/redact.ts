@@ -11,8 +11,18 @@ const SECRETS = ['output', 'said', 'data', 'content', 'token', 'secret', 'passwo
 /** What the last health check of a task has said stands behind it in reasons: services/agent.ts. */
 const SAID = /\b(unhealthy|not healthy yet): [^]*/g
 
+/** Of mount options, in which a doubled comma belongs to the value: mount.cifs(8). `secret` is Ceph's key. */
+const PASSWORD = /\b(pass|password2?|secret)=(?:[^,]|,,)*/g
+
+/** "user=a,password=b" -> "user=a,password=********" */
+export function withoutPasswords(text: string): string {
+  return text.replaceAll(PASSWORD, '$1=********')
+}
+
 export function redact(value: unknown, key = ''): unknown {
-  if (typeof value === 'string') return SECRETS.includes(key) && value !== '' ? HIDDEN : value.replace(SAID, `$1: ${HIDDEN}`)
+  if (typeof value === 'string') {
+    return SECRETS.includes(key) && value !== '' ? HIDDEN : withoutPasswords(value).replace(SAID, `$1: ${HIDDEN}`)
+  }
   if (Array.isArray(value)) {
     if (ENVIRONMENTS.includes(key)) return value.map(one => `${String(one).split('=')[0]}=${HIDDEN}`)
     if (COMMANDS.includes(key)) return value.length < 2 ? value : [value[0], `${HIDDEN} (${value.length - 1} more)`]

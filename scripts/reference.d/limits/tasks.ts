@@ -14,6 +14,8 @@ import {
   COMMAND_WORDS_MAX, ENV_ENTRIES_MAX, GRACE_MS, HEALTH_INTERVAL_MIN_MS, HEALTH_RETRIES_MAX, WORD_OCTETS_MAX,
 } from '../../../src/cluster/services/task-template.ts'
 import { SERVICE_LABELS_MAX } from '../../../src/cluster/services/requests.ts'
+import { TEMPLATE_CHARACTERS_MAX, TEMPLATE_STEPS_MAX } from '../../../src/cluster/services/template-context.ts'
+import { VOLUME_OPTION_LENGTH_MAX } from '../../../src/cluster/services/volume-options.ts'
 import { HANDOVER_MS_MAX } from '../../../src/daemon/runtime/engines/endpoints.ts'
 import { HEALTH_TIME_MS_MAX, IMAGE_VOLUMES_MAX } from '../../../src/daemon/runtime/images/image-config.ts'
 import { PULLS_AT_ONCE, PULL_TRIES_MAX } from '../../../src/daemon/runtime/images/images.ts'
@@ -30,7 +32,7 @@ import {
   FILE_OCTETS_MAX, LINKS_MAX, PATH_COMPONENTS_MAX, SEARCHED_DIRECTORIES_MAX,
 } from '../../../src/daemon/runtime/tasks/rootfs.ts'
 import { ATTACHED_MAX, FIRST_CLIENT_MS } from '../../../src/daemon/runtime/tasks/task-streams.ts'
-import { COPY_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/runtime/volumes/store.ts'
+import { COPY_MS_MAX, MOUNT_MS_MAX, VOLUMES_MAX } from '../../../src/daemon/runtime/volumes/store.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
 
 export const TASKS_LIMITS: readonly Limit[] = [
@@ -67,6 +69,10 @@ export const TASKS_LIMITS: readonly Limit[] = [
     'Error; create the target.'],
   ['Volumes on a node', count(VOLUMES_MAX), ERROR],
   ['Name of a volume', `${count(VOLUME_NAME_MAX)} characters`, ERROR],
+  ['Driver option of a volume', `${count(VOLUME_OPTION_LENGTH_MAX)} characters`, ERROR],
+  ['Time to mount a volume', duration(MOUNT_MS_MAX), 'The task is rejected.'],
+  ["A task's placeholders; its templated secrets and configs",
+    `${count(TEMPLATE_STEPS_MAX)} steps and ${count(TEMPLATE_CHARACTERS_MAX)} characters each`, ERROR],
   ['Volumes that an image declares', count(IMAGE_VOLUMES_MAX), ERROR],
   ['Time to populate a new volume', duration(COPY_MS_MAX), 'Error; the volume is not created.'],
   ['Name of an image', `${count(IMAGE_NAME_MAX)} characters`, ERROR],

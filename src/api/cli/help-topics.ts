@@ -47,6 +47,7 @@ readonly, ro      mount read-only
 bind-propagation  private, rprivate, slave or rslave
 volume-label      KEY=VALUE label for a new volume
 volume-nocopy     do not populate a new volume from the target directory
+volume-opt        KEY=VALUE driver option: see "tapmesh volume create --help"
 tmpfs-size        size, such as 64m
 tmpfs-mode        octal mode, such as 1777
 
@@ -60,10 +61,18 @@ target is /run/secrets/NAME for a secret and /NAME for a config, with owner
 node can read the environment of a service.`,
 
   'Placeholders': `
---hostname, --env and the sources, targets and labels of mounts can contain
-{{.Service.ID}}, {{.Service.Name}}, {{.Task.ID}}, {{.Task.Name}},
-{{.Task.Slot}}, {{.Node.ID}} and {{.Node.Hostname}}. Template functions and
-conditionals are not supported.`,
+--hostname, --env and the sources, targets, labels and driver options of mounts
+are Go templates, as are secrets and configs with --template-driver golang.
+
+Fields     .Service.ID, .Service.Name, .Service.Labels, .Task.ID, .Task.Name,
+           .Task.Slot, .Node.ID, .Node.Hostname, .Node.Platform.OS and
+           .Node.Platform.Architecture, as in {{.Task.Slot}}
+Actions    if, else, range, with and variables
+Functions  and, or, not, eq, ne, lt, le, gt, ge, index, slice, len, print,
+           printf, println, urlquery and join SEPARATOR VALUE...
+
+Secrets and configs can also call env "NAME", secret "TARGET" and
+config "TARGET", which read what the task is given.`,
 
   'Units': `
 Durations: 500ms, 10s, 1m30s, 2h. Sizes: 512m, 2g (k, m, g and t are powers

@@ -1,6 +1,7 @@
 // Mounts of tasks in Docker's words: --mount, -v and --tmpfs become requests.
 import { resolve } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
+import { withoutPasswords } from '../../base/redact.ts'
 import type { MountInput } from '../client.ts'
 import { memoryOf } from './resource-words.ts'
 
@@ -38,6 +39,9 @@ const KEYS: Readonly<Record<string, Key>> = {
   'volume-driver': { type: 'volume', take: (_, value, words) => {
     if (value !== 'local') throw wrong(words, 'only the "local" volume driver is supported')
   } },
+  'volume-opt': { type: 'volume', take: (mount, value) => {
+    mount.driverOptions = { ...mount.driverOptions, ...driverOptionsOf([value])! }
+  } },
   'tmpfs-size': { type: 'tmpfs', take: (mount, value) => { mount.sizeOctets = memoryOf('tmpfs-size')(value) } },
   'tmpfs-mode': { type: 'tmpfs', take: (mount, value, words) => { mount.mode = modeOf(value, words) } },
 }
@@ -51,7 +55,8 @@ export function mountOf(words: string): MountInput {
     const name = (at < 0 ? field : field.slice(0, at)).toLowerCase()
     const key = ALIASES[name] ?? name
     if (!Object.hasOwn(KEYS, key)) {
-      throw wrong(words, `unknown key "${name}"; valid keys: ${Object.keys(KEYS).join(', ')}`)
+      throw wrong(words, `unknown key "${name}"; valid keys: ${Object.keys(KEYS).join(', ')}${
+        words.includes('volume-opt=o=') ? '; enclose "volume-opt=o=A,B" in double quotes' : ''}`)
     }
     if (at < 0 && !['readonly', 'volume-nocopy'].includes(key)) throw wrong(words, `"${name}" requires a value`)
     return [key, at < 0 ? 'true' : field.slice(at + 1)] as const
@@ -64,6 +69,14 @@ export function mountOf(words: string): MountInput {
   if (mount.type === 'bind' && mount.source === undefined) throw wrong(words, 'source is required for a bind mount')
   return mount.type === 'bind' && /^\.\.?(?:\/|$)/.test(mount.source!)
     ? { ...mount, source: resolve(mount.source!) } : mount
+}
+
+/** ["type=nfs", "o=addr=a"] -> { type: "nfs", o: "addr=a" }. The daemon checks them. */
+export function driverOptionsOf(pairs: readonly string[]): MountInput['driverOptions'] {
+  return pairs.length === 0 ? undefined : Object.fromEntries(pairs.map(pair => {
+    const [key = '', ...value] = pair.split('=')
+    return [key, value.join('=')]
+  })) as MountInput['driverOptions']
 }
 
 const VOLUME_MODES = ['ro', 'rw', 'nocopy', 'private', 'rprivate', 'slave', 'rslave']
@@ -122,5 +135,5 @@ function fieldsOf(line: string): string[] {
 }
 
 function wrong(words: string, why: string): UsageError {
-  return new UsageError(`--mount "${words}": ${why}`)
+  return new UsageError(`--mount "${withoutPasswords(words)}": ${why}`)
 }

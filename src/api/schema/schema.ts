@@ -12,6 +12,7 @@ import { GRACE_MS_MAX } from '../../cluster/services/limits.ts'
 import { requestedResources } from '../../cluster/services/resources.ts'
 import { optionsOf, taskOptions } from '../../cluster/services/task-options.ts'
 import { hasProcess, orImage, taskTemplate } from '../../cluster/services/task-template.ts'
+import { requestedVolumeOptions } from '../../cluster/services/volume-options.ts'
 import { DNS_TYPES, FLOWS_LISTED, FLOWS_LISTED_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX } from '../limits.ts'
 
 const VNI_MAX = 16_777_215
@@ -170,6 +171,7 @@ export const taskRemove = z.strictObject({
 /** POST /v1/volumes */
 export const volumeCreate = z.strictObject({
   name: z.string().optional().describe('Default: a generated name'), labels: labels.default({}),
+  options: requestedVolumeOptions.optional().describe('Options of the "local" driver: a file system to mount'),
 })
 export type VolumeCreate = z.input<typeof volumeCreate>
 

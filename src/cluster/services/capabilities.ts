@@ -17,6 +17,10 @@ const CAPABILITIES = [
   'large-services',
   /** Constraints on node.platform. */
   'platform',
+  /** Volumes with driver options. */
+  'volume-options',
+  /** Go templates beyond the basic placeholders, and secrets and configs with a template driver. */
+  'templates',
   ...Object.keys(serviceOptions.shape).map(name => `option.${name as keyof ServiceOptions}` as const),
 ] as const
 export type Capability = typeof CAPABILITIES[number]

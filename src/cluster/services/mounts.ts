@@ -3,6 +3,7 @@
 import { posix } from 'node:path'
 import { z } from 'zod'
 import { oneOf, text } from '../../base/schemas.ts'
+import { keepsDataOnNode, requestedVolumeOptions, volumeOptions } from './volume-options.ts'
 
 /** Of one task. */
 export const MOUNTS_MAX = 64
@@ -10,7 +11,8 @@ export const VOLUME_NAME_MAX = 128
 export const VOLUME_NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,127}$/
 
 const OF_TYPE = {
-  bind: ['propagation', 'createSource'], volume: ['noCopy', 'labels'], tmpfs: ['sizeOctets', 'mode', 'exec'],
+  bind: ['propagation', 'createSource'], volume: ['noCopy', 'labels', 'driverOptions'],
+  tmpfs: ['sizeOctets', 'mode', 'exec'],
 } as const
 /** {{.Task.Slot}} and the like are filled in where the task starts. */
 const TEMPLATE = /\{\{.*?\}\}/g
@@ -27,6 +29,7 @@ export const taskMount = z.object({
   createSource: z.boolean().optional().describe('Create the source directory of a bind mount if it does not exist'),
   noCopy: z.boolean().optional().describe('Do not copy the files at the target into a new volume'),
   labels: z.record(z.string(), z.string()).optional().describe('Labels for a new volume'),
+  driverOptions: volumeOptions.optional().describe('Options of the "local" volume driver: a file system to mount'),
   sizeOctets: z.int().min(0).optional().describe("Size of a tmpfs in bytes; 0 or omitted: half of the host's memory"),
   mode: z.int().min(0).max(0o7777).optional().describe('File mode of a tmpfs; default: 1023 (octal 1777)'),
   exec: z.boolean().optional().describe('Allow executing programs from a tmpfs'),
@@ -42,6 +45,7 @@ const mount = taskMount.strict().extend({
   target: path.startsWith('/', 'mount path must be absolute').overwrite(cleanPath)
     .refine(value => value !== '/', 'mount path cannot be "/"').describe(taskMount.shape.target.description!),
   labels: z.record(path, path).optional().describe(taskMount.shape.labels.description!),
+  driverOptions: requestedVolumeOptions.optional().describe(taskMount.shape.driverOptions.description!),
 }).superRefine((value, context) => {
   const refuse = (message: string) => context.addIssue({ code: 'custom', message })
   const { source, type } = value
@@ -64,9 +68,10 @@ export const requestedMounts = z.array(mount).max(MOUNTS_MAX, `at most ${MOUNTS_
   })
 export type MountInput = z.input<typeof mount>
 
-/** The first volume that other tasks could find again: by its name. */
+/** The first volume that other tasks could find again by its name, but only on the same node. */
 export function namedVolumeOf(mounts: readonly TaskMount[] | undefined): string | null {
-  return mounts?.find(({ type, source }) => type === 'volume' && source !== undefined)?.source ?? null
+  return mounts?.find(({ driverOptions, source, type }) =>
+    type === 'volume' && source !== undefined && keepsDataOnNode(driverOptions))?.source ?? null
 }
 
 /** "/a//b/../c/" -> "/a/c" */

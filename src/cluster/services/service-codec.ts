@@ -5,7 +5,7 @@
 // - The parts beside `task` are not hashed. Changing one increments `force`.
 // - A service that needs a capability has a constraint for it, which the API does not show.
 // - The options of task-options.ts are stored as constraints that every node meets. So they are hashed, and an older
-//   manager keeps them when it updates or rolls back the service.
+//   manager keeps them when it updates or rolls back the service. The driver options of volumes are copied there too.
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { present } from '../../base/present.ts'
@@ -13,7 +13,7 @@ import { contentFile } from '../secrets/rows.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
 import { shownConstraint } from './constraints.ts'
-import { MOUNTS_MAX, taskMount } from './mounts.ts'
+import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
 import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { taskResources } from './resources.ts'
 import {
@@ -21,12 +21,16 @@ import {
   type ServiceTemplate, taskScheduling,
 } from './rows.ts'
 import { optionsOf, serviceOptions, type ServiceOptions } from './task-options.ts'
+import { volumeOptions } from './volume-options.ts'
 
 const PORT_MAX = 65_535
 /** The name of an option, and the number and text of one piece of its JSON. */
 const OPTION = /^node\.labels\.tapmesh\.value\.(\w+)\.(\d+)!=(.+)$/
 /** Older nodes accept constraints of up to 4,096 characters. */
 const OPTION_PIECE = /.{1,4000}/g
+/** In place of an option's name. */
+const VOLUME_OPTIONS = 'volumeOptions'
+const keptVolumeOptions = z.array(z.tuple([z.string().nullable(), z.string(), volumeOptions]))
 /** The size of the row is its limit. */
 const text = z.string()
 
@@ -80,7 +84,8 @@ export const serviceSpec = shownShape
     const [imageName, ...args] = task.command
     const { reference, ...imageOptions } = image ?? {}
     return { ...settings, ports: [...settings.ports, ...boundPorts], task: present({
-      ...task, health, resources, secrets, configs, mounts, readOnly, tty,
+      ...task, health, resources, secrets, configs, mounts: mounts && withVolumeOptions(mounts, task.constraints),
+      readOnly, tty,
       ...image && { image: reference, imageName, command: args, ...imageOptions },
     }) }
   })
@@ -140,18 +145,38 @@ export function ownConstraints({ constraints }: Pick<ServiceTemplate, 'constrain
 function optionConstraints(task: ServiceOptions): string[] {
   return Object.entries(optionsOf(serviceOptions, task)).flatMap(([name, value]) => {
     const keys = typeof value === 'object' && !Array.isArray(value) ? Object.keys(value).sort() : null
-    // Older nodes reject a constraint whose value is blank or has a line break.
-    const json = JSON.stringify(value, keys)
-      .replaceAll(/\s/g, space => `\\u${space.charCodeAt(0).toString(16).padStart(4, '0')}`)
-    return [requirementOf(`option.${name as keyof ServiceOptions}`),
-      ...json.match(OPTION_PIECE)!.map((piece, n) => `node.labels.tapmesh.value.${name}.${n}!=${piece}`)]
+    return [requirementOf(`option.${name as keyof ServiceOptions}`), ...valueConstraints(name, JSON.stringify(value, keys))]
+  })
+}
+
+function valueConstraints(name: string, json: string): string[] {
+  // Older nodes reject a constraint whose value is blank or has a line break.
+  return json.replaceAll(/\s/g, space => `\\u${space.charCodeAt(0).toString(16).padStart(4, '0')}`)
+    .match(OPTION_PIECE)!.map((piece, n) => `node.labels.tapmesh.value.${name}.${n}!=${piece}`)
+}
+
+function volumeConstraints({ mounts = [] }: ServiceTemplate): string[] {
+  const kept = mounts.flatMap(({ driverOptions: options, source = null, target }) =>
+    options === undefined ? [] : [[source, target, { type: options.type, device: options.device, o: options.o }]])
+  return kept.length === 0 ? []
+    : [requirementOf('volume-options'), ...valueConstraints(VOLUME_OPTIONS, JSON.stringify(kept))]
+}
+
+/** An older manager writes the mounts back without their driver options. */
+function withVolumeOptions(mounts: TaskMount[], constraints: readonly string[]): TaskMount[] {
+  if (!constraints.includes(requirementOf('volume-options'))) return mounts
+  const kept = keptVolumeOptions.safeParse(optionsIn(constraints)[VOLUME_OPTIONS]).data ?? []
+  return mounts.map(mount => {
+    const found = kept.find(([source, target]) => source === (mount.source ?? null) && target === mount.target)
+    return found === undefined ? mount : { ...mount, driverOptions: found[2] }
   })
 }
 
 /** An option of a later release stays an ordinary constraint, so that it is kept. */
 function optionOf(constraint: string): { name: string; index: number; piece: string } | null {
   const [, name = '', index, piece = ''] = OPTION.exec(constraint) ?? []
-  return Object.hasOwn(serviceOptions.shape, name) ? { name, index: Number(index), piece } : null
+  return Object.hasOwn(serviceOptions.shape, name) || name === VOLUME_OPTIONS ? { name, index: Number(index), piece }
+    : null
 }
 
 /** JSON that is damaged becomes null, which no option accepts. */
@@ -178,7 +203,7 @@ export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | un
   const own = ownConstraints(task)
   const hasPlatform = own.some(constraint => shownConstraint(constraint) !== constraint)
   const constraints = [...own, ...hasPlatform ? [requirementOf('platform')] : [], ...optionConstraints(task),
-    ...needs.map(requirementOf), ...hasParts ? [requirementOf('task-parts')] : []]
+    ...volumeConstraints(task), ...needs.map(requirementOf), ...hasParts ? [requirementOf('task-parts')] : []]
   if (before === undefined) return { ...task, constraints }
   // An older manager appends new constraints after the hidden ones that it does not know.
   const isSame = isDeepStrictEqual(constraints.toSorted(), before.constraints.toSorted())

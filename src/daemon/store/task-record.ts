@@ -110,7 +110,8 @@ export const taskRecord = z.object({
   /** What was made on the host for these, to mount upon. */
   places: z.array(z.string()).default([]),
   /** Each volume has a name; one that is the task's own has one that nobody gave it. */
-  mounts: z.array(taskMount.extend({ isOwn: z.boolean().optional() })).default([]),
+  mounts: z.array(taskMount.extend({ isOwn: z.boolean().optional(), mountPoint: z.string().optional() }))
+    .default([]),
   /** Only what is mounted can be written to. */
   readOnly: z.boolean().default(false),
   /** It has a terminal. */

@@ -14,3 +14,8 @@ export function mountpointsIn(mountinfo: string): string[] {
       .replaceAll(/\\([0-7]{3})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 8))))
     .map(point => Buffer.from(point, 'latin1').toString())
 }
+
+/** How many mounts are stacked at `path`, which has no symbolic links. It does not access any of them. */
+export function mountCount(path: string): number {
+  return mountpointsIn(readFileSync('/proc/self/mountinfo', 'utf8')).filter(point => point === path).length
+}

@@ -64,7 +64,9 @@ test('what cannot be is refused before anything is made', async t => {
       /:2: networks\.default: network "outer" is declared as external, but could not be found; create it first/],
     ['services: {web: {image: a, networks: [host]}}\nnetworks: {host: {external: true}}',
       /:2: networks\.host: tapmesh has no host network; publish its ports with "mode: host" instead\n$/],
-    ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver: nfs}}', /volumes\.d: volume drivers/],
+    ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver: nfs}}', /volumes\.d\.driver: volume driver "nfs"/],
+    ['services: {web: {image: a, volumes: ["d:/d"]}}\nvolumes: {d: {driver_opts: {type: nfs}}}',
+      /volumes\.d\.driver_opts\.device: is required/],
     ['services: {web: {deploy: {replicas: 1}}}', /services\.web: no image specified/],
     ['services: {}', /the stack has no services/],
   ] as const) {

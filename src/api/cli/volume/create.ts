@@ -1,17 +1,33 @@
 // tapmesh volume create: prints the name, as Docker does.
 import type { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'
+import { driverOptionsOf } from '../mounts.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
+import { DRIVER } from './text.ts'
+
+type Options = { driver?: string; label?: string[]; opt?: string[] }
 
 export function define(command: Command): void {
   command
     .description('Create a volume on this node. An existing volume is left unchanged. Services create their volumes '
-      + 'automatically on the nodes that run their tasks.')
+      + 'automatically on the nodes that run their tasks. With the options type, device and o, the volume is a file '
+      + 'system that is mounted while tasks use it: a directory (type=none, o=bind), tmpfs, nfs, cifs, or any other '
+      + 'that the kernel mounts without a helper. Removing such a volume never deletes its data. The tasks of a '
+      + 'service can move between nodes if its own mount has the options of a network file system or tmpfs.')
     .argument('[name]', 'volume name (default: generated)')
+    .option('-d, --driver <name>', 'volume driver; only "local" is supported')
     .option('--label <key=value>', 'set a label (repeatable)', collect)
-    .action(async (name: string | undefined, { label = [] }: { label?: string[] }) => {
-      print((await clientOf(command).createVolume({ name, labels: labelsOf(label) })).name)
+    .option('-o, --opt <key=value>', 'set a driver option: type, device or o (repeatable)', collect)
+    .action(async (name: string | undefined, { driver = DRIVER, label = [], opt = [] }: Options) => {
+      if (driver !== DRIVER) {
+        throw new UsageError(`volume driver "${driver}" is not supported; use the "local" driver with --opt`)
+      }
+      const body = { name, labels: labelsOf(label), options: driverOptionsOf(opt) }
+      print((await clientOf(command).createVolume(body)).name)
     })
-  addExample(command, 'tapmesh volume create --label team=blue data')
+  addExample(command, 'tapmesh volume create --label team=blue data',
+    'tapmesh volume create -o type=nfs -o o=addr=nas.example.com,nfsvers=4 -o device=:/export media',
+    'tapmesh volume create -o type=none -o o=bind -o device=/srv/site site')
 }

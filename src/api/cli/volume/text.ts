@@ -5,7 +5,8 @@ export const DRIVER = 'local'
 export const SCOPE = 'local'
 
 /** And our own UsedBy: names of tasks of this node. */
-export function volumeInspection({ createdAt, labels, mountpoint, name, tasks }: VolumeView): Record<string, unknown> {
-  return { CreatedAt: createdAt, Driver: DRIVER, Labels: labels, Mountpoint: mountpoint, Name: name, Options: null,
+export function volumeInspection(volume: VolumeView): Record<string, unknown> {
+  const { createdAt, labels, mountpoint, name, options = null, tasks } = volume
+  return { CreatedAt: createdAt, Driver: DRIVER, Labels: labels, Mountpoint: mountpoint, Name: name, Options: options,
     Scope: SCOPE, UsedBy: tasks }
 }

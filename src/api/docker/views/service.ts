@@ -125,12 +125,14 @@ function portInspection({ protocol, target, published, mode, source, hostIp }: P
     Source: source, ...hostIp === undefined ? {} : { HostIp: hostIp } }
 }
 
-function mountInspection({ type, source, target, readOnly, propagation, noCopy, labels, sizeOctets, mode }: MountInput) {
+function mountInspection(mount: MountInput) {
+  const { type, source, target, readOnly, propagation, noCopy, labels, driverOptions, sizeOctets, mode } = mount
   return {
     Type: type, ...source === undefined ? {} : { Source: source }, Target: target,
     ...readOnly === true ? { ReadOnly: true } : {},
     ...propagation === undefined ? {} : { BindOptions: { Propagation: propagation } },
-    ...noCopy === undefined && labels === undefined ? {} : { VolumeOptions: { NoCopy: noCopy, Labels: labels } },
+    ...(noCopy ?? labels ?? driverOptions) === undefined ? {} : { VolumeOptions: { NoCopy: noCopy, Labels: labels,
+      ...driverOptions && { DriverConfig: { Name: 'local', Options: driverOptions } } } },
     ...sizeOctets === undefined && mode === undefined ? {} : { TmpfsOptions: { SizeBytes: sizeOctets, Mode: mode } },
   }
 }

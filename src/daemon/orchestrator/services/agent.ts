@@ -1,6 +1,7 @@
 // What makes the orchestrator's orders true on this node: it takes a step when rows have changed,
 // writes its rows, and has local tasks started, stopped and removed.
 import { setMaxListeners } from 'node:events'
+import { machine as architecture, platform } from 'node:os'
 import { sleep } from '../../../base/clock.ts'
 import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
@@ -369,17 +370,14 @@ const LABEL = 'com.docker.swarm'
 function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSpec {
   const { name, task: template } = service.spec
   const fullName = taskName(name, slot, task)
-  const values = {
-    '.Service.ID': service.id,
-    '.Service.Name': name,
-    '.Task.ID': task,
-    '.Task.Name': fullName,
-    '.Task.Slot': slot,
-    '.Node.ID': node.id,
-    '.Node.Hostname': node.name,
+  const context = {
+    Service: { ID: service.id, Name: name, Labels: service.spec.labels },
+    Node: { ID: node.id, Hostname: node.name, Platform: { Architecture: architecture(), OS: platform() } },
+    Task: { ID: task, Name: fullName, Slot: slot },
   }
+  const filled = fillPlaceholders(template, context)
   return {
-    ...template, ...fillPlaceholders(template, values),
+    ...template, ...filled,
     name: fullName,
     networks: networks.map(({ network, address }) => ({ network, address })),
     labels: {

@@ -1,14 +1,17 @@
 // What a manager accepts and refuses in a service, when it is created, updated or checked for a stack.
 import test from 'ava'
+import { requiredBy } from '../../../cluster/services/capabilities.ts'
+import { serviceSpec, shownSpec, storedSpec } from '../../../cluster/services/service-codec.ts'
+import { changeService, planService } from './plan.ts'
 import { bench, input } from './services.test-kit.ts'
 
-const UNSUPPORTED = 'A={{if eq .Task.Slot "1"}}x{{end}}'
+const UNSUPPORTED = 'A={{if eq .Task.Slot "1"}}x'
 
-test('an unsupported placeholder is refused before anything is written', async t => {
+test('an invalid template is refused before anything is written', async t => {
   const { services, writes } = bench()
   await services.create(input())
   const count = writes.length
-  const message = /environment variable A: unknown placeholder {{if eq /
+  const message = /environment variable A: invalid template: missing "{{end}}"/
   const bad = input({ name: 'bad', env: [UNSUPPORTED] })
   await t.throwsAsync(services.create(bad), { code: 'TM_USAGE', message })
   await t.throwsAsync(services.update('web', { envAdd: [UNSUPPORTED] }), { code: 'TM_USAGE', message })
@@ -26,4 +29,16 @@ test('constraints are created, added and removed in any spelling that Docker acc
   t.deepEqual(constraints(), ['node.role==manager', 'node.labels.zone==a'])
   await services.update('web', { constraintsRemove: ['node.role==Manager', 'engine.labels.zone==a'] })
   t.deepEqual(constraints(), [])
+})
+
+test('volume options and new templates require new nodes, and outlast an update by an older manager', t => {
+  const facts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+  const mount = { type: 'volume', source: 'v', target: '/v' } as const
+  const driverOptions = { type: 'nfs', device: ':/a b', o: 'addr=nas' }
+  const spec = planService('web', input({ mounts: [{ ...mount, driverOptions }], hostname: '{{.Node.Platform.OS}}' }), facts)
+  t.deepEqual(spec.task.constraints.flatMap(one => requiredBy(one) ?? []), ['volume-options', 'templates', 'task-parts'])
+  t.deepEqual(shownSpec(spec).task.constraints, [])
+  t.deepEqual(serviceSpec.parse({ ...storedSpec(spec), mounts: [mount] }), spec)
+  t.deepEqual(changeService(spec, { replicas: 5 }, facts).task, spec.task)
+  t.deepEqual(changeService(spec, { mountsRemove: ['/v'], hostname: '{{.Task.Slot}}' }, facts).task.constraints, [])
 })

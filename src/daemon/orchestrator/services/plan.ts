@@ -9,7 +9,7 @@ import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/given-health.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/mounts.ts'
-import { fillPlaceholders } from '../../../cluster/services/placeholders.ts'
+import { checkPlaceholders } from '../../../cluster/services/placeholders.ts'
 import {
   canCoexist, type HostPort, PortClaims, type PortConflict, portLabel,
 } from '../../../cluster/services/port-claims.ts'
@@ -22,6 +22,7 @@ import {
 import { ownConstraints, serviceSpec, storedSpec, withIdentity } from '../../../cluster/services/service-codec.ts'
 import { serviceOptions } from '../../../cluster/services/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
+import { sampleContext } from '../../../cluster/services/template-context.ts'
 import { encodeRow, networkIdOf } from '../../store/records/shapes.ts'
 import { changedFiles, checkFiles, type KnownContents, plannedFiles } from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
@@ -238,7 +239,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     throw new UsageError('an image and --rootfs cannot be used together; specify only one')
   }
   checkFiles(task)
-  fillPlaceholders(task)
+  const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
   const networks = withIngress(task, draft.ports)
   checkNetworks(name, networks)
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
@@ -252,7 +253,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
   }
   const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
-  const needs = isSealed ? ['sealing'] as const : []
+  const needs = [...isSealed ? ['sealing'] as const : [], ...hasTemplates ? ['templates'] as const : []]
   const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env) }, draft.labels, before,
     needs)
   return specOf({ ...draft, task: withIdentity(template, before?.task, needs),

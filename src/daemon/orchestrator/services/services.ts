@@ -6,6 +6,7 @@ import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.t
 import { findNamed } from '../../../base/ids.ts'
 import * as changes from '../../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/image-names.ts'
+import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rebalance.ts'
 import {
   firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName,
@@ -377,7 +378,8 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 }
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
-  return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports)]
+  return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
+    ...mountWarnings(spec.task.mounts)]
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {

@@ -31,16 +31,17 @@ export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean
   return `${calls.map(words => words.map(quoted).join(' ')).join('\n')}\n`
 }
 
-function mountCall({ options, propagation, source, target }: OwnMount): string[] {
+function mountCall({ isOpaque, options, propagation, source, target }: OwnMount): string[] {
   return source === null ? ['mount_memory', target, options.join(',')]
-    : ['mount_bind', realpathSync(source), target, propagation, ...options.length === 0 ? [] : [options.join(',')]]
+    : ['mount_bind', isOpaque ? source : realpathSync(source), target, propagation,
+      ...options.length === 0 ? [] : [options.join(',')]]
 }
 
 /** Mount points are created only in the task's own mounts and mirrors, never on the host. */
 function makeCalls(mount: OwnMount, mounts: readonly OwnMount[]): string[][] {
-  const { source, target } = mount
+  const { target } = mount
   if (mountAbove(target, mounts)?.takesFolders !== true && mirroredFor(mount, mounts) === null) return []
-  return [[isFile(source) ? 'make_file' : 'make_folder', target]]
+  return [[isFile(mount) ? 'make_file' : 'make_folder', target]]
 }
 
 /** One word of a shell. */

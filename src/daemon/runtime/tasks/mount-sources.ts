@@ -8,6 +8,7 @@ import { StorageError } from '../../../base/storage-error.ts'
 import { dockerApiOf, isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
 import { isDirectory, makeDirectory } from '../../../kernel/directory.ts'
+import type { MountedVolume } from '../volumes/mounted.ts'
 import type { TaskSpec } from './views.ts'
 import { checkVolumeName, type Volumes } from '../volumes/volumes.ts'
 import { dockerAccessOf, engineSocketAt } from './docker-socket.ts'
@@ -36,6 +37,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
   const dockerApi = dockerApiOf(spec)
   const socket = dockerAccessOf({ dockerApi }) === null ? null : ANY_FILE
   const prepared = new Map<string, string>()
+  const held: MountedVolume[] = []
   const release = volumes.reserve(mounts)
   try {
     for (const mount of mounts) {
@@ -43,6 +45,14 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
       if (mount.type !== 'volume') continue
       const { source = '' } = mount
       checkVolumeName(source)
+      const driverOptions = volumes.optionsFor(source, mount.driverOptions, spec.service != null)
+      if (driverOptions !== undefined) {
+        const volume = await volumes.mounted.hold(source, driverOptions)
+        held.push(volume)
+        Object.assign(mount, { driverOptions, mountPoint: volume.point })
+        await populate(volume, mount, root)
+        continue
+      }
       const folder = volumes.isNew(source) && !prepared.has(source) ? await firstFiles(volumes, mount, root) : null
       if (folder !== null) prepared.set(source, folder)
     }
@@ -55,6 +65,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
     return await change({ ...spec, mounts, dockerApi, prepared: { volumes: prepared, mounts: placed } })
   } finally {
     release()
+    for (const volume of held) volume.release()
     for (const folder of prepared.values()) volumes.drop(folder)
   }
 }
@@ -62,7 +73,7 @@ export async function withMounts<T>(volumes: Volumes, node: string, spec: TaskSp
 /** A volume without a name is the task's own, and gets one that nobody else has. */
 function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
   return mount.type === 'volume' && mount.source === undefined ? { ...mount, source: makeTaskId(), isOwn: true }
-    : mount
+    : { ...mount }
 }
 
 function checkSource(mount: TaskMount, node: string): void {
@@ -83,7 +94,7 @@ function checkTarget(mount: OwnMount, mounts: readonly OwnMount[], root: string,
       KERNEL_FOLDERS.join(' and ')} are kernel file systems`, { target })
   }
   const others = mounts.filter(one => !isBelow(one.target, target))
-  const kind = isFile(source) ? 'file' : 'directory'
+  const kind = isFile(mount) ? 'file' : 'directory'
   if (withoutLinks(root, target, others) !== target) {
     throw new UsageError(`invalid mount: target ${target} traverses a symlink in another mount`, { target })
   }
@@ -130,6 +141,17 @@ function canMirror(directory: string): boolean {
   } finally {
     entries.closeSync()
   }
+}
+
+/** As any new volume, an empty one with options gets the files that a root file system has at its target. */
+async function populate(volume: MountedVolume, { noCopy = false, source = '', target }: TaskMount, root: string,
+): Promise<void> {
+  const at = noCopy || root === HOST_ROOT ? null : inRoot(root, target)
+  if (at === null || !isDirectory(at)) return
+  await volume.populate(at).catch((error: Error) => {
+    throw new StorageError(`cannot populate volume "${source}" from ${target}: ${error.message}; specify `
+      + 'volume-nocopy to leave it as it is', volume.point, null, error)
+  })
 }
 
 /**

@@ -81,22 +81,25 @@ export function hidesEngineSocket({ isDockerSocket, target }: OwnMount): boolean
 }
 
 /** A file is mounted upon a file, all else upon a folder. */
-export function isFile(source: string | null): boolean {
-  return source !== null && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false
+export function isFile({ isOpaque, source }: Covering): boolean {
+  return source !== null && !isOpaque && statSync(source, { throwIfNoEntry: false })?.isDirectory() === false
 }
 
 /**
  * @param dataOf where the files of a volume are
  * @param socket what replaces Docker's socket as a source; null: nothing
  */
-export function ownMount(mount: TaskMount, dataOf: (volume: string) => string, socket: string | null = null): OwnMount {
-  const { type, source = '', target, readOnly: isReadonly = false, propagation = 'rprivate' } = mount
+export function ownMount(mount: TaskMount & { mountPoint?: string | undefined }, dataOf: (volume: string) => string,
+  socket: string | null = null): OwnMount {
+  const { mountPoint, type, source = '', target, readOnly: isReadonly = false, propagation = 'rprivate' } = mount
   return {
     source: type === 'tmpfs' ? null : type === 'volume' ? dataOf(source) : source,
     target, isReadonly, propagation,
     takesFolders: type !== 'bind',
     // A new volume gets the files of an image, which may include devices.
     options: type === 'tmpfs' ? memoryOptions(mount) : type === 'volume' ? ['nodev'] : [],
+    // It has nodev already, and setting that again could clear its other flags.
+    ...mountPoint !== undefined && { source: mountPoint, isOpaque: true, options: isReadonly ? ['nodev'] : [] },
     ...socket !== null && isDockerSocketMount(mount) && { source: socket, isDockerSocket: true },
   }
 }

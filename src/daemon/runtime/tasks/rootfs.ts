@@ -17,7 +17,12 @@ export const PATH_COMPONENTS_MAX = 256
 export const SEARCHED_DIRECTORIES_MAX = 256
 
 /** `source`, a path of the host, lies upon `target`; null: something that the host does not see. */
-export type Covering = Readonly<{ source: string | null; target: string }>
+export type Covering = Readonly<{
+  source: string | null
+  target: string
+  /** A directory that the daemon must not access, because its file system may not respond. */
+  isOpaque?: true
+}>
 
 /**
  * The path of the host under which a task with this root finds `path`; null when a link leads
@@ -33,7 +38,9 @@ export function inRoot(root: string, path: string, mounts: readonly Covering[] =
 
 function hostPathOf(root: string, path: string, mounts: readonly Covering[]): string | null {
   const mount = mounts.findLast(({ target }) => isBelow(path, target))
-  if (mount !== undefined) return mount.source === null ? null : mount.source + path.slice(mount.target.length)
+  if (mount !== undefined) {
+    return mount.source === null || mount.isOpaque ? null : mount.source + path.slice(mount.target.length)
+  }
   return root === HOST_ROOT ? path || HOST_ROOT : root + path
 }
 
@@ -105,8 +112,12 @@ type Place = Readonly<{
 export function resolveProgram(program: string,
   { root, workdir, path, mounts = [], files = [], makesWorkdir = false }: Place): string {
   const inside = root === HOST_ROOT ? '' : ` in ${root}`
+  // What is missing there is reported when the task starts.
+  const isOpaque = (place: string): boolean => mounts.some(mount => mount.isOpaque)
+    && mounts.findLast(({ target }) => isBelow(withoutLinks(root, place, mounts) ?? place, target))?.isOpaque === true
   // A tmpfs, or a volume that is not created yet.
-  const isMounted = mounts.some(({ source, target }) => target === workdir && (source === null || !existsSync(source)))
+  const isMounted = isOpaque(workdir)
+    || mounts.some(({ source, target }) => target === workdir && (source === null || !existsSync(source)))
   const isMade = isMounted || files.some(({ target }) => isBelow(target, workdir))
     || (makesWorkdir && !existsSync(inRoot(root, workdir, mounts) ?? HOST_ROOT))
   if (!isMade && !isDirectory(inRoot(root, workdir, mounts))) {
@@ -118,7 +129,9 @@ export function resolveProgram(program: string,
   for (const folder of folders) {
     const place = posix.resolve(workdir, folder, program)
     const mode = modes.size === 0 ? undefined : modes.get(withoutLinks(root, place, mounts) ?? place)
-    if (mode === undefined ? isExecutable(inRoot(root, place, mounts)) : isExecutableMode(mode)) return place
+    const isThere = mode === undefined ? isOpaque(place) || isExecutable(inRoot(root, place, mounts))
+      : isExecutableMode(mode)
+    if (isThere) return place
     if (mode !== undefined && program.includes('/')) {
       throw new UsageError(`cannot run "${program}": the secret or config is not executable; add mode=0555`,
         { program })

@@ -82,7 +82,7 @@ export class Tasks {
     this.#exits = new ExitWatcher(changes, log)
     this.health = new HealthMonitor(clock)
     this.images = new Images(parts, clock)
-    this.volumes = new Volumes(parts)
+    this.volumes = new Volumes(parts, id => cgroups.pathOf({ id }))
     this.#streams = new StreamsOfTasks({
       log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
       pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
@@ -93,6 +93,7 @@ export class Tasks {
   /** All tasks from before a restart. */
   areRecovered(): void {
     this.#recovered.resolve()
+    this.volumes.mounted.sweep().catch(err => this.#parts.log.warn({ err }, 'failed to unmount unused volumes'))
   }
 
   /** Settles when all tasks from before the start are taken up. */

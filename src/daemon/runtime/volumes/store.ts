@@ -10,6 +10,7 @@ import { LimitError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { errnoName } from '../../../base/storage-error.ts'
 import { VOLUME_NAME } from '../../../cluster/services/mounts.ts'
+import { volumeOptions } from '../../../cluster/services/volume-options.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
@@ -18,6 +19,8 @@ import { runProgram } from '../../../kernel/process/spawn.ts'
 export const VOLUMES_MAX = 4096
 /** How long files may be copied into a new volume. */
 export const COPY_MS_MAX = 600_000
+/** To mount or unmount a volume with options, or to get a response from it. */
+export const MOUNT_MS_MAX = 60_000
 const COPY_OUTPUT_OCTETS_MAX = 1000
 /** Whoever copied for a daemon that was killed may still be at it. */
 const REMOVE_TRIES_MAX = 10
@@ -32,6 +35,8 @@ const facts = z.object({
   labels: z.record(z.string(), z.string()).default({}),
   /** Nobody has named it: it goes with its task. */
   isOwn: z.boolean().default(false),
+  /** With these, its data is not here: mounted.ts. */
+  options: volumeOptions.optional(),
 })
 export type VolumeFacts = z.output<typeof facts>
 
@@ -126,6 +131,11 @@ export class VolumeStore {
     replaceFile(prepared, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
     renameSync(prepared, `${this.#folder}/${name}`)
     syncDirectory(this.#folder)
+  }
+
+  /** Replaces the facts of an existing volume. */
+  describe(name: string, about: VolumeFacts): void {
+    replaceFile(`${this.#folder}/${name}`, { name: FACTS, text: JSON.stringify(about), mode: 0o600 })
   }
 
   /** Its name is gone when this returns; its files go then, as many as there may be. */

@@ -1,19 +1,26 @@
 // What the daemon shows of volumes, and what it can be asked to do with them.
 import { z } from 'zod'
+import { type VolumeOptions, volumeOptions } from '../../../cluster/services/volume-options.ts'
 import { labels, time } from '../../common/view-parts.ts'
 
 export const volumeShape = z.strictObject({
   name: z.string(),
   createdAt: time,
-  mountpoint: z.string().describe('Directory on this node that holds the volume data'),
+  mountpoint: z.string().describe('Directory on this node that holds the volume data; with `options`, only while a '
+    + 'task uses the volume'),
   labels,
+  options: volumeOptions.optional().describe('Options of the "local" driver, with passwords hidden'),
   isOwn: z.boolean().describe('Whether this is an anonymous volume, created for one task'),
   tasks: z.array(z.string()).describe('Names of the tasks on this node that use the volume, including stopped ones'),
 }).meta({ id: 'Volume' })
 /** A folder that outlives tasks, on this node. */
 export interface VolumeView extends z.output<typeof volumeShape> {}
 
-export type VolumeSpec = { name?: string | undefined; labels: Record<string, string> }
+export type VolumeSpec = {
+  name?: string | undefined
+  labels: Record<string, string>
+  options?: VolumeOptions | undefined
+}
 
 export type VolumePruneSpec = {
   /** Also those with a name. */
@@ -27,7 +34,7 @@ export type VolumePruneSpec = {
 export interface VolumeControl {
   list(): VolumeView[]
   get(name: string): VolumeView
-  /** One that is there already stays as it is. */
+  /** One that is there already stays as it is. @throws ConflictError if it has other options */
   create(spec: VolumeSpec): Promise<VolumeView>
   /** @throws ConflictError that names who uses it */
   remove(name: string): Promise<void>

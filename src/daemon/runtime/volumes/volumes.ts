@@ -2,10 +2,14 @@
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { hasLabel } from '../../../base/labels.ts'
+import { present } from '../../../base/present.ts'
+import { withoutPasswords } from '../../../base/redact.ts'
 import { VOLUME_NAME, VOLUME_NAME_MAX } from '../../../cluster/services/mounts.ts'
+import type { VolumeOptions } from '../../../cluster/services/volume-options.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
+import { MountedVolumes } from './mounted.ts'
 import { dataIn, type VolumeFacts, VolumeStore } from './store.ts'
 import type { VolumeControl, VolumePruneSpec, VolumeSpec, VolumeView } from './views.ts'
 
@@ -17,13 +21,16 @@ const EMPTY_FOLDER = { uid: 0, gid: 0, mode: 0o755 }
 export class Volumes {
   readonly #parts: Parts
   readonly store: VolumeStore
+  readonly mounted: MountedVolumes
   /** The volumes of each task that is being prepared. */
   readonly #reserved = new Set<readonly string[]>()
   /** The names of the tasks that mount each volume. */
   readonly #users = new Map<string, Set<string>>()
 
-  constructor(parts: Parts) {
+  /** @param cgroupOf the path of a cgroup beside those of the tasks */
+  constructor(parts: Parts, cgroupOf: (id: string) => string | null = () => null) {
     this.#parts = parts
+    this.mounted = new MountedVolumes(parts, cgroupOf)
     this.store = new VolumeStore(parts.config.paths.state)
     this.#clear(this.store.sweep())
     parts.state.tasks.watch((_, after, before) => {
@@ -64,15 +71,40 @@ export class Volumes {
   }
 
   /**
+   * The options with which a task mounts a volume. A volume with options has no data of its own, so a service may
+   * change them: otherwise it would have to be removed on every node first.
+   * @throws UsageError the volume exists with other options
+   */
+  optionsFor(name: string, wanted: VolumeOptions | undefined, isOfService: boolean): VolumeOptions | undefined {
+    const found = this.store.find(name)
+    if (found === null || wanted === undefined) return wanted ?? found?.options
+    if (isSame(found.options, wanted) || (isOfService && found.options !== undefined)) return wanted
+    throw new UsageError(this.#otherOptions(name, found), { name })
+  }
+
+  #otherOptions(name: string, { options }: VolumeFacts): string {
+    return `volume "${name}" already exists on ${this.#parts.config.node.name} ${options === undefined
+      ? 'without driver options' : 'with other driver options'}; choose another name, or run \`tapmesh volume rm ${name}\` `
+      + 'on that node'
+  }
+
+  /**
    * Make the volumes of a task that is about to begin, or let them be. In its turn, when the task is
    * written down.
    * @param prepared folders by volume
    */
   settleFor(task: TaskRecord, prepared: ReadonlyMap<string, string>): void {
-    for (const { isOwn = false, labels = {}, source = '', type } of task.mounts) {
+    for (const { driverOptions: options, isOwn = false, labels = {}, source = '', type } of task.mounts) {
+      if (type !== 'volume') continue
+      const found = this.store.find(source)
+      if (found !== null && !isSame(found.options, options)) {
+        // It may have been created since optionsFor().
+        if (found.options === undefined || options === undefined) throw new UsageError(this.#otherOptions(source, found))
+        this.store.describe(source, { ...found, options })
+      }
       const isReplaced = prepared.has(source) && this.usersOf(source).every(name => name === task.name)
-      if (type !== 'volume' || this.store.find(source) !== null && !isReplaced) continue
-      this.settle(source, { labels, isOwn, createdAt: task.createdAt }, prepared.get(source) ?? null)
+      if (found !== null && !isReplaced) continue
+      this.settle(source, { labels, isOwn, options, createdAt: task.createdAt }, prepared.get(source) ?? null)
     }
   }
 
@@ -92,10 +124,12 @@ export class Volumes {
     return [...this.#users.get(name) ?? []]
   }
 
-  create({ labels, name = makeTaskId() }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
+  create({ labels, name = makeTaskId(), options }: VolumeSpec, isOwn: boolean, wallMs: number): VolumeView {
     checkVolumeName(name)
-    if (this.store.find(name) === null) {
-      this.settle(name, { labels, isOwn, createdAt: new Date(wallMs).toISOString() }, null)
+    const found = this.store.find(name)
+    if (found === null) this.settle(name, { labels, isOwn, options, createdAt: new Date(wallMs).toISOString() }, null)
+    else if (options !== undefined && !isSame(found.options, options)) {
+      throw new ConflictError(this.#otherOptions(name, found), { name })
     }
     return this.get(name)
   }
@@ -140,7 +174,11 @@ export class Volumes {
 
   #viewOf(name: string): VolumeView | null {
     const found = this.store.find(name)
-    return found === null ? null : { name, ...found, mountpoint: this.store.dataOf(name), tasks: this.usersOf(name) }
+    if (found === null) return null
+    const { options, ...about } = found
+    return { name, ...about, tasks: this.usersOf(name), ...options === undefined ? { mountpoint: this.store.dataOf(name) }
+      : { mountpoint: this.mounted.pointOf(name, options),
+        options: present({ ...options, o: options.o && withoutPasswords(options.o) }) } }
   }
 
   /** Take away what was prepared, if no volume has it. */
@@ -169,6 +207,10 @@ export function makeVolumeControl(volumes: Volumes, changes: Exclusive, wallMs: 
     remove: name => changes.run(() => volumes.remove(name)),
     prune: spec => changes.run(() => volumes.prune(spec)),
   }
+}
+
+function isSame(a: VolumeOptions | undefined, b: VolumeOptions | undefined): boolean {
+  return a?.type === b?.type && a?.device === b?.device && (a?.o ?? '') === (b?.o ?? '')
 }
 
 function volumesOf({ mounts }: Pick<TaskRecord, 'mounts'>): string[] {

@@ -3,7 +3,8 @@
 import test, { type ExecutionContext } from 'ava'
 import { stringify } from 'yaml'
 import { UsageError } from '../../../../base/errors.ts'
-import { fillTemplate } from '../../../../cluster/services/placeholders.ts'
+import { fillPlaceholders } from '../../../../cluster/services/placeholders.ts'
+import { sampleContext } from '../../../../cluster/services/template-context.ts'
 import { parseEnvFile } from '../../env-file.ts'
 import { compileTemplate } from '../../template/template.ts'
 import { planStack } from './plan.ts'
@@ -116,6 +117,7 @@ for (const [n, template] of TEMPLATES.entries()) {
 }
 
 test('placeholders of services', t => {
-  const inputs = mutants('A=x{{ .Task.Slot }}-{{ .Task.Slot }} y', TEMPLATE_PIECES)
-  check(t, inputs, /^unknown placeholder {{.*; use one of/, input => fillTemplate(input, { '.Task.Slot': '1' }))
+  const inputs = mutants('x{{ .Task.Slot }}-{{if eq .Task.Slot "1"}}{{index .Service.Labels "a"}}{{end}} y', TEMPLATE_PIECES)
+  check(t, inputs, /^environment variable A: invalid template: \S/,
+    input => fillPlaceholders({ env: [`A=${input}`] }, sampleContext('web', { a: 'b' })))
 })

@@ -3,7 +3,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
-import type { ContentCreate, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
+import { requestedVolumeOptions } from '../../../../cluster/services/volume-options.ts'
+import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
 import { serviceCreate } from '../../../schema/service.ts'
 import { readInput } from '../../input-file.ts'
@@ -116,11 +117,18 @@ class Names {
     return { ...this.#file.volumes?.[key]?.labels, [STACK_LABEL]: this.stack }
   }
 
-  checkVolume(key: string): void {
-    const { driver = 'local', driver_opts: options = {}, external } = this.#file.volumes?.[key] ?? {}
-    if (external === true || (driver === 'local' && Object.keys(options).length === 0)) return
-    throw this.wrong(['volumes', key],
-      'volume drivers and driver options are not supported; mount the share on each node and use a bind mount')
+  /** @throws UsageError */
+  driverOptionsOf(key: string): MountInput['driverOptions'] {
+    const { driver, driver_opts: given = {}, external } = this.#file.volumes?.[key] ?? {}
+    if (external === true) return undefined
+    if (driver && driver !== 'local') {
+      throw this.wrong(['volumes', key, 'driver'], `volume driver "${driver}" is not supported; use the "local" driver, `
+        + 'whose driver_opts can mount NFS, SMB or a directory of each node')
+    }
+    if (Object.keys(given).length === 0) return undefined
+    const options = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, value ?? '']))
+    checkRequest(requestedVolumeOptions, options, ['volumes', key, 'driver_opts'], this.locate)
+    return options as MountInput['driverOptions']
   }
 }
 
@@ -259,6 +267,6 @@ function mountOf(mount: StackMount, where: Path, names: Names): NonNullable<Serv
   }
   if (source === undefined) return { type, target, readOnly, noCopy: volume?.nocopy }
   const name = names.known('volumes', source, where)
-  names.checkVolume(source)
-  return { type, source: name, target, readOnly, noCopy: volume?.nocopy, labels: names.labelsOfVolume(source) }
+  return { type, source: name, target, readOnly, noCopy: volume?.nocopy, labels: names.labelsOfVolume(source),
+    driverOptions: names.driverOptionsOf(source) }
 }
