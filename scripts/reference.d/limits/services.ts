@@ -15,6 +15,7 @@ import { MOVE_MS, SUCCESSOR_WAIT_MS } from '../../../src/cluster/services/orches
 import { TIRED_FAILURES } from '../../../src/cluster/services/placement.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/port-ranges.ts'
 import { MOVING_TASKS_MAX } from '../../../src/cluster/services/rebalance.ts'
+import { JOB_LOGS_MAX } from '../../../src/cluster/services/jobs.ts'
 import { TOMBSTONE_KEEP_MS } from '../../../src/cluster/services/removals.ts'
 import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS, RESTART_DELAY_MIN_MS } from '../../../src/cluster/services/restarts.ts'
 import { NAMED_SLOTS_BYTES_MAX } from '../../../src/cluster/services/rollout.ts'
@@ -67,6 +68,7 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Delay between attempts to run a command that cannot start', duration(REFUSED_DELAY_MAX_MS),
     'The delay stops growing.'],
   ['Exited tasks kept per slot', count(HISTORY_TASKS), 'The oldest is removed with its log.'],
+  ['Exited tasks of one job with logs on a node', count(JOB_LOGS_MAX), 'The oldest log is removed.'],
   ['Wait of a command for a service to converge',
     `${count(FAILURES_MAX)} failed tasks in a slot, or ${duration(STALLED_MS)} with a pending slot`,
     'Exit code 1; the service keeps trying.'],

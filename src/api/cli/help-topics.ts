@@ -22,6 +22,20 @@ host_ip and source, as in published=8080,target=80,source=preserve. Tasks see
 the client's address with source=preserve or in host mode; otherwise they see
 the node's address in the ingress network.`,
 
+  'Jobs': `
+A replicated job runs --replicas tasks, and a global job one on each eligible
+node, including nodes that join later. A task that exits with code 0 is
+complete and does not run again. A failed task follows the --restart-*
+options, where "any" means "on-failure". Every update, scale, rollback or
+stack deploy stops the running tasks and runs the whole job again, so
+--update-* and --rollback-* options are refused. Without -d, the command waits
+until the job has ended, and exits with 1 if a task has failed and will not be
+restarted.
+
+Tasks run at least once: one that is interrupted by a drain, or whose node is
+unreachable before it reports completion, starts again elsewhere. Each side of
+a network partition runs the unfinished tasks, with its own --max-concurrent.`,
+
   'Constraints': `
 ATTRIBUTE==VALUE or ATTRIBUTE!=VALUE. The attributes are node.hostname,
 node.id, node.role, node.platform.os, node.platform.arch (as \`uname -m\`

@@ -72,7 +72,7 @@ test('--help lists every command once, under the heading of its group', async t 
 
 test('the help of a list names its filters and template fields', async t => {
   const { stdout } = await cli(['service', 'ls', '--help'])
-  t.regex(stdout, /\nFilters:\n  id, name, mode=replicated\|global, label\n/)
+  t.regex(stdout, /\nFilters:\n  id, name, mode=replicated\|global\|replicated-job\|global-job, label\n/)
   t.regex(stdout, /\nTemplate fields:\n  \.ID, \.Name, \.Mode, \.Replicas, \.Image, \.Ports, \.Labels\n/)
 })
 

@@ -1,12 +1,13 @@
 // The tasks of services as the Docker Engine API shows them.
 import { createHash } from 'node:crypto'
 import { present } from '../../base/present.ts'
+import { ENDED_STATES } from '../../cluster/services/rows.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import type { ServiceSpec } from '../client.ts'
 import type { Access } from './route.ts'
 import { dockerPort, dockerSpec, INGRESS_ID, withoutEmpty } from './service-view.ts'
 
-const MESSAGES: Partial<Record<ListedTask['state'], string>> = {
+const MESSAGES: Partial<Record<string, string>> = {
   pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
   complete: 'finished', failed: 'started', rejected: 'preparing',
 }
@@ -18,9 +19,9 @@ export function taskId({ generation, id, service, slot }: ListedTask): string {
   return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
 }
 
-/** Null for the task of a global service, whose slot is the ID of its node. */
-function slotNumber({ slot }: ListedTask): number | null {
-  return /^\d{1,9}$/.test(slot) ? Number(slot) : null
+/** Null for the task of a global service, whose slot is the ID of its node. Docker counts a job's slots from 0. */
+function slotNumber({ iteration, slot }: ListedTask): number | null {
+  return /^\d{1,9}$/.test(slot) ? Number(slot) - (iteration === undefined ? 0 : 1) : null
 }
 
 export function nodeId(task: ListedTask): string | null {
@@ -28,8 +29,15 @@ export function nodeId(task: ListedTask): string | null {
 }
 
 /** Proxies must not send new requests to a task that is draining. */
-export function desiredState({ desired, state }: ListedTask): string {
-  return state === 'draining' ? 'shutdown' : desired
+export function desiredState({ desired, iteration, state }: ListedTask): string {
+  if (state === 'draining') return 'shutdown'
+  return iteration !== undefined && (desired === 'running' || state === 'complete') ? 'complete' : desired
+}
+
+/** Docker's client would wait forever for a job's task that last ran on a node that is down. */
+function currentState({ isAway, iteration, state }: ListedTask): string {
+  if (isAway && iteration !== undefined && !ENDED_STATES.some(ended => ended === state)) return 'orphaned'
+  return state === 'draining' ? 'running' : state
 }
 
 export function dockerTasks(tasks: readonly ListedTask[], access: Access): object[] {
@@ -37,7 +45,7 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
   return tasks.map(task => {
     const { attachments, container, createdAt, error, exitCode, ports, spec, stateAt } = task
     if (!templates.has(spec)) templates.set(spec, dockerSpec(spec, { access })['TaskTemplate'])
-    const state = task.state === 'draining' ? 'running' : task.state
+    const state = currentState(task)
     return present({
       ID: taskId(task),
       // Tasks have no version. This number also grows with each change of state.
@@ -50,6 +58,7 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
         PortStatus: withoutEmpty({ Ports: ports.map(dockerPort) }),
       }),
       DesiredState: desiredState(task),
+      JobIteration: task.iteration === undefined ? null : { Index: task.iteration },
       ...withoutEmpty({ NetworksAttachments: attachments.map(dockerAttachment) }),
     })
   })

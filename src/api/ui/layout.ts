@@ -95,8 +95,15 @@ function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[]): S
       ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),
     running: service.running, wanted: service.wanted, completed: service.completed,
     isScalable: service.spec.mode === 'replicated',
-    faults: faultsOf(tasks),
+    faults: faultsOf(service.job === undefined ? tasks : unfinished(tasks, service.job.iteration)),
   }
+}
+
+/** Of the tasks of a job, those of the slots that have not completed in this iteration. */
+function unfinished(tasks: readonly ServiceTaskView[], iteration: number): ServiceTaskView[] {
+  const current = tasks.filter(task => task.iteration === iteration)
+  const complete = new Set(current.filter(({ state }) => state === 'complete').map(({ slot }) => slot))
+  return current.filter(({ slot }) => !complete.has(slot))
 }
 
 /** Why slots have no task that runs: what was said last of each. @param tasks the newest of a slot first */

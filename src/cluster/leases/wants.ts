@@ -2,6 +2,7 @@
 // services, each its own address before those of its slots, and requests.
 import { compareText } from '../../base/text.ts'
 import type { ClusterFacts, ServiceFact } from '../services/facts.ts'
+import { isJob } from '../services/jobs.ts'
 import { existingRow, serviceOfKey, tombstoneKey } from '../services/removals.ts'
 import { type Holder, leaseKey, type ServiceRow } from '../services/rows.ts'
 import {
@@ -50,8 +51,10 @@ export function watchServiceWants(facts: ClusterFacts, setWant: SetWant): void {
   function setSlots(service: Wanting | undefined, slots: Iterable<string>, exists = true): void {
     if (service === undefined) return
     for (const slot of slots) {
+      // A slot of a job has an address only while it has a live task.
+      const isWanted = !isJob(service) && isWantedSlot(service, slot, facts.nodes.get(slot))
       const sides = !exists ? [] : leaseSides([...tasksIn(`${service.id}/${slot}`).values()],
-        isWantedSlot(service, slot, facts.nodes.get(slot)), replaceOrder(service, facts.rollouts.get(service.id), slot))
+        isWanted, replaceOrder(service, facts.rollouts.get(service.id), slot))
       for (const side of [0, 1]) {
         set(service, { kind: 'slot', service: service.id, slot: leaseSlot(slot, side) }, sides.includes(side))
       }

@@ -21,6 +21,8 @@ const CAPABILITIES = [
   'volume-options',
   /** Go templates beyond the basic placeholders, and secrets and configs with a template driver. */
   'templates',
+  /** Replicated and global jobs. */
+  'option.job',
   ...Object.keys(serviceOptions.shape).map(name => `option.${name as keyof ServiceOptions}` as const),
 ] as const
 export type Capability = typeof CAPABILITIES[number]

@@ -3,12 +3,13 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Write } from '../tables/events.ts'
 import type { TaskFact } from './facts.ts'
+import { isJob } from './jobs.ts'
 import { deletions, tombstoneKey, tombstoneOf } from './removals.ts'
 import {
   firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
   TABLE_ROLLOUT, TABLE_SERVICE,
 } from './rows.ts'
-import { encodeService } from './service-codec.ts'
+import { encodeService, withNextIteration } from './service-codec.ts'
 import { isLive } from './slots.ts'
 import { isCurrent } from './templates.ts'
 
@@ -29,7 +30,8 @@ const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'w
 const ENDPOINT = ['endpointMode', 'ports'] as const
 
 export function creation({ rows }: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
-  const row = firstVersion(spec, rows.get(tombstoneKey(id))?.createdAt === wallMs ? wallMs + 1 : wallMs)
+  const createdAt = rows.get(tombstoneKey(id))?.createdAt === wallMs ? wallMs + 1 : wallMs
+  const row = firstVersion(withNextIteration(spec, undefined, createdAt), createdAt)
   // A service of this name that was removed during a partition may have left rows behind.
   return { row, writes: [serviceWrite(id, row), ...deletions(id).slice(1)] }
 }
@@ -38,6 +40,7 @@ export function creation({ rows }: ServiceTables, id: string, spec: ServiceSpec,
 export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wallMs: number, isForced = false,
 ): RowChange {
   const current = tables.rows.get(id)!
+  if (isJob(current)) return iteration(current, id, spec, wallMs)
   const previous = tables.rows.get(previousKey(id))
   const next = nextVersion(current, spec, wallMs)
   const isSameTasks = next.generation === current.generation
@@ -54,6 +57,7 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
  */
 export function rollback(tables: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
   const current = tables.rows.get(id)!
+  if (isJob(current)) return iteration(current, id, spec, wallMs)
   const { row, writes } = reversal(current, id, spec, wallMs, 'manually requested rollback')
   return { row, writes: hasRun(tables, id, wallMs) ? [...writes, previousWrite(id, current)] : writes }
 }
@@ -67,6 +71,12 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
   const row = nextVersion(current, spec, wallMs)
   return { row, writes: [rolloutWrite(id, { generation: row.generation, state: 'rollback_started', slots: [],
     startedAt: wallMs, finishedAt: null, message }), serviceWrite(id, row)] }
+}
+
+/** Any update or rollback of a job runs it again. */
+function iteration(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number): RowChange {
+  const row = nextVersion(current, withNextIteration(spec, current.spec, wallMs), wallMs)
+  return { row, writes: [serviceWrite(id, row), previousWrite(id, current)] }
 }
 
 /** The tombstone comes first, so that no node is without both rows for a moment. */

@@ -2,6 +2,7 @@
 // row is its node's claim to the slot, and two nodes that claim at once must find the same answer.
 import { compareText } from '../../base/text.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
+import { isJob } from './jobs.ts'
 import { recentRestarts } from './restarts.ts'
 import type { RolloutRow, ServiceTaskRow } from './rows.ts'
 import { isLive, isMoving, lastSide, replaceOrder } from './slots.ts'
@@ -96,6 +97,7 @@ export function claimRow(service: ServiceFact, state: SlotState, wallMs: number)
     attempt: !isSame ? 0 : last.attempt + (last.state === 'shutdown' ? 0 : 1),
     ...restarts && { restarts },
     template: templateOf(service),
+    ...isJob(service) && { isJob: true },
     side: holder === null ? lastSide(before) : handover === 'standby' ? holder.side : 1 - holder.side,
     ...holder === null ? {} : { replaces: holder.id },
     ...handover === 'standby' ? { standby: 'preparing' } : {},

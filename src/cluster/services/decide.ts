@@ -5,6 +5,8 @@ import { compareText } from '../../base/text.ts'
 import { can } from './capabilities.ts'
 import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } from './claims.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
+import { JobSlots } from './job-slots.ts'
+import { isJob } from './jobs.ts'
 import { Placement } from './placement.ts'
 import { restartAfter } from './restarts.ts'
 import type { RolloutRow } from './rows.ts'
@@ -55,6 +57,8 @@ export class Decider {
   readonly #globals = new Set<ServiceSlots>()
   /** Slots to be settled again. Until then their tasks are not counted in `placement`. */
   #dirty = new Set<Slot>()
+  /** Jobs whose admitted slots may have changed. */
+  readonly #jobs = new Set<ServiceSlots>()
   /** Slots that wait for a node. */
   readonly #pending = new Set<Slot>()
   #isPlaced = true
@@ -91,10 +95,12 @@ export class Decider {
 
   setService(id: string, service: ServiceFact | undefined): void {
     const group = this.#groupOf(id)
-    const scaled = service?.spreads === group.service?.spreads ? scaledSlots(service, group.service) : null
+    const job = service !== undefined && isJob(service) ? new JobSlots(service, this.#rollouts.get(id)) : undefined
+    const scaled = !job && service?.spreads === group.service?.spreads ? scaledSlots(service, group.service) : null
     this.#touchAll(group, scaled
       ?? [...group.slots.keys(), ...service === undefined ? [] : wantedSlots(service, this.#nodes.values())])
     group.service = service
+    group.job = job
     if (scaled === null) this.placement.setService(id, service)
     include(this.#globals, group, service?.spec.mode === 'global')
     this.#dropIfEmpty(group)
@@ -106,6 +112,10 @@ export class Decider {
       if (row === undefined || group === undefined) continue
       // A rebalance that has paused lists its tasks without their slots.
       this.#touchAll(group, row.moving === undefined ? row.slots : group.slots.keys())
+    }
+    if (group?.job !== undefined) {
+      this.#touchAll(group, group.job.setRollout(rollout))
+      this.#jobs.add(group)
     }
     if (rollout === undefined) this.#rollouts.delete(id)
     else this.#rollouts.set(id, rollout)
@@ -125,12 +135,20 @@ export class Decider {
 
   /** Brings the plans up to date. Returns the slots whose plan may have changed, or that no longer have one. */
   update(): ReadonlySet<Slot> {
-    const changed = this.#dirty
-    this.#dirty = new Set()
-    for (const slot of changed) this.#settle(slot)
+    const changed = this.#settleDirty()
+    for (const group of this.#jobs) this.#touchAll(group, group.job?.admit() ?? [])
+    for (const slot of this.#settleDirty()) changed.add(slot)
+    this.#jobs.clear()
     if (changed.size > 0 || !this.#isPlaced) this.placement.tentatively(() => this.#place(changed))
     this.#isPlaced = true
     return changed
+  }
+
+  #settleDirty(): Set<Slot> {
+    const dirty = this.#dirty
+    this.#dirty = new Set()
+    for (const slot of dirty) this.#settle(slot)
+    return dirty
   }
 
   #groupOf(id: string): ServiceSlots {
@@ -170,9 +188,15 @@ export class Decider {
     const node = this.#nodes.get(name)
     slot.isWanted = service !== undefined && isWantedSlot(service, name, node)
       && (service.spec.mode === 'replicated' || node!.isAlive)
-    Object.assign(slot, NOTHING, service === undefined ? { holder: null, successor: null }
-      : settleSlot(this.#circumstances(service), name, tasks))
-    if (slot.isWanted && isVacant(slot)) Object.assign(slot, { isVacant: true }, restartAfter(service!, slot.ended[0]))
+    if (group.job !== undefined) {
+      const isOpen = slot.isWanted && node?.availability !== 'pause'
+      Object.assign(slot, NOTHING, group.job.settle(this.#circumstances(service!), name, tasks, isOpen))
+      this.#jobs.add(group)
+    } else {
+      Object.assign(slot, NOTHING, service === undefined ? { holder: null, successor: null }
+        : settleSlot(this.#circumstances(service), name, tasks))
+      if (slot.isWanted && isVacant(slot)) Object.assign(slot, { isVacant: true }, restartAfter(service!, slot.ended[0]))
+    }
     this.#count(slot, 1)
     include(this.#pending, slot, slot.isVacant && slot.delayMs !== null)
     include(group.old, slot, slot.holder !== null && !isCurrent(slot.holder, service!))

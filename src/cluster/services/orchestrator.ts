@@ -14,11 +14,13 @@ import { Decider } from './decide.ts'
 import { mayStop } from './disruption.ts'
 import { type DrainCounters, Drains } from './drains.ts'
 import { changesManagers, type ClusterFacts, type NodeFact, type ServiceFact } from './facts.ts'
+import { JobRecorder } from './job-recorder.ts'
+import { isJob } from './jobs.ts'
 import { Majority } from './majority.ts'
 import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from './orders.ts'
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
-import { serviceOfKey, TombstoneSweeper } from './removals.ts'
+import { serviceOfKey, tombstoneKey, TombstoneSweeper } from './removals.ts'
 import { RolloutDriver, type Scene } from './rollout.ts'
 import { leaseKey, previousKey } from './rows.ts'
 import type { SlotPlan } from './slot-plans.ts'
@@ -35,6 +37,8 @@ const LEASE_WAIT_MS = 5000
 const LACK_LOOK_MS = 1000
 /** A node that has just started hears first what the others have; after this it goes on alone. */
 const START_PATIENCE_MS = 5000
+/** Longer for a job: a row that has not arrived may show that a slot has completed. */
+const JOB_PATIENCE_MS = 30_000
 /** A slot that its node does not take by then is taken by any other. */
 const OTHERS_WAIT_MS = 10_000
 /** For so long a task on a drained node waits for one that is to take over: older versions start none. */
@@ -64,6 +68,7 @@ export class Orchestrator {
   readonly #drains: Drains
   readonly #driver: RolloutDriver
   readonly #sweeper: TombstoneSweeper
+  readonly #recorder: JobRecorder
   readonly #vacancies = new Vacancies()
   readonly #terms = new Terms()
   /** By slotKey(), by the ids of own tasks, and by service id. */
@@ -83,6 +88,7 @@ export class Orchestrator {
     this.#beganMs = now.nowMs
     this.#driver = new RolloutDriver(options.node)
     this.#sweeper = new TombstoneSweeper(options.node)
+    this.#recorder = new JobRecorder(options.node)
     this.#own = new OwnTasks(options.node, options.restored, now)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
@@ -219,7 +225,8 @@ export class Orchestrator {
   /** What one of the managers does for a service. */
   #manage(step: Step, id: string): Write[] {
     const wake = (atMs: number): void => this.#due.services.markAt(id, atMs)
-    const writes = [...this.#driver.step(id, step, wake), ...this.#sweeper.step(id, step.now, step.facts, wake)]
+    const writes = [...this.#driver.step(id, step, wake), ...this.#recorder.step(id, step),
+      ...this.#sweeper.step(id, step.now, step.facts, wake)]
     if (writes.length > 0) this.#due.services.mark(id)
     return writes
   }
@@ -235,7 +242,7 @@ export class Orchestrator {
       return own.leave(nowMs, wallMs, 'node restarted before the task started')
     }
     // It will be started with the spec as it is now.
-    if (!own.isStarted && !isCurrent(own.row, plan.service)) {
+    if (!own.isStarted && !own.row.isJob && !isJob(plan.service) && !isCurrent(own.row, plan.service)) {
       own.row.template = templateOf(plan.service)
       own.row.attempt = 0
     }
@@ -286,13 +293,14 @@ export class Orchestrator {
   }
 
   /** Returns the ids of the new tasks. */
-  #claim({ majority, now: { nowMs, wallMs }, self }: Step, plans: readonly SlotPlan[]): string[] {
-    const patientUntilMs = this.#isCaughtUp ? nowMs : this.#beganMs + START_PATIENCE_MS
+  #claim({ facts, majority, now: { nowMs, wallMs }, self }: Step, plans: readonly SlotPlan[]): string[] {
+    const patientUntilMs = ({ service }: SlotPlan): number => this.#isCaughtUp ? nowMs
+      : this.#beganMs + (isJob(service) && facts.nodes.size > 1 ? JOB_PATIENCE_MS : START_PATIENCE_MS)
     const batch = { servedMs: nowMs }
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
     return (self === undefined ? [] : offered).flatMap(plan => {
-      const atMs = Math.max(patientUntilMs,
+      const atMs = Math.max(patientUntilMs(plan),
         this.#vacancies.freeAtMs(plan) + (plan.node === this.#node ? 0 : OTHERS_WAIT_MS))
       if (atMs > nowMs) {
         const key = slotKey(plan.service.id, plan.slot)
@@ -322,10 +330,15 @@ export class Orchestrator {
       const unheard = this.#spares(own, plan, nowMs) ? null
         : this.#drains.takeStop(own, { nodes: facts.nodes, isFollowed }, nowMs, atMs => this.#due.tasks.markAt(own.id, atMs))
       if (unheard !== null) stops.set(own.id, unheard)
-      if (this.#own.forget(own, plan)) forgets.push(own.id)
+      // A node that was away for long fetches the services again, and must still know what it has completed.
+      const mayReturn = own.row.isJob && plan === undefined && !this.#isCaughtUp
+        && !facts.rows.has(tombstoneKey(own.row.service))
+      if (!mayReturn && this.#own.forget(own, plan)) forgets.push(own.id)
       if (!own.isLive) this.#waits.delete(own.id)
     }
-    const writes = [...ids].flatMap(id => {
+    const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row))
+    forgets.push(...surplus)
+    const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
       const write = this.#own.write(id, facts.tasks)
       if (write !== null) this.#due.tasks.mark(id) // to check that the row has changed
       return write ?? []

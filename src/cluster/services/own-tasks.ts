@@ -3,11 +3,13 @@ import { WatchedMap } from '../../base/watched-map.ts'
 import type { Write } from '../tables/events.ts'
 import { lastOf } from './claims.ts'
 import type { TaskFact } from './facts.ts'
+import { isJob, JOB_LOGS_MAX } from './jobs.ts'
 import type { LocalEvent, Now, RestoredTask } from './orders.ts'
 import { OwnTask } from './own-task.ts'
 import { HISTORY_TASKS } from './restarts.ts'
 import { type ServiceTaskRow, TABLE_TASK, taskKey } from './rows.ts'
 import type { SlotPlan } from './slot-plans.ts'
+import { isCurrent } from './templates.ts'
 import { volumeTaskOf } from './volume-homes.ts'
 
 export class OwnTasks {
@@ -15,6 +17,8 @@ export class OwnTasks {
   readonly facts = new WatchedMap<TaskFact>()
   readonly #node: string
   readonly #tasks = new Map<string, OwnTask>()
+  /** By service id: the exited tasks of a job that still have their logs. */
+  readonly #jobLogs = new Map<string, Set<OwnTask>>()
   #serial = 0
 
   constructor(node: string, restored: readonly RestoredTask[], now: Now) {
@@ -80,14 +84,17 @@ export class OwnTasks {
       case 'refused':
         if (own.row.desired === 'shutdown') return own.enter('shutdown', wallMs)
         return own.enter(event.isForGood ? 'rejected' : 'failed', wallMs, event.error)
-      case 'ended':
+      case 'ended': {
         own.row.exitCode = event.exitCode
         own.row.container ??= own.container
         if (own.illness !== null) return own.enter('failed', wallMs, own.illness)
-        if (own.row.desired === 'shutdown') return own.enter('shutdown', wallMs, own.row.error)
+        // A task of a job that finishes before it gets the stop signal has done its work.
+        const hasFinished = own.row.isJob === true && event.exitCode === 0 && !own.isStopped
+        if (own.row.desired === 'shutdown' && !hasFinished) return own.enter('shutdown', wallMs, own.row.error)
         if (event.exitCode === 0) return own.enter('complete', wallMs, event.error ?? '')
         return own.enter('failed', wallMs, `task: non-zero exit (${event.exitCode ?? 'killed'})${
           event.error == null ? '' : `: ${event.error}`}`)
+      }
     }
   }
 
@@ -97,14 +104,38 @@ export class OwnTasks {
    */
   forget(own: OwnTask, plan: SlotPlan | undefined): boolean {
     if (own.isLive) return false
-    const rank = plan?.isWanted !== true ? HISTORY_TASKS : plan.ended.findIndex(task => task.id === own.id)
-    const isWithdrawn = own.row.state === 'shutdown' && !own.isStarted
-    if (rank < HISTORY_TASKS && !isWithdrawn) return false
+    if (plan !== undefined && isJob(plan.service) ? this.#keepsOfJob(own, plan) : isHistory(own, plan)) return false
+    const logs = this.#jobLogs.get(own.row.service)
+    if (logs?.delete(own) && logs.size === 0) this.#jobLogs.delete(own.row.service)
     const isNew = !own.isForgotten
     const keepsPlace = plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)
     if (keepsPlace) own.keepPlace()
     else this.#tasks.delete(own.id)
     return isNew
+  }
+
+  /** Returns the ids of the oldest tasks of each job over JOB_LOGS_MAX. Only their rows are to remain. */
+  takeSurplusLogs(planOf: (own: OwnTask) => SlotPlan | undefined): string[] {
+    return [...this.#jobLogs.values()].filter(logs => logs.size > JOB_LOGS_MAX).flatMap(logs => [...logs]
+      .sort((a, b) => b.row.stateAt - a.row.stateAt || b.serial - a.serial).slice(JOB_LOGS_MAX).map(own => {
+        logs.delete(own)
+        own.isForgotten = true
+        own.row.container = null
+        this.forget(own, planOf(own))
+        return own.id
+      }))
+  }
+
+  /**
+   * The rows of the current iteration decide whether a slot runs again, so they stay even while it is not wanted. Those
+   * of earlier iterations stay as long as their logs.
+   */
+  #keepsOfJob(own: OwnTask, plan: SlotPlan): boolean {
+    const { container, service, state } = own.row
+    const isKept = !isCurrent(own.row, plan.service) ? container !== null && isHistory(own, plan)
+      : state === 'complete' || isHistory(own, { ended: plan.ended, isWanted: true })
+    if (isKept && container !== null) this.#jobLogs.set(service, (this.#jobLogs.get(service) ?? new Set()).add(own))
+    return isKept
   }
 
   /** Publishes a task, and returns what makes its row match; null if it does. @param rows the task table */
@@ -131,7 +162,10 @@ export class OwnTasks {
     if (lives) own.row.claimedAt = Math.max(wallMs, row.claimedAt)
     own.container = container
     if (local !== 'starting') own.row.container ??= container
-    if (local === 'ended') return this.hear({ type: 'ended', task: id, exitCode, error }, now)
+    if (local === 'ended') {
+      own.isStopped = row.desired === 'shutdown' // it may have got the signal
+      return this.hear({ type: 'ended', task: id, exitCode, error }, now)
+    }
     if (local === 'none') {
       return own.enter('failed', wallMs, 'task was lost while the daemon was not running')
     }
@@ -141,8 +175,13 @@ export class OwnTasks {
   }
 }
 
+function isHistory(own: OwnTask, plan: Pick<SlotPlan, 'ended' | 'isWanted'> | undefined): boolean {
+  const isWithdrawn = own.row.state === 'shutdown' && !own.isStarted
+  return !isWithdrawn && plan?.isWanted === true && plan.ended.findIndex(task => task.id === own.id) < HISTORY_TASKS
+}
+
 /** The slot was taken from a service that was made smaller, and this task was in it last. */
 function isLastOf({ ended, isWanted, leaving, service }: SlotPlan, id: string): boolean {
-  return !isWanted && service.spec.mode === 'replicated' && leaving.length === 0
+  return !isWanted && service.spec.mode === 'replicated' && !isJob(service) && leaving.length === 0
     && lastOf(ended)?.id === id
 }

@@ -3,6 +3,7 @@ import { ConflictError } from '../../base/errors.ts'
 import { can } from './capabilities.ts'
 import { deciderOf, type OrchestrationFacts } from './decide.ts'
 import type { ServiceFact } from './facts.ts'
+import { isJob } from './jobs.ts'
 import type { Placement } from './placement.ts'
 import type { RolloutRow } from './rows.ts'
 import type { SlotPlan } from './slot-plans.ts'
@@ -36,6 +37,7 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   const { generation, id, spec } = service
   const refuse = (why: string) => new ConflictError(`service "${spec.name}" cannot be rebalanced: ${why}`,
     { service: spec.name })
+  if (isJob(service)) throw refuse('the tasks of a job run to completion where they started')
   if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
   const volume = volumeOf(spec, '{{.Task.Slot}}')
   if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)

@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { isAddress } from '../../base/ip.ts'
 import { labelsOf, name, oneOf, text, whole } from '../../base/schemas.ts'
 import { DURATION_MS_MAX } from './limits.ts'
+import { SERVICE_MODES } from './modes.ts'
 import { resourcesChange } from './resources.ts'
 import { REPLICAS_MAX } from './rows.ts'
 import { linuxCapabilities, serviceOptions, type ServiceOptions } from './task-options.ts'
@@ -49,6 +50,7 @@ const policy = z.strictObject({
   maxFailureRatio: z.number({ error: 'must be a number from 0 to 1' }).min(0).max(1).optional()
     .describe('Fraction of tasks that may fail before `failureAction` applies; default: 0'),
 })
+export const DEFAULT_POLICY = policy.parse({})
 /** A rollback that fails is not rolled back. */
 const backPolicy = policy.extend({ failureAction: oneOf('pause', 'continue').default('pause') })
 
@@ -62,6 +64,8 @@ const template = taskTemplate.extend({
 
 /** The planner checks the range, so that every wrong number gets the same message. */
 const replicas = z.int({ error: 'must be a whole number' })
+const maxConcurrent = whole(0, Number.MAX_SAFE_INTEGER).optional()
+  .describe('Maximum number of tasks of a replicated job that run at once; default: 0, unlimited')
 const settings = z.strictObject({
   endpointMode: oneOf('vip', 'dnsrr').default('vip'),
   scheduler: oneOf('rr', 'wrr', 'lc', 'sh', 'maglev').default('rr'),
@@ -77,8 +81,10 @@ export const pinnedShape = z.strictObject({
 export const serviceInput = z.strictObject({
   name: z.string().optional().describe('Default: a generated name'),
   labels: labels.default({}),
-  mode: oneOf('replicated', 'global').default('replicated'),
-  replicas: replicas.nullable().default(null).describe('null means 1; must be null for a global service'),
+  mode: oneOf(...SERVICE_MODES).default('replicated'),
+  replicas: replicas.nullable().default(null).describe('Number of tasks, or the total completions of a job. null means 1, '
+    + 'or `maxConcurrent`; must be null for a global service or job'),
+  maxConcurrent,
   ...template.shape,
   orImage,
   networks: attachments.default([]),
@@ -97,6 +103,7 @@ export const serviceChange = z.strictObject({
   ...withoutDefaults(settings).shape,
   image: image.describe('New image; the same name picks up the latest version from the registry'),
   replicas,
+  maxConcurrent,
   restart: withoutDefaults(restart),
   update: withoutDefaults(policy),
   rollback: withoutDefaults(backPolicy),

@@ -11,7 +11,7 @@ export const RESTART_DELAY_MIN_MS = 100
 /** A command that cannot even be started is tried less and less often, down to this. */
 export const REFUSED_DELAY_MAX_MS = 60_000
 
-type Restart =
+export type Restart =
   /** So long after the end of the last one. */
   | Readonly<{ delayMs: number; reason: '' }>
   /** Not until the service changes. */

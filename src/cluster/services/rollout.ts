@@ -73,7 +73,7 @@ export class RolloutDriver {
     const known = this.#drives.get(id)
     this.#drives.delete(id)
     const group = decider.slotsOf(id)
-    if (group === undefined) return []
+    if (group === undefined || group.job !== undefined) return []
     const service = group.service!
     const row = facts.rollouts.get(id)
     const policy = policyOf(service, row)

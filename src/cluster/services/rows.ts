@@ -78,6 +78,14 @@ export const taskScheduling = z.object({
   force: z.int().min(0),
 })
 
+/** What makes a service a job: jobs.ts. */
+export const jobSettings = z.object({
+  /** When this iteration began. No two iterations have the same time, so each has its own template. */
+  startedAt: ms.max(8.64e15),
+  /** Of a replicated job; absent: all of its tasks run at once. */
+  maxConcurrent: z.int().min(1).optional(),
+})
+
 /** How it is found out whether a task is well: by a command beside it, or by a port. */
 export const healthCheck = z.object({
   /** The program and its arguments, in the place of the task; exit code 0: it is well. */
@@ -139,6 +147,9 @@ export const serviceHistory = z.object({
   lineage: z.array(z.int()).optional(),
 })
 
+/** In hex, with slot 1 as the lowest bit. */
+const slotBitmap = z.string().regex(/^[0-9a-f]+$/).max(REPLICAS_MAX / 4)
+
 /** Key: the service's id. How far an update has come; the tasks of `slots` may be replaced. */
 export const rolloutRow = z.object({
   generation: z.int().min(1),
@@ -154,6 +165,8 @@ export const rolloutRow = z.object({
   moving: z.array(id).optional(),
   /** The policy let it complete, but tasks failed and none lasted for the monitor period. */
   hasFailed: z.literal(true).optional(),
+  /** A job has no rollouts. Its row holds the finished slots of the iteration with this template: job-recorder.ts. */
+  job: z.object({ template: z.string().max(16), complete: slotBitmap, failed: slotBitmap }).optional(),
 })
 
 /** Key: the node's id. What managers say about a node. */
@@ -219,6 +232,8 @@ export const taskRow = z.object({
   replaces: id.optional(),
   /** It starts only after that task has ended. "ready": its image is pulled and its checks have passed. */
   standby: z.enum(['preparing', 'ready']).optional(),
+  /** It belongs to a job. */
+  isJob: z.literal(true).optional(),
 })
 
 export type HealthCheck = z.output<typeof healthCheck>
@@ -230,6 +245,7 @@ export type ServiceTemplate = Omit<TaskTemplate, 'health'> & ServiceOptions & z.
   /** As the user gave it. `image` has the registry and, where one knows it, the digest. */
   imageName?: string | undefined
   health?: ServiceHealth | undefined
+  job?: z.output<typeof jobSettings> | undefined
 }
 export type ServiceSpec = z.output<typeof serviceSettings> & { task: ServiceTemplate }
 export type ServiceRow = z.output<typeof serviceHistory> & { spec: ServiceSpec }

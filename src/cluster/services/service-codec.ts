@@ -13,14 +13,15 @@ import { contentFile } from '../secrets/rows.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
 import { shownConstraint } from './constraints.ts'
+import { SERVICE_MODES } from './modes.ts'
 import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
 import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { taskResources } from './resources.ts'
 import {
-  publishedPort, type PublishedPort, serviceHealth, serviceHistory, type ServiceRow, serviceSettings, type ServiceSpec,
-  type ServiceTemplate, taskScheduling,
+  jobSettings, publishedPort, type PublishedPort, serviceHealth, serviceHistory, type ServiceRow, serviceSettings,
+  type ServiceSpec, type ServiceTemplate, taskScheduling,
 } from './rows.ts'
-import { optionsOf, serviceOptions, type ServiceOptions } from './task-options.ts'
+import { optionsOf, serviceOptions } from './task-options.ts'
 import { volumeOptions } from './volume-options.ts'
 
 const PORT_MAX = 65_535
@@ -60,9 +61,12 @@ const parts = z.object({
   }),
 }).partial()
 
+/** Everything that is stored as constraints. */
+const storedOptions = serviceOptions.extend({ job: jobSettings.optional() })
+
 /** A spec as the API shows it. */
-export const shownShape = z.object({ ...serviceSettings.shape, task: hashedTask.extend(serviceOptions.shape),
-  ...parts.shape })
+export const shownShape = z.object({ ...serviceSettings.shape, mode: z.enum(SERVICE_MODES),
+  maxConcurrent: jobSettings.shape.maxConcurrent, task: hashedTask.extend(serviceOptions.shape), ...parts.shape })
 export type ShownSpec = z.output<typeof shownShape>
 
 /** Each entry stands for `count` consecutive ports. */
@@ -74,11 +78,11 @@ const storedPorts = z.array(publishedPort.extend({
   .transform(ports => ports.flatMap(({ count, ...first }) => portsOfRange(first, count)))
 
 const storedTask = hashedTask.transform((task): unknown => ({ ...task, ...optionsIn(task.constraints) }))
-  .pipe(shownShape.shape.task)
+  .pipe(hashedTask.extend(storedOptions.shape))
 
 /** Decodes what storedSpec() returns. */
-export const serviceSpec = shownShape
-  .extend({ task: storedTask, ports: storedPorts, boundPorts: storedPorts.default([]) })
+export const serviceSpec = serviceSettings
+  .extend({ ...parts.shape, task: storedTask, ports: storedPorts, boundPorts: storedPorts.default([]) })
   .transform(({ boundPorts, task, health, resources, secrets, configs, mounts, readOnly, tty = false, image,
     ...settings }): ServiceSpec => {
     const [imageName, ...args] = task.command
@@ -114,8 +118,9 @@ export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>>
 
 export function shownSpec({ task, ...settings }: ServiceSpec): ShownSpec {
   const constraints = ownConstraints(task).map(shownConstraint)
-  return { ...settings, task: { ...hashedTaskOf(task), constraints, ...optionsOf(serviceOptions, task) },
-    ...partsOf(task) }
+  return { ...settings, ...task.job && present({ mode: `${settings.mode}-job` as const,
+    maxConcurrent: task.job.maxConcurrent }),
+  task: { ...hashedTaskOf(task), constraints, ...optionsOf(serviceOptions, task) }, ...partsOf(task) }
 }
 
 /** The order of the keys is part of the hash. */
@@ -142,10 +147,11 @@ export function ownConstraints({ constraints }: Pick<ServiceTemplate, 'constrain
   return constraints.filter(constraint => requiredBy(constraint) === undefined && optionOf(constraint) === null)
 }
 
-function optionConstraints(task: ServiceOptions): string[] {
-  return Object.entries(optionsOf(serviceOptions, task)).flatMap(([name, value]) => {
+function optionConstraints(task: z.output<typeof storedOptions>): string[] {
+  return Object.entries(optionsOf(storedOptions, task)).flatMap(([name, value]) => {
     const keys = typeof value === 'object' && !Array.isArray(value) ? Object.keys(value).sort() : null
-    return [requirementOf(`option.${name as keyof ServiceOptions}`), ...valueConstraints(name, JSON.stringify(value, keys))]
+    return [requirementOf(`option.${name as keyof typeof storedOptions.shape}`),
+      ...valueConstraints(name, JSON.stringify(value, keys))]
   })
 }
 
@@ -175,7 +181,7 @@ function withVolumeOptions(mounts: TaskMount[], constraints: readonly string[]):
 /** An option of a later release stays an ordinary constraint, so that it is kept. */
 function optionOf(constraint: string): { name: string; index: number; piece: string } | null {
   const [, name = '', index, piece = ''] = OPTION.exec(constraint) ?? []
-  return Object.hasOwn(serviceOptions.shape, name) || name === VOLUME_OPTIONS ? { name, index: Number(index), piece }
+  return Object.hasOwn(storedOptions.shape, name) || name === VOLUME_OPTIONS ? { name, index: Number(index), piece }
     : null
 }
 
@@ -189,6 +195,16 @@ function optionsIn(constraints: readonly string[]): Record<string, unknown> {
       return [name, null]
     }
   }))
+}
+
+/** Starts an iteration if the spec is a job's. @param before the spec that it replaces */
+export function withNextIteration(spec: ServiceSpec, before: ServiceSpec | undefined, wallMs: number): ServiceSpec {
+  const { task } = spec
+  if (task.job === undefined) return spec
+  const job = { ...task.job, startedAt: Math.max(Math.floor(wallMs), (before?.task.job?.startedAt ?? 0) + 1) }
+  const [stored] = optionConstraints({ job }).slice(1)
+  const constraints = task.constraints.map(constraint => optionOf(constraint)?.name === 'job' ? stored! : constraint)
+  return { ...spec, task: { ...task, job, constraints } }
 }
 
 /**

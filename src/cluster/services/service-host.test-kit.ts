@@ -38,6 +38,7 @@ export type LocalTask = {
   address: string | null
   begunMs: number
   state: 'running' | 'ended'
+  exitCode?: number
 }
 
 type Shown<T> = Readonly<{ value: T; isShown: boolean }>
@@ -78,6 +79,7 @@ export class ServiceHost {
   readonly local = new Map<string, LocalTask>()
   /** Called before a task is stopped. @param isUnheard not all nodes have said that they know */
   onStop: (id: string, isUnheard: boolean) => void = () => {}
+  onStart: (task: LocalTask) => void = () => {}
   onWrite: (writes: readonly Write[]) => void = () => {}
   /** How long it takes to get the image of a task. */
   pullMs: (order: StartOrder) => number = () => 0
@@ -88,6 +90,8 @@ export class ServiceHost {
   isOld = false
   /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
   isStoppingFirst = false
+  /** See remove(). */
+  isRemoved = false
   /** Of all its lives together. */
   readonly drainCounters = makeDrainCounters()
   readonly #world: World
@@ -146,6 +150,16 @@ export class ServiceHost {
     this.#world.kill(this.node)
   }
 
+  /** As `node rm` does: the node stops, and the others no longer have it or its tasks. */
+  remove(): void {
+    if (this.node.tables !== null) this.kill(true)
+    this.isRemoved = true
+    for (const host of this.#hosts.filter(({ node }) => node.tables !== null)) {
+      host.#outdated(TABLE_TASK)
+      host.changed([])
+    }
+  }
+
   changed(changes: readonly Change[]): void {
     for (const { table, key, new: row, isShown } of changes) {
       this.#outdated(table)
@@ -172,6 +186,7 @@ export class ServiceHost {
   end(task: LocalTask, exitCode: number): void {
     if (task.state !== 'running') return
     task.state = 'ended'
+    task.exitCode = exitCode
     this.#tell({ type: 'ended', task: task.id, exitCode })
   }
 
@@ -183,7 +198,8 @@ export class ServiceHost {
         return { id, spec, version, generation, spreads }
       }))
     const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
-      .map(([key, row]) => taskFactOf(key, row)))
+      .map(([key, row]) => taskFactOf(key, row))
+      .filter(task => !task.isHidden || !this.#hosts.some(({ isRemoved, node }) => isRemoved && node.id === task.node)))
     return {
       nodes: this.#nodes(), services, tasks, rows: this.rows<ServiceRow>(TABLE_SERVICE),
       rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
@@ -214,7 +230,7 @@ export class ServiceHost {
     const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
     const tables = this.node.tables!
     const restarts = tables.restarts(this.#world.nowMs)
-    return this.#hosts.map(({ node, isManager, isOld, isStoppingFirst }) => ({
+    return this.#hosts.filter(host => !host.isRemoved).map(({ node, isManager, isOld, isStoppingFirst }) => ({
       id: node.id, name: node.name, role: isManager ? 'manager' : 'worker',
       isAlive: node === this.node || restarts.has(node.id)
         || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
@@ -232,7 +248,7 @@ export class ServiceHost {
 
   #restored(id: string, row: ServiceTaskRow): RestoredTask {
     const local = this.local.get(id)?.state ?? 'none'
-    return { id, row, local, container: local === 'none' ? null : id, exitCode: 0 }
+    return { id, row, local, container: local === 'none' ? null : id, exitCode: this.local.get(id)?.exitCode ?? 0 }
   }
 
   #now(): { nowMs: number; wallMs: number } {
@@ -303,6 +319,7 @@ export class ServiceHost {
       address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'running' }
     this.local.set(id, task)
     this.#tell({ type: 'running', task: id, container: id })
+    this.onStart(task)
     if (program !== CRASHING_COMMAND) return
     this.#later(GATHER_MS + pick(this.#random, CRASH_SPREAD_MS), () => this.end(task, pick(this.#random, 2)), true)
   }

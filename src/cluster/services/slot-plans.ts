@@ -1,6 +1,7 @@
 // The plans of the slots of one service. The Decider updates them in place; everyone else only reads them.
 import type { SlotState } from './claims.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
+import type { JobSlots } from './job-slots.ts'
 import { compareSlots, isLive } from './slots.ts'
 import { listensBefore } from './templates.ts'
 
@@ -59,6 +60,8 @@ export class ServiceSlots {
   readonly id: string
   /** Undefined if only tasks of the service are left. */
   service: ServiceFact | undefined
+  /** Undefined unless the service is a job. */
+  job: JobSlots | undefined
   readonly slots = new Map<string, Slot>()
   /** The slots whose holder has an earlier template. */
   readonly old = new Set<Slot>()

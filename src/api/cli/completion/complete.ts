@@ -50,7 +50,7 @@ const OPTIONS: Readonly<Record<string, Source | readonly string[]>> = {
   '--secret': secrets, '--secret-add': secrets, '--secret-rm': secrets,
   '--config': configs, '--config-add': configs, '--config-rm': configs,
   '--image': images, '--availability': ['active', 'pause', 'drain'], '--role': ['worker', 'manager'],
-  '--format': ['table', 'json'], '--driver': ['overlay'], '--mode': ['replicated', 'global'],
+  '--format': ['table', 'json'], '--driver': ['overlay'], '--mode': ['replicated', 'global', 'replicated-job', 'global-job'],
   '--endpoint-mode': ['vip', 'dnsrr'], '--runtime': ['process', 'crun'],
   '--node': nodesOrAll, '--hop': ['all', 'from-task', 'to-tunnel', 'from-tunnel', 'to-task', 'dropped', 'answered'],
   '--restart-condition': ['any', 'on-failure', 'none'],

@@ -1,6 +1,7 @@
 // tapmesh service create: prints the id of the new service, and stays until its tasks run.
 import type { Command } from 'commander'
-import { NotFoundError } from '../../../base/errors.ts'
+import { NotFoundError, UsageError } from '../../../base/errors.ts'
+import { isJobMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/modes.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addHelpTopics } from '../help-topics.ts'
@@ -24,6 +25,7 @@ export function define(command: Command): void {
     .action(async (words: string[], options: ServiceOptions) => {
       const client = clientOf(command)
       const request = requestOf()
+      if (isJobMode(request.mode) && (request.update ?? request.rollback)) throw new UsageError(JOB_POLICY_REFUSAL)
       const body = { ...request, ...imageWords(command, words, request) }
       if (options.withRegistryAuth === true) {
         await shareRegistryAuth(client, [body.image ?? (body.orImage === true ? words[0] : undefined)])
@@ -41,11 +43,12 @@ export function define(command: Command): void {
       for (const line of pending) complain(line)
       await waitConverged(client, service, options)
     })
-  addHelpTopics(command, 'Image or program', 'Published ports', 'Constraints', 'Load balancing schedulers', 'Mounts',
-    'Secrets and configs', 'Placeholders', 'Units')
+  addHelpTopics(command, 'Image or program', 'Published ports', 'Jobs', 'Constraints', 'Load balancing schedulers',
+    'Mounts', 'Secrets and configs', 'Placeholders', 'Units')
   addExample(command,
     'tapmesh service create --name proxy --network mynet -p 8081:80 nginx:1.27',
     'tapmesh service create --name web --network mynet -p 8080:80 --replicas 2 -- '
       + 'tapmesh whoami --port 80',
-    'tapmesh service create -d --name util --network mynet --mode global -- sleep 1000000000')
+    'tapmesh service create -d --name util --network mynet --mode global -- sleep 1000000000',
+    'tapmesh service create --name batch --mode replicated-job --replicas 10 --max-concurrent 2 -- sleep 1')
 }

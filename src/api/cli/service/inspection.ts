@@ -15,18 +15,15 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
     `ID:\t\t${id}`,
     `Name:\t\t${name}`,
     ...labelLines(spec.labels),
-    `Service Mode:\t${spec.mode === 'global' ? 'Global' : 'Replicated'}`,
-    ...spec.mode === 'global' ? [] : [` Replicas:\t${spec.replicas ?? 1}`],
+    ...modeLines(service, nowMs),
     ...updateLines(service, nowMs),
     ...lostLines(service, nowMs),
     'Placement:',
     ...task.constraints.length === 0 ? [] : [` Constraints:\t[${task.constraints.join(' ')}]`],
     ...task.placementPrefs === undefined ? [] : [` Preferences:\t[${task.placementPrefs.join(' ')}]`],
     ...task.maxReplicasPerNode === undefined ? [] : [` Max Replicas Per Node:\t${task.maxReplicasPerNode}`],
-    'UpdateConfig:',
-    ...policyLines(spec.update, 'Update'),
-    'RollbackConfig:',
-    ...policyLines(spec.rollback, 'Rollback'),
+    ...service.job ? [] : ['UpdateConfig:', ...policyLines(spec.update, 'Update'),
+      'RollbackConfig:', ...policyLines(spec.rollback, 'Rollback')],
     'ContainerSpec:',
     ...templateLines(spec),
     ...(spec.mounts ?? []).flatMap(mountLines),
@@ -59,6 +56,14 @@ function labelLines(labels: Readonly<Record<string, string>>): string[] {
   const entries = Object.entries(labels).sort(([a], [b]) => a < b ? -1 : 1)
   if (entries.length === 0) return []
   return ['Labels:', ...entries.map(([key, value]) => printableLine(` ${key}${value === '' ? '' : `=${value}`}`))]
+}
+
+function modeLines({ completed, job, spec: { maxConcurrent, mode, replicas } }: ServiceView, nowMs: number): string[] {
+  const title = `Service Mode:\t${mode.startsWith('global') ? 'Global' : 'Replicated'}`
+  if (job === undefined) return [title, ...replicas === null ? [] : [` Replicas:\t${replicas}`]]
+  return [`${title} Job`, ...maxConcurrent === undefined ? [] : [` Max Concurrent:\t${maxConcurrent}`],
+    'JobStatus:', ` Iteration:\t${job.iteration}`, ` Started:\t${agoText(job.startedAt, nowMs)}`,
+    ` Completed:\t${completed}/${job.total}`, ...job.failed === 0 ? [] : [` Failed:\t${job.failed}`]]
 }
 
 function updateLines({ update }: ServiceView, nowMs: number): string[] {

@@ -1,5 +1,6 @@
 // tapmesh service ls: Docker's columns. IMAGE is the program that the tasks run.
 import type { Command } from 'commander'
+import { SERVICE_MODES } from '../../../cluster/services/modes.ts'
 import type { ServiceView } from '../../client.ts'
 import { beginning, defineList, exactly, labelled, type Listing } from '../listing.ts'
 import { labelsText, shortId } from '../text.ts'
@@ -10,7 +11,7 @@ export const SERVICES: Listing<ServiceView> = {
   columns: {
     ID: { heading: 'ID', of: ({ id }, { isWhole }) => isWhole ? id : shortId(id) },
     Name: { heading: 'NAME', of: ({ name }) => name },
-    Mode: { heading: 'MODE', of: ({ spec }) => spec.mode },
+    Mode: { heading: 'MODE', of: ({ spec }) => spec.mode.replace('-', ' ') },
     Replicas: { heading: 'REPLICAS', of: replicasText },
     Image: { heading: 'IMAGE', of: ({ spec }) => imageText(spec.task.command) },
     Ports: { heading: 'PORTS',
@@ -22,7 +23,7 @@ export const SERVICES: Listing<ServiceView> = {
   filters: {
     id: beginning(({ id }) => id),
     name: beginning(({ name }) => name),
-    mode: exactly(({ spec }) => spec.mode, ['replicated', 'global']),
+    mode: exactly(({ spec }) => spec.mode, [...SERVICE_MODES]),
     label: labelled(({ spec }) => spec.labels),
   },
   labels: ({ spec }) => spec.labels,

@@ -84,7 +84,7 @@ function isChanging({ update, generation }: ServiceView): boolean {
     && (update.state === 'updating' || update.state === 'rollback_started')
 }
 
-function barOf({ generation }: ServiceView, { label, tasks }: Slot): Bar {
+export function barOf({ generation }: ServiceView, { label, tasks }: Slot): Bar {
   const current = tasks.find(task => task.desired === 'running' && !task.isAway)
   const failed = tasks.find(task => task.generation === generation && isFailed(task))
   const reason = current?.state === 'starting' ? '' : current?.error

@@ -8,7 +8,8 @@ import { cut } from '../text.ts'
 const ERROR_LENGTH_MAX = 30
 
 /** "2/2"; of a service whose tasks end also how many have done their work. */
-export function replicasText({ running, wanted, completed, spec }: ServiceView): string {
+export function replicasText({ running, wanted, completed, job, spec }: ServiceView): string {
+  if (job !== undefined) return `${running}/${wanted - completed} (${completed}/${job.total} completed)`
   const isJob = spec.task.restart.condition !== 'any' && completed > 0
   return `${running}/${wanted}${isJob ? ` (${completed}/${wanted} completed)` : ''}`
 }

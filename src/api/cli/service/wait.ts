@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { plural, printableLine } from '../../../base/text.ts'
 import type { Client, ServiceView } from '../../client.ts'
 import { complain, EXIT_FAILED, ExitError } from '../failure.ts'
+import { jobProgressOf } from './job-progress.ts'
 import { type Bar, isFailed, progressOf, STEPS, type Progress } from './progress.ts'
 
 const LOOK_MS = 200
@@ -28,11 +29,12 @@ export async function waitConverged(client: Client, service: ServiceView,
   const left = new AbortController()
   const leave = (): void => left.abort()
   process.on('SIGINT', leave)
-  const screen = quiet === true ? null : makeScreen(process.stdout)
+  const screen = quiet === true ? null : makeScreen(process.stdout, service.job ? 'job progress' : 'overall progress')
   try {
     const failure = await follow(client, service, known, screen, left.signal)
     if (failure === null) return
-    complain(`service ${service.name} did not converge: ${failure}; `
+    complain(`${service.job ? `job ${service.name} did not complete` : `service ${service.name} did not converge`}: `
+      + `${failure}; `
       + `for details, run: tapmesh service ps --no-trunc ${service.name}`
       // It was made just now, and holds its name.
       + (service.version === 1 ? `; to remove it: tapmesh service rm ${service.name}` : ''))
@@ -58,14 +60,16 @@ async function follow(client: Client, { id, generation, spec }: ServiceView,
   let seen = { text: '', atMs: performance.now() }
   for (;;) {
     signal.throwIfAborted()
-    const [service, tasks] = await Promise.all([client.service(id), client.serviceTasks(id)])
-    const progress = progressOf(service, tasks, known, generation)
+    // In this order, the tasks are never older than the counts that they must explain.
+    const service = await client.service(id)
+    const tasks = await client.serviceTasks(id)
+    const progress = service.job ? jobProgressOf(service, tasks) : progressOf(service, tasks, known, generation)
     const nowMs = performance.now()
     there = progress.isThere ? there ?? nowMs : null
     // Where no task is wanted there is none that could fail.
-    const watchMs = service.wanted === 0 ? 0 : service.spec.update.monitorMs
+    const watchMs = service.wanted === 0 || service.job ? 0 : service.spec.update.monitorMs
     const isOver = there !== null && nowMs - there >= watchMs
-    screen?.show(progress, there === null ? ''
+    screen?.show(progress, there === null || service.job ? ''
       : isOver ? 'verify: Service converged'
         : `verify: Waiting ${plural(Math.ceil(watchMs / 1000), 'second')} to verify that tasks are stable...`)
     if (progress.failure !== null) return progress.failure
@@ -80,22 +84,24 @@ async function follow(client: Client, { id, generation, spec }: ServiceView,
 
 type Screen = { show(progress: Progress, verdict: string): void }
 
-function makeScreen(stream: NodeJS.WriteStream): Screen {
-  return stream.isTTY ? new Terminal(stream) : new Lines(stream)
+function makeScreen(stream: NodeJS.WriteStream, title: string): Screen {
+  return stream.isTTY ? new Terminal(stream, title) : new Lines(stream, title)
 }
 
 /** Writes the same lines again and again, in one place. */
 class Terminal implements Screen {
   readonly #stream: NodeJS.WriteStream
+  readonly #title: string
   #lines = 0
 
-  constructor(stream: NodeJS.WriteStream) {
+  constructor(stream: NodeJS.WriteStream, title: string) {
+    this.#title = title
     this.#stream = stream
   }
 
   show(progress: Progress, verdict: string): void {
     const { columns } = this.#stream
-    const lines = [`overall progress: ${progress.overall}`,
+    const lines = [`${this.#title}: ${progress.overall}`,
       ...progress.bars.map(bar => barText(bar, columns)), verdict].filter(line => line !== '')
     const up = this.#lines === 0 ? '' : `\u001b[${this.#lines}A`
     // What is longer than the terminal is wide would take two lines of it.
@@ -110,13 +116,15 @@ class Terminal implements Screen {
 class Lines implements Screen {
   readonly #stream: NodeJS.WritableStream
   readonly #before = new Map<string, string>()
+  readonly #title: string
 
-  constructor(stream: NodeJS.WritableStream) {
+  constructor(stream: NodeJS.WritableStream, title: string) {
+    this.#title = title
     this.#stream = stream
   }
 
   show(progress: Progress, verdict: string): void {
-    this.#say('overall progress', progress.overall)
+    this.#say(this.#title, progress.overall)
     for (const { label, text } of progress.bars) this.#say(label, text.trimEnd())
     if (verdict !== '') this.#say('verify', verdict.slice('verify: '.length))
   }

@@ -57,9 +57,9 @@ export async function prepare(client: Client, stack: string, plan: StackPlan, pr
   return changes
 }
 
-/** A service keeps its number of replicas unless the file specifies one. */
+/** A service keeps its number of replicas unless the file specifies one. A job does not, as in Docker. */
 export function withReplicas(body: NamedService, before: ServiceView | undefined): NamedService {
-  return body.mode === 'global' ? body : { ...body, replicas: body.replicas ?? before?.spec.replicas ?? 1 }
+  return (body.mode ?? 'replicated') !== 'replicated' ? body : { ...body, replicas: body.replicas ?? before?.spec.replicas ?? 1 }
 }
 
 function distinct<T>(all: readonly T[], keyOf: (one: T) => string): T[] {

@@ -3,6 +3,7 @@
 import { present } from '../../../base/present.ts'
 import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
+import { isJobMode } from '../../../cluster/services/modes.ts'
 import { optionsOf, taskOptions } from '../../../cluster/services/task-options.ts'
 import type { ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy } from '../../client.ts'
 
@@ -10,7 +11,7 @@ export const NS_PER_MS = 1_000_000
 
 /** Docker's names and nesting. Image is the program; Args is what follows it. */
 export function serviceInspection(service: ServiceView) {
-  const { id, version, createdAt, updatedAt, spec, previous, vips, update, lostChange: lost } = service
+  const { id, version, createdAt, updatedAt, spec, previous, vips, update, job, lostChange: lost } = service
   return {
     ID: id,
     Version: { Index: version },
@@ -30,13 +31,14 @@ export function serviceInspection(service: ServiceView) {
     ...lost === undefined ? {} : { LostChange: {
       Version: lost.version, UpdatedAt: lost.at, Node: lost.node, ReplacedBy: lost.winner, Fields: lost.fields,
     } },
-    ServiceStatus: { RunningTasks: service.running, DesiredTasks: service.wanted,
+    ...job && { JobStatus: { JobIteration: { Index: job.iteration }, LastExecution: job.startedAt } },
+    ServiceStatus: { RunningTasks: service.running, DesiredTasks: service.wanted - (job ? service.completed : 0),
       CompletedTasks: service.completed },
   }
 }
 
 export function specInspection(spec: ServiceSpec) {
-  const { name, labels, mode, replicas, task } = spec
+  const { name, labels, mode, task } = spec
   return {
     Name: name,
     Labels: labels,
@@ -53,10 +55,18 @@ export function specInspection(spec: ServiceSpec) {
       ForceUpdate: task.force,
       Runtime: task.runtime,
     },
-    Mode: mode === 'global' ? { Global: {} } : { Replicated: { Replicas: replicas } },
-    UpdateConfig: policyInspection(spec.update),
-    RollbackConfig: policyInspection(spec.rollback),
+    Mode: modeInspection(spec),
+    ...!isJobMode(mode) && { UpdateConfig: policyInspection(spec.update), RollbackConfig: policyInspection(spec.rollback) },
     EndpointSpec: endpointInspection(spec),
+  }
+}
+
+function modeInspection({ maxConcurrent, mode, replicas }: ServiceSpec): object {
+  switch (mode) {
+    case 'replicated': return { Replicated: { Replicas: replicas } }
+    case 'global': return { Global: {} }
+    case 'replicated-job': return { ReplicatedJob: { MaxConcurrent: maxConcurrent ?? replicas, TotalCompletions: replicas } }
+    case 'global-job': return { GlobalJob: {} }
   }
 }
 

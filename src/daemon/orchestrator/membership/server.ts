@@ -7,6 +7,7 @@ import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
+import { isJob } from '../../../cluster/services/jobs.ts'
 import { LARGE_ROWS_SUFFIX } from './join.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { checkReach } from './reach-check.ts'
@@ -95,5 +96,6 @@ function lackOfOldRelease({ role }: Candidate, { node, records }: TrustParts['cl
   if (role === 'manager' && records.settings.get(KEY_SETTINGS)?.pool !== undefined) {
     return 'use the default address pool of this cluster'
   }
+  if (role === 'manager' && [...records.facts.services.values()].some(isJob)) return 'manage the jobs in this cluster'
   return null
 }

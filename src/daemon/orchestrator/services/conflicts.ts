@@ -34,9 +34,9 @@ export function changedFields(a: ServiceSpec, b: ServiceSpec): string[] {
 }
 
 function fieldsOf({ task: template, ...spec }: ServiceSpec): Map<string, unknown> {
-  const { env, force: _, image, imageName, ...task } = template
+  const { env, force: _, image, imageName, job, ...task } = template
   const parts = {
-    ...spec, ...task, constraints: ownConstraints(task), image: [imageName, image],
+    ...spec, ...task, constraints: ownConstraints(task), image: [imageName, image], maxConcurrent: job?.maxConcurrent,
     env: Object.fromEntries(env.map(entry => [entry.split('=', 1)[0], entry])),
   }
   return new Map(Object.entries(parts).flatMap(([name, value]): [string, unknown][] =>

@@ -7,7 +7,10 @@ import { findNamed } from '../../../base/ids.ts'
 import { present } from '../../../base/present.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
+import type { NodeFact } from '../../../cluster/services/facts.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/given-health.ts'
+import { shownMode } from '../../../cluster/services/jobs.ts'
+import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/modes.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/mounts.ts'
 import { checkPlaceholders } from '../../../cluster/services/placeholders.ts'
 import {
@@ -30,6 +33,7 @@ import { withDockerAccess } from './docker-access.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/requests.ts'
+import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { checkLength } from './size.ts'
 
 /** Of a task: the kernel's devices are eth0 to eth7. */
@@ -44,6 +48,7 @@ export type PlanFacts = Readonly<{
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
   reserved: readonly string[]
   portConflicts?: readonly PortConflict[]
+  nodes?: readonly NodeFact[]
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
@@ -63,15 +68,16 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
     throw new ConflictError(`service "${name}" already exists; choose another --name, or `
       + `run \`tapmesh service update ${name}\``, { name })
   }
-  const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health, ...task }
-    = input
-  if (before !== undefined && mode !== before.mode) {
-    throw new ConflictError(`service "${name}" cannot change mode from ${before.mode} to ${mode}; remove it first`,
-      { name })
+  const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health,
+    maxConcurrent, ...task } = input
+  if (before !== undefined && mode !== shownMode(before)) {
+    throw new ConflictError(`service "${name}" cannot change mode from ${shownMode(before)} to ${mode}; `
+      + 'remove it first', { name })
   }
   return checked({
-    name, labels, mode, endpointMode, ports, update, rollback, scheduler, weights,
-    replicas: mode === 'global' ? replicas : replicas ?? 1,
+    name, labels, endpointMode, ports, update, rollback, scheduler, weights,
+    mode: isGlobalMode(mode) ? 'global' : 'replicated',
+    replicas: isGlobalMode(mode) ? replicas : replicas ?? (maxConcurrent || 1),
     task: {
       ...present(task), image: image?.reference, imageName: image?.name,
       health: health == null ? undefined
@@ -81,6 +87,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
       configs: plannedFiles('config', task.configs ?? [], facts.contents),
       networks: task.networks.map(one => attachmentOf(one, facts)),
       force: Math.max(task.force ?? 0, before?.task.force ?? 0),
+      ...plannedJob(mode, maxConcurrent, before),
     },
   }, before, facts)
 }
@@ -91,6 +98,7 @@ export function changeService(before: ServiceSpec, change: WithImage<ServiceChan
     throw new UsageError(`service "${before.name}" is global and runs one task on each node; `
       + 'replicas can only be used with replicated mode', { name: before.name })
   }
+  if (before.task.job && (change.update ?? change.rollback)) throw new UsageError(JOB_POLICY_REFUSAL)
   const { replicas = before.replicas, endpointMode = before.endpointMode, scheduler = before.scheduler } = change
   return checked({
     ...before, replicas, endpointMode, scheduler,
@@ -190,6 +198,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
     restart: { ...task.restart, ...change.restart },
     constraints: [...constraints, ...change.constraintsAdd ?? []],
     force: task.force + (change.force === true ? 1 : 0),
+    ...plannedJob(shownMode(before), change.maxConcurrent ?? task.job?.maxConcurrent, before),
   }
 }
 
@@ -238,6 +247,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   if (task.image !== undefined && task.rootfs !== undefined) {
     throw new UsageError('an image and --rootfs cannot be used together; specify only one')
   }
+  checkJob(draft, facts.nodes ?? [])
   checkFiles(task)
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
   const networks = withIngress(task, draft.ports)
@@ -254,8 +264,8 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   }
   const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
   const needs = [...isSealed ? ['sealing'] as const : [], ...hasTemplates ? ['templates'] as const : []]
-  const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env) }, draft.labels, before,
-    needs)
+  const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env),
+    restart: restartOf(task) }, draft.labels, before, needs)
   return specOf({ ...draft, task: withIdentity(template, before?.task, needs),
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
     ports: planPorts(serviceIdOf(name), name, draft.ports, facts) })

@@ -6,6 +6,7 @@ import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.t
 import { findNamed } from '../../../base/ids.ts'
 import * as changes from '../../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/image-names.ts'
+import { isJob } from '../../../cluster/services/jobs.ts'
 import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rebalance.ts'
 import {
@@ -23,6 +24,7 @@ import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
+import { olderNodeWarnings } from './job-plan.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
@@ -176,7 +178,7 @@ export class Services {
     checkVersion(service, version)
     const spec = planned(service, image, facts())
     checkUndoesNothing(base.spec, service.spec, spec)
-    if (!isDeepStrictEqual(spec, service.spec)) {
+    if (isJob(service) || !isDeepStrictEqual(spec, service.spec)) {
       const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
       link.checkDisk()
       this.#write(link, next)
@@ -323,7 +325,7 @@ export class Services {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name }]) => ({ id, name, encrypted }))
-    return { networks, services: namedServices(records), reserved,
+    return { networks, services: namedServices(records), reserved, nodes: nodeFacts(records),
       contents: contentFacts(records), portConflicts: portConflictsOf(records) }
   }
 
@@ -379,7 +381,7 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
-    ...mountWarnings(spec.task.mounts)]
+    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records))]
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {

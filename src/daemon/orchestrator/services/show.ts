@@ -6,6 +6,7 @@ import { meetsAll } from '../../../cluster/services/constraints.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
 import { decide } from '../../../cluster/services/decide.ts'
 import type { NodeFact, TaskFact } from '../../../cluster/services/facts.ts'
+import { isJob, iterationOf } from '../../../cluster/services/jobs.ts'
 import { existingServices } from '../../../cluster/services/removals.ts'
 import {
   leaseKey, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
@@ -13,9 +14,11 @@ import {
 import { hashedTaskOf, shownSpec } from '../../../cluster/services/service-codec.ts'
 import type { SlotPlan } from '../../../cluster/services/slot-plans.ts'
 import { isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
+import { isCurrent } from '../../../cluster/services/templates.ts'
 import { nodeFacts, taskFacts } from '../../store/records/facts.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { lostKey } from '../../store/records/shapes.ts'
+import { jobSlots, jobStatus } from './job-status.ts'
 import type { ServiceTaskView, ServiceUpdateView, ServiceView } from './views.ts'
 
 /** A service with the id that its row stands under. */
@@ -46,7 +49,8 @@ export function serviceView(records: ClusterRecords, service: NamedService): Ser
     running: tasks.filter(task => task.state === 'running' && task.desired === 'running').length,
     wanted: wantedSlots(service, nodeFacts(records).filter(node => node.isAlive)).length,
     completed: completed.size,
-    update: rollout === undefined ? null : updateView(rollout),
+    ...isJob(service) && jobStatus(records.facts, id),
+    update: rollout === undefined || isJob(service) ? null : updateView(rollout),
     ...lostChangeOf(records, service),
   }
 }
@@ -66,15 +70,38 @@ export function serviceTaskViews(records: ClusterRecords, service: NamedService,
   allPlans = () => clusterPlans(records)): ServiceTaskView[] {
   const nodes = nodeFacts(records)
   const plans = plansOf(records, service, allPlans)
+  const waiting = plans
+    .filter(plan => plan.isVacant && plan.delayMs !== null)
+    .map(plan => waitingView(service, plan))
+  if (isJob(service)) {
+    return [...jobTaskViews(records, service), ...waiting].map(task => ({ ...task, iteration: iterationOf(task) }))
+      .sort((a, b) => (a.slot === b.slot ? b.generation - a.generation : 0) || bySlotAndAge(a, b))
+  }
   // Of slots that are not wanted any more a row says where they were: nobody needs to see that.
   const unwanted = new Set(plans.filter(plan => !plan.isWanted).map(plan => plan.slot))
   const shown = tasksOf(records, service.id)
     .filter(task => isLive(task) || !unwanted.has(task.slot))
     .map(task => taskView(service, task, nodes, records))
-  const waiting = plans
-    .filter(plan => plan.isVacant && plan.delayMs !== null)
-    .map(plan => waitingView(service, plan))
   return [...shown, ...waiting].sort(bySlotAndAge)
+}
+
+/** The tasks of a job, and an entry for each finished slot whose task was removed with its node. */
+function jobTaskViews(records: ClusterRecords, service: NamedService): ServiceTaskView[] {
+  const nodes = nodeFacts(records)
+  const { outcomes, plans } = jobSlots(records.facts, service.id)
+  // The generation of a task from a lost update, or from an earlier job of this name, must not pass for the current one.
+  const tasks = tasksOf(records, service.id).flatMap(task => isCurrent(task, service) ? task
+    : service.generation === 1 ? [] : { ...task, generation: Math.min(task.generation, service.generation - 1) })
+  const withoutTask = plans.flatMap((plan): ServiceTaskView[] => {
+    const state = outcomes.get(plan.slot)
+    // Docker's client counts the nodes of a global job once, so it must also see those where an old task still stops.
+    const isBlocked = service.spec.mode === 'global' && state === undefined && plan.holder === null && !plan.isVacant
+    if (isBlocked) return [waitingView(service, plan)]
+    const hasTask = plan.ended.some(task => isCurrent(task, service) && (state === 'failed' || task.state === state))
+    return state === undefined || hasTask ? [] : [{ ...waitingView(service, plan), state, desired: 'shutdown',
+      ...state === 'complete' ? { exitCode: 0 } : { error: 'task failed on a node that has been removed' } }]
+  })
+  return [...tasks.map(task => taskView(service, task, nodes, records)), ...withoutTask]
 }
 
 /** What all nodes find out from the rows as they are now. Other services matter only to a slot that needs a node. */

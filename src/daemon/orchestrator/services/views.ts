@@ -38,6 +38,12 @@ export const serviceShape = z.strictObject({
   running: count,
   wanted: count,
   completed: count.describe('Number of tasks that completed successfully'),
+  job: z.strictObject({
+    iteration: count.describe('Starts at 0; every update of a job starts a new iteration'),
+    startedAt: time,
+    total: count.describe('Number of tasks that must complete; `wanted` omits those that wait for their turn'),
+    failed: count.describe('Number of tasks that failed and will not be restarted'),
+  }).optional().describe('The current iteration, if the service is a job'),
   update: updateShape.nullable(),
   lostChange: z.strictObject({
     version: count, at: time,
@@ -50,12 +56,14 @@ export const serviceShape = z.strictObject({
 export interface ServiceView extends z.output<typeof serviceShape> {}
 
 export const serviceTaskShape = z.strictObject({
-  id: z.string().describe('25 characters; empty for a slot that is waiting for a node or an address'),
+  id: z.string().describe('25 characters; empty for a slot that is waiting for a node or an address, and for a '
+    + 'finished task of a job whose node was removed'),
   service: z.string(),
   slot: z.string().describe('Slot number ("1", "2", …), or the node ID for a global service'),
   name: z.string().describe('Service name and slot, such as "web.1"'),
   node: z.strictObject({ id: z.string(), name: z.string() }).nullable(),
   generation: count,
+  iteration: count.optional().describe('The iteration of the job that the task belongs to'),
   command: z.array(z.string()),
   image: z.string().nullable().describe('Image reference with digest; null if the task has no image'),
   desired: z.enum(['running', 'shutdown']),

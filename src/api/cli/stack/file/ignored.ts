@@ -1,4 +1,5 @@
 // The keys of a stack that have no effect, each with the reason.
+import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
 
@@ -28,10 +29,12 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
       'the health check is disabled']),
   ['healthcheck.test', ({ healthcheck: { disable, test = ['NONE'] } = {} }) => disable === true && test[0] !== 'NONE',
     'the health check is disabled'],
-  ['deploy.replicas', ({ deploy }) => deploy?.mode === 'global' && has(deploy.replicas),
+  ['deploy.rollback_config', ({ deploy }) => isJobMode(deploy?.mode) && has(deploy?.rollback_config),
+    'a rollback runs a job again from the start'],
+  ['deploy.replicas', ({ deploy }) => isGlobalMode(deploy?.mode) && has(deploy?.replicas),
     'a global service has one task on each node'],
   ...(['preferences', 'max_replicas_per_node'] as const).map((key): Rule<StackService> => [`deploy.placement.${key}`,
-    ({ deploy }) => deploy?.mode === 'global' && has(deploy.placement?.[key]),
+    ({ deploy }) => isGlobalMode(deploy?.mode) && has(deploy?.placement?.[key]),
     'a global service has one task on each node']),
   ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
     [`deploy.resources.reservations.${key}`,

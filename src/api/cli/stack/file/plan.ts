@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
+import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/volume-options.ts'
 import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
@@ -179,9 +180,8 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     throw names.wrong(where, 'no image specified; set "image", or set "command" to run a host executable')
   }
   const { mode = 'replicated', placement, restart_policy: restart } = deploy
-  if (mode !== 'replicated' && mode !== 'global') {
-    throw names.wrong([...where, 'deploy', 'mode'],
-      `"${mode}" is not supported; use restart_policy: {condition: none} for tasks that run once`)
+  if (isJobMode(mode) && deploy.update_config !== undefined) {
+    throw names.wrong([...where, 'deploy', 'update_config'], 'jobs may not have an update config; remove it')
   }
   const { dockerApi, labels } = at(names.locate([...where, 'deploy', 'labels']),
     () => splitDockerApiLabel(deploy.labels ?? {}))
@@ -193,7 +193,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     name: names.ofService(key), image, entrypoint, command: service.command ?? [],
     dockerApi,
     labels: { ...labels, [STACK_LABEL]: names.stack, ...image === undefined ? {} : { 'com.docker.stack.image': image } },
-    mode, replicas: mode === 'global' ? null : deploy.replicas ?? null, endpointMode: deploy.endpoint_mode,
+    mode, replicas: isGlobalMode(mode) ? null : deploy.replicas ?? null, endpointMode: deploy.endpoint_mode,
     env: Object.entries(service.environment ?? {}).flatMap(([name, value]) => value === null ? [] : [`${name}=${value}`]),
     // An unset variable leaves an empty text, which means the default.
     workdir: service.working_dir || undefined, user: service.user || undefined, hostname: service.hostname || undefined,
@@ -208,10 +208,11 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),
     sysctls: service.sysctls, groups: service.group_add, containerLabels: service.labels,
     constraints: placement?.constraints, restartWindowMs: msOf(restart?.window),
-    ...mode === 'replicated' && { maxReplicasPerNode: placement?.max_replicas_per_node,
+    ...!isGlobalMode(mode) && { maxReplicasPerNode: placement?.max_replicas_per_node,
       placementPrefs: placement?.preferences?.map(({ spread }) => `spread=${spread}`) },
     restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
-    update: policyOf(deploy.update_config), rollback: policyOf(deploy.rollback_config) as ServiceCreate['rollback'],
+    update: policyOf(deploy.update_config),
+    rollback: policyOf(isJobMode(mode) ? undefined : deploy.rollback_config) as ServiceCreate['rollback'],
     ...healthOf(service, where, names),
     resources: { limitMemoryOctets: octets(limits?.memory), limitNanoCpus: cpus(limits?.cpus), limitPids: limits?.pids,
       reserveMemoryOctets: octets(reservations?.memory), reserveNanoCpus: cpus(reservations?.cpus),

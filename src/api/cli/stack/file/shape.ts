@@ -13,7 +13,8 @@ const policy = object({
 })
 
 const deploy = object({
-  mode: z.enum(['replicated', 'global', 'replicated-job', 'global-job'], 'must be replicated or global').optional(),
+  mode: z.enum(['replicated', 'global', 'replicated-job', 'global-job'],
+    'must be replicated, global, replicated-job or global-job').optional(),
   replicas: int.optional(), labels: labels.optional(), update_config: policy.optional(), rollback_config: policy.optional(),
   resources: object({
     limits: object({ cpus: text.optional(), memory: memory.optional(), pids: int.optional() }).optional(),

@@ -22,7 +22,7 @@ export const services: Check = {
 /** @param tasks by slot, the newest of each first */
 export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskView[], wallMs: number,
 ): Problem[] {
-  const { completed, name, running, update, wanted } = service
+  const { completed, job, name, running, update, wanted } = service
   const degraded: Pick<Problem, 'severity'> = running > 0 ? { severity: 'warning' } : {}
   if (update?.state === 'paused' || update?.state === 'rollback_paused') {
     return [{ ...degraded, text: `the update of service ${name} is paused: ${update.message}`,
@@ -30,8 +30,9 @@ export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskVi
   }
   if (running + completed >= wanted) return []
   const isOld = (since: string): boolean => wallMs - Date.parse(since) > BEGINNING_MS
-  const slots = [...Map.groupBy(tasks, ({ slot }) => slot).values()]
-    .filter(all => !all.some(({ desired, state }) => state === 'running' && desired === 'running'))
+  const current = tasks.filter(({ iteration }) => iteration === job?.iteration)
+  const slots = [...Map.groupBy(current, ({ slot }) => slot).values()].filter(all => !all.some(({ desired, state }) =>
+    (state === 'running' && desired === 'running') || (state === 'complete' && job !== undefined)))
   const faults = slots.flatMap(all => {
     const failed = all.find(({ error, state }) => state === 'failed' || state === 'rejected' || (state === 'complete' && error !== ''))
     const told = failed ?? all.find(({ error }) => error !== '')
@@ -40,8 +41,10 @@ export function missingTasks(service: ServiceView, tasks: readonly ServiceTaskVi
     return [{ name: all[0]!.name,
       why: told?.error || (failed === undefined ? all[0]!.state : `exit code ${failed.exitCode ?? 'unknown'}`) }]
   })
+  const status = job === undefined ? `service ${name} has ${running}/${wanted} tasks running`
+    : `job ${name} has ${completed}/${job.total} tasks completed`
   return faults.length === 0 ? [] : [{ ...degraded,
-    text: `service ${name} has ${running}/${wanted} tasks running; ${[...Map.groupBy(faults, ({ why }) => why)]
+    text: `${status}; ${[...Map.groupBy(faults, ({ why }) => why)]
       .slice(0, FAULTS_MAX).map(([why, same]) => `${same[0]!.name}: ${why}`).join('; ')}`,
     mend: `tapmesh service ps ${name}   # fix the errors shown, for example with: tapmesh service update ${name}` }]
 }
