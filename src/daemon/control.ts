@@ -10,6 +10,7 @@ import type { Vteps } from './network/dataplane/vteps.ts'
 import { makeDnsControl } from './network/dns/control.ts'
 import type { DnsServers } from './network/dns/servers.ts'
 import { makeDoctor } from './diagnostics/doctor/doctor.ts'
+import { recordEvents } from './diagnostics/events/sources.ts'
 import type { History } from './diagnostics/doctor/history.ts'
 import { gatewayNetwork, gatewayNetworks, wayOutView } from './network/egress/show.ts'
 import type { WayOut } from './network/egress/way-out.ts'
@@ -124,6 +125,8 @@ export function makeControl(parts: Parts) {
         tasks.start({ ...ready, contents, networks: given }, checkNetworks)))
     },
     waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),
+    exec: async () => (await import('./runtime/tasks/exec.ts')).makeExec(parts),
+    events: recordEvents(parts),
     tasks, cluster, services, secrets,
     lb: makeLb(parts),
     dns,

@@ -57,15 +57,19 @@ export function windowOf(descriptor: number): WindowSize | null {
 
 /**
  * Tell a terminal its size that a child of `pid` has made and holds the other end of.
+ * @returns whether there is one
  */
-export function resizeBelow(pid: number, window: WindowSize): void {
+export function resizeBelow(pid: number, window: WindowSize): boolean {
+  let isFound = false
   for (const child of childrenOf(pid)) {
     const found = filesOf(child).find(({ path }) => path.endsWith('/ptmx'))
     if (found === undefined) continue
     const master = copyDescriptorOf(child, found.fd)
     setWindow(master, window)
     sys.close(master)
+    isFound = true
   }
+  return isFound
 }
 
 /** Whoever gets our end, and reads it as any other file, is to wait there. */

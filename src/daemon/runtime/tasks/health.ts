@@ -42,6 +42,8 @@ type Watched = {
 }
 
 export class HealthMonitor {
+  /** Called when a task has become healthy or unhealthy. */
+  onStatus: (id: string, status: HealthStatus) => void = () => {}
   readonly #clock: Clock
   readonly #watched = new Map<string, Watched>()
   readonly #turns = new Turns(CHECKS_AT_ONCE)
@@ -117,7 +119,9 @@ export class HealthMonitor {
   async #look(id: string, one: Watched): Promise<void> {
     const verdict = await one.check()
     if (this.#watched.get(id) !== one) return
+    const before = one.health.status
     this.#judge(one, verdict)
+    if (one.health.status !== before) this.onStatus(id, one.health.status)
     this.#next(id, one)
   }
 

@@ -2,6 +2,7 @@
 // have is written down before the kernel is touched, so a daemon that is killed at any line leaves
 // nothing unknown.
 import { rmSync } from 'node:fs'
+import { constants } from 'node:os'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
@@ -69,6 +70,8 @@ export class Tasks {
   readonly health: HealthMonitor
   readonly images: Images
   readonly volumes: Volumes
+  /** Called before a signal is sent to a task. */
+  onSignal: (task: TaskRecord, signal: number) => void = () => {}
   readonly #streams: StreamsOfTasks
   /** Settles when the ends of tasks from before a restart are watched: what waits for one needs it. */
   readonly #recovered = Promise.withResolvers<void>()
@@ -314,7 +317,7 @@ export class Tasks {
     if (task.remove) await this.discard(task)
   }
 
-  signal(which: string, signal: NodeJS.Signals): void {
+  signal(which: string, signal: NodeJS.Signals | number): void {
     const task = this.find(which)
     if (task.pid === null || task.pidStart === null) {
       throw new ConflictError(`task "${task.name}" is not running`, { task: task.name })
@@ -326,14 +329,14 @@ export class Tasks {
    * Its stop signal, and KILL for what is left after `graceMs`, by default the task's own. A task that is still
    * being set up is killed at once. It waits for an end, so not in a turn.
    */
-  async stop(which: string, graceMs?: number): Promise<TaskView> {
+  async stop(which: string, graceMs?: number, signal?: NodeJS.Signals | number): Promise<TaskView> {
     const task = this.find(which)
     await this.#untilWatched(task)
     const ending = this.#exits.of(task)
     if (ending !== undefined && task.pid !== null) {
       const hasBegun = task.state !== 'created'
       this.#update(task, { state: 'stopping' })
-      if (hasBegun) this.#signal(task, task.stopSignal)
+      if (hasBegun) this.#signal(task, signal ?? task.stopSignal)
       if (!hasBegun || !await settlesWithin(ending, graceMs ?? task.stopGraceMs, this.#clock)) {
         this.#signal(task, 'SIGKILL')
         await ending
@@ -417,6 +420,7 @@ export class Tasks {
   }
 
   #signal(task: TaskRecord, signal: NodeJS.Signals | number): void {
+    this.onSignal(task, typeof signal === 'number' ? signal : constants.signals[signal])
     signalTask(task, taskDirectory(this.#parts, task), signal)
   }
 

@@ -1,0 +1,141 @@
+// Turns the store's change notifications into events.
+import { isDeepStrictEqual } from 'node:util'
+import type { Watcher } from '../../../base/watched-map.ts'
+import { CONTENT_KINDS } from '../../../cluster/secrets/limits.ts'
+import type { NodeFact, ServiceFact } from '../../../cluster/services/facts.ts'
+import type { Needs } from '../../network/parts.ts'
+import type { Tasks } from '../../runtime/tasks/tasks.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { hasEnded } from '../../store/task-record.ts'
+import { type Change, EventLog } from './event-log.ts'
+
+type Parts = Needs<'clock' | 'state'> & Readonly<{ tasks: Pick<Tasks, 'health' | 'onSignal'> }>
+type Attributes = Change['attributes']
+
+export function recordEvents({ clock, state, tasks }: Parts): EventLog {
+  const events = new EventLog(clock)
+  watchChanges(state.tasks, (_, after, before) => {
+    for (const [action, attributes] of taskActions(after, before)) {
+      events.add(containerChange((after ?? before)!, action, attributes))
+    }
+  })
+  tasks.onSignal = (task, signal) => events.add(containerChange(task, 'kill', { signal: String(signal) }))
+  tasks.health.onStatus = (id, status) => {
+    const task = state.tasks.get(id)
+    if (task !== undefined) events.add(containerChange(task, `health_status: ${status}`))
+  }
+  watchChanges(state.networks, (id, after, before) => {
+    if (after !== undefined && before !== undefined) return
+    const { name, scope } = (after ?? before)!
+    const action = after !== undefined ? 'create' : scope === 'swarm' ? 'remove' : 'destroy'
+    if (scope === 'swarm' && state.link?.isManager !== true) return
+    events.add({ type: 'network', action, id, scope, attributes: { name, type: 'overlay' } })
+  })
+  watchChanges(state.endpoints, (_, after, before) => {
+    if (after !== undefined && before !== undefined) return
+    const { endpoint: { network: id }, task } = (after ?? before)!
+    events.add({ type: 'network', action: after === undefined ? 'disconnect' : 'connect', id, scope: 'local',
+      attributes: { container: task.id, name: state.networks.get(id)?.name ?? '', type: 'overlay' } })
+  })
+  let unwatch: (() => void)[] = []
+  state.watch('link', () => {
+    for (const stop of unwatch) stop()
+    unwatch = state.link === null ? [] : watchCluster(events, state.link, clock.wallMs())
+  })
+  return events
+}
+
+export function containerChange(task: TaskRecord, action: string, attributes: Attributes = {}): Change {
+  return { type: 'container', action, id: task.id, scope: 'local', labels: task.labels,
+    attributes: { ...attributes, image: task.image?.name ?? task.command[0] ?? '', name: task.name } }
+}
+
+/** Skips the entries that exist already. */
+function watchChanges<V, K>(source: { watch(watcher: Watcher<V, K>): () => void }, watcher: Watcher<V, K>): () => void {
+  let isWatching = false
+  const stop = source.watch((...change) => {
+    if (isWatching) watcher(...change)
+  })
+  isWatching = true
+  return stop
+}
+
+function taskActions(after: TaskRecord | undefined, before: TaskRecord | undefined): [string, Attributes?][] {
+  if (after === undefined) return [['destroy']]
+  const actions: [string, Attributes?][] = before === undefined ? [['create']] : []
+  if (hasStarted(after) && (before === undefined || !hasStarted(before))) actions.push(['start'])
+  if (before === undefined) return actions
+  if (after.oomKilled && !before.oomKilled) actions.push(['oom'])
+  if (hasEnded(after) && !hasEnded(before)) {
+    if (before.state === 'stopping') actions.push(['stop'])
+    actions.push(['die', { exitCode: String(after.exitCode ?? 0) }])
+  }
+  return actions
+}
+
+/** A task without a command has started when its namespace is complete. */
+const hasStarted = ({ command, complete, state }: TaskRecord): boolean =>
+  command.length === 0 ? complete : complete && state !== 'created'
+
+/** @param sinceMs objects created before this are loaded from disk or from other nodes, and are not new */
+function watchCluster(events: EventLog, link: ClusterLink, sinceMs: number): (() => void)[] {
+  const { records } = link
+  // As in Docker, only managers report changes of the cluster.
+  const report = (change: Omit<Change, 'scope'>): void => {
+    if (link.isManager) events.add({ ...change, scope: 'swarm' })
+  }
+  const watch = <V>(type: Change['type'], source: { watch(watcher: Watcher<V>): () => void },
+    { createdMs, differences, nameOf }: Kind<V>) => watchChanges(source, (id, after, before) => {
+    const add = (action: string, attributes: Attributes = {}): void =>
+      report({ type, action, id, attributes: { ...attributes, name: nameOf((after ?? before)!) } })
+    if (after === undefined) return add('remove')
+    if (before === undefined) return createdMs(after) >= sinceMs ? add('create') : undefined
+    const attributes = differences(after, before)
+    if (attributes !== null) add('update', attributes)
+  })
+  const { facts } = records
+  return [
+    watch('service', facts.services, { nameOf: ({ spec }) => spec.name, differences: serviceDifferences,
+      createdMs: ({ id }) => facts.rows.get(id)?.createdAt ?? 0 }),
+    watch('node', facts.nodes, { nameOf: ({ name }) => name, differences: nodeDifferences,
+      createdMs: ({ joinedAt = '' }) => Date.parse(joinedAt) }),
+    ...CONTENT_KINDS.map(kind => watch(kind, records.contents[kind], {
+      nameOf: ({ name }) => name, createdMs: ({ createdAt }) => createdAt,
+      differences: (after, before) => isDeepStrictEqual([after.labels, after.digest], [before.labels, before.digest])
+        ? null : {},
+    })),
+    watchChanges(facts.rollouts, (id, after, before) => {
+      const name = facts.services.get(id)?.spec.name
+      if (after === undefined || name === undefined || (after.finishedAt ?? after.startedAt) < sinceMs && !before) return
+      const attributes = changed('updatestate', after.state, before?.generation === after.generation ? before.state : undefined)
+      if (Object.keys(attributes).length === 0) return
+      report({ type: 'service', action: 'update', id, attributes: { ...attributes, name } })
+    }),
+  ]
+}
+
+type Kind<V> = Readonly<{
+  nameOf(value: V): string
+  createdMs(value: V): number
+  /** The attributes of an update; null: nothing that users see has changed. */
+  differences(after: V, before: V): Attributes | null
+}>
+
+function changed(name: string, after: unknown, before: unknown): Attributes {
+  if (after === before) return {}
+  return { [`${name}.new`]: String(after), ...before !== undefined && { [`${name}.old`]: String(before) } }
+}
+
+function serviceDifferences(after: ServiceFact, before: ServiceFact): Attributes | null {
+  if (after.version === before.version && isDeepStrictEqual(after.spec, before.spec)) return null
+  return { ...changed('replicas', after.spec.replicas, before.spec.replicas),
+    ...changed('image', after.spec.task.command[0], before.spec.task.command[0]) }
+}
+
+function nodeDifferences(after: NodeFact, before: NodeFact): Attributes | null {
+  const stateOf = ({ isAlive }: NodeFact): string => isAlive ? 'ready' : 'down'
+  const attributes = { ...changed('availability', after.availability, before.availability),
+    ...changed('role', after.role, before.role), ...changed('state', stateOf(after), stateOf(before)) }
+  return Object.keys(attributes).length === 0 && isDeepStrictEqual(after.labels, before.labels) ? null : attributes
+}
