@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../base/errors.ts'
 import type { Client, TaskView } from '../client.ts'
+import { containerConfig, containerNetworks, containerState } from '../docker/views/container.ts'
 import { addHelpList, addHelpSection } from './help.ts'
 import { defineInspect } from './inspections.ts'
 import { networkInspection } from '../docker/views/network.ts'
@@ -39,18 +40,14 @@ function taskInspection(view: TaskView): Record<string, unknown> {
   return inspection
 }
 
+/** Unlike in the Docker API, the name has no slash and the status is tapmesh's own. */
 function dockerFields(task: TaskView): Record<string, unknown> {
-  const { health, state } = task
+  const { id, name, state } = task
   return {
-    Id: task.id, ID: task.id, Name: task.name, Created: task.createdAt,
-    State: {
-      Status: state, Running: state === 'running' || state === 'stopping', Pid: task.pid ?? 0,
-      ExitCode: task.exitCode ?? 0, Error: task.error ?? '', OOMKilled: task.oomKilled,
-      Health: health && { Status: health.status, FailingStreak: health.failures },
-    },
-    Config: { Hostname: task.hostname, Image: task.image ?? '', Labels: task.labels },
-    NetworkSettings: { Networks: Object.fromEntries(task.endpoints.map(({ address, mac, network, prefix }) =>
-      [network, { IPAddress: address, IPPrefixLen: prefix, MacAddress: mac }])) },
+    Id: id, ID: id, Name: name, Created: task.createdAt,
+    State: { ...containerState(task), Status: state, Running: state === 'running' || state === 'stopping' },
+    Config: containerConfig(task),
+    NetworkSettings: { Networks: containerNetworks(task) },
   }
 }
 

@@ -4,7 +4,7 @@ import type { TaskView } from '../client.ts'
 import { clockText } from './host/capture-output.ts'
 import { tableText } from './table.ts'
 import { enter, execWords, processOf } from '../../daemon/runtime/tasks/exec-words.ts'
-import { taskStatus } from './task/ps.ts'
+import { taskStatus } from './task/status.ts'
 import { durationText } from './text.ts'
 import { duration, environmentOf, labelsOf, momentMs, networkOf } from './words.ts'
 

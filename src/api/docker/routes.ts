@@ -1,13 +1,19 @@
 // All routes of the Docker Engine API, by subject. The first match wins.
+import { CONTAINER_ROUTES } from './containers.ts'
+import { EVENT_ROUTES } from './events.ts'
+import { EXEC_ROUTES } from './exec.ts'
+import { IMAGE_ROUTES } from './images.ts'
+import { LOG_ROUTES } from './logs.ts'
 import { NETWORK_ROUTES } from './networks.ts'
 import { NODE_ROUTES } from './nodes.ts'
 import { DISTRIBUTION_ROUTES } from './registry.ts'
 import type { Route } from './route.ts'
+import { CONFIG_ROUTES, SECRET_ROUTES } from './secrets.ts'
 import { SERVICE_ROUTES } from './services.ts'
 import { SWARM_ROUTES } from './swarm.ts'
-import { CONFIG_ROUTES, SECRET_ROUTES } from './secrets.ts'
 import { SYSTEM_ROUTES } from './system.ts'
 import { TASK_ROUTES } from './tasks.ts'
+import { VOLUME_ROUTES } from './volumes.ts'
 
 export const ROUTES: readonly Route[] = [
   ...SYSTEM_ROUTES,
@@ -19,4 +25,10 @@ export const ROUTES: readonly Route[] = [
   ...SERVICE_ROUTES,
   ...TASK_ROUTES,
   ...DISTRIBUTION_ROUTES,
+  ...CONTAINER_ROUTES,
+  ...EXEC_ROUTES,
+  ...LOG_ROUTES,
+  ...EVENT_ROUTES,
+  ...IMAGE_ROUTES,
+  ...VOLUME_ROUTES,
 ]

@@ -8,10 +8,10 @@ import {
 import { imageText, portsText } from '../service/text.ts'
 import { cut, elapsedText, labelsText, shortId } from '../text.ts'
 import { addExample } from '../words.ts'
+import { taskStatus } from './status.ts'
 
 /** Docker cuts commands to this many characters. */
 const COMMAND_LENGTH_MAX = 20
-const ERROR_LENGTH_MAX = 60
 
 /** Docker's, but that names stand second and addresses last, as in the table that scripts read. */
 const COLUMNS = ['ID', 'Names', 'Command', 'RunningFor', 'Status', 'Ports', 'Netns', 'Addresses']
@@ -81,28 +81,6 @@ export function define(command: Command): void {
 /** Who asks for a state, or for an exit code, is shown those that have it. */
 function isAll({ all, filter = [] }: Options): boolean {
   return all === true || filter.some(word => /^(status|exited)=/.test(word))
-}
-
-/** "Up 5 seconds", "Exited (0) 3 minutes ago"; a reason is cut unless it is to be whole. */
-export function taskStatus(task: TaskView, nowMs: number, isWhole = false): string {
-  const { state, error, exitCode, startedAt, finishedAt, createdAt } = task
-  const lengthMax = isWhole ? Infinity : ERROR_LENGTH_MAX
-  const since = (moment: string | null) => elapsedText(moment ?? createdAt, nowMs)
-  switch (state) {
-    case 'created':
-      return task.command.length > 0 ? 'Created' : `Up ${since(createdAt)} (no process)`
-    case 'running': return `Up ${since(startedAt)}${healthText(task)}`
-    case 'stopping': return `Up ${since(startedAt)} (stopping)`
-    case 'exited': return cut(`Exited (${exitCode ?? '?'}) ${since(finishedAt)} ago`
-      + (error == null ? '' : `: ${error}`), lengthMax)
-    case 'failed': return cut(`Failed: ${error ?? 'reason unknown'}`, lengthMax)
-  }
-}
-
-/** " (healthy)", " (health: starting)", as Docker has it. */
-function healthText({ health }: TaskView): string {
-  if (health == null) return ''
-  return health.status === 'starting' ? ' (health: starting)' : ` (${health.status})`
 }
 
 /** A daemon from before an upgrade does not tell of any. Memory has no name. */

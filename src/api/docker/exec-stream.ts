@@ -1,0 +1,84 @@
+// Copies between the hijacked connection of an exec and its command.
+import type { Socket } from 'node:net'
+import { systemClock } from '../../base/clock.ts'
+import { settlesWithin } from '../../base/promises.ts'
+import type { ExecSpec, RunningExec } from '../../daemon/runtime/tasks/exec.ts'
+import type { OutputName } from '../../daemon/runtime/tasks/views.ts'
+import { DetachKeys } from '../cli/task/detach-keys.ts'
+import { Outflow } from '../outflow.ts'
+import { encodeOutput } from './streams.ts'
+
+/** Only a write shows whether a client has closed its connection or just its input. */
+const PROBE_MS = 1000
+/** Closing a socket with unread input resets it, so the client may close first. */
+const LINGER_MS = 2000
+const NOTHING = new Uint8Array()
+
+type Options = Readonly<{
+  spec: ExecSpec
+  streams: Readonly<Record<OutputName, boolean>>
+  detachKeys: Uint8Array
+  /** The output has no frames. */
+  isRaw: boolean
+}>
+
+export class ExecStream {
+  readonly #options: Options
+  #outflow: Outflow | null = null
+
+  constructor(options: Options) {
+    this.#options = options
+  }
+
+  get isRaw(): boolean {
+    return this.#options.isRaw
+  }
+
+  async output(from: OutputName, bytes: Uint8Array): Promise<void> {
+    if (this.#options.streams[from]) await this.#outflow?.write(encodeOutput(this.isRaw, from, bytes))
+  }
+
+  /**
+   * Returns when the command has exited, or the client has detached or disconnected. Call it in the same turn of the
+   * event loop in which the command starts.
+   */
+  async serve({ isUpgraded, socket }: Readonly<{ socket: Socket; isUpgraded: boolean }>, running: RunningExec,
+    ended: Promise<void>, signal: AbortSignal): Promise<void> {
+    this.#outflow = new Outflow(socket)
+    const gone = new Promise<'gone'>(resolve => {
+      if (signal.aborted || socket.destroyed) resolve('gone')
+      signal.addEventListener('abort', () => resolve('gone'), { once: true })
+      socket.once('close', () => resolve('gone'))
+    })
+    const detached = Promise.withResolvers<'detached'>()
+    const read = isUpgraded ? this.#readInput(socket, running, () => detached.resolve('detached')) : running.endInput()
+    const stopProbing = systemClock.every(PROBE_MS, () => {
+      if (socket.writable && socket.writableLength === 0) socket.write(NOTHING)
+    })
+    const how = await Promise.race([ended, gone, detached.promise])
+    stopProbing()
+    running.leave()
+    running.endInput()
+    // No client can attach again, so a shell would wait forever.
+    if (how === 'gone' && this.#options.spec.tty) running.hangUp()
+    await Promise.race([new Promise<void>(resolve => socket.end(resolve)), gone])
+    await settlesWithin(Promise.resolve(read), LINGER_MS)
+  }
+
+  /** Reads until the client closes its input, even if the command no longer takes any. */
+  async #readInput(socket: Socket, running: RunningExec, detach: () => void): Promise<void> {
+    const { detachKeys, spec: { stdin, tty } } = this.#options
+    const keys = tty ? new DetachKeys(detachKeys) : null
+    try {
+      for await (const bytes of socket.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        if (!stdin) continue
+        const { isOver, passed } = keys?.read(bytes) ?? { isOver: false, passed: bytes }
+        await running.input(passed)
+        if (isOver) detach()
+      }
+    } catch {
+      // The connection or the terminal has closed, which `serve` notices.
+    }
+    running.endInput()
+  }
+}

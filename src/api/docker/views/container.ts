@@ -1,0 +1,37 @@
+// A task of this node as `docker inspect` shows a container. The CLI's `inspect` uses these fields in templates.
+import type { TaskView } from '../../client.ts'
+
+/** How Go formats a time that is not set. */
+const NO_TIME = '0001-01-01T00:00:00Z'
+
+/** A namespace without a process counts as running, as in `tapmesh ps`. */
+export function containerStatus({ command, state }: TaskView): 'created' | 'running' | 'exited' {
+  if (state === 'exited' || state === 'failed') return 'exited'
+  return state === 'created' && command.length > 0 ? 'created' : 'running'
+}
+
+export function containerState(task: TaskView) {
+  const { health } = task
+  const status = containerStatus(task)
+  return {
+    Status: status, Running: status === 'running', Paused: false, Restarting: false, OOMKilled: task.oomKilled,
+    Dead: false, Pid: task.pid ?? 0, ExitCode: task.exitCode ?? 0, Error: task.error ?? '',
+    StartedAt: task.startedAt ?? NO_TIME, FinishedAt: task.finishedAt ?? NO_TIME,
+    // Only the output of the last check is kept, without its times.
+    Health: health && { Status: health.status, FailingStreak: health.failures, Log: health.output === '' ? []
+      : [{ ExitCode: health.status === 'healthy' && health.failures === 0 ? 0 : 1, Output: health.output }] },
+  }
+}
+
+export function containerConfig({ hostname, image, labels, stdin, tty, user }: TaskView) {
+  return { Hostname: hostname, User: user ?? '', Tty: tty, OpenStdin: stdin !== 'none', StdinOnce: stdin === 'once',
+    Image: image ?? '', Labels: labels }
+}
+
+/** @param idOf the ID of the network of an interface, if it is known */
+export function containerNetworks({ endpoints }: TaskView, idOf: (device: string) => string | undefined = () => '') {
+  return Object.fromEntries(endpoints.map(({ address, interface: device, mac, network, prefix }) => [network, {
+    NetworkID: idOf(device) ?? '', IPAMConfig: { IPv4Address: address }, Gateway: '', IPAddress: address,
+    IPPrefixLen: prefix, GlobalIPv6Address: '', MacAddress: mac,
+  }]))
+}

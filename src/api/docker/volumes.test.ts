@@ -1,0 +1,15 @@
+import test from 'ava'
+import { dockerLab, filters } from './docker.test-kit.ts'
+
+test('a volume is created, listed, inspected and removed', async t => {
+  const { docker, readOnly } = await dockerLab(t)
+  t.like(await docker.call('POST', '/volumes/create', { Name: 'data', Driver: null, Labels: { a: 'b' } }),
+    { status: 201, body: { Name: 'data', Driver: 'local', Labels: { a: 'b' } } })
+  t.is((await docker.post('/volumes/create', {})).Name.length, 64)
+  t.is((await docker.call('POST', '/volumes/create', { Name: 'x', Driver: 'rexray' })).status, 400)
+  const { Volumes } = await readOnly.get(`/volumes?${filters({ label: ['a=b'], dangling: ['true'] })}`)
+  t.deepEqual(Volumes, [await readOnly.get('/volumes/data')])
+  await docker.delete('/volumes/data')
+  t.is((await docker.call('DELETE', '/volumes/data')).status, 404)
+  t.is((await docker.call('DELETE', '/volumes/data?force=1')).status, 204)
+})
