@@ -161,8 +161,9 @@ export const ROUTES = {
   nodeTasks: { method: 'GET', path: '/v1/nodes/:node/tasks', list: 'serviceTaskShape',
     summary: 'List the service tasks on a node' },
   updateNode: { method: 'POST', path: '/v1/nodes/:node/update', body: 'nodeUpdate', json: 'nodeShape',
-    summary: 'Update a node',
-    description: 'Omitted fields are unchanged. A node keeps the role it joined with; a different role returns 409.' },
+    slow: true, summary: 'Update a node',
+    description: 'Omitted fields are unchanged. A change of role waits for a node that is up; until the node has '
+      + 'completed it, `pendingRole` is set.' },
   pingNode: { method: 'GET', path: '/v1/nodes/:node/ping', query: 'nodePing', json: 'pingShape', slow: true,
     summary: 'Measure the underlay path to another node',
     description: 'Takes about one second per echo request.' },

@@ -140,6 +140,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, services,
       networks: state.networks, published: plane.balancing.published }),
     onDrain: (link, from, octets) => agent.hear(link, from, octets),
+    copyContents: nodeId => keeper.copyFrom(nodeId),
     leavers: [() => agent.leave(), () => ingress.leave()],
     advertise: async wanted => {
       const goBack = await advertise(base, tasks, host, wanted)

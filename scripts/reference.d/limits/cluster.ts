@@ -19,6 +19,7 @@ import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/t
 import { REQUEST_WAIT_MS } from '../../../src/daemon/network/leases/client.ts'
 import { NAME_WAIT_MS } from '../../../src/daemon/orchestrator/membership/join.ts'
 import { REVOCATIONS_MAX, REVOCATION_MS } from '../../../src/daemon/orchestrator/membership/revocations.ts'
+import { ROLE_WAIT_MS } from '../../../src/daemon/orchestrator/membership/role-decisions.ts'
 import { CLUSTER_LABELS_BYTES_MAX } from '../../../src/daemon/orchestrator/membership/settings.ts'
 import { WATCH_BEHIND_MAX } from '../../../src/daemon/orchestrator/membership/watch.ts'
 import { STREAM_OCTETS_MAX } from '../../../src/wire/memberlist/stream-decoder.ts'
@@ -58,6 +59,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
     'Further attempts are rejected unchecked.'],
   ['Time for a manager to reach a joining node', duration(REACH_TIMEOUT_MS), 'Error that names the blocked direction.'],
   ['Wait of a join for a node name that is in use', duration(NAME_WAIT_MS), ERROR],
+  ['Wait for a promotion or demotion', duration(ROLE_WAIT_MS), 'The command returns, and the node keeps trying.'],
   ['Time that a Kubernetes node is down and has no tapmesh pod', duration(ABSENT_MS), 'The node is removed.'],
   ['Response of the Kubernetes API', `${duration(REQUEST_TIMEOUT_MS)}, ${bytes(RESPONSE_BYTES_MAX)}`,
     'Logged and retried.'],

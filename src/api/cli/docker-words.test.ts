@@ -48,7 +48,6 @@ const misplaced: [words: string, line: RegExp][] = [
   ['service update --name other web', /the name of a service cannot be changed; .*service create --name/],
   ['build -t app .', /^tapmesh: unsupported command 'build': tapmesh does not build .*; see 'tapmesh --help'$/m],
   ['container start web', /unsupported command 'start': tasks cannot be restarted/],
-  ['node promote node2', /unsupported command 'promote': a node's role is set by its join token/],
   ['run -d -p 8080:80 sleep 9', /only services can publish ports; use `tapmesh service create -p 8080:80 -- COMMAND/],
 ]
 for (const [words, line] of misplaced) {

@@ -39,11 +39,10 @@ export function refuseOption(command: Command, flags: string, hint: string): voi
 const NO_BUILD = 'tapmesh does not build or export images; use podman or Docker, then pull the image from a registry '
   + 'or run `tapmesh image load`'
 const ENDED = 'tasks cannot be restarted; start a new one with `tapmesh run`'
-const ROLE = "a node's role is set by its join token; leave the cluster and rejoin with the other token"
 /** Commands of Docker that are not here, and why. */
 const ABSENT: Readonly<Record<string, string>> = {
   build: NO_BUILD, commit: NO_BUILD, push: NO_BUILD, save: NO_BUILD, tag: NO_BUILD,
-  start: ENDED, restart: ENDED, promote: ROLE, demote: ROLE,
+  start: ENDED, restart: ENDED,
 }
 
 /** Why there is no such command; null: it is none of Docker's either. */

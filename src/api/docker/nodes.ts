@@ -36,7 +36,7 @@ export const NODE_ROUTES: readonly Route[] = [
   { method: 'GET', path: '/nodes/:id', reads: true, manager: 'inspect nodes', conflict: 400, summary: 'Inspect a node',
     handle: ({ control, params }) => nodeView(control.cluster.node(params['id']!)) },
   { method: 'POST', path: '/nodes/:id/update', reads: false, manager: 'update nodes', conflict: 400,
-    summary: 'Change the labels, availability or role of a node', handle: update },
+    slow: true, summary: 'Change the labels, availability or role of a node', handle: update },
   { method: 'DELETE', path: '/nodes/:id', reads: false, manager: 'remove nodes', conflict: 400, summary: 'Remove a node',
     handle: ({ control, params, query }) => control.cluster.removeNode(params['id']!, isSet(query, 'force')) },
 ]

@@ -63,7 +63,8 @@ export function loadIdentity(stateDirectory: string): Identity | null {
     return privateKeysIn(text).find(key => isPairOf(key, authority.publicKey)) ?? null
   })
   if (isManager && secrets === null) throw damaged(directory, 'cluster.json')
-  return { cluster: facts, authority, certificate, privateKey, ring, authorityKey, secrets }
+  return { cluster: facts, authority, certificate, privateKey, ring, authorityKey,
+    secrets: isManager ? secrets : null }
 }
 
 /**
@@ -79,9 +80,7 @@ export function createIdentity(stateDirectory: string, identity: Identity): void
     ringContent(identity.ring),
     clusterContent(identity.cluster, identity.secrets),
   ]
-  if (identity.authorityKey !== null) {
-    files.push({ name: 'ca.key', text: privatePem(identity.authorityKey), mode: SECRET_MODE })
-  }
+  if (identity.authorityKey !== null) files.push(authorityKeyContent(identity.authorityKey))
   try {
     makeDirectoryWith(directory, files)
   } catch (error) {
@@ -90,10 +89,17 @@ export function createIdentity(stateDirectory: string, identity: Identity): void
   }
 }
 
-/** Write down what of `saved`, which is on disk, has changed. @throws ConfigError the disk refuses */
+/**
+ * Write down what of `saved`, which is on disk, has changed. The certificate decides the role at the next start, so
+ * what a manager needs is written before it, and is not removed here.
+ * @throws ConfigError the disk refuses
+ */
 export function saveIdentity(stateDirectory: string, saved: Identity, now: Identity): void {
   if (now.ring !== saved.ring) saveRing(stateDirectory, now.ring)
-  if (now.secrets !== saved.secrets) saveCluster(stateDirectory, now.cluster, now.secrets)
+  if (now.authorityKey !== null && now.authorityKey !== saved.authorityKey) {
+    replace(stateDirectory, authorityKeyContent(now.authorityKey))
+  }
+  if (now.secrets !== null && now.secrets !== saved.secrets) saveCluster(stateDirectory, now.cluster, now.secrets)
   if (now.certificate !== saved.certificate) saveCertificate(stateDirectory, saved, now)
 }
 
@@ -203,6 +209,10 @@ function privateKeysIn(text: string): KeyObject[] {
 
 function privatePem(key: KeyObject): string {
   return key.export({ type: 'pkcs8', format: 'pem' }) as string
+}
+
+function authorityKeyContent(key: KeyObject): FileContent {
+  return { name: 'ca.key', text: privatePem(key), mode: SECRET_MODE }
 }
 
 function ringContent(ring: KeyRing): FileContent {

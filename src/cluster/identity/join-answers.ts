@@ -1,12 +1,14 @@
 // The client's side of the calls for certificates and keys: the proof in a request, and the checks of a response.
 import { sign } from 'node:crypto'
-import type { Response } from '../rpc/calls.ts'
+import type { Request, Response } from '../rpc/calls.ts'
 import type { Line } from '../rpc/dial.ts'
 import { tryBase36 } from './base36.ts'
-import { isPairOf, type KeyPair, makeKeyPair, type NodeCertificate, readNodeCertificate } from './certificates.ts'
+import {
+  isPairOf, type KeyPair, makeKeyPair, type NodeCertificate, readNodeCertificate, tryPrivateKey,
+} from './certificates.ts'
 import type { Identity } from './identity.ts'
 import { decodeRing, type KeyRing } from './keyring.ts'
-import type { Member } from './member.ts'
+import type { Member, Role } from './member.ts'
 import { SECRET_OCTETS, type JoinSecrets } from './token.ts'
 
 /** `secrets` is null for a worker. */
@@ -30,6 +32,29 @@ export async function requestRenewal(line: Line, member: Member, port: number,
   const answer = await line.call('renew', { ...keyRequest(keys, line), address: member.address, port })
   keysIn(answer, line)
   return { certificate: certificateIn(answer.certificate, line, keys, member), privateKey: keys.privateKey }
+}
+
+/** Asks a manager for the certificate of `member`, whose role has changed, and what goes with it. @throws RpcError */
+export async function requestRole(line: Line, member: Member, port: number, handover: Request<'role'>['handover'],
+): Promise<Pick<Identity, 'authorityKey' | 'certificate' | 'privateKey' | 'secrets'>> {
+  const keys = makeKeyPair()
+  const { address, role } = member
+  const answer = await line.call('role', { ...keyRequest(keys, line), address, port, role, handover })
+  const { authorityKey, secrets } = keysOfRole(answer, line, role)
+  return { authorityKey, secrets, certificate: certificateIn(answer.certificate, line, keys, member),
+    privateKey: keys.privateKey }
+}
+
+/** @throws RpcError they are not exactly those that a node with this role holds */
+export function keysOfRole(answer: Response<'role'>, line: Line, role: Role,
+): Pick<Identity, 'authorityKey' | 'ring' | 'secrets'> {
+  const authorityKey = answer.authorityKey === null ? null : tryPrivateKey(Buffer.from(answer.authorityKey))
+  const { ring, secrets } = keysIn(answer, line)
+  const isWhole = role === 'manager'
+    ? authorityKey !== null && isPairOf(authorityKey, line.authority.publicKey) && secrets !== null
+    : answer.authorityKey === null && secrets === null
+  if (!isWhole) throw line.unclear()
+  return { authorityKey, ring, secrets }
 }
 
 /** @throws RpcError it is not the one that was asked for */

@@ -1,4 +1,4 @@
-// Serves the calls by which nodes join the cluster, renew their certificates and fetch the gossip keys.
+// Serves the calls by which nodes join the cluster, renew their certificates, change their roles and fetch the gossip keys.
 import { createPublicKey, type KeyObject, verify } from 'node:crypto'
 import type { Clock } from '../../base/clock.ts'
 import { makeObjectId } from '../../base/ids.ts'
@@ -42,6 +42,13 @@ export type Objection = Readonly<{
   retryAfterMs: number | null
 }>
 
+/** Decides on a request for another role; null allows it. */
+export type RoleGrant = Readonly<{
+  prepare: (member: Member, request: Request<'role'>) => Promise<Refused | null>
+  /** Called last, in the same turn as the response is made. */
+  commit: (member: Member, request: Request<'role'>) => Refused | null
+}>
+
 export type JoinAuthorityOptions = Readonly<{
   clock: Clock
   /** As it is now: rings rotate, certificates are renewed. */
@@ -56,6 +63,8 @@ export type JoinAuthorityOptions = Readonly<{
   isRemoved: (nodeId: string) => boolean
   /** Call a newcomer back where it says that it is. */
   reach: (request: ReachRequest, source: string) => Promise<Response<'reach'>>
+  /** Absent: no role can be changed here. */
+  roles?: RoleGrant
   onCertified: (candidate: Candidate) => void
 }>
 
@@ -68,6 +77,8 @@ export class JoinAuthority {
     this.#options = options
     handlers.register('join', (request, caller) => this.#join(request, caller))
     handlers.register('renew', (request, caller) => this.#certify(request, caller.member, caller, true))
+    const { roles } = options
+    if (roles !== undefined) handlers.register('role', (request, caller) => this.#changeRole(roles, request, caller))
     handlers.register('keys', (_request, { member }) => this.#sharedWith(member))
     // Only the holder of a token can make this node connect somewhere.
     handlers.register('reach', (request, { source }) => {
@@ -85,18 +96,32 @@ export class JoinAuthority {
     const role = this.#roleOf(request.secret, caller.source)
     if (isRefused(role)) return role
     const checkAgain = (): Refused | null => {
-      const current = this.#roleOf(request.secret, caller.source)
+      const current = caller.checkAgain() ?? this.#roleOf(request.secret, caller.source)
       return isRefused(current) ? current : null
     }
     // The id is made here: who joins could take that of another.
     const member = { nodeId: makeObjectId(), nodeName: request.nodeName, role }
     const answer = await this.#certify(request, member, { ...caller, checkAgain }, false)
     if (isRefused(answer)) return answer
-    const { authorityKey, cluster } = this.#options.identity()
+    const { cluster } = this.#options.identity()
     return {
       ...answer, role, insecure: cluster.insecure, seeds: this.#options.seeds().slice(0, ADDRESSES_MAX),
-      authorityKey: role === 'manager' ? authorityKey!.export({ type: 'pkcs8', format: 'der' }) : null,
+      authorityKey: this.#authorityKeyFor(role),
     }
+  }
+
+  async #changeRole(roles: RoleGrant, request: Request<'role'>, caller: Caller<'role'>,
+  ): Promise<Response<'role'> | Refused> {
+    const { member } = caller
+    const refusal = await roles.prepare(member, request)
+    if (refusal !== null) return refusal
+    const checkAgain = (): Refused | null => caller.checkAgain() ?? roles.commit(member, request)
+    const answer = await this.#certify(request, { ...member, role: request.role }, { ...caller, checkAgain }, true)
+    return isRefused(answer) ? answer : { ...answer, authorityKey: this.#authorityKeyFor(request.role) }
+  }
+
+  #authorityKeyFor(role: Role): Uint8Array | null {
+    return role === 'manager' ? this.#options.identity().authorityKey!.export({ type: 'pkcs8', format: 'der' }) : null
   }
 
   /** What the secret of a token makes of its owner, or why it is not taken. */
@@ -125,7 +150,8 @@ export class JoinAuthority {
     const refusal = await this.#refusal(candidate, isRenewal ? nodeId : Buffer.from(request.publicKey).toString('hex'))
     if (refusal !== null) return refusal
     const { authority, authorityKey } = this.#options.identity()
-    const certificate = await certify(authority, authorityKey!, member, publicKey, this.#options.clock.wallMs())
+    if (authorityKey === null) return refuse('not-a-manager', 'the remote node has been demoted; try another manager')
+    const certificate = await certify(authority, authorityKey, member, publicKey, this.#options.clock.wallMs())
     // The response contains the current keys, so a token rotated or a member removed during the wait must count.
     const revoked = checkAgain()
     if (revoked !== null) {

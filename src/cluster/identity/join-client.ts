@@ -9,9 +9,9 @@ import { dial, type Line } from '../rpc/dial.ts'
 import { refusalError, RpcError } from '../rpc/error.ts'
 import { isRefused, type Refused } from '../rpc/protocol.ts'
 import { formatBase36 } from './base36.ts'
-import { isPairOf, makeKeyPair, tryPrivateKey, type KeyPair } from './certificates.ts'
+import { makeKeyPair, type KeyPair } from './certificates.ts'
 import { checkMember, type Identity } from './identity.ts'
-import { certificateIn, keyRequest, keysIn } from './join-answers.ts'
+import { certificateIn, keyRequest, keysOfRole } from './join-answers.ts'
 import { beReached, NOTHING_FOUND, type ReachOptions, type ReachResult } from './join-reach.ts'
 import { parseToken, type JoinToken } from './token.ts'
 
@@ -138,16 +138,9 @@ async function enter(
   const { authority, hello, peer } = line
   const { role, insecure, seeds } = answer
   const certificate = certificateIn(answer.certificate, line, keys, { nodeName, address, role })
-  const isManager = role === 'manager'
-  const authorityKey = answer.authorityKey === null ? null : tryPrivateKey(Buffer.from(answer.authorityKey))
-  const { ring, secrets } = keysIn(answer, line)
-  const isWhole = isManager
-    ? authorityKey !== null && isPairOf(authorityKey, authority.publicKey) && secrets !== null
-    : answer.authorityKey === null && secrets === null
-  if (!isWhole) throw line.unclear()
   const identity: Identity = {
     cluster: { id: authority.clusterId, name: hello.clusterName, insecure },
-    authority, certificate, privateKey: keys.privateKey, ring, authorityKey, secrets,
+    authority, certificate, privateKey: keys.privateKey, ...keysOfRole(answer, line, role),
   }
   return { ...found, identity, seeds, through: peer.nodeName }
 }

@@ -5,6 +5,7 @@ import { sign, verify } from 'node:crypto'
 import { putLast } from '../../base/lru.ts'
 import { signedOctets } from '../tables/row-codec.ts'
 import { NO_OCTETS, type Row } from '../tables/rows.ts'
+import { BACKDATE_MS } from './ca.ts'
 import {
   CERTIFICATE_OCTETS_MAX, ED25519_SIGNATURE_OCTETS, readNodeCertificate, validityFault,
   type AuthorityCertificate, type CertificateFault, type NodeCertificate,
@@ -23,6 +24,8 @@ export type Trust = Readonly<{
   authority: AuthorityCertificate
   /** When `nodeId` was removed, in milliseconds since 1970; null: it was not. */
   removedAtMs: (nodeId: string) => number | null
+  /** When the demotion of `nodeId` was confirmed; null: it is not demoted, or is still handing over. */
+  retiredAtMs: (nodeId: string) => number | null
   verified: Map<string, NodeCertificate>
 }>
 
@@ -32,8 +35,9 @@ const PROOF_HEADER_OCTETS = 3
 
 export function makeTrust(
   authority: AuthorityCertificate, removedAtMs: (nodeId: string) => number | null,
+  retiredAtMs: Trust['retiredAtMs'] = () => null,
 ): Trust {
-  return { authority, removedAtMs, verified: new Map() }
+  return { authority, removedAtMs, retiredAtMs, verified: new Map() }
 }
 
 /**
@@ -88,13 +92,19 @@ function proofFault(trust: Trust, row: Row, mayBeWorker: boolean): RowFault | nu
   if (typeof proof === 'string') return proof
   const signer = verifiedCertificate(trust, proof.certificate)
   if (typeof signer === 'string') return signer
-  if (signer.role !== 'manager' && !mayBeWorker) return 'not-a-manager'
+  if (!mayBeWorker && !isManagerAt(trust, signer, row.stamp.ms)) return 'not-a-manager'
   if (signer.nodeId !== row.stamp.node) return 'wrong-signer'
   const fault = validityFault(signer, row.stamp.ms)
   if (fault !== null) return fault
   if (isRemoved(trust, signer.nodeId, row.stamp.ms)) return 'removed-member'
   const isSigned = verify(null, signedOctets(row), signer.publicKey, proof.signature)
   return isSigned ? null : 'wrong-signature'
+}
+
+/** A certificate from after a demotion shows a new promotion, whose row may itself be signed with it. */
+function isManagerAt(trust: Trust, { nodeId, notBeforeMs, role }: NodeCertificate, atMs: number): boolean {
+  const retiredAtMs = trust.retiredAtMs(nodeId) ?? Infinity
+  return role === 'manager' && (atMs < retiredAtMs || notBeforeMs + BACKDATE_MS > retiredAtMs)
 }
 
 function isRemoved(trust: Trust, nodeId: string, atMs: number): boolean {

@@ -33,6 +33,7 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
   'join': [{ ...renewal, nodeName, secret }, WITH_TOKEN],
   'reach': [{ secret, address: '192.168.56.13', port: 7946, tunnelPort: 4789, word: 'a'.repeat(32) }, WITH_TOKEN],
   'renew': [renewal, TO_MANAGERS],
+  'role': [{ ...renewal, role: 'manager', handover: null }, TO_MANAGERS],
   'keys': [{}, TO_MANAGERS],
   'content': [{ kind: 'secret', name: 'key' }, TO_MANAGERS],
   'network-key': [{ network: 'n'.repeat(25) }, TO_MANAGERS],
@@ -43,7 +44,8 @@ const EXPECTED: Record<CallName, [request: object, outcomes: object]> = {
 }
 
 /** For each client, "served" if the handler ran, or else the reason of the refusal. */
-async function outcomesOn(server: Identity, name: CallName, request: object): Promise<Record<string, string>> {
+async function outcomesOn(server: Identity, name: CallName, request: object, isDemoted = (): boolean => false,
+): Promise<Record<string, string>> {
   const outcomes: Record<string, string> = {}
   for (const [client, identity] of Object.entries(CLIENTS)) {
     const handlers = new RpcHandlers()
@@ -53,7 +55,7 @@ async function outcomesOn(server: Identity, name: CallName, request: object): Pr
     })
     const dispatcher = new RpcDispatcher({
       clock: new FakeClock(NOW_MS), version: '0.1.0', handlers, identity: () => server, managers: () => [],
-      isRemoved: nodeId => nodeId === removed.certificate.nodeId, onRefusal: () => {},
+      isRemoved: nodeId => nodeId === removed.certificate.nodeId, onRefusal: () => {}, isDemoted,
     })
     const certificate = identity?.certificate.octets ?? null
     const answer = await dispatcher.answer(requestLine(name, request), { source: '127.0.0.1', certificate, exporter })
@@ -69,6 +71,15 @@ for (const name of Object.keys(CALLS) as CallName[]) {
     t.deepEqual({ onManager, onWorker }, outcomes)
   })
 }
+
+test('a demoted manager is served as a worker, and admits no node', async t => {
+  const isDemoted = (): boolean => true
+  t.like(await outcomesOn(worker, 'log', EXPECTED.log[0], isDemoted), { manager: 'not-a-manager' })
+  t.like(await outcomesOn(manager, 'join', EXPECTED.join[0], isDemoted), { anonymous: 'not-a-manager' })
+  const { dispatcher } = await startedFor(t, manager, { isDemoted })
+  const connection = { source: '127.0.0.1', certificate: manager.certificate.octets, exporter }
+  t.like(await dispatcher.answer(requestLine('keys', {}), connection), { type: 'keys', secrets: null })
+})
 
 for (const name of ['join', 'reach'] as const) {
   test(`${name} requires the join token, even from a manager`, async t => {

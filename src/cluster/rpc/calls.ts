@@ -71,6 +71,16 @@ export const CALLS = {
     request: certificateRequest,
     response: { ...keys, certificate: bytes(2048) },
   },
+  /** The certificate and keys for the role that a manager has given the client: see identity/roles.ts. */
+  'role': {
+    access: 'member',
+    request: {
+      ...certificateRequest, role: z.enum(ROLES),
+      /** Of a manager that steps down: a digest of the rows whose contents it holds, and when it last signed a row. */
+      handover: z.strictObject({ digest: z.string().regex(/^[0-9a-f]{64}$/), signedUntil: count }).nullable(),
+    },
+    response: { ...keys, certificate: bytes(2048), authorityKey: bytes(128).nullable() },
+  },
   /** The gossip keys and join secrets. */
   'keys': { access: 'member', request: {}, response: keys },
   /** A part of a task's output, from byte `from` or from its last `tail` lines. The output may contain secrets. */

@@ -13,7 +13,11 @@ export type RpcCluster = Readonly<{
   route?(address: MeshAddress): MeshAddress
   /** @param all include those that are down */
   managers(all?: boolean): readonly Readonly<{ id: string; address: MeshAddress }>[]
+  /** Demoted managers that have not handed over yet. They are asked last. */
+  steppingDown?(all?: boolean): readonly Readonly<{ id: string; address: MeshAddress }>[]
   isRemoved(nodeId: string): boolean
+  /** Its demotion is confirmed. */
+  isRetired?(nodeId: string): boolean
 }>
 
 type CallOptions = Readonly<{ signal?: AbortSignal; timeoutMs?: number }>
@@ -48,12 +52,14 @@ export class RpcClient {
   async anyManager<T>(use: Use<T>, options: CallOptions & Readonly<{ includeDown?: boolean }> = {}): Promise<T> {
     const cluster = this.#cluster
     const ownId = cluster.identity.certificate.nodeId
-    const managers = cluster.managers(options.includeDown).filter(({ id }) => id !== ownId)
+    const managers = [...cluster.managers(options.includeDown), ...cluster.steppingDown?.(options.includeDown) ?? []]
+      .filter(({ id }) => id !== ownId)
     const failures: string[] = []
     for (const { address } of managers) {
       try {
         return await this.#dial(address, options, line => {
-          const { nodeName, nodeId, role } = line.peer
+          const { nodeName, nodeId } = line.peer
+          const role = cluster.isRetired?.(nodeId) === true ? 'worker' : line.peer.role
           const at = formatMeshAddress(address)
           if (nodeId === ownId) throw new RpcError('no-manager', `${at} is this node's own address`)
           if (role === 'manager' && !cluster.isRemoved(nodeId)) return use(line)

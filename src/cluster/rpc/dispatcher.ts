@@ -32,6 +32,8 @@ export type DispatcherOptions = Readonly<{
   /** The live managers. */
   managers: () => readonly MeshAddress[]
   isRemoved: (nodeId: string) => boolean
+  /** Such a node counts as a worker, whatever its certificate states. */
+  isDemoted?: (nodeId: string) => boolean
   /** For the log; not called for routine refusals. */
   onRefusal: (source: string, refusal: Readonly<{ reason: Refusal; text: string }>) => void
 }>
@@ -96,11 +98,14 @@ export class RpcDispatcher {
 
   /** @returns the client; null if the call needs no certificate */
   #authorize({ access, action }: Call, request: object, connection: Connection): NodeCertificate | Refused | null {
-    const { authorityKey, secrets } = this.#options.identity()
+    const { authorityKey, certificate, secrets } = this.#options.identity()
     if (access !== 'manager' && (authorityKey === null || secrets === null)) {
       return refuse('not-a-manager', 'the remote node is a worker; send the request to a manager')
     }
-    if (access === 'token') return null
+    if (access === 'token') {
+      return this.#options.isDemoted?.(certificate.nodeId) !== true ? null
+        : refuse('not-a-manager', 'the remote node is being demoted; specify the address of another manager')
+    }
     const member = this.#authenticate(connection)
     if (isRefused(member) || access === 'member' || member.role === 'manager') return member
     return refuse('not-a-manager', `only managers can ${action?.(request) ?? 'make this request'}`)
@@ -121,7 +126,7 @@ export class RpcDispatcher {
       return refuse('removed-member', `${nodeName} was removed from the cluster; rejoin with a join token`)
     }
     const fault = validityFault(member, clock.wallMs())
-    if (fault === null) return member
+    if (fault === null) return this.#options.isDemoted?.(nodeId) === true ? { ...member, role: 'worker' } : member
     const why = fault === 'expired-certificate'
       ? `expired at ${new Date(notAfterMs).toISOString()}` : 'is not yet valid'
     return refuse('expired-certificate', `the certificate of ${nodeName} ${why}; rejoin with a join token`)

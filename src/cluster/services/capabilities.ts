@@ -17,6 +17,8 @@ const CAPABILITIES = [
   'large-services',
   /** Constraints on node.platform. */
   'platform',
+  /** Promotion and demotion. */
+  'roles',
   /** Volumes with driver options. */
   'volume-options',
   /** Go templates beyond the basic placeholders, and secrets and configs with a template driver. */

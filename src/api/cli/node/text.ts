@@ -13,6 +13,7 @@ export function nodeText(node: NodeView): string {
     ['Hostname:', node.name], ['Joined at:', node.joinedAt],
     ['Status:', ''], [' State:', node.status], [' Availability:', node.availability],
     [' Address:', hostOf(node.mesh)],
+    ...node.pendingRole === undefined ? [] : [[' Pending Role:', node.pendingRole] as [string, string]],
     ...managerRows(node),
     ...node.resources == null ? [] : [['Resources:', ''], [' CPUs:', String(node.resources.nanoCpus / 1e9)],
       [' Memory:', octetsText(node.resources.memoryOctets).replace(' ', '')]] as [string, string][],

@@ -5,6 +5,7 @@ import type { NodeUpdate } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
+import { reportPendingRole } from './role.ts'
 
 type Options = {
   availability?: string
@@ -15,15 +16,15 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Update the availability or labels of a node. An active node accepts new service tasks, a paused node '
-      + 'only keeps its current tasks, and a drained node has its tasks stopped and rescheduled.')
+    .description('Update the availability, labels or role of a node. An active node accepts new service tasks, a paused '
+      + 'node only keeps its current tasks, and a drained node has its tasks stopped and rescheduled.')
     .argument('<node>', 'node name or ID, or "self"')
     .option('--availability <availability>', '"active", "pause" or "drain"')
     .option('--label-add <key=value>', 'add or update a label (repeatable)', collect)
     .option('--label-rm <key>', 'remove a label (repeatable)', collect)
-    .option('--role <role>', '"worker" or "manager"; must match the current role, which the join token determines')
+    .option('--role <role>', '"worker" or "manager": see `tapmesh node promote` and `tapmesh node demote`')
     .action(async (node: string, options: Options) => {
-      await clientOf(command).updateNode(node, changeOf(options))
+      reportPendingRole(await clientOf(command).updateNode(node, changeOf(options)))
       print(node)
     })
   addExample(command, 'tapmesh node update --availability drain node2',
@@ -33,7 +34,7 @@ export function define(command: Command): void {
 /** What the words of an availability or role may be, the daemon says. */
 function changeOf({ availability, labelAdd, labelRm, role }: Options): NodeUpdate {
   if ([availability, labelAdd, labelRm, role].every(option => option === undefined)) {
-    throw new UsageError('nothing to update; specify --availability, --label-add or --label-rm')
+    throw new UsageError('nothing to update; specify --availability, --label-add, --label-rm or --role')
   }
   return {
     availability: availability as NodeUpdate['availability'], role: role as NodeUpdate['role'],

@@ -6,7 +6,7 @@ export function nodeInspection(node: NodeView): Record<string, unknown> {
   const { id, name, self, role, labels, joinedAt, version, address, mesh, managerStatus, resources } = node
   return {
     ID: id, Version: { Index: node.specVersion }, CreatedAt: joinedAt, Self: self,
-    Spec: { Labels: labels, Role: role, Availability: node.availability.toLowerCase() },
+    Spec: { Labels: labels, Role: node.pendingRole ?? role, Availability: node.availability.toLowerCase() },
     Description: { Hostname: name, ...resources == null ? {}
       : { Resources: { NanoCPUs: resources.nanoCpus, MemoryBytes: resources.memoryOctets } },
     ...node.platform !== undefined && { Platform: { Architecture: node.platform.arch, OS: node.platform.os } },

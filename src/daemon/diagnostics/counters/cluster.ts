@@ -54,6 +54,7 @@ export const JOIN_TEXTS: CounterTexts<
   'answered': 'Responses sent by the join server, including rejections.',
   'joined': 'Nodes admitted to the cluster.',
   'renewed': 'Node certificates renewed.',
+  'role': 'Certificates issued to promoted or demoted nodes.',
   'keys': 'Requests for the gossip keyring served.',
   'log': 'Requests for task logs served.',
   'content': 'Requests for the content of a secret or config served.',

@@ -22,9 +22,12 @@ export class CertificateRenewal {
     const { certificate } = identity.current
     const hasMoved = cluster.node.transport.isListening && certificate.address !== cluster.address.host
     const isDue = hasMoved || clock.wallMs() >= renewalDueMs(certificate)
-    if (!isDue || clock.nowMs() < this.#renewAfterMs) return false
+    // A demoted manager is about to get another certificate, and must not issue its own.
+    const isDemoted = certificate.role === 'manager' && !cluster.isManager
+    if (!isDue || isDemoted || clock.nowMs() < this.#renewAfterMs) return false
     this.#renewAfterMs = clock.nowMs() + RENEW_EVERY_MS
     const renewed = await this.#obtain()
+    if (identity.current.certificate !== certificate) return false // the role has changed meanwhile
     identity.update(renewed)
     log.info({ until: new Date(renewed.certificate.notAfterMs).toISOString() }, 'certificate renewed')
     return true

@@ -31,8 +31,8 @@ function nodeBench(isManager = true) {
     },
   } as unknown as ClusterLife
   const view = () => nodeViews({ records, nodeId: 'n2', epoch: 1, members: [], restarts: new Map() })[1]!
-  return { records, view, update: (change: Parameters<typeof updateNode>[2]) =>
-    updateNode(life, view(), change) }
+  return { records, view, update: (change: Parameters<typeof updateNode>[3]) =>
+    updateNode(life, [view()], view(), change) }
 }
 
 test('what managers say of a node stands beside what it says itself', t => {
@@ -47,10 +47,10 @@ test('what managers say of a node stands beside what it says itself', t => {
   t.is(view().availability, 'Active')
 })
 
-test('another role, or a worker that decides, is refused before anything is written', t => {
+test('another role for an older release, or a worker that decides, is refused before anything is written', t => {
   const { records, update } = nodeBench()
   t.throws(() => update({ role: 'manager', availability: 'drain' }), {
-    instanceOf: ConflictError, message: /role of node node2 in place, because its certificate .* join-token manager/,
+    instanceOf: ConflictError, message: /^cannot promote node node2: it runs an older release/,
   })
   t.throws(() => nodeBench(false).update({ availability: 'drain' }), { message: /only managers/ })
   t.false(records.nodeSpecs.has('n2'))

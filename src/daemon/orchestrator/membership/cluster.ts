@@ -10,6 +10,7 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
+import { isSteppingDown, pendingRole } from '../../../cluster/identity/roles.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
@@ -30,6 +31,7 @@ import type { ClusterLife } from './life.ts'
 import type { Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import type { Gone } from './revocations.ts'
+import { checkRoleChange, ROLE_WAIT_MS, roleWrite } from './role-decisions.ts'
 import { nodeViews, specVersionOf } from './show.ts'
 import type { TunnelFault } from './tunnel-words.ts'
 import type {
@@ -244,10 +246,19 @@ export class Cluster {
     return findNamed('node', nodes, which)
   }
 
-  /** @throws ConflictError on a worker, or for another role: that stands in its certificate */
+  /**
+   * Waits up to ROLE_WAIT_MS for a node that is up to take a new role.
+   * @throws ConflictError on a worker, or if the role cannot be changed
+   */
   async updateNode(which: string, change: NodeChange): Promise<NodeView> {
-    const { id } = this.node(which)
-    updateNode(this.#needed(), this.node(id), change)
+    const life = this.#needed()
+    const node = this.node(which)
+    const { id } = node
+    const isStranded = isSteppingDown(life.trust.roles.own) && life.managers().length === 0
+    if (node.self && change.role === 'manager' && isStranded) life.trust.roles.remain()
+    if (updateNode(life, this.nodes(), this.node(id), change) && node.status === 'Ready') {
+      await life.node.until(() => pendingRole(life.records.roleOf(id)) !== change.role, ROLE_WAIT_MS)
+    }
     return this.node(id)
   }
 
@@ -454,7 +465,7 @@ function checkLeave(life: ClusterLife, nodes: readonly NodeView[], state: NodeSt
       + `(${used.map(({ name }) => name).join(', ')}); remove the tasks with \`tapmesh rm\`, or use --force`)
   }
   const managers = nodes.filter(node => node.role === 'manager' && node.status === 'Ready')
-  const isLast = life.identity.certificate.role === 'manager' && managers.length === 1
+  const isLast = life.isManager && managers.length === 1
   if (!isLast) return
   const rest = nodes.length > 1 ? ', and no new nodes can join' : ''
   throw new ConflictError(
@@ -502,20 +513,14 @@ function removeStore(stateDirectory: string): void {
   }
 }
 
-// ---- what managers decide about nodes: availability, labels, and that one is to be forgotten ----
+// ---- what managers decide about nodes: availability, labels, role, and that one is to be forgotten ----
 // It stands in the table `node-spec`, apart from what each node says of itself.
 
-/** @throws ConflictError on a worker, or for another role */
-export function updateNode(life: ClusterLife, node: NodeView, change: NodeChange): void {
+/** @returns whether it changes the role @throws ConflictError on a worker, or if the role cannot be changed */
+export function updateNode(life: ClusterLife, nodes: readonly NodeView[], node: NodeView, change: NodeChange): boolean {
   life.checkManager('update nodes')
   life.checkDisk()
   const { availability, labelsAdd = {}, labelsRemove = [], role } = change
-  if (role !== undefined && role !== node.role) {
-    throw new ConflictError(`cannot change the role of node ${node.name} in place, because its certificate and keys `
-      + `depend on the role; on ${node.name}, run \`tapmesh leave\`, `
-      + `then \`tapmesh join\` with the token from \`tapmesh join-token ${role}\``,
-    { node: node.name })
-  }
   const before = life.records.nodeSpecs.get(node.id)
   const version = specVersionOf(before)
   if (change.specVersion !== undefined && change.specVersion !== version) {
@@ -527,7 +532,14 @@ export function updateNode(life: ClusterLife, node: NodeView, change: NodeChange
   const spec: NodeSpecRow = {
     availability: availability ?? before?.availability ?? 'active', labels, version: version + 1,
   }
-  life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) }])
+  const isNewRole = role !== undefined && role !== (node.pendingRole ?? node.role)
+  if (isNewRole) checkRoleChange(life.records, nodes, node, role)
+  const writes = [{ table: TABLE_NODE_SPEC, key: node.id, value: encodeRow(spec) },
+    ...isNewRole ? [roleWrite(node.id, { role })] : []]
+  // First, so that a crash cannot leave the old token valid. For this node, the manager that takes over does it.
+  if (isNewRole && role === 'worker' && !node.self) life.trust.rotateToken('manager')
+  life.write(writes)
+  return isNewRole
 }
 
 /**
@@ -565,5 +577,6 @@ function removeNode(life: ClusterLife, node: NodeView, force: boolean): void {
   if (life.records.nodeSpecs.has(node.id)) {
     life.write([{ table: TABLE_NODE_SPEC, key: node.id, value: null }])
   }
-  life.trust.revoke(node, node.epoch)
+  // During a change of its role, in either direction, a node may hold what a manager holds.
+  life.trust.revoke(node.pendingRole === undefined ? node : { ...node, role: 'manager' }, node.epoch)
 }

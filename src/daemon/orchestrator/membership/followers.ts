@@ -91,7 +91,8 @@ export function daemonFollowers(parts: Parts): Follower[] {
       where(records.leases, key => key.endsWith(`/node/${nodeId}`)),
       where(records.facts.services, (_, after, before) =>
         !isDeepStrictEqual(after?.spec.ports ?? [], before?.spec.ports ?? []))]),
-    follower(parts.keeper, ({ records }) => Object.values(records.contents)),
+    follower(parts.keeper, ({ nodeId, records }) =>
+      [...Object.values(records.contents), where(records.nodes, id => id === nodeId)]),
     follower(parts.services),
   ]
 }

@@ -29,6 +29,8 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
    * @param from id of the node at whose address it began, null where there is none
    */
   onDrain: (cluster: ClusterLink, from: string | null, octets: Uint8Array) => void
+  /** Stores the secrets and configs that another manager has and this one lacks. */
+  copyContents: (nodeId: string) => Promise<void>
   /** Called before this node leaves its cluster, and when it starts in none. */
   leavers: (() => Promise<void>)[]
   /** To whoever watches. */

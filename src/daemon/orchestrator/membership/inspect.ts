@@ -12,7 +12,8 @@ import type { ClusterView, TableRowView, TableView } from './views.ts'
 
 export function clusterView(life: ClusterLife): ClusterView {
   const { cluster, certificate, ring } = life.identity
-  const { nodeId, nodeName, notAfterMs, role } = certificate
+  const { nodeId, nodeName, notAfterMs } = certificate
+  const role = life.isManager ? 'manager' : 'worker'
   const { address, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)

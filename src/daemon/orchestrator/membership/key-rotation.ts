@@ -51,8 +51,7 @@ export class KeyRotation {
 
   /** The first manager of a cluster announces the keys in use. */
   begin(): void {
-    const { certificate, cluster } = this.#identity
-    if (certificate.role !== 'manager' || cluster.insecure) return
+    if (!this.#parts.cluster.isManager || this.#identity.cluster.insecure) return
     if (this.#node.tables.get(TABLE_CLUSTER, KEY_RING) === null) this.#announceRing()
   }
 
@@ -119,13 +118,13 @@ export class KeyRotation {
   /** Announces or fetches keys if that is pending. @throws RpcError */
   async synchronize(): Promise<void> {
     const { cluster } = this.#parts
-    const { nodeId, role } = this.#identity.certificate
-    if (this.#mustAnnounce && role === 'manager') this.#announceRing()
+    const { nodeId } = this.#identity.certificate
+    if (this.#mustAnnounce && cluster.isManager) this.#announceRing()
     this.#mustAnnounce = false
     // Alone although others are known: perhaps they have keys that this node has missed.
     if (!this.#node.members().some(isPresent)) this.#mustFetch = true
     if (!this.#mustFetch || this.#clock.nowMs() < this.#fetchAfterMs) return
-    if (cluster.managers(true).every(({ id }) => id === nodeId)) return
+    if ([...cluster.managers(true), ...cluster.steppingDown(true)].every(({ id }) => id === nodeId)) return
     this.#fetchAfterMs = this.#clock.nowMs() + FETCH_EVERY_MS
     await cluster.rpc.anyManager(async line => {
       this.#take(keysIn(await line.call('keys', {}), line))
@@ -133,6 +132,12 @@ export class KeyRotation {
       if (this.#lacksKeys()) throw new RpcError('no-manager', `${line.peer.nodeName} has no newer keys yet`)
     }, { includeDown: true })
     this.#mustFetch = this.#lacksKeys()
+  }
+
+  /** Takes what is newer on a manager that steps down. @throws RpcError */
+  async fetchFrom(nodeId: string): Promise<void> {
+    await this.#parts.cluster.rpc.node(nodeId, async line => this.#take(keysIn(await line.call('keys', {}), line)))
+    this.follow()
   }
 
   get #identity(): Identity {
@@ -159,7 +164,8 @@ export class KeyRotation {
   #take({ ring: theirs, secrets }: SharedKeys): void {
     const ring = adopt(this.#identity.ring, theirs)
     if (ring.current !== this.#identity.ring.current) this.#keepRing(ring)
-    if (secrets !== null && areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
+    if (secrets === null || this.#identity.authorityKey === null) return
+    if (areInForce(this.#node.tables, secrets)) this.#parts.identity.update({ secrets })
   }
 
   #beginRing(ring: KeyRing): void {

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { NotManagerError } from '../../../base/errors.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
+import { activeRole, isSteppingDown } from '../../../cluster/identity/roles.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import { type Contact, contactOf } from '../../../cluster/mesh/contact.ts'
 import { RpcClient } from '../../../cluster/rpc/client.ts'
@@ -29,6 +30,7 @@ import type { ClusterHost } from './host.ts'
 import { ClusterNode, type Seeds } from './node.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import { PeerHealth } from './peer-health.ts'
+import { isForManagers } from './row-verification.ts'
 import { settingsView, updateSettings } from './settings.ts'
 import { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
@@ -137,9 +139,15 @@ export class ClusterLife implements ClusterLink {
 
   /** Managers that are here, this node perhaps among them. @param all also those that are not, or are restarting */
   managers(all = false): { id: string; address: MeshAddress }[] {
-    return [...this.records.nodes]
-      .filter(([id, node]) => node.role === 'manager' && (all || !(node.hidden || this.records.restarting.has(id))))
-      .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
+    return this.#nodesWhere(all, (_, { role }) => role === 'manager')
+  }
+
+  steppingDown(all = false): { id: string; address: MeshAddress }[] {
+    return this.#nodesWhere(all, id => isSteppingDown(this.records.roleOf(id)))
+  }
+
+  isRetired(nodeId: string): boolean {
+    return this.records.roles.get(nodeId)?.retiredAt !== undefined
   }
 
   managerPlaces(): MeshAddress[] {
@@ -168,7 +176,7 @@ export class ClusterLife implements ClusterLink {
   }
 
   get isManager(): boolean {
-    return this.identity.certificate.role === 'manager'
+    return activeRole(this.trust.roles.own) === 'manager'
   }
 
   get isSplit(): boolean {
@@ -213,8 +221,14 @@ export class ClusterLife implements ClusterLink {
     this.#serveOlderNodes()
   }
 
+  /** @throws ConflictError if this node was demoted after the caller checked: no other node would accept the rows */
   write(writes: readonly Write[]): void {
+    if (!this.isManager && writes.some(({ table }) => isForManagers(table))) this.checkManager('change the cluster')
     this.node.write([...writes])
+  }
+
+  publishRole(): void {
+    this.#writeOwnNode()
   }
 
   send(to: string, octets: Uint8Array): void {
@@ -236,6 +250,10 @@ export class ClusterLife implements ClusterLink {
         `this node is leaving the cluster, and only managers can ${what}; run this command on another manager`)
     }
     if (this.isManager) return
+    if (isSteppingDown(this.trust.roles.own) && this.managers().length === 0) {
+      throw new NotManagerError(`this node is being demoted, and only managers can ${what}; start another manager, `
+        + 'or cancel the demotion with `tapmesh node promote self`')
+    }
     const managers = [...this.records.nodes.values()]
       .filter(node => node.role === 'manager' && !node.hidden).map(node => node.name)
     throw new NotManagerError(`this node is a worker, and only managers can ${what}; `
@@ -263,6 +281,12 @@ export class ClusterLife implements ClusterLink {
     await this.node.close()
     this.#keeper.close()
     this.#store.close()
+  }
+
+  #nodesWhere(all: boolean, holds: (id: string, node: NodeRow) => boolean): { id: string; address: MeshAddress }[] {
+    return [...this.records.nodes]
+      .filter(([id, node]) => holds(id, node) && (all || !(node.hidden || this.records.restarting.has(id))))
+      .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
   }
 
   #writeOwnNode(): void {

@@ -5,6 +5,7 @@ import type { KeyRing } from '../../../cluster/identity/keyring.ts'
 import type { JoinSecrets } from '../../../cluster/identity/token.ts'
 import { Saver } from '../../store/saver.ts'
 import type { ClusterHost } from './host.ts'
+import { eraseManagerFiles, hasManagerFiles } from './manager-files.ts'
 
 export class OwnIdentity {
   readonly #directory: string
@@ -19,7 +20,9 @@ export class OwnIdentity {
     this.#saver = new Saver({ path, clock, log, unsaved: state.unsaved, write: () => {
       saveIdentity(this.#directory, this.#saved, this.#current)
       this.#saved = this.#current
+      if (this.#hasLeftovers()) eraseManagerFiles(this.#directory, this.#current)
     } })
+    if (this.#hasLeftovers()) this.#saver.saveSurely()
   }
 
   get current(): Identity {
@@ -46,5 +49,9 @@ export class OwnIdentity {
 
   close(): void {
     this.#saver.close()
+  }
+
+  #hasLeftovers(): boolean {
+    return this.#current.authorityKey === null && hasManagerFiles(this.#directory)
   }
 }

@@ -14,6 +14,10 @@ const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, ...SIGNED_SERVICE_TABLES, ...SIGNE
 /** Tables in which nobody may speak for another node. */
 const PROVEN = [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]
 
+export function isForManagers(table: string): boolean {
+  return SIGNED.includes(table)
+}
+
 /** Why a row that came from elsewhere is not taken; null when it is. */
 export function rowFault(trust: Trust, row: Row): string | null {
   if (SIGNED.includes(row.table)) return verifyRow(trust, row)

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
-import { type Candidate, JoinAuthority, type Objection } from '../../../cluster/identity/join-authority.ts'
+import { type Candidate, JoinAuthority, type Objection, type RoleGrant } from '../../../cluster/identity/join-authority.ts'
 import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
@@ -27,14 +27,15 @@ export type ClusterServer = Readonly<{
   close(): void
 }>
 
-export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRotation): ClusterServer {
+export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRotation, roles: RoleGrant,
+): ClusterServer {
   const { cluster, host: { clock, log, version }, revocations } = parts
   const identity = (): Identity => parts.identity.current
   const isRemoved = (nodeId: string): boolean => revocations.has(nodeId)
   const refused = new RateLimitedLog(log, clock, 'join request rejected')
   const crowded = new RateLimitedLog(log, clock, 'join connection limit reached, mostly by one source address')
   const authority = new JoinAuthority(handlers, {
-    clock, identity, isRemoved,
+    clock, identity, isRemoved, roles,
     seeds: () => cluster.places(),
     reach: (request, source) => checkReach(cluster, request, source),
     objection: async candidate => {
@@ -47,6 +48,7 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   handlers.register('call-back', request => cluster.reachCaller.callBack(request))
   const dispatcher = new RpcDispatcher({
     clock, version, handlers, identity, isRemoved,
+    isDemoted: nodeId => cluster.records.roles.get(nodeId)?.role === 'worker',
     managers: () => cluster.managerPlaces(),
     onRefusal: (source, refusal) => refused.warn(source, refusal),
   })
@@ -91,8 +93,10 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
 }
 
 /** What a node of release 3c06d54 would get wrong in this cluster. */
-function lackOfOldRelease({ role }: Candidate, { node, records }: TrustParts['cluster']): string | null {
+function lackOfOldRelease({ role }: Candidate, cluster: TrustParts['cluster']): string | null {
+  const { node, records } = cluster
   if (node.tables.hasLargeRows) return 'read the services over 4 KiB in this cluster'
+  if (cluster.steppingDown(true).length > 0) return 'follow the demotion that is in progress'
   if (role === 'manager' && records.settings.get(KEY_SETTINGS)?.pool !== undefined) {
     return 'use the default address pool of this cluster'
   }

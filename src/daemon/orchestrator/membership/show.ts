@@ -1,5 +1,6 @@
 // How nodes are shown: their rows, joined with their health.
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
+import { pendingRole } from '../../../cluster/identity/roles.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { withoutOwnLabels } from '../../../cluster/services/capabilities.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
@@ -52,8 +53,10 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
   const { 'tapmesh.platform.os': os, 'tapmesh.platform.arch': arch } = row.labels
   const isRestarting = restart?.isAssumed === false
   const ready = !isRestarting && (self || (member !== undefined && isPresent(member)))
+  const pending = pendingRole(whole.records.roleOf(id))
   return {
     id, self, name: row.name, role: row.role, status: ready ? 'Ready' : isRestarting ? 'Restarting' : 'Down',
+    ...pending !== undefined && { pendingRole: pending },
     ...isRestarting && { restartSecondsLeft: Math.ceil(restart.leftMs / 1000) },
     availability: AVAILABILITY[spec?.availability ?? 'active'],
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'

@@ -18,6 +18,8 @@ export interface ClusterAccess {
   readonly localAddress: MeshAddress
   readonly records: ClusterRecords
   readonly isCaughtUp: boolean
+  /** False from the moment that this node reads its demotion. */
+  readonly isManager: boolean
   readonly health: Pick<PeerHealth, 'members'>
   readonly rpc: RpcClient
   readonly reachCaller: Pick<ReachCaller, 'callBack' | 'reach'>
@@ -27,10 +29,16 @@ export interface ClusterAccess {
   managerPlaces(): MeshAddress[]
   /** Managers that are here, this node perhaps among them. @param all also those that are not */
   managers(all?: boolean): { id: string; address: MeshAddress }[]
+  /** Demoted managers that have not handed over yet. @param all also those that are down */
+  steppingDown(all?: boolean): { id: string; address: MeshAddress }[]
   /** Where gossip of this node and of the others that are here arrives. */
   places(): MeshAddress[]
   /** @throws ConflictError on a worker */
   checkManager(what: string): void
+  /** @throws StorageError when rows that are written now would not outlive a restart */
+  checkDisk(): void
+  /** Writes this node's row with the role of its current certificate. */
+  publishRole(): void
 }
 
 export type TrustParts = Readonly<{

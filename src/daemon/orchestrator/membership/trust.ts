@@ -13,12 +13,14 @@ import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
 import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
+import { roleKey } from '../../store/records/cluster-rows.ts'
 import { KEY_RING, KEY_SECRETS, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { CertificateRenewal } from './certificate-renewal.ts'
 import type { ClusterHost } from './host.ts'
 import { KeyRotation } from './key-rotation.ts'
 import { OwnIdentity } from './own-identity.ts'
 import { type Gone, Revocations } from './revocations.ts'
+import { RoleChanges } from './role-changes.ts'
 import { proofOf, rowFault } from './row-verification.ts'
 import { type ClusterServer, makeServer } from './server.ts'
 import type { ClusterAccess } from './trust-parts.ts'
@@ -32,6 +34,7 @@ const SWEEP_EVERY_MS = 60_000
 export class ClusterTrust {
   readonly revocations = new Revocations()
   readonly keys: KeyRotation
+  readonly roles: RoleChanges
   readonly server: ClusterServer
   readonly #host: ClusterHost
   readonly #cluster: ClusterAccess
@@ -56,12 +59,14 @@ export class ClusterTrust {
     this.#onRemoved = onRemoved
     this.#cluster = cluster
     this.#identity = new OwnIdentity(host, identity)
-    this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId))
+    this.#held = makeTrust(identity.authority, nodeId => this.revocations.atMs(nodeId),
+      nodeId => cluster.records.roles.get(nodeId)?.retiredAt ?? null)
     const parts = { host, cluster, identity: this.#identity, revocations: this.revocations,
       closing: this.#closing.signal }
     this.keys = new KeyRotation(parts)
     this.#renewal = new CertificateRenewal(parts)
-    this.server = makeServer(parts, handlers, this.keys)
+    this.roles = new RoleChanges(parts, this.keys, () => this.server.renew())
+    this.server = makeServer(parts, handlers, this.keys, this.roles.grant)
     this.#cancelLooks = host.clock.every(LOOK_MS, () => this.#reconcile())
   }
 
@@ -94,6 +99,8 @@ export class ClusterTrust {
     if (key === KEY_RING || key === KEY_SECRETS) {
       if (row.value === null) return
       this.keys.follow()
+    } else if (key === roleKey(this.identity.certificate.nodeId)) {
+      this.roles.follow()
     } else {
       this.revocations.follow(key, row.value)
       if (this.revocations.has(this.identity.certificate.nodeId)) this.#removed(row.stamp.node)
@@ -132,6 +139,7 @@ export class ClusterTrust {
 
   begin(): void {
     this.keys.begin()
+    this.roles.begin()
     this.#reconcile()
   }
 
@@ -139,6 +147,7 @@ export class ClusterTrust {
     this.#closing.abort()
     this.#cancelLooks()
     this.#cancelSoon?.()
+    this.roles.close()
     this.server.close()
     this.#identity.close()
   }
@@ -154,8 +163,8 @@ export class ClusterTrust {
   }
 
   async #attend(): Promise<void> {
-    const { certificate: { nodeId, role }, cluster } = this.identity
-    if (role === 'manager' && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
+    const { certificate: { nodeId }, cluster } = this.identity
+    if (this.#cluster.isManager && isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) {
       this.#forgetEnded(this.#host.clock.wallMs())
       try {
         if (!cluster.insecure) this.keys.rotateIfDue()
@@ -197,10 +206,10 @@ export class ClusterTrust {
   #endDeparted(isLate: boolean): void {
     this.#cancelSoon?.()
     this.#cancelSoon = undefined
-    const { nodeId, role } = this.identity.certificate
+    const { nodeId } = this.identity.certificate
     // Before that others may have written it down already.
     this.#hasCaughtUp ||= this.#cluster.isCaughtUp
-    if (role !== 'manager' || !this.#hasCaughtUp) return
+    if (!this.#cluster.isManager || !this.#hasCaughtUp) return
     if (!isLate && !isRotator(nodeId, this.#cluster.managers().map(({ id }) => id))) return
     try {
       const { node } = this.#cluster
@@ -228,6 +237,7 @@ export class ClusterTrust {
     const nowMs = this.#host.clock.nowMs()
     if (nowMs < this.#sweepAfterMs) return
     this.#sweepAfterMs = nowMs + SWEEP_EVERY_MS
+    this.roles.sweep()
     const { cut } = this.revocations
     this.#cluster.node.write(this.revocations.writeEnds(wallMs))
     if (this.revocations.cut === cut) return

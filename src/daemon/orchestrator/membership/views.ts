@@ -57,6 +57,7 @@ export const nodeShape = z.strictObject({
   name: z.string(),
   self: z.boolean(),
   role,
+  pendingRole: role.optional().describe('Role of a promotion or demotion that the node has not completed'),
   status: z.enum(['Ready', 'Down', 'Restarting'])
     .describe('"Restarting": the node has announced a restart, and its tasks still serve'),
   restartSecondsLeft: count.optional().describe('Time until a restarting node is treated as failed'),
@@ -77,7 +78,7 @@ export const nodeShape = z.strictObject({
     .nullable().describe("Resources available to tasks; null if the node's version does not report them"),
   platform: z.strictObject({ os: z.string(), arch: z.string().describe('As `uname -m` prints it') }).optional()
     .describe("Absent if the node's version does not report it"),
-  specVersion: count.describe("Incremented when the node's availability or labels change"),
+  specVersion: count.describe("Incremented when the node's availability, labels or role change"),
 }).meta({ id: 'Node' })
 export interface NodeView extends z.output<typeof nodeShape> {}
 

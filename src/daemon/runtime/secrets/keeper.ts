@@ -1,5 +1,6 @@
 // The content of secrets and configs, where it is needed: managers keep all of it and get from one
 // another what they lack; a node whose tasks need some asks a manager for it, and keeps nothing.
+import type { KeyObject } from 'node:crypto'
 import { sleep } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
@@ -7,6 +8,7 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import { Turns } from '../../../base/turns.ts'
 import type { Member } from '../../../cluster/identity/member.ts'
+import type { Line } from '../../../cluster/rpc/dial.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { Handler } from '../../../cluster/rpc/handlers.ts'
 import { refuse } from '../../../cluster/rpc/protocol.ts'
@@ -50,7 +52,8 @@ export class SecretKeeper {
   /** Who waits until another manager has taken an entry. */
   readonly #copied = new Map<string, () => void>()
   readonly #once = new LogOnce()
-  #link: ClusterLink | null = null
+  /** Each join and each promotion brings a new object, and starts with an empty directory. */
+  #vaultOwner: KeyObject | null = null
   #vault: Vault | null = null
   #isFetching = false
 
@@ -104,7 +107,7 @@ export class SecretKeeper {
     const row = link.records.contents[kind].get(contentId(kind, name))
     if (row === undefined) throw new NotFoundError(`${kind} "${name}" no longer exists`, { name })
     const wanted = { kind, name, digest: row.digest, entry: entryOf(contentId(kind, name), row.digest) }
-    const kept = link.isManager ? this.#vaultOf(link).read(wanted.entry) : null
+    const kept = hasVault(link) ? this.#vaultOf(link).read(wanted.entry) : null
     if (kept !== null) return kept
     this.follow(link) // a manager that lacks it gets it again
     try {
@@ -121,13 +124,30 @@ export class SecretKeeper {
       ({ ...file, content: await this.content(link, file.kind, file.name) })))
   }
 
+  /** Stores everything that another manager has and this one lacks. @throws RpcError, StorageError */
+  async copyFrom(nodeId: string): Promise<void> {
+    const { link } = this.#parts.state
+    if (link === null) return
+    const isCurrent = (): boolean => this.#parts.state.link === link && hasVault(link)
+    let failure: unknown
+    await Promise.all(wantedOf(link).map(wanted => this.#calls.run(async () => {
+      if (failure !== undefined || !isCurrent() || this.#vaultOf(link).read(wanted.entry) !== null) return
+      const content = await link.rpc.node(nodeId, line => askFor(line, link, wanted))
+      if (isCurrent()) this.#vaultOf(link).save(wanted.entry, content)
+    }).catch((error: unknown) => {
+      if (!(error instanceof RpcError && error.reason === 'no-content')) failure ??= error
+    })))
+    if (failure !== undefined) throw failure
+  }
+
   readonly #give: Handler<'content'> = async ({ kind, name }, { member }) => {
     const missing = refuse('no-content', `${kind} ${name} not found on this manager`)
     const { link } = this.#parts.state
-    if (link === null || !link.isManager) return missing
+    if (link === null) return missing
     if (!await this.#isEntitled(link, kind, name, member)) {
       return refuse('not-entitled', `${member.nodeName} runs no task of a service that uses ${kind} ${name}`)
     }
+    if (!hasVault(link)) return missing
     const row = link.records.contents[kind].get(contentId(kind, name))
     const entry = row === undefined ? '' : entryOf(contentId(kind, name), row.digest)
     const content = this.#vaultOf(link).read(entry)
@@ -149,16 +169,12 @@ export class SecretKeeper {
     }
   }
 
-  /** A manager makes sure that it is the right content; a worker cannot, and believes managers. */
-  #fetch(link: ClusterLink, { kind, name, digest, entry }: Wanted): Promise<Uint8Array> {
+  #fetch(link: ClusterLink, wanted: Wanted): Promise<Uint8Array> {
+    const { entry } = wanted
     const asked = this.#asked.get(entry)
     if (asked !== undefined) return asked
-    const { authorityKey } = link.identity
-    const fetched = this.#calls.run(() => link.rpc.anyManager(async line => {
-      const { octets } = await line.call('content', { kind, name })
-      if (authorityKey === null || digestOf(authorityKey, contentId(kind, name), octets) === digest) return octets
-      throw new RpcError('no-content', `${line.peer.nodeName} returned different content for ${kind} ${name}`)
-    })).finally(() => this.#asked.delete(entry))
+    const fetched = this.#calls.run(() => link.rpc.anyManager(line => askFor(line, link, wanted)))
+      .finally(() => this.#asked.delete(entry))
     this.#asked.set(entry, fetched)
     return fetched
   }
@@ -166,11 +182,11 @@ export class SecretKeeper {
   // ---- the copies of a manager ----
 
   #vaultOf(link: ClusterLink): Vault {
-    if (this.#link !== link) {
+    if (this.#vaultOwner !== link.identity.authorityKey) {
       this.#vault = null
       this.#surplus.clear()
     }
-    this.#link = link
+    this.#vaultOwner = link.identity.authorityKey
     return this.#vault ??= new Vault(this.#parts.config.paths.state)
   }
 
@@ -216,7 +232,7 @@ export class SecretKeeper {
       const { entry, kind, name } = wanted
       try {
         const content = await this.#fetch(link, wanted)
-        if (state.link !== link) break
+        if (state.link !== link || !link.isManager) break
         const row = link.records.contents[kind].get(contentId(kind, name))
         if (row?.digest !== wanted.digest) continue // removed meanwhile
         this.#vaultOf(link).save(entry, content)
@@ -230,6 +246,19 @@ export class SecretKeeper {
     this.#isFetching = false
     this.#looks.callIn(failures > 0 ? AGAIN_MS : 0)
   }
+}
+
+/** A demoted manager serves its copies until another manager has them. */
+function hasVault({ identity }: ClusterLink): boolean {
+  return identity.authorityKey !== null
+}
+
+/** A manager makes sure that it is the right content; a worker cannot, and believes managers. */
+async function askFor(line: Line, { identity: { authorityKey } }: ClusterLink, { digest, kind, name }: Wanted,
+): Promise<Uint8Array> {
+  const { octets } = await line.call('content', { kind, name })
+  if (authorityKey === null || digestOf(authorityKey, contentId(kind, name), octets) === digest) return octets
+  throw new RpcError('no-content', `${line.peer.nodeName} returned different content for ${kind} ${name}`)
 }
 
 function wantedOf({ records }: ClusterLink): Wanted[] {

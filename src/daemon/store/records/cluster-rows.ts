@@ -14,3 +14,7 @@ export const settingsRow = z.object({
   }).optional(),
 })
 export type SettingsRow = z.output<typeof settingsRow>
+
+/** See cluster/identity/roles.ts. */
+export const ROLE_PREFIX = 'role/'
+export const roleKey = (nodeId: string): string => ROLE_PREFIX + nodeId

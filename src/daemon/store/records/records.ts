@@ -2,6 +2,7 @@
 // every change of a row and is never written to by anything else.
 import { isDeepStrictEqual } from 'node:util'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
 import { type SealingRow, sealingRow, TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
@@ -17,7 +18,7 @@ import {
 import { serviceRow } from '../../../cluster/services/service-codec.ts'
 import type { Change } from '../../../cluster/tables/events.ts'
 import { type DataAddresses, dataAddressesOf } from './addresses.ts'
-import { KEY_SETTINGS, type SettingsRow, settingsRow } from './cluster-rows.ts'
+import { KEY_SETTINGS, ROLE_PREFIX, type SettingsRow, settingsRow } from './cluster-rows.ts'
 import {
   decodeRow, type EndpointRow, endpointRow, type NetworkRow, networkRow, type NodeRow, nodeRow,
   ownerOf, portsRow, type PortsRow, subnetsRow, type SubnetsRow, TABLE_ENDPOINT, TABLE_NETWORK,
@@ -49,8 +50,10 @@ export function recordOf(
 export type Known<T> = T & Readonly<{ key: string; hidden: boolean; stamp: bigint; writer: string }>
 
 export class ClusterRecords {
-  /** By node id. */
+  /** By node id. `role` is the one in which the node acts: see activeRole(). */
   readonly nodes = new WatchedMap<Known<NodeRow>>()
+  /** By node id: promotions and demotions. */
+  readonly roles = new WatchedMap<Known<RoleRow>>()
   /** By node id, for every entry of `nodes`. An entry is updated before other watchers of `nodes` are called. */
   readonly dataAddresses = new WatchedMap<DataAddresses>()
   /** By node id: the nodes that are waited for. Their rows are shown, but their daemons may not answer. */
@@ -90,10 +93,13 @@ export class ClusterRecords {
   /** The rows as the state machines of cluster/services/ take them. */
   readonly facts: ClusterFacts = new ClusterFacts(this)
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
+  /** As the nodes wrote them, with the roles of their certificates. */
+  readonly #nodeRows = new WatchedMap<Known<NodeRow>>()
   #localPaths: ReadonlyMap<string, string> = new Map()
 
   constructor() {
     const { facts } = this
+    for (const table of [this.#nodeRows, this.roles]) table.watch(id => this.#updateNode(id))
     this.nodes.watch(id => this.#updateAddresses(id))
     for (const table of [this.nodes, this.nodeSpecs, this.restarting]) {
       table.watch(id => facts.nodes.put(id, this.#nodeFact(id)))
@@ -114,7 +120,7 @@ export class ClusterRecords {
   /** Take up a change; answers whether anything that the daemon acts on is different now. */
   apply(row: TableRow): boolean {
     switch (row.table) {
-      case TABLE_NODE: return this.#put(this.nodes, ownerOf(row.key), row, nodeRow)
+      case TABLE_NODE: return this.#put(this.#nodeRows, ownerOf(row.key), row, nodeRow)
       case TABLE_NETWORK: return this.#put(this.networks, row.key, row, networkRow)
       case TABLE_SUBNETS:
         return this.#put(this.subnets, ownerOf(row.key), row, subnetsRow)
@@ -128,6 +134,7 @@ export class ClusterRecords {
       case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
       case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
       case TABLE_CLUSTER:
+        if (row.key.startsWith(ROLE_PREFIX)) return this.#put(this.roles, row.key.slice(ROLE_PREFIX.length), row, roleRow)
         if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)
         return row.key.startsWith(LOST_PREFIX) && this.#put(this.lostChanges, row.key, row, lostRow)
       default: {
@@ -151,6 +158,16 @@ export class ClusterRecords {
   /** The endpoints of a network that are there now. */
   endpointsOf(networkId: string): Known<EndpointRow>[] {
     return [...this.endpoints.values()].filter(one => one.network === networkId && !one.hidden)
+  }
+
+  roleOf(nodeId: string): RoleState {
+    return { certified: this.#nodeRows.get(nodeId)?.role ?? 'worker', decision: this.roles.get(nodeId) }
+  }
+
+  #updateNode(id: string): void {
+    const row = this.#nodeRows.get(id)
+    if (row === undefined) this.nodes.delete(id)
+    else this.nodes.set(id, { ...row, role: activeRole(this.roleOf(id)) })
   }
 
   #updateAddresses(id: string): void {

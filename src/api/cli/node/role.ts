@@ -1,0 +1,25 @@
+// What `node promote`, `node demote` and `node update --role` share.
+import type { Command } from 'commander'
+import type { NodeView } from '../../client.ts'
+import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
+import { forEachName } from '../output.ts'
+
+/** Changes the role of each node, in the words of Docker. */
+export function changeRoles(command: Command, names: string[], role: NodeView['role']): Promise<void> {
+  const client = clientOf(command)
+  return forEachName(names, async name => {
+    const before = await client.node(name)
+    if (before.role === role && before.pendingRole === undefined) return `Node ${name} is already a ${role}.`
+    reportPendingRole(await client.updateNode(before.id, { role }))
+    return role === 'manager' ? `Node ${name} promoted to a manager in the cluster.`
+      : `Manager ${name} demoted in the cluster.`
+  })
+}
+
+export function reportPendingRole({ name, pendingRole, status }: NodeView): void {
+  if (pendingRole === undefined) return
+  complain(status === 'Ready'
+    ? `node ${name} has not become a ${pendingRole} yet and keeps trying; check the log of its daemon`
+    : `node ${name} is ${status.toLowerCase()}, and becomes a ${pendingRole} when it returns`)
+}

@@ -1,0 +1,210 @@
+// Carries out promotions and demotions, on the node concerned and on the manager that it asks. The rules are in
+// cluster/identity/roles.ts. Every step follows from the rows and the identity on disk, so a restart resumes it.
+import { createHash } from 'node:crypto'
+import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
+import { messageOf, TapmeshError } from '../../../base/errors.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { BACKDATE_MS } from '../../../cluster/identity/ca.ts'
+import { requestRole } from '../../../cluster/identity/join-answers.ts'
+import type { RoleGrant } from '../../../cluster/identity/join-authority.ts'
+import type { Member, Role } from '../../../cluster/identity/member.ts'
+import {
+  isSteppingDown, isUnconfirmed, mayGrant, mustRemain, pendingRole, type RoleState,
+} from '../../../cluster/identity/roles.ts'
+import { rotateSecret } from '../../../cluster/identity/token.ts'
+import type { Request } from '../../../cluster/rpc/calls.ts'
+import { refuse, type Refused } from '../../../cluster/rpc/protocol.ts'
+import { CONTENT_KINDS } from '../../../cluster/secrets/limits.ts'
+import { TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
+import { encodeRow, KEY_SECRETS, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import type { KeyRotation } from './key-rotation.ts'
+import { roleWrite } from './role-decisions.ts'
+import { specVersionOf } from './show.ts'
+import type { TrustParts } from './trust-parts.ts'
+
+const RETRY_MS = { first: 100, max: 5000 }
+/** The row of another manager may arrive after the decision. */
+export const NO_MANAGER_MS = 5000
+
+export class RoleChanges {
+  readonly #parts: TrustParts
+  readonly #keys: KeyRotation
+  readonly #onCertificate: () => void
+  readonly #alarm: Alarm
+  readonly #once = new LogOnce()
+  #retryMs = RETRY_MS.first
+  #isBegun = false
+  #isBusy = false
+  #noManagerSinceMs: number | null = null
+
+  constructor(parts: TrustParts, keys: KeyRotation, onCertificate: () => void) {
+    this.#parts = parts
+    this.#keys = keys
+    this.#onCertificate = onCertificate
+    this.#alarm = makeAlarm(parts.host.clock)
+  }
+
+  get own(): RoleState {
+    const { nodeId, role } = this.#parts.identity.current.certificate
+    return { certified: role, decision: this.#parts.cluster.records.roles.get(nodeId) }
+  }
+
+  begin(): void {
+    this.#isBegun = true
+    this.follow()
+  }
+
+  /** The decision about this node may have changed. */
+  follow(): void {
+    if (!this.#isBegun || pendingRole(this.own) === undefined) return
+    this.#retryMs = RETRY_MS.first
+    this.#noManagerSinceMs = null
+    this.#alarm.set(0, () => void this.#look())
+  }
+
+  close(): void {
+    this.#alarm.clear()
+  }
+
+  /** Cancels the demotion of this node, which still has everything that a manager needs. */
+  remain(): void {
+    const { cluster: { node, records }, identity } = this.#parts
+    const { nodeId } = identity.current.certificate
+    const before = records.nodeSpecs.get(nodeId)
+    const spec = { availability: before?.availability ?? 'active', labels: before?.labels ?? {},
+      version: specVersionOf(before) + 1 }
+    node.write([roleWrite(nodeId, { role: 'manager' }), { table: TABLE_NODE_SPEC, key: nodeId, value: encodeRow(spec) }])
+  }
+
+  /** The decisions about nodes that have left or were removed. */
+  sweep(): void {
+    const { cluster: { node, records }, revocations } = this.#parts
+    node.write([...records.roles.keys()].filter(id => revocations.has(id)).map(id => roleWrite(id, null)))
+  }
+
+  // ---- on the node that changes its role ----
+
+  async #look(): Promise<void> {
+    const { closing, host: { log } } = this.#parts
+    const role = pendingRole(this.own)
+    if (this.#isBusy || role === undefined || closing.aborted) return
+    this.#isBusy = true
+    try {
+      if (this.#isLastManager()) {
+        this.remain()
+        log.warn('demotion canceled, because the cluster has no other manager')
+      } else {
+        await this.#take(role)
+      }
+    } catch (error) {
+      // The first attempts may arrive before the decision does.
+      if (this.#retryMs === RETRY_MS.max && !closing.aborted && this.#once.isNew('role', messageOf(error))) {
+        log.warn({ role, err: error }, 'failed to change the role of this node; will retry')
+      }
+    }
+    this.#isBusy = false
+    if (closing.aborted) return
+    this.#alarm.set(this.#retryMs, () => void this.#look())
+    this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS.max)
+  }
+
+  #isLastManager(): boolean {
+    const { cluster: { isCaughtUp, node, records }, host: { clock }, identity } = this.#parts
+    const others = [...records.nodes.keys()].filter(id => id !== identity.current.certificate.nodeId)
+    if (!mustRemain(this.own, others.map(id => records.roleOf(id)))) this.#noManagerSinceMs = null
+    else this.#noManagerSinceMs ??= clock.nowMs()
+    return clock.nowMs() - (this.#noManagerSinceMs ?? Infinity) >= NO_MANAGER_MS && (isCaughtUp || node.tables.isAlone)
+  }
+
+  async #take(role: Role): Promise<void> {
+    const { closing, cluster, host, identity } = this.#parts
+    const { nodeId, nodeName } = identity.current.certificate
+    const member = { nodeId, nodeName, role, address: cluster.address.host }
+    let wasManagerAgain = false
+    const unwatch = cluster.records.roles.watch((id, row) => { wasManagerAgain ||= id === nodeId && row?.role !== 'worker' })
+    const { change, from } = await cluster.rpc.anyManager(async line => {
+      const handover = isSteppingDown(this.own) ? { digest: this.#digest(), signedUntil: this.#signedUntilMs() } : null
+      return { change: await requestRole(line, member, cluster.address.port, handover), from: line.peer.nodeId }
+    }, { signal: closing }).finally(unwatch)
+    // As a manager again, however briefly, this node may have confirmed the demotion of the one that just responded.
+    if (closing.aborted || this.own.decision?.role !== role || (role === 'worker' && wasManagerAgain)) return
+    identity.update(change)
+    this.#onCertificate()
+    this.#keys.follow()
+    if (role === 'manager') {
+      // Before the others see a manager here: whoever promoted this node may remove the previous manager next.
+      await host.copyContents(from)
+        .catch(err => host.log.warn({ err }, 'failed to copy secrets and configs to this manager; will retry'))
+      if (closing.aborted) return
+    }
+    cluster.publishRole()
+    this.#once.forget('role')
+    host.log.info({ role }, 'role of this node changed')
+  }
+
+  /** A time after every row that this node has written, and after its certificate was issued. */
+  #signedUntilMs(): number {
+    const { cluster: { node: { tables } }, identity: { current: { certificate } } } = this.#parts
+    let lastMs = certificate.notBeforeMs + BACKDATE_MS
+    for (const table of tables.tableNames()) {
+      for (const { row: { stamp } } of tables.allRows(table)) {
+        if (stamp.node === certificate.nodeId) lastMs = Math.max(lastMs, stamp.ms)
+      }
+    }
+    return lastMs + 1
+  }
+
+  /** Of the rows that describe what only managers store. */
+  #digest(): string {
+    const { node, records } = this.#parts.cluster
+    const contents = CONTENT_KINDS.flatMap(kind => [...records.contents[kind]].map(([id, { digest }]) => id + digest))
+    return createHash('sha256').update(contents.sort().join())
+      .update(node.tables.get(TABLE_CLUSTER, KEY_SECRETS)?.value ?? '').digest('hex')
+  }
+
+  // ---- on the manager that it asks ----
+
+  readonly grant: RoleGrant = {
+    prepare: async (member, request) => {
+      const refusal = this.#refusal(member, request)
+      if (refusal !== null || request.handover === null) return refusal
+      if (!this.#needsConfirmation(member) || request.handover.digest !== this.#digest()) {
+        return refuse('not-admitted', 'the two nodes do not list the same roles, secrets, configs and join tokens yet')
+      }
+      try {
+        await this.#keys.fetchFrom(member.nodeId)
+        await this.#parts.host.copyContents(member.nodeId)
+        return null
+      } catch (error) {
+        if (!(error instanceof TapmeshError)) throw error
+        return refuse('not-admitted', `cannot copy the keys and secrets of ${member.nodeName}: ${error.message}`)
+      }
+    },
+    commit: (member, request) => {
+      const refusal = this.#refusal(member, request)
+      if (refusal !== null || !this.#needsConfirmation(member)) return refusal
+      const { cluster, host: { clock }, identity } = this.#parts
+      cluster.checkDisk()
+      // A node that demoted itself could not replace the token without learning the new one.
+      if (cluster.records.roles.get(member.nodeId)?.writer === member.nodeId) {
+        this.#keys.changeSecrets(rotateSecret(identity.current.secrets!, 'manager'))
+      }
+      const wallMs = clock.wallMs()
+      const retiredAt = Math.min(Math.max(wallMs, request.handover?.signedUntil ?? 0), wallMs + BACKDATE_MS)
+      cluster.node.write([roleWrite(member.nodeId, { role: 'worker', retiredAt })])
+      return null
+    },
+  }
+
+  #needsConfirmation({ nodeId }: Member): boolean {
+    return isUnconfirmed(this.#parts.cluster.records.roles.get(nodeId))
+  }
+
+  #refusal({ nodeId, nodeName }: Member, { role }: Request<'role'>): Refused | null {
+    const { node, records } = this.#parts.cluster
+    if (!node.tables.hasLeft && mayGrant(this.own, records.roles.get(nodeId), role)) return null
+    return records.roles.get(nodeId)?.role === role
+      ? refuse('not-a-manager', 'the remote node is no longer a manager; send the request to another manager')
+      : refuse('not-entitled', `no manager has made ${nodeName} a ${role}`)
+  }
+}
