@@ -46,6 +46,7 @@ import type { TaskSpec, WaitView } from './runtime/tasks/views.ts'
 import type { ClusterRecordsParts } from './diagnostics/trace/cluster-records.ts'
 import type { TrafficControl } from './diagnostics/traffic/views.ts'
 import type { Resumption } from './resumption.ts'
+import { withHostNetwork } from './runtime/tasks/host-network.ts'
 import { makeVolumeControl } from './runtime/volumes/volumes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
@@ -107,8 +108,8 @@ export function makeControl(parts: Parts) {
     removeNetwork: (which: string) => changes.run(() => networks.remove(which)),
     networkServices: (which: string) => gatewayNetwork(parts, which) === undefined
       ? networkServices(parts, networks.find(which)) : [],
-    connectTask: (which: string, { task, ...wanted }: ConnectSpec) =>
-      addresses.with([{ ...wanted, network: which }], ([given]) =>
+    connectTask: async (which: string, { task, ...wanted }: ConnectSpec) =>
+      addresses.with([{ ...wanted, network: networks.find(which).id }], ([given]) =>
         changes.run(() => attachments.connect(which, task, given!))),
     disconnectTask: (which: string, task: string) => changes.run(() => attachments.disconnect(which, task)),
     pruneNetworks: (spec: PruneSpec) => changes.run(() => pruneNetworks(parts, networks, spec)),
@@ -116,7 +117,8 @@ export function makeControl(parts: Parts) {
     addVtep: (spec: VtepSpec) => changes.run(() => vteps.add(spec)),
     removeVtep: (spec: VtepSpec) => changes.run(() => vteps.remove(spec)),
     learned: () => learnedOf(parts),
-    runTask: async (spec: TaskSpec, files: ContentFiles) => {
+    runTask: async (request: TaskSpec, files: ContentFiles) => {
+      const spec = withHostNetwork(request, parts.state.networks.list())
       const checkNetworks = (): void => spec.networks.forEach(({ network }) => attachments.checkAttachable(network))
       checkNetworks()
       const contents = await contentsFor(parts, files)

@@ -8,6 +8,7 @@ import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
 import { LABELS_MAX } from '../../../src/base/schemas.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/image-names.ts'
+import { LOG_FILE_BYTES_MAX, LOG_FILE_BYTES_MIN, LOG_FILES_MAX } from '../../../src/cluster/services/log-options.ts'
 import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/mounts.ts'
 import { OPTION_ENTRIES_MAX, PLACEMENT_PREFS_MAX } from '../../../src/cluster/services/task-options.ts'
 import {
@@ -23,7 +24,7 @@ import { PULL_MS_MAX, SILENT_BESIDE_MS_MAX, SILENT_MS_MAX } from '../../../src/d
 import { DOCUMENT_BYTES_MAX } from '../../../src/daemon/runtime/images/stored-documents.ts'
 import { ROUND_TASKS_MAX } from '../../../src/daemon/reconcile.ts'
 import { CHECKS_AT_ONCE } from '../../../src/daemon/runtime/tasks/health.ts'
-import { OVERRUN_BYTES_MAX, TEXT_BYTES_MAX } from '../../../src/daemon/runtime/tasks/log-writer.ts'
+import { OVERRUN_BYTES_MAX, ROTATED_KEPT_MS, TEXT_BYTES_MAX } from '../../../src/daemon/runtime/tasks/log-writer.ts'
 import { MIRRORED_ENTRIES_MAX } from '../../../src/daemon/runtime/tasks/mount-sources.ts'
 import { BESIDE_OUTPUT_OCTETS_MAX, KILL_TIMEOUT_MS } from '../../../src/daemon/runtime/tasks/processes.ts'
 import { SETUP_MS_MAX } from '../../../src/cluster/services/limits.ts'
@@ -41,6 +42,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['`--env-file` and `env_file`', bytes(ENV_FILE_BYTES_MAX), ERROR],
   ['Labels', `${count(LABELS_MAX)}; ${count(SERVICE_LABELS_MAX)} on a service`, ERROR],
   ['Entries of `--host`, `--sysctl` and other repeatable task options', count(OPTION_ENTRIES_MAX), ERROR],
+  ['`--log-opt`', `\`max-size\` from ${count(LOG_FILE_BYTES_MIN)} to ${count(LOG_FILE_BYTES_MAX)} bytes, \`max-file\` up to `
+    + `${count(LOG_FILES_MAX)}; with one file, the rotated one stays for ${duration(ROTATED_KEPT_MS)}`, ERROR],
   ['Placement preferences of a service', count(PLACEMENT_PREFS_MAX), ERROR],
   ['Networks of a task', count(NETWORKS_PER_TASK_MAX), ERROR],
   ['Hostname; interface name', 'as in Linux: `HOST_NAME_MAX`; `IFNAMSIZ`', ERROR],

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
 import type { ServiceCreate, ServiceUpdate, TaskRun } from '../client.ts'
 import { refuseOption } from './docker-words.ts'
+import { convertLogFlags } from './log-flags.ts'
 import { collect } from './words.ts'
 
 type Requests = { run: TaskRun; create: ServiceCreate; update: ServiceUpdate }
@@ -56,7 +57,7 @@ export function addFlags<V extends Verb>(command: Command, verb: V, table: reado
       setBy.set(field, name)
     }
     checkHealth(request)
-    return request as Partial<Requests[V]>
+    return convertLogFlags(request, verb === 'update') as Partial<Requests[V]>
   }
 }
 

@@ -35,9 +35,10 @@ export const TASK_FLAGS: readonly Flag[] = [
   { flags: '--replicas <n>', field: 'replicas', only: SERVICE, help: 'number of tasks, or of completions of a job (default: 1)',
     parse: option => text => /^-?\d{1,9}$/.test(text) ? Number(text) : wholeNumber(option, 0, 1024)(text) },
   { flags: '--network <network[,ip=address]>', field: 'networks', only: RUN, list: each(networkOf),
-    help: 'attach to a network; the interfaces are eth0, eth2, …' },
+    help: "attach to a network; the interfaces are eth0, eth2, …; host shares the node's network instead" },
   { flags: '--network <network>', field: 'networks', only: SERVICE, list: each(attachmentOf),
-    help: 'attach to a network: NETWORK or name=NETWORK,alias=NAME; the interfaces are eth0, eth2, …',
+    help: 'attach to a network: NETWORK or name=NETWORK,alias=NAME; the interfaces are eth0, eth2, …; host shares '
+      + "the node's network instead",
     edit: { noun: 'a network', key: '<network>' } },
   { flags: '-p, --publish <port>', field: 'ports', only: SERVICE, list: each(portsOf), help: 'publish a port',
     edit: { noun: 'a published port', key: '<target[/udp]>', list: each(targetOf),
@@ -97,6 +98,13 @@ export const TASK_FLAGS: readonly Flag[] = [
     edit: { noun: 'a DNS search domain', key: '<domain>' } },
   { flags: '--container-label <key=value>', field: 'containerLabels', list: labelsOf, help: 'set a label on each task',
     edit: { noun: 'a task label', key: '<key>' } },
+
+  { flags: '--log-driver <driver>', field: 'logDriver',
+    help: 'json-file (default), or local for 5 log files of 20m; replaces earlier log options. Logs always stay on the '
+      + "task's node" },
+  { flags: '--log-opt <key=value>', field: 'logOptions', list: labelsOf,
+    help: "max-size=SIZE rotates the log at that size, such as 10m (default: the node's tasks.logMaxBytes); max-file=N "
+      + 'keeps N files (default: 1 with max-size, otherwise 2)' },
 
   { flags: '--secret <secret>', field: 'secrets', list: files, help: 'mount a secret as a file; managers only',
     edit: { noun: 'a secret', key: '<name>' } },

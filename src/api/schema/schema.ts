@@ -108,7 +108,7 @@ export const taskExec = z.strictObject({ user: user.optional().describe('Default
 
 const processOptions = taskOptions.pick({ init: true, stopSignal: true, capAdd: true, capDrop: true, groups: true })
 
-export const taskRun = taskTemplate.extend({
+export const taskRun = taskTemplate.omit({ hostNetwork: true }).extend({
   name: name.optional(),
   networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), interface: device }))
     .min(1, 'at least one network is required; specify --network').max(NETWORKS_PER_TASK_MAX),
@@ -151,6 +151,8 @@ export const taskRun = taskTemplate.extend({
     'mounts and --read-only require a command or an image')
   .refine(task => Object.keys(optionsOf(processOptions, task)).length === 0 || hasProcess(task),
     '--init, --stop-signal, --cap-add, --cap-drop and --group require a command or an image')
+  .refine(task => (task.logDriver ?? task.logOptions) === undefined || hasProcess(task),
+    '--log-driver and --log-opt require a command or an image')
 export type TaskRun = z.input<typeof taskRun>
 
 export const taskStop = z.strictObject({

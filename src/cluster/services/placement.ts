@@ -22,6 +22,11 @@ type Counts = Map<string, number>
 type Needs = Readonly<{ memoryOctets: number; nanoCpus: number; ports: readonly HostPort[]
   claims: PortClaims<HostPort> }>
 
+/** Tasks on the host network bind their ports themselves, so two of them cannot share a node. */
+const bindsHostPorts = ({ spec }: ServiceFact): boolean => spec.task.hostNetwork === true && spec.ports.length > 0
+const replicasPerNodeMax = (service: ServiceFact): number =>
+  bindsHostPorts(service) ? 1 : service.spec.task.maxReplicasPerNode ?? Infinity
+
 /** The load of each node. The tasks of a service must be uncounted before the service changes, and counted again. */
 export class Placement {
   readonly #nodes: ReadonlyMap<string, NodeFact>
@@ -142,7 +147,7 @@ export class Placement {
   othersFor(service: ServiceFact, node: string): readonly string[] {
     if (service.spec.mode === 'global') return []
     // A node could take over several slots at once, and exceed the limit.
-    if (service.spec.task.maxReplicasPerNode !== undefined) return [node]
+    if (replicasPerNodeMax(service) < Infinity) return [node]
     const { nodes } = this.#candidatesOf(service)
     return !this.#needs.has(service.id) ? nodes : nodes.filter(other =>
       other === node || this.#hasRoom(service.id, other) && this.#hasPorts(service.id, other))
@@ -160,7 +165,8 @@ export class Placement {
     if (node === null) {
       return { node, reason: noNode([
         ...isGlobal && here.length > 0 ? [] : reasons,
-        ...onNodes('max replicas per node limit reached', here.length - open.length),
+        ...onNodes(bindsHostPorts(service) ? 'host-mode port already in use' : 'max replicas per node limit reached',
+          here.length - open.length),
         ...onNodes('insufficient resources', open.length - roomy.length),
         ...onNodes('host-mode port already in use', roomy.length),
       ]) }
@@ -180,8 +186,8 @@ export class Placement {
       && new Spread(placementPrefs, [...this.#nodes.values()], node => this.#perService.get(id)?.get(node) ?? 0)
   }
 
-  #isFull({ id, spec: { task: { maxReplicasPerNode = Infinity } } }: ServiceFact, node: string): boolean {
-    return (this.#perService.get(id)?.get(node) ?? 0) >= maxReplicasPerNode
+  #isFull(service: ServiceFact, node: string): boolean {
+    return (this.#perService.get(service.id)?.get(node) ?? 0) >= replicasPerNodeMax(service)
   }
 
   #best(service: string, slot: string, nodes: readonly string[]): string | null {

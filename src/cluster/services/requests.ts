@@ -58,6 +58,7 @@ const { configs, env, health, hostname, image, mounts, rootfs, secrets, stopSign
 /** Here null means the default. */
 const template = taskTemplate.extend({
   ...serviceOptions.shape, stopSignal: stopSignal.nullable(),
+  logDriver: serviceOptions.shape.logDriver.nullable(),
   workdir: workdir.nullable(), user: user.nullable(), hostname: hostname.nullable(), rootfs: rootfs.nullable(),
   health: health.nullable().describe("null: the image's check, or none"),
 })

@@ -5,6 +5,7 @@ import { z } from 'zod'
 import { oneOf, text, whole } from '../../base/schemas.ts'
 import { parseSignal } from '../../base/signals.ts'
 import { DURATION_MS_MAX } from './limits.ts'
+import { logOptionsProblem } from './log-options.ts'
 
 /** Entries of each option that is a list or a mapping. */
 export const OPTION_ENTRIES_MAX = 256
@@ -58,6 +59,11 @@ const sysctls = mappingOf(text.regex(/^\P{Cc}+$/u, 'must be one line that is not
       : 'is not namespaced; use net.*, fs.mqueue.*, kernel.msg*, kernel.sem or kernel.shm*, or set it on the host') })
   })
 
+const logOptions = mappingOf(text).superRefine((all, context) => {
+  const message = logOptionsProblem(all)
+  if (message !== null) context.addIssue({ code: 'custom', message })
+})
+
 export const taskOptions = z.object({
   init: z.boolean().describe('Run an init process that forwards signals and reaps processes'),
   stopSignal: text.refine(name => parseSignal(name) !== null, 'must be a signal name or number, such as SIGINT or 2')
@@ -72,6 +78,11 @@ export const taskOptions = z.object({
   containerLabels: mappingOf(text).describe('Labels of each task'),
   dockerApi: oneOf(...DOCKER_API_LEVELS).describe('What a bind mount of /var/run/docker.sock provides: the Docker API '
     + 'of tapmesh with "read-only" (default) or "full" access, or the socket of the Docker engine on the "host"'),
+  hostNetwork: z.boolean().describe('Share the network namespace of the node; set by attaching the network "host"'),
+  logDriver: z.literal('local', 'must be "local"; omit it for json-file')
+    .describe('"local" changes the defaults of `logOptions` to 5 files of 20m'),
+  logOptions: logOptions.describe('"max-size", the size at which a log file is rotated, such as "10m"; and "max-file", '
+    + 'the number of files to keep'),
 }).partial()
 export type TaskOptions = z.output<typeof taskOptions>
 

@@ -62,8 +62,9 @@ export function localPortRange(): Readonly<{ first: number; last: number }> {
  * Ports at which others reach programs in the network namespace of this process: "80/tcp". A client's
  * socket for datagrams looks like a server's, but for its port, which the kernel has chosen.
  * @param served ports of servers for certain
+ * @param owners see reachable()
  */
-export function openPorts(pid: number, served: readonly string[] = []): Set<string> {
+export function openPorts(pid: number, served: readonly string[] = [], owners?: readonly number[]): Set<string> {
   const held = [...tcpPorts(pid), ...portsByProc(pid, 'udp')]
   let range: ReturnType<typeof localPortRange> | undefined
   const isServer = ({ port, protocol }: HeldPort): boolean => {
@@ -71,7 +72,14 @@ export function openPorts(pid: number, served: readonly string[] = []): Set<stri
     range ??= localPortRange()
     return port < range.first || port > range.last
   }
-  return new Set(held.filter(one => !one.isLocal && isServer(one)).map(({ port, protocol }) => `${port}/${protocol}`))
+  return new Set(reachable(held, owners).filter(isServer).map(({ port, protocol }) => `${port}/${protocol}`))
+}
+
+/** @param owners in a shared namespace: only the sockets of these processes count, and loopback has clients too */
+function reachable(held: readonly HeldPort[], owners: readonly number[] | undefined): HeldPort[] {
+  if (owners === undefined) return held.filter(({ isLocal }) => !isLocal)
+  const own = new Set(held.length === 0 ? [] : owners.flatMap(socketsOf))
+  return held.filter(({ inode }) => own.has(inode))
 }
 
 /**
@@ -84,14 +92,20 @@ export function socketCount(pid: number): number {
 }
 
 /** Sockets by which others reach a TCP port in the network namespace of this process, by inode. */
-export function listeners(pid: number, port: number): Set<string> {
-  return new Set(tcpPorts(pid).filter(one => one.port === port && !one.isLocal).map(({ inode }) => inode))
+export function listeners(pid: number, port: number, owners?: readonly number[]): Set<string> {
+  return new Set(reachable(tcpPorts(pid).filter(one => one.port === port), owners).map(({ inode }) => inode))
 }
 
 /** Whether the process has one of these sockets open. */
 export function hasSocket(pid: number, inodes: ReadonlySet<string>): boolean {
-  return listOrEmpty(`/proc/${pid}/fd`).some(fd =>
-    inodes.has(/^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1] ?? ''))
+  return listOrEmpty(`/proc/${pid}/fd`).some(fd => inodes.has(socketAt(pid, fd)))
+}
+
+const socketsOf = (pid: number): string[] => listOrEmpty(`/proc/${pid}/fd`).map(fd => socketAt(pid, fd))
+
+/** Its inode; empty if the descriptor is not a socket. */
+function socketAt(pid: number, fd: string): string {
+  return /^socket:\[(\d+)\]$/.exec(linkOf(`/proc/${pid}/fd/${fd}`))?.[1] ?? ''
 }
 
 /** @param table the text of /proc/net/tcp, tcp6, udp or udp6 */

@@ -1,5 +1,6 @@
 // A service as `docker service inspect --pretty` shows it.
 import { octetsText, printableLine } from '../../../base/text.ts'
+import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import type {
   ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
 } from '../../client.ts'
@@ -29,13 +30,20 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
     ...(spec.mounts ?? []).flatMap(mountLines),
     ...fileLines('Config', spec.configs),
     ...fileLines('Secret', spec.secrets),
+    ...logLines(task),
     'Resources:',
     ...resourceLines(spec.resources),
-    ...networks.length === 0 ? []
+    ...task.hostNetwork === true ? [`Networks: ${HOST_NETWORK} `] : networks.length === 0 ? []
       : [`Networks: ${networks.map(one => `${one.name} (${one.id})`).join(', ')} `],
     `Endpoint Mode:\t${spec.endpointMode}`,
     ...spec.ports.length === 0 ? [] : ['Ports:', ...spec.ports.flatMap(portLines)],
   ].join('\n')
+}
+
+function logLines({ logDriver, logOptions }: ServiceSpec['task']): string[] {
+  if ((logDriver ?? logOptions) === undefined) return []
+  return ['Log Driver:', ` Name:\t\t${logDriver ?? 'json-file'}`, ...logOptions === undefined ? [] : [' LogOpts:'],
+    ...Object.entries(logOptions ?? {}).map(([key, value]) => `  ${key}:\t${value}`)]
 }
 
 function fileLines(kind: 'Secret' | 'Config', files: readonly ContentFile[] = []): string[] {

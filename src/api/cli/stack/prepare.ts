@@ -1,13 +1,14 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, PortClaims, portLabel } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
+import { withHostNetwork } from './host-network.ts'
 
-/** Docker's predefined networks. */
+/** Docker's predefined networks that tapmesh does not have. */
 const PREDEFINED: Readonly<Record<string, string>> = {
-  host: 'publish its ports with "mode: host" instead',
   bridge: 'remove it: tasks reach external networks through their egress interface',
   none: 'use a network with "internal: true" instead',
 }
@@ -26,13 +27,15 @@ export type Changes = Readonly<{
 }>
 
 /** @throws TapmeshError with file and line */
-export async function prepare(client: Client, stack: string, plan: StackPlan, prune: boolean): Promise<Changes> {
+export async function prepare(client: Client, stack: string, written: StackPlan, prune: boolean): Promise<Changes> {
   const [all, networks, secret, config] =
     await Promise.all([client.services(), client.networks(), client.secrets(), client.configs()])
+  const { plan, warnings: hostWarnings } = withHostNetwork(written, networks)
   const before = new Map(all.map(service => [service.name, service]))
   checkNames(stack, plan, before)
   checkExternal(plan, { network: networks, secret, config })
   const warnings = plan.networks.flatMap(one => differencesOf(one, networks.find(({ name }) => name === one.body.name)))
+  warnings.push(...hostWarnings)
   for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
     warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
   }
@@ -76,7 +79,7 @@ function checkNames(stack: string, plan: StackPlan, before: Changes['before']): 
 }
 
 const isPredefined = ({ kind, name }: StackPlan['external'][number]): boolean =>
-  kind === 'network' && Object.hasOwn(PREDEFINED, name)
+  kind === 'network' && (name === HOST_NETWORK || Object.hasOwn(PREDEFINED, name))
 
 function checkExternal({ external }: StackPlan, existing: Contents & { network: readonly NetworkView[] }): void {
   const missing = external.filter(({ kind, name }) => !existing[kind].some(one => one.name === name))

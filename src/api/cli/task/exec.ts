@@ -60,6 +60,9 @@ export function define(command: Command): void {
       if (task.state === 'created' && task.command.length > 0) {
         throw new ConflictError(`task "${task.name}" is still starting; try again when it is running`, { name })
       }
+      if (task.pid === null && task.hostNetwork === true) {
+        throw new ConflictError(`task "${task.name}" is not running`, { name })
+      }
       if (task.pid === null && !existsSync(netnsPathOf(task))) {
         throw new ConflictError(`task "${task.name}" has exited and its network namespace no longer exists`, { name })
       }

@@ -1,5 +1,6 @@
 // tapmesh ps: the tasks of this host.
 import type { Command } from 'commander'
+import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import type { TaskView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import {
@@ -32,9 +33,8 @@ const LISTING: Listing<TaskView> = {
     Mounts: { heading: 'MOUNTS', of: task => mountsIn(task).map(({ name, source }) => name ?? source).join(',') },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
     State: { heading: 'STATE', of: ({ state }) => state },
-    Netns: { heading: 'NETNS', of: ({ netns }) => netns },
-    Networks: { heading: 'NETWORKS',
-      of: ({ endpoints }) => endpoints.map(({ network }) => network).join(',') },
+    Netns: { heading: 'NETNS', of: ({ hostNetwork, netns }) => hostNetwork === true ? HOST_NETWORK : netns },
+    Networks: { heading: 'NETWORKS', of: task => networksOf(task).join(',') },
     Addresses: { heading: 'ADDRESSES', of: ({ endpoints }) =>
       endpoints.map(({ address, prefix }) => `${address}/${prefix}`).join(', ') },
   },
@@ -47,8 +47,7 @@ const LISTING: Listing<TaskView> = {
     id: beginning(({ id }) => id),
     label: labelled(({ labels }) => labels),
     name: part(({ name }) => name),
-    network: { passes: ({ endpoints }, value) =>
-      endpoints.some(({ network }) => network === value) },
+    network: { passes: (task, value) => networksOf(task).includes(value) },
     volume: { passes: (task, value) =>
       mountsIn(task).some(({ name, target }) => name === value || target === value) },
     status: exactly(({ state }) => state, ['created', 'running', 'stopping', 'exited', 'failed']),
@@ -86,6 +85,10 @@ function isAll({ all, filter = [] }: Options): boolean {
 /** A daemon from before an upgrade does not tell of any. Memory has no name. */
 function mountsIn({ mounts = [] }: Partial<TaskView>): TaskView['mounts'] {
   return mounts.filter(({ type }) => type !== 'tmpfs')
+}
+
+function networksOf({ endpoints, hostNetwork }: TaskView): string[] {
+  return hostNetwork === true ? [HOST_NETWORK] : endpoints.map(({ network }) => network)
 }
 
 /** Whether `ps` shows it without -a. */

@@ -1,6 +1,7 @@
 // A service in Docker's names and nesting, with tapmesh's own fields: the JSON of `tapmesh service inspect`.
 // ../service-view.ts derives the responses of the Docker Engine API from it.
 import { present } from '../../../base/present.ts'
+import { HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
 import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
 import { isJobMode } from '../../../cluster/services/modes.ts'
@@ -51,7 +52,10 @@ export function specInspection(spec: ServiceSpec) {
       Placement: present({ Constraints: task.constraints, MaxReplicas: task.maxReplicasPerNode,
         Preferences: task.placementPrefs
           ?.map(one => ({ Spread: { SpreadDescriptor: one.slice('spread='.length) } })) }),
-      Networks: task.networks.map(({ id, aliases }) => ({ Target: id, Aliases: aliases })),
+      Networks: [...task.hostNetwork === true ? [{ id: HOST_NETWORK_ID, aliases: [] }] : [], ...task.networks]
+        .map(({ id, aliases }) => ({ Target: id, Aliases: aliases })),
+      ...(task.logDriver ?? task.logOptions)
+        && { LogDriver: present({ Name: task.logDriver ?? 'json-file', Options: task.logOptions }) },
       ForceUpdate: task.force,
       Runtime: task.runtime,
     },
@@ -85,9 +89,12 @@ function containerInspection(spec: ServiceSpec) {
   })
 }
 
+/** The others belong to the task template. */
+const containerOptions = taskOptions.omit({ hostNetwork: true, logDriver: true, logOptions: true })
+
 /** Docker's name of most options is the capitalized name of the field. */
 export function optionsInspection(task: ServiceSpec['task']): Record<string, unknown> {
-  const { capAdd, capDrop, containerLabels, dns, dnsSearch, hosts, ...others } = optionsOf(taskOptions, task)
+  const { capAdd, capDrop, containerLabels, dns, dnsSearch, hosts, ...others } = optionsOf(containerOptions, task)
   return present({
     ...Object.fromEntries(Object.entries(others)
       .map(([name, value]) => [name[0]!.toUpperCase() + name.slice(1), value])),

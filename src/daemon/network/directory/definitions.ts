@@ -88,7 +88,9 @@ export class ServiceDefinitions {
     const served = new PortClaims(rivals.flatMap(({ spec }) => spec.ports).filter(port => !lost.has(port)))
     return services.map(before => {
       const { id, isRemoved, spec } = before
-      const ports = spec.ports.filter(port => isRemoved ? served.overlapping(port).length === 0 : !lost.has(port))
+      // On the host network the program itself listens on the node, so nothing may be forwarded or reserved.
+      const ports = spec.task.hostNetwork === true ? []
+        : spec.ports.filter(port => isRemoved ? served.overlapping(port).length === 0 : !lost.has(port))
       this.#definitions.set(id, { ...before, ports })
       return { id, before, after: this.#definitions.get(id) }
     })

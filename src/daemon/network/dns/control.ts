@@ -1,6 +1,6 @@
 // Names as people see them: why a name is answered as it is, and which names there are.
 import dnsPacket, { type Answer } from 'dns-packet'
-import { UsageError } from '../../../base/errors.ts'
+import { ConflictError, UsageError } from '../../../base/errors.ts'
 import { isAddress } from '../../../base/ip.ts'
 import {
   MESSAGE_OCTETS_MAX, type Query, rcodeText, readQuery,
@@ -13,9 +13,17 @@ import type { DnsControl, DnsNameView, DnsWhySpec, DnsWhyView } from './views.ts
 /** No answer is cut: people see all of it. */
 const WAY = { isTcp: false, limitOctets: MESSAGE_OCTETS_MAX }
 
-export function makeDnsControl(dns: DnsServers, tasks: { find(which: string): NamedTask }): DnsControl {
+type Tasks = { find(which: string): NamedTask & { hostNetwork?: boolean | undefined } }
+
+export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
+  const served = (which: string): NamedTask => {
+    const task = tasks.find(which)
+    if (task.hostNetwork !== true) return task
+    throw new ConflictError(`task "${which}" is on the host network, so tapmesh does not answer its queries; see its `
+      + `name servers with \`tapmesh exec ${which} cat /etc/resolv.conf\``, { task: which })
+  }
   const networksOf = (which: string | undefined): readonly NetworkNames[] => which === undefined
-    ? dns.directory.networks() : dns.directory.askerOf(tasks.find(which)).networks
+    ? dns.directory.networks() : dns.directory.askerOf(served(which)).networks
   return {
     why: async spec => {
       const networks = networksOf(spec.task)

@@ -79,7 +79,7 @@ for (const name of ['host', 'bridge', 'none']) {
   test(`the name "${name}" is reserved, but a network that has it keeps working`, async t => {
     const { arrive, networks } = bench()
     await t.throwsAsync(networks.create({ ...SPEC, name }), { instanceOf: ConflictError,
-      message: new RegExp(`^the network name "${name}" is reserved: tapmesh has no .*; choose another name$`) })
+      message: new RegExp(`^the network name "${name}" is reserved: .*; choose another name$`) })
     arrive(name)
     t.like(networks.view(networks.find(name)), { name, subnet: ROW.subnet })
     await t.throwsAsync(networks.create({ ...SPEC, name }), { message: `network with name "${name}" already exists` })

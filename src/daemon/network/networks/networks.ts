@@ -1,10 +1,11 @@
 // Networks of this node: their subnet, VNI and MTU, and the addresses given in them.
 import type { Clock } from '../../../base/clock.ts'
-import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
+import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { chooseFromPool } from '../../../cluster/networks/subnet-pool.ts'
 import {
@@ -56,7 +57,12 @@ export class Networks {
   }
 
   find(which: string): NetworkRecord {
-    return this.#parts.state.networks.find(which)
+    const { networks } = this.#parts.state
+    if (!isHostNetwork(which, networks.named(HOST_NETWORK) === undefined ? [] : [{ name: HOST_NETWORK }])) {
+      return networks.find(which)
+    }
+    throw new NotFoundError('overlay network "host" not found: the host network is predefined, and can only be chosen '
+      + 'with --network host when a task or service is created', { which })
   }
 
   async create(spec: NetworkSpec): Promise<NetworkView> {
@@ -260,7 +266,7 @@ export class Networks {
 
 /** Docker's predefined networks. An overlay with such a name would not do what a Docker user expects of it. */
 const RESERVED_NAMES: ReadonlyMap<string, string> = new Map([
-  ['host', 'tapmesh has no host network (publish ports with mode=host instead)'],
+  ['host', '--network host uses the network namespace of the node'],
   ['bridge', 'tapmesh has no default bridge (a task without --network has egress anyway)'],
   ['none', 'tapmesh has no "none" network (an --internal network has no egress)'],
 ])

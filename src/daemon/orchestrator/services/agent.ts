@@ -7,6 +7,7 @@ import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../
 import { makeObjectId } from '../../../base/ids.ts'
 import { printableLine } from '../../../base/text.ts'
 import { Throttle } from '../../../base/throttle.ts'
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
 import { UNHEALTHY } from '../../../cluster/services/claims.ts'
 import { givenHealth } from '../../../cluster/services/given-health.ts'
@@ -21,6 +22,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import { checkTask } from '../../runtime/tasks/plan.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
 import type { TaskSpec, TaskView } from '../../runtime/tasks/views.ts'
+import { networkIdOf } from '../../store/records/shapes.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { type Awaited, awaitedOf, lackText, listeningPorts, type OpenPorts, untilReady } from './readiness.ts'
 
@@ -379,7 +381,9 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSp
   return {
     ...template, ...filled,
     name: fullName,
-    networks: networks.map(({ network, address }) => ({ network, address })),
+    // An older manager attaches every service with ports to the ingress network when it updates it.
+    networks: networks.filter(({ network }) => template.hostNetwork !== true || network !== networkIdOf(INGRESS_NETWORK))
+      .map(({ network, address }) => ({ network, address })),
     labels: {
       [`${LABEL}.node.id`]: node.id,
       [`${LABEL}.service.id`]: service.id,

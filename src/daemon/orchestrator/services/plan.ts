@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { present } from '../../../base/present.ts'
+import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
@@ -34,6 +35,7 @@ import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/requests.ts'
 import { checkJob, plannedJob, restartOf } from './job-plan.ts'
+import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
 import { checkLength } from './size.ts'
 
 /** Of a task: the kernel's devices are eth0 to eth7. */
@@ -74,6 +76,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
     throw new ConflictError(`service "${name}" cannot change mode from ${shownMode(before)} to ${mode}; `
       + 'remove it first', { name })
   }
+  const { hasHost, others: networks } = splitHostNetwork(task.networks, facts.networks)
   return checked({
     name, labels, endpointMode, ports, update, rollback, scheduler, weights,
     mode: isGlobalMode(mode) ? 'global' : 'replicated',
@@ -85,7 +88,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
       resources: changeResources(undefined, task.resources ?? {}),
       secrets: plannedFiles('secret', task.secrets ?? [], facts.contents),
       configs: plannedFiles('config', task.configs ?? [], facts.contents),
-      networks: task.networks.map(one => attachmentOf(one, facts)),
+      networks: networks.map(one => attachmentOf(one, facts)), hostNetwork: hasHost || task.hostNetwork,
       force: Math.max(task.force ?? 0, before?.task.force ?? 0),
       ...plannedJob(mode, maxConcurrent, before),
     },
@@ -107,7 +110,7 @@ export function changeService(before: ServiceSpec, change: WithImage<ServiceChan
     update: { ...before.update, ...change.update },
     rollback: { ...before.rollback, ...change.rollback },
     weights: { ...before.weights, ...change.weights },
-    task: changedTemplate(before, change, facts),
+    task: changedTemplate(before, { ...change, ...hostNetworkEdits(before, change, facts.networks) }, facts),
   }, before, facts)
 }
 
@@ -250,7 +253,10 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   checkJob(draft, facts.nodes ?? [])
   checkFiles(task)
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
-  const networks = withIngress(task, draft.ports)
+  const isOnHost = task.hostNetwork === true
+  const ports = isOnHost ? hostNetworkPorts(draft.ports) : draft.ports
+  const networks = withIngress(task, isOnHost ? [] : ports)
+  if (isOnHost) checkHostNetwork({ ...task, networks })
   checkNetworks(name, networks)
   if (endpointMode === 'dnsrr' && draft.ports.some(port => port.mode === 'ingress')) {
     throw new ConflictError('a port published in ingress mode requires a VIP and cannot be used with '
@@ -268,7 +274,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     restart: restartOf(task) }, draft.labels, before, needs)
   return specOf({ ...draft, task: withIdentity(template, before?.task, needs),
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
-    ports: planPorts(serviceIdOf(name), name, draft.ports, facts) })
+    ports: planPorts(serviceIdOf(name), name, ports, facts) })
 }
 
 /** As it is written: a ratio that says nothing is absent, as it is in rows of older releases. */

@@ -25,6 +25,7 @@ import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { olderNodeWarnings } from './job-plan.ts'
+import { hostNetworkWarnings } from './host-network.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
 import { makeServiceName } from './names.ts'
@@ -110,7 +111,7 @@ export class Services {
     const pinned = await this.#pin(said.image, known)
     const { image, note } = imageOf(pinned, input.image === undefined ? said.image : undefined)
     note.push(...await this.#unusedHealth(planned, image))
-    if (planned.ports.length > 0) await this.#parts.makeIngress()
+    if (usesIngress(planned)) await this.#parts.makeIngress()
     // No await from here on: the plan must still hold when it is written.
     const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
@@ -167,7 +168,7 @@ export class Services {
     const pinned = await this.#pin(name, known)
     const { image, note } = imageOf(pinned, undefined, base.spec)
     note.push(...await this.#unusedHealth(first, image))
-    if (addedPorts(first, base.spec).length > 0) await this.#parts.makeIngress()
+    if (usesIngress(first)) await this.#parts.makeIngress()
     // No await from here on.
     const link = this.#needed()
     const service = namedServices(link.records).find(({ id }) => id === base.id)
@@ -374,6 +375,8 @@ function provisional(name: string | undefined): ServiceImage | undefined {
   return name === undefined ? undefined : { name: withTag(name), reference: name }
 }
 
+const usesIngress = ({ ports, task }: ServiceSpec): boolean => ports.length > 0 && task.hostNetwork !== true
+
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
   const known = new Set(before?.ports.map(portLabel))
   return ports.filter(port => !known.has(portLabel(port)))
@@ -381,7 +384,7 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
-    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records))]
+    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec)]
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {

@@ -118,6 +118,10 @@ export class Attachments {
       throw new ConflictError(
         `the container of task "${task.name}" has not started yet; try again`, { task: task.name })
     }
+    if (task.hostNetwork === true) {
+      throw new ConflictError(`task "${task.name}" is on the host network, which cannot be combined with other `
+        + 'networks; to reach one from this node, run `tapmesh network expose NETWORK`', { task: task.name })
+    }
     if (task.routed === true) {
       throw new ConflictError(`task "${task.name}" is in routed mode, which supports exactly one tapmesh interface; `
         + 'to change its networks, recreate the container without routed mode', { task: task.name })

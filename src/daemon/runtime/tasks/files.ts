@@ -11,6 +11,7 @@ import { prepareLayer } from '../images/layers.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { prepareCgroupView, type TaskGroup } from './cgroup-view.ts'
 import { writeGenerated } from './generated-files.ts'
+import { hostHosts, hostResolvConf } from './host-network.ts'
 import { inOrder, mountAbove, type OwnMount, ownMount, ownMounts } from './own-mounts.ts'
 import { type Covering, HOST_ROOT, inRoot, withoutLinks } from './rootfs.ts'
 import { hostnameOf } from './view.ts'
@@ -40,9 +41,12 @@ export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
   const directory = taskDirectory(parts, task)
   makeDirectory(directory, 0o700)
   const hostname = hostnameOf(task)
+  const resolvConf = readOrEmpty(HOST_RESOLV_CONF)
   writeGenerated(directory, {
-    'resolv.conf': renderResolvConf(readOrEmpty(HOST_RESOLV_CONF), task.dnsSearch),
-    'hosts': renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), task.hosts),
+    'resolv.conf': task.hostNetwork === true ? hostResolvConf(resolvConf, task)
+      : renderResolvConf(resolvConf, task.dnsSearch),
+    'hosts': task.hostNetwork === true ? hostHosts(task.hosts)
+      : renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), task.hosts),
     'hostname': `${hostname}\n`,
     ...task.runtime === 'crun' ? {} : plainFiles(parts, task, directory),
   })
@@ -51,8 +55,10 @@ export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
 function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<string, string> {
   makeDirectory(`${directory}/${NO_NAME_CACHE}`, 0o755)
   const mounts = ownMounts(parts, task, directory)
+  const nsswitch = readOrEmpty(HOST_NSSWITCH)
+  const resolvesAsHost = task.hostNetwork === true && !task.dns?.length && !task.dnsSearch?.length
   return {
-    'nsswitch.conf': renderNsswitch(readOrEmpty(HOST_NSSWITCH)),
+    'nsswitch.conf': resolvesAsHost ? nsswitch : renderNsswitch(nsswitch),
     'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts)),
   }
 }

@@ -5,6 +5,7 @@ import { constants, openSync, readSync, statSync, writeSync } from 'node:fs'
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
+import type { LogLimits } from '../../../cluster/services/log-options.ts'
 import { isProcess, signalProcess } from '../../../kernel/process/processes.ts'
 import type { OutputName } from './views.ts'
 import type { CopierProcess, CopierRequest, PipeAddress } from './log-copier.ts'
@@ -28,9 +29,9 @@ class Copy {
   readonly #writer: LogWriter
   readonly #sockets = new Map<Pipe, Socket>()
 
-  constructor(path: string, pipes: readonly Pipe[]) {
+  constructor(path: string, pipes: readonly Pipe[], limits: LogLimits = {}) {
     this.#path = path
-    this.#writer = new LogWriter(path, () => bytesMax)
+    this.#writer = new LogWriter(path, () => limits.bytesMax ?? bytesMax, limits.filesMax)
     for (const pipe of pipes) this.#sockets.set(pipe, this.#read(pipe))
   }
 
@@ -102,9 +103,9 @@ async function serve({ bytesMax: limit, end = [], open = [], predecessors = [] }
   bytesMax = limit
   // Opened first, because a pipe that nobody holds loses its content. Read last, because a log has one writer.
   const opened = open.filter(({ path }) => !copies.has(path))
-    .map(({ path, pipes }) => ({ path, pipes: pipes.flatMap(openPipe) }))
+    .map(({ limits, path, pipes }) => ({ limits, path, pipes: pipes.flatMap(openPipe) }))
   await Promise.all(predecessors.map(retire))
-  for (const { path, pipes } of opened) if (pipes.length > 0) copies.set(path, new Copy(path, pipes))
+  for (const { limits, path, pipes } of opened) if (pipes.length > 0) copies.set(path, new Copy(path, pipes, limits))
   for (const { id, path } of end) {
     copies.get(path)?.end()
     tell(id)

@@ -10,6 +10,7 @@ import type { Cancel } from '../../../base/clock.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
+import type { LogLimits } from '../../../cluster/services/log-options.ts'
 import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
 import { makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
 import { isProcess, processStart } from '../../../kernel/process/processes.ts'
@@ -35,10 +36,10 @@ export type CopierProcess = Readonly<{ pid: number; start: string }>
 export type PipeAddress = Readonly<{ stream: OutputName; inode: number; paths: readonly string[] }>
 /** Each `path` is that of a log. */
 export type CopierRequest = Readonly<{
-  /** The size at which a file of a log is rotated. */
+  /** The size at which a file of a log is rotated, unless the log has its own limit. */
   bytesMax: number
   /** Logs that are being copied already are skipped. */
-  open?: readonly Readonly<{ path: string; pipes: readonly PipeAddress[] }>[]
+  open?: readonly Readonly<{ path: string; pipes: readonly PipeAddress[]; limits?: LogLimits }>[]
   /** Copiers that must exit before this one writes. */
   predecessors?: readonly CopierProcess[]
   /** Each is answered with its id when the log is complete. */
@@ -51,11 +52,11 @@ export type CopierParts = Needs<'log' | 'clock'> & Readonly<{
   cgroup: string | null
   bytesMax: () => number
   /** The running tasks of an earlier daemon: the path of each log, and the pid of the shim. */
-  earlier: () => readonly Readonly<{ path: string; shim: number }>[]
+  earlier: () => readonly Readonly<{ path: string; shim: number; limits?: LogLimits }>[]
 }>
 
 /** `fds`: our ends to read from. They keep the output until a copier has opened the pipes. */
-type Source = { fds: number[]; shim: number | null }
+type Source = { fds: number[]; shim: number | null; limits: LogLimits }
 type Running = Readonly<{ requests: Socket; ended: Promise<unknown> }>
 
 export class LogCopier {
@@ -76,13 +77,13 @@ export class LogCopier {
   /** Takes over from the copier of an earlier daemon, once. Settles when that has written everything it read. */
   takeOver(): Promise<void> {
     if (this.#takenOver !== null) return this.#takenOver
-    for (const { path, shim } of this.#parts.earlier()) {
+    for (const { limits = {}, path, shim } of this.#parts.earlier()) {
       const fds: number[] = []
       try {
         for (const { shimFd } of STREAMS) {
           fds.push(openSync(`/proc/${shim}/fd/${shimFd}`, constants.O_RDONLY | constants.O_NONBLOCK))
         }
-        this.#sources.set(path, { fds, shim })
+        this.#sources.set(path, { fds, shim, limits })
       } catch (error) {
         fds.forEach(closeDescriptor)
         if (processStart(shim) !== null) this.#parts.log.error({ path, err: error }, 'failed to open task pipes')
@@ -93,9 +94,9 @@ export class LogCopier {
   }
 
   /** Starts copying from new pipes to the log at `path`. The caller closes the ends that it gets. */
-  open(path: string): LogPipes {
+  open(path: string, limits: LogLimits = {}): LogPipes {
     void this.takeOver()
-    const source: Source = { fds: [], shim: null }
+    const source: Source = { fds: [], shim: null, limits }
     const targets: number[] = []
     this.#sources.set(path, source)
     try {
@@ -250,7 +251,7 @@ export class LogCopier {
   }
 }
 
-function addressOf(path: string, { fds, shim }: Source): { path: string; pipes: PipeAddress[] } {
-  return { path, pipes: STREAMS.map(({ shimFd, stream }, n) => ({ stream, inode: fstatSync(fds[n]!).ino,
+function addressOf(path: string, { fds, limits, shim }: Source): NonNullable<CopierRequest['open']>[number] {
+  return { path, limits, pipes: STREAMS.map(({ shimFd, stream }, n) => ({ stream, inode: fstatSync(fds[n]!).ino,
     paths: [`/proc/${process.pid}/fd/${fds[n]}`, ...shim === null ? [] : [`/proc/${shim}/fd/${shimFd}`]] })) }
 }

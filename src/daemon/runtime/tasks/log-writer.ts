@@ -13,9 +13,16 @@ import { HEADER_BYTES, NEWLINE, parseRecords, RECORD_BYTES_MAX } from './log-rec
 export const OVERRUN_BYTES_MAX = 131_072
 export const TEXT_BYTES_MAX = RECORD_BYTES_MAX - HEADER_BYTES - 1
 
+/** The current file and one rotated one. */
+const FILES_DEFAULT = 2
+/** With a limit of one file, the rotated one stays this long, so that followers can read its end. */
+export const ROTATED_KEPT_MS = 5000
+
 export class LogWriter {
   readonly #path: string
   readonly #bytesMax: () => number
+  readonly #filesMax: number
+  #expiry: NodeJS.Timeout | undefined
   /** The position of each file's first byte, oldest first. */
   #starts: number[] = []
   /** Of the last file. */
@@ -26,7 +33,8 @@ export class LogWriter {
   #lostReason = ''
 
   /** @param bytesMax the size at which a file is rotated */
-  constructor(path: string, bytesMax: () => number) {
+  constructor(path: string, bytesMax: () => number, filesMax = FILES_DEFAULT) {
+    this.#filesMax = filesMax
     this.#path = path
     this.#bytesMax = bytesMax
   }
@@ -53,9 +61,9 @@ export class LogWriter {
     this.#append(records)
   }
 
-  /** Removes all files but the last two. @returns false: a reader still needs one, so the task should wait */
-  prune(): boolean {
-    while (this.#starts.length > 2) {
+  /** Removes the oldest files. @returns false: a reader still needs one, so the task should wait */
+  prune(kept = Math.max(this.#filesMax, FILES_DEFAULT)): boolean {
+    while (this.#starts.length > kept) {
       if (this.#isHeld(this.#starts[1]!)) return false
       this.#removeOldest()
     }
@@ -64,7 +72,8 @@ export class LogWriter {
 
   close(): void {
     this.#reportLoss()
-    this.prune()
+    clearTimeout(this.#expiry)
+    this.prune(this.#filesMax)
     this.#closeFile()
   }
 
@@ -89,6 +98,12 @@ export class LogWriter {
       this.#closeFile()
     }
     this.prune()
+    if (this.#starts.length > this.#filesMax && this.#filesMax < FILES_DEFAULT) this.#expireLater()
+  }
+
+  #expireLater(): void {
+    clearTimeout(this.#expiry)
+    this.#expiry = setTimeout(() => this.prune(this.#filesMax) || this.#expireLater(), ROTATED_KEPT_MS).unref()
   }
 
   #closeFile(): void {

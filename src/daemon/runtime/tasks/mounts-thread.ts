@@ -7,10 +7,15 @@ import { coverIn, type Cover, fileIdentity, leaveSharedFolder } from '../../../k
 import { namespaceOf } from '../../../kernel/process/processes.ts'
 import type { MountedTask, MountsHealed } from './mounts.ts'
 import { HOST_ROOT, inRoot } from './rootfs.ts'
+import { makeTaskFinder } from './task-finder.ts'
 
 const home = leaveSharedFolder()
 const ours = namespaceOf(process.pid, 'mnt')
-const tasks = new Map((workerData as MountedTask[]).map(task => [`net:[${task.netnsInode}]`, task]))
+const { onHost = [], apart = [] } = Object.groupBy(workerData as MountedTask[], ({ netnsInode }) =>
+  netnsInode === null ? 'onHost' : 'apart')
+const byNetns = new Map(apart.map(task => [`net:[${task.netnsInode}]`, task]))
+const byId = new Map(onHost.map(task => [task.id, task]))
+const taskIdOf = makeTaskFinder()
 const healed: MountsHealed = { tasks: [], faults: [] }
 const visited = new Set([ours])
 
@@ -18,7 +23,7 @@ const visited = new Set([ours])
 // in, have mount namespaces of their own, with copies of the mounts.
 for (const name of readdirSync('/proc')) {
   const pid = Number(name)
-  const task = Number.isInteger(pid) ? tasks.get(namespaceOf(pid, 'net') ?? '') : undefined
+  const task = Number.isInteger(pid) ? taskOf(pid) : undefined
   const namespace = task === undefined ? null : namespaceOf(pid, 'mnt')
   if (task === undefined || namespace === null || visited.has(namespace)) continue
   try {
@@ -31,6 +36,10 @@ for (const name of readdirSync('/proc')) {
   }
 }
 parentPort!.postMessage(healed)
+
+function taskOf(pid: number): MountedTask | undefined {
+  return byNetns.get(namespaceOf(pid, 'net') ?? '') ?? (byId.size === 0 ? undefined : byId.get(taskIdOf(pid) ?? ''))
+}
 
 /** What is seen in place of the task's file is the very file of its file system. */
 function coversOf({ files, root }: MountedTask): Cover[] {

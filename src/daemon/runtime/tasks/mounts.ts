@@ -23,7 +23,9 @@ export type MountedTask = Readonly<{
   name: string
   /** Of its first process, if it has one. */
   pid: number | null
-  netnsInode: number
+  id: string
+  /** null: it is on the host network. */
+  netnsInode: number | null
   /** Its file system, as a path of the host. */
   root: string
   /** `source` of the host is to be seen as `target` by the task. */
@@ -146,10 +148,11 @@ export class TaskMounts {
 const rootOf = ({ rootfs }: Pick<TaskRecord, 'rootfs'>): string => rootfs ?? HOST_ROOT
 
 function mountedTask(parts: Parts, task: TaskRecord): MountedTask[] {
-  const inode = netnsInode(`${NETNS_DIRECTORY}/${netnsOf(task)}`)
-  if (inode === null) return []
+  const isOnHost = task.hostNetwork === true
+  const inode = isOnHost ? null : netnsInode(`${NETNS_DIRECTORY}/${netnsOf(task)}`)
+  if (inode === null && !isOnHost) return []
   const root = rootOf(task)
-  return [{ name: task.name, pid: task.pid, netnsInode: inode, root,
+  return [{ id: task.id, name: task.name, pid: task.pid, netnsInode: inode, root,
     files: mountedFiles(root, taskDirectory(parts, task)) }]
 }
 

@@ -46,6 +46,7 @@ export async function ensureNetns(parts: Parts, task: TaskRecord): Promise<boole
  */
 export function restoreNetns(parts: Parts, task: TaskRecord): boolean {
   const { pid, pidStart } = task
+  if (task.hostNetwork === true) return false
   if (pid !== null && pidStart !== null && isProcess(pid, pidStart)) {
     return nameAgain(parts, task, `/proc/${pid}/ns/net`)
   }
@@ -150,7 +151,7 @@ function checkNotHost(path: string, inode: number): void {
   const hosts = HOST_NETNS.map(inodeAt)
   if (hosts.every(host => host !== null && host !== inode)) return
   throw new ConflictError(hosts.includes(inode)
-    ? `${path} is the host network namespace, which a task cannot use`
+    ? `${path} is the host network namespace, which cannot join overlay networks; use --network host instead`
     : `cannot determine whether ${path} is the host network namespace; the daemon needs CAP_SYS_PTRACE`,
   { path })
 }

@@ -1,6 +1,7 @@
 // Refuses task options that this node, or this kind of task, cannot apply.
 import { UsageError } from '../../../base/errors.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/docker-socket.ts'
+import { checkHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { checkCapabilities } from './capabilities.ts'
 import { checkDockerSocket } from './docker-socket.ts'
 import { initProgram } from './init.ts'
@@ -14,6 +15,7 @@ export function checkOptions(spec: TaskSpec): void {
     throw new UsageError(`--host and --dns-search do not reach the processes in ${spec.netns}; `
       + 'configure them where that namespace was created')
   }
+  if (spec.hostNetwork === true) checkHostNetwork(spec)
   if (spec.init === true) initProgram()
   if (spec.service == null) refuseDockerApiLabel(spec.labels, spec.containerLabels)
   checkDockerSocket({ dockerApi: dockerApiOf(spec) })

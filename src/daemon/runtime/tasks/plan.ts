@@ -1,6 +1,6 @@
 // Planning a task: what it is to have is checked and chosen before anything of it exists.
 import { readFileSync } from 'node:fs'
-import { cpus } from 'node:os'
+import { cpus, hostname } from 'node:os'
 import { AbsentError, ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { macOf } from '../../../base/ip.ts'
@@ -54,7 +54,7 @@ export function planTask(
       { name })
   }
   const netns = netnsOf({ name })
-  if (hasNetnsName(netns)) {
+  if (spec.hostNetwork !== true && hasNetnsName(netns)) {
     throw new ConflictError(`network namespace "${netns}" already exists and is not managed by tapmesh; `
       + `run \`ip netns del ${netns}\` to remove it`, { netns })
   }
@@ -63,6 +63,7 @@ export function planTask(
   const task = newTaskRecord({
     ...spec, id, name, image: imageOf(spec), health: healthOf(spec), contents: [...contents],
     resources: changeResources(undefined, spec.resources ?? {}),
+    ...spec.hostNetwork === true && { hostname: spec.hostname ?? hostname() },
     labels: { ...spec.containerLabels, ...spec.labels },
     stopSignal: parseSignal(spec.stopSignal ?? '') ?? spec.unpacked?.stopSignal,
     givenNetns: spec.netns === undefined ? null : findGivenNetns(parts, spec.netns),
@@ -164,7 +165,7 @@ function planEndpoints(parts: Parts, networks: Networks, wayOut: WayOut, id: str
 ): { endpoints: EndpointRecord[]; wayOut: PlugRecord | null } {
   const endpoints: EndpointRecord[] = []
   // Engines lead their containers outside by themselves, and a routed task leaves through its only interface.
-  const hasWayOut = spec.isHandedOver !== true && spec.routed !== true
+  const hasWayOut = spec.isHandedOver !== true && spec.routed !== true && spec.hostNetwork !== true
     && wayOut.isFor(spec.networks.map(({ network }) => networks.find(network)))
   try {
     for (const [n, wanted] of spec.networks.entries()) {

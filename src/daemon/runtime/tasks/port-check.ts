@@ -8,9 +8,10 @@ import type { Verdict } from './health.ts'
 /**
  * @param pid    a process in the network namespace of the task
  * @param cgroup of its processes; null: it has none, and those that are stopped are not found
+ * @param owners on the host network: the task's processes
  */
-export function checkPort(pid: number, cgroup: string | null, port: number): Verdict {
-  const sockets = listeners(pid, port)
+export function checkPort(pid: number, cgroup: string | null, port: number, owners?: readonly number[]): Verdict {
+  const sockets = listeners(pid, port, owners)
   if (sockets.size === 0) return { isWell: false, output: `not listening on ${port}/tcp` }
   const pids = cgroup === null ? [] : pidsInCgroup(cgroup)
   const running = pids.filter(one => !isStopped(one))

@@ -8,7 +8,6 @@ import { parseKeepingNumbers } from '../../../base/exact-json.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import type { FilledFile } from '../../../cluster/secrets/rows.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
-import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import {
   isCgroupPopulated, killCgroup, makeCgroup, pidsInCgroup, removeCgroup,
@@ -24,6 +23,7 @@ import type { TaskRecord } from '../../store/state.ts'
 import { hostCapabilities } from './capabilities.ts'
 import { openDockerSocket } from './docker-socket.ts'
 import { mountedAmong } from './files.ts'
+import { inNetns, pidsOfTask } from './host-network.ts'
 import { hostInitWords } from './init.ts'
 import { renderMountList } from './mount-list.ts'
 import { ociConfig } from './oci-config.ts'
@@ -58,7 +58,9 @@ export function isHalfMade({ command, complete, state }: Pick<TaskRecord, 'comma
  * `limiting`: its groups in hierarchies of version 1, for its limits.
  */
 export type Home = Readonly<{
-  netns: string
+  id: string
+  /** null: it is on the host network. */
+  netns: string | null
   directory: string
   /** What it writes upon its image: layers.ts. */
   layer: string | null
@@ -94,14 +96,16 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   overwriteFile(statusPath(directory), '    \n', 0o600)
   if (cgroup !== null) makeCgroup(cgroup)
   const handed = contents.length === 0 ? undefined : openMemory(layOut(directory, contents))
+  // On the host network, nothing but the cgroup identifies a shim that is still starting.
+  const joinsFirst = cgroup !== null && (task.resources !== null || home.netns === null)
   let listener: number | undefined
   try {
     listener = openDockerSocket(task, directory)
     const { command, env } = task.rootfs === null
       ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
-    const { pid, ended, notified } = withNetns(home.netns, () => spawnProgram({
+    const { pid, ended, notified } = inNetns(home.netns, () => spawnProgram({
       argv: [
-        ...joinWords(task.resources === null || cgroup === null ? limiting : [cgroup, ...limiting]),
+        ...joinWords(joinsFirst ? [cgroup, ...limiting] : limiting),
         hostProgram('unshare'), '--uts', '--mount', '--propagation', 'slave', '--',
         ...ordinarySchedule(), '/bin/sh', SHIM, hostname, directory, cgroup ?? '',
         mounts.some(showsNetnsNames) ? '' : NETNS_DIRECTORY, searchPathOf(task), ...command,
@@ -258,15 +262,16 @@ function firstProcessOf(directory: string, id: string): number | null {
 /**
  * Kill all that is left of a task: the processes of its cgroups. If it has no cgroup, those in its network namespace
  * too, except host processes that only entered it (`ip netns exec`), which still have our UTS namespace.
+ * The host's network namespace is never searched.
  * @param everyone all in its network namespace, where a shim may be that has not joined the cgroup yet
  */
-export async function killRest({ netns, cgroup, limiting }: Home, everyone: boolean, clock: Clock): Promise<void> {
+export async function killRest({ id, netns, cgroup, limiting }: Home, everyone: boolean, clock: Clock): Promise<void> {
   const isContained = !everyone && cgroup !== null && existsSync(cgroup)
   const ours = namespaceOf(process.pid, 'uts')
   const deadline = clock.nowMs() + KILL_TIMEOUT_MS
   for (;;) {
-    const inside = isContained ? [] : pidsInNetns(`${NETNS_DIRECTORY}/${netns}`)
-      .filter(pid => everyone || namespaceOf(pid, 'uts') !== ours)
+    const inside = isContained ? [] : netns === null ? pidsOfTask({ id, cgroup })
+      : pidsInNetns(`${NETNS_DIRECTORY}/${netns}`).filter(pid => everyone || namespaceOf(pid, 'uts') !== ours)
     const left = [...new Set([...inside, ...limiting.flatMap(pidsInCgroup)])].filter(pid => processStart(pid) !== null)
     const isPopulated = cgroup !== null && isCgroupPopulated(cgroup)
     if (left.length === 0 && !isPopulated || clock.nowMs() > deadline) return

@@ -3,12 +3,12 @@
 // daemon, and the next one takes them from there.
 import { chownSync, closeSync, fchmodSync, openSync, statSync } from 'node:fs'
 import { closeDescriptor, copyDescriptorOf, openPipe } from '../../../kernel/descriptor.ts'
-import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { makeCgroup } from '../../../kernel/process/cgroup.ts'
 import { isProcess, processStart, signalProcess } from '../../../kernel/process/processes.ts'
 import { spawnProgram, type Streams } from '../../../kernel/process/spawn.ts'
 import { openTerminal, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { KeeperRecord, TaskRecord } from '../../store/state.ts'
+import { inNetns } from './host-network.ts'
 import type { Home } from './processes.ts'
 import { DEFAULT_PATH, HOST_ROOT } from './rootfs.ts'
 import { resolveUser } from './user.ts'
@@ -97,7 +97,7 @@ function keep(holds: KeeperRecord['holds'], { cgroup, netns }: Home, first: numb
   if (cgroup !== null) makeCgroup(cgroup)
   const nowhere = openSync('/dev/null', 'r+')
   try {
-    const { pid } = withNetns(netns, () => spawnProgram({
+    const { pid } = inNetns(netns, () => spawnProgram({
       argv: ['/bin/sh', '-c', KEEP, 'sh', cgroup ?? ''], cwd: '/', env: { PATH: DEFAULT_PATH },
       input: first, output: second ?? nowhere, errors: nowhere,
     }))

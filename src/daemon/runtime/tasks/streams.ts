@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
+import { logLimitsOf } from '../../../cluster/services/log-options.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import type { Streams } from '../../../kernel/process/spawn.ts'
@@ -38,7 +39,7 @@ export class StreamsOfTasks {
       const { pid, pidStart } = task
       const directory = directoryOf(task)
       const hasPipes = pid !== null && isProcess(pid, pidStart ?? '') && !hasStreams(task) && !isPlain(directory)
-      return hasPipes ? [{ path: logPath(directory), shim: pid }] : []
+      return hasPipes ? [{ path: logPath(directory), shim: pid, limits: logLimitsOf(task) }] : []
     }) })
   }
 
@@ -47,7 +48,7 @@ export class StreamsOfTasks {
     start: (given: Streams) => Started): Started {
     if (!hasStreams(task)) {
       const path = logPath(home.directory)
-      const given = this.#copier.open(path)
+      const given = this.#copier.open(path, logLimitsOf(task))
       try {
         const started = start(given)
         this.#copier.setShim(path, started.pid)
@@ -59,7 +60,7 @@ export class StreamsOfTasks {
     const { closeGiven, given, keepers, ours } = openStreams(task, home, window ?? null)
     let sink: LogSink | undefined
     try {
-      sink = this.#sinkOf(home)
+      sink = this.#sinkOf(task, home)
       const started = start(given)
       this.#records.update(task, { keepers })
       this.#serve(task, ours, sink, awaitsClient ? started.setUp : null)
@@ -80,7 +81,7 @@ export class StreamsOfTasks {
     if (!hasStreams(task)) return
     let sink: LogSink | undefined
     try {
-      sink = this.#sinkOf(home)
+      sink = this.#sinkOf(task, home)
       this.#serve(task, takeUpEnds(task.keepers), sink, null)
     } catch (error) {
       sink?.close()
@@ -150,8 +151,9 @@ export class StreamsOfTasks {
     await this.#copier.close()
   }
 
-  #sinkOf({ directory }: Home): LogSink {
-    return isPlain(directory) ? fileSink(logPath(directory)) : pipeSink(this.#copier.open(logPath(directory)))
+  #sinkOf(task: TaskRecord, { directory }: Home): LogSink {
+    const path = logPath(directory)
+    return isPlain(directory) ? fileSink(path) : pipeSink(this.#copier.open(path, logLimitsOf(task)))
   }
 
   #serve({ id, name }: TaskRecord, ends: StreamEnds, sink: LogSink, clientAfter: Promise<unknown> | null): void {

@@ -35,6 +35,7 @@ import { execPlaceOf } from './exec-place.ts'
 import { ExitWatcher } from './exits.ts'
 import { prepareContainer, taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
+import { pidsOfTask } from './host-network.ts'
 import { logPath } from './log-files.ts'
 import { withMounts } from './mount-sources.ts'
 import { ensureNetns, isAbandoned, leaveGivenNetns, restoreNetns } from './netns.ts'
@@ -126,6 +127,7 @@ export class Tasks {
   openPorts(id: string, served: readonly string[]): ReadonlySet<string> | null {
     const task = this.#parts.state.tasks.get(id)
     if (task === undefined || task.pid === null || !isProcess(task.pid, task.pidStart ?? '')) return null
+    if (task.hostNetwork === true) return openPorts(task.pid, served, pidsOfTask(this.#homeOf(task)))
     // The name server has one socket of each protocol there.
     return this.#parts.dns.serves(id) && socketCount(task.pid) === 2 ? new Set() : openPorts(task.pid, served)
   }
@@ -242,6 +244,7 @@ export class Tasks {
     if (task.handedOver !== undefined) return // it has none yet
     const netns = netnsOf(task)
     if (!isKept) writeTaskFiles(this.#parts, task)
+    if (task.hostNetwork === true) return
     const isNew = !isKept && await ensureNetns(this.#parts, task)
     const opened = new Map<number, Tap>()
     try {
@@ -434,7 +437,10 @@ export class Tasks {
   }
 
   async #check(task: TaskRecord, { command, tcpPort, timeoutMs }: HealthCheck): Promise<Verdict> {
-    if (tcpPort !== null) return checkPort(task.pid ?? 0, this.#cgroups.pathOf(task), tcpPort)
+    if (tcpPort !== null) {
+      return checkPort(task.pid ?? 0, this.#cgroups.pathOf(task), tcpPort,
+        task.hostNetwork === true ? pidsOfTask(this.#homeOf(task)) : undefined)
+    }
     try {
       const { exitCode, output } = await runBeside(task, this.#homeOf(task), command, timeoutMs)
       return exitCode === null
@@ -491,11 +497,12 @@ export class Tasks {
       leavePlaces(task, others, (one, places) => this.#update(one, { places }))
     }
     this.#cgroups.remove(task)
-    deleteNetns(home.netns)
+    if (home.netns !== null) deleteNetns(home.netns)
   }
 
   #homeOf(task: TaskRecord): Home {
-    return { netns: netnsOf(task), directory: taskDirectory(this.#parts, task),
+    return { id: task.id, netns: task.hostNetwork === true ? null : netnsOf(task),
+      directory: taskDirectory(this.#parts, task),
       layer: task.image === null ? null : layerOf(this.#parts.config.paths.state, task.id),
       cgroup: this.#cgroups.pathOf(task), limiting: this.#cgroups.limitingOf(task) }
   }

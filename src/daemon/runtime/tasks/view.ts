@@ -39,7 +39,7 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
     pid: task.pid,
     exitCode: task.exitCode,
     hostname: hostnameOf(task),
-    netns: netnsOf(task),
+    netns: task.hostNetwork === true ? '' : netnsOf(task),
     givenNetns: task.givenNetns?.path ?? null,
     directory,
     command: task.command,

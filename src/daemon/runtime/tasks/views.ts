@@ -23,7 +23,7 @@ export const taskShape = z.strictObject({
   pid: z.int().nullable(),
   exitCode: z.int().nullable(),
   hostname: z.string().describe('12 hex digits unless specified'),
-  netns: z.string().describe('Network namespace name, as listed by `ip netns`'),
+  netns: z.string().describe('Network namespace name, as listed by `ip netns`; empty on the host network'),
   givenNetns: z.string().nullable()
     .describe('Path of an externally created network namespace; null if the daemon created it'),
   directory: z.string()

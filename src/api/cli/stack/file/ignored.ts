@@ -1,5 +1,6 @@
 // The keys of a stack that have no effect, each with the reason.
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
+import { loggingIn } from './logging.ts'
 import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
 
@@ -70,6 +71,10 @@ export function ignoredKeys(stack: Stack,
     const names = services.filter(([, service]) => isSet(service)).map(([name]) => name)
     return names.length === 0 ? [] : [`${key} of ${names.join(', ')}: ${why}`]
   })
+  const logging = services.flatMap(([name, service]) => loggingIn(service).warnings.map(why => ({ name, why })))
+  for (const [why, all] of Map.groupBy(logging, one => one.why)) {
+    lines.push(`logging of ${all.map(({ name }) => name).join(', ')}: ${why}`)
+  }
   if (has(stack.name)) lines.push('name: the stack name comes from the command line')
   const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {},
     inUse: ReadonlySet<string> | null, rulesOf: (one: T) => readonly Rule<T>[]): void => {

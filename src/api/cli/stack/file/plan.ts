@@ -2,6 +2,7 @@
 // stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
 import { splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
+import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/volume-options.ts'
@@ -13,6 +14,7 @@ import { tmpfsOf } from '../../mounts.ts'
 import { encryptedOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
 import { ignoredKeys } from './ignored.ts'
+import { loggingIn } from './logging.ts'
 import { at, type Locate, mistake, type Path } from './mistake.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
@@ -56,7 +58,8 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
       volumes.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : []))) }
   const keysOf = (kind: 'network' | ContentKind, isExternal: boolean): string[] =>
     (kind === 'network' ? [...used.networks] : Object.keys(stack[`${kind}s`] ?? {}))
-      .filter(key => (stack[`${kind}s`]?.[key]?.external === true) === isExternal)
+      .filter(key => (stack[`${kind}s`]?.[key]?.external === true
+        || kind === 'network' && namesHostNetwork(stack.networks?.[key])) === isExternal)
   const networks = keysOf('network', false).map(key => planNetwork(key, stack, names))
   const contents = (['secret', 'config'] as const)
     .flatMap(kind => keysOf(kind, false).map(key => planContent(kind, key, stack, names)))
@@ -133,6 +136,12 @@ class Names {
   }
 }
 
+/** A definition with the settings of an overlay network must not become the host network. */
+function namesHostNetwork(network: NonNullable<Stack['networks']>[string] = {}): boolean {
+  const { driver = 'host', name, ...others } = network
+  return name === HOST_NETWORK && driver === 'host' && Object.keys(others).length === 0
+}
+
 function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): string[] {
   const keys = Object.keys(networks)
   return keys.length === 0 ? [DEFAULT_NETWORK] : keys
@@ -143,7 +152,8 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
   const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
     = stack.networks?.[key] ?? {}
   if (driver !== 'overlay') {
-    throw names.wrong([...where, 'driver'], `network driver "${driver}" is not supported; use "overlay"`)
+    throw names.wrong([...where, 'driver'], `network driver "${driver}" is not supported; use ${driver === 'host'
+      ? '"external: true" and "name: host" for the host network' : '"overlay"'}`)
   }
   const [first, second] = ipam?.config ?? []
   if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'only one subnet is supported')
@@ -207,6 +217,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search,
     hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),
     sysctls: service.sysctls, groups: service.group_add, containerLabels: service.labels,
+    ...loggingIn(service).fields,
     constraints: placement?.constraints, restartWindowMs: msOf(restart?.window),
     ...!isGlobalMode(mode) && { maxReplicasPerNode: placement?.max_replicas_per_node,
       placementPrefs: placement?.preferences?.map(({ spread }) => `spread=${spread}`) },

@@ -11,7 +11,7 @@ const KEYS: Readonly<Record<string, string>> = {
   'health.intervalMs': 'healthcheck.interval', 'health.timeoutMs': 'healthcheck.timeout',
   'health.retries': 'healthcheck.retries', 'restart.maxAttempts': 'deploy.restart_policy.max_attempts',
   hosts: 'extra_hosts', groups: 'group_add', containerLabels: 'labels', placementPrefs: 'deploy.placement.preferences',
-  maxReplicasPerNode: 'deploy.placement.max_replicas_per_node',
+  logOptions: 'logging.options', maxReplicasPerNode: 'deploy.placement.max_replicas_per_node',
 }
 
 /** @throws UsageError with file and line */

@@ -37,6 +37,12 @@ const healthcheck = object({
   start_interval: duration.optional(),
 })
 
+const logging = object({
+  driver: text.optional(),
+  options: z.record(z.string(), z.union([text, z.boolean().transform(String), z.null()], 'must be a string or a number'),
+    'must be a mapping').optional(),
+})
+
 const fileReference = z.union([text.transform(source => ({ source })), object({
   source: text, target: text.optional(), uid: text.optional(), gid: text.optional(), mode: int.optional(),
 })])
@@ -66,9 +72,8 @@ export const IGNORED = {
   ipc: 'each task has its own IPC namespace',
   isolation: 'applies only to Windows',
   links: 'services on the same network resolve each other by name',
-  logging: 'logging drivers are not supported; run `tapmesh service logs`',
   mac_address: 'the MAC address is derived from the IP address',
-  network_mode: 'tasks use the networks of their service',
+  network_mode: 'tasks use the networks of their service; for the host network, use an external network named "host"',
   oom_score_adj: 'tasks start with an OOM score adjustment of 0',
   pid: 'each task has its own PID namespace',
   platform: 'each node pulls the image for its own platform',
@@ -97,7 +102,7 @@ function service(folder: string) {
     configs: references, secrets: references, ulimits: z.record(z.string(), ulimit).optional(),
     read_only: flag.optional(), tty: flag.optional(), labels: labels.optional(),
     init: flag.optional(), stop_signal: text.optional(), cap_add: list.optional(), cap_drop: list.optional(),
-    group_add: list.optional(),
+    group_add: list.optional(), logging: logging.optional(),
     dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: labels.optional(),
     extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
       Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
