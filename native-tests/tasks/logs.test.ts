@@ -139,6 +139,23 @@ lab.test('a copier that is still starting when the daemon is killed finds the pi
   for (const name of ['early', 'first']) await client().removeTask(name, true)
 })
 
+lab.test('log options limit the files of a task, also after the daemon was killed', async t => {
+  const logOptions = { 'max-size': '10k', 'max-file': '4' }
+  const command = ['sh', '-c', `${gate('/run/limited')}; seq 5000`]
+  const ids = [await lab.bareTask(NODE, 'piped', 'mynet', { command, logOptions }),
+    await lab.bareTask(NODE, 'terminal', 'mynet', { command, logOptions, tty: true })]
+  await lab.daemon(NODE, 'kill')
+  await lab.daemon(NODE, 'start')
+  touch('/run/limited')
+  for (const id of ids) {
+    await client().waitTask(id)
+    t.same(logFilesOf(id).map(name => readFileSync(`${directoryOf(id)}/${name}`).length < 10_200), Array(4).fill(true))
+    const lines = (await taskOutput(lab, NODE, id)).trim().split(/\r?\n/).map(Number)
+    t.ok(lines.length > 500 && lines.every((line, n) => line === 5001 - lines.length + n))
+    await client().removeTask(id)
+  }
+})
+
 lab.test('nothing is left', async t => {
   t.same(await awaitKernelState(lab, NODE, before), before)
 })

@@ -44,7 +44,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'observability/doctor',
     'orchestrators/nomad',
     'services/drain services/cli services/large',
-    'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers',
+    'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
     'daemon/leftovers daemon/lifecycle',
     'cluster/old-release',
     'cluster/old-release-3c06d54',

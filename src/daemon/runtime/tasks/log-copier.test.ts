@@ -8,6 +8,7 @@ import { pino } from 'pino'
 import { systemClock } from '../../../base/clock.ts'
 import { logTime } from '../../../base/log-time.ts'
 import { lengthenTimeouts } from '../../../base/patient-timeouts.test-kit.ts'
+import type { LogLimits } from '../../../cluster/services/log-options.ts'
 import { processStart } from '../../../kernel/process/processes.ts'
 import { LogCopier } from './log-copier.ts'
 import { readOutputPart, readStoredPart } from './log-files.ts'
@@ -29,10 +30,10 @@ const copierIn = (directory: string, bytesMax: () => number, earlier: Earlier = 
 const textOf = async (path: string): Promise<string> =>
   (await readOutputPart(path, null, null, 2 ** 21)).bytes.toString('latin1')
 
-function copierOf(t: ExecutionContext, bytesMax = LIMIT, path = tempLog(t)) {
+function copierOf(t: ExecutionContext, bytesMax = LIMIT, path = tempLog(t), limits: LogLimits = {}) {
   const directory = dirname(path)
   const all = copierIn(directory, () => bytesMax)
-  const pipes = all.open(path)
+  const pipes = all.open(path, limits)
   const copier = { end: () => all.end(path), setLimit: (bytes: number) => {
     bytesMax = bytes
     all.applyLimit()
@@ -225,4 +226,27 @@ test('the copier of the next daemon takes over in the middle of the output', asy
   await next.end(path)
   const count = Number(/(\d+)\n$/.exec(await text())![1])
   t.is(await text(), `${numbered(0, count)}${count}\n`)
+})
+
+test('a log keeps its own size and number of files, also after a reload and with a new copier', async t => {
+  const { copier, files, path, pid, pipes, text } = copierOf(t, LIMIT, tempLog(t), { bytesMax: 1000, filesMax: 7 })
+  copier.setLimit(2 * LIMIT)
+  writeSync(pipes.output, numbered(0, 1000))
+  await until(async () => (await text()).endsWith('line 999\n'))
+  process.kill(pid(), 'SIGKILL')
+  await until(() => processStart(pid()) === null)
+  writeSync(pipes.output, numbered(1000, 2000))
+  await copier.end()
+  t.is(files().length, 7)
+  t.true(files().every(file => statSync(file).size < 1100))
+  const kept = await text()
+  t.true(kept.length > 6 * 150 && numbered(0, 2000).endsWith(kept))
+  t.is((await readOutputPart(path, null, 100, LIMIT)).bytes.toString(), numbered(1900, 2000))
+})
+
+test('with a limit of one file, the rotated one is removed soon, although the task is silent', async t => {
+  const { files, pipes, text } = copierOf(t, LIMIT, tempLog(t), { bytesMax: 1000, filesMax: 1 })
+  writeSync(pipes.output, numbered(0, 100))
+  await until(async () => (await text()).endsWith('line 99\n') && files().length === 1)
+  t.true(statSync(files()[0]!).size < 1100)
 })

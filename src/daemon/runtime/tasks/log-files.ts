@@ -13,6 +13,7 @@ const CHUNK_BYTES = 65_536
 const PLAIN_START = 2 ** 41
 /** A file may be rotated out between listing and opening it. */
 const OPEN_TRIES_MAX = 10
+const FILES_OPENED_AT_ONCE = 2
 
 export const logPath = (directory: string): string => `${directory}/output.log`
 
@@ -75,9 +76,9 @@ export function readOutputPart(path: string, from: number | null, tail: number |
   })
 }
 
-type LogFile = Readonly<{ handle: FileHandle; start: number; end: number }>
+type LogFile = Readonly<{ handle: () => Promise<FileHandle>; start: number; end: number }>
 
-/** The files as they were when they were opened. */
+/** The files as they were when they were listed. */
 class LogFiles {
   readonly #files: readonly LogFile[]
   readonly isPlain: boolean
@@ -105,8 +106,9 @@ class LogFiles {
       const first = Math.max(from, start)
       const length = Math.min(from + data.length, end) - first
       if (length <= 0) continue
-      const { bytesRead } = await handle.read(data, first - from, length, first - start)
-      if (bytesRead < length) return data.subarray(0, first - from + bytesRead)
+      const { bytesRead } = await (await handle()).read(data, first - from, length, first - start)
+      // A gap before a later file is passed like any other damage.
+      if (bytesRead < length && (this.isPlain || end === this.end)) return data.subarray(0, first - from + bytesRead)
     }
     return data
   }
@@ -140,36 +142,40 @@ class LogFiles {
 /** A log without files is an empty one. */
 async function withFiles<T>(path: string, use: (files: LogFiles) => Promise<T>): Promise<T> {
   for (let tries = 1; ; tries += 1) {
-    const files: LogFile[] = []
+    const handles = new Map<string, FileHandle>()
+    const handleOf = async (suffix: string): Promise<FileHandle> =>
+      handles.get(suffix) ?? handles.set(suffix, await open(path + suffix, 'r')).get(suffix)!
     try {
-      const names = await namesOf(path)
-      const isPlain = names[0] === basename(path)
-      for (const name of isPlain ? names.toReversed() : names) files.push(await openFile(path, name))
+      const suffixes = await suffixesOf(path)
+      const isPlain = suffixes[0] === ''
+      if (isPlain) suffixes.reverse()
+      const files: LogFile[] = []
+      for (const [n, suffix] of suffixes.entries()) {
+        const handle = () => handleOf(suffix)
+        // A log may have many files. Older ones end where the next starts, and are opened only to be read.
+        files.push(n < suffixes.length - FILES_OPENED_AT_ONCE
+          ? { handle, start: startOf(suffix), end: startOf(suffixes[n + 1]!) }
+          : { handle, ...rangeOf(suffix, (await (await handle()).stat()).size) })
+      }
       return await use(new LogFiles(files, isPlain))
     } catch (error) {
       if (errnoName(error) !== 'ENOENT') throw error
       if (tries === OPEN_TRIES_MAX) return await use(new LogFiles([], false))
     } finally {
-      await Promise.all(files.map(({ handle }) => handle.close()))
+      await Promise.all([...handles.values()].map(handle => handle.close()))
     }
   }
 }
 
-async function namesOf(path: string): Promise<string[]> {
+async function suffixesOf(path: string): Promise<string[]> {
   const base = basename(path)
-  return (await readdir(dirname(path)))
-    .filter(name => name.startsWith(base) && /^(?:|\.1|-\d{16})$/.test(name.slice(base.length))).toSorted()
+  return (await readdir(dirname(path))).filter(name => name.startsWith(base)).map(name => name.slice(base.length))
+    .filter(suffix => /^(?:|\.1|-\d{16})$/.test(suffix)).toSorted()
 }
 
-async function openFile(path: string, name: string): Promise<LogFile> {
-  const suffix = name.slice(basename(path).length)
-  const handle = await open(path + suffix, 'r')
-  try {
-    const { size } = await handle.stat()
-    const start = suffix === '' ? PLAIN_START : suffix === '.1' ? PLAIN_START - size : Number(suffix.slice(1))
-    return { handle, start, end: start + size }
-  } catch (error) {
-    await handle.close()
-    throw error
-  }
+const startOf = (suffix: string): number => Number(suffix.slice(1))
+
+function rangeOf(suffix: string, size: number): Pick<LogFile, 'start' | 'end'> {
+  const start = suffix === '' ? PLAIN_START : suffix === '.1' ? PLAIN_START - size : startOf(suffix)
+  return { start, end: start + size }
 }
