@@ -8,9 +8,9 @@ import { until } from '../harness/wait.ts'
 const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['crun', 'curl'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const ROOT = '/var/lib/host-box'
-const KINDS = { process: {}, rootfs: { runtime: 'crun', rootfs: ROOT }, terminal: { tty: true } } as const
+const KINDS = { process: { readOnly: true }, rootfs: { runtime: 'crun', rootfs: ROOT }, terminal: { tty: true } } as const
 const NAMES = Object.keys(KINDS)
-const VIEW = 'readlink /proc/self/ns/net; hostname; cat /etc/resolv.conf /etc/hosts'
+const VIEW = 'readlink /proc/self/ns/net; hostname; ls /sys/class/net | cat; cat /etc/resolv.conf /etc/hosts'
 const NETWORK = `ip -br link; ip -4 -br address; ip -4 route; ip rule; nft -s list ruleset
   cd /proc/sys/net/ipv4; cat ip_unprivileged_port_start ping_group_range`
 

@@ -59,7 +59,7 @@ function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<s
   const resolvesAsHost = task.hostNetwork === true && !task.dns?.length && !task.dnsSearch?.length
   return {
     'nsswitch.conf': resolvesAsHost ? nsswitch : renderNsswitch(nsswitch),
-    'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts)),
+    'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts), task.hostNetwork !== true),
   }
 }
 
@@ -112,10 +112,11 @@ export function renderNsswitch(hostText: string): string {
  * What is mounted in the mount namespace of a task, by one mount(8): fstab(5). A fresh sysfs shows
  * the devices of this network namespace, not those of the machine. Nothing is mounted where the
  * host has no such file: there is nothing to mount it on.
+ * @param ownSysfs false on the host network, where the kernel refuses to mount the same sysfs on itself
  */
-export function renderFstab(directory: string, exists: (path: string) => boolean): string {
+export function renderFstab(directory: string, exists: (path: string) => boolean, ownSysfs = true): string {
   return [
-    'task /sys sysfs defaults 0 0',
+    ...ownSysfs ? ['task /sys sysfs defaults 0 0'] : [],
     ...mountedFiles(HOST_ROOT, directory).filter(({ target }) => exists(target))
       .map(({ source, target }) => `${escaped(source)} ${target} none bind 0 0`),
     '',

@@ -12,8 +12,9 @@ const LEFT_OPEN = ['/proc', '/dev']
 /**
  * @param mounts     in their order; what they are made of is there
  * @param isReadonly of the host's files the task may only read, too
+ * @param ownSysfs   see renderFstab()
  */
-export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean): string {
+export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean, ownSysfs = true): string {
   const open = mounts.filter(mount => !mount.isReadonly).map(({ target }) => target)
   const mirrored = new Set(mounts.flatMap(mount => mirroredFor(mount, mounts) ?? []))
   const omitted = (directory: string): string[] =>
@@ -23,7 +24,7 @@ export function renderMountList(mounts: readonly OwnMount[], isReadonly: boolean
     ...[...mirrored].sort((a, b) => a.length - b.length).map(directory => ['mirror', directory, ...omitted(directory)]),
     ...mounts.flatMap(mount => [...makeCalls(mount, mounts), mountCall(mount)]),
     ['close_host'],
-    ['mount_sysfs'],
+    ...ownSysfs ? [['mount_sysfs']] : [],
     ...mounts.filter(mount => mount.isReadonly && mount.source !== null)
       .map(({ target }) => ['seal', target, ...open.filter(one => isBelow(one, target))]),
     ...isReadonly ? [['seal', '/', ...LEFT_OPEN, ...open]] : [],

@@ -186,7 +186,8 @@ type Command = Readonly<{ command: string[]; env: Record<string, string> }>
 function mountedCommand(task: TaskRecord, directory: string, mounts: readonly OwnMount[]): Command {
   const { command, env } = hostCommand(task, [...task.init === true ? hostInitWords() : [], ...task.command])
   if (mounts.length === 0 && !task.readOnly) return { command, env }
-  const list = renderMountList(mountedAmong(mounts, directory, task.readOnly), task.readOnly)
+  const list = renderMountList(mountedAmong(mounts, directory, task.readOnly), task.readOnly,
+    task.hostNetwork !== true)
   writeFileSync(`${directory}/mounts`, list, { mode: 0o600 })
   return { env, command: [hostProgram('env'), `--chdir=${task.workdir ?? '/'}`, '/bin/sh', '-c', 'exec "$0" "$@"',
     ...command] }
