@@ -28,7 +28,9 @@ export function mergeService(current: ServiceSpec, submitted: ServiceInput): { i
   const isSameImage = familiarName(submitted.image!) === familiarName(shown.image!)
   const [base, wanted] = [shown, submitted].map(input => ({ ...input, ports: withOwnPortFields(input.ports, current.ports),
     mounts: withOwnMountFields(input.mounts, current), health: withTcpCheck(input, current) }))
-  const merged = { ...merge(stored, base!, wanted!), command: submitted.command }
+  const merged = { ...merge(stored, base!, wanted!), command: submitted.command,
+    // A job without a limit is shown with its total as the limit, which the client keeps when it scales the job.
+    ...submitted.replicas !== shown.replicas && { maxConcurrent: submitted.maxConcurrent } }
   const name = current.task.command[0]!
   if (!isSameImage) return { input: checkedInput({ ...merged, image: submitted.image }) }
   if (current.image !== undefined) {

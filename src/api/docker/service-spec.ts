@@ -30,7 +30,7 @@ export function parseServiceSpec(body: unknown): SubmittedSpec {
     ...placementInput(template.child('Placement'), mode.mode.startsWith('global')),
     networks: networks!.length > 0 ? networks : olderNetworks,
     endpointMode: endpoint.text('Mode'), ports: endpoint.children('Ports').map(portInput),
-    update: policyInput(spec, 'UpdateConfig'), rollback: policyInput(spec, 'RollbackConfig'),
+    ...policiesInput(spec, mode.mode.endsWith('-job')),
   }
   const forceUpdate = template.number('ForceUpdate') ?? 0
   if (!Number.isInteger(forceUpdate) || forceUpdate < 0 || forceUpdate > FORCE_UPDATE_MAX) {
@@ -59,7 +59,16 @@ function modeInput(mode: Fields) {
   const settings = mode.child(name)
   if (name === 'Replicated') return { mode: 'replicated', replicas: settings.number('Replicas') }
   if (name === 'Global') return { mode: 'global' }
-  throw mode.error(name, 'is not supported by tapmesh; use the restart condition "none" for tasks that run once')
+  if (name === 'GlobalJob') return { mode: 'global-job' }
+  const maxConcurrent = settings.number('MaxConcurrent') ?? 1
+  return { mode: 'replicated-job', maxConcurrent, replicas: settings.number('TotalCompletions') ?? maxConcurrent }
+}
+
+function policiesInput(spec: Fields, isJob: boolean) {
+  if (!isJob) return { update: policyInput(spec, 'UpdateConfig'), rollback: policyInput(spec, 'RollbackConfig') }
+  if (spec.has('UpdateConfig')) throw spec.error('UpdateConfig', 'is invalid: jobs may not have an update config')
+  spec.ignore('RollbackConfig', 'a rollback runs a job again from the start')
+  return {}
 }
 
 function networksInput(attachments: readonly Fields[]) {
