@@ -41,3 +41,15 @@ test('networks are filtered, connected and pruned', async t => {
   t.deepEqual(await docker.post(`/networks/prune?${filters({ 'label!': ['a'] })}`), { NetworksDeleted: [] })
   t.deepEqual(await docker.post('/networks/prune'), { NetworksDeleted: ['mynet2'] })
 })
+
+test('a network can be removed and created again right after its service, as `docker stack` does', async t => {
+  const { client, docker, processOf } = await swarmLab(t)
+  // The process ignores this signal, and ends with its grace period.
+  await client.createService({ name: 'web', image: 'web:1', networks: [{ network: 'mynet' }], stopSignal: 'SIGUSR1',
+    stopGraceMs: 500 })
+  await processOf('web.1')
+  t.is((await docker.call('DELETE', '/networks/mynet')).status, 403)
+  await docker.delete('/services/web')
+  t.is((await docker.call('DELETE', '/networks/mynet')).status, 204)
+  t.is((await docker.call('POST', '/networks/create', { Name: 'mynet' })).status, 201)
+})

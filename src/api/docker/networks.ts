@@ -1,6 +1,7 @@
 // The /networks routes of the Docker Engine API.
+import { setTimeout as delay } from 'node:timers/promises'
 import { z } from 'zod'
-import { NotFoundError, UsageError } from '../../base/errors.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import { momentMs } from '../cli/words.ts'
 import type { NetworkView } from '../client.ts'
@@ -12,6 +13,11 @@ import { networkSpecOf } from './network-spec.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { networkInspection, servicesInspection } from './views/network.ts'
+
+/** Well above the default grace period of a task. */
+export const NETWORK_FREE_MS = 30_000
+const POLL_MS = 100
+const SERVICE_TASK_NAME = /\.[0-9a-z]{25}$/
 
 const container = z.string().min(1).max(128)
 const unsupported = (what: string) => z.array(z.string()).max(0, `${what} are not supported`).optional()
@@ -86,10 +92,31 @@ async function create({ body, control }: Context): Promise<object> {
   return { Id: id, Warning: warnings.join('; ') }
 }
 
-async function remove({ control, params }: Context): Promise<void> {
+/**
+ * `docker stack rm` removes a network right after its services, and does not retry. So this waits for their tasks to
+ * stop, and then for the node to drop the network, which the next deploy would otherwise take for an existing one.
+ */
+async function remove({ control, params, signal }: Context): Promise<void> {
   const { id, scope } = control.network(params['id']!)
   if (scope === 'swarm') control.cluster.checkManager('remove networks')
-  await control.applied(control.removeNetwork(id))
+  const deadlineMs = performance.now() + NETWORK_FREE_MS
+  const hasTime = (): boolean => performance.now() < deadlineMs
+  for (;;) {
+    try {
+      await control.applied(control.removeNetwork(id))
+      break
+    } catch (error) {
+      if (!(error instanceof ConflictError) || scope !== 'swarm' || isStillWanted(control, id) || !hasTime()) throw error
+      await delay(POLL_MS, undefined, { signal })
+    }
+  }
+  while (control.networks().some(network => network.id === id) && hasTime()) await delay(POLL_MS, undefined, { signal })
+}
+
+/** By a service or a standalone task. Of a removed service's task on another node, only the name is known. */
+function isStillWanted(control: Control, id: string): boolean {
+  return control.services.list().some(({ spec }) => spec.task.networks.some(network => network.id === id))
+    || control.networkServices(id).some(({ tasks }) => tasks.some(({ name }) => !SERVICE_TASK_NAME.test(name)))
 }
 
 async function prune({ control, query }: Context): Promise<object> {
