@@ -48,6 +48,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'daemon/leftovers daemon/lifecycle',
     'cluster/old-release',
     'cluster/old-release-3c06d54',
+    'services/jobs',
     'package/vagrant',
     'cluster/network-commands cluster/node-commands cluster/bad-input',
     'package/git-address',
