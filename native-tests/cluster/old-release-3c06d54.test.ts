@@ -17,6 +17,10 @@ const SCRIPT = 'test -e /var/lib/data/first || echo $ROUND >/var/lib/data/first;
   + 'echo $ROUND $(cat /run/secrets/* /etc/tapmesh-site /var/lib/data/first); exec sleep 100000'
 const LARGE = { name: 'large', mode: 'global', env: [`A=${'x'.repeat(100_000)}`],
   command: ['sh', '-c', 'echo ${#A}; exec sleep 100000'] } as const
+/** On node2, a regular file stands for the socket of a Docker engine. */
+const WITH_SOCKET = { mode: 'global' as const, update: { monitorMs: 0 },
+  mounts: [{ type: 'bind' as const, source: '/run/docker.sock', target: '/run/docker.sock' }],
+  command: ['sh', '-c', 'test -S /run/docker.sock && echo tapmesh || echo engine; exec sleep 100000'] }
 
 const lab = useLab({
   nodes: 3, daemons: false, timers: { failureDetectionMultiplier },
@@ -102,6 +106,9 @@ lab.test('a cluster of the release runs a service on each node', async t => {
     secrets: [await createSecret('a')], configs: [{ name: 'site', target: '/etc/tapmesh-site', ...OWNER }],
     mounts: [{ source: 'data', target: '/var/lib/data' }], update: { parallelism: 0, monitorMs: 0 },
   })
+  await lab.out('node2', 'touch', '/run/docker.sock')
+  await manager().createService({ ...WITH_SOCKET, name: 'proxy', constraints: ['node.hostname==node2'] })
+  await untilRunning(lab, MANAGER, 'proxy', 1)
   await untilPrinted('web', 'a a site a')
   await untilConnected()
   t.has(await stateOf('node2'), { volumes: ['data'], isEncrypted: true })
@@ -137,6 +144,19 @@ lab.test('a service with a new option is not placed on the old node', async t =>
   await manager().createService({ name: 'later', command: ['sleep', '100000'], constraints: ['node.hostname==node3'] })
   await untilRunning(lab, MANAGER, 'later', 1)
   t.same((await manager().serviceTasks('newer')).map(({ node }) => node?.name).sort(), ['node1', 'node2'])
+})
+
+lab.test("a task keeps the engine's socket until its service changes, and then avoids the old node", async t => {
+  const { generation } = await manager().service('proxy')
+  await manager().updateService('proxy', { labelsAdd: { a: 'b' } })
+  t.equal((await manager().service('proxy')).generation, generation)
+  t.same(await serviceOutput(lab, MANAGER, 'proxy'), ['engine'])
+  await manager().updateService('proxy', { constraintsRemove: ['node.hostname==node2'] })
+  await until('two new tasks have printed', async () =>
+    (await serviceOutput(lab, MANAGER, 'proxy')).filter(line => line === 'tapmesh').length === 2)
+  await untilEqual(lab)
+  t.notOk((await manager().serviceTasks('proxy')).some(({ node }) => node?.name === 'node3'))
+  await manager().removeService('proxy')
 })
 
 lab.test('a downgraded manager gives up tasks with new options, and keeps the options in an update', async t => {
