@@ -77,15 +77,15 @@ lab.test('node update: availability and labels are known on all nodes', async t 
     '{{.Hostname}}'), 'node2')
 })
 
-lab.test('node update: workers may not, and a role stays', async t => {
+lab.test('node update: workers may not, and the last manager stays', async t => {
   const worker = await lab.run('node2', 'tapmesh', 'node', 'update', '--availability', 'active',
     'self')
   t.equal(worker.code, 1)
   t.match(worker.stderr, /this node is a worker, and only managers can update nodes; .*: node1/)
-  const role = await lab.run('node1', 'tapmesh', 'node', 'update', '--role', 'manager', 'node2')
+  const role = await lab.run('node1', 'tapmesh', 'node', 'update', '--role', 'worker', 'node1')
   t.equal(role.code, 1)
-  t.match(role.stderr, /cannot change the role of node node2 .* its certificate .* join-token manager/)
-  t.equal(await lab.tapmesh('node1', 'node', 'inspect', '-f', '{{.Spec.Role}}', 'node2'), 'worker')
+  t.match(role.stderr, /cannot demote node node1: it is the last manager/)
+  t.equal(await lab.tapmesh('node1', 'node', 'inspect', '-f', '{{.Spec.Role}}', 'node1'), 'manager')
 })
 
 lab.test('node update: what managers said outlives the daemon', async t => {

@@ -177,6 +177,16 @@ lab.test('a downgraded manager gives up tasks with new options, and keeps the op
   t.hasStrict((await manager().service('newer')).spec.task, { env: ['A=1'], stopSignal: 'SIGINT' })
 })
 
+lab.test('an old node follows a promoted manager, and prevents a demotion', async t => {
+  await t.rejects(manager().updateNode('node3', { role: 'manager' }), /node3: it runs an older release/)
+  await manager().updateNode('node2', { role: 'manager' })
+  await until('node2 is a manager', async () => (await lab.client('node3').node('node2')).role === 'manager')
+  await lab.client('node2').createService({ name: 'promoted', command: ['sleep', '100000'],
+    constraints: ['node.hostname==node3'] })
+  await untilRunning(lab, 'node2', 'promoted', 1)
+  await t.rejects(manager().updateNode('node2', { role: 'worker' }), /upgrade or remove node3 first/)
+})
+
 lab.test('a large service is refused until the last node is upgraded', async t => {
   const refusal = /limit 4096\) for the older release on node3; upgrade/
   await t.rejects(manager().createService(LARGE), refusal)

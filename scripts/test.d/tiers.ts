@@ -50,7 +50,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'cluster/old-release-3c06d54',
     'services/jobs',
     'package/vagrant',
-    'cluster/network-commands cluster/node-commands cluster/bad-input',
+    'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
     'package/git-address',
     'services/first-steps',
     'tasks/secrets',

@@ -105,6 +105,14 @@ for (const [name, ms, fault] of times) {
   })
 }
 
+test('a demoted manager signs until its demotion is confirmed, and again with the certificate of a promotion', t => {
+  const retiredAt = (ms: number) => makeTrust(manager.authority, () => null, () => ms)
+  const at = (ms: number) => proven(other, rowOf(other, { stamp: { ...stamp, ms, node: other.certificate.nodeId } }))
+  t.is(verifyRow(retiredAt(NOW_MS + 5), at(NOW_MS + 4)), null)
+  t.is(verifyRow(retiredAt(NOW_MS + 5), at(NOW_MS + 5)), 'not-a-manager')
+  t.is(verifyRow(retiredAt(NOW_MS - 1000), at(NOW_MS + 5)), null)
+})
+
 test('what a manager signed before it was removed stays, nothing after does', t => {
   const since = makeTrust(manager.authority,
     nodeId => nodeId === other.certificate.nodeId ? NOW_MS : null)
