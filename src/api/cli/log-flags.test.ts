@@ -24,6 +24,16 @@ test('--log-opt changes single options, and --log-driver replaces all', async t 
   await t.throwsAsync(client.updateService('s', { logOptionsAdd: { tag: 'a' } }), { message: /"tag" is not supported/ })
 })
 
+test('the driver "none" has no logs to read', async t => {
+  const { run } = await clusterLab(t)
+  const none = ['--name', 'quiet', '--network', 'mynet', '--log-driver', 'none', '--', 'sleep', '9']
+  t.like(await run('run', ...none), { code: 2 })
+  await run('run', '-d', ...none)
+  await run('service', 'create', '-d', ...none)
+  t.regex((await run('logs', 'quiet')).stderr, /task "quiet" has the log driver "none"/)
+  t.regex((await run('service', 'logs', 'quiet')).stderr, /service "quiet" has the log driver "none"/)
+})
+
 test('the logging key of a stack file', async t => {
   const { client, folder, run } = await clusterLab(t)
   const path = join(folder, 'stack.yml')

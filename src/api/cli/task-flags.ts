@@ -100,8 +100,8 @@ export const TASK_FLAGS: readonly Flag[] = [
     edit: { noun: 'a task label', key: '<key>' } },
 
   { flags: '--log-driver <driver>', field: 'logDriver',
-    help: 'json-file (default), or local for 5 log files of 20m; replaces earlier log options. Logs always stay on the '
-      + "task's node" },
+    help: 'json-file (default), local for 5 log files of 20m, or none to discard the output; replaces earlier log '
+      + "options. Other drivers are ignored: logs stay on the task's node" },
   { flags: '--log-opt <key=value>', field: 'logOptions', list: labelsOf,
     help: "max-size=SIZE rotates the log at that size, such as 10m (default: the node's tasks.logMaxBytes); max-file=N "
       + 'keeps N files (default: 1 with max-size, otherwise 2)' },

@@ -1,4 +1,5 @@
 // The responses of container list and inspect, from the view and the record of a task.
+import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/image-names.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
@@ -60,8 +61,8 @@ function networksOf({ record, view }: Container) {
   return containerNetworks(view, device => record.endpoints.find(one => one.interface === device)?.network)
 }
 
-function networkMode({ endpoints }: TaskView): string {
-  return endpoints[0]?.network ?? 'default'
+function networkMode({ endpoints, hostNetwork }: TaskView): string {
+  return hostNetwork === true ? HOST_NETWORK : endpoints[0]?.network ?? 'default'
 }
 
 /** As in Docker, a port of the routing mesh belongs to the service, and has no public port here. */
@@ -92,7 +93,8 @@ function hostConfig(view: TaskView, bindings: Bindings) {
   return {
     NetworkMode: networkMode(view), AutoRemove: view.remove, ReadonlyRootfs: view.readOnly, Privileged: false,
     PortBindings: Object.fromEntries(Object.entries(bindings).filter(([, hosts]) => hosts !== null)),
-    RestartPolicy: { Name: 'no', MaximumRetryCount: 0 }, LogConfig: { Type: 'local', Config: {} },
+    RestartPolicy: { Name: 'no', MaximumRetryCount: 0 },
+    LogConfig: { Type: view.logDriver ?? 'json-file', Config: view.logOptions ?? {} },
     Runtime: view.runtime, Init: view.init ?? false, CapAdd: view.capAdd ?? null, CapDrop: view.capDrop ?? null,
     Dns: view.dns ?? null, DnsSearch: view.dnsSearch ?? null, ExtraHosts: view.hosts ?? null,
     GroupAdd: view.groups ?? null, Sysctls: view.sysctls,

@@ -1,6 +1,7 @@
 // The container routes of the Docker Engine API. A container is a task of this node.
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { parseSignal } from '../../base/signals.ts'
+import { HOST_NETWORK, HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { hasEnded } from '../../daemon/store/task-record.ts'
@@ -52,6 +53,7 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
     return ({ view }) => test(view.name) || test(`/${view.name}`)
   },
   'network': value => ({ record, view }) => view.endpoints.some(({ network }) => network === value)
+    || view.hostNetwork === true && (value === HOST_NETWORK || value === HOST_NETWORK_ID)
     || value !== '' && record.endpoints.some(({ network }) => network.startsWith(value)),
   'publish': value => portFilter('publish', value, 'PublicPort'),
   'since': (value, control) => {

@@ -9,6 +9,7 @@ import { networkConnect } from '../schema/schema.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
 import { booleanFilter, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
+import { hostNetworkView, LISTED_HOST_NETWORK, type ListedNetwork, namesHostNetwork } from './host-network.ts'
 import { networkSpecOf } from './network-spec.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
@@ -51,8 +52,8 @@ export const NETWORK_ROUTES: readonly Route[] = [
 ]
 
 function list({ control, query }: Context): object[] {
-  const isBuiltIn = (network: NetworkView): boolean => network.driver !== 'overlay'
-  const tests: FilterTests<NetworkView> = {
+  const isBuiltIn = (network: ListedNetwork): boolean => network.driver !== 'overlay'
+  const tests: FilterTests<ListedNetwork> = {
     id: (network, value) => network.id.startsWith(value),
     name: (network, value) => matchesName(network.name, value),
     driver: (network, value) => network.driver === value,
@@ -65,8 +66,9 @@ function list({ control, query }: Context): object[] {
   const filters = parseFilters(query, Object.keys(tests))
   const type = filters.get('type')?.find(value => value !== 'builtin' && value !== 'custom')
   if (type !== undefined) throw new UsageError(`invalid filter 'type=${type}': must be builtin or custom`)
-  return control.networks().filter(network => matches(network, filters, tests))
-    .map(network => ({ ...networkView(network), Containers: {} }))
+  const hasHost = namesHostNetwork(control, LISTED_HOST_NETWORK.name) && matches(LISTED_HOST_NETWORK, filters, tests)
+  return [...control.networks().filter(network => matches(network, filters, tests))
+    .map(network => ({ ...networkView(network), Containers: {} })), ...hasHost ? [hostNetworkView()] : []]
 }
 
 /** Docker takes a regular expression. Only its anchors are supported: a client's pattern could block the daemon. */
@@ -79,6 +81,10 @@ function networkView(network: NetworkView): object {
 }
 
 function inspect({ control, params, query }: Context): object {
+  if (namesHostNetwork(control, params['id']!)) {
+    return hostNetworkView(query.get('scope') === 'swarm' ? 'swarm' : 'local',
+      control.tasks.list().filter(({ hostNetwork, pid }) => hostNetwork === true && pid !== null))
+  }
   const network = control.network(params['id']!)
   const scope = query.get('scope') || network.scope
   if (scope !== network.scope) throw new NotFoundError(`network "${params['id']}" not found in the scope "${scope}"`)
@@ -97,6 +103,9 @@ async function create({ body, control }: Context): Promise<object> {
  * stop, and then for the node to drop the network, which the next deploy would otherwise take for an existing one.
  */
 async function remove({ control, params, signal }: Context): Promise<void> {
+  if (namesHostNetwork(control, params['id']!)) {
+    throw new ConflictError('host is a predefined network and cannot be removed')
+  }
   const { id, scope } = control.network(params['id']!)
   if (scope === 'swarm') control.cluster.checkManager('remove networks')
   const deadlineMs = performance.now() + NETWORK_FREE_MS

@@ -45,11 +45,14 @@ const VALUES = {
   ports: [[{ target: 80, source: 'preserve' }, { target: 53, published: 53, protocol: 'udp', mode: 'host' }],
     [{ target: 80, published: 80, hostIp: '10.0.0.1' }, { target: 80, published: 80, hostIp: '127.0.0.1' }, { target: 80 }]],
   update: [{ monitorMs: 0, parallelism: 0 }, { order: 'start-first', maxFailureRatio: 1 / 3, delayMs: 0.000005 }],
+  logDriver: ['local'], logOptions: [{ 'max-size': '1m', 'max-file': '3' }, { 'max-file': '1' }],
   rollback: [{ failureAction: 'continue' }],
 }
 const SOCKET = { mounts: [{ type: 'bind', source: '/var/run/docker.sock', target: '/var/run/docker.sock' }] }
 /** Fields that depend on each other. */
-const GROUPS = [{}, {}, {}, SOCKET, { ...SOCKET, dockerApi: 'full' }]
+const GROUPS = [{}, {}, {}, { logDriver: 'none', logOptions: {} },
+  { networks: [{ network: 'host' }], sysctls: {}, ports: [{ target: 80, mode: 'host' }] },
+  SOCKET, { ...SOCKET, dockerApi: 'full' }]
 const requests = fc.tuple(fc.constantFrom<object>(...PROCESSES), fc.record(Object.fromEntries(Object.entries(VALUES)
   .map(([name, values]) => [name, fc.constantFrom<unknown>(...values)])), { requiredKeys: [] }), fc.constantFrom(...GROUPS))
   .map(parts => checkedInput(Object.assign({}, ...parts)))

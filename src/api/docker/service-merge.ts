@@ -5,6 +5,7 @@
 // every field in which the two agree keeps its stored value exactly. Otherwise scaling would replace the tasks.
 import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../../base/errors.ts'
+import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { givenHealth } from '../../cluster/services/given-health.ts'
 import { withTag } from '../../cluster/services/image-names.ts'
 import type { PortInput, ServiceInput } from '../../cluster/services/requests.ts'
@@ -45,10 +46,11 @@ export function mergeService(current: ServiceSpec, submitted: ServiceInput): { i
 
 /** The request that makes exactly this spec, apart from its image and command. */
 function storedInput({ health, image, task, ...fields }: ServiceSpec): Values {
-  const { force: _, networks, ...template } = task
+  const { force: _, hostNetwork, networks, ...template } = task
   return { ...fields, ...template, entrypoint: image?.entrypoint, noHealthcheck: image?.noHealthcheck,
     health: health && givenHealth(health),
-    networks: networks.filter(({ id }) => id !== INGRESS_ID).map(({ aliases, id }) => ({ network: id, aliases })) }
+    networks: hostNetwork === true ? [{ network: HOST_NETWORK_ID }]
+      : networks.filter(({ id }) => id !== INGRESS_ID).map(({ aliases, id }) => ({ network: id, aliases })) }
 }
 
 function merge(stored: Values, base: Values, wanted: Values): Values {

@@ -1,5 +1,6 @@
 // Converts Docker's ServiceSpec to the request for a service.
 import { splitDockerApiLabel } from '../../cluster/services/docker-socket.ts'
+import { loggingOf, logOptionsProblem } from '../../cluster/services/log-options.ts'
 import { serviceInput, type ServiceInput } from '../../cluster/services/requests.ts'
 import { check } from '../server/http.ts'
 import { containerInput } from './container-spec.ts'
@@ -20,7 +21,6 @@ export function parseServiceSpec(body: unknown): SubmittedSpec {
   const endpoint = spec.child('EndpointSpec')
   // API versions before 1.44 also have the networks beside the template.
   const [networks, olderNetworks] = [template.children('Networks'), spec.children('Networks')].map(networksInput)
-  template.ignore('LogDriver', 'tapmesh keeps the logs of tasks on their nodes')
   const input = {
     name: spec.text('Name'), ...splitDockerApiLabel(spec.mapping('Labels') ?? {}), ...mode, ...container,
     resources: { ...container.resources, ...resourcesInput(template.child('Resources')) },
@@ -28,6 +28,7 @@ export function parseServiceSpec(body: unknown): SubmittedSpec {
       maxAttempts: restart.number('MaxAttempts') || undefined },
     restartWindowMs: Math.ceil(restart.milliseconds('Window') ?? 0) || undefined,
     ...placementInput(template.child('Placement'), mode.mode.startsWith('global')),
+    ...loggingInput(template),
     networks: networks!.length > 0 ? networks : olderNetworks,
     endpointMode: endpoint.text('Mode'), ports: endpoint.children('Ports').map(portInput),
     ...policiesInput(spec, mode.mode.endsWith('-job')),
@@ -69,6 +70,15 @@ function policiesInput(spec: Fields, isJob: boolean) {
   if (spec.has('UpdateConfig')) throw spec.error('UpdateConfig', 'is invalid: jobs may not have an update config')
   spec.ignore('RollbackConfig', 'a rollback runs a job again from the start')
   return {}
+}
+
+function loggingInput(template: Fields) {
+  const driver = template.child('LogDriver')
+  const { fields, warnings } = loggingOf(driver.text('Name'), driver.mapping('Options'))
+  const problem = logOptionsProblem(fields.logOptions ?? {})
+  if (problem !== null) throw driver.error('Options', `are invalid: ${problem}`)
+  for (const warning of warnings) template.warn('LogDriver', `is not fully applied: ${warning}`)
+  return fields
 }
 
 function networksInput(attachments: readonly Fields[]) {

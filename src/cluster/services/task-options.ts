@@ -5,7 +5,7 @@ import { z } from 'zod'
 import { oneOf, text, whole } from '../../base/schemas.ts'
 import { parseSignal } from '../../base/signals.ts'
 import { DURATION_MS_MAX } from './limits.ts'
-import { logOptionsProblem } from './log-options.ts'
+import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
 
 /** Entries of each option that is a list or a mapping. */
 export const OPTION_ENTRIES_MAX = 256
@@ -79,8 +79,8 @@ export const taskOptions = z.object({
   dockerApi: oneOf(...DOCKER_API_LEVELS).describe('What a bind mount of /var/run/docker.sock provides: the Docker API '
     + 'of tapmesh with "read-only" (default) or "full" access, or the socket of the Docker engine on the "host"'),
   hostNetwork: z.boolean().describe('Share the network namespace of the node; set by attaching the network "host"'),
-  logDriver: z.literal('local', 'must be "local"; omit it for json-file')
-    .describe('"local" changes the defaults of `logOptions` to 5 files of 20m'),
+  logDriver: oneOf(...LOG_DRIVERS)
+    .describe('"local" changes the defaults of `logOptions` to 5 files of 20m; "none" discards the output'),
   logOptions: logOptions.describe('"max-size", the size at which a log file is rotated, such as "10m"; and "max-file", '
     + 'the number of files to keep'),
 }).partial()

@@ -1,5 +1,6 @@
 // tapmesh run: starts a task, and stays with it unless told to detach.
 import type { Command } from 'commander'
+import { UsageError } from '../../../base/errors.ts'
 import type { TaskRun } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { ExitError } from '../failure.ts'
@@ -41,6 +42,9 @@ export function define(command: Command): void {
         throw new ExitError(await runInteractive(client, body, detachKeys))
       }
       if (hasProcess && options.detach !== true) {
+        if (body.logDriver === 'none') {
+          throw new UsageError('--log-driver none discards the output that `run` would show; add -d, or -i to attach')
+        }
         throw new ExitError(await runInForeground(client, body))
       }
       const { id } = await startTask(client, body)

@@ -1,4 +1,5 @@
 // A task of this node as `docker inspect` shows a container. The CLI's `inspect` uses these fields in templates.
+import { HOST_NETWORK, HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
 import type { TaskView } from '../../client.ts'
 
 /** How Go formats a time that is not set. */
@@ -29,7 +30,12 @@ export function containerConfig({ hostname, image, labels, stdin, tty, user }: T
 }
 
 /** @param idOf the ID of the network of an interface, if it is known */
-export function containerNetworks({ endpoints }: TaskView, idOf: (device: string) => string | undefined = () => '') {
+export function containerNetworks({ endpoints, hostNetwork }: TaskView,
+  idOf: (device: string) => string | undefined = () => '') {
+  if (hostNetwork === true) {
+    return { [HOST_NETWORK]: { NetworkID: HOST_NETWORK_ID, IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0,
+      GlobalIPv6Address: '', MacAddress: '' } }
+  }
   return Object.fromEntries(endpoints.map(({ address, interface: device, mac, network, prefix }) => [network, {
     NetworkID: idOf(device) ?? '', IPAMConfig: { IPv4Address: address }, Gateway: '', IPAddress: address,
     IPPrefixLen: prefix, GlobalIPv6Address: '', MacAddress: mac,

@@ -37,6 +37,9 @@ export function makeLogReader(tasks: Pick<Tasks, 'isLogComplete' | 'list' | 'log
   return async (container, from, tail, asStored) => {
     const task = tasks.list().find(({ id }) => id === container)
     if (task === undefined || task.service === null) return null
+    if (task.logDriver === 'none') {
+      return { octets: Buffer.alloc(0), next: 0, isOver: true, ...asStored && { stored: { end: 0, skipped: 0, isPlain: false } } }
+    }
     // Asked before reading: what was written until the end is then surely in the last part.
     const isComplete = tasks.isLogComplete(container)
     const path = tasks.logPathOf(container)

@@ -11,6 +11,7 @@ import { parseConstraint, storedConstraint } from '../../../cluster/services/con
 import type { NodeFact } from '../../../cluster/services/facts.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/given-health.ts'
 import { shownMode } from '../../../cluster/services/jobs.ts'
+import { checkLogging } from '../../../cluster/services/log-options.ts'
 import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/modes.ts'
 import { cleanPath, type TaskMount } from '../../../cluster/services/mounts.ts'
 import { checkPlaceholders } from '../../../cluster/services/placeholders.ts'
@@ -252,6 +253,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   }
   checkJob(draft, facts.nodes ?? [])
   checkFiles(task)
+  checkLogging(task)
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
   const isOnHost = task.hostNetwork === true
   const ports = isOnHost ? hostNetworkPorts(draft.ports) : draft.ports

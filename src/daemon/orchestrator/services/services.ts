@@ -7,6 +7,7 @@ import { findNamed } from '../../../base/ids.ts'
 import * as changes from '../../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
+import { noLogsError } from '../../../cluster/services/log-options.ts'
 import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rebalance.ts'
 import {
@@ -239,7 +240,10 @@ export class Services {
   logs(which: string, spec: ServiceLogsSpec, signal: AbortSignal): AsyncIterable<ServiceLogLine> {
     const link = this.#managing('read service logs')
     const { clock, readLog } = this.#parts
-    return serviceLogs({ link, readLog, clock, spec, signal }, this.#tasksFor(which))
+    const tasks = this.#tasksFor(which)
+    const service = link.records.services.get(tasks()?.[0]?.service ?? '')?.spec
+    if (service?.task.logDriver === 'none') throw noLogsError('service', service.name)
+    return serviceLogs({ link, readLog, clock, spec, signal }, tasks)
   }
 
   /** What `which` has at the time of the call, oldest first: a service, or one task of any. */

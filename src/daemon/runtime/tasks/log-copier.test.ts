@@ -250,3 +250,10 @@ test('with a limit of one file, the rotated one is removed soon, although the ta
   await until(async () => (await text()).endsWith('line 99\n') && files().length === 1)
   t.true(statSync(files()[0]!).size < 1100)
 })
+
+test('with a limit of no files, output is discarded', async t => {
+  const { copier, files, pipes } = copierOf(t, LIMIT, tempLog(t), { filesMax: 0 })
+  writeSync(pipes.output, numbered(0, 100))
+  await copier.end()
+  t.deepEqual(files(), [])
+})

@@ -32,7 +32,10 @@ export class LogWriter {
   #lostBytes = 0
   #lostReason = ''
 
-  /** @param bytesMax the size at which a file is rotated */
+  /**
+   * @param bytesMax the size at which a file is rotated
+   * @param filesMax 0: all output is discarded
+   */
   constructor(path: string, bytesMax: () => number, filesMax = FILES_DEFAULT) {
     this.#filesMax = filesMax
     this.#path = path
@@ -40,6 +43,7 @@ export class LogWriter {
   }
 
   write(stream: OutputName, bytes: Buffer): void {
+    if (this.#filesMax === 0) return
     const bytesMax = this.#bytesMax()
     if (this.#fd === null) this.#resume()
     if (this.#size < bytesMax) this.#reportLoss()

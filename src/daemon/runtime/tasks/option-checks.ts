@@ -2,6 +2,7 @@
 import { UsageError } from '../../../base/errors.ts'
 import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/docker-socket.ts'
 import { checkHostNetwork } from '../../../cluster/networks/host-network.ts'
+import { checkLogging } from '../../../cluster/services/log-options.ts'
 import { checkCapabilities } from './capabilities.ts'
 import { checkDockerSocket } from './docker-socket.ts'
 import { initProgram } from './init.ts'
@@ -19,6 +20,7 @@ export function checkOptions(spec: TaskSpec): void {
   if (spec.init === true) initProgram()
   if (spec.service == null) refuseDockerApiLabel(spec.labels, spec.containerLabels)
   checkDockerSocket({ dockerApi: dockerApiOf(spec) })
+  checkLogging(spec)
   checkCapabilities(spec, isContainer)
   checkSysctls(spec, isContainer)
 }

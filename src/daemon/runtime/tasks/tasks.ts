@@ -8,6 +8,7 @@ import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/limits.ts'
+import { noLogsError } from '../../../cluster/services/log-options.ts'
 import { outOfMemoryText } from '../../../cluster/services/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
@@ -132,8 +133,11 @@ export class Tasks {
     return this.#parts.dns.serves(id) && socketCount(task.pid) === 2 ? new Set() : openPorts(task.pid, served)
   }
 
+  /** @throws ConflictError if it keeps no log */
   logPathOf(which: string): string {
-    return logPath(taskDirectory(this.#parts, this.find(which)))
+    const task = this.find(which)
+    if (task.logDriver === 'none') throw noLogsError('task', task.name)
+    return logPath(taskDirectory(this.#parts, task))
   }
 
   /** The configuration has been reloaded. */
