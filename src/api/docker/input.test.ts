@@ -1,7 +1,7 @@
 import test from 'ava'
-import fc from 'fast-check'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
+import fc from '../../base/fast-check.test-kit.ts'
 import { decode } from './body.ts'
 import { filtered, hasLabel, parseFilters } from './filters.ts'
 import { networkSpecOf } from './network-spec.ts'
@@ -44,5 +44,5 @@ test('any input is accepted or refused as a usage error', t => {
         if (!(error instanceof UsageError)) throw error
       }
     }
-  }), { seed: 32, numRuns: 300 }))
+  }), { numRuns: 300 }))
 })
