@@ -1,6 +1,6 @@
 // The round trip of a spec through a Docker client, for services made with tapmesh's API and with Docker's.
 import test from 'ava'
-import fc from 'fast-check'
+import fc from '../../base/fast-check.test-kit.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
 import type { ServiceInput } from '../../cluster/services/requests.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
@@ -11,7 +11,7 @@ import { mergeService } from './service-merge.ts'
 import { checkedInput, parseServiceSpec } from './service-spec.ts'
 import { dockerSpec } from './service-view.ts'
 
-const RUNS = { seed: Number(process.env['FUZZ_SEED'] ?? 1), numRuns: Number(process.env['FUZZ_INPUTS'] ?? 100) }
+const RUNS = { numRuns: Number(process.env['FUZZ_INPUTS'] ?? 100) }
 const DIGEST = `sha256:${'a'.repeat(64)}`
 const named = (idOf: (name: string) => string, ...names: string[]) => names.map(name => ({ id: idOf(name), name }))
 const FACTS = { services: [], reserved: [], networks: named(networkIdOf, 'ingress', 'front', 'back'),

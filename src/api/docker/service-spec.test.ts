@@ -1,6 +1,6 @@
 import test from 'ava'
-import fc from 'fast-check'
 import { UsageError } from '../../base/errors.ts'
+import fc from '../../base/fast-check.test-kit.ts'
 import { WARNINGS_MAX } from './fields.ts'
 import { parseServiceSpec } from './service-spec.ts'
 
@@ -62,6 +62,6 @@ test('any JSON in any field gives a request or a usage error', t => {
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
     }
-  }), { seed: Number(process.env['FUZZ_SEED'] ?? 1), numRuns: Number(process.env['FUZZ_INPUTS'] ?? 1000) })
+  }), { numRuns: Number(process.env['FUZZ_INPUTS'] ?? 1000) })
   t.pass()
 })

@@ -2,11 +2,11 @@
 // fields, and omits empty ones as Docker does.
 import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../base/present.ts'
+import { networkIdOf } from '../../cluster/networks/network-id.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
 import { withDockerApiLabel } from '../../cluster/services/docker-socket.ts'
 import { serviceInput } from '../../cluster/services/requests.ts'
-import { networkIdOf } from '../../daemon/store/records/shapes.ts'
 import type { MountInput, PublishedPort, ServiceSpec, ServiceView } from '../client.ts'
 import type { Access } from './route.ts'
 import { NS_PER_MS, serviceInspection, specInspection } from './views/service.ts'

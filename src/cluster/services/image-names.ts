@@ -1,13 +1,23 @@
 // Names of container images, as people say them: "nginx", "someone/app:2", "registry:5000/app@sha256:…".
+import { UsageError } from '../../base/errors.ts'
 
 /** What a name may have at most; its repository has 255 by the distribution specification. */
 export const IMAGE_NAME_MAX = 512
+/** How the reason for a failed pull starts when podman cannot resolve a short name. */
+export const NO_REGISTRY = 'the name has no registry'
 
 const PART = String.raw`[a-zA-Z0-9][\w.-]*`
 const NAME = new RegExp(`^${PART}(?::\\d+(?=/))?(?:/${PART})*(?::\\w[\\w.-]{0,127})?(?:@sha256:[0-9a-f]{64})?$`)
 
 export function isImageName(word: string): boolean {
   return word.length <= IMAGE_NAME_MAX && NAME.test(word)
+}
+
+/** @throws UsageError */
+export function checkImageName(name: string): void {
+  if (isImageName(name)) return
+  throw new UsageError(`invalid reference format: "${name}"; specify an image such as nginx:latest or `
+    + 'registry.example:5000/app:2')
 }
 
 /** Whether it names a tag, a digest or a registry, which no program does. */

@@ -2,9 +2,9 @@
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { withTag } from '../../../cluster/services/image-names.ts'
+import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
 import { noSuchImage } from './failure.ts'
-import { checkImageName, guardOf, type Images } from './images.ts'
+import { guardOf, type Images } from './images.ts'
 import { PodmanError } from './podman.ts'
 import type { ImageControl, ImagesRemoved, ImageView } from './views.ts'
 

@@ -1,5 +1,6 @@
 // Why there is no image, in the words of Docker: podman's own are many.
 import { NotFoundError } from '../../../base/errors.ts'
+import { NO_REGISTRY } from '../../../cluster/services/image-names.ts'
 
 /** A task cannot begin for want of its image; later it may. */
 export class ImageError extends NotFoundError {}
@@ -11,8 +12,6 @@ export function noSuchImage(name: string, output: string): ImageError {
 }
 
 const REASON_LENGTH_MAX = 300
-/** How the reason starts when podman cannot resolve a short name. */
-export const NO_REGISTRY = 'the name has no registry'
 
 /** "": a registry has answered that there is none. */
 export function pullFailure(name: string, output: string): string {

@@ -4,8 +4,7 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { Turns } from '../../../base/turns.ts'
-import { digestOf, isImageName, repositoryOf, withTag } from '../../../cluster/services/image-names.ts'
-import { UsageError } from '../../../base/errors.ts'
+import { checkImageName, digestOf, repositoryOf, withTag } from '../../../cluster/services/image-names.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { TaskSpec } from '../tasks/views.ts'
 import { ImageError, noSuchImage, pullFailure } from './failure.ts'
@@ -230,13 +229,6 @@ export class Images {
 
 /** The container that keeps an image. */
 export const guardOf = (id: string): string => `tapmesh-${id.slice(0, 12)}`
-
-/** @throws UsageError */
-export function checkImageName(name: string): void {
-  if (isImageName(name)) return
-  throw new UsageError(`invalid reference format: "${name}"; specify an image such as nginx:latest or `
-    + 'registry.example:5000/app:2')
-}
 
 /** Not where there is no room, or nobody knows us. */
 function isBrokenOff(error: unknown): error is PodmanError {

@@ -1,6 +1,5 @@
 // What stands in the tables that all nodes share: one shape per table, as JSON, so that people can
 // read it (`tapmesh cluster tables`). What does not have its shape is not used.
-import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { isAddress, tryPrefix } from '../../../base/ip.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
@@ -182,10 +181,7 @@ export const ownerOf = (key: string): string => key.slice(0, Math.max(0, key.ind
  * Two managers on both sides of a split that create "the same" network get the same id, so the
  * two become one when the split heals.
  */
-export function networkIdOf(networkName: string): string {
-  const digest = createHash('sha256').update(`network ${networkName}`).digest('hex')
-  return BigInt(`0x${digest}`).toString(36).padStart(50, '0').slice(-25)
-}
+export { networkIdOf } from '../../../cluster/networks/network-id.ts'
 
 export function encodeRow(value: Readonly<Record<string, unknown>>): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(value))
