@@ -4,6 +4,7 @@ import { NAMES_TIMEOUT_MS } from '../../../src/api/cli/completion/complete.ts'
 import { CONNECTIONS_MAX as WHOAMI_CONNECTIONS_MAX, DRAIN_MS_MAX } from '../../../src/api/cli/host/whoami-server.ts'
 import { TEMPLATE_LENGTH_MAX } from '../../../src/api/cli/template/template.ts'
 import { ANSWER_TIMEOUT_MS } from '../../../src/api/client.ts'
+import { WARNINGS_MAX } from '../../../src/api/docker/fields.ts'
 import { NETWORK_FREE_MS } from '../../../src/api/docker/networks.ts'
 import { DOCKER_CONNECTIONS_MAX, PIPELINED_MAX } from '../../../src/api/docker/server.ts'
 import { POD_LABELS_MAX } from '../../../src/api/engines/cni-identity.ts'
@@ -35,6 +36,7 @@ import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
 export const API_LIMITS: readonly Limit[] = [
   ['API connections', count(CONNECTIONS_MAX), 'Refused and logged.'],
   ['Docker API connections', `${count(DOCKER_CONNECTIONS_MAX)} from the host, and from each task`, 'Refused and logged.'],
+  ['Warnings about ignored fields of a service from a Docker client', count(WARNINGS_MAX), 'The others are counted.'],
   ['Pipelined requests on a Docker API connection', count(PIPELINED_MAX), 'The connection is closed.'],
   ['Wait for stopping tasks when a Docker client removes a network', duration(NETWORK_FREE_MS),
     'Status 403, or the node keeps the network until they have stopped.'],
