@@ -15,11 +15,10 @@ export function mountInput(mount: Fields) {
   bind.ignore('ReadOnlyNonRecursive', 'the mounts below the source are read-only too')
   const driver = volume.child('DriverConfig')
   if (driver.text('Name') !== 'local') driver.refuse('Name', 'the only volume driver is "local"')
-  driver.refuse('Options', 'use a bind mount')
   return {
     type: mount.text('Type'), source: mount.text('Source'), target: mount.text('Target'),
     readOnly: mount.flag('ReadOnly'), propagation: bind.text('Propagation'), createSource: bind.flag('CreateMountpoint'),
-    noCopy: volume.flag('NoCopy'), labels: volume.mapping('Labels'),
+    noCopy: volume.flag('NoCopy'), labels: volume.mapping('Labels'), driverOptions: driver.mapping('Options'),
     sizeOctets: tmpfs.number('SizeBytes') || undefined, mode: tmpfs.number('Mode') || undefined, exec: execOf(tmpfs),
   }
 }

@@ -5,6 +5,7 @@ import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
+import { mountOptionsOf } from '../../../cluster/services/volume-options.ts'
 import type { Config } from '../../common/config.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { volumeData } from '../volumes/store.ts'
@@ -92,14 +93,16 @@ export function isFile({ isOpaque, source }: Covering): boolean {
 export function ownMount(mount: TaskMount & { mountPoint?: string | undefined }, dataOf: (volume: string) => string,
   socket: string | null = null): OwnMount {
   const { mountPoint, type, source = '', target, readOnly: isReadonly = false, propagation = 'rprivate' } = mount
+  const flags = mount.driverOptions === undefined ? [] : mountOptionsOf(mount.driverOptions)
   return {
     source: type === 'tmpfs' ? null : type === 'volume' ? dataOf(source) : source,
     target, isReadonly, propagation,
     takesFolders: type !== 'bind',
     // A new volume gets the files of an image, which may include devices.
     options: type === 'tmpfs' ? memoryOptions(mount) : type === 'volume' ? ['nodev'] : [],
-    // It has nodev already, and setting that again could clear its other flags.
-    ...mountPoint !== undefined && { source: mountPoint, isOpaque: true, options: isReadonly ? ['nodev'] : [] },
+    // A bind mount does not keep the flags of its source.
+    ...mountPoint !== undefined && { source: mountPoint, isOpaque: true, isReadonly: isReadonly || flags.includes('ro'),
+      options: ['nodev', ...flags.filter(flag => flag === 'nosuid' || flag === 'noexec')] },
     ...socket !== null && isDockerSocketMount(mount) && { source: socket, isDockerSocket: true },
   }
 }

@@ -19,11 +19,10 @@ const OUTPUT_BYTES_MAX = 1000
 
 /**
  * The options arrive as an fstab on descriptor 5, and -i keeps mount(8) from passing them to a helper, so no command
- * line shows a password. The files of an image, which may include devices, are copied into an empty volume: hence nodev.
+ * line shows a password.
  */
 const MOUNT = `[ -z "$2" ] || echo $$ >"$2/cgroup.procs"
-mount -n -i -c -T /proc/self/fd/5 --target "$1"
-mount -n -i -c -o remount,bind,nodev -- "$1"`
+mount -n -i -c -T /proc/self/fd/5 --target "$1"`
 
 /** Unmounting a recursive bind mount that is still shared would also unmount what is below its source. */
 const UNMOUNT = `[ -z "$2" ] || mount -n -c --make-rprivate -- "$1"
