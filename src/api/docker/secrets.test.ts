@@ -36,6 +36,20 @@ for (const kind of ['secret', 'config']) {
   })
 }
 
+test('a config has a template driver, which cannot change', async t => {
+  const { docker } = await swarmLab(t)
+  const create = (Name: string, text: string, name: string) =>
+    docker.call('POST', '/configs/create', { Name, Data: btoa(text), Templating: { name } })
+  t.regex((await create('a', '{{if}}', 'golang')).body.message, /config "a": invalid template at line 1/)
+  t.regex((await create('a', 'x', 'jinja')).body.message, /the only template driver is "golang"/)
+  await create('a', '{{.Task.Slot}}', 'golang')
+  await create('plain', '{{if}}', '')
+  await docker.post('/configs/a/update?version=1', { Name: 'a', Labels: { a: 'b' } })
+  t.deepEqual((await docker.get('/configs/a')).Spec.Templating, { Name: 'golang' })
+  const changed = { Name: 'plain', Templating: { Name: 'golang' } }
+  t.is((await docker.call('POST', '/configs/plain/update?version=1', changed)).status, 400)
+})
+
 test('only full access reveals the data of a config, and none that of a secret', async t => {
   const { docker, readOnly } = await swarmLab(t)
   for (const kind of ['secret', 'config']) await docker.post(`/${kind}s/create`, { Name: 'key', Data })

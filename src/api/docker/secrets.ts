@@ -3,6 +3,7 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from '../../cluster/secrets/limits.ts'
+import { templateDriver } from '../../cluster/secrets/rows.ts'
 import type { SecretView } from '../client.ts'
 import { decode } from './body.ts'
 import { filtered, type FilterTests, hasLabel } from './filters.ts'
@@ -25,7 +26,7 @@ const contentSpec = z.object({
   Data: z.string().transform(text => text.replaceAll(/[\r\n]/g, '')).pipe(z.base64('must be valid base64'))
     .transform(text => Buffer.from(text, 'base64')).optional(),
   Driver: driver.refine(given => !given?.Name, 'secret drivers are not supported; send the secret in Data'),
-  Templating: driver.refine(given => !given?.Name, 'templates are not supported'),
+  Templating: driver.transform(given => given?.Name || undefined).pipe(templateDriver.optional()),
 })
 
 export const SECRET_ROUTES = routesOf('secret')
@@ -54,13 +55,17 @@ async function create(kind: ContentKind, { body, control }: Context): Promise<ob
   if (content.length > CONTENT_OCTETS_MAX[kind]) {
     throw new UsageError(`${kind} "${spec.Name}" is too large: ${content.length} bytes (maximum ${CONTENT_OCTETS_MAX[kind]})`)
   }
-  return { ID: (await control.secrets.create(kind, { name: spec.Name, labels: spec.Labels, content })).id }
+  const input = { name: spec.Name, labels: spec.Labels, content, templateDriver: spec.Templating }
+  return { ID: (await control.secrets.create(kind, input)).id }
 }
 
 function update(kind: ContentKind, { body, control: { secrets }, params, query }: Context): void {
   const version = versionIndex(query, kind)
   const spec = decode(contentSpec, body)
-  const { id, name } = secrets.get(kind, params['id']!)
+  const { id, name, templateDriver: current } = secrets.get(kind, params['id']!)
+  if ((spec.Templating ?? current) !== current) {
+    throw new UsageError(`the template driver of ${kind} "${name}" cannot be changed: only updates to Labels are allowed`)
+  }
   if (spec.Name !== name) {
     throw new UsageError(`${kind} "${name}" cannot be renamed: only updates to Labels are allowed; send its current Name`)
   }

@@ -8,6 +8,7 @@ import { parseAddress, parseAddressPort, parsePrefix } from '../../base/ip.ts'
 import { logTime } from '../../base/log-time.ts'
 import { absolutePath, labels, LABELS_MAX, name, oneOf, text, whole } from '../../base/schemas.ts'
 import { packetQuestion } from '../../cluster/packets/question.ts'
+import { templateDriver } from '../../cluster/secrets/rows.ts'
 import { GRACE_MS_MAX } from '../../cluster/services/limits.ts'
 import { requestedResources } from '../../cluster/services/resources.ts'
 import { optionsOf, taskOptions } from '../../cluster/services/task-options.ts'
@@ -236,6 +237,7 @@ export const contentCreate = z.strictObject({
   labels: labels.default({}),
   data: z.base64('must be valid base64').max(DATA_LETTERS_MAX, 'exceeds the maximum size')
     .describe('Base64-encoded content'),
+  templateDriver: templateDriver.optional(),
   keep: z.boolean().default(false)
     .describe('If an object with the same name and content exists, return it instead of failing'),
 })

@@ -14,6 +14,9 @@ export const CONTENT_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$/
 const name = z.string().regex(CONTENT_NAME)
 const id = z.int().min(0).max(2 ** 32 - 2)
 
+export const templateDriver = z.literal('golang', 'the only template driver is "golang"')
+  .describe('Render the content as a Go template for each task of a service')
+
 /** Key: contentId(). */
 export const contentRow = z.object({
   name,
@@ -23,6 +26,7 @@ export const contentRow = z.object({
   labels: z.record(z.string(), z.string()),
   /** Milliseconds since 1970. */
   createdAt: z.number().min(0),
+  templateDriver: templateDriver.optional(),
   /** Both are absent until the labels are changed. */
   version: z.int().min(1).optional(),
   updatedAt: z.number().min(0).optional(),
@@ -65,7 +69,11 @@ export const placedFile = z.object({
 })
 export type PlacedFile = z.output<typeof placedFile>
 /** The same with what is in it: never written down, nor told. */
-export type FilledFile = PlacedFile & Readonly<{ content: Uint8Array }>
+export type FilledFile = PlacedFile & Readonly<{
+  content: Uint8Array
+  /** The content has still to be rendered: templating.ts. */
+  isTemplate?: boolean
+}>
 
 export function fileOf(kind: ContentKind, file: ContentFile): PlacedFile {
   const { target = file.name, uid = 0, gid = 0, mode = 0o444 } = file

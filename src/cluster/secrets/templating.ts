@@ -57,7 +57,7 @@ export function renderContents(files: readonly FilledFile[], env: readonly strin
       secret: reader('secret'), config: reader('config') }
     try {
       const content = Buffer.from(renderTemplate(parsed(source, budget), context, { functions, budget, maps: [] }))
-      if (content.length <= CONTENT_OCTETS_MAX[file.kind]) return { ...file, content }
+      if (content.length <= CONTENT_OCTETS_MAX[file.kind]) return { ...file, content, isTemplate: false }
       throw new UsageError(`${file.kind} "${file.name}" is too large after its template is rendered: `
         + `${content.length} bytes (maximum ${CONTENT_OCTETS_MAX[file.kind]})`)
     } catch (error) {

@@ -10,7 +10,7 @@ import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 import { kindOf } from './text.ts'
 
-type Options = { label?: string[] }
+type Options = { label?: string[]; templateDriver?: 'golang' }
 
 export function define(command: Command): void {
   const kind = kindOf(command)
@@ -21,12 +21,13 @@ export function define(command: Command): void {
     .argument('<name>', `${kind} name`)
     .argument('[file]', `file to read, up to ${octetsMax / 1024} KiB, or "-" for stdin`)
     .option('-l, --label <key=value>', 'set a label (repeatable)', collect)
-    .action(async (name: string, file: string | undefined, { label = [] }: Options) => {
+    .option('--template-driver <golang>', 'render the content as a Go template for each task of a service')
+    .action(async (name: string, file: string | undefined, { label = [], templateDriver }: Options) => {
       if (file === undefined) {
         throw new UsageError(`no content for the ${kind}; specify a file, or "-" for stdin`)
       }
       const content = await contentOf(file, octetsMax)
-      const body = { name, labels: labelsOf(label), data: content.toString('base64') }
+      const body = { name, labels: labelsOf(label), data: content.toString('base64'), templateDriver }
       const client = clientOf(command)
       print((await (kind === 'secret' ? client.createSecret(body) : client.createConfig(body))).id)
     })

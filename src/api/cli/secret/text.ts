@@ -10,13 +10,14 @@ export function kindOf(command: Command): ContentKind {
 }
 
 /** The lines of `inspect --pretty`. */
-export function secretPretty({ id, name, labels, createdAt, updatedAt }: SecretView): string {
+export function secretPretty({ id, name, labels, createdAt, templateDriver, updatedAt }: SecretView): string {
   const entries = Object.entries(labels)
   return [
     `ID:              ${id}`,
     `Name:            ${name}`,
     ...entries.length === 0 ? [] : ['Labels:'],
     ...entries.map(([key, value]) => printableLine(` - ${key}${value === '' ? '' : `=${value}`}`)),
+    ...templateDriver === undefined ? [] : [`Template driver: ${templateDriver}`],
     `Created at:      ${createdAt}`,
     `Updated at:      ${updatedAt ?? createdAt}`,
   ].join('\n')

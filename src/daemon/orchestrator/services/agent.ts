@@ -9,6 +9,7 @@ import { printableLine } from '../../../base/text.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { filesOf, type FilledFile, type PlacedFile } from '../../../cluster/secrets/rows.ts'
+import { renderContents } from '../../../cluster/secrets/templating.ts'
 import { UNHEALTHY } from '../../../cluster/services/claims.ts'
 import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { Orchestrator } from '../../../cluster/services/orchestrator.ts'
@@ -193,7 +194,7 @@ export class ServiceAgent {
       for (const { id } of order.service.spec.task.networks) {
         if (link.records.networks.get(id)?.encrypted === true) await link.sealing.awaitKey(id)
       }
-      const spec = { ...taskSpecOf(order), contents }
+      const spec = taskSpecOf(order, contents)
       const task = await tasks.withFiles(spec, async ready => {
         if (order.isStandby) await this.#standBy(ready, link, order.task)
         return this.#run(ready, link, order.task)
@@ -369,7 +370,7 @@ function localState(task: TaskRecord, row: ServiceTaskRow): RestoredTask['local'
 const LABEL = 'com.docker.swarm'
 
 /** @throws UsageError when a template in it cannot be filled */
-function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSpec {
+function taskSpecOf({ task, service, slot, node, networks }: StartOrder, contents: readonly FilledFile[]): TaskSpec {
   const { name, task: template } = service.spec
   const fullName = taskName(name, slot, task)
   const context = {
@@ -380,6 +381,7 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder): TaskSp
   const filled = fillPlaceholders(template, context)
   return {
     ...template, ...filled,
+    contents: renderContents(contents, filled.env, context),
     name: fullName,
     // An older manager attaches every service with ports to the ingress network when it updates it.
     networks: networks.filter(({ network }) => template.hostNetwork !== true || network !== networkIdOf(INGRESS_NETWORK))

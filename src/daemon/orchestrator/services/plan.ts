@@ -29,7 +29,9 @@ import { serviceOptions } from '../../../cluster/services/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
 import { sampleContext } from '../../../cluster/services/template-context.ts'
 import { encodeRow, networkIdOf } from '../../store/records/shapes.ts'
-import { changedFiles, checkFiles, type KnownContents, plannedFiles } from '../../runtime/secrets/plan.ts'
+import {
+  changedFiles, checkFiles, hasTemplatedFiles, type KnownContents, plannedFiles,
+} from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
 import { withDockerAccess } from './docker-access.ts'
 import {
@@ -255,6 +257,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   checkFiles(task)
   checkLogging(task)
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
+    || hasTemplatedFiles(task, facts.contents)
   const isOnHost = task.hostNetwork === true
   const ports = isOnHost ? hostNetworkPorts(draft.ports) : draft.ports
   const networks = withIngress(task, isOnHost ? [] : ports)

@@ -120,8 +120,11 @@ export class SecretKeeper {
 
   /** What a task is to have, all of it. @throws as content() */
   filled(link: ClusterLink, files: readonly PlacedFile[]): Promise<FilledFile[]> {
-    return Promise.all(files.map(async file =>
-      ({ ...file, content: await this.content(link, file.kind, file.name) })))
+    return Promise.all(files.map(async file => {
+      const row = link.records.contents[file.kind].get(contentId(file.kind, file.name))
+      const content = await this.content(link, file.kind, file.name)
+      return { ...file, content, ...row?.templateDriver !== undefined && { isTemplate: true } }
+    }))
   }
 
   /** Stores everything that another manager has and this one lacks. @throws RpcError, StorageError */

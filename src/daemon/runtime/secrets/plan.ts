@@ -4,14 +4,21 @@ import { findNamed } from '../../../base/ids.ts'
 import { type ContentKind, CONTENTS_PER_TASK_MAX } from '../../../cluster/secrets/limits.ts'
 import { type ContentFile, type ContentFiles, filesOf } from '../../../cluster/secrets/rows.ts'
 
+type KnownContent = Readonly<{ id: string; name: string; templateDriver?: string | undefined }>
 /** All that there are. */
-export type KnownContents = Readonly<Record<ContentKind, readonly Readonly<{ id: string; name: string }>[]>>
+export type KnownContents = Readonly<Record<ContentKind, readonly KnownContent[]>>
 
 /** By their names, also where an id was said; undefined for none. @throws NotFoundError */
 export function plannedFiles(kind: ContentKind, files: readonly ContentFile[], known: KnownContents,
 ): ContentFile[] | undefined {
   if (files.length === 0) return undefined
   return files.map(file => ({ ...file, name: findNamed(kind, known[kind], file.name).name }))
+}
+
+/** Whether a task has a secret or config with a template driver. */
+export function hasTemplatedFiles(files: ContentFiles, known: KnownContents): boolean {
+  return filesOf(files)
+    .some(({ kind, name }) => known[kind].some(one => one.name === name && one.templateDriver !== undefined))
 }
 
 type FilesChange = Readonly<{

@@ -8,6 +8,8 @@ import {
 } from '../../../cluster/secrets/limits.ts'
 import { uses } from '../../../cluster/secrets/rights.ts'
 import { CONTENT_NAME, contentId, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
+import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -52,13 +54,14 @@ export class Secrets {
 
   /** @throws ConflictError the name is taken, on a worker, or outside a cluster; LimitError */
   async create(kind: ContentKind, input: SecretInput): Promise<SecretView> {
-    const { content, keep = false, labels, name, replace = false } = input
+    const { content, keep = false, labels, name, replace = false, templateDriver } = input
     const link = this.#managing(`create ${kind}s`)
     const { clock, keeper, log } = this.#parts
     checkInput(kind, name, content)
     const known = namedOf(link, kind)
     const before = known.find(one => one.name === name)
-    if (keep && before?.digest === keeper.digestOf(link, kind, name, content)) return this.get(kind, before.id)
+    if (keep && before?.digest === keeper.digestOf(link, kind, name, content)
+      && before.templateDriver === templateDriver) return this.get(kind, before.id)
     if (before !== undefined && !replace) {
       throw new ConflictError(`${kind} "${name}" already exists and cannot be changed; create one `
         + 'with another name and update the services to use it', { name })
@@ -66,8 +69,12 @@ export class Secrets {
     if (before === undefined && known.length >= CONTENTS_MAX) {
       throw new LimitError(`limit of ${CONTENTS_MAX} ${kind}s reached; run \`tapmesh ${kind} rm\` to remove some`)
     }
+    if (templateDriver !== undefined) {
+      checkContentTemplate({ kind, name, content })
+      checkManagersRender(link, kind, name)
+    }
     link.checkDisk()
-    const row = { name, octets: content.length, labels, createdAt: clock.wallMs() }
+    const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs() }
     checkRow(kind, row)
     const digest = keeper.put(link, kind, name, content)
     const others = link.managers().length - 1
@@ -139,9 +146,10 @@ function namedOf({ records }: ClusterLink, kind: ContentKind): Named[] {
 }
 
 function viewOf(link: ClusterLink, kind: ContentKind, row: Named): SecretView {
-  const { createdAt, id, labels, name, octets, updatedAt, version } = row
+  const { createdAt, id, labels, name, octets, templateDriver, updatedAt, version } = row
   return { id, name, labels, octets, createdAt: new Date(createdAt).toISOString(),
     ...updatedAt !== undefined && { updatedAt: new Date(updatedAt).toISOString(), version },
+    ...templateDriver && { templateDriver },
     services: usersOf(link, kind, name) }
 }
 
@@ -165,6 +173,14 @@ function checkInput(kind: ContentKind, name: string, content: Uint8Array): void 
   if (content.length > most) {
     throw new LimitError(`${kind} "${name}" is too large: ${content.length} bytes (maximum ${most})`, { name })
   }
+}
+
+/** An older manager would give the template to tasks as it is. @throws ConflictError */
+function checkManagersRender({ records }: ClusterLink, kind: ContentKind, name: string): void {
+  const older = [...records.nodes.values()].filter(node => node.role === 'manager' && !can(node.labels, 'templates'))
+  if (older.length === 0) return
+  throw new ConflictError(`${kind} "${name}" cannot have a template driver while managers run an older release; `
+    + `upgrade ${older.map(node => node.name).sort().join(', ')} first`, { name })
 }
 
 /** @throws LimitError its labels are too long */

@@ -1,6 +1,7 @@
 // What the daemon shows of secrets and configs, and what it can be asked to do with them. As in
 // views.ts, nothing here is a live object.
 import { z } from 'zod'
+import { templateDriver } from '../../../cluster/secrets/rows.ts'
 import { count, labels, time } from '../../common/view-parts.ts'
 
 export const secretShape = z.strictObject({
@@ -8,6 +9,7 @@ export const secretShape = z.strictObject({
   name: z.string(),
   labels,
   octets: count.describe('Size of the data in bytes'),
+  templateDriver: templateDriver.optional(),
   createdAt: time,
   updatedAt: time.optional().describe('When the labels were last changed; absent if they never were'),
   version: count.optional().describe('Incremented from 1 when the labels change; absent if they never did'),
@@ -25,6 +27,7 @@ export type SecretInput = {
   name: string
   labels: Record<string, string>
   content: Uint8Array
+  templateDriver?: 'golang' | undefined
   /** One that holds the same already will do. */
   keep?: boolean
   /** Replace one that has another content. Only for registry logins, which no task has as a file. */

@@ -17,6 +17,11 @@ export function checkOptions(spec: TaskSpec): void {
       + 'configure them where that namespace was created')
   }
   if (spec.hostNetwork === true) checkHostNetwork(spec)
+  const template = spec.contents?.find(({ isTemplate }) => isTemplate === true)
+  if (template !== undefined) {
+    throw new UsageError(`${template.kind} "${template.name}" is a template, which is rendered only for the tasks of a `
+      + 'service; use `tapmesh service create`')
+  }
   if (spec.init === true) initProgram()
   if (spec.service == null) refuseDockerApiLabel(spec.labels, spec.containerLabels)
   checkDockerSocket({ dockerApi: dockerApiOf(spec) })

@@ -13,9 +13,12 @@ export function nodeFacts(records: ClusterRecords): NodeFact[] {
   return [...records.facts.nodes.values()]
 }
 
+type ContentFact = NetworkFact & Readonly<{ templateDriver: string | undefined }>
+
 /** Names of secrets and configs. */
-export function contentFacts({ contents }: ClusterRecords): Record<ContentKind, NetworkFact[]> {
-  const named = (kind: ContentKind) => [...contents[kind]].map(([id, { name }]) => ({ id, name }))
+export function contentFacts({ contents }: ClusterRecords): Record<ContentKind, ContentFact[]> {
+  const named = (kind: ContentKind) =>
+    [...contents[kind]].map(([id, { name, templateDriver }]) => ({ id, name, templateDriver }))
   return { secret: named('secret'), config: named('config') }
 }
 
