@@ -1,7 +1,7 @@
 // Every response shape, under the name by which the route table refers to it. The daemon does not load this file.
 import { z } from 'zod'
 import { clusterShape, notices, tokenShape } from '../../daemon/orchestrator/membership/views.ts'
-import { changedShape, problemShape } from '../../daemon/orchestrator/services/views.ts'
+import { acceptedShape, changedShape, problemShape } from '../../daemon/orchestrator/services/views.ts'
 
 export * from '../../daemon/diagnostics/doctor/views.ts'
 export * from '../../daemon/diagnostics/faults/views.ts'
@@ -23,5 +23,5 @@ export * from '../../daemon/runtime/volumes/views.ts'
 export const string = z.string()
 export const clusterOrNull = clusterShape.nullable()
 export const newCluster = z.strictObject({ cluster: clusterShape, worker: tokenShape, notices })
-export const serviceProblems = z.strictObject({ problems: z.array(problemShape) })
+export const serviceProblems = z.strictObject({ problems: z.array(problemShape), accepted: z.array(acceptedShape) })
 export const serviceRemoved = z.strictObject({ pending: changedShape.shape.pending })

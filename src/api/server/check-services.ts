@@ -2,12 +2,13 @@
 import type { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import type { Services } from '../../daemon/orchestrator/services/services.ts'
-import type { ServiceProblem, ServicesCheck } from '../../daemon/orchestrator/services/views.ts'
+import type { AcceptedService, ServiceProblem, ServicesCheck } from '../../daemon/orchestrator/services/views.ts'
 import { serviceCreate, type servicesCheck } from '../schema/service.ts'
 import { check } from './http.ts'
 
 export async function checkServices(control: Services, body: z.output<typeof servicesCheck>,
-): Promise<ServiceProblem[]> {
+): Promise<{ problems: ServiceProblem[]; accepted: AcceptedService[] }> {
+  const accepted: AcceptedService[] = []
   const problems: ServiceProblem[] = []
   const services: ServicesCheck['services'] = []
   for (const service of body.services) {
@@ -18,5 +19,6 @@ export async function checkServices(control: Services, body: z.output<typeof ser
       problems.push({ service: service.name, message: error.message })
     }
   }
-  return [...problems, ...await control.check({ ...body, services })]
+  problems.push(...await control.check({ ...body, services }, one => accepted.push(one)))
+  return { problems, accepted }
 }

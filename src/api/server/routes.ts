@@ -84,7 +84,7 @@ export function makeHandlers(control: Control): Handlers {
 
     services: () => services.list(),
     createService: ({ pinned, ...input }) => services.create(input, pinned),
-    checkServices: async body => ({ problems: await checkServices(services, body) }),
+    checkServices: body => checkServices(services, body),
     service: which => services.get(which),
     removeService: (which, { version }) => services.remove(which, version),
     serviceTasks: which => services.tasks(which),

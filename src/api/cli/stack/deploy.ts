@@ -7,6 +7,7 @@ import { REGISTRY_AUTH_HELP, shareRegistryAuth } from '../image/registry-auth.ts
 import { waitConverged } from '../service/wait.ts'
 import { addExample, collect } from '../words.ts'
 import { apply } from './apply.ts'
+import { dryRun } from './dry-run.ts'
 import { planStack } from './file/plan.ts'
 import { readStack } from './file/read.ts'
 import { prepare } from './prepare.ts'
@@ -15,6 +16,7 @@ import { checkStackName } from './text.ts'
 type Options = {
   composeFile?: string[]
   detach?: boolean
+  dryRun?: boolean
   prune?: boolean
   quiet?: boolean
   withRegistryAuth?: boolean
@@ -28,6 +30,8 @@ export function define(command: Command): void {
       collect)
     .option('-d, --detach [yes]', 'exit immediately instead of waiting for the services to converge (default: true)',
       isDetached)
+    .option('--dry-run', 'change nothing; list what would be refused, ignored, created, updated or removed, and exit '
+      + 'with 1 if anything would be refused. Images are not pulled, and paths on the nodes are not checked')
     .option('--prune', 'remove services that are no longer referenced')
     .option('-q, --quiet', 'suppress progress output')
     .option('--with-registry-auth', REGISTRY_AUTH_HELP)
@@ -35,9 +39,11 @@ export function define(command: Command): void {
       const { composeFile = [], detach = true, prune = false, quiet, withRegistryAuth } = options
       checkStackName(name)
       if (composeFile.length === 0) throw new UsageError('specify a Compose file with --compose-file')
+      if (options.dryRun === true) return dryRun(clientOf(command), name, composeFile, prune)
       const read = readStack(composeFile, process.env)
       for (const line of read.warnings) complain(line)
       const plan = planStack(name, read)
+      for (const { subject, why } of plan.ignored) complain(`ignored: ${subject}: ${why}`)
       for (const line of plan.warnings) complain(line)
       if (quiet === true && detach) complain('ignored: --quiet: progress is shown only with --detach=false')
       const client = clientOf(command)
@@ -48,7 +54,7 @@ export function define(command: Command): void {
       if (detach) return
       for (const { known, service } of deployed) await waitConverged(client, service, { quiet: quiet === true }, known)
     })
-  addExample(command, 'tapmesh stack deploy -c stack.yml shop',
+  addExample(command, 'tapmesh stack deploy -c stack.yml shop', 'tapmesh stack deploy --dry-run -c stack.yml shop',
     'tapmesh stack deploy -c stack.yml -c production.yml --prune --detach=false shop')
 }
 

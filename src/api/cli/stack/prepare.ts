@@ -1,9 +1,11 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
-import { ConflictError, NotFoundError } from '../../../base/errors.ts'
+import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
+import { parsePrefix } from '../../../base/ip.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, PortClaims, portLabel } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
+import { attempt, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { withHostNetwork } from './host-network.ts'
 
@@ -13,6 +15,8 @@ const PREDEFINED: Readonly<Record<string, string>> = {
   none: 'use a network with "internal: true" instead',
 }
 const PROBLEMS_SHOWN_MAX = 8
+
+type Accepted = Awaited<ReturnType<Client['checkServices']>>['accepted']
 
 export type Changes = Readonly<{
   /** Those that have to be created. */
@@ -24,40 +28,47 @@ export type Changes = Readonly<{
   /** All services of the cluster, by name. */
   before: ReadonlyMap<string, ServiceView>
   warnings: readonly string[]
+  /** The services that the daemon would accept. */
+  accepted: Accepted
 }>
 
-/** @throws TapmeshError with file and line */
-export async function prepare(client: Client, stack: string, written: StackPlan, prune: boolean): Promise<Changes> {
+/** @param refuse gets errors with file and line */
+export async function prepare(client: Client, stack: string, written: StackPlan, prune: boolean, refuse = stop,
+): Promise<Changes> {
   const [all, networks, secret, config] =
     await Promise.all([client.services(), client.networks(), client.secrets(), client.configs()])
   const { plan, warnings: hostWarnings } = withHostNetwork(written, networks)
   const before = new Map(all.map(service => [service.name, service]))
-  checkNames(stack, plan, before)
-  checkExternal(plan, { network: networks, secret, config })
-  const warnings = plan.networks.flatMap(one => differencesOf(one, networks.find(({ name }) => name === one.body.name)))
+  checkNames(stack, plan, before, refuse)
+  attempt(refuse, () => checkExternal(plan, { network: networks, secret, config }))
+  const warnings = plan.networks.flatMap(one =>
+    attempt(refuse, () => differencesOf(one, networks.find(({ name }) => name === one.body.name))) ?? [])
   warnings.push(...hostWarnings)
   for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
     warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
   }
   const contents: ContentVersion[] = []
   for (const planned of distinct(plan.contents, ({ body, kind }) => `${kind} ${body.name}`)) {
-    contents.push(await versionOf(client, stack, planned, { secret, config }))
+    await versionOf(client, stack, planned, { secret, config }).then(version => contents.push(version), error => {
+      if (!(error instanceof TapmeshError)) throw error
+      refuse(error)
+    })
   }
   for (const { planned: { kind, place } } of contents.filter(hasOtherLabels)) {
     warnings.push(`${place}: ignored: labels; the labels of an existing ${kind} cannot be changed`)
   }
-  const wanted = new Set(plan.services.map(({ body }) => body.name))
-  const changes: Changes = {
+  const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
+  const services = plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place }))
+  const changes = {
     networks: distinct(plan.networks, ({ body }) => body.name)
       .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
     contents, before, warnings,
     remove: all.filter(({ name, spec }) => prune && spec.labels[STACK_LABEL] === stack && !wanted.has(name))
       .map(({ name }) => name),
-    services: inPortOrder(plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place })),
-      before),
+    services: attempt(refuse, () => inPortOrder(services, before)) ?? services,
   }
-  await checkServices(client, changes)
-  return changes
+  checkSubnets(changes.networks, networks, refuse)
+  return { ...changes, accepted: await checkServices(client, changes, plan, refuse) }
 }
 
 /** A service keeps its number of replicas unless the file specifies one. A job does not, as in Docker. */
@@ -69,12 +80,26 @@ function distinct<T>(all: readonly T[], keyOf: (one: T) => string): T[] {
   return [...new Map(all.map(one => [keyOf(one), one])).values()]
 }
 
-function checkNames(stack: string, plan: StackPlan, before: Changes['before']): void {
+function checkNames(stack: string, plan: StackPlan, before: Changes['before'], refuse: Refuse): void {
   for (const { body: { name }, place } of plan.services) {
     const other = before.get(name)
     if (other === undefined || other.spec.labels[STACK_LABEL] === stack) continue
-    throw new ConflictError(`${place}: service "${name}" already exists and is not part of stack "${stack}"; `
-      + `choose another stack name, or run \`tapmesh service rm ${name}\``)
+    refuse(new ConflictError(`${place}: service "${name}" already exists and is not part of stack "${stack}"; `
+      + `choose another stack name, or run \`tapmesh service rm ${name}\``))
+  }
+}
+
+function checkSubnets(created: Changes['networks'], existing: readonly NetworkView[], refuse: Refuse): void {
+  const taken = existing.map(({ name, subnet }) => ({ name, prefix: parsePrefix(subnet) }))
+  for (const { body: { name, subnet }, place } of created) {
+    if (subnet === undefined) continue
+    const prefix = parsePrefix(subnet)
+    const other = taken.find(one => one.prefix.overlaps(prefix))
+    if (other === undefined) taken.push({ name, prefix })
+    else {
+      refuse(new ConflictError(`${place}: subnet ${subnet} overlaps with ${other.prefix} of network "${other.name}"; `
+        + 'choose another subnet, or omit it'))
+    }
   }
 }
 
@@ -134,17 +159,27 @@ function inPortOrder(services: Changes['services'], before: Changes['before']): 
   return [...ordered]
 }
 
-async function checkServices(client: Client, { before, contents, networks, remove, services }: Changes): Promise<void> {
-  const created = (kind: string): string[] =>
-    contents.filter(({ existing, planned }) => existing === null && planned.kind === kind).map(({ body }) => body.name)
-  const { problems } = await client.checkServices({
+async function checkServices(client: Client, changes: Omit<Changes, 'accepted'>, { external, refused }: StackPlan,
+  refuse: Refuse): Promise<Accepted> {
+  const { before, contents, networks, remove, services } = changes
+  // What is missing has been refused already, and must not hide the other problems of its services.
+  const assumed = (kind: 'network' | 'secret' | 'config'): string[] => refuse === stop ? []
+    : [...refused[kind], ...external.filter(one => one.kind === kind).map(({ name }) => name)]
+  const created = (kind: 'secret' | 'config'): string[] => [...assumed(kind),
+    ...contents.filter(({ existing, planned }) => existing === null && planned.kind === kind).map(({ body }) => body.name)]
+  const { accepted = [], problems } = await client.checkServices({
     services: services.map(({ body }) => withReplicas(body, before.get(body.name))), remove: [...remove],
-    networks: networks.map(({ body: { encrypted = false, name } }) => ({ name, encrypted })),
+    networks: [...networks.map(({ body: { encrypted = false, name } }) => ({ name, encrypted })),
+      ...assumed('network').map(name => ({ name }))],
     secrets: created('secret'), configs: created('config'),
   })
-  if (problems.length === 0) return
-  const lines = problems.slice(0, PROBLEMS_SHOWN_MAX).map(({ message, service }) =>
-    `${services.find(({ body }) => body.name === service)?.place ?? service}: ${message}`)
-  const more = problems.length - lines.length
-  throw new ConflictError([...lines, ...more > 0 ? [`and ${more} more`] : [], 'nothing was changed'].join('\n'))
+  const places = new Map(services.map(({ body, place }) => [body.name, place]))
+  const lines = problems.map(({ message, service }) => `${places.get(service) ?? service}: ${message}`)
+  if (refuse !== stop) for (const line of lines) refuse(new ConflictError(line))
+  else if (lines.length > 0) {
+    const more = lines.length - PROBLEMS_SHOWN_MAX
+    throw new ConflictError([...lines.slice(0, PROBLEMS_SHOWN_MAX), ...more > 0 ? [`and ${more} more`] : [],
+      'nothing was changed'].join('\n'))
+  }
+  return accepted
 }

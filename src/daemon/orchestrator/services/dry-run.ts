@@ -1,17 +1,22 @@
 // Plans several services as if they were written in order, and writes nothing.
+import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
 import { withTag } from '../../../cluster/services/image-names.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { type PlanFacts, planService } from './plan.ts'
-import type { ServiceProblem, ServicesCheck } from './views.ts'
+import type { AcceptedService, ServiceProblem, ServicesCheck } from './views.ts'
 
 /** The image is not pulled, but its digest takes space in the row. */
 const ANY_DIGEST = `@sha256:${'0'.repeat(64)}`
 
-/** @param checkOnNodes throws for what depends on the state of the nodes */
+/**
+ * @param checkOnNodes throws for what depends on the state of the nodes, and returns warnings
+ * @param accept       gets each service that has no problem
+ */
 export async function dryRun(check: ServicesCheck, present: PlanFacts,
-  checkOnNodes: (spec: ServiceSpec, before: ServiceSpec | undefined) => Promise<void>): Promise<ServiceProblem[]> {
+  checkOnNodes: (spec: ServiceSpec, before: ServiceSpec | undefined) => Promise<string[]>,
+  accept: (service: AcceptedService) => void): Promise<ServiceProblem[]> {
   const facts = withCreated(present, check)
   const services = new Map(present.services.map(service => [service.spec.name, service]))
   for (const name of check.remove) services.delete(name)
@@ -22,10 +27,14 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
     try {
       const pinned = image === undefined ? undefined
         : { name: withTag(image), reference: image.includes('@') ? image : image + ANY_DIGEST }
-      const spec = planService(name, { ...input, image: pinned },
-        { ...facts, services: [...services.values()] }, before)
+      const now = { ...facts, services: [...services.values()] }
+      const spec = planService(name, { ...input, image: pinned }, now, before)
+      const recorded = pinned && pinned.name === before?.task.imageName && !image!.includes('@')
+        ? { ...pinned, reference: before.task.image! } : pinned
+      const isChanged = before === undefined
+        || !isDeepStrictEqual(planService(name, { ...input, image: recorded }, now, before), before)
       services.set(name, { id: serviceIdOf(name), spec })
-      await checkOnNodes(spec, before)
+      accept({ service: name, isChanged, warnings: await checkOnNodes(spec, before) })
     } catch (error) {
       if (!(error instanceof TapmeshError)) throw error
       problems.push({ service: name, message: error.message })

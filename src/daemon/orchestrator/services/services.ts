@@ -42,7 +42,7 @@ import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
 import { listTasks, type ListedTask } from './task-list.ts'
 import { unusedHealth } from './unused-health.ts'
 import type {
-  ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
+  AcceptedService, ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
   ServiceProblem, ServiceRebalanced, ServicesCheck, ServiceTaskView, ServiceView,
 } from './views.ts'
 
@@ -126,14 +126,15 @@ export class Services {
   }
 
   /** Why these services could not be written. It changes nothing. */
-  check(check: ServicesCheck): Promise<ServiceProblem[]> {
+  check(check: ServicesCheck, accept: (service: AcceptedService) => void = () => {}): Promise<ServiceProblem[]> {
     const link = this.#managing('update services')
     link.checkDisk()
     return dryRun(check, this.#facts(link), async (spec, before) => {
       this.#checkLength(spec.name, encodeService(firstVersion(spec, this.#clock.wallMs())))
       this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
-    })
+      return warningsOf(link, spec)
+    }, accept)
   }
 
   /** All of it is as `input` says from now on, but for name and mode, which it keeps. */

@@ -112,6 +112,13 @@ export type ServicesCheck = {
 export const problemShape = z.strictObject({ service: z.string(), message: z.string() })
 export interface ServiceProblem extends z.output<typeof problemShape> {}
 
+export const acceptedShape = z.strictObject({
+  service: z.string(),
+  isChanged: z.boolean().describe('The service is new or would change, even if its image keeps its digest'),
+  warnings: z.array(z.string()),
+})
+export interface AcceptedService extends z.output<typeof acceptedShape> {}
+
 export type ServiceLogsSpec = {
   follow: boolean
   /** Only the last lines of each task; undefined: all */

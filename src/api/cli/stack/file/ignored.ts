@@ -1,6 +1,7 @@
 // The keys of a stack that have no effect, each with the reason.
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { loggingIn } from './logging.ts'
+import type { Path } from './mistake.ts'
 import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
 
@@ -63,30 +64,36 @@ const CONTENT_RULES: readonly Rule<Definition<'secrets'>>[] = [
   ['driver_opts', content => has(content.driver_opts), 'the content comes from "file"'],
 ]
 
+/** `paths` lead to the key in each definition that has it; `subject` names them all. */
+export type Ignored = Readonly<{ subject: string; paths: readonly Path[]; why: string }>
+
 /** @param used the keys of the networks and volumes that services use */
 export function ignoredKeys(stack: Stack,
-  used: Readonly<Record<'networks' | 'volumes', ReadonlySet<string>>>): string[] {
+  used: Readonly<Record<'networks' | 'volumes', ReadonlySet<string>>>): Ignored[] {
   const services = Object.entries(stack.services ?? {})
-  const lines = SERVICE_RULES.flatMap(([key, isSet, why]) => {
-    const names = services.filter(([, service]) => isSet(service)).map(([name]) => name)
-    return names.length === 0 ? [] : [`${key} of ${names.join(', ')}: ${why}`]
-  })
-  const logging = services.flatMap(([name, service]) => loggingIn(service).warnings.map(why => ({ name, why })))
-  for (const [why, all] of Map.groupBy(logging, one => one.why)) {
-    lines.push(`logging of ${all.map(({ name }) => name).join(', ')}: ${why}`)
+  const found: Ignored[] = []
+  const add = (path: readonly string[], why: string) => found.push({ subject: path.join('.'), paths: [path], why })
+  const addOfServices = (key: string, names: readonly string[], why: string): void => {
+    const paths = names.map(name => ['services', name, ...key.split('.')])
+    if (names.length > 0) found.push({ subject: `${key} of ${names.join(', ')}`, paths, why })
   }
-  if (has(stack.name)) lines.push('name: the stack name comes from the command line')
+  for (const [key, isSet, why] of SERVICE_RULES) {
+    addOfServices(key, services.filter(([, service]) => isSet(service)).map(([name]) => name), why)
+  }
+  const logging = services.flatMap(([name, service]) => loggingIn(service).warnings.map(why => ({ name, why })))
+  for (const [why, all] of Map.groupBy(logging, one => one.why)) addOfServices('logging', all.map(({ name }) => name), why)
+  if (has(stack.name)) add(['name'], 'the stack name comes from the command line')
   const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {},
     inUse: ReadonlySet<string> | null, rulesOf: (one: T) => readonly Rule<T>[]): void => {
     for (const [name, one] of Object.entries(all)) {
       if (inUse?.has(name) === false) {
-        lines.push(`${kind}.${name}: not used by any service`)
+        add([kind, name], 'not used by any service')
         continue
       }
       const rules = one.external !== true ? rulesOf(one)
         : Object.keys(one).filter(key => !['external', 'name'].includes(key))
         .map((key): Rule<T> => [key, () => true, 'external resources are not modified'])
-      for (const [key, isSet, why] of rules) if (isSet(one)) lines.push(`${kind}.${name}.${key}: ${why}`)
+      for (const [key, isSet, why] of rules) if (isSet(one)) add([kind, name, ...key.split('.')], why)
     }
   }
   check('networks', stack.networks, used.networks, ({ driver_opts: options = {} }) => [...NETWORK_RULES,
@@ -95,5 +102,5 @@ export function ignoredKeys(stack: Stack,
   check('volumes', stack.volumes, used.volumes, () => [])
   check('secrets', stack.secrets, null, () => CONTENT_RULES)
   check('configs', stack.configs, null, () => CONTENT_RULES)
-  return lines.map(line => `ignored: ${line}`)
+  return found
 }

@@ -29,3 +29,21 @@ export function at<T>(place: string, read: () => T): T {
     throw error instanceof TapmeshError ? mistake(place, error.message) : error
   }
 }
+
+/** Gets each refusal. A deploy stops at the first one; a dry run notes it and goes on. */
+export type Refuse = (error: TapmeshError) => void
+
+export const stop: Refuse = error => {
+  throw error
+}
+
+/** @returns undefined if `act` is refused */
+export function attempt<T>(refuse: Refuse, act: () => T): T | undefined {
+  try {
+    return act()
+  } catch (error) {
+    if (!(error instanceof TapmeshError)) throw error
+    refuse(error)
+    return undefined
+  }
+}

@@ -16,7 +16,7 @@ function plan(...texts: (string | Buffer)[]) {
     { SET: 'yes' })
   const planned = planStack('s', read)
   return { ...planned, stack: read.stack, service: JSON.parse(JSON.stringify(planned.services[0]!.body)),
-    warnings: [...read.warnings, ...planned.warnings] }
+    warnings: [...read.warnings, ...planned.ignored.map(({ subject }) => `ignored: ${subject}`), ...planned.warnings] }
 }
 /** These keys start on line 4. */
 const service = (keys: string): string => `services:\n  a:\n    image: box:1\n    ${keys.replaceAll('\n', '\n    ')}\n`

@@ -1,9 +1,11 @@
 // What a stack file asks of the daemon: networks, secrets, configs and services, all with the name of the
 // stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
-import { splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
+import { DOCKER_API_LABEL, isDockerSocketMount, splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
 import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
-import { CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
+import { CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
+import { CONTENT_NAME } from '../../../../cluster/secrets/rows.ts'
+import { checkContentTemplate } from '../../../../cluster/secrets/templating.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/volume-options.ts'
 import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
@@ -13,9 +15,9 @@ import { readInput } from '../../input-file.ts'
 import { tmpfsOf } from '../../mounts.ts'
 import { encryptedOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
-import { ignoredKeys } from './ignored.ts'
+import { type Ignored, ignoredKeys } from './ignored.ts'
 import { loggingIn } from './logging.ts'
-import { at, type Locate, mistake, type Path } from './mistake.ts'
+import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
 import { isHostGateway, type Stack, type StackService } from './shape.ts'
@@ -40,46 +42,64 @@ export type StackPlan = Readonly<{
   services: Planned<NamedService>[]
   /** What has to exist already. */
   external: Readonly<{ kind: 'network' | ContentKind; name: string; place: string }>[]
+  ignored: Ignored[]
   warnings: string[]
+  /** In a dry run, the names of the definitions that are too wrong to be checked any further. */
+  refused: Readonly<Record<'service' | 'network' | ContentKind, string[]>>
 }>
 
-/** @throws UsageError with file and line */
-export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'locate' | 'stack'>): StackPlan {
+/** @param refuse gets a UsageError with file and line */
+export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'locate' | 'stack'>, refuse = stop,
+): StackPlan {
   const services = Object.entries(stack.services ?? {})
-  const names = new Names(name, stack, locate)
-  if (services.length === 0) throw names.wrong([], 'the stack has no services')
-  const planned = services.map(([key, service]) => {
+  const names = new Names(name, stack, locate, refuse)
+  if (services.length === 0) names.reject([], 'the stack has no services')
+  const planned = services.flatMap(([key, service]) => {
     const body = planService(key, service, names)
-    checkRequest(serviceCreate, body, ['services', key], locate)
-    return { body, place: locate(['services', key]) }
+    if (body !== null && checkRequest(serviceCreate, body, ['services', key], names)) {
+      return [{ body, place: locate(['services', key]) }]
+    }
+    names.refused.service.push(names.ofService(key))
+    return []
   })
-  const used = { networks: new Set(services.flatMap(([, service]) => networksOf(service))),
+  const used = { networks: new Set(services.flatMap(([, service]) => networksOf(service))
+    .filter(key => names.isDefined('networks', key))),
     volumes: new Set(services.flatMap(([, { volumes = [] }]) =>
       volumes.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : []))) }
   const keysOf = (kind: 'network' | ContentKind, isExternal: boolean): string[] =>
     (kind === 'network' ? [...used.networks] : Object.keys(stack[`${kind}s`] ?? {}))
       .filter(key => (stack[`${kind}s`]?.[key]?.external === true
         || kind === 'network' && namesHostNetwork(stack.networks?.[key])) === isExternal)
-  const networks = keysOf('network', false).map(key => planNetwork(key, stack, names))
+  const networks = keysOf('network', false).flatMap(key => planNetwork(key, stack, names))
   const contents = (['secret', 'config'] as const)
-    .flatMap(kind => keysOf(kind, false).map(key => planContent(kind, key, stack, names)))
-  checkDistinct(planned, () => true)
-  checkDistinct(networks, () => true)
-  for (const kind of ['secret', 'config']) checkDistinct(contents, one => one.kind === kind)
+    .flatMap(kind => keysOf(kind, false).flatMap(key => planContent(kind, key, stack, names)))
+  checkDistinct(planned, refuse)
+  checkDistinct(networks, refuse)
+  for (const kind of ['secret', 'config']) checkDistinct(contents.filter(one => one.kind === kind), refuse)
   return {
     networks, contents, services: planned,
     external: (['network', 'secret', 'config'] as const).flatMap(kind => keysOf(kind, true)
       .map(key => ({ kind, name: names.of(`${kind}s`, key), place: locate([`${kind}s`, key]) }))),
-    warnings: [...ignoredKeys(stack, used), ...services.filter(([key]) => key.includes('.')).map(([key]) =>
-      `service ${key} is named ${names.ofService(key)}, because a service name must be a single DNS label`)],
+    ignored: ignoredKeys(stack, used), refused: names.refused,
+    warnings: [...services.filter(([key]) => key.includes('.')).map(([key]) =>
+      `service ${key} is named ${names.ofService(key)}, because a service name must be a single DNS label`),
+    ...socketNotice(services, locate)],
   }
 }
 
-/** @throws UsageError if two definitions have one name and differ */
-function checkDistinct<T extends Planned<{ name: string }>>(all: T[], isOfKind: (one: T) => boolean): void {
-  for (const [name, [first, ...others]] of Map.groupBy(all.filter(isOfKind), ({ body }) => body.name)) {
+/** One line, for all services that would have full access in Docker and do not specify a level. */
+function socketNotice(services: readonly [string, StackService][], locate: Locate): string[] {
+  const keys = services.filter(([, { deploy, volumes = [] }]) => deploy?.labels?.[DOCKER_API_LABEL] === undefined
+    && volumes.some(isDockerSocketMount)).map(([key]) => key)
+  return keys.length === 0 ? [] : [`${locate(['services', keys[0]!, 'volumes'])}: the Docker socket of ${keys.join(', ')} `
+    + `is read-only; for full access, add ${DOCKER_API_LABEL}=full to deploy.labels`]
+}
+
+/** Refuses two definitions that have one name and differ. */
+function checkDistinct(all: readonly Planned<{ name: string }>[], refuse: Refuse): void {
+  for (const [name, [first, ...others]] of Map.groupBy(all, ({ body }) => body.name)) {
     const other = others.find(({ body }) => !isDeepStrictEqual(body, first!.body))
-    if (other !== undefined) throw mistake(other.place, `the name "${name}" is already used by ${first!.place}`)
+    if (other !== undefined) refuse(mistake(other.place, `the name "${name}" is already used by ${first!.place}`))
   }
 }
 
@@ -89,16 +109,25 @@ type Kind = 'networks' | 'volumes' | 'secrets' | 'configs'
 class Names {
   readonly stack: string
   readonly locate: Locate
+  readonly refuse: Refuse
+  readonly refused: StackPlan['refused'] = { service: [], network: [], secret: [], config: [] }
   readonly #file: Stack
 
-  constructor(stack: string, file: Stack, locate: Locate) {
+  constructor(stack: string, file: Stack, locate: Locate, refuse: Refuse) {
+    this.refuse = refuse
     this.stack = stack
     this.locate = locate
     this.#file = file
   }
 
-  wrong(path: Path, why: string): Error {
-    return mistake(this.locate(path), why)
+  /** It returns in a dry run. */
+  reject(path: Path, why: string): void {
+    this.refuse(mistake(this.locate(path), why))
+  }
+
+  /** @returns undefined if `read` is refused in a dry run */
+  read<T>(path: Path, read: () => T): T | undefined {
+    return attempt(this.refuse, () => at(this.locate(path), read))
   }
 
   of(kind: Kind, key: string): string {
@@ -109,30 +138,33 @@ class Names {
     return `${this.stack}_${key.replaceAll('.', '-')}`
   }
 
-  /** @throws UsageError when the file does not define it */
-  known(kind: Kind, key: string, where: Path): string {
-    const isDefault = kind === 'networks' && key === DEFAULT_NETWORK
-    if (isDefault || Object.hasOwn(this.#file[kind] ?? {}, key)) return this.of(kind, key)
-    throw this.wrong([...where, kind],
-      `undefined ${kind.slice(0, -1)} "${key}"; declare it under the top-level "${kind}" key`)
+  isDefined(kind: Kind, key: string): boolean {
+    return (kind === 'networks' && key === DEFAULT_NETWORK) || Object.hasOwn(this.#file[kind] ?? {}, key)
+  }
+
+  /** Refuses a reference to something that the file does not define. */
+  isKnown(kind: Kind, key: string, where: Path): boolean {
+    if (this.isDefined(kind, key)) return true
+    this.reject([...where, kind], `undefined ${kind.slice(0, -1)} "${key}"; declare it under the top-level "${kind}" key`)
+    return false
   }
 
   labelsOfVolume(key: string): Record<string, string> {
     return { ...this.#file.volumes?.[key]?.labels, [STACK_LABEL]: this.stack }
   }
 
-  /** @throws UsageError */
   driverOptionsOf(key: string): MountInput['driverOptions'] {
     const { driver, driver_opts: given = {}, external } = this.#file.volumes?.[key] ?? {}
     if (external === true) return undefined
     if (driver && driver !== 'local') {
-      throw this.wrong(['volumes', key, 'driver'], `volume driver "${driver}" is not supported; use the "local" driver, `
+      this.reject(['volumes', key, 'driver'], `volume driver "${driver}" is not supported; use the "local" driver, `
         + 'whose driver_opts can mount NFS, SMB or a directory of each node')
+      return undefined
     }
     if (Object.keys(given).length === 0) return undefined
     const options = Object.fromEntries(Object.entries(given).map(([name, value]) => [name, value ?? '']))
-    checkRequest(requestedVolumeOptions, options, ['volumes', key, 'driver_opts'], this.locate)
-    return options as MountInput['driverOptions']
+    return checkRequest(requestedVolumeOptions, options, ['volumes', key, 'driver_opts'], this)
+      ? options as MountInput['driverOptions'] : undefined
   }
 }
 
@@ -147,57 +179,73 @@ function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): s
   return keys.length === 0 ? [DEFAULT_NETWORK] : keys
 }
 
-function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCreate> {
+function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCreate>[] {
   const where = ['networks', key]
   const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
     = stack.networks?.[key] ?? {}
   if (driver !== 'overlay') {
-    throw names.wrong([...where, 'driver'], `network driver "${driver}" is not supported; use ${driver === 'host'
+    names.reject([...where, 'driver'], `network driver "${driver}" is not supported; use ${driver === 'host'
       ? '"external: true" and "name: host" for the host network' : '"overlay"'}`)
   }
   const [first, second] = ipam?.config ?? []
-  if (second !== undefined) throw names.wrong([...where, 'ipam', 'config'], 'only one subnet is supported')
+  if (second !== undefined) names.reject([...where, 'ipam', 'config'], 'only one subnet is supported')
   const word = options['encrypted'] ?? ''
   const encrypted = 'encrypted' in options && (encryptedOf(word) ?? flag.safeParse(word).data)
   if (encrypted === undefined) {
-    throw names.wrong([...where, 'driver_opts', 'encrypted'], 'must be "", "true" or "false"')
+    names.reject([...where, 'driver_opts', 'encrypted'], 'must be "", "true" or "false"')
   }
-  const body: NetworkCreate = { name: names.of('networks', key), driver, attachable, internal, subnet: first?.subnet,
-    gateway: first?.gateway, labels: { ...labels, [STACK_LABEL]: names.stack }, ...encrypted && { encrypted } }
-  checkRequest(networkCreate, body, where, names.locate)
-  return { body, place: names.locate(where) }
+  const body: NetworkCreate = { name: names.of('networks', key), driver: 'overlay', attachable, internal,
+    subnet: first?.subnet, gateway: first?.gateway, labels: { ...labels, [STACK_LABEL]: names.stack },
+    ...encrypted && { encrypted } }
+  if (checkRequest(networkCreate, body, where, names)) return [{ body, place: names.locate(where) }]
+  names.refused.network.push(body.name)
+  return []
 }
 
-function planContent(kind: ContentKind, key: string, stack: Stack, names: Names): PlannedContent {
+function planContent(kind: ContentKind, key: string, stack: Stack, names: Names): PlannedContent[] {
   const where = [`${kind}s`, key]
   const content = stack[`${kind}s`]![key]!
   const { file, labels = {}, name } = content
-  const driver = (['driver', 'template_driver'] as const).find(one => content[one] !== undefined)
-  if (driver !== undefined) throw names.wrong([...where, driver], 'drivers are not supported; use "file"')
-  if (file === undefined) throw names.wrong(where, 'specify "file" or "external: true"')
-  const data = at(names.locate([...where, 'file']), () => readInput(file, CONTENT_OCTETS_MAX[kind]))
-  if (data.length === 0) throw names.wrong([...where, 'file'], `${file} is empty`)
+  const refused = (path: readonly string[], why: string): [] => {
+    names.reject([...where, ...path], why)
+    names.refused[kind].push(names.of(`${kind}s`, key))
+    return []
+  }
+  const templateDriver = (content.template_driver || undefined) as ContentCreate['templateDriver']
+  if (content.driver !== undefined) return refused(['driver'], 'drivers are not supported; use "file"')
+  if (file === undefined) return refused([], 'specify "file" or "external: true"')
+  const data = names.read([...where, 'file'], () => readInput(file, CONTENT_OCTETS_MAX[kind]))
+  if (data?.length === 0) return refused(['file'], `${file} is empty`)
   const body = { name: names.of(`${kind}s`, key), labels: { ...labels, [STACK_LABEL]: names.stack },
-    data: data.toString('base64') }
-  checkRequest(contentCreate, body, where, names.locate)
-  return { body, kind, isNamed: name !== undefined, place: names.locate(where) }
+    data: data?.toString('base64') ?? '', ...templateDriver && { templateDriver } }
+  if (!CONTENT_NAME.test(body.name)) {
+    return refused([], `invalid ${kind} name "${body.name}": use 1 to ${CONTENT_NAME_MAX} letters, digits, "-", "_" `
+      + 'and ".", starting and ending with a letter or digit')
+  }
+  if (!checkRequest(contentCreate, body, where, names) || data === undefined) {
+    names.refused[kind].push(body.name)
+    return []
+  }
+  if (templateDriver) names.read([...where, 'file'], () => checkContentTemplate({ kind, name: body.name, content: data }))
+  return [{ body, kind, isNamed: name !== undefined, place: names.locate(where) }]
 }
 
-function planService(key: string, service: StackService, names: Names): NamedService {
+function planService(key: string, service: StackService, names: Names): NamedService | null {
   const where = ['services', key]
   const { deploy = {}, entrypoint, image } = service
   if (image === undefined && service.command === undefined) {
-    throw names.wrong(where, 'no image specified; set "image", or set "command" to run a host executable')
+    names.reject(where, 'no image specified; set "image", or set "command" to run a host executable')
+    return null
   }
   const { mode = 'replicated', placement, restart_policy: restart } = deploy
   if (isJobMode(mode) && deploy.update_config !== undefined) {
-    throw names.wrong([...where, 'deploy', 'update_config'], 'jobs may not have an update config; remove it')
+    names.reject([...where, 'deploy', 'update_config'], 'jobs may not have an update config; remove it')
   }
-  const { dockerApi, labels } = at(names.locate([...where, 'deploy', 'labels']),
-    () => splitDockerApiLabel(deploy.labels ?? {}))
+  const { dockerApi, labels } = names.read([...where, 'deploy', 'labels'],
+    () => splitDockerApiLabel(deploy.labels ?? {})) ?? {}
   const { limits, reservations } = deploy.resources ?? {}
   const cpus = (text: string | undefined): number | undefined => text === undefined ? undefined
-    : at(names.locate([...where, 'deploy', 'resources']), () => nanoCpusOf('cpus')(text))
+    : names.read([...where, 'deploy', 'resources'], () => nanoCpusOf('cpus')(text))
   const octets = (text: string | undefined): number | undefined => text === undefined ? undefined : Number(text)
   return {
     name: names.ofService(key), image, entrypoint, command: service.command ?? [],
@@ -208,7 +256,8 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     // An unset variable leaves an empty text, which means the default.
     workdir: service.working_dir || undefined, user: service.user || undefined, hostname: service.hostname || undefined,
     stopGraceMs: msOf(service.stop_grace_period), readOnly: service.read_only, tty: service.tty,
-    networks: networksOf(service).map(network => ({ network: names.known('networks', network, where),
+    networks: networksOf(service).filter(network => names.isKnown('networks', network, where)).map(network => ({
+      network: names.of('networks', network),
       aliases: [...new Set([key, ...service.networks?.[network]?.aliases ?? []])] })),
     ports: (service.ports ?? []).map(({ host_ip: hostIp, mode: how, protocol, published, source, target }) =>
       ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
@@ -222,7 +271,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     ...!isGlobalMode(mode) && { maxReplicasPerNode: placement?.max_replicas_per_node,
       placementPrefs: placement?.preferences?.map(({ spread }) => `spread=${spread}`) },
     restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
-    update: policyOf(deploy.update_config),
+    update: policyOf(isJobMode(mode) ? undefined : deploy.update_config),
     rollback: policyOf(isJobMode(mode) ? undefined : deploy.rollback_config) as ServiceCreate['rollback'],
     ...healthOf(service, where, names),
     resources: { limitMemoryOctets: octets(limits?.memory), limitNanoCpus: cpus(limits?.cpus), limitPids: limits?.pids,
@@ -230,8 +279,8 @@ function planService(key: string, service: StackService, names: Names): NamedSer
       ulimits: Object.entries(service.ulimits ?? {}).map(([name, limit]) => ({ name: name as TaskUlimit['name'],
         ...typeof limit === 'number' ? { soft: limit, hard: limit } : limit })) },
     secrets: filesOf('secrets', service, where, names), configs: filesOf('configs', service, where, names),
-    mounts: [...(service.volumes ?? []).map(mount => mountOf(mount, where, names)),
-      ...(service.tmpfs ?? []).map(words => at(names.locate([...where, 'tmpfs']), () => tmpfsOf(words)))],
+    mounts: [...(service.volumes ?? []).flatMap(mount => mountOf(mount, where, names) ?? []),
+      ...(service.tmpfs ?? []).flatMap(words => names.read([...where, 'tmpfs'], () => tmpfsOf(words)) ?? [])],
   }
 }
 
@@ -254,20 +303,21 @@ function healthOf({ healthcheck = {}, image }: StackService, where: Path, names:
   if (how === undefined) return image !== undefined && Object.values(times).some(Boolean) ? { health: times } : {}
   if (how === 'CMD' && words.length > 0) return { health: { command: words, ...times } }
   if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } }
-  throw names.wrong([...where, 'healthcheck', 'test'],
+  names.reject([...where, 'healthcheck', 'test'],
     'must be a string, [NONE], or a list of CMD or CMD-SHELL followed by the command')
+  return {}
 }
 
 function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path,
   names: Names): ServiceCreate['secrets'] {
-  return (service[kind] ?? []).map(file => {
+  return (service[kind] ?? []).filter(({ source }) => names.isKnown(kind, source, where)).map(file => {
     const { gid, mode, source, target, uid } = { gid: undefined, mode: undefined, target: undefined, uid: undefined, ...file }
-    return { name: names.known(kind, source, where), target: target ?? source, mode,
+    return { name: names.of(kind, source), target: target ?? source, mode,
       uid: uid === undefined ? undefined : Number(uid), gid: gid === undefined ? undefined : Number(gid) }
   })
 }
 
-function mountOf(mount: StackMount, where: Path, names: Names): NonNullable<ServiceCreate['mounts']>[number] {
+function mountOf(mount: StackMount, where: Path, names: Names): MountInput | null {
   const { bind, read_only: readOnly, source, target, tmpfs, type, volume } = mount
   if (type === 'tmpfs') return { type, target, readOnly, sizeOctets: tmpfs?.size }
   if (type === 'bind') {
@@ -275,10 +325,11 @@ function mountOf(mount: StackMount, where: Path, names: Names): NonNullable<Serv
       createSource: bind?.create_host_path || undefined }
   }
   if (volume?.subpath) {
-    throw names.wrong([...where, 'volumes'], '"subpath" is not supported; use a separate volume or a bind mount')
+    names.reject([...where, 'volumes'], '"subpath" is not supported; use a separate volume or a bind mount')
   }
   if (source === undefined) return { type, target, readOnly, noCopy: volume?.nocopy }
-  const name = names.known('volumes', source, where)
+  if (!names.isKnown('volumes', source, where)) return null
+  const name = names.of('volumes', source)
   return { type, source: name, target, readOnly, noCopy: volume?.nocopy, labels: names.labelsOfVolume(source),
     driverOptions: names.driverOptionsOf(source) }
 }

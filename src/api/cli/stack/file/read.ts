@@ -7,7 +7,7 @@ import { TapmeshError, UsageError } from '../../../../base/errors.ts'
 import { readEnvFile, variableOf, type Variables } from '../../env-file.ts'
 import { readInput } from '../../input-file.ts'
 import { mergeStacks } from './merge.ts'
-import { at, type Locate, mistakeLine, type Path } from './mistake.ts'
+import { at, attempt, type Locate, mistake, mistakeLine, type Path, type Refuse, stop } from './mistake.ts'
 import { type Stack, stackFile } from './shape.ts'
 import { parseSyntax, type Remarks } from './syntax.ts'
 import { type Values, valuesOf } from './values.ts'
@@ -25,10 +25,14 @@ export type Source = Readonly<{ path: string; bytes: Uint8Array }>
 export const FAULTS_MAX = 8
 /** What no version means, and "3". */
 const NEWEST_VERSION = '3.13'
+/** In a dry run, it stands for a value whose variables were refused. Most keys accept it. */
+const UNKNOWN_VALUE = '1'
+/** More than the levels of the file format. */
+const REMOVAL_ROUNDS_MAX = 10
 export const STACK_FILE_BYTES_MAX = 4 << 20
 
 /** @param paths "-" is the standard input */
-export function readStack(paths: readonly string[], variables: Variables): ReadStack {
+export function readStack(paths: readonly string[], variables: Variables, refuse = stop): ReadStack {
   const sources = paths.map(path => {
     try {
       return { path, bytes: readInput(path, STACK_FILE_BYTES_MAX, path === '-' ? 0 : undefined) }
@@ -36,12 +40,12 @@ export function readStack(paths: readonly string[], variables: Variables): ReadS
       throw error instanceof TapmeshError ? new UsageError(error.message, error.facts) : error
     }
   })
-  return parseStack(sources, dirname(resolve(paths.find(path => path !== '-') ?? 'stdin')), variables)
+  return parseStack(sources, dirname(resolve(paths.find(path => path !== '-') ?? 'stdin')), variables, refuse)
 }
 
 /** @param folder from which relative paths go */
-export function parseStack(sources: readonly Source[], folder: string, variables: Variables): ReadStack {
-  const files = sources.map(source => parseFile(source, folder, variables))
+export function parseStack(sources: readonly Source[], folder: string, variables: Variables, refuse = stop): ReadStack {
+  const files = sources.map(source => parseFile(source, folder, variables, refuse))
   const { version = '3', ...stack } = mergeStacks(files.map(file => file.stack))
   return { stack: { ...stack, version: version === '3' ? NEWEST_VERSION : version },
     locate: locator(files.map(file => file.values)), warnings: files.flatMap(file => file.warnings) }
@@ -57,22 +61,22 @@ function locator(files: readonly Values[]): Locate {
 
 let shape: Readonly<{ folder: string; schema: ReturnType<typeof stackFile> }> | undefined
 
-function parseFile({ bytes, path }: Source, folder: string, variables: Variables) {
+function parseFile({ bytes, path }: Source, folder: string, variables: Variables, refuse: Refuse) {
   const remarks: Remarks = { warnings: [] }
   const { warnings } = remarks
   try {
     const values = valuesOf(parseSyntax(plainText(bytes, path), path, remarks), (text, place) =>
-      at(place, () => interpolate(text, variables, message => void warnings.push(`${place}: ${message}`))))
+      attempt(refuse, () => at(place, () =>
+        interpolate(text, variables, message => void warnings.push(`${place}: ${message}`)))) ?? UNKNOWN_VALUE)
     const locate = locator([values])
     if (shape?.folder !== folder) shape = { folder, schema: stackFile(folder) }
-    const result = shape.schema.safeParse(values.value)
-    if (!result.success) throw faultOf(result.error, locate)
+    const valid = validPart(shape.schema, values.value, locate, refuse)
     const written = values.value as Stack
     for (const [name, { volumes }] of Object.entries(written.services ?? {})) {
       warnings.push(...(volumes ?? []).flatMap((mount, n) => ignoredMountModes(mount)
         .map(mode => mistakeLine(locate(['services', name, 'volumes', n]), `ignored: the mount option "${mode}"`))))
     }
-    const stack = withEnvironment(withExtensions(result.data, written), folder, variables, locate)
+    const stack = withEnvironment(withExtensions(valid, written), folder, variables, { locate, refuse })
     return { stack, values,
       warnings: [...remarks.unusualSpace === undefined ? [] : [remarks.unusualSpace], ...warnings] }
   } catch (error) {
@@ -95,6 +99,31 @@ function faultOf(error: z.ZodError, locate: Locate): UsageError {
   return new UsageError([...new Set(faults)].join('\n'))
 }
 
+/** Refuses each invalid key, and removes it from `value` so that a dry run can check the rest. */
+function validPart(schema: ReturnType<typeof stackFile>, value: unknown, locate: Locate, refuse: Refuse): Stack {
+  for (let round = 0; ; round++) {
+    const { data, error } = schema.safeParse(value)
+    if (error === undefined) return data
+    const faults = error.issues.flatMap<Issue>(issue => issue.code !== 'unrecognized_keys' ? [issue]
+      : issue.keys.map(key => ({ ...issue, keys: [key] }))).map(deepest)
+    if (refuse === stop || round === REMOVAL_ROUNDS_MAX || faults.some(({ path }) => path.length === 0)) {
+      throw faultOf(error, locate)
+    }
+    // What is wrong in a later round is a consequence, such as a mapping that now lacks a required key.
+    if (round === 0) for (const { message, path } of faults) refuse(mistake(locate(path), message))
+    for (const { path } of faults.toReversed()) remove(value, path)
+  }
+}
+
+/** Removes the value at the longest prefix of `path` that exists. */
+function remove(value: unknown, [key, ...rest]: Path): boolean {
+  if (key === undefined || typeof value !== 'object' || value === null || !Object.hasOwn(value, key)) return false
+  if (remove(Reflect.get(value, key), rest)) return true
+  if (Array.isArray(value)) value.splice(Number(key), 1)
+  else Reflect.deleteProperty(value, key)
+  return true
+}
+
 type Issue = z.core.$ZodIssue
 
 /** Where a value may have several forms, the one that it comes nearest to says what is wrong. */
@@ -108,15 +137,16 @@ function deepest(issue: Issue): Readonly<{ message: string; path: Path; isSpecif
 }
 
 /** Of env_file first, then of environment; a name without a value has that of the caller. */
-function withEnvironment(stack: Stack, folder: string, variables: Variables, locate: Locate): Stack {
+function withEnvironment(stack: Stack, folder: string, variables: Variables,
+  { locate, refuse }: Readonly<{ locate: Locate; refuse: Refuse }>): Stack {
   if (stack.services === undefined) return stack
   const services = Object.fromEntries(Object.entries(stack.services).map(([name, service]) => {
     const { env_file: files = [], environment } = service
     if (files.length === 0 && environment === undefined) return [name, service]
     const inFiles = files.map(file => typeof file === 'string' ? { path: file, required: true } : file)
       .filter(({ path, required = true }) => required || existsSync(resolve(folder, path)))
-      .flatMap(({ path }) =>
-        at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, path), variables)))
+      .flatMap(({ path }) => attempt(refuse, () =>
+        at(locate(['services', name, 'env_file']), () => readEnvFile(resolve(folder, path), variables))) ?? [])
       .map(entry => [entry.slice(0, entry.indexOf('=')), entry.slice(entry.indexOf('=') + 1)])
     const own = Object.entries(environment ?? {}).map(([key, value]) =>
       [key, value ?? variableOf(variables, key) ?? null])

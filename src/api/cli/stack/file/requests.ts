@@ -1,6 +1,6 @@
 // Checks a request against the API's schema before it is sent, and names the key of the stack file that is wrong.
 import type { z } from 'zod'
-import { type Locate, mistake, type Path } from './mistake.ts'
+import { type Locate, mistake, type Path, type Refuse } from './mistake.ts'
 
 /** Fields of requests -> keys of the stack file, unless that is the field in snake case. */
 const KEYS: Readonly<Record<string, string>> = {
@@ -14,16 +14,21 @@ const KEYS: Readonly<Record<string, string>> = {
   logOptions: 'logging.options', maxReplicasPerNode: 'deploy.placement.max_replicas_per_node',
 }
 
-/** @throws UsageError with file and line */
-export function checkRequest(schema: z.ZodType, body: unknown, where: Path, locate: Locate): void {
-  const issue = schema.safeParse(body).error?.issues[0]
-  if (issue === undefined) return
+/** @returns whether the request is valid */
+export function checkRequest(schema: z.ZodType, body: unknown, where: Path,
+  { locate, refuse }: Readonly<{ locate: Locate; refuse: Refuse }>): boolean {
+  const { issues = [] } = schema.safeParse(body).error ?? {}
+  for (const issue of issues) refuse(mistakeOf(issue, where, locate))
+  return issues.length === 0
+}
+
+function mistakeOf(issue: z.core.$ZodIssue, where: Path, locate: Locate): ReturnType<typeof mistake> {
   const [field, ...inner] = issue.path.map(String)
-  if (field === undefined) throw mistake(locate(where), issue.message)
+  if (field === undefined) return mistake(locate(where), issue.message)
   const exact = KEYS[`${field}.${inner[0]}`]
   const key = exact ?? (field === 'labels' && where[0] === 'services' ? 'deploy.labels'
     : KEYS[field] ?? field.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`))
   const detail = inner.slice(exact === undefined ? 0 : 1).filter(part => !/^\d+$/.test(part)).map(part => `${part}: `)
   const unit = issue.path.some(part => String(part).endsWith('Ms')) ? ' (milliseconds)' : ''
-  throw mistake(locate([...where, ...key.split('.')]), `${detail.join('')}${issue.message}${unit}`)
+  return mistake(locate([...where, ...key.split('.')]), `${detail.join('')}${issue.message}${unit}`)
 }
