@@ -112,7 +112,8 @@ export class Services {
     const pinned = await this.#pin(said.image, known)
     const { image, note } = imageOf(pinned, input.image === undefined ? said.image : undefined)
     note.push(...await this.#unusedHealth(planned, image))
-    if (usesIngress(planned)) await this.#parts.makeIngress()
+    // Also for the host network: an older manager that updates the service attaches it to the ingress network.
+    if (planned.ports.length > 0) await this.#parts.makeIngress()
     // No await from here on: the plan must still hold when it is written.
     const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
@@ -170,7 +171,7 @@ export class Services {
     const pinned = await this.#pin(name, known)
     const { image, note } = imageOf(pinned, undefined, base.spec)
     note.push(...await this.#unusedHealth(first, image))
-    if (usesIngress(first)) await this.#parts.makeIngress()
+    if (first.ports.length > 0) await this.#parts.makeIngress()
     // No await from here on.
     const link = this.#needed()
     const service = namedServices(link.records).find(({ id }) => id === base.id)
@@ -379,8 +380,6 @@ function imageOf(image: PinnedImage | undefined, program: string | undefined, be
 function provisional(name: string | undefined): ServiceImage | undefined {
   return name === undefined ? undefined : { name: withTag(name), reference: name }
 }
-
-const usesIngress = ({ ports, task }: ServiceSpec): boolean => ports.length > 0 && task.hostNetwork !== true
 
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
   const known = new Set(before?.ports.map(portLabel))
