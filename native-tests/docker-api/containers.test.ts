@@ -40,6 +40,7 @@ for (const task of TASKS) {
       'echo "$(id -u):$(id -g) $A $B $(pwd -L | sed s,/usr,,)"; cat; echo oops >/dev/stderr; kill -9 $$'),
     { code: 137, stdout: '7:8 task two words /bin\n', stderr: 'oops\n' })
     t.equal((await docker('exec', task, 'no-such-program')).code, 127)
+    t.equal((await docker('exec', task, '/bin')).code, 126)
     t.match(await docker('exec', task, 'sh', '-c', 'sleep 600 & echo left'), { code: 0, stdout: 'left\n' })
     await docker('exec', '-d', task, 'sh', '-c', `head -c 1000000 /dev/zero; exec sleep 60${task.length}`)
     await until('the detached command', () => isRunning(`sleep 60${task.length}`))
@@ -61,14 +62,13 @@ for (const task of TASKS) {
     { exitCode: 5 })
   })
 
-  lab.test(`a command on a terminal in ${task} survives the detach keys, but not a killed client`, async t => {
-    const [kept, lost] = [`sleep 71${task.length}`, `sleep 72${task.length}`]
-    const run = (command: string, step: string[]) =>
-      atTerminal([['see', 'up'], step, ['end']], 'exec', '-it', task, 'sh', '-c', `echo up; exec ${command}`)
-    await run(kept, ['type', '\u0010\u0011'])
-    await run(lost, ['signal', 'KILL'])
-    await until('the hangup', async () => !await isRunning(lost))
-    t.ok(await isRunning(kept))
+  lab.test(`a command on a terminal in ${task} keeps running after the detach keys`, async t => {
+    const left = task === 'box' ? '/left' : '/run/left'
+    const command = `sleep 70${task.length}`
+    await atTerminal([['see', 'up'], ['type', '\u0010\u0011'], ['end']],
+      'exec', '-it', task, 'sh', '-c', `echo up; until [ -e ${left} ]; do sleep 0.1; done; head -c 1000000 /dev/zero; exec ${command}`)
+    await docker('exec', task, 'touch', left)
+    t.ok(await until('the command', () => isRunning(command)))
   })
 }
 

@@ -24,7 +24,7 @@ test('the life of a container is reported, live and from the history', async t =
   const { id } = await client.runTask({ name: 'web', networks, command: ['sleep', '60'], labels: { tier: 'a' },
     health: { command: ['true'] } })
   await live.seen('container health_status: healthy web')
-  await client.stopTask('web', {})
+  await docker.post('/containers/web/stop')
   await docker.delete('/containers/web')
   await live.seen('container destroy web')
   t.deepEqual(live.events().map(({ Action }) => Action),

@@ -39,28 +39,27 @@ export class ExecStream {
   }
 
   /**
-   * Returns when the command has exited, or the client has detached or disconnected. Call it in the same turn of the
-   * event loop in which the command starts.
+   * Returns when the command has exited, or the client has detached or disconnected. The docker CLI detaches by
+   * disconnecting, so the command keeps running in both cases. Call this in the same turn of the event loop in which the
+   * command starts.
    */
   async serve({ isUpgraded, socket }: Readonly<{ socket: Socket; isUpgraded: boolean }>, running: RunningExec,
     ended: Promise<void>, signal: AbortSignal): Promise<void> {
     this.#outflow = new Outflow(socket)
-    const gone = new Promise<'gone'>(resolve => {
-      if (signal.aborted || socket.destroyed) resolve('gone')
-      signal.addEventListener('abort', () => resolve('gone'), { once: true })
-      socket.once('close', () => resolve('gone'))
+    const gone = new Promise<void>(resolve => {
+      if (signal.aborted || socket.destroyed) resolve()
+      signal.addEventListener('abort', () => resolve(), { once: true })
+      socket.once('close', () => resolve())
     })
-    const detached = Promise.withResolvers<'detached'>()
-    const read = isUpgraded ? this.#readInput(socket, running, () => detached.resolve('detached')) : running.endInput()
+    const detached = Promise.withResolvers<void>()
+    const read = isUpgraded ? this.#readInput(socket, running, detached.resolve) : running.endInput()
     const stopProbing = systemClock.every(PROBE_MS, () => {
       if (socket.writable && socket.writableLength === 0) socket.write(NOTHING)
     })
-    const how = await Promise.race([ended, gone, detached.promise])
+    await Promise.race([ended, gone, detached.promise])
     stopProbing()
     running.leave()
     running.endInput()
-    // No client can attach again, so a shell would wait forever.
-    if (how === 'gone' && this.#options.spec.tty) running.hangUp()
     await Promise.race([new Promise<void>(resolve => socket.end(resolve)), gone])
     await settlesWithin(Promise.resolve(read), LINGER_MS)
   }

@@ -1,6 +1,5 @@
 // The logs of containers, services and service tasks in the Docker Engine API.
-import { NotFoundError, UsageError } from '../../base/errors.ts'
-import { findNamed } from '../../base/ids.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ServiceView } from '../../daemon/orchestrator/services/views.ts'
 import { readTaskLog } from '../../daemon/runtime/tasks/log.ts'
@@ -10,6 +9,7 @@ import { findContainer } from './containers.ts'
 import { isSet } from './query.ts'
 import type { Context, Route } from './route.ts'
 import { encodeFrames, encodeOutput, streamType, write } from './streams.ts'
+import { findTask } from './tasks.ts'
 import { logTimeOf, timeParameter } from './times.ts'
 
 /** Clients that asked for timestamps parse one on every line. */
@@ -67,11 +67,9 @@ function serviceLogs(context: Context): Promise<void> {
 }
 
 function taskLogs(context: Context): Promise<void> {
-  const { services } = context.control
-  const tasks = services.list().flatMap(service =>
-    services.tasks(service.id).filter(({ id }) => id !== '').map(({ id }) => ({ id, name: id, service })))
-  const { id, service } = findNamed('task', tasks, context.params['id']!)
-  return sendServiceLogs(context, service, id)
+  const { id, service } = findTask(context.control, context.params['id']!)
+  if (id === '') throw new ConflictError(`task ${context.params['id']} is pending, and has no log yet`)
+  return sendServiceLogs(context, context.control.services.get(service), id)
 }
 
 /** @param which the name of the service, or the ID of one of its tasks */

@@ -7,6 +7,10 @@ test('a volume is created, listed, inspected and removed', async t => {
     { status: 201, body: { Name: 'data', Driver: 'local', Labels: { a: 'b' } } })
   t.is((await docker.post('/volumes/create', {})).Name.length, 64)
   t.is((await docker.call('POST', '/volumes/create', { Name: 'x', Driver: 'rexray' })).status, 400)
+  const DriverOpts = { type: 'cifs', device: '//server/share', o: 'username=a,password=hunter2' }
+  await docker.post('/volumes/create', { Name: 'share', DriverOpts })
+  t.regex((await readOnly.get('/volumes/share')).Options.o, /^username=a,password=(?!hunter2)/)
+  t.is((await docker.call('POST', '/volumes/create', { DriverOpts: { size: '1g' } })).status, 400)
   const { Volumes } = await readOnly.get(`/volumes?${filters({ label: ['a=b'], dangling: ['true'] })}`)
   t.deepEqual(Volumes, [await readOnly.get('/volumes/data')])
   await docker.delete('/volumes/data')

@@ -2,8 +2,10 @@
 import { z } from 'zod'
 import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
+import { requestedVolumeOptions } from '../../cluster/services/volume-options.ts'
 import type { VolumeView } from '../../daemon/runtime/volumes/views.ts'
 import { DRIVER, volumeInspection } from '../cli/volume/text.ts'
+import { check } from '../server/http.ts'
 import { decode } from './body.ts'
 import { booleanFilter, filtered, type FilterTests, hasLabel } from './filters.ts'
 import { isSet } from './query.ts'
@@ -33,8 +35,8 @@ async function create({ body, control }: Context) {
   if (Driver !== '' && Driver !== DRIVER) {
     throw new UsageError(`volume driver "${Driver}" is not supported; the only driver is "${DRIVER}"`)
   }
-  if (Object.keys(DriverOpts).length > 0) throw new UsageError('volume driver options are not supported; omit DriverOpts')
-  return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels }))
+  const options = Object.keys(DriverOpts).length === 0 ? undefined : check(requestedVolumeOptions, DriverOpts)
+  return volumeInspection(await control.volumes.create({ name: Name || undefined, labels: Labels, options }))
 }
 
 async function remove({ control, params, query }: Context): Promise<void> {

@@ -21,6 +21,9 @@ import type { OutputName, TaskStdio, TaskView } from './views.ts'
 export const EXEC_DRAIN_MS = 2000
 /** Backpressure ends when the command exits, so the remaining output has a limit. */
 export const EXEC_DRAIN_BYTES_MAX = 4 << 20
+const CRUN_FAILED = 255
+/** Enough output for an error message of crun. */
+const HEAD_BYTES = 1024
 const RESIZE_RETRY_MS = 10
 const RESIZE_RETRY_MS_MAX = 10_000
 
@@ -53,8 +56,6 @@ export type RunningExec = TaskStdio & Readonly<{
   pid: number
   /** Resolves after the last output. null: the exit code is unknown. */
   ended: Promise<number | null>
-  /** Closes the pipes or the terminal. The processes on a terminal get SIGHUP. */
-  hangUp(): void
 }>
 
 type Parts = Needs<'log' | 'clock'> & Readonly<{ tasks: Pick<Tasks, 'execPlace' | 'view'> }>
@@ -110,8 +111,10 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
   }
   const streams = new TaskStreams({ clock, log, ends, sink: DISCARD, clientAfter: null })
   let drainBytes = Infinity
+  let head = ''
   const stdio = streams.attach({
     output: async (from, bytes) => {
+      if (head.length < HEAD_BYTES) head += Buffer.from(bytes.subarray(0, HEAD_BYTES)).toString('latin1')
       drainBytes -= bytes.length
       if (drainBytes >= 0) await output?.(from, bytes)
     },
@@ -124,7 +127,7 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
     // A busy daemon runs timers before it reads, so it gets a second chance.
     if (!await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)) await settlesWithin(drained, EXEC_DRAIN_MS / 2, clock)
     await streams.close()
-    return exitCode
+    return isContainer && exitCode === CRUN_FAILED ? startFailureCode(head) : exitCode
   })
   const resizeInner = innerResizer(parts, child.pid, () => isContainer && ends.terminal !== null)
   return {
@@ -133,8 +136,14 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
       stdio.resize(window)
       resizeInner(window)
     },
-    hangUp: () => void streams.close(),
   }
+}
+
+/** Clients try another shell after 126 or 127, which Docker reports for a program that cannot run. */
+function startFailureCode(output: string): number {
+  const [line = ''] = output.split('\n', 1)
+  if (!/executable file|open executable/.test(line)) return CRUN_FAILED
+  return /not found|No such file/.test(line) ? 127 : 126
 }
 
 /** Clients set the size right after the start, when crun may not have created its terminal yet. */
