@@ -9,7 +9,8 @@ const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts', 'kernel/i
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts', 'api/server/resume.ts',
   'api/kubernetes/options.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
-const DAEMON_SHARES = /^daemon\/diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)\.ts$/
+const DAEMON_SHARES =
+  /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)|runtime\/tasks\/exec-words)\.ts$/
 /** Shapes of answers: a running daemon needs their types only, and they cost memory and time. */
 const VIEWS = /^daemon\/(?:\w+\/)*view(?:s|-parts)\.ts$/
 

@@ -35,6 +35,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'networking/vip-flows networking/ingress-under-load observability/faults observability/ui networking/ingress-mtu',
     'tasks/images',
     'docker-api/task-socket docker-api/discovery',
+    'docker-api/containers',
     'services/many-services',
     'offloads/garbage-collection',
     'forwarding/encryption-operations',

@@ -34,6 +34,7 @@ import type { Secrets } from './runtime/secrets/secrets.ts'
 import { hasProgram } from './orchestrator/services/programs.ts'
 import type { Services } from './orchestrator/services/services.ts'
 import { endpointView } from './network/networks/endpoints.ts'
+import { readTaskLog } from './runtime/tasks/log.ts'
 import { searchPathOf } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { makeTrace } from './diagnostics/trace/control.ts'
@@ -127,6 +128,7 @@ export function makeControl(parts: Parts) {
         tasks.start({ ...ready, contents, networks: given }, checkNetworks)))
     },
     waitTask: (which: string, signal: AbortSignal) => waitFor(tasks, which, signal),
+    readTaskLog,
     exec: async () => (await import('./runtime/tasks/exec.ts')).makeExec(parts),
     events: recordEvents(parts),
     tasks, cluster, services, secrets,

@@ -5,6 +5,10 @@ import { CONNECTIONS_MAX as WHOAMI_CONNECTIONS_MAX, DRAIN_MS_MAX } from '../../.
 import { TEMPLATE_LENGTH_MAX } from '../../../src/api/cli/template/template.ts'
 import { ANSWER_TIMEOUT_MS } from '../../../src/api/client.ts'
 import { WARNINGS_MAX } from '../../../src/api/docker/fields.ts'
+import { EVENTS_BEHIND_MAX } from '../../../src/api/docker/events.ts'
+import { EXEC_COMMAND_BYTES_MAX } from '../../../src/api/docker/exec.ts'
+import { EXEC_KEEP_MS, EXECS_MAX } from '../../../src/api/docker/exec-records.ts'
+import { NAME_PATTERN_LENGTH_MAX } from '../../../src/api/docker/name-pattern.ts'
 import { NETWORK_FREE_MS } from '../../../src/api/docker/networks.ts'
 import { DOCKER_CONNECTIONS_MAX, PIPELINED_MAX } from '../../../src/api/docker/server.ts'
 import { POD_LABELS_MAX } from '../../../src/api/engines/cni-identity.ts'
@@ -23,12 +27,14 @@ import { TAIL_OCTETS_MAX } from '../../../src/base/log.ts'
 import { SAY_EVERY_MS, SOURCES_MAX } from '../../../src/base/rate-limited-log.ts'
 import { NESTING_MAX } from '../../../src/base/template/parse.ts'
 import { CHECK_MS_MAX } from '../../../src/daemon/diagnostics/doctor/check.ts'
+import { EVENT_HISTORY_MAX } from '../../../src/daemon/diagnostics/events/event-log.ts'
 import { LISTEN_WAIT_MS } from '../../../src/daemon/diagnostics/trace/cluster-records.ts'
 import { GATHERED_MAX, GATHERED_PAST_MAX } from '../../../src/daemon/diagnostics/trace/gathering.ts'
 import { SILENCE_MS } from '../../../src/daemon/diagnostics/trace/joiner.ts'
 import { RECORDS_PAST_MAX, RECORDS_WAITING_MAX, WATCHES_MAX } from '../../../src/daemon/diagnostics/trace/own-records.ts'
 import { TRACES_MAX } from '../../../src/daemon/diagnostics/trace/traces.ts'
 import { ANSWER_MS } from '../../../src/daemon/diagnostics/traffic/control.ts'
+import { EXEC_DRAIN_BYTES_MAX, EXEC_DRAIN_MS } from '../../../src/daemon/runtime/tasks/exec.ts'
 import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
 import { KERNEL_BUFFER_OCTETS, WITNESS_SNAP_OCTETS } from '../../../src/kernel/socket/capture.ts'
 import { bytes, count, duration, ERROR, type Limit } from './limit.ts'
@@ -40,6 +46,14 @@ export const API_LIMITS: readonly Limit[] = [
   ['Pipelined requests on a Docker API connection', count(PIPELINED_MAX), 'The connection is closed.'],
   ['Wait for stopping tasks when a Docker client removes a network', duration(NETWORK_FREE_MS),
     'Status 403, or the node keeps the network until they have stopped.'],
+  ['Docker exec instances on a node', `${count(EXECS_MAX)}, kept for ${duration(EXEC_KEEP_MS)} unless running`,
+    'The oldest that has exited is forgotten; without one, status 409.'],
+  ['Command and environment of a Docker exec', bytes(EXEC_COMMAND_BYTES_MAX), 'Status 400.'],
+  ['Output after a Docker exec has exited', `${duration(EXEC_DRAIN_MS)}, ${bytes(EXEC_DRAIN_BYTES_MAX)}`,
+    'Its pipes are closed.'],
+  ['Docker container filters by name', `${count(NAME_PATTERN_LENGTH_MAX)} characters`, 'Status 400.'],
+  ['Past Docker events', `${count(EVENT_HISTORY_MAX)}, since the daemon started`, 'The oldest are forgotten.'],
+  ['Docker events that a client has not read', count(EVENTS_BEHIND_MAX), 'The connection is closed and logged.'],
   ['Request body', bytes(BODY_OCTETS_MAX), 'Status 413.'],
   ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],
   ['Time to send a request',

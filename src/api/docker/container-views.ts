@@ -57,7 +57,7 @@ export function containerInspection(container: Container, access: Access) {
   }
 }
 
-function networksOf({ record, view }: Container) {
+export function networksOf({ record, view }: Container) {
   return containerNetworks(view, device => record.endpoints.find(one => one.interface === device)?.network)
 }
 

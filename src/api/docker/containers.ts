@@ -1,12 +1,12 @@
 // The container routes of the Docker Engine API. A container is a task of this node.
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { parseSignal } from '../../base/signals.ts'
-import { HOST_NETWORK, HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
-import { hasEnded } from '../../daemon/store/task-record.ts'
 import { GRACE_MS_MAX } from '../limits.ts'
-import { type Container, containerInspection, containerSummary, hasImage, portsOf } from './container-views.ts'
+import {
+  type Container, containerInspection, containerSummary, hasImage, networksOf, portsOf,
+} from './container-views.ts'
 import { booleanFilter, type Filters, type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
 import { compileNamePattern, NAME_PATTERN_LENGTH_MAX } from './name-pattern.ts'
 import { isSet } from './query.ts'
@@ -24,6 +24,7 @@ export function findContainer({ tasks }: Pick<Control, 'tasks'>, which: string):
   }
 }
 
+const hasEnded = (task: TaskRecord): boolean => containerStatus(task) === 'exited'
 const containerOf = ({ control, params }: Context): TaskRecord => findContainer(control, params['id']!)
 
 /** Filters whose values are parsed once for a request. Each returns the test for one value. */
@@ -52,9 +53,8 @@ const FILTERS: Readonly<Record<string, (value: string, control: Control) => (con
     const test = compileNamePattern(value)
     return ({ view }) => test(view.name) || test(`/${view.name}`)
   },
-  'network': value => ({ record, view }) => view.endpoints.some(({ network }) => network === value)
-    || view.hostNetwork === true && (value === HOST_NETWORK || value === HOST_NETWORK_ID)
-    || value !== '' && record.endpoints.some(({ network }) => network.startsWith(value)),
+  'network': value => container => Object.entries(networksOf(container))
+    .some(([name, { NetworkID }]) => name === value || value !== '' && NetworkID.startsWith(value)),
   'publish': value => portFilter('publish', value, 'PublicPort'),
   'since': (value, control) => {
     const { createdAt } = findContainer(control, value)
@@ -182,7 +182,7 @@ async function remove(context: Context): Promise<void> {
   if (isSet(query, 'link')) throw new UsageError('container links are not supported; omit --link')
   // Cleanup after an exit may still be running.
   const force = isSet(query, 'force') || hasEnded(task)
-  if (!force && containerStatus(control.tasks.view(task.id)) === 'running') {
+  if (!force && containerStatus(task) === 'running') {
     throw new ConflictError(`cannot remove container "/${task.name}": container is running: stop the container before `
       + 'removing or force remove', { task: task.name })
   }

@@ -24,7 +24,7 @@ const FILTERS: FilterTests<NodeEvent> = {
   event: ({ action }, value) => action === value || action.startsWith(`${value}: `),
   image: ({ attributes: { image } }, value) =>
     image !== undefined && [image, image.split('@')[0], repositoryOf(image)].includes(value),
-  label: ({ attributes, labels }, value) => hasLabel(attributes, value) || hasLabel(labels, value),
+  label: ({ attributes, labels = {} }, value) => hasLabel(attributes, value) || hasLabel(labels, value),
   scope: ({ scope }, value) => scope === value,
   type: ({ type }, value) => type === value,
 }

@@ -27,7 +27,7 @@ export class ExecRecords<T> {
     const nowMs = this.#clock.nowMs()
     for (const { expiresMs, id } of this.#records.values()) if (expiresMs <= nowMs) this.#records.delete(id)
     if (this.#records.size >= EXECS_MAX) {
-      const oldest = this.#records.values().find(({ state }) => state === 'exited')
+      const oldest = [...this.#records.values()].find(({ state }) => state === 'exited')
       if (oldest === undefined) {
         throw new LimitError(`this node has reached the limit of ${EXECS_MAX} exec instances that are running or not `
           + 'started yet; try again when some have exited')

@@ -4,7 +4,6 @@ import { systemClock } from '../../base/clock.ts'
 import { ConflictError, UsageError } from '../../base/errors.ts'
 import { whole } from '../../base/schemas.ts'
 import type { Control } from '../../daemon/control.ts'
-import { containerChange } from '../../daemon/diagnostics/events/sources.ts'
 import type { ExecOutput, ExecSpec, RunningExec } from '../../daemon/runtime/tasks/exec.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import type { WindowSize } from '../../kernel/process/terminal.ts'
@@ -58,7 +57,7 @@ function recordsOf(control: Control): ExecRecords<Exec> {
 
 /** Docker also names the arguments, which may hold credentials. */
 function report({ events }: Control, { id, value }: ExecRecord<Exec>, action: string, more = {}): void {
-  events.add(containerChange(value.task, action, { ...more, execID: id }))
+  events.addContainer(value.task, action, { ...more, execID: id })
 }
 
 async function create({ body, control, params }: Context) {

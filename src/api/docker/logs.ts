@@ -2,8 +2,6 @@
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import type { ServiceView } from '../../daemon/orchestrator/services/views.ts'
-import { readTaskLog } from '../../daemon/runtime/tasks/log.ts'
-import { NEWLINE } from '../../daemon/runtime/tasks/log-records.ts'
 import { TAIL_LINES_MAX } from '../limits.ts'
 import { findContainer } from './containers.ts'
 import { isSet } from './query.ts'
@@ -38,7 +36,7 @@ async function containerLogs({ apiMinor, control, params, query, signal, stream 
   const path = control.tasks.logPathOf(id)
   const response = stream(streamType(tty, apiMinor))
   const ended = options.follow ? control.waitTask(id, signal) : Promise.resolve()
-  for await (const part of readTaskLog({ ...options, path, tailLines: tail, ended, signal })) {
+  for await (const part of control.readTaskLog({ ...options, path, tailLines: tail, ended, signal })) {
     const { bytes, stream: from } = 'note' in part
       ? { stream: 'stderr' as const, bytes: Buffer.from(noteLine(part.note, options.timestamps)) } : part
     // Some clients expect one line in each frame.
@@ -54,7 +52,7 @@ function noteLine(note: string, timestamps: boolean, details = ''): string {
 function linesOf(bytes: Buffer): Buffer[] {
   const lines: Buffer[] = []
   for (let at = 0; at < bytes.length;) {
-    const end = bytes.indexOf(NEWLINE, at) + 1 || bytes.length
+    const end = bytes.indexOf('\n', at) + 1 || bytes.length
     lines.push(bytes.subarray(at, end))
     at = end
   }

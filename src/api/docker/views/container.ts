@@ -6,7 +6,7 @@ import type { TaskView } from '../../client.ts'
 const NO_TIME = '0001-01-01T00:00:00Z'
 
 /** A namespace without a process counts as running, as in `tapmesh ps`. */
-export function containerStatus({ command, state }: TaskView): 'created' | 'running' | 'exited' {
+export function containerStatus({ command, state }: Pick<TaskView, 'command' | 'state'>): 'created' | 'running' | 'exited' {
   if (state === 'exited' || state === 'failed') return 'exited'
   return state === 'created' && command.length > 0 ? 'created' : 'running'
 }

@@ -1,12 +1,13 @@
 // Recent changes of tasks and cluster objects, and the subscribers that wait for more.
 import type { Clock } from '../../../base/clock.ts'
+import type { TaskRecord } from '../../store/state.ts'
 
 /** Older events are forgotten. */
 export const EVENT_HISTORY_MAX = 1024
 
 type Attributes = Readonly<Record<string, string>>
 
-/** Types, actions and attributes have Docker's names. No event contains environment values, commands or output. */
+/** Types, actions and attributes have Docker's names. No event contains environment values, arguments or output. */
 export type Change = Readonly<{
   type: 'container' | 'network' | 'service' | 'node' | 'secret' | 'config'
   action: string
@@ -38,6 +39,11 @@ export class EventLog {
     const event = { ...change, timeMicros }
     if (this.#history.push(event) > EVENT_HISTORY_MAX) this.#history.shift()
     for (const subscriber of this.#subscribers) subscriber(event)
+  }
+
+  addContainer(task: TaskRecord, action: string, attributes: Attributes = {}): void {
+    this.add({ type: 'container', action, id: task.id, scope: 'local', labels: task.labels,
+      attributes: { ...attributes, image: task.image?.name ?? task.command[0] ?? '', name: task.name } })
   }
 
   /** Oldest first. */

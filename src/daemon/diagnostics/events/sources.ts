@@ -17,13 +17,13 @@ export function recordEvents({ clock, state, tasks }: Parts): EventLog {
   const events = new EventLog(clock)
   watchChanges(state.tasks, (_, after, before) => {
     for (const [action, attributes] of taskActions(after, before)) {
-      events.add(containerChange((after ?? before)!, action, attributes))
+      events.addContainer((after ?? before)!, action, attributes)
     }
   })
-  tasks.onSignal = (task, signal) => events.add(containerChange(task, 'kill', { signal: String(signal) }))
+  tasks.onSignal = (task, signal) => events.addContainer(task, 'kill', { signal: String(signal) })
   tasks.health.onStatus = (id, status) => {
     const task = state.tasks.get(id)
-    if (task !== undefined) events.add(containerChange(task, `health_status: ${status}`))
+    if (task !== undefined) events.addContainer(task, `health_status: ${status}`)
   }
   watchChanges(state.networks, (id, after, before) => {
     if (after !== undefined && before !== undefined) return
@@ -44,11 +44,6 @@ export function recordEvents({ clock, state, tasks }: Parts): EventLog {
     unwatch = state.link === null ? [] : watchCluster(events, state.link, clock.wallMs())
   })
   return events
-}
-
-export function containerChange(task: TaskRecord, action: string, attributes: Attributes = {}): Change {
-  return { type: 'container', action, id: task.id, scope: 'local', labels: task.labels,
-    attributes: { ...attributes, image: task.image?.name ?? task.command[0] ?? '', name: task.name } }
 }
 
 /** Skips the entries that exist already. */
