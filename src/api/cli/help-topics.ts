@@ -75,8 +75,9 @@ target is /run/secrets/NAME for a secret and /NAME for a config, with owner
 node can read the environment of a service.`,
 
   'Placeholders': `
---hostname, --env and the sources, targets, labels and driver options of mounts
-are Go templates, as are secrets and configs with --template-driver golang.
+--hostname, --env and the sources, targets, labels and driver options of
+mounts are Go templates, as are secrets and configs that are created with
+--template-driver golang.
 
 Fields     .Service.ID, .Service.Name, .Service.Labels, .Task.ID, .Task.Name,
            .Task.Slot, .Node.ID, .Node.Hostname, .Node.Platform.OS and

@@ -37,6 +37,7 @@ const VALUES = {
   secrets: [[{ name: 'key' }, { name: 'cert', target: 'tls/cert', uid: 0, gid: 7, mode: 0 }]], configs: [[{ name: 'site' }]],
   mounts: [[{ type: 'tmpfs', target: '/z', exec: true, mode: 0, sizeOctets: 0 }, { target: '/anonymous', readOnly: false }],
     [{ source: 'data', target: '/data', noCopy: true, labels: { a: 'b' } },
+      { target: '/nfs', driverOptions: { type: 'nfs', device: ':/a', o: 'addr=nas' } },
       { type: 'bind', source: '/etc', target: '/host', createSource: true, propagation: 'rslave', readOnly: true }]],
   networks: [[{ network: 'front', aliases: ['www'] }, { network: 'back' }]],
   restart: [{ maxAttempts: 0 }, { condition: 'on-failure', delayMs: 0, maxAttempts: 2 }], restartWindowMs: [1],

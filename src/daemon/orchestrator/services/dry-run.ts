@@ -1,7 +1,7 @@
 // Plans several services as if they were written in order, and writes nothing.
 import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
-import { withTag } from '../../../cluster/services/image-names.ts'
+import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { type PlanFacts, planService } from './plan.ts'
@@ -25,6 +25,7 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
     const { name, image } = input
     const before = services.get(name)?.spec
     try {
+      if (image !== undefined) checkImageName(image)
       const pinned = image === undefined ? undefined
         : { name: withTag(image), reference: image.includes('@') ? image : image + ANY_DIGEST }
       const now = { ...facts, services: [...services.values()] }

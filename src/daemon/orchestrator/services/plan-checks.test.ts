@@ -20,6 +20,12 @@ test('an invalid template is refused before anything is written', async t => {
   t.is(writes.length, count)
 })
 
+test('a check refuses an invalid image name, as a pull would', async t => {
+  const services = [input({ name: 'bad', image: 'nginx:' })]
+  const [problem] = await bench().services.check({ services, remove: [], networks: [], secrets: [], configs: [] })
+  t.regex(problem!.message, /^invalid reference format/)
+})
+
 test('constraints are created, added and removed in any spelling that Docker accepts', async t => {
   const { services } = bench()
   const constraints = () => services.get('web').spec.task.constraints
