@@ -161,3 +161,9 @@ test('a node that does not answer is reported once, and followed again when it d
     [{ value: { note: 'logs from node node1 are unavailable: no answer' } }, { value: { line: 'back' } }])
   await reading.return(null)
 })
+
+test('the removed logs of a job are reported once', async t => {
+  const tasks = ['1', '2'].map(slot => task(slot, { iteration: 0, state: 'complete', exitCode: 0, container: null }))
+  const lines = await all(serviceLogs(bench(false).reader, () => tasks))
+  t.deepEqual(lines.map(line => /logs of some tasks were removed/.test(line)), [true])
+})

@@ -9,6 +9,7 @@ import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { RpcSession } from '../../../cluster/rpc/session.ts'
+import { JOB_LOGS_MAX } from '../../../cluster/services/jobs.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { readOutputPart, readStoredPart } from '../../runtime/tasks/log-files.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
@@ -106,6 +107,11 @@ class LogMerge {
   add(tasks: readonly ServiceTaskView[]): void {
     for (const task of tasks) {
       const { container, id, isAway, name, node } = task
+      const isRemoved = container === null && task.iteration !== undefined && task.exitCode !== null
+      if (isRemoved && !this.#added.has(id) && !this.#missed.has(task.service)) {
+        this.#missed.add(task.service)
+        this.#notes.add(`logs of some tasks were removed: each node keeps those of a job's last ${JOB_LOGS_MAX} tasks`)
+      }
       if (container === null || this.#added.has(id)) continue
       if (!isAway) {
         this.#added.add(id)
