@@ -16,17 +16,22 @@ export const roleRow = z.object({
 export type RoleRow = z.output<typeof roleRow>
 
 /** What one node knows of another, or of itself. Without a decision, a node has the role that it joined with. */
-export type RoleState = Readonly<{ certified: Role; decision: RoleRow | undefined }>
+export type RoleState = Readonly<{
+  certified: Role
+  decision: RoleRow | undefined
+  /** It was promoted, and has not copied the secrets and configs yet. */
+  isCopying: boolean
+}>
 
 /** The role in which a node acts: a demotion counts at once, a promotion when the node has its certificate. */
 export function activeRole({ certified, decision }: RoleState): Role {
   return decision?.role === 'worker' ? 'worker' : certified
 }
 
-/** The role that a node has yet to ask for. A worker confirms a demotion too, since it may have received the key. */
-export function pendingRole({ certified, decision }: RoleState): Role | undefined {
+/** The role of an incomplete change. A worker confirms a demotion too, since it may have received the key. */
+export function pendingRole({ certified, decision, isCopying }: RoleState): Role | undefined {
   if (decision === undefined) return undefined
-  return decision.role !== certified || isUnconfirmed(decision) ? decision.role : undefined
+  return decision.role !== certified || isUnconfirmed(decision) || isCopying ? decision.role : undefined
 }
 
 /** A demoted manager that may still be the only holder of a key or a secret. */

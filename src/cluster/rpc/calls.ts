@@ -101,7 +101,8 @@ export const CALLS = {
   },
   /** The content of a secret or config. */
   'content': {
-    access: 'member', isCheckedAgain: true, responseOctetsMax: base64Length(CONTENT_OCTETS_MAX.config) + 1024,
+    access: 'member', isCheckedAgain: true, isRepeatable: true,
+    responseOctetsMax: base64Length(CONTENT_OCTETS_MAX.config) + 1024,
     request: { kind: z.enum(CONTENT_KINDS), name: z.string().regex(CONTENT_NAME) },
     response: { octets: bytes(CONTENT_OCTETS_MAX.config) },
   },

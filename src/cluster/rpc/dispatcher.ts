@@ -54,7 +54,7 @@ export class RpcDispatcher {
     return {
       type: 'hello', protocol: RPC_PROTOCOL, version, timeMs: Math.floor(clock.wallMs()),
       clusterName: identity().cluster.name, managers: managers().slice(0, ADDRESSES_MAX), hasStoredLogs: true,
-      knowsNat: true,
+      knowsNat: true, repeatsContent: true,
     }
   }
 

@@ -44,6 +44,8 @@ export const hello = z.object({
   hasStoredLogs: z.boolean().optional(),
   /** The server accepts the optional fields of a reach request. */
   knowsNat: z.boolean().optional(),
+  /** The server keeps the connection open after a content request. */
+  repeatsContent: z.boolean().optional(),
 })
 export type Hello = z.output<typeof hello>
 

@@ -227,8 +227,8 @@ export class ClusterLife implements ClusterLink {
     this.node.write([...writes])
   }
 
-  publishRole(): void {
-    this.#writeOwnNode()
+  publishRole(isCopying: boolean): void {
+    this.#writeOwnNode(isCopying)
   }
 
   send(to: string, octets: Uint8Array): void {
@@ -289,9 +289,10 @@ export class ClusterLife implements ClusterLink {
       .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
   }
 
-  #writeOwnNode(): void {
+  #writeOwnNode(isCopying = this.trust.roles.own.isCopying): void {
     this.#published = this.#rowAddresses()
-    this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value: encodeRow(this.#ownNode()) }])
+    const value = encodeRow({ ...this.#ownNode(), ...isCopying && { isCopying } })
+    this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value }])
   }
 
   #rowAddresses(): RowAddresses {

@@ -79,7 +79,8 @@ class SimulatedNode {
     const tables = { tableNames: () => [], get: () => null, hasLeft: false }
     const cluster = {
       records: this.records, isCaughtUp: true, address: { host: '192.168.56.12', port: 7946 }, checkDisk: () => {},
-      node: { tables, write: (writes: Write[]) => this.write(writes) }, publishRole: () => this.#publish(),
+      node: { tables, write: (writes: Write[]) => this.write(writes) },
+      publishRole: (isCopying: boolean) => this.#publish(isCopying),
       rpc: { anyManager: (use: (line: Line) => Promise<unknown>) => this.#ask(use) },
     }
     const copyContents = async (from: string): Promise<void> => {
@@ -92,7 +93,7 @@ class SimulatedNode {
     this.handlers = new RpcHandlers()
     void new JoinAuthority(this.handlers, { clock, identity: () => this.identity, roles: this.roles.grant,
       seeds: () => [], objection: () => null, isRemoved: () => false, reach: () => Promise.reject(), onCertified() {} })
-    this.#publish()
+    this.#publish(this.roles.own.isCopying)
     this.roles.begin()
   }
 
@@ -120,10 +121,10 @@ class SimulatedNode {
     if (write.key === roleKey(this.id)) this.roles.follow()
   }
 
-  #publish(): void {
+  #publish(isCopying: boolean): void {
     const { address, nodeName: name, role } = this.identity.certificate
     this.write([{ table: TABLE_NODE, key: nodeKey(this.id), value: encodeRow({ name, role, address, version: '',
-      port: 4789, meshPort: 7946, joinedAt: '', remoteChecksum: false, labels: {} }) }])
+      port: 4789, meshPort: 7946, joinedAt: '', remoteChecksum: false, labels: {}, isCopying }) }])
   }
 
   async #ask(use: (line: Line) => Promise<unknown>): Promise<unknown> {

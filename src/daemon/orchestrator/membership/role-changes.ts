@@ -2,7 +2,7 @@
 // cluster/identity/roles.ts. Every step follows from the rows and the identity on disk, so a restart resumes it.
 import { createHash } from 'node:crypto'
 import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
-import { messageOf, TapmeshError } from '../../../base/errors.ts'
+import { ConflictError, messageOf, TapmeshError } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { BACKDATE_MS } from '../../../cluster/identity/ca.ts'
 import { requestRole } from '../../../cluster/identity/join-answers.ts'
@@ -46,7 +46,10 @@ export class RoleChanges {
 
   get own(): RoleState {
     const { nodeId, role } = this.#parts.identity.current.certificate
-    return { certified: role, decision: this.#parts.cluster.records.roles.get(nodeId) }
+    const { certified, decision, isCopying } = this.#parts.cluster.records.roleOf(nodeId)
+    // After a crash, the certificate may be newer than this node's row.
+    return { certified: role, decision,
+      isCopying: role === 'manager' && decision !== undefined && (isCopying || certified === 'worker') }
   }
 
   begin(): void {
@@ -93,6 +96,8 @@ export class RoleChanges {
       if (this.#isLastManager()) {
         this.remain()
         log.warn('demotion canceled, because the cluster has no other manager')
+      } else if (role === 'manager' && this.own.certified === 'manager') {
+        await this.#copy()
       } else {
         await this.#take(role)
       }
@@ -122,24 +127,31 @@ export class RoleChanges {
     const member = { nodeId, nodeName, role, address: cluster.address.host }
     let wasManagerAgain = false
     const unwatch = cluster.records.roles.watch((id, row) => { wasManagerAgain ||= id === nodeId && row?.role !== 'worker' })
-    const { change, from } = await cluster.rpc.anyManager(async line => {
+    const change = await cluster.rpc.anyManager(line => {
       const handover = isSteppingDown(this.own) ? { digest: this.#digest(), signedUntil: this.#signedUntilMs() } : null
-      return { change: await requestRole(line, member, cluster.address.port, handover), from: line.peer.nodeId }
+      return requestRole(line, member, cluster.address.port, handover)
     }, { signal: closing }).finally(unwatch)
     // As a manager again, however briefly, this node may have confirmed the demotion of the one that just responded.
     if (closing.aborted || this.own.decision?.role !== role || (role === 'worker' && wasManagerAgain)) return
     identity.update(change)
     this.#onCertificate()
     this.#keys.follow()
-    if (role === 'manager') {
-      // Before the others see a manager here: whoever promoted this node may remove the previous manager next.
-      await host.copyContents(from)
-        .catch(err => host.log.warn({ err }, 'failed to copy secrets and configs to this manager; will retry'))
-      if (closing.aborted) return
-    }
-    cluster.publishRole()
+    cluster.publishRole(role === 'manager')
     this.#once.forget('role')
     host.log.info({ role }, 'role of this node changed')
+    if (role === 'manager') await this.#copy()
+  }
+
+  /** Completes a promotion. Whoever waits for that may remove the previous manager next. */
+  async #copy(): Promise<void> {
+    const { closing, cluster, host } = this.#parts
+    const { records } = cluster
+    const sources = [...records.nodes].filter(([id, { isCopying, role }]) =>
+      isCopying !== true && (role === 'manager' || isSteppingDown(records.roleOf(id))))
+    const reachable = sources.filter(([, { hidden }]) => !hidden)
+    if (reachable.length === 0 && sources.length > 0) throw new ConflictError('no manager with the secrets is reachable')
+    for (const [id] of reachable) await host.copyContents(id)
+    if (!closing.aborted) cluster.publishRole(false)
   }
 
   /** A time after every row that this node has written, and after its certificate was issued. */

@@ -37,8 +37,8 @@ export interface ClusterAccess {
   checkManager(what: string): void
   /** @throws StorageError when rows that are written now would not outlive a restart */
   checkDisk(): void
-  /** Writes this node's row with the role of its current certificate. */
-  publishRole(): void
+  /** Writes this node's row with the role of its current certificate. @param isCopying see RoleState */
+  publishRole(isCopying: boolean): void
 }
 
 export type TrustParts = Readonly<{

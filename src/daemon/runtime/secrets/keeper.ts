@@ -33,6 +33,8 @@ const AGAIN_MS = 5000
 export const SURPLUS_MS = 30_000
 /** Connections to managers at one time: they have few, and somebody else wants some, too. */
 const CALLS_AT_ONCE = 4
+/** A TLS handshake costs more than a copy, but a connection has a time limit. */
+const COPIES_PER_CONNECTION = 32
 /** The row of a task may come to a manager after the node that asks for it. */
 const ROW_WAIT_MS = 4000
 const ROW_LOOK_MS = 50
@@ -132,15 +134,20 @@ export class SecretKeeper {
     const { link } = this.#parts.state
     if (link === null) return
     const isCurrent = (): boolean => this.#parts.state.link === link && hasVault(link)
-    let failure: unknown
-    await Promise.all(wantedOf(link).map(wanted => this.#calls.run(async () => {
-      if (failure !== undefined || !isCurrent() || this.#vaultOf(link).read(wanted.entry) !== null) return
-      const content = await link.rpc.node(nodeId, line => askFor(line, link, wanted))
-      if (isCurrent()) this.#vaultOf(link).save(wanted.entry, content)
-    }).catch((error: unknown) => {
-      if (!(error instanceof RpcError && error.reason === 'no-content')) failure ??= error
-    })))
-    if (failure !== undefined) throw failure
+    const left = isCurrent() ? wantedOf(link).filter(({ entry }) => this.#vaultOf(link).read(entry) === null) : []
+    while (left.length > 0 && isCurrent()) {
+      await link.rpc.node(nodeId, async line => {
+        const count = line.hello.repeatsContent === true ? COPIES_PER_CONNECTION : 1
+        for (let n = 0; n < count && left.length > 0; n += 1) {
+          const wanted = left.pop()!
+          const content = await askFor(line, link, wanted)
+          if (!isCurrent()) return
+          this.#vaultOf(link).save(wanted.entry, content)
+        }
+      }).catch((error: unknown) => {
+        if (!(error instanceof RpcError && error.reason === 'no-content')) throw error
+      })
+    }
   }
 
   readonly #give: Handler<'content'> = async ({ kind, name }, { member }) => {
@@ -234,6 +241,8 @@ export class SecretKeeper {
     for (const wanted of lacking) {
       const { entry, kind, name } = wanted
       try {
+        if (state.link !== link || !link.isManager) break
+        if (this.#vaultOf(link).entries.has(entry)) continue // by copyFrom()
         const content = await this.#fetch(link, wanted)
         if (state.link !== link || !link.isManager) break
         const row = link.records.contents[kind].get(contentId(kind, name))

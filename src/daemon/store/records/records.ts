@@ -161,7 +161,8 @@ export class ClusterRecords {
   }
 
   roleOf(nodeId: string): RoleState {
-    return { certified: this.#nodeRows.get(nodeId)?.role ?? 'worker', decision: this.roles.get(nodeId) }
+    const { isCopying = false, role = 'worker' } = this.#nodeRows.get(nodeId) ?? {}
+    return { certified: role, decision: this.roles.get(nodeId), isCopying }
   }
 
   #updateNode(id: string): void {

@@ -54,6 +54,8 @@ const port = z.int().min(1).max(65_535)
 export const nodeRow = z.object({
   name,
   role: z.enum(['manager', 'worker']),
+  /** See RoleState. */
+  isCopying: z.boolean().optional(),
   version: z.string().max(64),
   /** Its VTEP, as advertised. */
   address: ipv4,
