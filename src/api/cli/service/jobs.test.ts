@@ -88,5 +88,6 @@ test('a stack waits for its jobs, and deploying it unchanged runs them again', a
     t.like(await client.service('s_setup'), { completed: 1, job: { iteration } })
   }
   t.is(await listed(), 'global job 0/0 (1/1 completed)\n')
+  t.regex((await run('stack', 'deploy', '--dry-run', '-c', join(folder, 'stack.yml'), 's')).stdout, /Would update service/)
   t.regex((await deploy('update_config: {delay: 1s}')).stderr, /update_config: jobs may not have an update config/)
 })

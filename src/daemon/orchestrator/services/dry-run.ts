@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
 import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
+import { isJob } from '../../../cluster/services/jobs.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { type PlanFacts, planService } from './plan.ts'
@@ -32,7 +33,7 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
       const spec = planService(name, { ...input, image: pinned }, now, before)
       const recorded = pinned && pinned.name === before?.task.imageName && !image!.includes('@')
         ? { ...pinned, reference: before.task.image! } : pinned
-      const isChanged = before === undefined
+      const isChanged = before === undefined || isJob({ spec })
         || !isDeepStrictEqual(planService(name, { ...input, image: recorded }, now, before), before)
       services.set(name, { id: serviceIdOf(name), spec })
       accept({ service: name, isChanged, warnings: await checkOnNodes(spec, before) })
