@@ -34,6 +34,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'integrations/engines integrations/docker',
     'networking/vip-flows networking/ingress-under-load observability/faults observability/ui networking/ingress-mtu',
     'tasks/images',
+    'docker-api/cli',
     'docker-api/task-socket docker-api/discovery',
     'docker-api/containers',
     'services/many-services',
