@@ -49,7 +49,8 @@ async function replace(context: Context, { id, name, spec, version }: ServiceVie
   }
   const { input, pinned: kept } = mergeService(spec, submitted)
   const { image, pinned, notes } = await prepareImage(context, input, kept)
-  const { pending } = await context.control.services.replace(id, { ...input, image, force: forceUpdate }, version, pinned)
+  const { pending } = await context.control.services
+    .replace(id, { ...input, image, force: forceUpdate }, version, pinned, true)
   return [...warnings, ...notes, ...pending]
 }
 

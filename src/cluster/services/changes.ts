@@ -51,6 +51,13 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
   return { row, writes: [serviceWrite(id, row), previousWrite(id, target)] }
 }
 
+/** A new version of the same spec. It keeps the previous row, so that a rollback still undoes the last real change. */
+export function renewal({ rows }: ServiceTables, id: string, wallMs: number): RowChange {
+  const current = rows.get(id)!
+  const row = { ...current, ...nextVersion(current, current.spec, wallMs) }
+  return { row, writes: [serviceWrite(id, row)] }
+}
+
 /**
  * A rollback on request. A second one undoes it, if the version that it leaves has run.
  * @param spec that of the previous row

@@ -138,9 +138,13 @@ export class Services {
     }, accept)
   }
 
-  /** All of it is as `input` says from now on, but for name and mode, which it keeps. */
-  replace(which: string, input: ForcibleInput, version?: number, known?: PinnedImage): Promise<ServiceChanged> {
-    return this.#change(which, { version, image: input.image, known, isCommandNew: true,
+  /**
+   * All of it is as `input` says from now on, but for name and mode, which it keeps.
+   * @param renews the version increases even if nothing changes, as in Docker
+   */
+  replace(which: string, input: ForcibleInput, version?: number, known?: PinnedImage, renews = false,
+  ): Promise<ServiceChanged> {
+    return this.#change(which, { version, image: input.image, known, isCommandNew: true, renews,
       isForced: input.force !== undefined && input.force > this.#find(which).spec.task.force,
       planned: ({ name, spec }, image, facts) => planService(name, { ...input, image }, facts, spec) })
   }
@@ -153,12 +157,13 @@ export class Services {
   }
 
   /** Plans twice: to refuse before an image is pulled, and afterwards against the service as it is then. */
-  async #change(which: string, { image: name, isCommandNew, isForced, known, planned, version }: Readonly<{
+  async #change(which: string, { image: name, isCommandNew, isForced, known, planned, renews, version }: Readonly<{
     version: number | undefined
     image: string | undefined
     known?: PinnedImage | undefined
     isCommandNew: boolean
     isForced?: boolean | undefined
+    renews?: boolean
     planned: (service: NamedService, image: ServiceImage | undefined, facts: PlanFacts) => ServiceSpec
   }>): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('update services'))
@@ -187,6 +192,9 @@ export class Services {
       link.checkDisk()
       this.#write(link, next)
       this.#tell(service, next.row, 'service updated')
+    } else if (renews === true) {
+      link.checkDisk()
+      this.#write(link, changes.renewal(serviceTables(link.records), service.id, this.#clock.wallMs()))
     }
     return { service: this.get(service.id), pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec)],
       ...pinned && { pinned } }
