@@ -61,12 +61,13 @@ lab.test('a service is created on a network, inspected and reached', async t => 
 })
 
 lab.test('a global service has a container in which commands run', async t => {
-  await docker('service', 'create', '-q', '--name', 'util', '--network', 'mynet', '--mode', 'global', ...QUICK, IMAGE,
-    'sleep', '1000')
+  await docker('service', 'create', '-q', '--name', 'util', '--network', 'mynet', '--mode', 'global', ...QUICK,
+    '--dns-option', 'attempts:4', IMAGE, 'sleep', '1000')
   t.equal((await lines('service', 'ps', '-q', 'util')).length, 2)
   t.match(await docker('container', 'ls'), /registry:5000\/site:1 .* util\./)
   const [{ address }] = (await serviceOf(lab, MANAGER, 'web')).vips.filter(vip => !vip.address.startsWith('10.0.0.'))
   t.match(await docker('exec', await containerOf('util'), 'ping', '-c', '1', '-W', '30', 'web'), address.split('/')[0])
+  t.match(await docker('exec', await containerOf('util'), 'cat', '/etc/resolv.conf'), /^options ndots:0 attempts:4$/m)
   t.equal(await docker('service', 'rm', 'util'), 'util')
 })
 
@@ -129,9 +130,9 @@ lab.test('a stack with a secret and a config is deployed, deployed again and rem
   await deploy()
   await untilConverged(lab, 'shop_site', 1)
   t.equal(await docker('exec', await containerOf('shop_site'), 'cat', '/run/secrets/key', '/www/index.html'), 'hidden\npage')
-  const { version } = await serviceOf(lab, MANAGER, 'shop_site')
+  const { spec } = await serviceOf(lab, MANAGER, 'shop_site')
   t.match(await deploy(), /Updating service shop_site/)
-  t.equal((await serviceOf(lab, MANAGER, 'shop_site')).version, version)
+  t.strictSame((await serviceOf(lab, MANAGER, 'shop_site')).spec, spec)
   t.match(await docker('stack', 'ls'), /shop +1/)
   t.match(await docker('stack', 'services', 'shop'), /shop_site +replicated +1\/1/)
   t.match(await docker('stack', 'ps', 'shop'), /shop_site\.1 .* node1 +Running +Running/)

@@ -96,6 +96,8 @@ export const TASK_FLAGS: readonly Flag[] = [
     edit: { noun: 'a DNS server', key: '<address>' } },
   { flags: '--dns-search <domain>', field: 'dnsSearch', list: plain, help: 'DNS search domain',
     edit: { noun: 'a DNS search domain', key: '<domain>' } },
+  { flags: '--dns-option <option>', field: 'dnsOptions', list: plain, help: 'resolver option, such as ndots:2',
+    edit: { noun: 'a resolver option', key: '<option>' } },
   { flags: '--container-label <key=value>', field: 'containerLabels', list: labelsOf, help: 'set a label on each task',
     edit: { noun: 'a task label', key: '<key>' } },
 

@@ -12,7 +12,6 @@ export function containerInput(container: Fields) {
   container.ignore('OpenStdin', 'the tasks of a service have no standard input')
   container.ignore('OomScoreAdj', 'tapmesh does not adjust the OOM score of tasks')
   const dns = container.child('DNSConfig')
-  dns.ignore('Options', 'tasks use the resolver options of their node')
   const graceMs = container.milliseconds('StopGracePeriod')
   return {
     image, entrypoint: container.texts('Command'), command: container.texts('Args'), env: envInput(container),
@@ -21,7 +20,7 @@ export function containerInput(container: Fields) {
     init: container.flag('Init'), tty: container.flag('TTY'), readOnly: container.flag('ReadOnly'),
     stopSignal: container.text('StopSignal'), stopGraceMs: graceMs && Math.ceil(graceMs),
     hosts: hostsInput(container), dns: dns.texts('Nameservers'), dnsSearch: dns.texts('Search'),
-    sysctls: container.mapping('Sysctls'),
+    dnsOptions: dns.texts('Options'), sysctls: container.mapping('Sysctls'),
     capAdd: container.texts('CapabilityAdd'), capDrop: container.texts('CapabilityDrop'),
     resources: { ulimits: container.children('Ulimits').map(ulimit =>
       ({ name: ulimit.text('Name'), soft: ulimit.number('Soft') ?? 0, hard: ulimit.number('Hard') ?? 0 })) },

@@ -30,6 +30,7 @@ const VALUES = {
   tty: [true], readOnly: [true], init: [true], stopSignal: ['INT'], groups: [['b', 'a']], containerLabels: [{ k: 'v' }],
   capAdd: [['SYS_TIME', 'net_admin']], capDrop: [['ALL']], hosts: [['db:10.0.0.5', 'six:::1']],
   dns: [['10.0.0.2', '10.0.0.1']], dnsSearch: [['.']], sysctls: [{ 'net.core.somaxconn': '9' }],
+  dnsOptions: [['rotate', 'ndots:2']],
   health: [{ tcpPort: 80 }, { tcpPort: 80, startPeriodMs: 0, retries: 1 }, { startPeriodMs: 5000 }, { startPeriodMs: 0 },
     { command: ['/bin/sh', '-c', 'true'], intervalMs: 100 }, { command: ['check', 'now'] }],
   resources: [{ limitMemoryOctets: 1 << 30, reserveNanoCpus: 1e8, limitPids: 9 },

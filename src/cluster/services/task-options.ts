@@ -73,6 +73,8 @@ export const taskOptions = z.object({
   hosts: listOf(host).describe('Entries for /etc/hosts, as "NAME:ADDRESS"'),
   dns: nameServers.describe('DNS servers for names outside the cluster'),
   dnsSearch: listOf(text.regex(/^[\w.-]{1,253}$/, 'must be a domain name')).describe('DNS search domains; ".": none'),
+  dnsOptions: listOf(text.regex(/^[a-z][a-z0-9-]{0,31}(?::\d{1,9})?$/, 'must be a resolver option, such as ndots:2'))
+    .describe('Options for /etc/resolv.conf, such as "ndots:2"'),
   sysctls: sysctls.describe('Namespaced kernel parameters'),
   groups: listOf(text.regex(/^\w[\w.$-]{0,63}$/, 'must be a group name or ID')).describe('Supplementary groups'),
   containerLabels: mappingOf(text).describe('Labels of each task'),

@@ -94,13 +94,14 @@ const containerOptions = taskOptions.omit({ hostNetwork: true, logDriver: true, 
 
 /** Docker's name of most options is the capitalized name of the field. */
 export function optionsInspection(task: ServiceSpec['task']): Record<string, unknown> {
-  const { capAdd, capDrop, containerLabels, dns, dnsSearch, hosts, ...others } = optionsOf(containerOptions, task)
+  const { capAdd, capDrop, containerLabels, dns, dnsOptions, dnsSearch, hosts, ...others }
+    = optionsOf(containerOptions, task)
   return present({
     ...Object.fromEntries(Object.entries(others)
       .map(([name, value]) => [name[0]!.toUpperCase() + name.slice(1), value])),
     CapabilityAdd: capAdd, CapabilityDrop: capDrop, Labels: containerLabels,
     Hosts: hosts?.map(entry => entry.replace(/^(.*?):(.*)$/, '$2 $1')),
-    DNSConfig: (dns ?? dnsSearch) && present({ Nameservers: dns, Search: dnsSearch }),
+    DNSConfig: (dns ?? dnsSearch ?? dnsOptions) && present({ Nameservers: dns, Search: dnsSearch, Options: dnsOptions }),
   })
 }
 

@@ -33,6 +33,12 @@ test('a task asks 127.0.0.11 alone, first the name as it stands', t => {
     { nameServers: ['127.0.0.11'], search: [], options: ['ndots:0'] })
 })
 
+test("a task's resolver options replace the host's", t => {
+  const options = (...own: string[]) => parseResolvConf(renderResolvConf('options edns0\n', [], own)).options
+  t.deepEqual(options('rotate'), ['ndots:0', 'rotate'])
+  t.deepEqual(options('ndots:1', 'timeout:3', 'ndots:2'), ['ndots:2', 'timeout:3'])
+})
+
 test('what a hostile file says does not become lines of a task\'s file', t => {
   const text = renderResolvConf('search a.example\u0000b nameserver\u000b192.0.2.9 \u2028x\n')
   t.deepEqual(parseResolvConf(text).nameServers, ['127.0.0.11'])

@@ -44,7 +44,7 @@ export function writeTaskFiles(parts: Parts, task: TaskRecord): void {
   const resolvConf = readOrEmpty(HOST_RESOLV_CONF)
   writeGenerated(directory, {
     'resolv.conf': task.hostNetwork === true ? hostResolvConf(resolvConf, task)
-      : renderResolvConf(resolvConf, task.dnsSearch),
+      : renderResolvConf(resolvConf, task.dnsSearch, task.dnsOptions),
     'hosts': task.hostNetwork === true ? hostHosts(task.hosts)
       : renderHosts(hostname, namedAddresses(task, parts.state.networks.list()), task.hosts),
     'hostname': `${hostname}\n`,
@@ -56,7 +56,7 @@ function plainFiles(parts: Parts, task: TaskRecord, directory: string): Record<s
   makeDirectory(`${directory}/${NO_NAME_CACHE}`, 0o755)
   const mounts = ownMounts(parts, task, directory)
   const nsswitch = readOrEmpty(HOST_NSSWITCH)
-  const resolvesAsHost = task.hostNetwork === true && !task.dns?.length && !task.dnsSearch?.length
+  const resolvesAsHost = task.hostNetwork === true && ![task.dns, task.dnsSearch, task.dnsOptions].some(list => list?.length)
   return {
     'nsswitch.conf': resolvesAsHost ? nsswitch : renderNsswitch(nsswitch),
     'fstab': renderFstab(directory, target => canCover(HOST_ROOT, target, mounts), task.hostNetwork !== true),

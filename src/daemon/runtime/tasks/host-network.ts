@@ -38,11 +38,13 @@ export function hostHosts(extra: readonly string[] = [], hostText = readOrEmpty(
   return [...extra.map(entry => entry.replace(/^(.*?):(.*)$/, '$2\t$1\n')), hostText || '127.0.0.1\tlocalhost\n'].join('')
 }
 
-/** The host's resolv.conf, in which --dns replaces the name servers and --dns-search the search domains. */
-export function hostResolvConf(hostText: string, { dns = [], dnsSearch = [] }: Pick<TaskSpec, 'dns' | 'dnsSearch'>,
-): string {
-  const replaced = [...dns.length > 0 ? ['nameserver'] : [], ...dnsSearch.length > 0 ? ['search', 'domain'] : []]
+/** The host's resolv.conf, in which --dns, --dns-search and --dns-option replace their lines. */
+export function hostResolvConf(hostText: string,
+  { dns = [], dnsOptions = [], dnsSearch = [] }: Pick<TaskSpec, 'dns' | 'dnsOptions' | 'dnsSearch'>): string {
+  const replaced = [...dns.length > 0 ? ['nameserver'] : [], ...dnsSearch.length > 0 ? ['search', 'domain'] : [],
+    ...dnsOptions.length > 0 ? ['options'] : []]
   const search = dnsSearch.filter(domain => domain !== '.')
   return [...dns.map(address => `nameserver ${address}`), ...search.length > 0 ? [`search ${search.join(' ')}`] : [],
+    ...dnsOptions.length > 0 ? [`options ${dnsOptions.join(' ')}`] : [],
     ...hostText.split('\n').filter(line => !replaced.includes(line.trim().split(/\s/, 1)[0]!))].join('\n')
 }

@@ -12,8 +12,8 @@ import type { TaskSpec } from './views.ts'
 /** @throws UsageError or AbsentError */
 export function checkOptions(spec: TaskSpec): void {
   const isContainer = spec.runtime === 'crun'
-  if (spec.netns !== undefined && [spec.hosts, spec.dnsSearch].some(list => list !== undefined && list.length > 0)) {
-    throw new UsageError(`--host and --dns-search do not reach the processes in ${spec.netns}; `
+  if (spec.netns !== undefined && [spec.hosts, spec.dnsSearch, spec.dnsOptions].some(list => list?.length)) {
+    throw new UsageError(`--host, --dns-search and --dns-option do not reach the processes in ${spec.netns}; `
       + 'configure them where that namespace was created')
   }
   if (spec.hostNetwork === true) checkHostNetwork(spec)

@@ -25,6 +25,7 @@ const port = (rest: object): object => ({ mode: 'ingress', protocol: 'tcp', targ
 for (const [keys, field, value] of [
   ['init: true', 'init', true], ['stop_signal: 2', 'stopSignal', '2'], ['cap_add: [ALL]', 'capAdd', ['ALL']],
   ['cap_drop: [KILL]', 'capDrop', ['KILL']], ['extra_hosts: {db: 10.0.0.1}', 'hosts', ['db:10.0.0.1']],
+  ['dns_opt: [rotate]', 'dnsOptions', ['rotate']],
   ['dns: 10.0.0.1', 'dns', ['10.0.0.1']], ['dns_search: [a]', 'dnsSearch', ['a']], ['group_add: [4]', 'groups', ['4']],
   ['sysctls: [net.core.somaxconn=9]', 'sysctls', { 'net.core.somaxconn': '9' }],
   ['labels: [a=b]', 'containerLabels', { a: 'b' }], ['deploy: {restart_policy: {window: 2m}}', 'restartWindowMs', 120_000],

@@ -263,7 +263,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
       ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
         ...hostIp === undefined ? {} : { hostIp }, ...source === undefined ? {} : { source } })),
     init: service.init, stopSignal: service.stop_signal || undefined, capAdd: service.cap_add,
-    capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search,
+    capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search, dnsOptions: service.dns_opt,
     hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),
     sysctls: service.sysctls, groups: service.group_add, containerLabels: service.labels,
     ...loggingIn(service).fields,

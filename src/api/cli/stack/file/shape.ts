@@ -102,7 +102,7 @@ function service(folder: string) {
     configs: references, secrets: references, ulimits: z.record(z.string(), ulimit).optional(),
     read_only: flag.optional(), tty: flag.optional(), labels: labels.optional(),
     init: flag.optional(), stop_signal: text.optional(), cap_add: list.optional(), cap_drop: list.optional(),
-    group_add: list.optional(), logging: logging.optional(),
+    group_add: list.optional(), dns_opt: list.optional(), logging: logging.optional(),
     dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: labels.optional(),
     extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
       Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
