@@ -21,7 +21,7 @@ services:
     deploy: {update_config: {monitor: 100ms}}
 networks: {front: , back: {internal: true}}
 volumes: {data: }
-configs: {mode: {file: mode.conf}}
+configs: {mode: {file: mode.conf, template_driver: golang}}
 secrets: {password: {file: password.txt}}
 `
 const write = (text: string) => lab.sh('node1', `mkdir -p /etc/shop && cd /etc/shop && printf 'quick\\n' >mode.conf
@@ -83,13 +83,14 @@ lab.test('changed config and secret files are rolled out, and replicas stay if t
     'stop_grace_period: 2h\n'
     + '    deploy: {placement: {constraints: [node.role==Manager, engine.labels.a!=b]}, update_config'))
   t.match(await deploy('--prune', '--detach=false'), { code: 0 })
-  await lab.sh('node1', 'cd /etc/shop; echo quicker >mode.conf; echo other >password.txt')
+  await lab.sh('node1', 'cd /etc/shop; echo other >password.txt; '
+    + `echo 'quicker {{if eq .Task.Slot "1"}}{{len (secret "password")}}{{end}}' >mode.conf`)
   const { code, stderr, stdout } = await deploy('--detach=false')
   t.equal(code, 0, stderr)
   t.match(stdout, /Creating secret shop_password\.v2\nCreating config shop_mode\.v2\n/)
   const [task] = await untilConverged(lab, 'shop_db-main', 1)
   const inTask = (...words: string[]) => lab.tapmesh(task!.node!.name, 'exec', task!.container!, ...words)
-  t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker\nother/)
+  t.match(await inTask('cat', '/etc/tapmesh-mode', '/run/secrets/password'), /^quicker 6\nother/)
   await until('the name with a dot resolves', async () =>
     (await inTask('sh', '-c', 'getent hosts db.main; true')).startsWith('10.'))
   t.equal((await lab.client('node1').service('shop_web')).spec.replicas, 3)

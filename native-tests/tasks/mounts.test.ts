@@ -140,7 +140,7 @@ lab.test('a bind volume is populated once, keeps its flags, and its data outlive
   await untilUnmounted()
   t.equal(await lab.out(NODE, 'cat', `${device}/file`), 'changed\n')
   t.match(await run('--mount', 'dst=/mnt,volume-opt=type=nosuchfs,volume-opt=device=x,volume-opt=o=password=hush', '--', 'true'),
-    { code: 1, stderr: /cannot mount volume "\w+" \(type nosuchfs, device x\) on node1: unknown filesystem type/ })
+    { code: 125, stderr: /cannot mount volume "\w+" \(type nosuchfs, device x\) on node1: unknown filesystem type/ })
 })
 
 lab.test('tasks share a tmpfs volume across a kill of the daemon, until the last one ends', async t => {

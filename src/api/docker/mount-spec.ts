@@ -1,4 +1,5 @@
 // Converts a mount of Docker's ContainerSpec to that of a request for a service.
+import { NO_QUOTA } from '../../cluster/services/volume-options.ts'
 import type { Fields } from './fields.ts'
 
 /** @throws UsageError */
@@ -15,10 +16,13 @@ export function mountInput(mount: Fields) {
   bind.ignore('ReadOnlyNonRecursive', 'the mounts below the source are read-only too')
   const driver = volume.child('DriverConfig')
   if (driver.text('Name') !== 'local') driver.refuse('Name', 'the only volume driver is "local"')
+  const { size, ...options } = driver.mapping('Options') ?? {}
+  if (size !== undefined) driver.warn('Options.size', `is ignored: ${NO_QUOTA}`)
   return {
     type: mount.text('Type'), source: mount.text('Source'), target: mount.text('Target'),
     readOnly: mount.flag('ReadOnly'), propagation: bind.text('Propagation'), createSource: bind.flag('CreateMountpoint'),
-    noCopy: volume.flag('NoCopy'), labels: volume.mapping('Labels'), driverOptions: driver.mapping('Options'),
+    noCopy: volume.flag('NoCopy'), labels: volume.mapping('Labels'),
+    driverOptions: Object.keys(options).length === 0 ? undefined : options,
     sizeOctets: tmpfs.number('SizeBytes') || undefined, mode: tmpfs.number('Mode') || undefined, exec: execOf(tmpfs),
   }
 }

@@ -5,6 +5,9 @@ import { text } from '../../base/schemas.ts'
 /** The kernel reads one page of mount options. */
 export const VOLUME_OPTION_LENGTH_MAX = 4000
 
+/** Why Docker's option "size" has no effect. */
+export const NO_QUOTA = 'volumes have no size limit'
+
 /** File systems whose data is not on the node. */
 const NETWORK_TYPES = ['nfs', 'nfs4', 'cifs', 'smb3', 'ceph', 'lustre', 'afs']
 const MEMORY_TYPES = ['tmpfs', 'ramfs']

@@ -178,6 +178,7 @@ for (const [text, key] of [
   [`${service('user: a')}networks: {default: {external: true, internal: true}}`, 'networks.default.internal'],
   [`${service('user: a')}networks: {other: }`, 'networks.other'],
   [`${service('user: a')}volumes: {other: }`, 'volumes.other'],
+  ['services: {a: {image: x, volumes: [v:/v]}}\nvolumes: {v: {driver_opts: {size: 1}}}', 'volumes.v.driver_opts.size'],
 ] as const) {
   test(`reported as ignored: ${key}`, t => {
     const { warnings } = plan(text)

@@ -154,7 +154,7 @@ class Names {
   }
 
   driverOptionsOf(key: string): MountInput['driverOptions'] {
-    const { driver, driver_opts: given = {}, external } = this.#file.volumes?.[key] ?? {}
+    const { driver, driver_opts: { size: _, ...given } = {}, external } = this.#file.volumes?.[key] ?? {}
     if (external === true) return undefined
     if (driver && driver !== 'local') {
       this.reject(['volumes', key, 'driver'], `volume driver "${driver}" is not supported; use the "local" driver, `
