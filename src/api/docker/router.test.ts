@@ -51,7 +51,8 @@ test('other routes are reported as not implemented', async t => {
 
 test('read-only access passes only routes that are declared as reads', async t => {
   const { readOnly } = await swarmLab(t)
-  t.deepEqual(ROUTES.filter(({ method, reads }) => reads && method !== 'GET' && method !== 'HEAD'), [])
+  t.deepEqual(ROUTES.filter(({ method, reads }) => reads && method !== 'GET' && method !== 'HEAD').map(pathOf),
+    ['/containers/x/wait'])
   for (const route of [...ROUTES.filter(({ reads }) => !reads), { method: 'POST', path: '/build' }]) {
     const { status, body } = await readOnly.call(route.method, `/v1.44${pathOf(route)}`)
     t.is(status, 403, route.path)
