@@ -34,7 +34,7 @@ const docker = (task: string, ...words: string[]) =>
 function requestAll(task: string, requests: readonly string[]): Promise<string> {
   return exec(task, 'curl', ...requests.flatMap(request => {
     const [method = '', path] = request.split(' ')
-    return ['--next', '-sS', '--unix-socket', DOCKER_SOCKET, '-w', `\n=> %{http_code} ${request}\n`,
+    return ['--next', '-sS', '--max-time', '60', '--unix-socket', DOCKER_SOCKET, '-w', `\n=> %{http_code} ${request}\n`,
       ...method === 'HEAD' ? ['-I'] : ['-X', method], ...method === 'POST' ? ['-d', '{}'] : [], `http://docker${path}`]
   }).slice(1))
 }
@@ -72,13 +72,14 @@ lab.test('the default socket changes nothing, and reveals no environment value a
 
   const writes = ROUTES.filter(({ reads }) => !reads).map(requestOf)
   t.same(statusesIn(await requestAll('tmpfs', writes)), writes.map(request => `403 ${request}`))
-  t.same(ROUTES.filter(({ method, reads }) => reads && method !== 'GET' && method !== 'HEAD'), [],
-    'no other method is declared as reading')
+  const { gets = [], others = [] } = Object.groupBy(ROUTES.filter(({ reads }) => reads),
+    ({ method }) => method === 'GET' || method === 'HEAD' ? 'gets' : 'others')
+  t.same(others.map(({ path }) => path), ['/containers/:id/wait'], 'no other request is declared as reading')
 
-  const reads = ROUTES.filter(route => route.reads).map(requestOf)
+  const reads = gets.map(requestOf)
   const tokens = await Promise.all((['worker', 'manager'] as const).map(async role => (await client.joinToken(role)).token))
   const seen = await requestAll('tmpfs', reads)
-  t.match(seen, /=> 200 GET \/services\/db\?/)
+  t.same(statusesIn(seen).filter(line => /^\S+ GET \/(?:services|tasks|containers)\b/.test(line) && !line.startsWith('200')), [])
   t.same([PASSWORD, btoa(PASSWORD), ...tokens].filter(text => seen.includes(text)), [])
   const all = await requestAll('admin', ['GET /services/db', 'GET /swarm'])
   t.same([PASSWORD, ...tokens].filter(text => !all.includes(text)), [], 'full access shows them')
