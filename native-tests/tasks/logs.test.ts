@@ -156,6 +156,15 @@ lab.test('log options limit the files of a task, also after the daemon was kille
   }
 })
 
+lab.test('a run in the foreground shows all output, however small its log is', async t => {
+  const { stdout } = await tapmesh('run', '--name', 'small', '--network', 'mynet', '--log-opt', 'max-size=1k', '--',
+    'seq', '5000')
+  t.equal(stdout, Array.from({ length: 5000 }, (_, n) => `${n + 1}\n`).join(''))
+  const { id } = await lab.task(NODE, 'small')
+  await until('one file is left', () => logFilesOf(id).length === 1)
+  await client().removeTask(id)
+})
+
 lab.test('nothing is left', async t => {
   t.same(await awaitKernelState(lab, NODE, before), before)
 })

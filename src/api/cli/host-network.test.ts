@@ -18,6 +18,8 @@ test('a task on the host network has no namespace, address or egress, and joins 
     ['network connect mynet h', 1, /"h" is on the host network/],
     ['network connect host h', 1, /the host network is predefined/],
     ['network rm host', 1, /the host network is predefined/],
+    ['trace --from h', 1, /"h" is on the host network/],
+    ['ping --from h 192.0.2.1', 1, /"h" is on the host network/],
     ['dns why example.com --task h', 1, /"h" is on the host network/],
   ] as const) {
     const result = await run(...words.split(' '))

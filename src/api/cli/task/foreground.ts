@@ -18,7 +18,7 @@ export async function runInForeground(client: Client, body: TaskRun): Promise<nu
   let task: TaskView | null = null
   try {
     // The daemon would remove a quick task before its output is read, so that is done here.
-    task = await startTask(client, { ...body, remove: false })
+    task = await startTask(client, { ...body, remove: false, ...body.logOptions && { awaitsClient: true } })
     signals.sendTo(task.id)
     const exitCode = await follow(client, task, { hold: true, signal: signals.left })
     if (body.remove === true) await client.removeTask(task.id, true, body.mounts !== undefined || task.image != null)

@@ -4,13 +4,13 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { parsePrefix, toUint32, tryAddress } from '../../../base/ip.ts'
 import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { type Echo, openEcho } from '../../../kernel/socket/echo.ts'
 import type { DnsNameView } from '../../network/dns/views.ts'
 import type { Needs } from '../../network/parts.ts'
 import { pingLineOf } from '../../orchestrator/membership/ping.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
-import { inNetns } from '../../runtime/tasks/host-network.ts'
 import type { EchoSpec, EchoView } from './views.ts'
 
 /** Of an echo as `ping` sends it: 20 of IP, 8 of ICMP, 56 of data. */
@@ -72,6 +72,9 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
     complete && handedOver === undefined && state !== 'exited' && state !== 'failed')
     .toSorted((a, b) => Number(isTarget(a)) - Number(isTarget(b)))
   for (const task of from === undefined ? living : [findTask(from)]) {
+    if (from !== undefined && task.hostNetwork === true) {
+      throw new ConflictError(`task "${from}" is on the host network; run ping(8) on its node instead`, { task: from })
+    }
     const target = targets.find(one => isBeside(task, one))
     if (target !== undefined) return { target, task }
   }
@@ -89,7 +92,7 @@ async function echoesFrom(task: TaskRecord, address: number,
   const notes = new Set<string>()
   const all = Promise.withResolvers<void>()
   let heard = 0
-  const echo: Echo = inNetns(task.hostNetwork === true ? null : netnsOf(task), () => openEcho({
+  const echo: Echo = withNetns(netnsOf(task), () => openEcho({
     address: null,
     nowMs: () => clock.nowMs(),
     onAnswer: answer => {

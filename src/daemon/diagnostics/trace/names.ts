@@ -4,7 +4,7 @@ import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { Needs } from '../../network/parts.ts'
-import { servedFacts } from '../../store/records/facts.ts'
+import { servedFacts, serviceFacts } from '../../store/records/facts.ts'
 import { isHostRow, ownerOf } from '../../store/records/shapes.ts'
 
 type Parts = Needs<'config' | 'state' | 'plane'>
@@ -48,6 +48,8 @@ export type Names = Readonly<{
   subnets: ReadonlyMap<number, string>
   /** Tasks of all nodes are among them: this node is in a cluster. */
   isWhole: boolean
+  /** Names of the services, and of this node's tasks, that are on the host network. */
+  onHost?: readonly string[]
 }>
 
 /** What a node itself is called as an endpoint, in the network of published ports. */
@@ -60,9 +62,11 @@ export function namesOf(parts: Parts): Names {
   const own = { node: config.node.name }
   const isWhole = link !== null
   const vnis = new Map(state.networks.list().map(({ id, vni }) => [id, vni]))
+  const onHost = [...state.tasks.list().filter(({ hostNetwork }) => hostNetwork).map(({ name }) => name),
+    ...(link === null ? [] : serviceFacts(link.records)).flatMap(({ spec }) => spec.task.hostNetwork ? spec.name : [])]
   if (link === null) {
     return {
-      ...own, isWhole,
+      ...own, isWhole, onHost,
       tasks: state.tasks.list().flatMap(({ endpoints, id, name }) => endpoints.map(({ address, network }) =>
         ({ ...own, id, name, fullName: name, service: null, address, vni: vnis.get(network) ?? 0 }))),
       services: [],
@@ -75,7 +79,7 @@ export function namesOf(parts: Parts): Names {
   const vniOf = (network: string): number => networks.get(network)?.vni ?? vnis.get(network) ?? 0
   const nodeName = (id: string): string => nodes.get(id)?.name ?? id
   return {
-    ...own, isWhole,
+    ...own, isWhole, onHost,
     tasks: [...endpoints.values()].filter(({ hidden }) => !hidden)
       .map(({ address, key, network, task, taskId }) => {
         const node = nodeName(ownerOf(key))

@@ -96,6 +96,7 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
   const services = names.services.filter(({ id, name }) => name === word || id === word)
   const node = names.nodes.get(word)
   if (tasks.length + services.length === 0 && node === undefined) throw unknownName(word, names)
+  if (tasks.length === 0 && node === undefined && names.onHost?.includes(word) === true) throw unknownName(word, names)
   const ofServices = names.tasks.filter(({ service }) => services.some(({ name }) => name === service))
   const vips = services.flatMap(({ vips: all }) => [...all].filter(([of]) => isThere(of))
     .map(([, address]) => address))
@@ -119,7 +120,11 @@ function networkName(vni: number, { networks }: Names): string {
 }
 
 /** Says what there is. */
-export function unknownName(word: string, { nodes, services, tasks }: Names): NotFoundError {
+export function unknownName(word: string, { nodes, onHost = [], services, tasks }: Names): NotFoundError {
+  if (onHost.includes(word)) {
+    return new NotFoundError(`"${word}" is on the host network, whose packets tapmesh does not forward; run tcpdump on `
+      + 'its node instead', { name: word })
+  }
   const things = [
     listed('tasks', tasks.map(({ name }) => name).filter(name => !nodes.has(name))),
     listed('services', services.map(({ name }) => name)),

@@ -19,7 +19,7 @@ export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
   const served = (which: string): NamedTask => {
     const task = tasks.find(which)
     if (task.hostNetwork !== true) return task
-    throw new ConflictError(`task "${which}" is on the host network, so tapmesh does not answer its queries; see its `
+    throw new ConflictError(`task "${which}" is on the host network, so tapmesh does not resolve names for it; see its `
       + `name servers with \`tapmesh exec ${which} cat /etc/resolv.conf\``, { task: which })
   }
   const networksOf = (which: string | undefined): readonly NetworkNames[] => which === undefined

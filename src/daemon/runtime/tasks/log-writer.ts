@@ -81,8 +81,19 @@ export class LogWriter {
     this.#closeFile()
   }
 
-  #resume(): void {
+  /** Removes the files that a hold has kept beyond the limit; the log's writer may be closed by then. */
+  static trim(path: string, filesMax: number | undefined): void {
+    const log = new LogWriter(path, () => Infinity, filesMax)
+    log.#findFiles()
+    log.prune(log.#filesMax)
+  }
+
+  #findFiles(): void {
     this.#starts = this.#suffixes(/^-\d{16}$/).toSorted().map(suffix => Number(suffix.slice(1)))
+  }
+
+  #resume(): void {
+    this.#findFiles()
     this.#open(this.#starts.at(-1) ?? 0)
   }
 

@@ -5,7 +5,7 @@ import { type Clock, systemClock } from '../../../base/clock.ts'
 import { logTime } from '../../../base/log-time.ts'
 import type { OutputName } from './views.ts'
 import { readStoredPart } from './log-files.ts'
-import { LogHold } from './log-hold.ts'
+import { takeHold } from './log-hold.ts'
 import {
   endsLine, isInRange, type LogRecord, parseRecords, plainRecords, skippedNote, type TimeRange, untimedNote,
 } from './log-records.ts'
@@ -44,7 +44,7 @@ export async function* readTaskLog(reading: LogReading, clock = systemClock): As
   reading.ended.then(end, end)
   signal.addEventListener('abort', end, { once: true })
   const watcher = follow ? watchQuietly(dirname(path), bell) : null
-  const hold = reading.hold === true ? new LogHold(path) : null
+  const hold = reading.hold === true ? takeHold(path) : null
   const inLine = new Set<OutputName>()
   let needsTimes = timestamps || since !== undefined || until !== undefined
   let at: number | null = null

@@ -13,10 +13,12 @@ import type { Table } from '../../store/table.ts'
 import type { AttachedClient, TaskSpec, TaskStdio } from './views.ts'
 import { type CopierParts, LogCopier } from './log-copier.ts'
 import { logPath } from './log-files.ts'
+import { reserveHold } from './log-hold.ts'
 import { fileSink, type LogSink, pipeSink } from './log-sink.ts'
+import { LogWriter } from './log-writer.ts'
 import type { Home, Started } from './processes.ts'
 import { closeEnds, endKeeper, hasStreams, openStreams, type StreamEnds, takeUpEnds } from './stream-ends.ts'
-import { TaskStreams } from './task-streams.ts'
+import { FIRST_CLIENT_MS, TaskStreams } from './task-streams.ts'
 
 type Parts = Omit<CopierParts, 'earlier'> & Readonly<{
   /** All tasks of this node. */
@@ -48,7 +50,9 @@ export class StreamsOfTasks {
     start: (given: Streams) => Started): Started {
     if (!hasStreams(task)) {
       const path = logPath(home.directory)
-      const given = this.#copier.open(path, logLimitsOf(task))
+      const limits = logLimitsOf(task)
+      if (awaitsClient) reserveHold(path, this.#clock, FIRST_CLIENT_MS, () => LogWriter.trim(path, limits.filesMax))
+      const given = this.#copier.open(path, limits)
       try {
         const started = start(given)
         this.#copier.setShim(path, started.pid)
