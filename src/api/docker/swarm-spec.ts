@@ -50,7 +50,8 @@ const REASONS: ReadonlyMap<string, string> = new Map([
 ])
 
 /** @throws UsageError that names the first setting that tapmesh cannot honor */
-export function checkSpec({ Name: _, Labels: __, Orchestration, CAConfig, ...others }: SwarmSpec): void {
+export function checkSpec(spec: SwarmSpec): void {
+  const { Name: _name, Labels: _labels, Orchestration, CAConfig, ...others } = spec
   const { TaskHistoryRetentionLimit: history = HISTORY_TASKS, ...orchestration } = Orchestration
   const { NodeCertExpiry: expiry = 0, ...ca } = CAConfig
   if (history !== HISTORY_TASKS) {

@@ -136,3 +136,30 @@ test('a manager that is down and has the only copy of a secret hands it over whe
   cpSync(`${second.folder}/ca.key`, `${second.folder}/state/identity/ca.key`)
   t.deepEqual(managerFiles(await restart(t, two, 'node2')), [])
 })
+
+test('a worker that is down is promoted when it returns', async t => {
+  const manager = await clusterLab(t)
+  const worker = await add(t, manager, 'node2', 'worker')
+  await manager.client.createSecret(SECRET)
+  await Promise.all([manager.stop(), worker.stop()])
+  const { client } = await restart(t, manager, 'node1')
+  t.regex((await manager.run('node', 'promote', 'node2')).stderr, /node2 is \w+, and becomes a manager when it returns/)
+  await t.throwsAsync(client.updateNode('self', { role: 'worker' }), { message: /it is the last manager/ })
+  await becomes(await restart(t, worker, 'node2'), 'manager')
+  t.deepEqual(managerFiles(worker), ALL)
+})
+
+test('a manager with nobody to hand over to keeps its keys, and can cancel its demotion', async t => {
+  const first = await clusterLab(t)
+  const second = await add(t, first, 'node2', 'manager')
+  await second.stop()
+  // It has not been declared down yet, so the demotion is accepted. The wait ends with the daemon.
+  const demotion = first.control.cluster.updateNode('self', { role: 'worker' }).catch(() => {})
+  await first.stop()
+  await demotion
+  const { client } = await restart(t, first, 'node1')
+  await t.throwsAsync(client.createSecret(SECRET), { message: /cancel the demotion with `tapmesh node promote self`/ })
+  t.is((await first.run('node', 'promote', 'self')).code, 0)
+  await client.createSecret(SECRET)
+  t.deepEqual(managerFiles(first), ALL)
+})

@@ -5,8 +5,9 @@ import { formatPem } from '../../../cluster/identity/certificates.ts'
 import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { HISTORY_TASKS } from '../../../cluster/services/restarts.ts'
 import { KEY_SETTINGS, type SettingsRow } from '../../store/records/cluster-rows.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
-import type { ClusterLife } from './life.ts'
+import type { ClusterTrust } from './trust.ts'
 import type { SettingsChange, SettingsView } from './views.ts'
 
 /** As JSON. The rest of the row is left for the address pool. */
@@ -19,7 +20,7 @@ export function checkLabels(labels: Record<string, string> = {}): void {
   throw new UsageError(`the labels of the cluster take ${bytes} bytes (maximum ${CLUSTER_LABELS_BYTES_MAX}); shorten them`)
 }
 
-export function settingsView({ identity: { authority, cluster }, records }: ClusterLife): SettingsView {
+export function settingsView({ identity: { authority, cluster }, records }: ClusterLink): SettingsView {
   const row = records.settings.get(KEY_SETTINGS)
   const createdMs = authority.notBeforeMs + BACKDATE_MS
   return {
@@ -31,13 +32,14 @@ export function settingsView({ identity: { authority, cluster }, records }: Clus
 }
 
 /** For a new cluster. */
-export function writeFirstSettings(life: ClusterLife, labels: Record<string, string>, pool: SubnetPool | undefined,
+export function writeFirstSettings(life: ClusterLink, labels: Record<string, string>, pool: SubnetPool | undefined,
   wallMs: number): void {
   if (pool !== undefined || Object.keys(labels).length > 0) write(life, { version: 1, updatedAt: wallMs, labels }, pool)
 }
 
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
-export function updateSettings(life: ClusterLife, change: SettingsChange, wallMs: number): void {
+export function updateSettings(life: ClusterLink & { trust: ClusterTrust }, change: SettingsChange, wallMs: number,
+): void {
   life.checkManager('update the cluster')
   life.checkDisk()
   checkLabels(change.labels)
@@ -51,6 +53,6 @@ export function updateSettings(life: ClusterLife, change: SettingsChange, wallMs
   for (const role of change.rotateTokens) life.trust.rotateToken(role)
 }
 
-function write(life: ClusterLife, row: SettingsRow, pool: SubnetPool | undefined): void {
+function write(life: ClusterLink, row: SettingsRow, pool: SubnetPool | undefined): void {
   life.write([{ table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow({ ...row, pool }) }])
 }
