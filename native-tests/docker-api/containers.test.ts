@@ -7,7 +7,7 @@ import { DOCKER_CLIENTS } from '../harness/needs.ts'
 import { until } from '../harness/wait.ts'
 
 const lab = useLab({ nodes: 1, peers: 'cluster',
-  needs: { dockerClients: true, tools: ['crun', 'python3'], files: ['/bin/busybox'] } })
+  needs: { dockerClients: true, tools: ['crun', 'curl', 'python3'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const DOCKER = ['env', 'DOCKER_HOST=unix:///run/tapmesh/docker.sock', 'DOCKER_CONFIG=/run/docker-config',
   process.env['DOCKER_CLI'] ?? DOCKER_CLIENTS.docker]
@@ -71,6 +71,13 @@ for (const task of TASKS) {
     t.ok(await until('the command', () => isRunning(command)))
   })
 }
+
+lab.test('as in Docker, the output of a terminal has frames unless the start request sets Tty', async t => {
+  const curl = 'curl -sf --unix-socket /run/tapmesh/docker.sock'
+  const output = await sh(`id=$(${curl} -d '{"Cmd":["echo"],"Tty":true,"AttachStdout":true}' localhost/containers/plain/exec)
+    ${curl} -d '{}' "localhost/exec/$(echo "$id" | cut -d'"' -f4)/start" | od -An -tx1`)
+  t.equal(output.trim(), '01 00 00 00 00 00 00 02 0d 0a')
+})
 
 lab.test('logs -f ends with the task, and the log of a terminal has no frames', async t => {
   await lab.bareTask(NODE, 'talker', 'wire',

@@ -31,6 +31,11 @@ test('the life of a container is reported, live and from the history', async t =
     ['create', 'start', 'health_status: healthy', 'kill', 'stop', 'die', 'destroy'])
   t.like(live.events()[5], { status: 'die', id, scope: 'local', Actor: { ID: id, Attributes: { exitCode: '143', tier: 'a' } } })
 
+  const all = await watch(docker, 'since=0')
+  await all.seen('container destroy web')
+  const ofWeb = all.events().filter(({ Actor }) => [Actor.ID, Actor.Attributes.container].includes(id))
+  t.regex(ofWeb.map(({ Action }) => Action).join(' '), /^create connect start .* die disconnect destroy$/)
+
   const timeOf = (n: number) => /"timeNano":(\d+)(\d{9})/.exec(live.lines[n]!)!.slice(1).join('.')
   const past = await watch(docker, `since=${timeOf(1)}&until=${timeOf(5)}&${filters({ event: ['health_status', 'die', 'create'] })}`)
   await past.ended()

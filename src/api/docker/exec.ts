@@ -34,7 +34,7 @@ const createBody = z.object({
   User: word.max(256).default(''),
   WorkingDir: word.max(4096).refine(path => path === '' || path.startsWith('/'), 'must be an absolute path').default(''),
 })
-const startBody = z.object({ Detach: flag, Tty: z.boolean().optional(), ConsoleSize: consoleSize })
+const startBody = z.object({ Detach: flag, Tty: flag, ConsoleSize: consoleSize })
 const dimension = z.string().regex(/^\d+$/, 'must be a number of characters').transform(Number).pipe(size)
 const resizeQuery = z.object({ h: dimension, w: dimension })
 
@@ -88,12 +88,12 @@ async function start({ apiMinor, body, control, hijack, log, params, signal }: C
   const records = recordsOf(control)
   const record = records.get(params['id']!)
   const exec = record.value
-  const { ConsoleSize, Detach, Tty = exec.spec.tty } = decode(startBody, body)
+  const { ConsoleSize, Detach, Tty } = decode(startBody, body)
   if (record.state !== 'created') {
     throw new ConflictError(`exec ${record.id} has already been started; create another exec instance`)
   }
   // As in Docker, the client's Tty selects the format of the stream, and that of the instance allocates a terminal.
-  const stream = Detach ? null : new ExecStream({ ...exec, isRaw: Tty && exec.spec.tty })
+  const stream = Detach ? null : new ExecStream({ ...exec, isRaw: Tty })
   const output: ExecOutput | null = stream && ((from, bytes) => stream.output(from, bytes))
   const running = runner.start(findContainer(control, exec.task.id).id,
     { ...exec.spec, window: ConsoleSize ?? exec.spec.window, stdin: exec.spec.stdin && !Detach }, output)

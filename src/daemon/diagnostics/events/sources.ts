@@ -32,11 +32,15 @@ export function recordEvents({ clock, state, tasks }: Parts): EventLog {
     if (scope === 'swarm' && state.link?.isManager !== true) return
     events.add({ type: 'network', action, id, scope, attributes: { name, type: 'overlay' } })
   })
-  watchChanges(state.endpoints, (_, after, before) => {
-    if (after !== undefined && before !== undefined) return
-    const { endpoint: { network: id }, task } = (after ?? before)!
-    events.add({ type: 'network', action: after === undefined ? 'disconnect' : 'connect', id, scope: 'local',
-      attributes: { container: task.id, name: state.networks.get(id)?.name ?? '', type: 'overlay' } })
+  // Not `state.endpoints`, whose watchers run before the task's "create" is recorded.
+  watchChanges(state.tasks, (container, after, before) => {
+    for (const [action, has, lacks] of [['connect', after, before], ['disconnect', before, after]] as const) {
+      for (const { network: id, portId } of has?.endpoints ?? []) {
+        if (lacks?.endpoints.some(one => one.portId === portId) === true) continue
+        events.add({ type: 'network', action, id, scope: 'local',
+          attributes: { container, name: state.networks.get(id)?.name ?? '', type: 'overlay' } })
+      }
+    }
   })
   let unwatch: (() => void)[] = []
   state.watch('link', () => {
@@ -102,8 +106,10 @@ function watchCluster(events: EventLog, link: ClusterLink, sinceMs: number): (()
     })),
     watchChanges(facts.rollouts, (id, after, before) => {
       const name = facts.services.get(id)?.spec.name
-      if (after === undefined || name === undefined || (after.finishedAt ?? after.startedAt) < sinceMs && !before) return
-      const attributes = changed('updatestate', after.state, before?.generation === after.generation ? before.state : undefined)
+      if (after === undefined || name === undefined) return
+      if (before === undefined && (after.finishedAt ?? after.startedAt) < sinceMs) return
+      const isSameUpdate = before?.generation === after.generation
+      const attributes = changed('updatestate', after.state, isSameUpdate ? before.state : undefined)
       if (Object.keys(attributes).length === 0) return
       report({ type: 'service', action: 'update', id, attributes: { ...attributes, name } })
     }),

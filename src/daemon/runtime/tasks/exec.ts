@@ -142,7 +142,7 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
 /** Clients try another shell after 126 or 127, which Docker reports for a program that cannot run. */
 function startFailureCode(output: string): number {
   const [line = ''] = output.split('\n', 1)
-  if (!/executable file|open executable/.test(line)) return CRUN_FAILED
+  if (!/executable file|open executable|chdir `/.test(line)) return CRUN_FAILED
   return /not found|No such file/.test(line) ? 127 : 126
 }
 
