@@ -76,3 +76,9 @@ test('routes for managers respond with 503 on a worker and outside a cluster', a
   await check(worker, /only managers can .*node1/)
   t.like((await worker.get('/info')).Swarm, { LocalNodeState: 'active', ControlAvailable: false, Cluster: undefined })
 })
+
+test('older clients get a note in /info, which keeps them from printing false warnings', async t => {
+  const { docker } = await dockerLab(t)
+  t.is((await docker.get('/v1.41/info')).Warnings.length, 1)
+  t.like(await docker.get('/info'), { Warnings: null, MemoryLimit: true })
+})

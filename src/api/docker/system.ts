@@ -35,7 +35,7 @@ function version({ control: { about } }: Context): object {
   }
 }
 
-async function info({ control }: Context): Promise<object> {
+async function info({ apiMinor, control }: Context): Promise<object> {
   const images = await imageCount(control)
   const { name, stateDirectory, version: serverVersion } = control.about
   const tasks = control.tasks.list()
@@ -52,7 +52,9 @@ async function info({ control }: Context): Promise<object> {
     // The docker CLI takes the key for Docker Hub's credentials from here.
     IndexServerAddress: 'https://index.docker.io/v1/',
     Labels: [], SecurityOptions: [], ExperimentalBuild: false, LiveRestoreEnabled: true,
-    Swarm: swarmInfo(control), Warnings: null,
+    MemoryLimit: true, CpuCfsPeriod: true, CpuCfsQuota: true, PidsLimit: true, Swarm: swarmInfo(control),
+    // Given no warnings, clients before API 1.42 make up their own, about bridge settings that tapmesh does not use.
+    Warnings: apiMinor < 42 ? ['NOTE: this is tapmesh, which serves the Swarm subset of the Docker Engine API'] : null,
   }
 }
 
