@@ -139,3 +139,10 @@ test('a network named "host" from an earlier release is still used, with a warni
   t.is(code, 0)
   t.regex(stderr, /networks\.host: "host" is an ordinary overlay network here/)
 })
+
+test("a service on Docker's bridge network gets no overlay network, with a warning", async t => {
+  const { deploy, specOf } = await bench(t)
+  const { stderr } = await deploy('services: {a: {image: x, networks: [bridge]}}\nnetworks: {bridge: {external: true}}')
+  t.regex(stderr, /:2: networks\.bridge: ignored: tapmesh has no bridge network/)
+  t.deepEqual((await specOf('s_a')).task.networks, [])
+})

@@ -4,16 +4,14 @@ import { parsePrefix } from '../../../base/ip.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, PortClaims, portLabel } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
+import { withoutBridgeNetwork } from './bridge-network.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
 import { attempt, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { withHostNetwork } from './host-network.ts'
 
-/** Docker's predefined networks that tapmesh does not have. */
-const PREDEFINED: Readonly<Record<string, string>> = {
-  bridge: 'remove it: tasks reach external networks through their egress interface',
-  none: 'use a network with "internal: true" instead',
-}
+/** Docker's predefined networks. */
+const PREDEFINED = [HOST_NETWORK, 'bridge', 'none']
 const PROBLEMS_SHOWN_MAX = 8
 
 type Accepted = Awaited<ReturnType<Client['checkServices']>>['accepted']
@@ -37,13 +35,14 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
 ): Promise<Changes> {
   const [all, networks, secret, config] =
     await Promise.all([client.services(), client.networks(), client.secrets(), client.configs()])
-  const { plan, warnings: hostWarnings } = withHostNetwork(written, networks)
+  const bridgeless = withoutBridgeNetwork(written, networks)
+  const { plan, warnings: hostWarnings } = withHostNetwork(bridgeless.plan, networks)
   const before = new Map(all.map(service => [service.name, service]))
   checkNames(stack, plan, before, refuse)
   attempt(refuse, () => checkExternal(plan, { network: networks, secret, config }))
   const warnings = plan.networks.flatMap(one =>
     attempt(refuse, () => differencesOf(one, networks.find(({ name }) => name === one.body.name))) ?? [])
-  warnings.push(...hostWarnings)
+  warnings.push(...bridgeless.warnings, ...hostWarnings)
   for (const { name, place } of plan.external.filter(one => isPredefined(one))) {
     warnings.push(`${place}: "${name}" is an ordinary overlay network here, not Docker's ${name} network`)
   }
@@ -104,13 +103,13 @@ function checkSubnets(created: Changes['networks'], existing: readonly NetworkVi
 }
 
 const isPredefined = ({ kind, name }: StackPlan['external'][number]): boolean =>
-  kind === 'network' && (name === HOST_NETWORK || Object.hasOwn(PREDEFINED, name))
+  kind === 'network' && PREDEFINED.includes(name)
 
 function checkExternal({ external }: StackPlan, existing: Contents & { network: readonly NetworkView[] }): void {
   const missing = external.filter(({ kind, name }) => !existing[kind].some(one => one.name === name))
   if (missing.length === 0) return
   throw new NotFoundError(missing.map(one => `${one.place}: ${isPredefined(one)
-    ? `tapmesh has no ${one.name} network; ${PREDEFINED[one.name]!}`
+    ? `tapmesh has no ${one.name} network; use a network with "internal: true" instead`
     : `${one.kind} "${one.name}" is declared as external, but could not be found; create it first`}`).join('\n'))
 }
 
