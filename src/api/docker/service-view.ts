@@ -2,6 +2,7 @@
 // fields, and omits empty ones as Docker does.
 import { isDeepStrictEqual } from 'node:util'
 import { present } from '../../base/present.ts'
+import { redact } from '../../base/redact.ts'
 import { networkIdOf } from '../../cluster/networks/network-id.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
@@ -28,9 +29,15 @@ export function dockerService(service: ServiceView, options: ViewOptions): Json 
     PreviousSpec: service.previous && dockerSpec(service.previous, options),
     Endpoint: { Spec: Spec['EndpointSpec'],
       ...withoutEmpty({ Ports: service.spec.ports.map(dockerPort), VirtualIPs: Endpoint.VirtualIPs }) },
-    UpdateStatus: UpdateStatus && isUpdateCurrent(service) ? present(UpdateStatus) : undefined,
+    UpdateStatus: UpdateStatus && isUpdateCurrent(service)
+      ? present({ ...UpdateStatus, Message: shownReason(UpdateStatus.Message, options.access) }) : undefined,
     ServiceStatus: options.status === true ? ServiceStatus : undefined,
   })
+}
+
+/** The error of a task, and an update message that quotes one, may end with the output of a health check. */
+export function shownReason(reason: string, access: Access): string {
+  return access === 'full' ? reason : String(redact(reason))
 }
 
 /** Docker clears the status at every change. Its CLI stops waiting for tasks as soon as it sees "completed". */

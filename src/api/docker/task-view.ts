@@ -5,7 +5,7 @@ import { ENDED_STATES } from '../../cluster/services/rows.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import type { ServiceSpec } from '../client.ts'
 import type { Access } from './route.ts'
-import { dockerPort, dockerSpec, INGRESS_ID, withoutEmpty } from './service-view.ts'
+import { dockerPort, dockerSpec, INGRESS_ID, shownReason, withoutEmpty } from './service-view.ts'
 
 const MESSAGES: Partial<Record<string, string>> = {
   pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
@@ -53,7 +53,7 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
       CreatedAt: createdAt, UpdatedAt: stateAt, Labels: {}, Spec: templates.get(spec),
       ServiceID: task.service, Slot: slotNumber(task), NodeID: nodeId(task),
       Status: present({
-        Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: error || null,
+        Timestamp: stateAt, State: state, Message: MESSAGES[state] ?? state, Err: shownReason(error, access) || null,
         ContainerStatus: container === null ? null : { ContainerID: container, ExitCode: exitCode ?? 0 },
         PortStatus: withoutEmpty({ Ports: ports.map(dockerPort) }),
       }),
