@@ -13,7 +13,7 @@ import type { EchoView } from '../daemon/diagnostics/ping/views.ts'
 import type { PacketsView } from '../daemon/diagnostics/packets/views.ts'
 import type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
 import type {
-  ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
+  AcceptedService, ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
 } from '../daemon/orchestrator/services/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
@@ -205,7 +205,8 @@ export function makeClient(options: ClientOptions = {}) {
     createService: (given: ServiceCreate): Promise<ServiceChanged> =>
       orProgram(given, body => call('createService', body, longer(pullMs(body)))),
     /** A dry run: why these services could not be created or replaced. */
-    checkServices: (body: ServicesCheck): Promise<{ problems: ServiceProblem[] }> => call('checkServices', body),
+    checkServices: (body: ServicesCheck): Promise<{ problems: ServiceProblem[]; accepted: AcceptedService[] }> =>
+      call('checkServices', body),
     updateService: (which: string, body: ServiceUpdate): Promise<ServiceChanged> =>
       call('updateService', which, body, longer(pullMs(body))),
     /** What `body` does not say is as in a new service. */
