@@ -25,12 +25,14 @@ async function dockerOn(node: string, ...words: string[]): Promise<string> {
   return stdout.trim()
 }
 const docker = (...words: string[]) => dockerOn(MANAGER, ...words)
+/** Older clients add warnings about the host. */
+const info = () => lab.out(MANAGER, ...DOCKER, 'info')
 const lines = async (...words: string[]) => (await docker(...words)).split('\n').sort()
 const taskIds = async (name: string) => (await liveTasksOf(lab, MANAGER, name)).map(({ id }) => id).sort()
 const containerOf = (service: string) => docker('ps', '-q', '--filter', `label=com.docker.swarm.service.name=${service}`)
 
 lab.test('swarm init, join-token and join make a cluster', async t => {
-  t.match(await docker('info'), /Swarm: inactive/)
+  t.match(await info(), /Swarm: inactive/)
   t.match(await docker('swarm', 'init', '--advertise-addr', ADDRESS), /Swarm initialized/)
   const token = await docker('swarm', 'join-token', '-q', 'worker')
   t.match(await dockerOn(WORKER, 'swarm', 'join', '--token', token, '--advertise-addr', '192.168.56.12', `${ADDRESS}:2377`),
@@ -38,7 +40,7 @@ lab.test('swarm init, join-token and join make a cluster', async t => {
   await untilEqual(lab)
   t.same(await lines('node', 'ls', '--format', '{{.Hostname}} {{.Status}} {{.ManagerStatus}}.'),
     ['node1 Ready Leader.', 'node2 Ready .'])
-  t.match(await docker('info'), /Swarm: active/)
+  t.match(await info(), /Swarm: active/)
   t.match(await lab.run(WORKER, ...DOCKER, 'service', 'ls'), { code: 1, stderr: /manager/ })
 })
 
@@ -144,5 +146,5 @@ lab.test('a stack with a secret and a config is deployed, deployed again and rem
 lab.test('swarm leave ends the membership', async t => {
   t.match(await dockerOn(WORKER, 'swarm', 'leave'), /Node left the swarm/)
   t.match(await docker('swarm', 'leave', '--force'), /Node left the swarm/)
-  t.match(await docker('info'), /Swarm: inactive/)
+  t.match(await info(), /Swarm: inactive/)
 })
