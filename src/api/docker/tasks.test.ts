@@ -16,7 +16,7 @@ test('tasks have what proxies need, and each filter selects them', async t => {
     NetworksAttachments: [{ Network: { ID: network.id, Spec: { Name: 'mynet' } } }, { Network: { Spec: { Ingress: true } } }] })
   t.regex(first.NetworksAttachments[0].Addresses[0], /^10\.[\d.]+\/24$/)
   t.regex(first.Spec.ContainerSpec.Image, /^web:1@sha256:/)
-  t.deepEqual(await docker.get(`/tasks/${first.ID.slice(0, 12)}`), first)
+  for (const id of [first.ID, first.ID.slice(0, 12)]) t.deepEqual(await docker.get(`/tasks/${id}`), first)
   for (const [values, count] of [[{}, 3], [{ service: ['web', service.id] }, 2], [{ label: ['tier=front'] }, 2],
     [{ node: ['node1'] }, 2], [{ name: ['web.2'] }, 1], [{ id: [first.ID] }, 1], [{ 'desired-state': ['shutdown'] }, 0],
     [{ runtime: ['plugin'] }, 0]] as const) t.is((await tasks(values)).length, count, JSON.stringify(values))

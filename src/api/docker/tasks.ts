@@ -40,6 +40,9 @@ function list({ access, control, query }: Context): object[] {
 
 /** By ID, ID prefix or full name. @throws NotFoundError */
 export function findTask(control: Control, which: string): ListedTask {
-  const named = control.services.listTasks().map(task => ({ id: taskId(task), name: nameOf(task), task }))
+  // `docker service logs` inspects every task, so a whole ID must not need the list of all.
+  const service = control.services.serviceOfTask(which)
+  const named = control.services.listTasks(service === undefined ? undefined : [service])
+    .map(task => ({ id: taskId(task), name: nameOf(task), task }))
   return findNamed('task', named, which).task
 }

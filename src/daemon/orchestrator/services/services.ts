@@ -11,7 +11,7 @@ import { noLogsError } from '../../../cluster/services/log-options.ts'
 import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rebalance.ts'
 import {
-  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskName,
+  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { portLabel } from '../../../cluster/services/port-claims.ts'
@@ -92,6 +92,12 @@ export class Services {
     const service = this.#find(which)
     return serviceTaskViews(this.#needed().records, service).map(task => task.state === 'draining'
       ? { ...task, flows: this.#parts.flowsTo(taskName(service.name, task.slot, task.id)) } : task)
+  }
+
+  /** The ID of the service that has a task with this whole ID. */
+  serviceOfTask(id: string): string | undefined {
+    const { nodes, services, tasks } = this.#needed().records.facts
+    return [...nodes.keys()].flatMap(node => tasks.get(taskKey(node, id))?.service ?? []).find(one => services.has(one))
   }
 
   /** The tasks of these services, or of all. @throws NotFoundError */
