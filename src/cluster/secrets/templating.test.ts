@@ -27,7 +27,7 @@ for (const [text, message] of [
   ['{{config "key"}}', /config target "key" not found/],
   ['{{if false}}\n\n{{$labels.instance}}{{end}}', /line 3: undefined variable "\$labels"/],
   ['{{secret "binary"}}', /invalid template at line 1/],
-  [`${'{{range $.Service.Labels}}'.repeat(20)}${'{{end}}'.repeat(20)}`, /more than 200000 steps/],
+  [`${'{{range $.Service.Labels}}'.repeat(20)}${'{{end}}'.repeat(20)}`, /more than 50000 steps/],
   [`{{$a := "x"}}${'{{$a = print $a $a}}'.repeat(21)}{{$a}}`, /too large after its template is rendered/],
   [`{{$a := "x"}}${'{{$a = print $a $a}}'.repeat(20)}{{join $a ${'1 '.repeat(400)}}}`, /too much text/],
 ] as const) {

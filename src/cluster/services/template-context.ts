@@ -4,7 +4,7 @@ import { Budget } from '../../base/template/budget.ts'
 import { GO_FUNCTIONS, goText, type TemplateFunctions } from '../../base/template/functions.ts'
 
 /** Of all placeholders of a task together, and of all its templated secrets and configs together. */
-export const TEMPLATE_STEPS_MAX = 200_000
+export const TEMPLATE_STEPS_MAX = 50_000
 export const TEMPLATE_CHARACTERS_MAX = 16 << 20
 
 export const templateBudget = (): Budget => new Budget(TEMPLATE_STEPS_MAX, TEMPLATE_CHARACTERS_MAX)

@@ -6,6 +6,7 @@ import { LimitError, UsageError } from '../../../base/errors.ts'
 import { errnoName, storageText } from '../../../base/storage-error.ts'
 import { CONTENT_OCTETS_MAX } from '../../../cluster/secrets/limits.ts'
 import { clientOf } from '../connect.ts'
+import { addHelpTopics } from '../help-topics.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf } from '../words.ts'
 import { kindOf } from './text.ts'
@@ -31,6 +32,7 @@ export function define(command: Command): void {
       const client = clientOf(command)
       print((await (kind === 'secret' ? client.createSecret(body) : client.createConfig(body))).id)
     })
+  addHelpTopics(command, 'Placeholders')
   addExample(command, ...kind === 'secret'
     ? ['tapmesh secret create db-password ./password.txt', 'tapmesh secret create -l app=db db-password - <password.txt']
     : ['tapmesh config create site.conf ./site.conf'])

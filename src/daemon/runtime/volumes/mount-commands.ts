@@ -24,9 +24,13 @@ const OUTPUT_BYTES_MAX = 1000
 const MOUNT = `[ -z "$2" ] || echo $$ >"$2/cgroup.procs"
 mount -n -i -c -T /proc/self/fd/5 --target "$1"`
 
-/** Unmounting a recursive bind mount that is still shared would also unmount what is below its source. */
+/**
+ * Unmounting a recursive bind mount that is still shared would also unmount what is below its source. rmdir detaches the
+ * copies in the namespaces of other tasks, and whoever drops the last one waits for the server.
+ */
 const UNMOUNT = `[ -z "$2" ] || mount -n -c --make-rprivate -- "$1"
-umount -n -i -c -l -- "$1"`
+umount -n -i -c -l -- "$1"
+rmdir -- "$1" 2>/dev/null || :`
 
 /** The files get their names only when all are copied, and never replace others: another node may do the same. */
 const POPULATE = `cd -- "$1"

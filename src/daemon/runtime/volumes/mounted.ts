@@ -121,7 +121,7 @@ export class MountedVolumes {
   async #unmount(point: string): Promise<void> {
     for (let count = mountCount(point); count > 0; count--) await (await this.#commands()).unmountVolume(point)
     try {
-      rmdirSync(point) // this also detaches the copies of the mount in the namespaces of other tasks
+      rmdirSync(point)
     } catch (error) {
       if (errnoName(error) !== 'ENOENT') throw error
     }
