@@ -229,7 +229,7 @@ export class ClusterNode {
     this.#step({ type: 'leave' })
     await isHeard?.()
     this.#driver.handle({ type: 'leave' })
-    await settlesWithin(this.#gone.promise, timeoutMs, this.#parts.clock)
+    if (this.members().length > 0) await settlesWithin(this.#gone.promise, timeoutMs, this.#parts.clock)
   }
 
   async close(): Promise<void> {
