@@ -135,6 +135,7 @@ lab.test('a stack with a secret and a config is deployed, deployed again and rem
   const { spec } = await serviceOf(lab, MANAGER, 'shop_site')
   t.match(await deploy(), /Updating service shop_site/)
   t.strictSame((await serviceOf(lab, MANAGER, 'shop_site')).spec, spec)
+  t.match(await docker('ps', '--filter', 'label=com.docker.stack.namespace=shop'), /shop_site\.1/)
   t.match(await docker('stack', 'ls'), /shop +1/)
   t.match(await docker('stack', 'services', 'shop'), /shop_site +replicated +1\/1/)
   t.match(await docker('stack', 'ps', 'shop'), /shop_site\.1 .* node1 +Running +Running/)

@@ -9,6 +9,7 @@ import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { givenHealth } from '../../cluster/services/given-health.ts'
 import { withTag } from '../../cluster/services/image-names.ts'
 import type { PortInput, ServiceInput } from '../../cluster/services/requests.ts'
+import { withoutInheritedLabels } from '../../cluster/services/stack-label.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { PublishedPort, ServiceSpec } from '../client.ts'
 import { checkedInput, parseServiceSpec } from './service-spec.ts'
@@ -28,7 +29,8 @@ export function mergeService(current: ServiceSpec, submitted: ServiceInput): { i
   const shown = parseServiceSpec(dockerSpec(current, { access: 'full' })).input
   const isSameImage = familiarName(submitted.image!) === familiarName(shown.image!)
   const [base, wanted] = [shown, submitted].map(input => ({ ...input, ports: withOwnPortFields(input.ports, current.ports),
-    mounts: withOwnMountFields(input.mounts, current), health: withTcpCheck(input, current) }))
+    mounts: withOwnMountFields(input.mounts, current), health: withTcpCheck(input, current),
+    containerLabels: withoutInheritedLabels(current.labels, input.containerLabels) }))
   const merged = { ...merge(stored, base!, wanted!), command: submitted.command,
     // A job without a limit is shown with its total as the limit, which the client keeps when it scales the job.
     ...submitted.replicas !== shown.replicas && { maxConcurrent: submitted.maxConcurrent } }

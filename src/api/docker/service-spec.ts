@@ -2,6 +2,7 @@
 import { splitDockerApiLabel } from '../../cluster/services/docker-socket.ts'
 import { loggingOf, logOptionsProblem } from '../../cluster/services/log-options.ts'
 import { serviceInput, type ServiceInput } from '../../cluster/services/requests.ts'
+import { withoutInheritedLabels } from '../../cluster/services/stack-label.ts'
 import { check } from '../server/http.ts'
 import { containerInput } from './container-spec.ts'
 import { Fields } from './fields.ts'
@@ -17,12 +18,14 @@ export function parseServiceSpec(body: unknown): SubmittedSpec {
   checkRuntime(template)
   const mode = modeInput(spec.child('Mode'))
   const container = containerInput(template.child('ContainerSpec'))
+  const labels = spec.mapping('Labels') ?? {}
   const restart = template.child('RestartPolicy')
   const endpoint = spec.child('EndpointSpec')
   // API versions before 1.44 also have the networks beside the template.
   const [networks, olderNetworks] = [template.children('Networks'), spec.children('Networks')].map(networksInput)
   const input = {
-    name: spec.text('Name'), ...splitDockerApiLabel(spec.mapping('Labels') ?? {}), ...mode, ...container,
+    name: spec.text('Name'), ...splitDockerApiLabel(labels), ...mode, ...container,
+    containerLabels: withoutInheritedLabels(labels, container.containerLabels),
     resources: { ...container.resources, ...resourcesInput(template.child('Resources')) },
     restart: { condition: restart.text('Condition'), delayMs: restart.milliseconds('Delay'),
       maxAttempts: restart.number('MaxAttempts') || undefined },

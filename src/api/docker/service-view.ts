@@ -8,6 +8,7 @@ import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
 import { withDockerApiLabel } from '../../cluster/services/docker-socket.ts'
 import { serviceInput } from '../../cluster/services/requests.ts'
+import { inheritedLabels } from '../../cluster/services/stack-label.ts'
 import type { MountInput, PublishedPort, ServiceSpec, ServiceView } from '../client.ts'
 import type { Access } from './route.ts'
 import { NS_PER_MS, serviceInspection, specInspection } from './views/service.ts'
@@ -18,7 +19,7 @@ export type ViewOptions = Readonly<{ access: Access; insertDefaults?: boolean; s
 export const INGRESS_ID = networkIdOf(INGRESS_NETWORK)
 const DEFAULTS = serviceInput.parse({})
 /** The fields of ContainerSpec that need no change. Any other field of the inspection is tapmesh's own. */
-const CONTAINER_FIELDS = ['Image', 'Labels', 'Command', 'Args', 'Hostname', 'Dir', 'User', 'Groups', 'Init', 'StopSignal',
+const CONTAINER_FIELDS = ['Image', 'Command', 'Args', 'Hostname', 'Dir', 'User', 'Groups', 'Init', 'StopSignal',
   'TTY', 'ReadOnly', 'Hosts', 'DNSConfig', 'Sysctls', 'CapabilityAdd', 'CapabilityDrop', 'Ulimits']
 
 export function dockerService(service: ServiceView, options: ViewOptions): Json {
@@ -27,8 +28,8 @@ export function dockerService(service: ServiceView, options: ViewOptions): Json 
   return present({
     ...fields, Spec,
     PreviousSpec: service.previous && dockerSpec(service.previous, options),
-    Endpoint: { Spec: Spec['EndpointSpec'],
-      ...withoutEmpty({ Ports: service.spec.ports.map(dockerPort), VirtualIPs: Endpoint.VirtualIPs }) },
+    Endpoint: { Spec: Spec['EndpointSpec'], ...withoutEmpty({ Ports: service.spec.ports.map(dockerPort),
+      VirtualIPs: Endpoint.VirtualIPs.filter(({ NetworkID }) => isNetworkShown(NetworkID, service.spec)) }) },
     UpdateStatus: UpdateStatus && isUpdateCurrent(service)
       ? present({ ...UpdateStatus, Message: shownReason(UpdateStatus.Message, options.access) }) : undefined,
     ServiceStatus: options.status === true ? ServiceStatus : undefined,
@@ -38,6 +39,11 @@ export function dockerService(service: ServiceView, options: ViewOptions): Json 
 /** The error of a task, and an update message that quotes one, may end with the output of a health check. */
 export function shownReason(reason: string, access: Access): string {
   return access === 'full' ? reason : String(redact(reason))
+}
+
+/** Host-mode ports also use the ingress network here, but not in Docker. Prometheus would find a second target. */
+export function isNetworkShown(id: string, { ports }: ServiceSpec): boolean {
+  return id !== INGRESS_ID || ports.some(({ mode }) => mode === 'ingress')
 }
 
 /** Docker clears the status at every change. Its CLI stops waiting for tasks as soon as it sees "completed". */
@@ -80,6 +86,7 @@ function dockerContainer(spec: ServiceSpec, inspection: Json, access: Access): J
     ({ ...file, [`${kind}ID`]: contentId(kind === 'Secret' ? 'secret' : 'config', file[`${kind}Name`]) }))
   return withoutEmpty({
     ...Object.fromEntries(CONTAINER_FIELDS.map(name => [name, inspection[name]])),
+    Labels: { ...inheritedLabels(spec.labels, spec.task.containerLabels), ...spec.task.containerLabels },
     Env: access === 'full' ? spec.task.env : hiddenEnv(spec.task.env),
     Healthcheck: spec.image?.noHealthcheck ? { Test: ['NONE'] } : dockerHealth(inspection['Healthcheck']),
     Mounts: spec.mounts?.map((mount, n) => dockerMount(mount, inspection['Mounts'][n], access)),

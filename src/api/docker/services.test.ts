@@ -87,6 +87,26 @@ test('ForceUpdate replaces the tasks, a later change clears the status, and roll
   t.is((await update(spec => spec.Name = 'other')).status, 501)
 })
 
+test("tasks inherit the stack's label, so it does not matter which client deployed the stack", async t => {
+  const { client, docker, update } = await lab(t)
+  const Labels = { 'com.docker.stack.namespace': 'shop' }
+  await client.createService({ name: 'web', command: ['sh'], labels: Labels })
+  await until(async () => (await client.tasks()).length > 0, 'the task')
+  t.like((await client.tasks())[0]!.labels, Labels)
+  t.deepEqual((await docker.get('/services/web')).Spec.TaskTemplate.ContainerSpec.Labels, Labels)
+  await docker.post('/services/web/update?version=1', specOf({ Image: 'sh', Labels }, { Labels }))
+  await update(spec => spec.Labels = {})
+  t.like(await client.service('web'), { version: 3, generation: 1 })
+})
+
+test('a service with only host-mode ports shows no ingress network', async t => {
+  const { client, docker } = await lab(t)
+  await client.createService({ name: 'web', command: ['sh'], ports: [{ mode: 'host', target: 80 }] })
+  await until(async () => (await client.service('web')).running === 1, 'the task')
+  t.is((await docker.get('/services/web')).Endpoint.VirtualIPs, undefined)
+  t.like(await docker.get('/tasks'), [{ NetworksAttachments: undefined, Status: { PortStatus: { Ports: [{ TargetPort: 80 }] } } }])
+})
+
 test('registry credentials apply to one repository, and only a write stores them', async t => {
   const { control, docker, registry } = await lab(t)
   const logins: unknown[] = []

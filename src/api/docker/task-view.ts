@@ -5,7 +5,7 @@ import { ENDED_STATES } from '../../cluster/services/rows.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import type { ServiceSpec } from '../client.ts'
 import type { Access } from './route.ts'
-import { dockerPort, dockerSpec, INGRESS_ID, shownReason, withoutEmpty } from './service-view.ts'
+import { dockerPort, dockerSpec, INGRESS_ID, isNetworkShown, shownReason, withoutEmpty } from './service-view.ts'
 
 const MESSAGES: Partial<Record<string, string>> = {
   pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
@@ -59,7 +59,8 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
       }),
       DesiredState: desiredState(task),
       JobIteration: task.iteration === undefined ? null : { Index: task.iteration },
-      ...withoutEmpty({ NetworksAttachments: attachments.map(dockerAttachment) }),
+      ...withoutEmpty({ NetworksAttachments: attachments.filter(({ network }) => isNetworkShown(network.id, spec))
+        .map(dockerAttachment) }),
     })
   })
 }

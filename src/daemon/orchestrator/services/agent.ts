@@ -16,6 +16,7 @@ import { Orchestrator } from '../../../cluster/services/orchestrator.ts'
 import { fillPlaceholders } from '../../../cluster/services/placeholders.ts'
 import type { LocalEvent, Now, RestoredTask, StartOrder, Surroundings } from '../../../cluster/services/orders.ts'
 import { type ServiceTaskRow, taskName } from '../../../cluster/services/rows.ts'
+import { inheritedLabels } from '../../../cluster/services/stack-label.ts'
 import type { Needs } from '../../network/parts.ts'
 import { ImageError } from '../../runtime/images/failure.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -387,6 +388,7 @@ function taskSpecOf({ task, service, slot, node, networks }: StartOrder, content
     networks: networks.filter(({ network }) => template.hostNetwork !== true || network !== networkIdOf(INGRESS_NETWORK))
       .map(({ network, address }) => ({ network, address })),
     labels: {
+      ...inheritedLabels(service.spec.labels, template.containerLabels),
       [`${LABEL}.node.id`]: node.id,
       [`${LABEL}.service.id`]: service.id,
       [`${LABEL}.service.name`]: name,

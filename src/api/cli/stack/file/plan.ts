@@ -7,6 +7,7 @@ import { CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind } from '../../..
 import { CONTENT_NAME } from '../../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../../cluster/secrets/templating.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
+import { STACK_LABEL } from '../../../../cluster/services/stack-label.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/volume-options.ts'
 import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
@@ -23,8 +24,7 @@ import { checkRequest } from './requests.ts'
 import { isHostGateway, type Stack, type StackService } from './shape.ts'
 import { durationMsOf, flag, type StackMount } from './words.ts'
 
-/** Docker's: tools look for it. */
-export const STACK_LABEL = 'com.docker.stack.namespace'
+export { STACK_LABEL }
 const DEFAULT_NETWORK = 'default'
 
 export type NamedService = ServiceCreate & { name: string }
