@@ -28,7 +28,9 @@ test('init, join at port 2377 and leave have the status codes of Docker', async 
   await until(async () => (await client.nodes()).length === 2, 'the worker')
   t.is((await worker.call('GET', '/swarm')).status, 503)
   t.is((await worker.call('POST', '/swarm/update?version=1', {})).status, 503)
-  await worker.post('/swarm/leave')
+  await client.updateNode('node2', { role: 'manager' })
+  t.is((await worker.call('POST', '/swarm/leave')).status, 503, 'also when another manager remains')
+  await worker.post('/swarm/leave?force=1')
 
   t.is(await status('POST', '/swarm/leave?force=False'), 503)
   t.is(await status('POST', '/swarm/leave?force=True'), 200)

@@ -99,8 +99,14 @@ function addressesOf(request: Record<'AdvertiseAddr' | 'DataPathAddr' | 'ListenA
 }
 
 async function leave({ control: { cluster }, query }: Context): Promise<void> {
+  const force = isSet(query, 'force')
+  // `tapmesh leave` stops only the last manager, but Docker's users rely on this guard for every manager.
+  if (!force && cluster.view()?.role === 'manager') {
+    throw new DockerError(503, 'You are attempting to leave the swarm on a node that is participating as a manager. '
+      + 'Demote it first, or use `--force`; if it is the last manager, leaving erases the cluster state.')
+  }
   try {
-    await cluster.leave(isSet(query, 'force'))
+    await cluster.leave(force)
   } catch (error) {
     if (!(error instanceof ConflictError)) throw error
     throw new DockerError(503, cluster.view() === null ? 'This node is not part of a swarm' : error.message)
