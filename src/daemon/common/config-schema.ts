@@ -102,7 +102,7 @@ const coalesceAcks = yesNo.default(true)
 const recorderBytes = z.int().min(0).max(RECORDER_OCTETS_MAX).default(0)
   .describe('Memory for the flight recorder, which keeps the headers of recent frames, 128 bytes each. 0 disables it.')
 const logMaxBytes = z.int().min(65_536).max(2 ** 40).default(10_485_760).meta(RELOADS)
-  .describe("Size at which a task's log is rotated. One rotated file is kept.")
+  .describe("Size at which a task's log is rotated, unless it has log options. One rotated file is kept.")
 
 export const configSchema = z.strictObject({
   node: section({
