@@ -30,7 +30,7 @@ test('a dry run lists every problem with its line, from the file to the daemon',
     env_file: none.env
     volumes: [data:/data, undeclared:/b, /var/lib/docker:/docker, /var/run/docker.sock:/var/run/docker.sock]
     networks: [outer, local]
-  b: {image: x, deploy: {placement: {constraints: [node.color==red]}}, networks: [outer]}
+  b: {image: 'x:', hostname: '{{.Slot}}', deploy: {placement: {constraints: [node.color==red]}}, networks: [outer]}
   c: {image: x, cap_add: [FLY], dns: [nowhere]}
 volumes: {data: {driver: rexray}}
 networks:
@@ -41,6 +41,8 @@ configs: {rules: {file: rules, template_driver: golang}}`, '--dry-run')
     'Refused: s.yml:3: required variable', 'Refused: s.yml:4: services.a.imag: unknown',
     'Refused: s.yml:5: services.a.ports.0: "many"', 'Refused: s.yml:7: services.a.env_file: no',
     'Refused: s.yml:8: services.a.volumes: undefined', 'Refused: s.yml:10: services.b: invalid',
+    'Refused: s.yml:10: services.b.deploy.placement.constraints.0: invalid',
+    'Refused: s.yml:10: services.b.hostname: hostname:',
     'Refused: s.yml:11: services.c.cap_add: unknown', 'Refused: s.yml:11: services.c.dns: must',
     'Refused: s.yml:12: volumes.data.driver: volume', 'Refused: s.yml:14: networks.outer: network',
     'Refused: s.yml:15: networks.local.driver: network', 'Refused: s.yml:16: configs.rules.file: config',
@@ -49,7 +51,7 @@ configs: {rules: {file: rules, template_driver: golang}}`, '--dry-run')
     'Would create network s_local', 'Would create network s_default', 'Would create config s_rules',
     'Would create service s_a',
   ])
-  t.deepEqual([code, stderr, await state()], [1, 'tapmesh: stack "s" would be refused: 12 problems\n', before])
+  t.deepEqual([code, stderr, await state()], [1, 'tapmesh: stack "s" would be refused: 14 problems\n', before])
   t.like(await deploy('services: [', '--dry-run'), { code: 1 })
 })
 

@@ -16,6 +16,7 @@ import { readInput } from '../../input-file.ts'
 import { tmpfsOf } from '../../mounts.ts'
 import { encryptedOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
+import { withValidEntries } from './entry-checks.ts'
 import { type Ignored, ignoredKeys } from './ignored.ts'
 import { loggingIn } from './logging.ts'
 import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
@@ -57,7 +58,9 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
   const planned = services.flatMap(([key, service]) => {
     const body = planService(key, service, names)
     if (body !== null && checkRequest(serviceCreate, body, ['services', key], names)) {
-      return [{ body, place: locate(['services', key]) }]
+      const valid = refuse === stop ? body
+        : withValidEntries(body, (path, check) => names.read(['services', key, ...path], check))
+      return [{ body: valid, place: locate(['services', key]) }]
     }
     names.refused.service.push(names.ofService(key))
     return []
