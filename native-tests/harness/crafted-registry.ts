@@ -78,7 +78,7 @@ function makeImages(): Record<string, string> {
     'long-check:1': checked('docker', `true #${'x'.repeat(5000)}`),
     'fifo:1': image('oci', { User: 'web' }, { more: [layerOf('mkdir etc; mkfifo etc/group')] }),
     'device:1': image('oci', {}, { more: [layerOf('mkdir data; mknod zero c 1 5; mknod data/zero c 1 5')] }),
-    ...Object.fromEntries(['1', '2'].map(tag => [`private/app:${tag}`, image('oci', { Labels: { tag } })])),
+    ...Object.fromEntries(['1', '2', '3'].map(tag => [`private/app:${tag}`, image('oci', { Labels: { tag } })])),
   }
   return Object.fromEntries(Object.entries(images).map(([name, { digest }]) => [name, digest]))
 }

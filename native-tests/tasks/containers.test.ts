@@ -6,7 +6,7 @@ import { useLab } from '../harness/lab.ts'
 import { untilRunning } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['podman', 'crun', 'tar'], files: ['/bin/busybox'] } })
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['podman', 'crun', 'curl', 'tar'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const PLAIN = `${REGISTRY}/plain:1`
 
@@ -119,6 +119,19 @@ lab.test('a restart keeps edits of /etc/hosts and a long check, in spite of an i
   t.match((await lab.run(NODE, 'tapmesh', 'doctor')).stdout, /state\.damaged-[0-9a-f]+\.json/)
   t.match(await lab.sh(NODE, 'cat /var/lib/tapmesh/state.damaged-*.json'), '{"name":"broken"}')
   await client().removeTask('long', true)
+})
+
+lab.test('the Docker API checks and uses the credentials of a client without keeping them', async t => {
+  const post = (path: string, ...words: string[]) => lab.out(NODE, 'curl', '-s', '-w', '%{http_code}', '-X', 'POST',
+    '--unix-socket', '/run/tapmesh/docker.sock', ...words, `http://docker${path}`)
+  const login = (password: string) => JSON.stringify({ username: USER, password, serveraddress: REGISTRY })
+  t.match(await post('/auth', '-d', login('wrong')), /invalid username.*401$/s)
+  t.match(await post('/auth', '-d', login(PASSWORD)), /Login Succeeded.*200$/s)
+  const pull = `/images/create?fromImage=${REGISTRY}/private/app:3`
+  t.match(await post(pull), /access denied/)
+  t.match(await post(pull, '-H', `X-Registry-Auth: ${Buffer.from(login(PASSWORD)).toString('base64url')}`), /200$/)
+  t.equal((await lab.run(NODE, 'grep', '-rlF', '-D', 'skip', AUTH, '--exclude-dir=overlay', '/var/lib/tapmesh',
+    '/run/tapmesh')).stdout, '')
 })
 
 lab.test("a manager's login reaches a worker only for its services, and is on no disk in clear", async t => {

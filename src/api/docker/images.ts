@@ -5,6 +5,7 @@ import type { ImageView } from '../../daemon/runtime/images/views.ts'
 import { DockerError } from './errors.ts'
 import { booleanFilter, matches, parseFilters, type FilterTests } from './filters.ts'
 import { isSet } from './query.ts'
+import { authsOf } from './registry.ts'
 import type { Context, Route } from './route.ts'
 import { hiddenEnv } from './service-view.ts'
 
@@ -60,7 +61,8 @@ async function inspect({ access, control, params }: Context) {
 }
 
 /** The response begins when the pull has ended, so that a failure has its status code. */
-async function pull({ control, query, request, stream }: Context): Promise<void> {
+async function pull(context: Context): Promise<void> {
+  const { control, query, stream } = context
   if (query.get('fromSrc')) throw new DockerError(501, 'tapmesh does not import images; use `tapmesh image load`')
   const [from, tag, platform] = [query.get('fromImage'), query.get('tag'), query.get('platform')]
   if (!from) throw new UsageError('the parameter "fromImage" is required')
@@ -68,20 +70,15 @@ async function pull({ control, query, request, stream }: Context): Promise<void>
     throw new UsageError(`cannot pull an image for platform ${platform}: this node pulls only for ${PLATFORM}`)
   }
   const name = tag ? repositoryOf(from) + (tag.includes(':') ? '@' : ':') + tag : withTag(from)
-  const warnings = hasCredentials(request.headers['x-registry-auth'])
-    ? ["the client's registry credentials are not used; run `tapmesh login` on this node"] : []
-  const image = await control.images.pull(name).catch((error: unknown) => {
+  const auths = authsOf(context, name)
+  const warnings = auths === 'token' ? ['registry tokens are not supported; log in with a user name and password'] : []
+  const image = await control.images.pull(name, auths === 'token' ? undefined : auths).catch((error: unknown) => {
     if (error instanceof Error) error.message = [error.message, ...warnings].join('; ')
     throw error
   })
   const digests = image.digests.slice(0, 1).map(digest => `Digest: ${digest.split('@')[1]}`)
   const lines = [...warnings.map(text => `Warning: ${text}`), ...digests, `Status: Image is up to date for ${familiarName(name)}`]
   stream('application/json').write(lines.map(status => `${JSON.stringify({ status })}\r\n`).join(''))
-}
-
-/** Clients without credentials send an empty object. */
-function hasCredentials(header: string | string[] | undefined): boolean {
-  return /"(?:password|auth|identitytoken|registrytoken)"\s*:\s*"[^"]/i.test(Buffer.from(String(header ?? ''), 'base64').toString())
 }
 
 async function remove({ control, params, query }: Context) {

@@ -1,4 +1,4 @@
-// What the Docker Engine API asks of registries: the digest of an image, and the credentials of X-Registry-Auth.
+// What the Docker Engine API asks of registries: the digest of an image, and the credentials of clients.
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { hasRegistry, scopeOf } from '../../cluster/secrets/registry-logins.ts'
@@ -10,22 +10,43 @@ import { DockerError } from './errors.ts'
 import type { Context, Route } from './route.ts'
 
 const field = z.string().default('')
-const authConfig = z.object({ username: field, password: field, auth: field, identitytoken: field, registrytoken: field })
+const authConfig = z.object({ username: field, password: field, auth: field, identitytoken: field, registrytoken: field,
+  serveraddress: field })
 
 export const DISTRIBUTION_ROUTES: readonly Route[] = [
   // It pulls the image, so it does not only read.
   { method: 'GET', path: '/distribution/*name/json', reads: false, slow: true,
     summary: 'Get the digest of an image, by pulling it', handle: inspectDistribution },
+  { method: 'POST', path: '/auth', reads: false, slow: true, summary: 'Check registry credentials, without storing them',
+    handle: checkLogin },
 ]
+
+async function checkLogin({ body, control }: Context): Promise<object> {
+  const { password, serveraddress, username } = decode(authConfig, body)
+  if (username === '' || password === '') {
+    throw new UsageError('a user name and a password are required; identity tokens are not supported')
+  }
+  await control.images.checkLogin({ username, password, registry: scopeOf(serveraddress || 'docker.io') })
+    .catch((error: unknown) => {
+      const isRefused = error instanceof ConflictError && /invalid username\/password/.test(error.message)
+      throw error instanceof ConflictError ? new DockerError(isRefused ? 401 : 500, error.message) : error
+    })
+  return { Status: 'Login Succeeded', IdentityToken: '' }
+}
+
+/** The client's credentials for one pull. 'token': they cannot be used. @throws UsageError */
+export function authsOf(context: Context, image: string): Auths | 'token' | undefined {
+  const login = credentialsOf(context)
+  if (login === null || login === 'token') return login ?? undefined
+  return { [loginScope(image)]: { auth: Buffer.from(`${login.username}:${login.password}`).toString('base64') } }
+}
 
 /** Without platforms, because podman fetches only this node's. Clients would restrict the service to those listed. */
 async function inspectDistribution(context: Context): Promise<object> {
   const image = context.params['name']!
   checkImageName(image)
-  const login = credentialsOf(context)
-  const auths = login === null || login === 'token' ? undefined
-    : { [loginScope(image)]: { auth: Buffer.from(`${login.username}:${login.password}`).toString('base64') } }
-  const { fault, name, reference } = await pin(context, image, auths)
+  const auths = authsOf(context, image)
+  const { fault, name, reference } = await pin(context, image, auths === 'token' ? undefined : auths)
   if (digestOf(reference) !== '' && fault === null) return { Descriptor: { digest: digestOf(reference) }, Platforms: [] }
   if (!fault) throw new NotFoundError(`image ${name} was not found on its registry; check its name and tag`)
   throw new DockerError(fault.startsWith('pull access denied') ? 403 : 500, `cannot access image ${name}: ${fault}`)

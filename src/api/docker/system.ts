@@ -1,6 +1,7 @@
 // The routes that describe this daemon: ping, version and info.
 import { existsSync } from 'node:fs'
 import { cpus, machine, release, totalmem } from 'node:os'
+import { NotFoundError } from '../../base/errors.ts'
 import type { Control } from '../../daemon/control.ts'
 import { send } from '../server/http.ts'
 import type { Context, Route } from './route.ts'
@@ -17,6 +18,9 @@ export const SYSTEM_ROUTES: readonly Route[] = [
   { method: 'HEAD', path: '/_ping', reads: true, summary: 'Negotiate the API version', handle: ping },
   { method: 'GET', path: '/version', reads: true, summary: 'Show the versions of tapmesh and the API', handle: version },
   { method: 'GET', path: '/info', reads: true, summary: 'Describe this node and its cluster', handle: info },
+  // `docker inspect` tries every kind of object, and stops at any error except 404.
+  { method: 'GET', path: '/plugins/*name/json', reads: true, summary: 'Report that a plugin does not exist',
+    handle: ({ params }) => { throw new NotFoundError(`plugin "${params['name']}" not found; tapmesh has no plugins`) } },
 ]
 
 function ping({ control, response }: Context): void {

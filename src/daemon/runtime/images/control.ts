@@ -52,11 +52,11 @@ export function makeImageControl(images: Images): ImageControl {
     list, get: find,
     pulls: () => images.pulls(),
     pin: (name, auths) => images.pin(name, auths),
-    pull: async said => {
+    pull: async (said, auths) => {
       checkImageName(said)
       const name = withTag(said)
       try {
-        return await find(await images.pull(name))
+        return await find(await images.pull(name, auths))
       } catch (error) {
         throw error instanceof PodmanError ? noSuchImage(name, error.message) : error
       }
@@ -92,6 +92,7 @@ export function makeImageControl(images: Images): ImageControl {
       return gone
     },
     login: login => images.logins.logIn(login),
+    checkLogin: login => images.logins.check(login),
     logout: registry => images.logins.logOut(registry),
     shareLogin: async image => {
       checkImageName(image)

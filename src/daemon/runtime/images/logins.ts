@@ -1,7 +1,8 @@
 // Registry logins: those of this node, which podman keeps in a file, and those that managers share.
-import { readFile } from 'node:fs/promises'
+import { mkdir, readFile, rm } from 'node:fs/promises'
 import { z } from 'zod'
 import { ConflictError } from '../../../base/errors.ts'
+import { Exclusive } from '../../common/exclusive.ts'
 import { isInScope, scopeOf } from '../../../cluster/secrets/registry-logins.ts'
 import { type Podman, PodmanError } from './podman.ts'
 import type { Login } from './views.ts'
@@ -24,6 +25,7 @@ export interface ClusterLogins {
 
 export class Logins {
   readonly #podman: Podman
+  readonly #checks = new Exclusive()
   /** Set once the daemon has its secrets. */
   cluster: ClusterLogins | null = null
 
@@ -32,19 +34,33 @@ export class Logins {
   }
 
   /** A manager shares the login unless it is `local`. @throws ConflictError the registry refuses it */
-  async logIn({ local = false, password, registry, username }: Login): Promise<void> {
-    const podman = this.#podman
+  async logIn(login: Login): Promise<void> {
+    const { local = false, password, registry, username } = login
+    await this.#save(login, this.#podman.authFile)
+    if (local || this.cluster?.canShare !== true) return
+    await this.cluster.share(scopeOf(registry), Buffer.from(`${username}:${password}`).toString('base64'))
+    // A copy here would outlast a logout on another manager.
+    await this.#forget(registry)
+  }
+
+  /** Keeps nothing. @throws ConflictError the registry refuses the login */
+  check(login: Login): Promise<void> {
+    const directory = this.#podman.checkDirectory
+    // podman cannot check a login without writing it.
+    return this.#checks.run(async () => {
+      await mkdir(directory, { recursive: true, mode: 0o700 })
+      await this.#save(login, `${directory}/auth.json`).finally(() => rm(directory, { recursive: true, force: true }))
+    })
+  }
+
+  async #save({ password, registry, username }: Login, authFile: string): Promise<void> {
     try {
-      await podman.run(['login', '--authfile', podman.authFile, '--username', username, '--password-stdin', '--',
+      await this.#podman.run(['login', '--authfile', authFile, '--username', username, '--password-stdin', '--',
         registry], { input: password, isPull: true })
     } catch (error) {
       if (!(error instanceof PodmanError)) throw error
       throw new ConflictError(error.message.replace(/^Error: /, ''), { registry })
     }
-    if (local || this.cluster?.canShare !== true) return
-    await this.cluster.share(scopeOf(registry), Buffer.from(`${username}:${password}`).toString('base64'))
-    // A copy here would outlast a logout on another manager.
-    await this.#forget(registry)
   }
 
   /** A manager also removes the shared login, whichever manager made it. */

@@ -57,6 +57,11 @@ export class Podman {
     return `${this.#folder}/auth.json`
   }
 
+  /** Holds a login while it is checked. The run directory is in memory. */
+  get checkDirectory(): string {
+    return `${this.#runroot}-login`
+  }
+
   /** For commands that speak to registries: without the file podman looks in its usual places. */
   authWords(): string[] {
     return existsSync(this.authFile) ? ['--authfile', this.authFile] : []

@@ -42,7 +42,8 @@ export interface ImageControl {
   list(): Promise<ImageView[]>
   get(which: string): Promise<ImageView>
   pulls(): PullView[]
-  pull(name: string): Promise<ImageView>
+  /** @param auths for this pull only */
+  pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
   /** Pulls it to learn its digest. @param auths for this pull only */
   pin(name: string, auths?: Record<string, { auth: string }>): Promise<z.output<typeof pinnedShape>>
   /** Take in an archive of `docker save`. @returns names */
@@ -52,6 +53,8 @@ export interface ImageControl {
   /** Those that no task has; `all`: also those with a name. */
   prune(all: boolean): Promise<ImagesRemoved>
   login(login: Login): Promise<void>
+  /** Asks the registry, and keeps nothing. */
+  checkLogin(login: Login): Promise<void>
   logout(registry: string): Promise<void>
   /** Share this manager's login for an image with the nodes that run it. */
   shareLogin(image: string): Promise<SharedLoginView>
