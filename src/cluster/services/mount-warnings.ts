@@ -1,11 +1,16 @@
 // Mounts that work, but not as they do in Docker.
+import { DOCKER_SOCKET_PATHS } from './docker-socket.ts'
 import { cleanPath, type TaskMount } from './mounts.ts'
 
 const DOCKER_ROOT = '/var/lib/docker'
 
 export function mountWarnings(mounts: readonly Partial<TaskMount>[] = []): string[] {
+  const hasSocket = mounts.some(({ source, type }) => type === 'bind' && DOCKER_SOCKET_PATHS.includes(source ?? ''))
   return mounts.flatMap(({ createSource, driverOptions, source, type }) => {
     const path = cleanPath((type === 'bind' ? source : driverOptions?.device) ?? '/')
+    if (!hasSocket && (path === '/var/run' || path === '/run')) {
+      return [`mount of ${path}: it does not contain the Docker API of tapmesh; for that, mount /var/run/docker.sock`]
+    }
     return path !== DOCKER_ROOT && !path.startsWith(`${DOCKER_ROOT}/`) ? []
       : [`mount of ${path}: tapmesh keeps no containers, logs or volumes in ${DOCKER_ROOT}`
         + `${createSource ? '' : ', and the task is rejected on a node without that path'}; remove the mount`]

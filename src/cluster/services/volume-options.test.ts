@@ -37,7 +37,8 @@ test('any password is one option, and is hidden', t => {
   }))
 })
 
-test("mounts below Docker's data directory get a warning", t => {
+test("mounts below Docker's data directory, or of the directory of its socket, get a warning", t => {
   const warned = (source: string) => mountWarnings([{ type: 'bind', source }]).length
   t.deepEqual(['/var/lib/docker/', '/var/lib//docker/volumes', '/var/lib/dockerd', '/var/lib'].map(warned), [1, 1, 0, 0])
+  t.is(warned('/var/run/'), 1)
 })

@@ -1,6 +1,7 @@
 // tapmesh stack deploy --dry-run: the checks of a deploy, continued after each refusal, and its steps. Nothing changes.
 import { ConflictError } from '../../../base/errors.ts'
 import { plural, printableLine } from '../../../base/text.ts'
+import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import type { Client } from '../../client.ts'
 import { print } from '../output.ts'
 import { obsoleteOf } from './contents.ts'
@@ -40,8 +41,9 @@ function inFileOrder(lines: Iterable<string>): string[] {
 }
 
 function serviceWarnings({ accepted, services }: Changes): string[] {
-  const places = new Map(services.map(({ body, place }) => [body.name, place]))
-  return accepted.flatMap(({ service, warnings }) => warnings.map(line => `${places.get(service)}: ${line}`))
+  const reported = new Map(accepted.map(({ service, warnings }) => [service, warnings]))
+  return services.flatMap(({ body, place }) =>
+    (reported.get(body.name) ?? mountWarnings(body.mounts)).map(line => `${place}: ${line}`))
 }
 
 /** In the order of apply.ts. */

@@ -16,6 +16,9 @@ const inMount = (isSet: (mount: StackMount) => boolean) => ({ volumes = [] }: St
 const isUnchecked = ({ healthcheck }: StackService): boolean =>
   healthcheck?.disable === true || healthcheck?.test?.[0] === 'NONE'
 
+/** Swarm ignores any other preference. */
+export const spreadsOverLabel = ({ spread }: { spread: string }): boolean => /^(?:node|engine)\.labels\./i.test(spread)
+
 const SERVICE_RULES: readonly Rule<StackService>[] = [
   ...Object.entries(IGNORED).map(([key, why]): Rule<StackService> =>
     [key, service => has(service[key as keyof typeof IGNORED]), why]),
@@ -39,6 +42,9 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
   ...(['preferences', 'max_replicas_per_node'] as const).map((key): Rule<StackService> => [`deploy.placement.${key}`,
     ({ deploy }) => isGlobalMode(deploy?.mode) && has(deploy?.placement?.[key]),
     'a global service has one task on each node']),
+  ['deploy.placement.preferences', ({ deploy }) => !isGlobalMode(deploy?.mode)
+    && deploy?.placement?.preferences?.every(spreadsOverLabel) === false,
+  'entries that do not start with "node.labels." have no effect; tasks are spread over nodes by default'],
   ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
     [`deploy.resources.reservations.${key}`,
     ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),

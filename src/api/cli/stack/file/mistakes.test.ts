@@ -179,6 +179,7 @@ for (const [text, key] of [
   [`${service('user: a')}networks: {other: }`, 'networks.other'],
   [`${service('user: a')}volumes: {other: }`, 'volumes.other'],
   ['services: {a: {image: x, volumes: [v:/v]}}\nvolumes: {v: {driver_opts: {size: 1}}}', 'volumes.v.driver_opts.size'],
+  [service('deploy: {placement: {preferences: [{spread: node.id}]}}'), 'deploy.placement.preferences of a'],
 ] as const) {
   test(`reported as ignored: ${key}`, t => {
     const { warnings } = plan(text)

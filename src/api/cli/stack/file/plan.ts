@@ -17,7 +17,7 @@ import { tmpfsOf } from '../../mounts.ts'
 import { encryptedOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
 import { withValidEntries } from './entry-checks.ts'
-import { type Ignored, ignoredKeys } from './ignored.ts'
+import { type Ignored, ignoredKeys, spreadsOverLabel } from './ignored.ts'
 import { loggingIn } from './logging.ts'
 import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
 import type { ReadStack } from './read.ts'
@@ -272,7 +272,7 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     ...loggingIn(service).fields,
     constraints: placement?.constraints, restartWindowMs: msOf(restart?.window),
     ...!isGlobalMode(mode) && { maxReplicasPerNode: placement?.max_replicas_per_node,
-      placementPrefs: placement?.preferences?.map(({ spread }) => `spread=${spread}`) },
+      placementPrefs: placement?.preferences?.filter(spreadsOverLabel).map(({ spread }) => `spread=${spread}`) },
     restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
     update: policyOf(isJobMode(mode) ? undefined : deploy.update_config),
     rollback: policyOf(isJobMode(mode) ? undefined : deploy.rollback_config) as ServiceCreate['rollback'],
