@@ -44,7 +44,8 @@ const request = z.object({
 export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: string[] } {
   const given = decode(request, body)
   const { encrypted: encryption, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
-  const encrypted = encryption === undefined ? false : encryptedOf(encryption)
+  // Stack files, such as that of Docker's AtSea sample, also have YAML's "yes".
+  const encrypted = encryption === undefined ? false : encryptedOf(encryption.replace(/^(?:yes|on)$/i, 'true'))
   if (encrypted === null) throw new UsageError('Options.encrypted: must be "", "true" or "false"')
   if (given.Ingress && !(given.Name === INGRESS_NETWORK && encrypted)) {
     throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '

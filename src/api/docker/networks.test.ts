@@ -6,7 +6,7 @@ test('a network is created with its options, and unknown options are reported', 
   const { Id, Warning } = await docker.post('/networks/create', {
     Name: 'back', Driver: 'overlay', Labels: { a: 'b' }, Internal: true, ConfigFrom: null, CheckDuplicate: true,
     IPAM: { Driver: '', Options: {}, Config: [{ Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }] },
-    Options: { 'com.docker.network.driver.mtu': '1300', 'encrypted': '', 'color': 'red' },
+    Options: { 'com.docker.network.driver.mtu': '1300', 'encrypted': 'yes', 'color': 'red' },
   })
   t.regex(Warning, /"color" is not supported/)
   t.like(await docker.get('/networks/back?scope=swarm'), { Id, Internal: true, Attachable: false, Mtu: 1300,
