@@ -55,7 +55,7 @@ lab.test('the example of docs/reference/api.md is sound for a strict compiler, a
   t.match(await compile('example.ts'), { code: 0, stdout: '' })
   t.match(await compile('wrong.ts'), { stdout: /^wrong\.ts\(2,\d+\): error TS2322: .*\n$/ })
   t.match(readFileSync(join(project, 'node_modules/tapmesh/dist/daemon/runtime/tasks/views.d.ts'), 'utf8'),
-    /interface TaskView \{[^}]*\/\*\* Network namespace name, as listed by `ip netns` \*\/\n +netns: string;/,
+    /interface TaskView \{[^}]*\/\*\* Network namespace name, as listed by `ip netns`.* \*\/\n +netns: string;/,
     'an editor shows what a field is')
   const run = () => lab.out('node1', 'env', '-u', 'NODE_OPTIONS', process.execPath,
     join(project, 'example.ts'))
