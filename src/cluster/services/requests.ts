@@ -78,6 +78,7 @@ const settings = z.strictObject({
 export const pinnedShape = z.strictObject({
   name: text.min(1), reference: text.min(1), fault: z.string().nullable().describe('Why `reference` has no digest'),
 })
+export type Pinned = z.output<typeof pinnedShape>
 
 export const serviceInput = z.strictObject({
   name: z.string().optional().describe('Default: a generated name'),

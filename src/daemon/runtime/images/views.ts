@@ -1,6 +1,6 @@
 // What the daemon shows of images, and what it can be asked to do with them.
 import { z } from 'zod'
-import type { pinnedShape } from '../../../cluster/services/requests.ts'
+import type { Pinned } from '../../../cluster/services/requests.ts'
 import { count, time } from '../../common/view-parts.ts'
 
 export const pullShape = z.strictObject({
@@ -45,7 +45,7 @@ export interface ImageControl {
   /** @param auths for this pull only */
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
   /** Pulls it to learn its digest. @param auths for this pull only */
-  pin(name: string, auths?: Record<string, { auth: string }>): Promise<z.output<typeof pinnedShape>>
+  pin(name: string, auths?: Record<string, { auth: string }>): Promise<Pinned>
   /** Take in an archive of `docker save`. @returns names */
   load(path: string): Promise<string[]>
   /** @throws ConflictError that names who uses it */
