@@ -343,7 +343,8 @@ t.test('a host that shuts down ends its tasks while their network is there', { s
     (await other.run('ip', 'netns', 'exec', 'tm-last', 'ping', '-c1', '-W1', asker)).code === 0)
   await other.powerOff()
   const { bytes } = await readOutputPart(logPath(join(other.root, 'var/lib/tapmesh/tasks', id)), null, null, 4096)
-  const words = bytes.toString().replaceAll(/^.*Terminated.*\n/gm, '')
+  // bash reports killed children, and warns if a second SIGTERM arrives just as the trap is replaced.
+  const words = bytes.toString().replaceAll(/^.*(?:Terminated|run_pending_traps).*\n/gm, '')
   t.match(words, /^eager: 1\n1 received\nlast\neager: 0\n$/)
 })
 
