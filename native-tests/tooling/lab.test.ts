@@ -72,6 +72,21 @@ t.test('hosts inherit neither the umask nor the proxy of the caller', async t =>
   t.equal(stdout, '755\n644\nnone\n')
 })
 
+t.test('with --ipv6, hosts also reach each other and inet over IPv6', async t => {
+  const other = (...words) => exec([LAB, '--name', OTHER, ...words])
+  t.teardown(() => other('down'))
+  t.match(await other('up', '--nodes', '2', '--no-daemon', '--ipv6'), { code: 0 })
+  for (const [host, family, name, address] of [
+    ['node1', '-6', 'node2', 'fd00:56::12'], ['client', '-6', 'node1', 'fd00:56::11'],
+    ['node2', '-6', 'inet', '2001:db8:100::8'], ['node1', '-4', 'node2', '192.168.56.12'],
+  ]) {
+    t.match(await other('exec', host, '--', 'ping', family, '-n', '-c1', '-W60', name),
+      { code: 0, stdout: `bytes from ${address}:` })
+  }
+  t.match((await other('status')).stdout, /^node2 .*\n +fd00:2::15\/64 +fd00:56::12\/64$/m)
+  t.match(await lab('up', '--no-daemon', '--ipv6'), { code: 1, stderr: 'is up without --ipv6' })
+})
+
 t.test('status shows every host with its addresses', async t => {
   const { code, stdout } = await lab('status')
   t.equal(code, 0)
@@ -254,6 +269,8 @@ t.test('bad input gets one line that names the thing', async t => {
     [['up', '--name', 'ninechars'], 2, '"ninechars"'],
     [['exec', 'node1'], 2, 'exec HOST -- CMD'],
     [['status', '--nodes', '2'], 2, 'apply only to "up"'],
+    [['status', '--ipv6'], 2, 'apply only to "up"'],
+    [['up', '--nat', '2', '--ipv6'], 2, 'cannot be combined'],
     [['up', '--nat', '2,4'], 2, 'there is no node4'],
     [['up', '--nat', '2+2'], 2, 'node2 is listed twice'],
     [['exec', '--name', OTHER, 'node1', '--', 'true'], 1, `lab "${OTHER}" does not exist`],
