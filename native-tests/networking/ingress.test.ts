@@ -171,5 +171,9 @@ lab.test('datagrams are answered, too, from everywhere', async t => {
     t.ok(names.every(name => /^[0-9a-f]{12}$/.test(name)), `${node}: ${names.join(', ')}`)
     t.not(names[0], names[1])
   }
+  const overIpv6 = await lab.run('node1', 'perl', '-MSocket=:all', '-e', `alarm 60;
+    socket(S, AF_INET6, SOCK_DGRAM, 0) && connect(S, pack_sockaddr_in6(5353, IN6ADDR_LOOPBACK)) or die "connect: $!";
+    send(S, "?", 0); recv(S, my $reply, 100, 0); print $!{ECONNREFUSED} ? "refused" : "other: $!"`)
+  t.equal(overIpv6.stdout, 'refused', 'an IPv6 client is refused, so it can try IPv4 at once')
   await undeploy(lab, 'names')
 })

@@ -12,14 +12,16 @@ import { bind, close, setsockopt, socket } from '../syscalls.ts'
 import { anyAddress6, socketAddress } from './address.ts'
 
 /**
- * A socket that takes a port of all addresses, of IPv6 too where there is any, so that nobody else
- * has it. It neither listens nor reads.
+ * A socket that reserves a port on all addresses, and neither listens nor reads. A TCP port is reserved for IPv6 too.
+ * A UDP port is not: the socket would absorb IPv6 datagrams, and their senders would time out instead of being refused.
  * @param address only of this IPv4 address, in host order
  * @returns a descriptor; the caller closes it
  * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`
  */
 export function openReserved(kind: 'udp' | 'tcp', port: number, address?: number): number {
-  if (address !== undefined) return checkResult('bind', reserve(AF_INET, kind, port, address), { kind, port })
+  if (address !== undefined || kind === 'udp') {
+    return checkResult('bind', reserve(AF_INET, kind, port, address), { kind, port })
+  }
   const results = [reserve(AF_INET6, kind, port)]
   // Where IPv6 is not there, or switched off.
   if ([-EAFNOSUPPORT, -EADDRNOTAVAIL].includes(results[0]!)) {
