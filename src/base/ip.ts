@@ -144,8 +144,12 @@ export function parseAddressPort(text: string, defaultPort: number): { address: 
 }
 
 function refuse(problem: string, text: string, expected: string): never {
-  const note = isIPv6(text.replace(/^\[|(?:\]|\/).*$/g, '')) ? '; IPv6 is not supported' : ''
-  throw new UsageError(`${problem}: expected ${expected}${note}`)
+  throw new UsageError(`${problem}: expected ${expected}${ipv6Note(text)}`)
+}
+
+/** The end of an error message about `text`: empty unless it is an IPv6 address or prefix. */
+export function ipv6Note(text: string): string {
+  return isIPv6(text.replace(/^\[|(?:\]|\/).*$/g, '')) ? '; IPv6 is not supported' : ''
 }
 
 /** The MAC of an overlay address: 10.0.1.8 has 02:42:0a:00:01:08. @throws UsageError */

@@ -1,4 +1,5 @@
 // What can go wrong with a call, in words: with which address, why, and what to do.
+import { isIPv6 } from 'node:net'
 import { formatMeshAddress, type Target } from '../mesh/address.ts'
 import { RpcError, type RpcFault, type Refusal } from './error.ts'
 
@@ -56,8 +57,9 @@ export class DialFaults {
     if (error instanceof RpcError) return error
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown'
     if (code === 'ECONNREFUSED') {
-      return this.of('unreachable', `connection to ${this.#at} refused: no cluster node is listening there, `
-        + 'or a firewall rejects the connection; check the address and port')
+      const cause = isIPv6(this.#host) ? 'cluster nodes listen only on IPv4; specify an IPv4 address'
+        : 'no cluster node is listening there, or a firewall rejects the connection; check the address and port'
+      return this.of('unreachable', `connection to ${this.#at} refused: ${cause}`)
     }
     if (code === 'ETIMEDOUT') return this.late()
     if (NO_WAY.includes(code)) {

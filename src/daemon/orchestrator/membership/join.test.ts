@@ -25,6 +25,12 @@ test('what is no place is refused', t => {
   }
 })
 
+test('an IPv6 address without brackets, or with a zone, is refused with the cause', t => {
+  for (const seed of ['fd00::1', 'fd00::1:7946', 'fe80::1%eth0', '[fe80::1%eth0]:7946']) {
+    t.throws(() => targetsOf([seed]), { code: 'TM_USAGE', message: /IPv6 is not supported/ }, seed)
+  }
+})
+
 test('a node behind NAT whose join times out is told to try the private address', async t => {
   const server = createServer(socket => socket.on('error', () => {}).resume()).listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -1,5 +1,6 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
 import { UsageError } from '../../../base/errors.ts'
+import { ipv6Note } from '../../../base/ip.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -76,7 +77,7 @@ function targetOf(text: string): Target {
   const port = Number(found?.[3] ?? MESH_PORT)
   const host = found?.[1] ?? found?.[2]
   if (host === undefined || port < 1 || port > 65_535) {
-    throw new UsageError(`invalid address "${text}": expected HOST or HOST:PORT`)
+    throw new UsageError(`invalid address "${text}": expected HOST or HOST:PORT${ipv6Note(text)}`)
   }
   return { host, port }
 }
