@@ -2,7 +2,7 @@
 import { globSync } from 'node:fs'
 import { runNative } from '../../scripts/test.d/native.ts'
 import { ROOT } from '../../scripts/test.d/program.ts'
-import { failureText, resultLine, totals } from '../../scripts/test.d/report.ts'
+import { failuresText, resultLine, totals } from '../../scripts/test.d/report.ts'
 import type { Result } from '../../scripts/test.d/tap.ts'
 import { AbsentError, UsageError } from '../../src/base/errors.ts'
 import { enter } from '../common/entry.ts'
@@ -31,7 +31,7 @@ async function main(): Promise<number> {
   }
   await unlock()
   const failed = results.filter(({ outcome }) => outcome === 'failed')
-  for (const result of failed) console.log(failureText(result))
+  if (failed.length > 0) console.log(failuresText(failed))
   console.log(`\n${totals(results)}`)
   return failed.length > 0 ? 1 : 0
 }

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
-import { judgeSkip } from '../../scripts/test.d/report.ts'
+import { failuresText, judgeSkip } from '../../scripts/test.d/report.ts'
 import { TapReader } from '../../scripts/test.d/tap.ts'
 import type { Result, Style } from '../../scripts/test.d/tap.ts'
 import { DEADLINE_MS } from '../harness/wait.ts'
@@ -106,6 +106,13 @@ t.test('output that ends within a test is a failure', async t => {
     outcome: 'failed',
     text: 'ends within',
   }])
+})
+
+t.test('the logs of all failed tests come before their assertions', async t => {
+  const failed = [['a', 'not ok: one\n# node1: log'], ['b', 'not ok: two'], ['c', '# node2: log']]
+    .map(([name, text]) => ({ name, outcome: 'failed', text }))
+  t.same(failuresText(failed).trim().split('\n\n'),
+    ['LOG OF a\n  # node1: log', 'LOG OF c\n  # node2: log', 'FAILED a\n  not ok: one', 'FAILED b\n  not ok: two', 'FAILED c'])
 })
 
 t.test('a bail out is a failure', async t => {

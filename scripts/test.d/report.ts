@@ -39,6 +39,11 @@ export function slowestFiles(times: readonly FileTime[]): string {
     .map(({ name, seconds }) => `  ${seconds.toFixed(1).padStart(6)} s  ${name}`).join('\n')
 }
 
-export function failureText({ name, text }: Result): string {
-  return `\nFAILED ${name}\n${text.replace(/^/gm, '  ')}`
+/** Comments, such as daemon logs, come before all assertions, so that the end of the output shows what failed. */
+export function failuresText(failed: readonly Result[]): string {
+  const sections = (heading: string, wantsComments: boolean): string[] => failed.flatMap(({ name, text }) => {
+    const lines = text.split('\n').filter(line => line.startsWith('# ') === wantsComments)
+    return wantsComments && lines.length === 0 ? [] : ['', `${heading} ${name}`, ...lines.map(line => `  ${line}`)]
+  })
+  return [...sections('LOG OF', true), ...sections('FAILED', false)].join('\n')
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { runNative } from './native.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
 import { npmProgram, ROOT, runProgram } from './program.ts'
-import { failureText, judgeSkip, resultLine, slowestFiles, totals } from './report.ts'
+import { failuresText, judgeSkip, resultLine, slowestFiles, totals } from './report.ts'
 import { type Choice, chooseJobs, type Job, type Stage, tierProblems } from './selection.ts'
 import type { Result } from './tap.ts'
 import { NATIVE_JOBS, type Tier } from './tiers.ts'
@@ -141,7 +141,7 @@ async function main(args: readonly string[]): Promise<void> {
   saveLastRun()
   if (times.length > 1) console.log(`\nslowest files:\n${slowestFiles(times)}`)
   const failed = results.filter(({ outcome }) => outcome === 'failed')
-  for (const result of failed) console.log(failureText(result))
+  if (failed.length > 0) console.log(failuresText(failed))
   console.log(`\n${totals(results)}`)
   process.exitCode = failed.length > 0 ? 1 : 0
 }
