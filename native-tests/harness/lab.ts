@@ -46,6 +46,8 @@ export type LabOptions = Readonly<{
   registry?: boolean
   /** The nodes behind 1:1 NAT, as for `scripts/lab up --nat`. Commands can run in their routers ("router2"). */
   nat?: string
+  /** true: `scripts/lab up --ipv6`. A string lists the IPv6-only nodes, such as "2,3". */
+  ipv6?: true | string
   /** Whose daemons and commands run in the hosts: of this working tree, or of another one. */
   tree?: string
   /**
@@ -99,12 +101,13 @@ export class Lab {
 
   /** Without a word about peers, each node is told the VTEPs of the others. */
   constructor({
-    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, tree = OWN_TREE,
+    nodes, peers = 'vteps', needs = {}, daemons = true, registry = false, nat, ipv6, tree = OWN_TREE,
     timers = [ROOT, OWN_TREE].includes(tree) && {},
   }: LabOptions) {
     this.#tree = tree
     this.#script = scriptOf(tree)
-    this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : [], ...nat ? ['--nat', nat] : []]
+    this.#up = ['up', '--nodes', String(nodes), ...registry ? ['--registry'] : [], ...nat ? ['--nat', nat] : [],
+      ...ipv6 === undefined ? [] : [ipv6 === true ? '--ipv6' : `--ipv6-only=${ipv6}`]]
     this.#peers = daemons ? peers : null
     this.#timers = timers && { ...TEST_TIMERS, ...timers }
     this.lacks = lacking(needs)

@@ -87,6 +87,18 @@ t.test('with --ipv6, hosts also reach each other and inet over IPv6', async t =>
   t.match(await lab('up', '--no-daemon', '--ipv6'), { code: 1, stderr: 'is up without --ipv6' })
 })
 
+t.test('with --ipv6-only, the listed nodes have no IPv4 address', async t => {
+  const other = (...words) => exec([LAB, '--name', OTHER, ...words])
+  t.teardown(() => other('down'))
+  t.match(await other('up', '--nodes', '2', '--no-daemon', '--ipv6-only=2'), { code: 0 })
+  const inNode2 = async (...words) => (await other('exec', 'node2', '--', ...words)).stdout
+  t.equal(await inNode2('ip', '-4', '-oneline', 'address', 'show', 'scope', 'global'), '')
+  t.match(await inNode2('ping', '-n', '-c1', '-W60', 'node1'), 'bytes from fd00:56::11:')
+  t.match(await inNode2('cat', '/etc/tapmesh/tapmesh.yaml'), 'address: fd00:56::12\n')
+  t.match((await other('status')).stdout, /^node1 +10\.0\.2\.15.*\n.*\nnode2 +fd00:2::15\/64 +fd00:56::12\/64 /m)
+  t.match(await other('up', '--no-daemon', '--ipv6-only'), { code: 1, stderr: 'with other IPv6-only nodes' })
+})
+
 t.test('status shows every host with its addresses', async t => {
   const { code, stdout } = await lab('status')
   t.equal(code, 0)
@@ -271,6 +283,7 @@ t.test('bad input gets one line that names the thing', async t => {
     [['status', '--nodes', '2'], 2, 'apply only to "up"'],
     [['status', '--ipv6'], 2, 'apply only to "up"'],
     [['up', '--nat', '2', '--ipv6'], 2, 'cannot be combined'],
+    [['up', '--ipv6-only=4'], 2, 'there is no node4'],
     [['up', '--nat', '2,4'], 2, 'there is no node4'],
     [['up', '--nat', '2+2'], 2, 'node2 is listed twice'],
     [['exec', '--name', OTHER, 'node1', '--', 'true'], 1, `lab "${OTHER}" does not exist`],
