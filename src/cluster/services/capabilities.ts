@@ -23,6 +23,8 @@ const CAPABILITIES = [
   'volume-options',
   /** Go templates beyond the basic placeholders, and secrets and configs with a template driver. */
   'templates',
+  /** Dual-stack networks, and IPv6 clients of published ports. */
+  'ipv6',
   /** Replicated and global jobs. */
   'option.job',
   ...Object.keys(serviceOptions.shape).map(name => `option.${name as keyof ServiceOptions}` as const),

@@ -11,6 +11,8 @@ const network = z.object({
   scope: z.enum(['local', 'swarm']).default('local'),
   createdAt: z.string(),
   subnet: z.string(),
+  /** Only in a dual-stack network: cluster/networks/dual-stack.ts. */
+  subnet6: z.string().optional(),
   gateway: z.string(),
   vni: z.int(),
   mtu: z.int(),

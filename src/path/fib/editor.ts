@@ -69,7 +69,8 @@ export class TableEditor {
     if (row === null) this.#networks.clear(network, NETWORK_SERVICES)
     else {
       const { gateway = 0, isIngress = false, isSealed = false, learnedMax, mtu, strict = false, vni } = row
-      if (!this.#networks.put(network, [vni, mtu, learnedMax, +strict, gateway, +isIngress, +isSealed])) return
+      const words = [vni, mtu, learnedMax, +strict, gateway, +isIngress, +isSealed, ...row.ipv6 ?? [0, 0, 0, 0]]
+      if (!this.#networks.put(network, words)) return
     }
     this.#changedNetworks.add(network)
     this.#countServices(network, 0)

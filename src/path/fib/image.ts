@@ -44,12 +44,16 @@ export const NETWORK_GATEWAY = 4
 /** 1: nodes speak there for clients, and tasks with nodes only. */
 export const NETWORK_INGRESS = 5
 export const NETWORK_SEALED = 6
+/** The first three words of its IPv6 prefix; 0 in an IPv4-only network. */
+export const NETWORK_PREFIX6 = 7
+/** XORed with an IPv4 address, it gives the last word of the IPv6 address: ipv6.ts. */
+export const NETWORK_DELTA6 = 10
 /** The number of its services. */
-export const NETWORK_SERVICES = 7
+export const NETWORK_SERVICES = 11
 /** Its members and its ports are linked lists in ascending order. A link is a row number plus one, or 0 at the end. */
-export const NETWORK_FIRST_MEMBER = 8
-export const NETWORK_FIRST_PORT = 9
-export const NETWORK_WORDS = 10
+export const NETWORK_FIRST_MEMBER = 12
+export const NETWORK_FIRST_PORT = 13
+export const NETWORK_WORDS = 14
 
 export const PORT_NETWORK = 0 // -1: the slot is empty
 export const PORT_ID = 1

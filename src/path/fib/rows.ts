@@ -13,6 +13,8 @@ export type NetworkRow = {
   isIngress?: boolean
   /** Nothing goes to its VTEPs in clear, or is taken from them so: see sealing/. */
   isSealed?: boolean
+  /** Only in a dual-stack network: the words NETWORK_PREFIX6 to NETWORK_DELTA6. */
+  ipv6?: readonly [number, number, number, number] | undefined
 }
 
 export type PortRow = {

@@ -79,6 +79,8 @@ export const nodeRow = z.object({
 const plainNetwork = z.object({
   name,
   subnet: z.string().max(18),
+  /** Only in a dual-stack network. Older releases ignore this. */
+  subnet6: z.string().max(43).optional(),
   gateway: ipv4,
   vni: z.int().min(1).max(0xffffff),
   /** null: as much as the paths between the nodes carry. */

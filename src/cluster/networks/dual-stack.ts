@@ -1,0 +1,35 @@
+// The IPv6 addresses of a dual-stack network. An endpoint or VIP has the same host number in both subnets: 10.0.1.10
+// in 10.0.1.0/24 is fd00:1::a in fd00:1::/64. So only IPv4 addresses are leased, stored and replicated.
+import { assert } from '../../base/assert.ts'
+import { type IpAddress, parseAddress, parsePrefix, Prefix } from '../../base/ip.ts'
+
+/** `subnet6` is absent in an IPv4-only network. Its prefix length is at most 96. */
+export type Subnets = Readonly<{ subnet: string; subnet6?: string | undefined }>
+
+/** The IPv6 address that goes with an IPv4 address of the network; null in an IPv4-only network. */
+export function ipv6Of({ subnet, subnet6 }: Subnets, address: string): string | null {
+  if (subnet6 === undefined) return null
+  return prefixOf(subnet6).first.plus(parseAddress(address).value - parsePrefix(subnet).first.value).toString()
+}
+
+/** The inverse of ipv6Of(); null if no IPv4 address of the network goes with `address`. */
+export function ipv4Of({ subnet, subnet6 }: Subnets, address: IpAddress): string | null {
+  if (subnet6 === undefined || address.family !== 6) return null
+  const { first, size } = parsePrefix(subnet)
+  const host = address.value - prefixOf(subnet6).first.value
+  return host >= 0n && host < size ? first.plus(host).toString() : null
+}
+
+/** For the packet path: four 32-bit words that give the IPv6 address when the last is XORed with the IPv4 address. */
+export function ipv6Words({ subnet, subnet6 }: Subnets): readonly [number, number, number, number] | undefined {
+  if (subnet6 === undefined) return undefined
+  const value = prefixOf(subnet6).first.value ^ parsePrefix(subnet).first.value
+  const word = (shift: bigint): number => Number(BigInt.asIntN(32, value >> shift))
+  return [word(96n), word(64n), word(32n), word(0n)]
+}
+
+function prefixOf(subnet6: string): Prefix {
+  const prefix = Prefix.tryParse(subnet6)
+  assert(prefix?.address.family === 6, 'the IPv6 subnet is valid')
+  return prefix
+}
