@@ -17,6 +17,7 @@ import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
 import type { News } from './fdb/updates.ts'
 import { buildTables, type ImageRows } from './fib/image.test-kit.ts'
 import type { Station, Words4 } from './frames.test-kit.ts'
+import { LAB_IPV6 } from './ipv6.test-kit.ts'
 import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
 
 export const VNI = 4097
@@ -35,6 +36,8 @@ export type LabOptions = {
   /** Networks of a cluster: see Lab.share. */
   strict?: boolean
   isSealed?: boolean
+  /** Dual-stack networks: see ipv6.test-kit.ts. */
+  ipv6?: boolean
   inheritDscp?: boolean
   folds?: boolean
   hasCache?: boolean
@@ -155,7 +158,8 @@ export class LabHost {
     if (this.#writes !== null) makeWritesWait(this.plane, this.#writes)
     this.waiter.makeWatched(TOKEN_UNDERLAY, this.underlay.inbound)
     this.rows = { generation: 0, ports: [], members: [],
-      networks: vnis.map(vni => ({ vni, mtu, learnedMax, strict, isSealed })) }
+      networks: vnis.map(vni => ({ vni, mtu, learnedMax, strict, isSealed,
+        ...options.ipv6 === true && { ipv6: LAB_IPV6 } })) }
   }
 
   addEndpoint(address: string, options: EndpointOptions = {}): LabEndpoint {
