@@ -97,10 +97,19 @@ export type PublishedRow = {
   /** That of IP: TCP or UDP. */
   protocol: number
   port: number
-  /** The only destination address that it matches. Absent or 0: any. */
+  /** The families of the clients that it accepts. Absent: IPv4 only. */
+  families?: readonly (4 | 6)[] | undefined
+  /** The only IPv4 destination address that it matches. Absent or 0: any. */
   address?: number
+  /** The only IPv6 destination address that it matches, as four 32-bit words. Absent or zeros: any. */
+  address6?: readonly [number, number, number, number] | undefined
   /** The port that its backends have. */
   target: number
   /** The backend sees the client's own address, and not that of this node. */
   isPreserving: boolean
+  /**
+   * With `isPreserving`: the backends have IPv6 addresses in the ingress network, and see IPv6 clients as they are.
+   * Otherwise IPv6 clients are translated to IPv4, and have the address of this node.
+   */
+  keepsIpv6?: boolean | undefined
 }

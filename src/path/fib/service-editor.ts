@@ -10,7 +10,7 @@ import {
   HEAD_AT_SERVICES, HEAD_BACKENDS, NOWHERE, PLACE_FIRST_SERVICE, PORT_BALANCED, STATION_KEY, STATION_MAC_LOW,
   STATION_PLACE,
 } from './image.ts'
-import { ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedKey } from './published.ts'
+import { PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedRows } from './published.ts'
 import { powerOfTwoAbove, RowTable } from './row-table.ts'
 import { type BackendRow, SCHEDULERS, type ServiceRow } from './rows.ts'
 import {
@@ -75,9 +75,9 @@ export class ServiceEditor {
       isStale ||= isChanged || before?.backends[n]?.id !== id
     })
     if (isStale || before?.backends.length !== backends.length) this.#stale.add(mark)
-    published.forEach(({ address: at = ANY_ADDRESS, isPreserving, port, protocol, target }, n) =>
-      this.#published.set(`${mark} ${n}`, [publishedKey(protocol, port), row, target, +isPreserving, at], rank))
-    for (let n = published.length; n < (before?.published?.length ?? 0); n++) this.#published.delete(`${mark} ${n}`)
+    const ports = published.flatMap(port => publishedRows(port, row))
+    ports.forEach((words, n) => this.#published.set(`${mark} ${n}`, words, rank))
+    for (let n = ports.length; this.#published.rowOf(`${mark} ${n}`) >= 0; n++) this.#published.delete(`${mark} ${n}`)
   }
 
   delete(mark: number): void {

@@ -7,7 +7,9 @@ import {
   HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_WORDS,
   NETWORK_VNI, NETWORK_WORDS, PORT_WORDS, STATION_ADDRESS, STATION_KEY, STATION_MAC_LOW, STATION_WORDS,
 } from './image.ts'
-import { ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_KEY, PUBLISHED_WORDS, publishedKey } from './published.ts'
+import {
+  ANY_ADDRESS, PUBLISHED_ADDRESS, PUBLISHED_IPV6, PUBLISHED_KEY, PUBLISHED_PREFIX6, PUBLISHED_WORDS, publishedKey,
+} from './published.ts'
 import { BACKEND_ADDRESS, BACKEND_MARK, BACKEND_NETWORK, BACKEND_WORDS, SERVICE_WORDS } from './services.ts'
 
 /** The words of the tables, and their header. It is valid until the words are patched. */
@@ -130,18 +132,30 @@ export function publishedWord(tables: Tables, published: number, which: number):
 /** Row of the port that is published on this address, or else on all addresses; or -1. */
 export function findPublished(tables: Tables, protocol: number, address: number, port: number): number {
   const key = publishedKey(protocol, port)
-  const row = findPublishedOn(tables, key, address | 0)
-  return row >= 0 ? row : findPublishedOn(tables, key, ANY_ADDRESS)
+  const row = findPublishedOn(tables, key, 0, 0, 0, address | 0)
+  return row >= 0 ? row : findPublishedOn(tables, key, 0, 0, 0, ANY_ADDRESS)
 }
 
-function findPublishedOn(tables: Tables, key: number, address: number): number {
+/** As findPublished(), for the IPv6 address at `at`. */
+export function findPublished6(tables: Tables, protocol: number, view: DataView, at: number, port: number): number {
+  const key = publishedKey(protocol, port) | PUBLISHED_IPV6
+  const row = findPublishedOn(tables, key, view.getInt32(at), view.getInt32(at + 4), view.getInt32(at + 8),
+    view.getInt32(at + 12))
+  return row >= 0 ? row : findPublishedOn(tables, key, 0, 0, 0, ANY_ADDRESS)
+}
+
+function findPublishedOn(tables: Tables, key: number, prefix0: number, prefix1: number, prefix2: number,
+  address: number): number {
   const words = tables.words
   const mask = words[tables.publishedIndex]!
   let bucket = hash3(tables.seed, key, address, 0) & mask
   for (;;) {
     const row = words[tables.publishedIndex + 1 + bucket]! - 1
     if (row < 0 || (publishedWord(tables, row, PUBLISHED_KEY) === key
-      && publishedWord(tables, row, PUBLISHED_ADDRESS) === address)) return row
+      && publishedWord(tables, row, PUBLISHED_ADDRESS) === address
+      && publishedWord(tables, row, PUBLISHED_PREFIX6) === prefix0
+      && publishedWord(tables, row, PUBLISHED_PREFIX6 + 1) === prefix1
+      && publishedWord(tables, row, PUBLISHED_PREFIX6 + 2) === prefix2)) return row
     bucket = (bucket + 1) & mask
   }
 }
