@@ -7,6 +7,8 @@ import { UsageError } from '../../base/errors.ts'
 import { parseAddress, parseAddressPort, parsePrefix } from '../../base/ip.ts'
 import { logTime } from '../../base/log-time.ts'
 import { absolutePath, labels, LABELS_MAX, name, oneOf, text, whole } from '../../base/schemas.ts'
+import { parseAddress6 } from '../../cluster/networks/dual-stack.ts'
+import { parseSubnet6 } from '../../cluster/networks/subnets6.ts'
 import { packetQuestion } from '../../cluster/packets/question.ts'
 import { templateDriver } from '../../cluster/secrets/rows.ts'
 import { GRACE_MS_MAX } from '../../cluster/services/limits.ts'
@@ -34,6 +36,7 @@ const hostname = z.string().max(64)
     'must be a valid hostname of up to 64 letters, digits, "-" or "."')
 const cidr = text.superRefine(refusedBy(parsePrefix))
 const ipv4 = text.superRefine(refusedBy(parseAddress))
+const ipv6 = text.superRefine(refusedBy(parseAddress6))
 const hostPort = text.superRefine(refusedBy(value => parseAddressPort(value, VXLAN_PORT)))
 /** A yes or no in a query. */
 export const flag = z.enum(['true', 'false', '1', '0'], { error: 'must be true or false' })
@@ -44,6 +47,10 @@ export const networkCreate = z.strictObject({
   driver: z.literal('overlay', { error: 'only the "overlay" driver is supported' }).default('overlay'),
   subnet: cidr.optional().describe('Subnet in CIDR format, such as "10.0.7.0/24"; default: the next free subnet'),
   gateway: ipv4.optional().describe('Default: the first address of the subnet'),
+  ipv6: z.boolean().optional().describe('Give tasks and VIPs an IPv6 address as well'),
+  subnet6: text.superRefine(refusedBy(parseSubnet6)).optional().describe('IPv6 subnet, such as "fd00:7::/64"; requires '
+    + "`ipv6`. Default: a /64 of the cluster's unique local prefix"),
+  gateway6: ipv6.optional().describe('Must have the same host number as `gateway`'),
   vni: whole(1, VNI_MAX).optional().describe('Default: the next free VNI from 4097'),
   mtu: whole(MTU_MIN, MTU_MAX).optional().describe('Default: derived from the path MTU between nodes'),
   labels: labels.default({}),
@@ -59,9 +66,11 @@ const task = text.min(1).max(128)
 const device = z.string().regex(/^(?!(?:lo|tm-out|\.{1,2})$)[a-zA-Z0-9_.-]{1,15}$/,
   'interface name must be 1 to 15 letters, digits, "_", "." or "-", and cannot be "lo" or "tm-out"')
   .optional().describe('Interface name inside the task; default: the next of eth0, eth1, …')
+const address6 = ipv6.optional()
+  .describe('Address in a dual-stack network; it also selects the IPv4 address with the same host number')
 /** POST /v1/networks/:network/connect */
 export const networkConnect = z.strictObject({
-  task, address: ipv4.optional().describe('Default: the next free address'), interface: device,
+  task, address: ipv4.optional().describe('Default: the next free address'), address6, interface: device,
 })
 export type NetworkConnect = z.input<typeof networkConnect>
 
@@ -111,7 +120,7 @@ const processOptions = taskOptions.pick({ init: true, stopSignal: true, capAdd: 
 
 export const taskRun = taskTemplate.omit({ hostNetwork: true }).extend({
   name: name.optional(),
-  networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), interface: device }))
+  networks: z.array(z.strictObject({ network: name, address: ipv4.optional(), address6, interface: device }))
     .min(1, 'at least one network is required; specify --network').max(NETWORKS_PER_TASK_MAX),
   netns: absolutePath.optional().describe('Path of an existing network namespace, such as "/run/netns/one" or '
     + '"/proc/7/ns/net". The task connects it to its networks and ends when it is removed. Cannot be combined with a '

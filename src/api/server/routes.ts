@@ -34,9 +34,8 @@ export function makeHandlers(control: Control): Handlers {
     removeFault: id => applied(faults.remove(id)),
 
     networks: () => control.networks(),
-    createNetwork: ({ name, subnet, gateway, vni, mtu, labels, attachable, internal, encrypted, expose }) =>
-      applied(control.createNetwork({ name, subnet, gateway, vni, mtu, labels, attachable, internal,
-        ...encrypted === true && { encrypted }, expose })),
+    createNetwork: ({ driver: _, encrypted, ...spec }) =>
+      applied(control.createNetwork({ ...spec, ...encrypted === true && { encrypted } })),
     exposeNetwork: (which, { pods, route }) => applied(control.exposeNetwork(which, route, pods)),
     hideNetwork: which => applied(control.hideNetwork(which)),
     pruneNetworks: spec => control.pruneNetworks(spec),

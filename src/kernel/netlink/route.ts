@@ -1,14 +1,14 @@
-// IPv4 routes of a network namespace.
+// IPv4 and IPv6 routes of a network namespace.
 import netlink from 'netlink'
-import { formatCidr, formatIpv4, parseCidr } from '../../base/text.ts'
-import { AF_INET, EHOSTUNREACH, ENETUNREACH, ESRCH } from '../constants.ts'
+import type { Family } from '../../base/ip.ts'
+import { AF_INET, AF_INET6, EHOSTUNREACH, ENETUNREACH, ESRCH } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
-import { ipOfOctets, octetsOfIp, octetsOfIpv4 } from './ip-octets.ts'
+import { familyOf, ipOfOctets, octetsOfIp, parseIpPrefix } from './ip-octets.ts'
 import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 type Route = Readonly<{
-  /** "10.0.2.0/24"; the default route is "0.0.0.0/0" */
+  /** "10.0.2.0/24"; the default route is "0.0.0.0/0" or "::/0" */
   destination: string
   /** The next router, which may be an IPv6 address; null when the destination is on the link. */
   gateway: string | null
@@ -52,19 +52,20 @@ const VIA_ADDRESS_AT = 2
 const { NEWROUTE, DELROUTE, GETROUTE } = netlink.rt.MessageType
 const { CREATE, REPLACE } = netlink.FlagsNew
 const HEADER_OCTETS = netlink.rt.__LENGTH_Route
-
+/** IP6_RT_PRIO_USER: the kernel gives it to an IPv6 route with metric 0. */
+const IPV6_DEFAULT_METRIC = 1024
 
 /** What makes two routes the same. */
 const ROUTE_KEYS = ['destination', 'gateway', 'device', 'table', 'source', 'metric'] as const
 
 /**
  * The routes of all tables but `local`, which only repeats the addresses. Of a route with several
- * next hops, the first.
+ * next hops, the first. A kernel without IPv6 has no IPv6 routes.
  */
-export async function routes(rt: Rtnetlink): Promise<Route[]> {
-  const body = formatBody(netlink.rt.formatRoute({ family: AF_INET }), [])
-  const messages = await rt.dump(GETROUTE, body)
-  return messages.map(parseRoute).filter(route => route !== null)
+export async function routes(rt: Rtnetlink, version: Family = 4): Promise<Route[]> {
+  const family = version === 4 ? AF_INET : AF_INET6
+  const messages = await rt.dump(GETROUTE, formatBody(netlink.rt.formatRoute({ family }), []))
+  return messages.map(message => parseRoute(message, family)).filter(route => route !== null)
 }
 
 /**
@@ -75,7 +76,7 @@ export async function routes(rt: Rtnetlink): Promise<Route[]> {
 export async function setRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void> {
   const wanted = routeOf(spec)
   const same = (route: Route): boolean => ROUTE_KEYS.every(key => route[key] === wanted[key])
-  if (!(await routes(rt)).some(same)) await putRoute(rt, spec)
+  if (!(await routes(rt, spec.destination.includes(':') ? 6 : 4)).some(same)) await putRoute(rt, spec)
 }
 
 /**
@@ -91,8 +92,9 @@ export async function putRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void> {
 
 /** Index of the link by which packets to `address` leave, null when they cannot. */
 export async function deviceTowards(rt: Rtnetlink, address: string): Promise<number | null> {
-  const header = netlink.rt.formatRoute({ family: AF_INET, dstLen: 32 })
-  const body = formatBody(header, [[RTA_DST, octetsOfIp(address)]])
+  const octets = octetsOfIp(address)
+  const header = netlink.rt.formatRoute({ family: familyOf(octets), dstLen: octets.length * 8 })
+  const body = formatBody(header, [[RTA_DST, octets]])
   const message = await rt.get(GETROUTE, body, { address }).catch(ignoring(ENETUNREACH, EHOSTUNREACH))
   return message === null ? null : u32Of(parseAttributes(message.subarray(HEADER_OCTETS)), RTA_OIF) || null
 }
@@ -106,22 +108,24 @@ export async function deleteRoute(rt: Rtnetlink, spec: RouteSpec): Promise<void>
 }
 
 function routeOf(spec: RouteSpec): Route {
+  const { octets, prefix } = parseIpPrefix(spec.destination)
+  const subnet = Buffer.from(octets.map((byte, at) => byte & 0xff00 >> Math.min(8, Math.max(0, prefix - at * 8))))
   return {
-    destination: formatCidr(parseCidr(spec.destination)),
+    destination: `${ipOfOctets(subnet)}/${prefix}`,
     gateway: spec.gateway ?? null,
     device: spec.device,
     table: spec.table ?? RT_TABLE_MAIN,
     source: spec.source ?? null,
-    metric: spec.metric ?? 0,
+    metric: spec.metric || (familyOf(octets) === AF_INET6 ? IPV6_DEFAULT_METRIC : 0),
   }
 }
 
 function formatRoute(route: Route, kind: Pick<RouteHeader, 'protocol' | 'scope'>): Buffer {
-  const { network, prefix } = parseCidr(route.destination)
-  const fixed: RouteHeader = { family: AF_INET, dstLen: prefix, type: 'UNICAST', ...kind }
+  const { octets, prefix } = parseIpPrefix(route.destination)
+  const fixed: RouteHeader = { family: familyOf(octets), dstLen: prefix, type: 'UNICAST', ...kind }
   const header = netlink.rt.formatRoute(fixed)
   const attributes: Attribute[] = [[RTA_TABLE, u32(route.table)]]
-  if (prefix > 0) attributes.push([RTA_DST, octetsOfIpv4(network)])
+  if (prefix > 0) attributes.push([RTA_DST, octets])
   if (route.gateway !== null) attributes.push([RTA_GATEWAY, octetsOfIp(route.gateway)])
   if (route.device !== null) attributes.push([RTA_OIF, u32(route.device)])
   if (route.source !== null) attributes.push([RTA_PREFSRC, octetsOfIp(route.source)])
@@ -129,16 +133,16 @@ function formatRoute(route: Route, kind: Pick<RouteHeader, 'protocol' | 'scope'>
   return formatBody(header, attributes)
 }
 
-function parseRoute(message: Buffer): Route | null {
+function parseRoute(message: Buffer, family: number): Route | null {
   const header = netlink.rt.parseRoute(message.subarray(0, HEADER_OCTETS))
   const attributes = parseAttributes(message.subarray(HEADER_OCTETS))
   const table = u32Of(attributes, RTA_TABLE) || (header.table ?? 0)
   // Cloned: not a route but what the kernel learned of one destination, a path MTU for example.
   const listed = header.flags?.cloned !== true && table !== RT_TABLE_LOCAL
-  if (!listed || header.family !== AF_INET) return null
+  if (!listed || header.family !== family) return null
   const hop = firstHop(attributes)
   return Object.freeze({
-    destination: `${ipOf(attributes, RTA_DST) ?? formatIpv4(0)}/${header.dstLen ?? 0}`,
+    destination: `${ipOf(attributes, RTA_DST) ?? (family === AF_INET ? '0.0.0.0' : '::')}/${header.dstLen ?? 0}`,
     gateway: ipOf(hop, RTA_GATEWAY) ?? viaOf(hop),
     device: u32Of(hop, RTA_OIF) || null,
     table,

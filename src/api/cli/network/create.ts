@@ -3,12 +3,13 @@ import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
-import { asksForSealing } from './options.ts'
+import { asksForSealing, byFamily } from './options.ts'
 
 type Options = {
   driver: 'overlay'
-  subnet?: string
-  gateway?: string
+  subnet?: string[]
+  gateway?: string[]
+  ipv6?: boolean
   vni?: number
   mtu?: number
   opt?: string[]
@@ -29,9 +30,10 @@ export function define(command: Command): void {
       + 'with `tapmesh vtep add`.')
     .argument('<name>', 'network name; host, bridge and none are reserved')
     .option('-d, --driver <driver>', 'network driver; only "overlay" is supported', 'overlay')
-    .option('--subnet <cidr>', 'subnet in CIDR format (default: the first /24 from 10.0.1.0/24 that overlaps no '
-      + 'network, and no route or address of a node)')
-    .option('--gateway <ip>', 'gateway address (default: the first address of the subnet)')
+    .option('--subnet <cidr>', 'subnet in CIDR format, one per address family (default: the first /24 from 10.0.1.0/24 '
+      + 'that overlaps no network, and no route or address of a node; with --ipv6, also a unique local /64)', collect)
+    .option('--gateway <ip>', 'gateway address (default: the first address of the subnet)', collect)
+    .option('--ipv6', 'give tasks and VIPs an IPv6 address as well, with the host number of their IPv4 address')
     .option('--vni <n>', 'VXLAN network identifier, 1 to 16777215 (default: the next free one from 4097)',
       wholeNumber('--vni', 0, NUMBER_MAX))
     .option('--mtu <n>', 'MTU of task interfaces (default: the underlay MTU minus 50, or minus 84 if encrypted)',
@@ -44,14 +46,17 @@ export function define(command: Command): void {
     .option('--internal', 'give tasks no egress through this network')
     .option('--expose', 'give every node access, as `tapmesh network expose` does; older releases do not follow')
     .action(async (name: string, options: Options) => {
-      const { driver, subnet, gateway, vni, mtu, label, internal = false } = options
+      const { driver, ipv6, vni, mtu, label, internal = false } = options
+      const [subnet, subnet6] = byFamily('--subnet', options.subnet)
+      const [gateway, gateway6] = byFamily('--gateway', options.gateway)
       const attachable = options['attachable=false'] !== true
       const labels = labelsOf(label ?? [])
-      const body = { name, driver, subnet, gateway, vni, mtu, labels, attachable, internal,
+      const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
         ...options.expose === true && { expose: true },
         ...asksForSealing(options.opt ?? []) && { encrypted: true } }
       print((await clientOf(command).createNetwork(body)).id)
     })
   addExample(command, 'tapmesh network create mynet', 'tapmesh network create --opt encrypted private',
+    'tapmesh network create --ipv6 --subnet fd00:9::/64 dual',
     'tapmesh network create --subnet 10.9.0.0/24 --vni 5000 --label team=blue mynet')
 }

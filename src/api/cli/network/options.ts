@@ -18,3 +18,13 @@ export function asksForSealing(words: readonly string[]): boolean {
     throw new UsageError(`--opt ${JSON.stringify(word)}: expected encrypted, encrypted=true or encrypted=false`)
   }).at(-1) ?? false
 }
+
+/**
+ * The IPv4 and the IPv6 value of a repeatable flag. Of several IPv4 values the last one counts, as in earlier releases.
+ * @throws UsageError for several IPv6 values
+ */
+export function byFamily(flag: string, values: readonly string[] = []): [string | undefined, string | undefined] {
+  const ipv6 = values.filter(value => value.includes(':'))
+  if (ipv6.length > 1) throw new UsageError(`${flag} has ${ipv6.length} IPv6 values; a network can have only one`)
+  return [values.findLast(value => !value.includes(':')), ipv6[0]]
+}

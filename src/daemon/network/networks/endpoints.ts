@@ -3,6 +3,7 @@
 import { ConflictError, KernelError } from '../../../base/errors.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { linkLocalOfMac } from '../../../base/text.ts'
+import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
@@ -24,6 +25,7 @@ export const netnsOf = (task: Pick<TaskRecord, 'name'>): string => `${NETNS_PREF
 
 export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
   network: NetworkRecord): EndpointView {
+  const [address6, prefix6] = (hasIpv6(network) ? ipv6CidrOf(network, endpoint.address) : null)?.split('/') ?? []
   return {
     task: task.name,
     taskId: task.id,
@@ -31,6 +33,7 @@ export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
     interface: endpoint.interface,
     address: endpoint.address,
     prefix: parsePrefix(network.subnet).length,
+    ...address6 !== undefined && { address6, prefix6: Number(prefix6) },
     mac: endpoint.mac,
     ipv6: hasIpv6(network) && task.routed !== true ? linkLocalOfMac(endpoint.mac) : '',
     mtu: network.mtu,
@@ -79,6 +82,8 @@ export async function configureEndpoint(netns: string, endpoint: EndpointRecord,
     if (network.vni === VNI_INGRESS) await routeAnswers(rt, link.index, endpoint, network)
     if (!hasIpv6(network) || !(isReady || withNetns(netns, () => prepareIpv6(device)))) return
     await setAddress(rt, link.index, `${linkLocalOfMac(endpoint.mac)}/64`, { noDad: true })
+    const cidr6 = ipv6CidrOf(network, endpoint.address)
+    if (cidr6 !== null) await setAddress(rt, link.index, cidr6, { noDad: true })
   })
 }
 

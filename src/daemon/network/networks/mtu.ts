@@ -1,5 +1,7 @@
 // The MTU that tasks can use: what their network was given, no more than the underlay's device
 // carries, and no more than fits the narrowest path to another member.
+import { UsageError } from '../../../base/errors.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 
 /** What every IPv4 host must be able to receive: RFC 791 section 3.1. */
@@ -15,4 +17,19 @@ export const MTU_MIN_OCTETS = 576
 export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null, isSealed = false): number {
   const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - tunnelOverheadOctets(isSealed)
   return Math.max(MTU_MIN_OCTETS, Math.min(givenMtu, carried))
+}
+
+/** @throws UsageError that names what keeps the MTU of a new dual-stack network below the minimum of IPv6 */
+export function checkIpv6Mtu({ mtu, encrypted }: Readonly<{ mtu?: number | undefined; encrypted?: boolean | undefined }>,
+  underlay: Readonly<{ device: string; mtu: number }>, pathMtu: number | null): void {
+  const needs = `IPv6 requires an MTU of at least ${IPV6_MTU_MIN_OCTETS}`
+  if (mtu !== undefined && mtu < IPV6_MTU_MIN_OCTETS) {
+    throw new UsageError(`invalid --mtu ${mtu}: ${needs}; raise it, or omit --ipv6`, { mtu })
+  }
+  const carried = networkMtu(Infinity, underlay.mtu, pathMtu, encrypted)
+  if (carried >= IPV6_MTU_MIN_OCTETS) return
+  const cause = pathMtu !== null && pathMtu < underlay.mtu ? `the narrowest path between nodes has MTU ${pathMtu}`
+    : `underlay interface ${underlay.device} has MTU ${underlay.mtu}`
+  throw new UsageError(`${needs}, but tasks would get ${carried} because ${cause}; raise that MTU, or omit --ipv6`,
+    { mtu: carried })
 }

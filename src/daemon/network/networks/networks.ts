@@ -2,9 +2,10 @@
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { makeObjectId } from '../../../base/ids.ts'
-import { fromUint32, parseAddress, parsePrefix, toUint32 } from '../../../base/ip.ts'
+import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
+import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { chooseFromPool } from '../../../cluster/networks/subnet-pool.ts'
@@ -12,6 +13,7 @@ import {
   checkSubnet, checkVni, chooseIngressSubnet, chooseSubnet, INGRESS_NETWORK, nextVni, type Taken,
   takenByNetwork, VNI_INGRESS,
 } from '../../../cluster/networks/subnets.ts'
+import { checkSubnet6, chooseSubnet6, uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { can } from '../../../cluster/services/capabilities.ts'
 import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
@@ -34,7 +36,7 @@ import type { Needs } from '../parts.ts'
 import { endpointView } from './endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
 import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
-import { MTU_MIN_OCTETS } from './mtu.ts'
+import { checkIpv6Mtu, MTU_MIN_OCTETS } from './mtu.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
@@ -196,9 +198,10 @@ export class Networks {
     const { state } = this.#parts
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
-    const { lastGiven: _, isHiddenHere: __, ...shown } = network
+    const { lastGiven: _, isHiddenHere: __, subnet6, ...shown } = network
     return {
       ...shown,
+      ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
       driver: 'overlay',
       ...exposureView(state, network),
       ingress: network.vni === VNI_INGRESS,
@@ -235,13 +238,13 @@ export class Networks {
     const choice = spec.subnet !== undefined ? { subnet: parsePrefix(spec.subnet).toString(), skipped: [] }
       : pool !== undefined ? chooseFromPool(pool, taken, derived ? spec.name : undefined)
       : isIngress ? chooseIngressSubnet(taken) : derived ? deriveSubnet(spec.name, taken) : chooseSubnet(taken)
+    const subnets = { name: spec.name, subnet: choice.subnet, ...this.#planIpv6(spec, choice.subnet, taken) }
     return {
       id: cluster === null ? makeObjectId() : networkIdOf(spec.name),
-      name: spec.name,
+      ...subnets,
       scope: cluster === null ? 'local' : 'swarm',
       createdAt: new Date(this.#parts.clock.wallMs()).toISOString(),
-      subnet: choice.subnet,
-      gateway: gatewayOf(choice.subnet, spec.gateway),
+      gateway: gatewayOf(choice.subnet, requestedAddress(subnets, { address: spec.gateway, address6: spec.gateway6 })),
       vni: isIngress ? VNI_INGRESS : spec.vni
         ?? (derived ? deriveVni(spec.name, vni => vnis.includes(vni)) : nextVni(vnis)),
       mtu,
@@ -254,11 +257,35 @@ export class Networks {
     }
   }
 
+  #planIpv6(spec: NetworkSpec, subnet: string, taken: readonly Taken[]): Pick<NetworkRecord, 'subnet6'> {
+    const { name, ipv6, subnet6 } = spec
+    if (ipv6 !== true) {
+      const given = subnet6 ?? spec.gateway6
+      if (given === undefined) return {}
+      throw new UsageError(`network "${name}" cannot use ${given}, because IPv6 is not enabled for it; specify --ipv6`)
+    }
+    if (name === INGRESS_NETWORK) {
+      throw new UsageError('the ingress network cannot have an IPv6 subnet, and published ports accept IPv6 clients '
+        + 'without one; omit --ipv6')
+    }
+    checkIpv6Mtu(spec, this.#parts.plane.underlay, this.#parts.state.pathMtu)
+    return { subnet6: subnet6 === undefined ? chooseSubnet6(this.#site(), { name, subnet }, taken)
+      : checkSubnet6(subnet6, taken) }
+  }
+
+  /** The unique local prefix of the cluster, or of this node outside a cluster. */
+  #site(): Prefix {
+    const { state } = this.#parts
+    if (state.link !== null) return uniqueLocalPrefix(state.link.identity.cluster.id)
+    return uniqueLocalPrefix(makeObjectId())
+  }
+
   /** Subnets that cannot be used here or on another node, each with the reason. */
   #taken(ofHost: readonly Taken[]): Taken[] {
     const { state } = this.#parts
     const { link: cluster } = state
-    const own = state.networks.list().map(one => takenByNetwork(one.subnet, one.name))
+    const own = state.networks.list().flatMap(({ name, subnet, subnet6 }) =>
+      [subnet, ...subnet6 === undefined ? [] : [subnet6]].map(cidr => takenByNetwork(cidr, name)))
     const elsewhere = cluster === null ? [] : subnetsElsewhere(cluster.records, cluster.nodeId)
     return [...own, ...ofHost, ...elsewhere]
   }
@@ -311,9 +338,9 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
 
 /** What goes into the tables when a network is created. */
 function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
-  const { name, subnet, gateway, vni, labels, createdAt, attachable, internal } = network
+  const { name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = network
   const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
-    ...spec.expose === true && { expose: true } }
+    ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true } }
   return spec.encrypted === true ? { sealed: row } : row
 }
 

@@ -1,5 +1,6 @@
 // How an endpoint of a running task gets another address.
 import { macOf, parsePrefix } from '../../../base/ip.ts'
+import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { configureRouted } from '../routed/devices.ts'
@@ -20,6 +21,8 @@ export async function renumber(parts: Parts, networks: Networks, task: TaskRecor
   else if (task.handedOver === undefined) {
     await dropAddress(netnsOf(task), endpoint.interface,
       `${before}/${parsePrefix(network.subnet).length}`)
+    const before6 = ipv6CidrOf(network, before)
+    if (before6 !== null) await dropAddress(netnsOf(task), endpoint.interface, before6)
     await configureEndpoint(netnsOf(task), endpoint, network)
     await routeMulticast(parts, task) // the kernel removed the routes with the old address
   }

@@ -65,13 +65,14 @@ export class SharedNetworks {
   }
 
   #recordOf(claim: SettledNetwork<NetworkRow & { id: string }>): Omit<NetworkRecord, 'lastGiven'> {
-    const { id, name, subnet, gateway, vni, labels, createdAt, attachable, internal } = claim
+    const { id, name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = claim
     const known = this.#parts.state.networks.get(id)
     // A plain network of its name may have been made behind a split: tasks that began sealed never speak in clear.
     const encrypted = claim.encrypted === true || (known?.encrypted === true && this.#hasTasks(id))
     const mtuMax = this.#parts.plane.underlay.mtu - tunnelOverheadOctets(encrypted)
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
+      ...(subnet6 ?? known?.subnet6) !== undefined && { subnet6 },
       ...claim.expose === true || known?.expose === true ? { expose: claim.expose === true } : {},
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
       ...encrypted || known?.encrypted === true ? { encrypted } : {},

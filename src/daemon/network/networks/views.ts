@@ -10,6 +10,9 @@ export const endpointShape = z.strictObject({
   interface: z.string().describe('Interface name inside the task, such as "eth0"'),
   address: z.string().describe('IPv4 address without the prefix length, such as "10.0.1.8"'),
   prefix: z.int(),
+  address6: z.string().optional()
+    .describe('IPv6 address in a dual-stack network, such as "fd00:1::8"; absent while the MTU is below 1280'),
+  prefix6: z.int().optional(),
   mac: z.string(),
   ipv6: z.string().describe('Link-local address; empty if the MTU is below 1280'),
   mtu: z.int(),
@@ -34,6 +37,8 @@ export const networkShape = z.strictObject({
   createdAt: time,
   subnet: z.string().describe('"10.0.1.0/24"'),
   gateway: z.string(),
+  subnet6: z.string().optional().describe('IPv6 subnet, such as "fd00:1::/64"; absent in an IPv4-only network'),
+  gateway6: z.string().optional(),
   vni: z.int(),
   mtu: z.int().describe('MTU of task interfaces, in bytes'),
   labels,
@@ -77,6 +82,9 @@ export type NetworkSpec = {
   name: string
   subnet?: string | undefined
   gateway?: string | undefined
+  ipv6?: boolean | undefined
+  subnet6?: string | undefined
+  gateway6?: string | undefined
   vni?: number | undefined
   mtu?: number | undefined
   labels: Record<string, string>
