@@ -5,6 +5,7 @@ import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, makeFlowMemory,
   type Shard, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_NOW_SECONDS,
 } from './memory.ts'
+import { copyRow, type RowCopy } from './rows.ts'
 import { enterCopy, type FlowShards, makeFlows } from './table.ts'
 
 /** Rows that are free for what the packet begins itself. */
@@ -16,7 +17,7 @@ const ENDS = [FLOW_CLIENT, FLOW_VIRTUAL, FLOW_BACKEND, FLOW_SOURCE]
  * backend has to do.
  * @param seed      of the flows that are made of them
  * @param mine      the worker that has the packet
- * @param addresses 32-bit numbers, as rows have them
+ * @param addresses 32-bit numbers, as rows have them; see addresses.ts for IPv6
  */
 export function copyFlows(shards: readonly Shard[], seed: number, mine: number,
   addresses: ReadonlySet<number>): FlowShards {
@@ -26,7 +27,7 @@ export function copyFlows(shards: readonly Shard[], seed: number, mine: number,
   const counters = makeCounters()
   shards.forEach((shard, worker) => {
     const copy = makeFlows(seed, counters, { memories, mine: worker, capacity })
-    for (const words of kept[worker]!) enterCopy(copy, words, 0, words[FLOW_SEEN_SECONDS]!)
+    for (const row of kept[worker]!) enterCopy(copy, row, 0, row.rows[FLOW_SEEN_SECONDS]!)
     copy.own.head[SHARD_NOW_SECONDS] = shard.head[SHARD_NOW_SECONDS]!
     copy.own.head[SHARD_HOLD_SECONDS] = shard.head[SHARD_HOLD_SECONDS]!
     copy.own.active.set(shard.active)
@@ -37,14 +38,14 @@ export function copyFlows(shards: readonly Shard[], seed: number, mine: number,
   return { memories, mine, capacity }
 }
 
-function rowsWith({ head, rows }: Shard, addresses: ReadonlySet<number>): Int32Array[] {
-  const found: Int32Array[] = []
+function rowsWith(shard: Shard, addresses: ReadonlySet<number>): RowCopy[] {
+  const { head, rows } = shard
+  const found: RowCopy[] = []
   for (let row = 1; row <= head[SHARD_FRESH]!; row++) {
     const at = row << FLOW_SHIFT
     if (rows[at + FLOW_KIND] === 0 || !ENDS.some(end => addresses.has(rows[at + end]!))) continue
-    const words = rows.slice(at, at + (1 << FLOW_SHIFT))
-    // Its owner has removed it, and perhaps begun to write another one there.
-    if (words[FLOW_KIND] !== 0 && rows[at + FLOW_CLIENT] === words[FLOW_CLIENT]) found.push(words)
+    const copy = copyRow(shard, at)
+    if (copy !== undefined) found.push(copy)
   }
   return found
 }

@@ -1,18 +1,31 @@
 // Where the flows of one packet worker stand: rows of one cache line each in shared memory of fixed
 // size, so that other workers find them, and the main thread can list them. Only the worker that
 // owns it writes rows, chains and lists; table.ts says what the others may do.
-// The head, the cursors and the rows can be in a file (daemon/network/lb/flow-store.ts). The rest is derived.
+// The head, the cursors, the rows and their IPv6 addresses can be in a file (daemon/network/lb/flow-store.ts). The rest
+// is derived.
 import { SHARED_CHUNK_BYTES, type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
 
 /** The version of the file. Change it with the layout or the meaning of the head, the cursors or a row. */
-export const FLOW_FILE_VERSION = 1
+export const FLOW_FILE_VERSION = 2
+/** The same layout without the IPv6 addresses. It is still read. */
+export const FLOW_FILE_VERSION_IPV4 = 1
+
+/** A flow is a number: its shard above these bits, its row in them. */
+export const SHARD_SHIFT = 22
+export const ROW_MASK = (1 << SHARD_SHIFT) - 1
 
 /** Words of a row, a power of two: 64 octets. */
 export const FLOW_SHIFT = 4
 export const FLOW_WORDS = 1 << FLOW_SHIFT
 
-/** Protocol in the upper 8 bits, VNI in the lower 24; 0: the row is free. */
+/** The VNI in the lower 24 bits, TCP or UDP in the next five, then at most one KIND_ bit; 0: the row is free. */
 export const FLOW_KIND = 0
+/** Client and backend use IPv6. */
+export const KIND_IPV6 = 1 << 29
+/** The client uses IPv6 and the backend IPv4. */
+export const KIND_TRANSLATED = 1 << 30
+/** With either bit, the row has full addresses: see addresses.ts. */
+export const KIND_IPV6_CLIENT = KIND_IPV6 | KIND_TRANSLATED
 /** As the client has it: its address, the address that it asked, and both ports. */
 export const FLOW_CLIENT = 1
 export const FLOW_VIRTUAL = 2
@@ -40,8 +53,21 @@ export const FLOW_NEXT_REPLY = 12
 /** Neighbours in the list of its phase. */
 export const FLOW_NEWER = 13
 export const FLOW_OLDER = 14
-/** Checksum of the words up to FLOW_MARK. It is written last and cleared first, so 0 marks an incomplete row. */
+/**
+ * Checksum of the words up to FLOW_MARK and of the IPv6 addresses. It is written last and cleared first, so 0 marks an
+ * incomplete row.
+ */
 export const FLOW_CHECK = 15
+
+/** The IPv6 addresses of a row, in words. */
+export const ADDRESSES_SHIFT = 3
+export const ADDRESSES_WORDS = 1 << ADDRESSES_SHIFT
+export const ADDRESS_CLIENT = 0
+export const ADDRESS_VIRTUAL = 4
+
+export function protocolOf(kind: number): number {
+  return kind >>> 24 & 0x1f
+}
 
 /** TCP that is not yet answered and confirmed. */
 export const PHASE_OPENING = 0
@@ -104,9 +130,10 @@ export const CURSORS_OFFSET = SHARED_CHUNK_BYTES
 export const ROWS_OFFSET = CURSORS_OFFSET + 2 * CURSORS * 4
 /** Rows for which space in the file is reserved at once. */
 export const CHUNK_ROWS = SHARED_CHUNK_BYTES / (FLOW_WORDS * 4)
+export const CHUNK_ADDRESS_ROWS = SHARED_CHUNK_BYTES / (ADDRESSES_WORDS * 4)
 
 export type FlowMemory = Readonly<{
-  /** Holds the head, the cursors and the rows, from `offset` on. */
+  /** Holds the head, the cursors, the rows and the addresses, from `offset` on. */
   kept: SharedMemory
   offset: number
   derived: SharedArrayBuffer
@@ -130,17 +157,31 @@ export type Shard = Readonly<{
   forward: Int32Array
   reply: Int32Array
   rows: Int32Array
+  /** Read them only for a row with KIND_IPV6_CLIENT: the others may have no space in the file. */
+  addresses: Int32Array
+  /** For each chunk of `addresses`, 1 if it has space. */
+  reserved: Uint8Array
 }>
 
-/** The size of the head, the cursors and the rows of one worker. */
-export function keptBytes(capacity: number): number {
+/** The offset of the addresses from the head, in bytes. */
+export function addressesOffset(capacity: number): number {
   return ROWS_OFFSET + Math.ceil((capacity + 1) / CHUNK_ROWS) * SHARED_CHUNK_BYTES
+}
+
+/** The size of the head, the cursors, the rows and the addresses of one worker. */
+export function keptBytes(capacity: number): number {
+  return addressesOffset(capacity) + addressChunks(capacity) * SHARED_CHUNK_BYTES
+}
+
+function addressChunks(capacity: number): number {
+  return Math.ceil((capacity + 1) / CHUNK_ADDRESS_ROWS)
 }
 
 /** Memory for `capacity` flows of one worker. */
 export function makeFlowMemory(capacity: number, kept: SharedMemory = new SharedArrayBuffer(keptBytes(capacity)),
   offset = 0): FlowMemory {
-  return { kept, offset, derived: new SharedArrayBuffer(2 * (BACKENDS_MAX + chainsFor(capacity)) * 4) }
+  const derived = new SharedArrayBuffer(2 * (BACKENDS_MAX + chainsFor(capacity)) * 4 + addressChunks(capacity))
+  return { kept, offset, derived }
 }
 
 /** @param memory of makeFlowMemory() with the same capacity */
@@ -160,6 +201,8 @@ export function openFlowMemory(memory: FlowMemory, capacity: number): Shard {
     forward: new Int32Array(derived, 2 * BACKENDS_MAX * 4, chains),
     reply: new Int32Array(derived, (2 * BACKENDS_MAX + chains) * 4, chains),
     rows: new Int32Array(kept, offset + ROWS_OFFSET, (capacity + 1) * FLOW_WORDS),
+    addresses: new Int32Array(kept, offset + addressesOffset(capacity), (capacity + 1) * ADDRESSES_WORDS),
+    reserved: new Uint8Array(derived, 2 * (BACKENDS_MAX + chains) * 4, addressChunks(capacity)),
   }
 }
 

@@ -14,20 +14,21 @@
 import { reserveShared, SHARED_CHUNK_BYTES } from '../../kernel/io/shared-file.ts'
 import { COUNT_FLOWS_EVICTED, COUNT_FLOWS_MADE, type Counters } from '../counters.ts'
 import { hash3 } from '../hash.ts'
+import { hashAddress, hashStored, isFolded, isStored, reserveAddresses } from './addresses.ts'
 import {
-  BACKEND_ID_SHIFT, CHUNK_ROWS, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_BACKEND,
-  FLOW_CHECK, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER,
-  FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, FLOW_WORDS,
-  type FlowMemory, FLOWS_DEFAULT, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING,
-  PHASE_DATAGRAMS, PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST,
-  SHARD_FREE_LAST, SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SIZE,
-  SHARD_USED, STATE_ORPHAN,
+  ADDRESS_CLIENT, ADDRESS_VIRTUAL, ADDRESSES_SHIFT, ADDRESSES_WORDS, BACKEND_ID_SHIFT, CHUNK_ROWS, CLOSED_SECONDS,
+  CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_BACKEND, FLOW_CHECK, FLOW_CLIENT, FLOW_KIND, FLOW_MARK,
+  FLOW_NEWER, FLOW_NEXT, FLOW_NEXT_REPLY, FLOW_OLDER, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SEEN_SECONDS, FLOW_SHIFT,
+  FLOW_SOURCE, FLOW_STATE, FLOW_VIRTUAL, FLOW_WORDS, type FlowMemory, FLOWS_DEFAULT, KIND_IPV6, KIND_IPV6_CLIENT,
+  KIND_TRANSLATED, makeFlowMemory, openFlowMemory, OPENING_SECONDS, PHASE_CLOSED, PHASE_CLOSING, PHASE_DATAGRAMS,
+  PHASE_ESTABLISHED, PHASE_MASK, PHASE_OPENING, ROW_MASK, ROWS_OFFSET, type Shard, SHARD_FREE_FIRST, SHARD_FREE_LAST,
+  SHARD_FRESH, SHARD_HOLD_SECONDS, SHARD_IS_PARTIAL, SHARD_NEWEST, SHARD_OLDEST, SHARD_SHIFT, SHARD_SIZE, SHARD_USED,
+  STATE_ORPHAN,
 } from './memory.ts'
 
+export { ROW_MASK, SHARD_SHIFT }
+
 export const NO_FLOW = 0
-/** A flow is a number: its shard above these bits, its row in them. */
-export const SHARD_SHIFT = 22
-export const ROW_MASK = (1 << SHARD_SHIFT) - 1
 const MORE_FOLLOW = 1 << SHARD_SHIFT
 const TAG_SHIFT = SHARD_SHIFT + 1
 /** Bits of the hash from here on are the tag; chains are chosen by those below. */
@@ -78,7 +79,10 @@ export function findForward(t: Flows, kind: number, client: number, virtual: num
   return NO_FLOW
 }
 
-/** The flow that a packet of a backend belongs to, or NO_FLOW. @param ports as it has them */
+/**
+ * The flow that a packet of a backend belongs to, or NO_FLOW. An IPv4 `kind` also finds translated flows.
+ * @param ports as it has them
+ */
 export function findReply(t: Flows, kind: number, backend: number, source: number,
   ports: number): number {
   const hash = hash3(t.seed ^ kind, backend, source, ports)
@@ -90,6 +94,57 @@ export function findReply(t: Flows, kind: number, backend: number, source: numbe
     if (other !== 0) return n << SHARD_SHIFT | other
   }
   return NO_FLOW
+}
+
+/** As findForward(), for the IPv6 addresses at `clientAt` and `virtualAt`. It finds translated flows too. */
+export function findForward6(t: Flows, kind: number, view: DataView, clientAt: number, virtualAt: number,
+  ports: number): number {
+  const key = kind | KIND_IPV6_CLIENT
+  const hash = hash3(hashAddress(hashAddress(t.seed ^ key, view, clientAt), view, virtualAt), ports, 0, 0)
+  for (let n = 0; n < t.shards.length; n++) {
+    const worker = (t.mine + n) % t.shards.length
+    const { addresses, forward, mask, rows } = t.shards[worker]!
+    let link = forward[hash & mask]!
+    for (let left = CHAIN_MAX; link !== 0 && left > 0; left--) {
+      const row = link & ROW_MASK
+      const at = row << FLOW_SHIFT
+      if (link >>> TAG_SHIFT === hash >>> TAG_OF_HASH && rows[at + FLOW_PORTS] === ports
+        && (rows[at + FLOW_KIND] === (key ^ KIND_TRANSLATED) || rows[at + FLOW_KIND] === (key ^ KIND_IPV6))
+        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_CLIENT, view, clientAt)
+        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_VIRTUAL, view, virtualAt)) {
+        return worker << SHARD_SHIFT | row
+      }
+      link = (link & MORE_FOLLOW) === 0 ? 0 : rows[at + FLOW_NEXT]!
+    }
+  }
+  return NO_FLOW
+}
+
+/** As findReply(), for either family. If `source` is a folded IPv6 address, the full one at `sourceAt` decides. */
+export function findReply6(t: Flows, kind: number, backend: number, source: number, view: DataView, sourceAt: number,
+  ports: number): number {
+  if (!hasFoldedSource(kind, source)) return findReply(t, kind, backend, source, ports)
+  const hash = hash3(hashAddress(t.seed ^ kind, view, sourceAt), ports, backend, 0)
+  for (let n = 0; n < t.shards.length; n++) {
+    const worker = (t.mine + n) % t.shards.length
+    const { addresses, mask, reply, rows } = t.shards[worker]!
+    let link = reply[hash & mask]!
+    for (let left = CHAIN_MAX; link !== 0 && left > 0; left--) {
+      const row = link & ROW_MASK
+      const at = row << FLOW_SHIFT
+      if (link >>> TAG_SHIFT === hash >>> TAG_OF_HASH && rows[at + FLOW_REPLY_PORTS] === ports
+        && rows[at + FLOW_SOURCE] === source && rows[at + FLOW_BACKEND] === backend && rows[at + FLOW_KIND] === kind
+        && isStored(addresses, (row << ADDRESSES_SHIFT) + ADDRESS_CLIENT, view, sourceAt)) {
+        return worker << SHARD_SHIFT | row
+      }
+      link = (link & MORE_FOLLOW) === 0 ? 0 : rows[at + FLOW_NEXT_REPLY]!
+    }
+  }
+  return NO_FLOW
+}
+
+function hasFoldedSource(kind: number, source: number): boolean {
+  return (kind & KIND_IPV6) !== 0 && isFolded(source)
 }
 
 function forwardIn(shard: Shard, hash: number, kind: number, client: number, virtual: number,
@@ -119,7 +174,7 @@ function replyIn(shard: Shard, hash: number, kind: number, backend: number, sour
     const at = row << FLOW_SHIFT
     if (link >>> TAG_SHIFT === tag && rows[at + FLOW_REPLY_PORTS] === ports
       && rows[at + FLOW_SOURCE] === source && rows[at + FLOW_BACKEND] === backend
-      && rows[at + FLOW_KIND] === kind) return row
+      && (rows[at + FLOW_KIND]! & ~KIND_TRANSLATED) === kind) return row
     if ((link & MORE_FOLLOW) === 0) return 0
     link = rows[at + FLOW_NEXT_REPLY]!
   }
@@ -129,6 +184,11 @@ function replyIn(shard: Shard, hash: number, kind: number, backend: number, sour
 /** A word of a flow's row, by one of the FLOW_ names. */
 export function flowWord(t: Flows, flow: number, which: number): number {
   return t.shards[flow >>> SHARD_SHIFT]!.rows[((flow & ROW_MASK) << FLOW_SHIFT) + which]!
+}
+
+/** Whether the flow has an IPv6 client and an IPv4 backend. */
+export function isTranslated(t: Flows, flow: number): boolean {
+  return (flowWord(t, flow, FLOW_KIND) & KIND_TRANSLATED) !== 0
 }
 
 /** Whether any worker keeps flows whose backend the tables lack, and so do not mark as balanced. */
@@ -188,7 +248,7 @@ export function enterFlow(t: Flows, row: number, state: number, backendId: numbe
   const at = row << FLOW_SHIFT
   rows[at + FLOW_STATE] = backendId << BACKEND_ID_SHIFT | state
   rows[at + FLOW_SEEN_SECONDS] = nowSeconds
-  rows[at + FLOW_CHECK] = checkOf(rows, at)
+  rows[at + FLOW_CHECK] = checkOf(own, at)
   link(own.forward, rows, row, forwardHash(t, at), own.mask, FLOW_NEXT)
   link(own.reply, rows, row, replyHash(t, at), own.mask, FLOW_NEXT_REPLY)
   appendFlow(own, row)
@@ -198,14 +258,18 @@ export function enterFlow(t: Flows, row: number, state: number, backendId: numbe
 }
 
 /**
- * Enter a copy of the row at `from` in `words`, while no other thread uses the table. Without atomic stores, the cache
+ * Enter a copy of the row at `from` in `source`, while no other thread uses the table. Without atomic stores, the cache
  * misses of consecutive rows overlap.
  */
-export function enterCopy(t: Flows, words: Int32Array, from: number, seenSeconds: number): void {
+export function enterCopy(t: Flows, source: Pick<Shard, 'addresses' | 'rows'>, from: number, seenSeconds: number): void {
   const row = takeRow(t)
-  const { forward, head, mask, reply, rows } = t.own
+  const { addresses, forward, head, mask, reply, rows } = t.own
   const at = row << FLOW_SHIFT
-  for (let n = 0; n < FLOW_WORDS; n++) rows[at + n] = words[from + n]!
+  for (let n = 0; n < FLOW_WORDS; n++) rows[at + n] = source.rows[from + n]!
+  if ((rows[at + FLOW_KIND]! & KIND_IPV6_CLIENT) !== 0) {
+    reserveAddresses(t.own, row)
+    for (let n = 0; n < ADDRESSES_WORDS; n++) addresses[addressesAt(at) + n] = source.addresses[addressesAt(from) + n]!
+  }
   rows[at + FLOW_SEEN_SECONDS] = seenSeconds
   const byClient = forwardHash(t, at)
   const byBackend = replyHash(t, at)
@@ -215,9 +279,17 @@ export function enterCopy(t: Flows, words: Int32Array, from: number, seenSeconds
   head[SHARD_USED]! += 1
 }
 
+/** The offset of the addresses of the row at offset `at`. */
+export function addressesAt(at: number): number {
+  return at >> FLOW_SHIFT << ADDRESSES_SHIFT
+}
+
 /** The FLOW_CHECK of a row; never 0. */
-export function checkOf(rows: Int32Array, at: number): number {
-  const forward = hash3(rows[at + FLOW_KIND]!, 0, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!)
+export function checkOf(shard: Pick<Shard, 'addresses' | 'rows'>, at: number): number {
+  const { rows } = shard
+  const kind = rows[at + FLOW_KIND]!
+  const full = (kind & KIND_IPV6_CLIENT) === 0 ? 0 : hashAddresses(0, shard.addresses, at)
+  const forward = hash3(kind, full, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!)
   const reply = hash3(forward, rows[at + FLOW_PORTS]!, rows[at + FLOW_BACKEND]!, rows[at + FLOW_SOURCE]!)
   return hash3(reply, 0, rows[at + FLOW_REPLY_PORTS]!, rows[at + FLOW_MARK]!) >>> 1 || 1
 }
@@ -240,16 +312,28 @@ export function removeFlow(t: Flows, row: number): void {
   head[SHARD_USED]! -= 1
 }
 
+function hashAddresses(seed: number, addresses: Int32Array, at: number): number {
+  const client = hashStored(seed, addresses, addressesAt(at) + ADDRESS_CLIENT)
+  return hashStored(client, addresses, addressesAt(at) + ADDRESS_VIRTUAL)
+}
+
 function forwardHash(t: Flows, at: number): number {
   const { rows } = t.own
-  return hash3(t.seed ^ rows[at + FLOW_KIND]!, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!,
-    rows[at + FLOW_PORTS]!)
+  const kind = rows[at + FLOW_KIND]!
+  if ((kind & KIND_IPV6_CLIENT) !== 0) {
+    return hash3(hashAddresses(t.seed ^ (kind | KIND_IPV6_CLIENT), t.own.addresses, at), rows[at + FLOW_PORTS]!, 0, 0)
+  }
+  return hash3(t.seed ^ kind, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!, rows[at + FLOW_PORTS]!)
 }
 
 function replyHash(t: Flows, at: number): number {
   const { rows } = t.own
-  return hash3(t.seed ^ rows[at + FLOW_KIND]!, rows[at + FLOW_BACKEND]!, rows[at + FLOW_SOURCE]!,
-    rows[at + FLOW_REPLY_PORTS]!)
+  const kind = rows[at + FLOW_KIND]! & ~KIND_TRANSLATED
+  if (hasFoldedSource(kind, rows[at + FLOW_SOURCE]!)) {
+    const client = hashStored(t.seed ^ kind, t.own.addresses, addressesAt(at) + ADDRESS_CLIENT)
+    return hash3(client, rows[at + FLOW_REPLY_PORTS]!, rows[at + FLOW_BACKEND]!, 0)
+  }
+  return hash3(t.seed ^ kind, rows[at + FLOW_BACKEND]!, rows[at + FLOW_SOURCE]!, rows[at + FLOW_REPLY_PORTS]!)
 }
 
 /** Put the row at the head of its chain. Others may look: it is whole before it is found. */

@@ -9,12 +9,12 @@ import { makeCounters } from '../../../path/counters.ts'
 import { hash3 } from '../../../path/hash.ts'
 import { workerOf } from '../../../path/steering.ts'
 import {
-  CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_PORTS, FLOW_SEEN_SECONDS,
-  FLOW_VIRTUAL, type FlowMemory, keptBytes, makeFlowMemory, ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE,
-  SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
+  ADDRESS_CLIENT, ADDRESS_VIRTUAL, CURSORS, ESTABLISHED_SECONDS, FLOW_CLIENT, FLOW_FILE_VERSION, FLOW_KIND, FLOW_PORTS,
+  FLOW_SEEN_SECONDS, FLOW_VIRTUAL, type FlowMemory, keptBytes, KIND_IPV6_CLIENT, makeFlowMemory, protocolOf,
+  ROWS_OFFSET, type Shard, SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_IS_PARTIAL, SHARD_NOW_SECONDS,
 } from '../../../path/conntrack/memory.ts'
 import { readSavedFlows, type SavedShard } from './saved-flows.ts'
-import { enterCopy, type Flows, makeFlows } from '../../../path/conntrack/table.ts'
+import { addressesAt, enterCopy, type Flows, makeFlows } from '../../../path/conntrack/table.ts'
 
 export type FlowStoreSpec = Readonly<{
   /** null: private memory. No other process may be forwarding from it. */
@@ -115,23 +115,32 @@ function restore(tables: readonly Flows[], saved: readonly SavedShard[], senders
   const positions = saved.map(() => 0)
   for (let age = ESTABLISHED_SECONDS - 1; age >= 0; age--) {
     for (let worker = 0; worker < saved.length; worker++) {
-      const { order, rows } = saved[worker]!
+      const shard = saved[worker]!
+      const { order, rows } = shard
       let n = positions[worker]!
       for (; n < order.length && rows[order[n]! + FLOW_SEEN_SECONDS] === age; n++) {
-        const owner = isResharded ? workerOf(clientHash(rows, order[n]!), tables.length, senders) : worker
-        enterCopy(tables[owner]!, rows, order[n]!, nowSeconds - age)
+        const owner = isResharded ? workerOf(clientHash(shard, order[n]!), tables.length, senders) : worker
+        enterCopy(tables[owner]!, shard, order[n]!, nowSeconds - age)
       }
       positions[worker] = n
     }
   }
-  saved.forEach(({ cursors, rows }, worker) => {
-    rows.buffer.transfer(0) // frees the memory now
+  saved.forEach(({ addresses, cursors, rows }, worker) => {
+    for (const { buffer } of [rows, addresses]) buffer.transfer(0) // frees the memory now
     tables[worker]?.own.cursors.set(cursors.subarray(0, CURSORS))
     tables[worker]?.own.cursorMarks.set(cursors.subarray(CURSORS))
   })
 }
 
 /** flowHash() of the client's packets. */
-function clientHash(rows: Int32Array, at: number): number {
-  return hash3(rows[at + FLOW_KIND]! >>> 24, rows[at + FLOW_CLIENT]!, rows[at + FLOW_VIRTUAL]!, rows[at + FLOW_PORTS]!)
+function clientHash({ addresses, rows }: SavedShard, at: number): number {
+  const kind = rows[at + FLOW_KIND]!
+  const isIpv6 = (kind & KIND_IPV6_CLIENT) !== 0
+  const client = isIpv6 ? xorWords(addresses, addressesAt(at) + ADDRESS_CLIENT) : rows[at + FLOW_CLIENT]!
+  const virtual = isIpv6 ? xorWords(addresses, addressesAt(at) + ADDRESS_VIRTUAL) : rows[at + FLOW_VIRTUAL]!
+  return hash3(protocolOf(kind), client, virtual, rows[at + FLOW_PORTS]!)
+}
+
+function xorWords(addresses: Int32Array, at: number): number {
+  return addresses[at]! ^ addresses[at + 1]! ^ addresses[at + 2]! ^ addresses[at + 3]!
 }

@@ -6,9 +6,10 @@ import { checkSharedHeader, openExisting, SHARED_CHUNK_BYTES } from '../../../ke
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import { WORKERS_MAX } from '../../../path/steering.ts'
 import {
-  CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION, FLOW_KIND, FLOW_SEEN_SECONDS,
-  FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS, keptBytes, PHASE_DATAGRAMS, PHASE_MASK, ROWS_OFFSET,
-  SHARD_CAPACITY, SHARD_CLOCK_BASE, SHARD_FRESH,
+  ADDRESSES_WORDS, addressesOffset, CURSORS, CURSORS_OFFSET, ESTABLISHED_SECONDS, FLOW_CHECK, FLOW_FILE_VERSION,
+  FLOW_FILE_VERSION_IPV4, FLOW_KIND, FLOW_SEEN_SECONDS, FLOW_SHIFT, FLOW_STATE, FLOW_WORDS, FLOWS_MAX, HEAD_WORDS,
+  keptBytes, KIND_IPV6_CLIENT, PHASE_DATAGRAMS, PHASE_MASK, protocolOf, ROWS_OFFSET, SHARD_CAPACITY, SHARD_CLOCK_BASE,
+  SHARD_FRESH,
 } from '../../../path/conntrack/memory.ts'
 import { checkOf, phaseSeconds } from '../../../path/conntrack/table.ts'
 import { phaseOf } from '../../../path/conntrack/tracking.ts'
@@ -17,6 +18,8 @@ export type SavedShard = Readonly<{
   /** The cursors, then their marks. */
   cursors: Int32Array
   rows: Int32Array<ArrayBuffer>
+  /** Empty if no flow has an IPv6 client. */
+  addresses: Int32Array<ArrayBuffer>
   /** Offsets of the valid rows, oldest first. Their FLOW_SEEN_SECONDS has been replaced by their age. */
   order: Int32Array
   damaged: number
@@ -38,28 +41,40 @@ export function readSavedFlows(path: string, nowSeconds: number): SavedShard[] {
     return words
   }
   try {
-    const mismatch = checkSharedHeader(fd, { version: FLOW_FILE_VERSION })
+    const isIpv4Only = checkSharedHeader(fd, { version: FLOW_FILE_VERSION_IPV4 }) === undefined
+    const mismatch = isIpv4Only ? undefined : checkSharedHeader(fd, { version: FLOW_FILE_VERSION })
     if (mismatch !== undefined) throw new Error(mismatch)
     const capacity = read(0, HEAD_WORDS)[SHARD_CAPACITY]!
-    const workers = (fstatSync(fd).size - SHARED_CHUNK_BYTES) / keptBytes(capacity)
+    const bytes = isIpv4Only ? addressesOffset(capacity) : keptBytes(capacity)
+    const workers = (fstatSync(fd).size - SHARED_CHUNK_BYTES) / bytes
     if (!Number.isInteger(workers) || workers < 1 || workers > WORKERS_MAX || capacity < 1
       || (capacity - 1) * workers >= FLOWS_MAX) throw new Error('its size does not match its capacity')
     return Array.from({ length: workers }, (_, worker) => {
-      const offset = worker * keptBytes(capacity)
+      const offset = worker * bytes
       const head = read(offset, HEAD_WORDS)
       const used = head[SHARD_FRESH]!
       if (used < 0 || used > capacity) throw new Error('its row count is damaged')
       const rows = read(offset + ROWS_OFFSET, (used + 1) * FLOW_WORDS)
-      const { damaged, valid } = checkRows(rows, nowSeconds - head[SHARD_CLOCK_BASE]!)
-      return { cursors: read(offset + CURSORS_OFFSET, 2 * CURSORS), rows, order: oldestFirst(rows, valid), damaged }
+      const addresses = isIpv4Only || !hasIpv6Client(rows) ? new Int32Array(0)
+        : read(offset + addressesOffset(capacity), (used + 1) * ADDRESSES_WORDS)
+      const { damaged, valid } = checkRows({ rows, addresses }, nowSeconds - head[SHARD_CLOCK_BASE]!)
+      const cursors = read(offset + CURSORS_OFFSET, 2 * CURSORS)
+      return { cursors, rows, addresses, order: oldestFirst(rows, valid), damaged }
     })
   } finally {
     closeSync(fd)
   }
 }
 
+function hasIpv6Client(rows: Int32Array): boolean {
+  for (let at = FLOW_KIND; at < rows.length; at += FLOW_WORDS) if ((rows[at]! & KIND_IPV6_CLIENT) !== 0) return true
+  return false
+}
+
 /** @returns the offsets of the rows that are intact and have not expired, and the number of damaged rows */
-function checkRows(rows: Int32Array, nowSeconds: number): { valid: Int32Array; damaged: number } {
+function checkRows(saved: Pick<SavedShard, 'addresses' | 'rows'>,
+  nowSeconds: number): { valid: Int32Array; damaged: number } {
+  const { rows } = saved
   const valid = new Int32Array(rows.length >> FLOW_SHIFT)
   let count = 0
   let damaged = 0
@@ -69,8 +84,8 @@ function checkRows(rows: Int32Array, nowSeconds: number): { valid: Int32Array; d
     // The worker that owned the row may not have followed what another one noted.
     const phase = phaseOf(state)
     const age = nowSeconds - rows[at + FLOW_SEEN_SECONDS]!
-    if (rows[at + FLOW_CHECK] !== checkOf(rows, at) || age < -2
-      || (phase === PHASE_DATAGRAMS) !== (rows[at + FLOW_KIND]! >>> 24 === PROTOCOL_UDP)) damaged += 1
+    if (rows[at + FLOW_CHECK] !== checkOf(saved, at) || age < -2
+      || (phase === PHASE_DATAGRAMS) !== (protocolOf(rows[at + FLOW_KIND]!) === PROTOCOL_UDP)) damaged += 1
     else if (age < phaseSeconds(phase)) {
       rows[at + FLOW_STATE] = state & ~PHASE_MASK | phase
       rows[at + FLOW_SEEN_SECONDS] = Math.max(0, age) // both clocks are rounded
