@@ -1,12 +1,46 @@
 // Which published ports overlap, and which service gets a port that several claim. As with bind(2), two ports overlap
-// if they have the same number and protocol, unless both have an address and the addresses differ.
+// if they have the same number and protocol and share an address family, unless both have an address and the addresses
+// differ.
+import type { Family } from '../../base/ip.ts'
 import type { PublishedPort } from './rows.ts'
 
-export type HostPort = Readonly<{ protocol: string; published: number; hostIp?: string | undefined }>
+export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
+export type PortFamily = typeof PORT_FAMILIES[number]
 
-/** "8080/tcp", or "127.0.0.1:8080/tcp" */
-export function portLabel({ hostIp, protocol, published }: HostPort): string {
-  return `${hostIp === undefined ? '' : `${hostIp}:`}${published}/${protocol}`
+/** The host addresses on which a port is published. */
+export type Binding = Readonly<{ hostIp?: string | undefined; family?: PortFamily | undefined }>
+export type HostPort = Binding & Readonly<{ protocol: string; published: number }>
+
+const FAMILIES = { ipv4: [4], ipv6: [6], both: [4, 6] } as const
+
+/** A host address determines the family. A port with neither was published by an older release, for IPv4. */
+export function portFamily({ family = 'ipv4', hostIp }: Binding): PortFamily {
+  return hostIp === undefined ? family : hostIp.includes(':') ? 'ipv6' : 'ipv4'
+}
+
+export function familiesOf(port: Binding): readonly Family[] {
+  return FAMILIES[portFamily(port)]
+}
+
+export function accepts(port: Binding, family: Family): boolean {
+  return familiesOf(port).includes(family)
+}
+
+/** The ports that accept this family, restricted to it. */
+export function portsOfFamily<T extends Binding>(ports: readonly T[], family: Family): T[] {
+  return ports.filter(port => accepts(port, family))
+    .map(port => portFamily(port) === 'both' ? { ...port, family: `ipv${family}` } : port)
+}
+
+/** "127.0.0.1", "[::1]", "0.0.0.0" or "[::]"; "*" for all addresses of both families. */
+export function hostLabel(port: Binding): string {
+  const family = portFamily(port)
+  return family === 'both' ? '*' : family === 'ipv4' ? port.hostIp ?? '0.0.0.0' : `[${port.hostIp ?? '::'}]`
+}
+
+/** "8080/tcp" if the port is on all IPv4 addresses; otherwise "127.0.0.1:8080/tcp" or "[::]:8080/tcp". */
+export function portLabel(port: HostPort): string {
+  return `${port.hostIp === undefined && accepts(port, 4) ? '' : `${hostLabel(port)}:`}${numberKey(port)}`
 }
 
 /** A collection of ports that can be searched for overlaps. */
@@ -25,8 +59,8 @@ export class PortClaims<T extends HostPort> {
   }
 
   overlapping(port: HostPort): T[] {
-    return this.#byNumber.get(numberKey(port))?.filter(({ hostIp }) =>
-      hostIp === undefined || port.hostIp === undefined || hostIp === port.hostIp) ?? []
+    return this.#byNumber.get(numberKey(port))?.filter(other => familiesOf(other).some(one => accepts(port, one))
+      && (other.hostIp === undefined || port.hostIp === undefined || other.hostIp === port.hostIp)) ?? []
   }
 }
 

@@ -1,5 +1,6 @@
 // Published ports that follow one another, as one range: a thousand of them fit into the row of a
 // service so, and need one rule of the kernel.
+import type { Binding } from './port-claims.ts'
 
 /** Ports that one service publishes. */
 export const PUBLISHED_PORTS_MAX = 1024
@@ -9,9 +10,7 @@ export const PUBLISHED_PORTS_MAX = 1024
  */
 export const PORTS_WRITTEN_SINGLY_MAX = 32
 
-type Published = Readonly<{
-  published: number; target: number; protocol: string; mode: string; source: string; hostIp?: string | undefined
-}>
+type Published = Binding & Readonly<{ published: number; target: number; protocol: string; mode: string; source: string }>
 type PortRange<T> = Readonly<{ first: T; count: number }>
 
 /** Neighbours in `ports` that are alike, but that published port and target are one higher. */
@@ -35,5 +34,5 @@ export function portsOfRange<T extends Readonly<{ published: number; target: num
 function continues(first: Published, port: Published, after: number): boolean {
   return port.published === first.published + after && port.target === first.target + after
     && port.protocol === first.protocol && port.mode === first.mode && port.source === first.source
-    && port.hostIp === first.hostIp
+    && port.hostIp === first.hostIp && port.family === first.family
 }

@@ -4,8 +4,9 @@
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import { isAddress } from '../../base/ip.ts'
+import { IpAddress, isAddress } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
+import { PORT_FAMILIES } from './port-claims.ts'
 import type { ServiceOptions } from './task-options.ts'
 import type { TaskTemplate } from './task-template.ts'
 
@@ -48,7 +49,9 @@ export const publishedPort = z.object({
   /** Whether the task sees the client's own address, or that of the node that was asked. */
   source: z.enum(['node', 'preserve']).default('node'),
   /** The only address of the nodes at which it is published; absent: all. */
-  hostIp: ipv4.optional(),
+  hostIp: z.string().refine(address => IpAddress.tryParse(address) !== null, 'not an IP address').optional(),
+  family: z.enum(PORT_FAMILIES).optional()
+    .describe('The clients that it accepts; absent: those of the family of `hostIp`, or IPv4 clients'),
 })
 
 const updatePolicy = z.object({

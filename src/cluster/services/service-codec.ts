@@ -15,6 +15,7 @@ import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
 import { shownConstraint } from './constraints.ts'
 import { SERVICE_MODES } from './modes.ts'
 import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
+import type { Binding } from './port-claims.ts'
 import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { taskResources } from './resources.ts'
 import {
@@ -107,9 +108,13 @@ export function encodeService(row: ServiceRow): Uint8Array {
   return bare.length <= VALUE_OCTETS_MAX || value.length > LARGE_VALUE_OCTETS_MAX ? bare : value
 }
 
-/** Ports with an address are stored apart: an older node ignores the address, and would publish them to everyone. */
+/** An older node ignores the address and the family, and would publish such a port on all IPv4 addresses. */
+export function isStoredApart({ family, hostIp }: Binding): boolean {
+  return hostIp !== undefined || family === 'ipv6'
+}
+
 export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>> {
-  const { bound, open = [] } = Object.groupBy(spec.ports, port => port.hostIp === undefined ? 'open' : 'bound')
+  const { bound, open = [] } = Object.groupBy(spec.ports, port => isStoredApart(port) ? 'bound' : 'open')
   const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports
     : portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
   return { ...spec, task: hashedTaskOf(spec.task), ...partsOf(spec.task), ports: stored(open),

@@ -1,13 +1,15 @@
-// Rules that say which routing table is asked for a packet, in which order: ip-rule(8). IPv4 only.
+// Rules that say which routing table is asked for a packet, in which order: ip-rule(8).
 import netlink from 'netlink'
-import { parseIpv4 } from '../../base/text.ts'
-import { AF_INET, EEXIST, ENOENT } from '../constants.ts'
+import type { Family } from '../../base/ip.ts'
+import { AF_INET, AF_INET6, EAFNOSUPPORT, EEXIST, ENOENT } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
-import { ipOfOctets, octetsOfIpv4 } from './ip-octets.ts'
+import { ipOfOctets, octetsOfIp } from './ip-octets.ts'
 import { type Attribute, type Attributes, formatBody, parseAttributes, text, textOf, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 
 export type Rule = Readonly<{
+  /** Absent: IPv4. Each family has its own list of rules. */
+  family?: Family
   /** The lowest is asked first. */
   priority: number
   table: number
@@ -34,7 +36,7 @@ export type Rule = Readonly<{
 }>
 
 export type RuleSpec = Pick<Rule, 'priority' | 'table'>
-  & Partial<Pick<Rule,
+  & Partial<Pick<Rule, 'family' |
     'protocol' | 'port' | 'lastPort' | 'sourcePort' | 'source' | 'destination' | 'suppressedPrefix' | 'inputDevice'>>
   & Readonly<{
     /** It is only for packets that have none of these bits in their mark. */
@@ -62,7 +64,7 @@ const FRA_SPORT_MASK = 28
 const FRA_DPORT_MASK = 29
 const WHOLE_PORT = 0xffff
 const FR_ACT_TO_TBL = 1
-const IPV4_BITS = 32
+const ADDRESS_BITS = { 4: 32, 6: 128 } as const
 /** Of FRA_SUPPRESS_…: nothing is. */
 const NOT_SUPPRESSED = 0xffffffff
 /** What asks nothing of a packet, or what a Rule has a field for. */
@@ -79,10 +81,10 @@ const FLAGS_AT = 8
 const { NEWRULE, DELRULE, GETRULE } = netlink.rt.MessageType
 const { CREATE, EXCL } = netlink.FlagsNew
 
-/** Those that lead to a table, in the order in which they are asked. */
-export async function rules(rt: Rtnetlink): Promise<Rule[]> {
-  const messages = await rt.dump(GETRULE, formatBody(headerOf(0, 0), []))
-  return messages.map(parseRule).filter(rule => rule !== null)
+/** Those that lead to a table, in the order in which they are asked. A kernel without the family has none. */
+export async function rules(rt: Rtnetlink, family: Family = 4): Promise<Rule[]> {
+  const messages = await rt.dump(GETRULE, formatBody(headerOf(family, 0, 0), [])).catch(ignoring(EAFNOSUPPORT)) ?? []
+  return messages.map(message => parseRule(message, family)).filter(rule => rule !== null)
     .sort((a, b) => a.priority - b.priority)
 }
 
@@ -105,20 +107,20 @@ export function isSameRule(rule: Rule, spec: RuleSpec): boolean {
     && rule.suppressedPrefix === (spec.suppressedPrefix ?? null)
 }
 
-function headerOf(sourceBits: number, action: number): Buffer {
+function headerOf(family: Family, sourceBits: number, action: number): Buffer {
   const header = Buffer.alloc(HEADER_OCTETS)
-  header.writeUInt8(AF_INET, 0)
+  header.writeUInt8(family === 4 ? AF_INET : AF_INET6, 0)
   header.writeUInt8(sourceBits, SOURCE_BITS_AT)
   header.writeUInt8(action, ACTION_AT)
   return header
 }
 
 function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
-  const { destination, port, priority, protocol, source, sourcePort, suppressedPrefix, table } = spec
+  const { destination, family = 4, port, priority, protocol, source, sourcePort, suppressedPrefix, table } = spec
   const attributes: Attribute[] = [[FRA_PRIORITY, u32(priority)], [FRA_TABLE, u32(table)]]
   if (isNew) attributes.push([FRA_PROTOCOL, Uint8Array.of(RULE_OF_KERNEL)])
-  if (source != null) attributes.push([FRA_SRC, octetsOfIpv4(parseIpv4(source))])
-  if (destination != null) attributes.push([FRA_DST, octetsOfIpv4(parseIpv4(destination))])
+  if (source != null) attributes.push([FRA_SRC, octetsOfIp(source)])
+  if (destination != null) attributes.push([FRA_DST, octetsOfIp(destination)])
   if (protocol != null) attributes.push([FRA_IP_PROTO, Uint8Array.of(protocol)])
   if (suppressedPrefix != null) attributes.push([FRA_SUPPRESS_PREFIXLEN, u32(suppressedPrefix)])
   if (spec.inputDevice !== undefined) attributes.push([FRA_IIFNAME, text(spec.inputDevice)])
@@ -129,12 +131,12 @@ function formatRule(spec: RuleSpec, isNew: boolean): Buffer {
     if (first == null || last == null) continue
     attributes.push([type, new Uint8Array(Uint16Array.of(first, last).buffer)])
   }
-  const header = headerOf(source == null ? 0 : IPV4_BITS, FR_ACT_TO_TBL)
-  header.writeUInt8(destination == null ? 0 : IPV4_BITS, DESTINATION_BITS_AT)
+  const header = headerOf(family, source == null ? 0 : ADDRESS_BITS[family], FR_ACT_TO_TBL)
+  header.writeUInt8(destination == null ? 0 : ADDRESS_BITS[family], DESTINATION_BITS_AT)
   return formatBody(header, attributes)
 }
 
-function parseRule(message: Buffer): Rule | null {
+function parseRule(message: Buffer, family: Family): Rule | null {
   if (message.length < HEADER_OCTETS || message.readUInt8(ACTION_AT) !== FR_ACT_TO_TBL) return null
   const attributes = parseAttributes(message.subarray(HEADER_OCTETS))
   const sourcePort = portsOf(attributes.get(FRA_SPORT_RANGE))
@@ -144,6 +146,7 @@ function parseRule(message: Buffer): Rule | null {
   const destination = attributes.get(FRA_DST)
   const inputDevice = textOf(attributes, FRA_IIFNAME)
   return Object.freeze({
+    ...family === 6 && { family },
     ...inputDevice !== null && { inputDevice },
     priority: u32Of(attributes, FRA_PRIORITY),
     table: u32Of(attributes, FRA_TABLE) || message.readUInt8(TABLE_AT),
@@ -155,7 +158,7 @@ function parseRule(message: Buffer): Rule | null {
     destination: destination === undefined ? null : ipOfOctets(destination),
     suppressedPrefix: suppressed === NOT_SUPPRESSED ? null : suppressed,
     origin: attributes.get(FRA_PROTOCOL)?.readUInt8(0) ?? 0,
-    isPlain: sourcePort?.last == null && isPlain(message, attributes),
+    isPlain: sourcePort?.last == null && isPlain(message, attributes, ADDRESS_BITS[family]),
   })
 }
 
@@ -166,12 +169,12 @@ function portsOf(range: Buffer | undefined): { first: number; last: number | nul
   return { first, last: first === last ? null : last }
 }
 
-function isPlain(message: Buffer, attributes: Attributes): boolean {
+function isPlain(message: Buffer, attributes: Attributes, addressBits: number): boolean {
   const sourceBits = message.readUInt8(SOURCE_BITS_AT)
-  return [0, IPV4_BITS].includes(message.readUInt8(DESTINATION_BITS_AT)) && message.readUInt8(3) === 0
+  return [0, addressBits].includes(message.readUInt8(DESTINATION_BITS_AT)) && message.readUInt8(3) === 0
     && [FRA_SPORT_MASK, FRA_DPORT_MASK].every(type =>
       (attributes.get(type)?.readUInt16LE(0) ?? WHOLE_PORT) === WHOLE_PORT)
     && (attributes.get(FRA_SUPPRESS_IFGROUP)?.readUInt32LE(0) ?? NOT_SUPPRESSED) === NOT_SUPPRESSED
-    && (sourceBits === 0 || sourceBits === IPV4_BITS) && message.readUInt32LE(FLAGS_AT) === 0
+    && (sourceBits === 0 || sourceBits === addressBits) && message.readUInt32LE(FLAGS_AT) === 0
     && [...attributes.keys()].every(type => KNOWN.includes(type))
 }
