@@ -1,6 +1,7 @@
 import test from 'ava'
 import {
-  fromUint32, IpAddress, isAddress, macOf, parseAddress, parseAddressPort, parsePrefix, Prefix, toUint32,
+  canonicalIp, formatHostPort, fromUint32, IpAddress, isAddress, macOf, parseAddress, parseAddressPort, parseHostPort,
+  parseIp, parseIpPrefix, parsePrefix, Prefix, toUint32,
 } from './ip.ts'
 
 const ip = (text: string): IpAddress => IpAddress.tryParse(text)!
@@ -64,13 +65,32 @@ test('containment and overlap never cross families', t => {
   ] as const) t.deepEqual([prefix(a).overlaps(prefix(b)), prefix(b).overlaps(prefix(a))], [overlaps, overlaps])
 })
 
-test('nodes and networks take only IPv4, and the error says so', t => {
+test('the IPv4 helpers refuse IPv6', t => {
   t.deepEqual(['10.0.1.8', 'fd00::1', 'x'].map(isAddress), [true, false, false])
-  for (const parse of [() => parseAddress('fd00::1'), () => parsePrefix('fd00::/64'),
-    () => parseAddressPort('[fd00::1]:4789', 1)]) {
-    t.throws(parse, { code: 'TM_USAGE', message: /fd00::.*; IPv6 is not supported$/ })
-  }
+  t.throws(() => parsePrefix('fd00::/64'), { code: 'TM_USAGE', message: /expected IPv4 CIDR notation/ })
   t.throws(() => parseAddress('x'), { message: 'invalid IPv4 address "x": expected an address such as 10.0.1.8' })
+})
+
+test('hosts of either family are parsed and formatted with their port', t => {
+  for (const [text, formatted] of [['node1', 'node1:4789'], ['10.0.1.8:1', '10.0.1.8:1'], ['[::1]', '[::1]:4789'],
+    ['FD00:0::12', '[fd00::12]:4789'], ['[fd00::0:12]:80', '[fd00::12]:80'], ['fd00::1:80', '[fd00::1:80]:4789'],
+    ['[fd00::1:4789]', '[fd00::1:4789]:4789']] as const) {
+    const { host, port } = parseHostPort(text, 4789)
+    t.is(formatHostPort(host, port), formatted)
+  }
+  t.deepEqual(['::ffff:10.0.1.8', 'FD00::01', 'node1'].map(canonicalIp), ['10.0.1.8', 'fd00::1', 'node1'])
+  t.deepEqual([parseIp('FD00::01'), parseIpPrefix('fd00::1/64')].map(String), ['fd00::1', 'fd00::/64'])
+})
+
+test('an unusable IPv6 address is refused with its cause', t => {
+  for (const [text, message] of [['fe80::1%eth0', /zone/], ['[fd00::1%2]:80', /zone/], ['[febf::1]:80', /link-local/],
+    ['fd00::1:4789', /needs brackets, as in \[fd00::1\]:4789$/], ['fd00::1:14789', /needs brackets/],
+    ['1:2:3:4:5:6:7:8:80', /needs brackets/], ['::ffff:10.0.1.8', /use 10\.0\.1\.8$/], ['[node1]:80', /expected/],
+    ['[fd00::1]:0', /expected/], ['[fd00::1', /expected/]] as const) {
+    t.throws(() => parseAddressPort(text, 4789), { code: 'TM_USAGE', message }, text)
+  }
+  t.throws(() => parseIp('fe80::1%eth0'), { message: /zone/ })
+  t.throws(() => parseIpPrefix('fe80::/64'), { message: /link-local/ })
 })
 
 test('a port is optional, and from 1 to 65535', t => {

@@ -109,7 +109,93 @@ export class Prefix {
   }
 }
 
-// ---- the addresses that nodes and networks can have: IPv4 only ----
+// ---- either family ----
+
+/** The family of a valid address or prefix. */
+export function familyOf(text: string): Family {
+  return text.includes(':') ? 6 : 4
+}
+
+export function isIp(text: string): boolean {
+  return isAddress(text) || (isIPv6(text) && !text.includes('%'))
+}
+
+/** In 169.254.0.0/16 or fe80::/10. */
+export function isLinkLocal({ family, value }: IpAddress): boolean {
+  return family === 4 ? value >> 16n === 0xa9fen : value >> 118n === 0x3fan
+}
+
+/** Canonical text, with an IPv4-mapped address as IPv4. Anything else, such as a host name, is returned as it is. */
+export function canonicalIp(text: string): string {
+  const address = familyOf(text) === 6 ? IpAddress.tryParse(text) : null
+  if (address === null) return text
+  return String(isMapped(address) ? new IpAddress(4, address.value & 0xffff_ffffn) : address)
+}
+
+/** Why `text` is an IPv6 address or prefix that cannot be used between hosts. Null for any other text. */
+export function ipv6Problem(text: string): string | null {
+  const host = text.replace(/^\[|(?:\]|\/).*$/g, '')
+  if (!isIPv6(host)) return null
+  if (host.includes('%')) return 'an IPv6 zone is not supported; use a global or unique local address without "%"'
+  const address = IpAddress.tryParse(host)!
+  if (isLinkLocal(address)) return 'a link-local address is not supported; use a global or unique local address'
+  return isMapped(address) ? `an IPv4-mapped address is not supported; use ${canonicalIp(host)}` : null
+}
+
+/** Refuses what ipv6Problem() names. @throws UsageError */
+export function parseIp(text: string): IpAddress {
+  const address = ipv6Problem(text) === null ? IpAddress.tryParse(text) : null
+  return address ?? refuse(`invalid IP address "${text}"`, 'an address such as 10.0.1.8 or fd00::8', ipv6Problem(text))
+}
+
+/** Refuses what ipv6Problem() names. @throws UsageError */
+export function parseIpPrefix(text: string): Prefix {
+  const prefix = ipv6Problem(text) === null ? Prefix.tryParse(text) : null
+  return prefix
+    ?? refuse(`invalid subnet "${text}"`, 'CIDR notation such as 10.0.1.0/24 or fd00:1::/64', ipv6Problem(text))
+}
+
+/**
+ * "node1", "192.168.56.12:4790", "fd00::12" or "[fd00::12]:4790". An IPv6 host is returned in canonical form.
+ * "fd00::12:4790" is a valid address, but is refused if it ends in `defaultPort`: the brackets were forgotten.
+ * @throws UsageError
+ */
+export function parseHostPort(text: string, defaultPort: number,
+  expected = 'HOST or HOST:PORT'): { host: string; port: number } {
+  const fail = (cause: string | null): never => refuse(`invalid address "${text}"`, expected, cause)
+  const [, before = '', last = ''] = /^(.*):(\d{1,5})$/.exec(text) ?? []
+  if (isIPv6(before) && (!isIPv6(text) || Number(last) === defaultPort)) {
+    fail(ipv6Problem(before) ?? `an IPv6 address with a port needs brackets, as in [${before}]:${last}`)
+  }
+  const [, bracketed, plain, digits = defaultPort] =
+    /^(?:\[([^[\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(isIPv6(text) ? `[${text}]` : text) ?? []
+  const [host, port] = [bracketed ?? plain, Number(digits)]
+  const problem = ipv6Problem(text)
+  if (host === undefined || problem !== null || port < 1 || port > 65_535) return fail(problem)
+  return bracketed === undefined || isIp(host) ? { host: canonicalIp(host), port } : fail(null)
+}
+
+/** As parseHostPort(), without host names. @throws UsageError */
+export function parseAddressPort(text: string, defaultPort: number): { address: IpAddress; port: number } {
+  const expected = 'IP or IP:PORT, such as 192.168.56.12, 192.168.56.12:4789 or [fd00::12]:4789'
+  const { host, port } = parseHostPort(text, defaultPort, expected)
+  return { address: IpAddress.tryParse(host) ?? refuse(`invalid address "${text}"`, expected), port }
+}
+
+/** "192.168.56.12:4789", "node1:4789" or "[fd00::12]:4789" */
+export function formatHostPort(host: string | IpAddress, port: number | string): string {
+  return familyOf(String(host)) === 6 ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+function isMapped({ family, value }: IpAddress): boolean {
+  return family === 6 && value >> 32n === 0xffffn
+}
+
+function refuse(problem: string, expected: string, cause: string | null = null): never {
+  throw new UsageError(`${problem}: ${cause ?? `expected ${expected}`}`)
+}
+
+// ---- IPv4 only: leases, and the addresses that IPv6 addresses are derived from ----
 
 export function tryAddress(text: string): IpAddress | null {
   const address = IpAddress.tryParse(text)
@@ -122,7 +208,7 @@ export function isAddress(text: string): boolean {
 
 /** @throws UsageError */
 export function parseAddress(text: string): IpAddress {
-  return tryAddress(text) ?? refuse(`invalid IPv4 address "${text}"`, text, 'an address such as 10.0.1.8')
+  return tryAddress(text) ?? refuse(`invalid IPv4 address "${text}"`, 'an address such as 10.0.1.8')
 }
 
 export function tryPrefix(text: string): Prefix | null {
@@ -132,24 +218,7 @@ export function tryPrefix(text: string): Prefix | null {
 
 /** @throws UsageError */
 export function parsePrefix(text: string): Prefix {
-  return tryPrefix(text) ?? refuse(`invalid subnet "${text}"`, text, 'IPv4 CIDR notation such as 10.0.1.0/24')
-}
-
-/** "192.168.56.12" or "192.168.56.12:4790". @throws UsageError */
-export function parseAddressPort(text: string, defaultPort: number): { address: IpAddress; port: number } {
-  const [, host = '', digits = defaultPort] = /^([^:]+)(?::(\d{1,5}))?$/.exec(text) ?? []
-  const [address, port] = [tryAddress(host), Number(digits)]
-  if (address !== null && port >= 1 && port <= 65_535) return { address, port }
-  return refuse(`invalid address "${text}"`, text, 'IP or IP:PORT, such as 192.168.56.12 or 192.168.56.12:4789')
-}
-
-function refuse(problem: string, text: string, expected: string): never {
-  throw new UsageError(`${problem}: expected ${expected}${ipv6Note(text)}`)
-}
-
-/** The end of an error message about `text`: empty unless it is an IPv6 address or prefix. */
-export function ipv6Note(text: string): string {
-  return isIPv6(text.replace(/^\[|(?:\]|\/).*$/g, '')) ? '; IPv6 is not supported' : ''
+  return tryPrefix(text) ?? refuse(`invalid subnet "${text}"`, 'IPv4 CIDR notation such as 10.0.1.0/24')
 }
 
 /** The MAC of an overlay address: 10.0.1.8 has 02:42:0a:00:01:08. @throws UsageError */

@@ -46,7 +46,7 @@ export async function openMachine(config: Config, log: Log, clock: Clock, compon
   const file = new StateFile({ directory: config.paths.state, clock, log })
   await components.start({ stop: () => file.stop() })
   const state = new NodeState(file.loaded, file, file.unsaved)
-  const { underlay, fault } = await firstUnderlay(host, config.underlay, state, log)
+  const { underlay, fault } = await firstUnderlay(host, config, state, log)
   // ---- above this line nothing on the machine has been changed ----
   makeDirectories(config)
   const onLack: OnLack = (feature, error) => log.info({ feature, err: error },

@@ -1,5 +1,6 @@
 // Where a member of the mesh is spoken to: one address for datagrams and streams alike. In messages
 // it is octets, for a transport text.
+import { formatHostPort } from '../../base/ip.ts'
 import { addressText } from '../../wire/memberlist/address.ts'
 
 /** memberlist's default; a message without a port (protocol 1) means it. */
@@ -11,7 +12,7 @@ export type MeshAddress = Readonly<{ host: string; port: number }>
 export type Target = Readonly<{ host: string; port: number }>
 
 export function formatMeshAddress({ host, port }: Target): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+  return formatHostPort(host, port)
 }
 
 /** @param octets 4 or 16 of them */

@@ -3,7 +3,7 @@
 import { isIPv6 } from 'node:net'
 import { availableParallelism } from 'node:os'
 import { z } from 'zod'
-import { isAddress, parsePrefix } from '../../base/ip.ts'
+import { canonicalIp, familyOf, ipv6Problem, isAddress, isIp, parsePrefix } from '../../base/ip.ts'
 import { LOG_FORMATS, LOG_LEVELS } from '../../base/log.ts'
 import { ROTATE_GAP_MS } from '../../cluster/identity/keyring.ts'
 import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
@@ -26,8 +26,9 @@ export function isWayOutSubnet(text: string): boolean {
   }
 }
 
-/** An IPv4 address that is not in 0/8, loopback, link-local, multicast or reserved. */
+/** An address that is not unspecified, loopback, link-local, multicast or reserved. */
 export function isAdvertisable(text: string): boolean {
+  if (familyOf(text) === 6) return isIp(text) && ipv6Problem(text) === null && !/^(?:::|ff..:)/.test(canonicalIp(text))
   return isAddress(text) && !/^(?:0|127|169\.254)\./.test(text) && Number.parseInt(text) < 224
 }
 
@@ -54,8 +55,16 @@ const RECORDER_OCTETS_MAX = 2 ** 30
 
 const path = z.string().startsWith('/', 'must be an absolute path').max(4096)
 const port = z.int().min(1).max(65_535)
-const address = z.string().refine(isAddress, 'not an IPv4 address')
-const advertised = z.string().refine(isAdvertisable, 'not an IPv4 address that other hosts can reach')
+/** Text that may be an IPv6 address, which is then put into canonical form. */
+const withIpv6 = (isValid: (text: string) => boolean, message: string): z.ZodString => z.string()
+  .superRefine((text, context) => {
+    const problem = ipv6Problem(text) ?? (isValid(text) ? null : message)
+    if (problem !== null) context.addIssue(problem)
+  }).overwrite(canonicalIp)
+const address = withIpv6(isIp, 'not an IP address')
+const advertised = withIpv6(isAdvertisable, 'not an IP address that other hosts can reach')
+const address6 = withIpv6(text => text === 'auto' || text === 'off' || (familyOf(text) === 6 && isAdvertisable(text)),
+  'must be an IPv6 address, auto or off')
 
 /** YAML 1.1 and systemd take these words for true and false, and people write them. */
 const YES_NO: Readonly<Record<string, boolean>> = { yes: true, on: true, no: false, off: false }
@@ -112,7 +121,11 @@ export const configSchema = z.strictObject({
   }),
   underlay: section({
     address: address.optional().meta({ defaultText: 'the address of `underlay.device`' })
-      .describe('Local IPv4 address for traffic to other nodes. Set either this or `underlay.device`.'),
+      .describe('Local address for traffic to other nodes. With an IPv6 address, the node uses only IPv6. '
+        + 'Set either this or `underlay.device`.'),
+    address6: address6.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
+      .describe('IPv6 address at which a node with an IPv4 underlay address also serves IPv6-only nodes. `auto` takes '
+        + 'a stable address of the underlay interface, and `off` keeps the node on IPv4.'),
     device: z.string().min(1).max(15).optional()
       .meta({ defaultText: 'the interface with `underlay.address`, or that of the default route' })
       .describe('Interface that carries traffic to other nodes.'),
@@ -132,8 +145,8 @@ export const configSchema = z.strictObject({
   mesh: section({
     advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
       .describe('Public address of a node behind 1:1 NAT, like `--advertise-addr`.'),
-    listenAddress: z.string().min(1).max(15)
-      .refine(text => text !== '0.0.0.0' && !/:\d+$/.test(text), 'must be one address or interface, without a port')
+    listenAddress: withIpv6(text => /^[^:]{1,15}$/.test(text) ? text !== '0.0.0.0' : isAdvertisable(text),
+      'must be one address or interface, without a port')
       .optional().meta({ defaultText: 'as chosen by `init` or `join`' })
       .describe('Local address or interface for gossip, like `--listen-addr`.'),
     port: port.default(7946).describe('UDP and TCP port for gossip and joining. Use the same value on all nodes.'),

@@ -40,6 +40,7 @@ export class NodeState {
   declare readonly nextPortId: number
   declare readonly pathMtu: Settings['pathMtu']
   declare readonly advertise: Settings['advertise']
+  declare readonly advertise6: Settings['advertise6']
   declare readonly advertiseDevice: Settings['advertiseDevice']
   declare readonly clusterAddresses: Settings['clusterAddresses']
   declare readonly wayOut: Settings['wayOut']

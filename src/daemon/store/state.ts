@@ -91,6 +91,8 @@ export const settings = z.object({
   advertise: z.string().nullable().default(null),
   /** The device that had it: when it gets another address, that one is advertised. */
   advertiseDevice: z.string().nullable().default(null),
+  /** The IPv6 address that `init` or `join` found beside an IPv4 underlay address; null: none. */
+  advertise6: z.string().nullable().default(null),
   /** What `init` or `join` chose besides the underlay address; null: nothing. */
   clusterAddresses: z.object({
     /** Advertised addresses that are not on this host. */

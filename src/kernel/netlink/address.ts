@@ -14,12 +14,17 @@ export type Address = Readonly<{
   /** "10.0.1.8", "fe80::42:aff:fe00:108" */
   address: string
   prefix: number
+  /** An IPv6 address that is temporary, tentative, a duplicate or deprecated. */
+  isTransient?: true
 }>
 
 // linux/if_addr.h
 const IFA_ADDRESS = 1
 const IFA_LOCAL = 2
 const IFA_BROADCAST = 4
+const IFA_FLAGS_AT = 2
+/** IFA_F_TEMPORARY, IFA_F_DADFAILED, IFA_F_DEPRECATED and IFA_F_TENTATIVE */
+const IFA_F_TRANSIENT = 0x01 | 0x08 | 0x20 | 0x40
 // linux/rtnetlink.h
 const RT_SCOPE_HOST = 254
 const LOOPBACK_FIRST_OCTET = 127
@@ -85,7 +90,8 @@ export function parseAddress(message: Buffer): Address | null {
   // With IFA_LOCAL, IFA_ADDRESS is the other end of a point-to-point link: linux/if_addr.h.
   const octets = attributes.get(IFA_LOCAL) ?? attributes.get(IFA_ADDRESS)
   if (octets === undefined || (family !== AF_INET && family !== AF_INET6)) return null
-  return Object.freeze({ index, family, address: ipOfOctets(octets), prefix })
+  const isTransient = family === AF_INET6 && (message[IFA_FLAGS_AT]! & IFA_F_TRANSIENT) !== 0
+  return Object.freeze({ index, family, address: ipOfOctets(octets), prefix, ...isTransient && { isTransient } })
 }
 
 /** As `ip address add` with `brd +`; the kernel sets none by itself. */

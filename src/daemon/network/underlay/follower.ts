@@ -4,12 +4,11 @@ import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { isThere } from '../../../base/storage-error.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { Settings } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
-import {
-  type Advertised, findUnderlay, type Named, NO_UNDERLAY, type UnderlayAddress,
-} from './address.ts'
+import { type Advertised, findUnderlay, NO_UNDERLAY, type UnderlayAddress } from './address.ts'
 import { type Attacher, moveTunnels } from './advertise.ts'
 
 /** A change of address is often two: the old one goes, the new one comes. */
@@ -26,10 +25,10 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'ch
  * there is no address the daemon does without, so that its tasks run and people can ask it.
  * @throws ConfigError when the configuration contradicts itself
  */
-export async function firstUnderlay(host: Rtnetlink, named: Named, state: Settings, log: Log,
+export async function firstUnderlay(host: Rtnetlink, config: Parts['config'], state: Settings, log: Log,
 ): Promise<{ underlay: UnderlayAddress; fault: string | null }> {
   try {
-    return { underlay: await findUnderlay(host, named, advertisedOf(state)), fault: null }
+    return { underlay: await findUnderlay(host, config.underlay, advertisedOf(config, state)), fault: null }
   } catch (error) {
     if (!(error instanceof AbsentError)) throw error
     log.warn({ reason: error.message }, 'waiting for the underlay address')
@@ -93,7 +92,7 @@ export class UnderlayFollower {
     const { config, host, log, plane: { underlay }, state } = this.#parts
     const current = underlay === NO_UNDERLAY ? null : underlay
     try {
-      const found = await findUnderlay(host, config.underlay, advertisedOf(state), current)
+      const found = await findUnderlay(host, config.underlay, advertisedOf(config, state), current)
       if (found.address === underlay.address) this.#parts.plane.underlayFault = null
       return found
     } catch (error) {
@@ -124,6 +123,6 @@ export class UnderlayFollower {
   }
 }
 
-function advertisedOf({ advertise, advertiseDevice }: Settings): Advertised {
-  return { address: advertise, device: advertiseDevice }
+function advertisedOf({ paths }: Parts['config'], { advertise, advertise6, advertiseDevice }: Settings): Advertised {
+  return { address: advertise, address6: advertise6, device: advertiseDevice, isMember: isThere(`${paths.state}/identity`) }
 }

@@ -1,5 +1,5 @@
-// The IPv4 addresses of this machine by which other machines may reach it: one for each device, those
-// of tapmesh itself, of Docker and of containers left out.
+// The addresses at which other hosts may reach this one: one per interface, IPv4 if it has one. The interfaces of
+// tapmesh, Docker and containers are left out.
 import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
@@ -17,7 +17,7 @@ const OF_CONTAINERS = new RegExp(`^(?:${[
 const LINK_LOCAL = '169.254.'
 const LOOPBACK = '127.'
 
-/** @param there all addresses of this machine, of each device the main one first */
+/** @param there all addresses of this host, IPv4 first */
 export function hostAddresses(there: readonly AddressedDevice[]): HostAddress[] {
   const found = new Map<string, HostAddress>()
   for (const { address, device, isUp } of there) {

@@ -11,6 +11,7 @@ const rows: [seed: string, asked: string[]][] = [
   ['node1', ['node1 7946']],
   ['192.168.56.11:7000', ['192.168.56.11 7000']],
   ['192.168.56.11:2377', ['192.168.56.11 2377', '192.168.56.11 7946']],
+  ['FD00::01', ['fd00::1 7946']],
   ['[fd00::1]:2377', ['fd00::1 2377', 'fd00::1 7946']],
 ]
 for (const [seed, asked] of rows) {
@@ -26,8 +27,8 @@ test('what is no place is refused', t => {
 })
 
 test('an IPv6 address without brackets, or with a zone, is refused with the cause', t => {
-  for (const seed of ['fd00::1', 'fd00::1:7946', 'fe80::1%eth0', '[fe80::1%eth0]:7946']) {
-    t.throws(() => targetsOf([seed]), { code: 'TM_USAGE', message: /IPv6 is not supported/ }, seed)
+  for (const seed of ['fd00::1:7946', 'fe80::1%eth0', '[fe80::1%eth0]:7946']) {
+    t.throws(() => targetsOf([seed]), { code: 'TM_USAGE', message: /needs brackets|zone/ }, seed)
   }
 })
 

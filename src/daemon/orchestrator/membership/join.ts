@@ -1,6 +1,5 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
-import { UsageError } from '../../../base/errors.ts'
-import { ipv6Note } from '../../../base/ip.ts'
+import { parseHostPort } from '../../../base/ip.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -67,17 +66,6 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, tar
 
 /** Where Swarm's port was named, and no tapmesh is there, ours is asked. */
 export function targetsOf(seeds: readonly string[]): Target[] {
-  return seeds.map(targetOf).flatMap(target =>
+  return seeds.map(seed => parseHostPort(seed, MESH_PORT)).flatMap(target =>
     target.port === SWARM_PORT ? [target, { ...target, port: MESH_PORT }] : [target])
-}
-
-/** "node1", "192.168.56.11:7946" or "[fd00::1]:7946" */
-function targetOf(text: string): Target {
-  const found = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/.exec(text)
-  const port = Number(found?.[3] ?? MESH_PORT)
-  const host = found?.[1] ?? found?.[2]
-  if (host === undefined || port < 1 || port > 65_535) {
-    throw new UsageError(`invalid address "${text}": expected HOST or HOST:PORT${ipv6Note(text)}`)
-  }
-  return { host, port }
 }
