@@ -1,11 +1,12 @@
 // What the API can ask of a daemon: its components, and the operations that involve several of them or the queue of
 // changes. Objects are given by name, ID or unique ID prefix.
 import { logLinesLost } from '../base/log.ts'
-import { formatIpv4, formatMac } from '../base/text.ts'
+import { formatMac } from '../base/text.ts'
 import { type ContentFiles, type FilledFile, filesOf, type PlacedFile } from '../cluster/secrets/rows.ts'
 import { flowsInUse } from '../path/conntrack/rows.ts'
 import { DROP_NAMES, DROP_TAP_QUEUE_FULL } from '../path/counters.ts'
 import { FROM_UNDERLAY } from '../path/fdb/fdb.ts'
+import { vtepText } from '../path/vtep-numbers.ts'
 import type { Vteps } from './network/dataplane/vteps.ts'
 import { makeDnsControl } from './network/dns/control.ts'
 import type { DnsServers } from './network/dns/servers.ts'
@@ -242,7 +243,7 @@ async function learnedOf({ plane, state }: Parts): Promise<LearnedView[]> {
   return rows.map(row => ({
     network: names.get(row.vni) ?? `vni ${row.vni}`,
     mac: formatMac(row.macHigh, row.macLow),
-    via: row.port === FROM_UNDERLAY ? formatIpv4(row.address)
+    via: row.port === FROM_UNDERLAY ? vtepText(row.address)
       : owners.get(row.port) ?? 'a local port',
     ageMs: row.ageMs,
   }))

@@ -131,9 +131,15 @@ export const IP_PMTUDISC_PROBE = 3
 
 // linux/in6.h
 export const IPPROTO_IPV6 = 41
+export const IPV6_UNICAST_HOPS = 16
+export const IPV6_MTU_DISCOVER = 23
+export const IPV6_RECVERR = 25
 export const IPV6_V6ONLY = 26
+export const IPV6_RECVTCLASS = 66
+export const IPV6_TCLASS = 67
 
 // linux/udp.h
+export const UDP_NO_CHECK6_RX = 102
 export const UDP_SEGMENT = 103
 export const UDP_GRO = 104
 

@@ -9,7 +9,7 @@ export const FAULT_COUNTS = ['passed', 'lost', 'delayed', 'doubled', 'reordered'
 export const FAULTS_MAX = 16
 
 export type FaultRule = Readonly<{
-  /** IPv4 of the VTEPs that it is for; null: all. */
+  /** Numbers of the VTEPs that it is for (vtep-numbers.ts); null: all. */
   addresses: readonly number[] | null
   /** Only frames of this network; null: of all. */
   vni: number | null

@@ -1,6 +1,7 @@
 // The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
-import { formatIpv4, parseIpv4 } from '../../base/text.ts'
+import { parseIpv4 } from '../../base/text.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
+import { vtepText } from '../vtep-numbers.ts'
 import {
   CONTROL_ON, FILTER_FROM, FILTER_KIND, FILTER_LEFT, FILTER_PORT, FILTER_PROTOCOL, FILTER_TO, FILTER_VNI,
   FILTER_WORDS, FILTERS_AT, FILTERS_MAX, FLAG_LEARNED, FLAG_NEW_FLOW, HEAD_OCTETS, HOP_ANSWERED, HOP_DROPPED,
@@ -166,7 +167,7 @@ export class TraceReader {
       traceId: trace & TRACE_MAX,
       isAnswer: (trace & IS_ANSWER) !== 0,
       portId: isAtPort && place !== 0 ? place : -1,
-      vtep: isAtTunnel && place !== 0 ? formatIpv4(place >>> 0) : '',
+      vtep: isAtTunnel && place !== 0 ? vtepText(place) : '',
       reason: hop === HOP_DROPPED || hop === HOP_ANSWERED ? nameOf(words[RECORD_COUNTER]!) : '',
       lengthOctets,
       vni: words[RECORD_VNI]!,

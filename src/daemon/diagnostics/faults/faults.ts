@@ -5,11 +5,12 @@ import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import { sharedClockOffsetMicros } from '../../../base/clock.ts'
 import { LimitError, NotFoundError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
-import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { IpAddress } from '../../../base/ip.ts'
 import { layCables } from '../../../cluster/mesh/cables.ts'
 import {
   FAULTS_MAX, faultCounts, type FaultRule, keepTime, makeFault, makeFaultMemory,
 } from '../../../path/faults/rules.ts'
+import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { Datapath } from '../../network/dataplane/datapath.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { NetworkRecord } from '../../store/state.ts'
@@ -127,7 +128,7 @@ export class Faults {
         const rule = rules[n]!
         if (!rule.isPartition && spec.mesh !== true) return []
         return [{ fault: makeFault({ ...rule, bitsPerSecond: 0 }, plane.datapath.workers),
-          hosts: rule.addresses === null ? null : new Set([...rule.addresses.map(formatIpv4), ...hosts[n]!]),
+          hosts: rule.addresses === null ? null : new Set([...rule.addresses.map(vtepText), ...hosts[n]!]),
           isPartition: rule.isPartition }]
       }))
     }
@@ -141,9 +142,10 @@ export class Faults {
   #find(which: string): string {
     const { state } = this.#parts
     const { link } = state
-    if (state.vteps.list().some(({ address }) => address === which)) return which
+    const text = IpAddress.tryParse(which)?.toString() ?? which
+    if (state.vteps.list().some(({ address }) => address === text)) return text
     const nodes = [...link?.records.nodes ?? []].map(([id, { address, name }]) => ({ id, address, name }))
-    const node = nodes.find(({ address }) => address === which)
+    const node = nodes.find(({ address }) => address === text)
       ?? (nodes.length === 0 ? undefined : findNamed('node', nodes, which))
     if (node === undefined) {
       throw new NotFoundError(`node or VTEP "${which}" not found; run \`tapmesh node ls\` or \`tapmesh vtep ls\``,
@@ -164,7 +166,7 @@ export class Faults {
     const nodes = this.#parts.state.link?.records.nodes
     const addresses = to?.flatMap(which => {
       const address = nodes?.get(which)?.address ?? which
-      return /^[\d.]+$/.test(address) ? [parseIpv4(address)] : []
+      return IpAddress.tryParse(address) !== null ? [vtepNumber(address)] : []
     })
     return {
       addresses: addresses ?? null, vni: network?.vni ?? null, isPartition: spec.partition === true, seed, memory,

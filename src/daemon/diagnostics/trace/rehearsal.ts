@@ -1,7 +1,6 @@
 // The packet path of one worker over memory: the same code over copies of its tables, so that a packet which
 // is only thought of goes the way that a real one would. Nothing is sent, and nothing of the worker changes.
 import { type Clock, systemClock } from '../../../base/clock.ts'
-import { formatIpv4 } from '../../../base/text.ts'
 import {
   makeMemoryArea, MemoryFramePort, MemoryUnderlay, MemoryWaiter,
 } from '../../../kernel/io/memory-port.ts'
@@ -18,6 +17,7 @@ import { memberWord, networkWord, portWord, type Tables } from '../../../path/fi
 import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
 import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
 import { type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
+import { vtepText } from '../../../path/vtep-numbers.ts'
 import { ETHER_HEADER_OCTETS } from '../../../wire/ether.ts'
 import { ARP_REPLY, arpOperation, arpSenderMacHigh, arpSenderMacLow } from '../../../wire/arp.ts'
 import type { Mac } from './made-frame.ts'
@@ -111,7 +111,7 @@ export class Rehearsal {
       if (wire === this.#inbound) return []
       const sent: Rehearsed['onward'][number][] = []
       for (let next = wire.shift(); next !== undefined; next = wire.shift()) {
-        sent.push({ vtep: formatIpv4(address >>> 0), datagram: next.octets })
+        sent.push({ vtep: vtepText(address), datagram: next.octets })
       }
       return sent
     })

@@ -6,6 +6,7 @@ import { can } from '../../../cluster/services/capabilities.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import type { MemberRow, RemoteRow } from '../../../path/fib/rows.ts'
+import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { Known } from '../../store/records/records.ts'
 import { type NodeRow, ownerOf } from '../../store/records/shapes.ts'
@@ -152,7 +153,7 @@ export class RemoteRows {
     if ((macHigh & GROUP) !== 0) return void this.#damaged.add(key)
     // The row that was written first gets the address.
     return { key, node, vtep: `${row.network} ${node.address}`, network: network.index, macHigh, macLow,
-      address: parseIpv4(row.address), member: parseIpv4(node.address), promiscuous: row.promiscuous,
+      address: parseIpv4(row.address), member: vtepNumber(node.address), promiscuous: row.promiscuous,
       rank: row.stamp.toString(16).padStart(20, '0') + key }
   }
 
@@ -173,7 +174,7 @@ export class RemoteRows {
       vtepsOf(strict ? foreign : vteps, state.networks.get(id)!).map(({ address, port, remoteChecksum }) =>
         // A foreign VTEP does not announce what is behind it.
         [`${id} ${address}`,
-          { network: index, address: parseIpv4(address), port, remoteChecksum, promiscuous: true }])))
+          { network: index, address: vtepNumber(address), port, remoteChecksum, promiscuous: true }])))
   }
 }
 

@@ -1,9 +1,9 @@
 // Traffic by network and VTEP: which row of the workers' tables is whose, and the sums of all workers.
-import { formatIpv4 } from '../../../base/text.ts'
 import {
   makeTraffic, type Traffic, TRAFFIC_IN_FRAMES, TRAFFIC_IN_OCTETS, TRAFFIC_OUT_FRAMES, TRAFFIC_OUT_OCTETS,
   TRAFFIC_ROWS, TRAFFIC_WORDS,
 } from '../../../path/traffic.ts'
+import { vtepText } from '../../../path/vtep-numbers.ts'
 
 export type TrafficRow = Readonly<{
   vni: number
@@ -62,7 +62,7 @@ export class TrafficTable {
     return [...this.#owners.values()].flatMap(({ address, base, row, vni }) => {
       const sums = this.#sums(row).map((sum, n) => sum - base[n]!)
       if (sums.every(sum => sum === 0)) return []
-      return [{ vni, address: formatIpv4(address >>> 0), inFrames: sums[TRAFFIC_IN_FRAMES]!,
+      return [{ vni, address: vtepText(address), inFrames: sums[TRAFFIC_IN_FRAMES]!,
         inOctets: sums[TRAFFIC_IN_OCTETS]!, outFrames: sums[TRAFFIC_OUT_FRAMES]!,
         outOctets: sums[TRAFFIC_OUT_OCTETS]! }]
     })

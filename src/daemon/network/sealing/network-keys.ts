@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { parseIpv4 } from '../../../base/text.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import { Turns } from '../../../base/turns.ts'
 import { noticeOf } from '../../../cluster/identity/keyring.ts'
@@ -17,6 +16,7 @@ import { deriveNetworkKey, type NetworkKey } from '../../../cluster/sealing/keys
 import { mayHaveKey } from '../../../cluster/sealing/rights.ts'
 import { FAULT_LETTERS_MAX, SALT_OCTETS, type SealingRow, sealingRowKey } from '../../../cluster/sealing/rows.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { rightsFacts } from '../../store/records/facts.ts'
 import type { ClusterLink, SealingLink } from '../../store/records/link.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
@@ -166,7 +166,7 @@ export class NetworkKeys implements SealingLink {
       const salt = this.#holder.saltOf(id)
       const vni = this.#parts.state.networks.get(id)?.vni
       if (salt === undefined || vni === undefined) return []
-      const peers = network.peers.map(peer => ({ ...peer, address: parseIpv4(records.nodes.get(peer.node)!.address),
+      const peers = network.peers.map(peer => ({ ...peer, address: vtepNumber(records.nodes.get(peer.node)!.address),
         stamp: records.sealings.get(sealingRowKey(peer.node, id))!.stamp }))
       return [{ id, vni, own: { node: nodeId, salt }, keys: this.#holder.keysOf(network), peers }]
     })
