@@ -41,7 +41,7 @@ const ROUNDS_MAX = 100_000
 type Round = { editedMs: number; adoptedMs: number; packetMs: number }
 
 function openSockets(address: string, port: number): UnderlaySockets {
-  return openUnderlay({ address: parseIpv4(address), port, ttl: 64, udpChecksum: true, mtu: 1500,
+  return openUnderlay({ address, port, ttl: 64, udpChecksum: true, mtu: 1500,
     segment: false, gro: false, receivers: 1, senders: 4 })
 }
 

@@ -38,7 +38,7 @@ type Train = { octets: number; segment: number; tos: number; numbers: number[] }
 type Sent = { octets: number; to?: number; tos?: number; flow?: number }
 
 function underlay(address: string, over: Partial<UnderlaySpec> = {}): UnderlaySockets {
-  return withNetns(NETNS, () => openUnderlay({ address: parseIpv4(address), port: 4789, ttl: 64,
+  return withNetns(NETNS, () => openUnderlay({ address, port: 4789, ttl: 64,
     udpChecksum: true, mtu: 1500, segment: true, gro: true, receivers: 1, senders: 4, ...over }))
 }
 

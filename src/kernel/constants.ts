@@ -126,6 +126,7 @@ export const IP_TTL = 2
 export const IP_MTU_DISCOVER = 10
 export const IP_RECVERR = 11
 export const IP_RECVTOS = 13
+export const IP_FREEBIND = 15
 export const IP_PMTUDISC_DO = 2
 export const IP_PMTUDISC_PROBE = 3
 

@@ -13,7 +13,9 @@ import type { Plane } from './plane.ts'
 /** Tokens of the waiter. A port has TOKEN_FIRST_PORT plus its slot. */
 export const TOKEN_WAKE = 0
 export const TOKEN_UNDERLAY = 1
-export const TOKEN_FIRST_PORT = 2
+/** The IPv6 socket of a dual-stack node. */
+export const TOKEN_SECOND_UNDERLAY = 2
+export const TOKEN_FIRST_PORT = 3
 
 /** Entries that may age out in one breath, so that it stays short. */
 const AGED_PER_BREATH = 256
@@ -26,11 +28,14 @@ export function breathe(plane: Plane, waiter: Waiter, timeoutMs: number): boolea
   if (plane.flows.sweep[0] !== 0) sweepFlows(plane.flows, plane.tables)
   let woken = false
   let received = 0
-  for (let i = 0; i < ready; i++) if (waiter.ready[i] === TOKEN_UNDERLAY) fromUnderlay(plane)
+  for (let i = 0; i < ready; i++) {
+    const token = waiter.ready[i]!
+    if (token === TOKEN_UNDERLAY || token === TOKEN_SECOND_UNDERLAY) fromUnderlay(plane, token !== TOKEN_UNDERLAY)
+  }
   for (let i = 0; i < ready; i++) {
     const token = waiter.ready[i]!
     if (token === TOKEN_WAKE) woken = true
-    else if (token === TOKEN_UNDERLAY) continue
+    else if (token < TOKEN_FIRST_PORT) continue
     else if (ready === 1 && plane.hasCache) fromOnlyPort(plane, token - TOKEN_FIRST_PORT)
     else received += fromPort(plane, token - TOKEN_FIRST_PORT)
   }

@@ -4,7 +4,7 @@
 // share a system call, and a train. What is much is sent at once: then nothing would be shared, and
 // it is to leave the cache of the processor before more comes.
 import {
-  EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENOMEM,
+  EAFNOSUPPORT, EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENOMEM,
 } from '../kernel/io/port.ts'
 import { VXLAN_HEADER_OCTETS } from '../wire/vxlan.ts'
 import {
@@ -43,7 +43,7 @@ export function flush(plane: Plane): void {
   plane.refusedSeen += datagrams
   plane.refusedOctetsSeen += octets
   const full = refused[EAGAIN]! + refused[ENOBUFS]! + refused[ENOMEM]!
-  const unreachable = refused[ENETUNREACH]! + refused[EHOSTUNREACH]! + refused[ENETDOWN]!
+  const unreachable = refused[ENETUNREACH]! + refused[EHOSTUNREACH]! + refused[ENETDOWN]! + refused[EAFNOSUPPORT]!
   plane.counters[DROP_UNDERLAY_FULL] = full
   plane.counters[DROP_UNDERLAY_UNREACHABLE] = unreachable
   plane.counters[DROP_UNDERLAY_TOO_LARGE] = refused[EMSGSIZE]!

@@ -42,8 +42,8 @@ import { CONTROL_ON, ON_RECORDER, ON_TUNNEL } from './trace/memory.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES } from './traffic.ts'
 
 /** Receive one batch of datagrams and hand every frame to the local ports it is for. */
-export function fromUnderlay(plane: Plane): number {
-  const count = plane.underlay.receive()
+export function fromUnderlay(plane: Plane, isSecond = false): number {
+  const count = plane.underlay.receive(isSecond)
   const { privatePeers, ring } = plane
   const on = plane.trace.control[CONTROL_ON]!
   if (on !== 0) beginBatch(plane, on)

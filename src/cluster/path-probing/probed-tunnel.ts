@@ -3,7 +3,7 @@
 import { HEARD_BITS, type TunnelWay, type TunnelWord } from './tunnel-message.ts'
 
 /** Probes that were heard: the newest number of the newest boot, and those shortly before it. */
-export type Heard = { epoch: number; number: number; bits: number; from: number }
+export type Heard = { epoch: number; number: number; bits: number; from: string }
 
 export type ProbedTunnel = {
   readonly name: string
@@ -38,12 +38,12 @@ export function makeProbedTunnel(name: string, nowMs: number, number: number): P
   return {
     name, isKnown: false, out: 'unknown', in: 'unknown', dueMs: nowMs, beganMs: -1, tries: 0,
     triedMs: 0, number, first: 0, moved: 0, answered: 0, heardMs: -Infinity, foundMs: -Infinity,
-    heard: { epoch: 0, number: 0, bits: 0, from: 0 }, told: { epoch: 0, number: 0, bits: 0, from: 0 },
+    heard: { epoch: 0, number: 0, bits: 0, from: '' }, told: { epoch: 0, number: 0, bits: 0, from: '' },
   }
 }
 
 /** Notes a probe. @returns false for one that came before, or is too old to tell */
-export function hearProbe(heard: Heard, epoch: number, number: number, from: number): boolean {
+export function hearProbe(heard: Heard, epoch: number, number: number, from: string): boolean {
   if (epoch < heard.epoch || number === 0) return false
   if (epoch > heard.epoch) Object.assign(heard, { epoch, number: 0, bits: 0 })
   const newer = number - heard.number

@@ -1,6 +1,7 @@
 // What nodes say to each other about the port of their tunnels, as octets. A probe goes through the
 // tunnel, a word by the mesh. Both are memberlist's user messages, and sealed as all that the mesh
 // sends; the first octet says that they are these.
+import { IpAddress } from '../../base/ip.ts'
 import { OctetReader, OctetWriter } from '../tables/octets.ts'
 
 /** First octet of user messages about tunnels. */
@@ -8,6 +9,7 @@ export const TUNNEL_MESSAGE = 0x56
 /** Probes back from the newest that a word tells apart. */
 export const HEARD_BITS = 32
 const NAME_LETTERS_MAX = 63
+const WORD_SHIFTS = [96n, 64n, 32n, 0n]
 const KINDS = ['probe', 'word'] as const
 const WAYS = ['unknown', 'open', 'closed'] as const
 const PURPOSES = ['news', 'question', 'answer', 'call'] as const
@@ -41,8 +43,8 @@ export type TunnelWord = Readonly<{
   heardNumber: number
   /** Bit n: the one that is n numbers older was heard, too. */
   heardBits: number
-  /** Where it came from, IPv4 as base/text.ts has it; 0: none was heard. */
-  heardFrom: number
+  /** The address that it came from; empty: none was heard. */
+  heardFrom: string
 }>
 
 export function encodeTunnel(message: TunnelSign | TunnelWord): Uint8Array {
@@ -62,7 +64,10 @@ export function encodeTunnel(message: TunnelSign | TunnelWord): Uint8Array {
   writer.u32(message.heardEpoch)
   writer.u32(message.heardNumber)
   writer.u32(message.heardBits)
-  writer.u32(message.heardFrom)
+  // An IPv6 address follows the field of the IPv4 address, which is then 0.
+  const from = IpAddress.tryParse(message.heardFrom)
+  writer.u32(from?.family === 4 ? Number(from.value) : 0)
+  if (from?.family === 6) for (const shift of WORD_SHIFTS) writer.u32(Number(from.value >> shift & 0xffff_ffffn))
   return writer.done()
 }
 
@@ -87,7 +92,15 @@ function readWord(reader: OctetReader): TunnelWord | null {
   const way = WAYS[reader.u8()]
   const about = reader.u32()
   const [heardEpoch, heardNumber] = [reader.u32(), reader.u32()]
-  const [heardBits, heardFrom] = [reader.u32(), reader.u32()]
+  const [heardBits, heardFrom] = [reader.u32(), readAddress(reader)]
   return purpose === undefined || way === undefined ? null
     : { kind: 'word', purpose, way, about, heardEpoch, heardNumber, heardBits, heardFrom }
+}
+
+function readAddress(reader: OctetReader): string {
+  const ipv4 = reader.u32()
+  if (ipv4 !== 0) return new IpAddress(4, BigInt(ipv4)).toString()
+  const ipv6 = reader.left < 4 * WORD_SHIFTS.length ? 0n
+    : WORD_SHIFTS.reduce((value, shift) => value | BigInt(reader.u32()) << shift, 0n)
+  return ipv6 === 0n ? '' : new IpAddress(6, ipv6).toString()
 }

@@ -106,7 +106,7 @@ export class TunnelWorld {
     })
   }
 
-  arrive(to: string, sign: TunnelSign, source = 7): void {
+  arrive(to: string, sign: TunnelSign, source = '10.0.0.7'): void {
     this.do(to, this.nodes.get(to)!.arrived(this.nowMs, [{ sign, source }]))
   }
 

@@ -14,7 +14,7 @@ test('all open: known at once, and nothing closes for an hour', t => {
     const [from = '', to = ''] = way.split(' ')
     t.is(world.way(from, to), 'open open', way)
   }
-  t.is(world.nodes.get('a')!.view('b')?.seenFrom, 7)
+  t.is(world.nodes.get('a')!.view('b')?.seenFrom, '10.0.0.7')
   world.run(3_600_000)
   t.deepEqual(world.changes.filter(({ way }) => way === 'closed'), [])
 })
@@ -64,9 +64,9 @@ test('a node with another address: what was known of the old one is forgotten at
   const world = new TunnelWorld(['a', 'b'])
   world.run(100)
   world.do('a', world.nodes.get('a')!.moved(world.nowMs, 'b'))
-  t.like(world.nodes.get('a')!.view('b'), { out: 'open', seenFrom: 0, heardFrom: 0 })
+  t.like(world.nodes.get('a')!.view('b'), { out: 'open', seenFrom: '', heardFrom: '' })
   world.run(100)
-  t.like(world.nodes.get('a')!.view('b'), { out: 'open', seenFrom: 7 })
+  t.like(world.nodes.get('a')!.view('b'), { out: 'open', seenFrom: '10.0.0.7' })
 })
 
 test('a node that was started anew goes on where it is, though its numbers begin again', t => {
@@ -146,7 +146,7 @@ test('a probe that was recorded and comes again is answered with nothing', t => 
 const messages: (TunnelSign | TunnelWord)[] = [
   { kind: 'probe', from: 'node-1', to: 'node-2', epoch: 0xffff_ffff, number: 1 },
   { kind: 'word', purpose: 'question', way: 'closed', about: 3, heardEpoch: 1, heardNumber: 2,
-    heardBits: 0xffff_ffff, heardFrom: 0xc0a8_380c },
+    heardBits: 0xffff_ffff, heardFrom: '192.168.56.12' },
 ]
 for (const message of messages) {
   test(`as octets and back: ${message.kind}`, t => {
@@ -159,6 +159,13 @@ for (const message of messages) {
     t.is(decodeTunnel(Uint8Array.of(octets[0]!, 9, ...octets.subarray(2))), null)
   })
 }
+
+test('an IPv6 source follows the fields that older releases read', t => {
+  const [word, unheard] = ['fd00:56::8000:12', ''].map(heardFrom => ({ ...messages[1] as TunnelWord, heardFrom }))
+  t.deepEqual(decodeTunnel(encodeTunnel(word!)), word!)
+  t.deepEqual(encodeTunnel(word!).subarray(0, -16), encodeTunnel(unheard!))
+  t.deepEqual(decodeTunnel(encodeTunnel(unheard!)), unheard!)
+})
 
 test('after a partition in which only one node declared the other dead, their tunnel is open', t => {
   const world = new TunnelWorld(['a', 'b'])

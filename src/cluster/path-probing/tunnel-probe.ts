@@ -48,12 +48,9 @@ export type TunnelView = Readonly<{
   /** From this node to that one, and back. */
   out: TunnelWay
   in: TunnelWay
-  /**
-   * Source address that our datagrams have there, and theirs here, IPv4; 0: not known. Above 2^31 it
-   * may be negative.
-   */
-  seenFrom: number
-  heardFrom: number
+  /** Source address that our datagrams have there, and theirs here; empty: not known. */
+  seenFrom: string
+  heardFrom: string
 }>
 
 export type TunnelEffect =
@@ -112,7 +109,7 @@ export class TunnelProbe {
       const peer = this.#peers.get(name)
       if (peer === undefined) return
       peer.moved = peer.number
-      peer.heard.from = 0
+      peer.heard.from = ''
       peer.beganMs = -1
       peer.dueMs = nowMs
     })
@@ -140,7 +137,7 @@ export class TunnelProbe {
   }
 
   /** Probes that have come through the tunnel, opened, and the addresses that they came from. */
-  arrived(nowMs: number, probes: readonly Readonly<{ sign: TunnelSign; source: number }>[],
+  arrived(nowMs: number, probes: readonly Readonly<{ sign: TunnelSign; source: string }>[],
   ): TunnelEffect[] {
     return this.#do(nowMs, () => {
       const heard = new Set<ProbedTunnel>()
@@ -342,5 +339,5 @@ export class TunnelProbe {
 }
 
 function viewOf({ heard, in: back, moved, name, out, told }: ProbedTunnel): TunnelView {
-  return { name, out, in: back, seenFrom: told.number > moved ? told.from : 0, heardFrom: heard.from }
+  return { name, out, in: back, seenFrom: told.number > moved ? told.from : '', heardFrom: heard.from }
 }

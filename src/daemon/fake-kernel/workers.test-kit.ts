@@ -1,26 +1,27 @@
 // The daemon's threads under the fake kernel. A packet worker forwards no frames, but delivers tunnel probes.
 import { createSocket, type Socket } from 'node:dgram'
 import { EventEmitter } from 'node:events'
-import { formatIpv4, parseIpv4 } from '../../base/text.ts'
+import { familyOf } from '../../base/ip.ts'
 import { DROP_BAD_FLAGS, GAUGE_GENERATION } from '../../path/counters.ts'
+import { vtepNumber, vtepText } from '../../path/vtep-numbers.ts'
 import type { ToWorker, WorkerSpec } from '../network/dataplane/packet-worker.ts'
 
 /** By underlay address. */
-const packetWorkers = new Map<number, FakeWorker>()
+const packetWorkers = new Map<string, FakeWorker>()
 
 /** Delays the messages of a node's packet worker until the returned function is called. */
 export function pausePacketWorker(address: string): () => void {
   const { promise, resolve } = Promise.withResolvers<void>()
-  packetWorkers.get(parseIpv4(address))!.resumed = promise
+  packetWorkers.get(address)!.resumed = promise
   return resolve
 }
 
 export class FakeWorker extends EventEmitter {
   resumed = Promise.resolve()
-  #address = 0
+  #address = ''
   #socket: Socket | undefined
 
-  constructor(url: URL, { workerData }: { workerData: WorkerSpec & { sockets: { address: number; port: number } } }) {
+  constructor(url: URL, { workerData }: { workerData: WorkerSpec & { sockets: { port: number } } }) {
     super()
     if (url.pathname.endsWith('/mounts-thread.ts')) {
       this.#send({ tasks: [], faults: [] })
@@ -31,15 +32,15 @@ export class FakeWorker extends EventEmitter {
     packetWorkers.set(address, this)
     counters[GAUGE_GENERATION] = Number.MAX_SAFE_INTEGER // it is never behind
     // A joining node watches this counter for the datagrams with which a manager tests its VXLAN port.
-    this.#socket = createSocket('udp4').on('message', () => void counters[DROP_BAD_FLAGS]!++)
-      .bind(port, formatIpv4(address), () => this.#send({ type: 'ready', nice, uringFault: null }))
+    this.#socket = createSocket(`udp${familyOf(address)}`).on('message', () => void counters[DROP_BAD_FLAGS]!++)
+      .bind(port, address, () => this.#send({ type: 'ready', nice, uringFault: null }))
   }
 
   postMessage(message: ToWorker): void {
     if ('ask' in message) this.#send({ type: 'answer', ask: message.ask, rows: [] })
     if (message.type === 'probes') {
-      const probes = message.contents.map(content => ({ source: this.#address, content }))
-      const peer = packetWorkers.get(message.address)
+      const probes = message.contents.map(content => ({ source: vtepNumber(this.#address), content }))
+      const peer = packetWorkers.get(vtepText(message.address))
       if (peer !== undefined) peer.#send({ type: 'probes', probes, isFull: false })
     }
     if (message.type !== 'stop') return

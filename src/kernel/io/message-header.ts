@@ -20,6 +20,9 @@ export const CMSG_TYPE = 12
 export const CMSG_DATA = 16
 
 export const SOCKADDR_OCTETS = 16
+/** struct sockaddr_in6, linux/in6.h */
+export const SOCKADDR6_BYTES = 28
+export const SOCKADDR6_ADDRESS = 8
 
 /** Write a whole pointer to `offset` of the ring; later only its lower half changes. */
 export function writePointer(ring: Ring, where: number, offset: number): void {

@@ -2,7 +2,7 @@
 // them: nothing blocks but `wait`; answers below zero are minus errno; the VNET_HEADER_OCTETS in
 // front of a frame belong to the port.
 export {
-  EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENODEV, ENOMEM,
+  EAFNOSUPPORT, EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENODEV, ENOMEM,
 } from '../constants.ts'
 
 /** A TAP, or a stand-in for one. Frames are Ethernet without checksum. */
@@ -37,9 +37,13 @@ export interface Underlay {
   /**
    * Fill ring.at, length, source and tos from index 0 with UDP payloads; answers how many. They
    * stay until the next receive. Length -1 is a datagram that did not fit and was cut.
+   * @param isSecond from the IPv6 socket of a dual-stack node
    */
-  receive(): number
-  /** Where datagrams to `destination` go from now on; 0 <= destination < DESTINATIONS_MAX. */
+  receive(isSecond?: boolean): number
+  /**
+   * Where datagrams to `destination` go from now on; 0 <= destination < DESTINATIONS_MAX.
+   * @param address IPv4, or a handle (ipv6-vteps.ts)
+   */
   setDestination(destination: number, address: number, port: number): void
   /**
    * Queue one datagram: the head, a VXLAN header and perhaps more, then the body. Datagrams of one

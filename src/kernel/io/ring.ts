@@ -32,7 +32,7 @@ export type Ring = Readonly<{
   /** Where each frame of the batch begins and how long it is, in octets. */
   at: Int32Array
   length: Int32Array
-  /** For datagrams of the underlay: the sender's IPv4 address and the outer TOS octet. */
+  /** For datagrams of the underlay: the sender's IPv4 address or handle (ipv6-vteps.ts), and the outer TOS octet. */
   source: Int32Array
   tos: Uint8Array
   /** Folded Internet checksum of octets in this memory, see wire/sum.ts. */

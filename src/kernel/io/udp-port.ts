@@ -5,14 +5,15 @@
 // early as it can on the other side (UDP_GRO). See udp(7) and Linux
 // Documentation/networking/segmentation-offloads.rst.
 import {
-  EAGAIN, EINVAL, EIO, ENOBUFS, IP_TOS, IPPROTO_IP, IPPROTO_UDP, MSG_DONTWAIT, MSG_TRUNC, UDP_GRO,
-  UDP_SEGMENT,
+  AF_INET, AF_INET6, EAGAIN, EINVAL, EIO, ENOBUFS, IP_TOS, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, IPV6_TCLASS,
+  MSG_DONTWAIT, MSG_TRUNC, UDP_GRO, UDP_SEGMENT,
 } from '../constants.ts'
 import { recvmmsg, sendmmsg } from '../syscalls.ts'
+import { HANDLE_UNKNOWN, IPV6_ADDRESS_BYTES, type Ipv6Vteps, isHandle } from './ipv6-vteps.ts'
 import {
   CMSG_DATA, CMSG_LEVEL, CMSG_TYPE, CONTROL, CONTROL_OCTETS, FLAGS, IOV, IOV_COUNT, IOVEC_LENGTH,
-  IOVEC_OCTETS, MESSAGE_OCTETS, NAME, NAME_OCTETS, RECEIVED_OCTETS, SOCKADDR_OCTETS, vectorOctets,
-  writePointer, writePointerLow,
+  IOVEC_OCTETS, MESSAGE_OCTETS, NAME, NAME_OCTETS, RECEIVED_OCTETS, SOCKADDR_OCTETS, SOCKADDR6_ADDRESS,
+  SOCKADDR6_BYTES, vectorOctets, writePointer, writePointerLow,
 } from './message-header.ts'
 import { DESTINATIONS_MAX, ERRNO_MAX, type Underlay } from './port.ts'
 import { ADDRESS_STEP_OCTETS, FRAMES_MAX, makeAddressedRoom, makeRoom, type Ring } from './ring.ts'
@@ -28,6 +29,9 @@ export const TRAIN_RETRY_DATAGRAMS = 16_384
 /** Octets of one train: what fits into one IPv4 packet behind its headers. */
 const TRAIN_OCTETS_MAX = 65_507
 const ONE_CONTROL_OCTETS = 24 // CMSG_SPACE of a short or an int
+
+/** 255.255.255.255, which no VTEP has. */
+const BROADCAST = -1
 
 /** Messages of one receive; with UDP_GRO each is a whole train. */
 export const RECEIVE_BATCH = 32
@@ -73,18 +77,36 @@ const TOS = 4
 const COUNT = 5
 const OCTETS = 6
 
-export type UdpArea = Readonly<{ receive: ReceiveHeaders; send: SendHeaders }>
+type Errors = Pick<Underlay, 'refused' | 'refusedOctets' | 'refusedTrains' | 'lateErrors'>
+export type UdpArea = Readonly<{ receive: ReceiveHeaders; send: SendHeaders; errors: Errors; vteps: Ipv6Vteps | null }>
 
-/** The message headers of one port. Writing them takes milliseconds and needs no socket. */
+/** The message headers of one IPv4 port. Writing them takes milliseconds and needs no socket. */
 export function makeUdpArea(ring: Ring): UdpArea {
-  return { receive: makeReceiveHeaders(ring), send: makeSendHeaders(ring) }
+  return { receive: makeReceiveHeaders(ring), send: makeSendHeaders(ring, false), vteps: null,
+    errors: { refused: new Float64Array(ERRNO_MAX), refusedOctets: new Float64Array(1),
+      refusedTrains: new Float64Array(1), lateErrors: new Float64Array(1) } }
+}
+
+/** Those of an IPv6 port. It shares the receive slots and the error counters of `ipv4`. */
+export function makeUdpArea6(ring: Ring, ipv4: UdpArea, vteps: Ipv6Vteps): UdpArea {
+  return { receive: makeReceiveHeaders(ring, SOCKADDR6_BYTES, ipv4.receive.slots), send: makeSendHeaders(ring, true),
+    errors: ipv4.errors, vteps }
+}
+
+/** The address of an unknown IPv6 sender. It is valid until the next receive. */
+export function makeSenderAddress(ring: Ring, { receive }: UdpArea, sender: number): Uint8Array {
+  const at = receive.names + (sender - HANDLE_UNKNOWN) * SOCKADDR6_BYTES + SOCKADDR6_ADDRESS
+  return ring.octets.slice(at, at + IPV6_ADDRESS_BYTES)
 }
 
 export class UdpPort implements Underlay {
-  readonly refused = new Float64Array(ERRNO_MAX)
-  readonly refusedOctets = new Float64Array(1)
-  readonly refusedTrains = new Float64Array(1)
-  readonly lateErrors = new Float64Array(1)
+  readonly refused: Float64Array
+  readonly refusedOctets: Float64Array
+  readonly refusedTrains: Float64Array
+  readonly lateErrors: Float64Array
+  /** null: the sockets are IPv4. */
+  readonly #vteps: Ipv6Vteps | null
+  readonly #nameBytes: number
   readonly #ring: Ring
   readonly #sockets: UnderlaySockets
   readonly #receiver: number
@@ -97,9 +119,17 @@ export class UdpPort implements Underlay {
   readonly #segmentMax: number
   /** By destination: datagrams that are still to travel alone. */
   readonly #alone = new Int32Array(DESTINATIONS_MAX)
+  /** By destination: its address or handle. */
+  readonly #addresses = new Int32Array(DESTINATIONS_MAX)
 
   /** @param receiver which of the receiving sockets this worker reads */
   constructor(ring: Ring, sockets: UnderlaySockets, receiver = 0, area = makeUdpArea(ring)) {
+    this.refused = area.errors.refused
+    this.refusedOctets = area.errors.refusedOctets
+    this.refusedTrains = area.errors.refusedTrains
+    this.lateErrors = area.errors.lateErrors
+    this.#vteps = area.vteps
+    this.#nameBytes = area.vteps === null ? SOCKADDR_OCTETS : SOCKADDR6_BYTES
     this.#ring = ring
     this.#sockets = sockets
     this.#receiver = sockets.receivers[receiver]!
@@ -127,11 +157,15 @@ export class UdpPort implements Underlay {
 
   setDestination(destination: number, address: number, port: number): void {
     const view = this.#ring.view
-    const name = this.#out.names + destination * SOCKADDR_OCTETS
-    if (view.getInt32(name + 4, false) !== address) this.#alone[destination] = 0
-    view.setUint16(name, 2, true) // AF_INET
+    const name = this.#out.names + destination * this.#nameBytes
+    if (this.#addresses[destination] !== (address | 0)) this.#alone[destination] = 0
+    this.#addresses[destination] = address
+    // For a VTEP that these sockets cannot reach, the name gets the other family, which the kernel refuses.
+    const isIpv6 = this.#vteps === null ? isHandle(address)
+      : this.#vteps.write(address | 0, view, name + SOCKADDR6_ADDRESS)
+    view.setUint16(name, isIpv6 ? AF_INET6 : AF_INET, true)
     view.setUint16(name + 2, port, false)
-    view.setInt32(name + 4, address, false)
+    if (this.#vteps === null) view.setInt32(name + 4, address, false)
   }
 
   queue(destination: number, flow: number, tos: number, headAt: number, headOctets: number,
@@ -167,7 +201,7 @@ export class UdpPort implements Underlay {
     const { names, single } = this.#out
     const vector = single + MESSAGE_OCTETS
     const lateErrors = this.lateErrors[0]
-    view.setInt32(single + NAME, this.#low + names + destination * SOCKADDR_OCTETS, true)
+    view.setInt32(single + NAME, this.#low + names + destination * this.#nameBytes, true)
     view.setInt32(vector, this.#low + headAt, true)
     view.setInt32(vector + IOVEC_LENGTH, headBytes, true)
     view.setInt32(vector + IOVEC_OCTETS, this.#low + bodyAt, true)
@@ -190,7 +224,7 @@ export class UdpPort implements Underlay {
   #cutApart(i: number, octets: number, cut: boolean, count: number): number {
     const ring = this.#ring
     const view = ring.view
-    const source = view.getInt32(this.#in.names + i * SOCKADDR_OCTETS + 4, false)
+    const source = this.#senderOf(i)
     const control = this.#in.controls + i * RECEIVE_CONTROL_OCTETS
     const message = this.#in.messages + i * MESSAGE_OCTETS
     const end = control + view.getInt32(message + CONTROL_OCTETS, true)
@@ -202,7 +236,7 @@ export class UdpPort implements Underlay {
       if (level === IPPROTO_IP && type === IP_TOS) tos = view.getUint8(at + CMSG_DATA)
       else if (level === IPPROTO_UDP && type === UDP_GRO) {
         segment = view.getInt32(at + CMSG_DATA, true)
-      }
+      } else if (level === IPPROTO_IPV6 && type === IPV6_TCLASS) tos = view.getUint8(at + CMSG_DATA)
     }
     const first = this.#in.slots + i * SLOT_OCTETS + SLOT_LEAD_OCTETS
     let offset = 0
@@ -216,6 +250,15 @@ export class UdpPort implements Underlay {
       offset += segment
     } while (offset < octets && !cut && count < FRAMES_MAX)
     return count
+  }
+
+  #senderOf(message: number): number {
+    const { view } = this.#ring
+    const name = this.#in.names + message * this.#nameBytes
+    if (this.#vteps !== null) return this.#vteps.find(view, name + SOCKADDR6_ADDRESS) || HANDLE_UNKNOWN + message
+    // Linux drops multicast sources from the network, but not those that a raw socket sends over loopback.
+    const address = view.getInt32(name + 4, false)
+    return isHandle(address) ? BROADCAST : address
   }
 
   /** Let the datagram follow the one before in a train. Answers false when it cannot. */
@@ -253,7 +296,7 @@ export class UdpPort implements Underlay {
       + (sender * SEND_PAIRS + state[row + PAIRS]!) * 2 * IOVEC_OCTETS
     const view = this.#ring.view
     writePointerLow(view, message + NAME,
-      this.#low + this.#out.names + destination * SOCKADDR_OCTETS)
+      this.#low + this.#out.names + destination * this.#nameBytes)
     writePointerLow(view, message + IOV, this.#low + vector)
     view.setInt32(message + IOV_COUNT, 2, true)
     writePointerLow(view, message + CONTROL, this.#low + control)
@@ -340,7 +383,7 @@ export class UdpPort implements Underlay {
   /** Make no trains for a while to where the message goes. */
   #goAlone(message: number): void {
     const name = (this.#ring.view.getInt32(message + NAME, true) - this.#low | 0) - this.#out.names
-    this.#alone[name / SOCKADDR_OCTETS] = TRAIN_RETRY_DATAGRAMS
+    this.#alone[name / this.#nameBytes] = TRAIN_RETRY_DATAGRAMS
     this.refusedTrains[0]! += 1
   }
 
@@ -358,22 +401,23 @@ function makeSendState(): Int32Array {
   return new Int32Array(SENDERS_MAX * STATE_WORDS)
 }
 
-export function makeReceiveHeaders(ring: Ring): ReceiveHeaders {
+export function makeReceiveHeaders(ring: Ring, nameBytes = SOCKADDR_OCTETS,
+  slots = makeRoom(ring, RECEIVE_BATCH * SLOT_OCTETS)): ReceiveHeaders {
   const headers = {
-    slots: makeRoom(ring, RECEIVE_BATCH * SLOT_OCTETS),
+    slots,
     messages: makeAddressedRoom(ring, RECEIVE_BATCH * MESSAGE_OCTETS),
-    names: makeRoom(ring, RECEIVE_BATCH * SOCKADDR_OCTETS),
+    names: makeRoom(ring, RECEIVE_BATCH * nameBytes),
     controls: makeRoom(ring, RECEIVE_BATCH * RECEIVE_CONTROL_OCTETS),
   }
   const vectors = makeRoom(ring, RECEIVE_BATCH * IOVEC_OCTETS)
   for (let i = 0; i < RECEIVE_BATCH; i++) {
     const message = headers.messages + i * MESSAGE_OCTETS
     const vector = vectors + i * IOVEC_OCTETS
-    writePointer(ring, message + NAME, headers.names + i * SOCKADDR_OCTETS)
+    writePointer(ring, message + NAME, headers.names + i * nameBytes)
     writePointer(ring, message + IOV, vector)
     writePointer(ring, message + CONTROL, headers.controls + i * RECEIVE_CONTROL_OCTETS)
     writePointer(ring, vector, headers.slots + i * SLOT_OCTETS + SLOT_LEAD_OCTETS)
-    ring.view.setInt32(message + NAME_OCTETS, SOCKADDR_OCTETS, true)
+    ring.view.setInt32(message + NAME_OCTETS, nameBytes, true)
     ring.view.setInt32(message + IOV_COUNT, 1, true)
     ring.view.setInt32(message + CONTROL_OCTETS, RECEIVE_CONTROL_OCTETS, true)
     ring.view.setInt32(vector + IOVEC_LENGTH, 65_535, true)
@@ -381,9 +425,10 @@ export function makeReceiveHeaders(ring: Ring): ReceiveHeaders {
   return headers
 }
 
-function makeSendHeaders(ring: Ring): SendHeaders {
+function makeSendHeaders(ring: Ring, isIpv6: boolean): SendHeaders {
+  const nameBytes = isIpv6 ? SOCKADDR6_BYTES : SOCKADDR_OCTETS
   const headers = {
-    names: makeRoom(ring, DESTINATIONS_MAX * SOCKADDR_OCTETS),
+    names: makeRoom(ring, DESTINATIONS_MAX * nameBytes),
     messages: makeAddressedRoom(ring, SENDERS_MAX * SEND_BATCH * MESSAGE_OCTETS),
     vectors: makeRoom(ring, SENDERS_MAX * SEND_PAIRS * 2 * IOVEC_OCTETS),
     controls: makeRoom(ring, SENDERS_MAX * SEND_BATCH * SEND_CONTROL_OCTETS),
@@ -392,7 +437,7 @@ function makeSendHeaders(ring: Ring): SendHeaders {
   for (const at of [NAME, IOV, MESSAGE_OCTETS, MESSAGE_OCTETS + IOVEC_OCTETS]) {
     writePointer(ring, headers.single + at, headers.single + MESSAGE_OCTETS)
   }
-  ring.view.setInt32(headers.single + NAME_OCTETS, SOCKADDR_OCTETS, true)
+  ring.view.setInt32(headers.single + NAME_OCTETS, nameBytes, true)
   ring.view.setInt32(headers.single + IOV_COUNT, 2, true)
   for (let i = 0; i < SENDERS_MAX * SEND_PAIRS * 2; i++) {
     writePointer(ring, headers.vectors + i * IOVEC_OCTETS, 0)
@@ -403,9 +448,9 @@ function makeSendHeaders(ring: Ring): SendHeaders {
     writePointer(ring, message + NAME, headers.names)
     writePointer(ring, message + IOV, headers.vectors)
     writePointer(ring, message + CONTROL, control)
-    ring.view.setInt32(message + NAME_OCTETS, SOCKADDR_OCTETS, true)
+    ring.view.setInt32(message + NAME_OCTETS, nameBytes, true)
     writeControl(ring, control, IPPROTO_UDP, UDP_SEGMENT, 2)
-    writeControl(ring, control + CONTROL_TOS_AT, IPPROTO_IP, IP_TOS, 4)
+    writeControl(ring, control + CONTROL_TOS_AT, isIpv6 ? IPPROTO_IPV6 : IPPROTO_IP, isIpv6 ? IPV6_TCLASS : IP_TOS, 4)
   }
   return headers
 }

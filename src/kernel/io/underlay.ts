@@ -1,14 +1,16 @@
 // Sockets of the underlay: those that receive on the VXLAN port, one for each worker, and several
 // that only send, each from its own source port, because a flow's hash chooses the outer source
-// port (RFC 7348 section 5) and a UDP socket has exactly one.
+// port (RFC 7348 section 5) and a UDP socket has exactly one. A dual-stack node has such a set for each family.
 import { KernelError, ConflictError } from '../../base/errors.ts'
-import { formatIpv4 } from '../../base/text.ts'
+import { familyOf, formatHostPort } from '../../base/ip.ts'
 import {
-  AF_INET, EADDRINUSE, EADDRNOTAVAIL, IPPROTO_IP, IPPROTO_UDP, IP_MTU_DISCOVER, IP_PMTUDISC_DO,
-  IP_PMTUDISC_PROBE, IP_RECVERR, IP_RECVTOS, IP_TTL, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK, SOL_SOCKET,
-  SO_MEMINFO, SO_NO_CHECK, SO_RCVBUFFORCE, SO_REUSEPORT, SO_SNDBUFFORCE, UDP_GRO, UDP_SEGMENT,
+  AF_INET, AF_INET6, EADDRINUSE, EADDRNOTAVAIL, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, IP_FREEBIND, IP_MTU_DISCOVER,
+  IP_PMTUDISC_DO, IP_PMTUDISC_PROBE, IP_RECVERR, IP_RECVTOS, IP_TTL, IPV6_MTU_DISCOVER, IPV6_RECVERR, IPV6_RECVTCLASS,
+  IPV6_UNICAST_HOPS, IPV6_V6ONLY, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK, SOL_SOCKET, SO_MEMINFO, SO_NO_CHECK,
+  SO_RCVBUFFORCE, SO_REUSEPORT, SO_SNDBUFFORCE, UDP_GRO, UDP_NO_CHECK6_RX, UDP_SEGMENT,
 } from '../constants.ts'
-import { socketAddress } from '../socket/address.ts'
+import { copyDescriptor } from '../descriptor.ts'
+import { socketAddressOf } from '../socket/address.ts'
 import { attachFilter, REFUSE_ALL } from '../socket/filter.ts'
 import { heldPorts, programsOf } from '../socket/port-holders.ts'
 import { bind, close, getsockopt, setsockopt, socket } from '../syscalls.ts'
@@ -25,10 +27,16 @@ export const SOCKET_BUFFER_OCTETS = 8 << 20
 const SK_MEMINFO_DROPS = 8 // linux/sock_diag.h
 
 export type UnderlaySpec = Readonly<{
-  address: number
+  /** Of either family. */
+  address: string
+  /** Beside an IPv4 `address`. */
+  address6?: string | undefined
   port: number
   ttl: number
-  /** Outer UDP checksum: real, or zero as RFC 7348 section 5 also allows. */
+  /**
+   * Outer UDP checksum: real, or zero as RFC 7348 section 5 also allows. IPv6 has no header checksum, so there it is
+   * always sent (RFC 8200 section 8.1), and false only accepts datagrams without one (RFC 6935).
+   */
   udpChecksum: boolean
   /** MTU of the underlay's device. */
   mtu: number
@@ -45,6 +53,7 @@ export type UnderlaySpec = Readonly<{
 }>
 
 export type UnderlaySockets = Readonly<{
+  address: string
   receivers: number[]
   senders: number[]
   ports: number[]
@@ -52,41 +61,69 @@ export type UnderlaySockets = Readonly<{
   segmentMax: number
   /** Whether trains arrive whole. */
   gro: boolean
+  /** The IPv6 sockets of a dual-stack node. */
+  second?: UnderlaySockets
 }>
 
-/** IPv4 and UDP header in front of a datagram. */
-const DATAGRAM_OVERHEAD_OCTETS = 28
+/** `headerBytes`: the IP and UDP headers in front of a datagram. Both families have the same IP_PMTUDISC values. */
+const FAMILIES = {
+  4: { domain: AF_INET, level: IPPROTO_IP, ttl: IP_TTL, mtuDiscover: IP_MTU_DISCOVER, receiveErrors: IP_RECVERR,
+    receiveTos: IP_RECVTOS, headerBytes: 28 },
+  6: { domain: AF_INET6, level: IPPROTO_IPV6, ttl: IPV6_UNICAST_HOPS, mtuDiscover: IPV6_MTU_DISCOVER,
+    receiveErrors: IPV6_RECVERR, receiveTos: IPV6_RECVTCLASS, headerBytes: 48 },
+} as const
+
+type Options = (typeof FAMILIES)[4 | 6]
+const optionsOf = ({ address }: Readonly<{ address: string }>): Options => FAMILIES[familyOf(address)]
 
 /**
  * Open the sockets, or none.
+ * @param current sockets that are still open; those whose address stays are duplicated, because its port is taken
  * @throws ConflictError when the port is taken, KernelError for all else
  */
-export function openUnderlay(spec: UnderlaySpec): UnderlaySockets {
+export function openUnderlay(spec: UnderlaySpec, current?: UnderlaySockets): UnderlaySockets {
   const opened: number[] = []
+  const open = (address: string): UnderlaySockets => {
+    const found = [current, current?.second].find(one => one?.address === address)
+    if (found === undefined) return openFamily({ ...spec, address }, opened)
+    const { second: _, ...kept } = found
+    const copy = mapDescriptors(kept, fd => opened[opened.push(copyDescriptor(fd)) - 1]!)
+    return { ...copy, segmentMax: segmentMax({ ...spec, address }, copy.senders[0]!) }
+  }
   try {
-    const receivers: number[] = []
-    while (receivers.length < spec.receivers) {
-      receivers.push(openReceiver(spec, receivers.length === 0, opened))
-    }
-    const gro = spec.gro && receivers.every(fd => trySet(fd, IPPROTO_UDP, UDP_GRO, 1))
-    const ports: number[] = []
-    const senders: number[] = []
-    for (let i = 0; i < spec.senders; i++) {
-      const sender = openSocket(spec, opened)
-      attachFilter(sender, REFUSE_ALL) // it must not collect what strangers send to its port
-      hearErrors(sender)
-      ports.push(bindSourcePort(sender, spec, i))
-      senders.push(sender)
-    }
-    return { receivers, senders, ports, gro, segmentMax: segmentMax(spec, senders[0]!) }
+    return { ...open(spec.address), ...spec.address6 !== undefined && { second: open(spec.address6) } }
   } catch (error) {
     for (const fd of opened) close(fd)
     throw error
   }
 }
 
+function openFamily(spec: UnderlaySpec, opened: number[]): UnderlaySockets {
+  const receivers: number[] = []
+  while (receivers.length < spec.receivers) {
+    receivers.push(openReceiver(spec, receivers.length === 0, opened))
+  }
+  const gro = spec.gro && receivers.every(fd => trySet(fd, IPPROTO_UDP, UDP_GRO, 1))
+  const ports: number[] = []
+  const senders: number[] = []
+  for (let i = 0; i < spec.senders; i++) {
+    const sender = openSocket(spec, opened)
+    attachFilter(sender, REFUSE_ALL) // it must not collect what strangers send to its port
+    hearErrors(sender, optionsOf(spec))
+    ports.push(bindSourcePort(sender, spec, i))
+    senders.push(sender)
+  }
+  return { address: spec.address, receivers, senders, ports, gro, segmentMax: segmentMax(spec, senders[0]!) }
+}
+
+/** The same sockets of both families, with the descriptors that `map` returns. */
+export function mapDescriptors(sockets: UnderlaySockets, map: (fd: number) => number): UnderlaySockets {
+  return { ...sockets, receivers: sockets.receivers.map(fd => map(fd)), senders: sockets.senders.map(fd => map(fd)),
+    ...sockets.second !== undefined && { second: mapDescriptors(sockets.second, map) } }
+}
+
 export function closeUnderlay(sockets: UnderlaySockets): void {
-  for (const fd of [...sockets.receivers, ...sockets.senders]) close(fd)
+  mapDescriptors(sockets, close)
 }
 
 /**
@@ -96,7 +133,9 @@ export function closeUnderlay(sockets: UnderlaySockets): void {
  */
 export function takeOverPathMtu(sockets: UnderlaySockets, ours: boolean): void {
   const mode = ours ? IP_PMTUDISC_PROBE : IP_PMTUDISC_DO
-  for (const fd of sockets.senders) set(fd, IPPROTO_IP, IP_MTU_DISCOVER, mode)
+  const { level, mtuDiscover } = optionsOf(sockets)
+  for (const fd of sockets.senders) set(fd, level, mtuDiscover, mode)
+  if (sockets.second !== undefined) takeOverPathMtu(sockets.second, ours)
 }
 
 /** Datagrams that the kernel dropped because the receive buffer was full, since it was opened. */
@@ -108,15 +147,20 @@ export function receiveQueueDrops(fd: number): number {
 }
 
 function openSocket(spec: UnderlaySpec, opened: number[]): number {
-  const fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
+  const { domain, level, mtuDiscover, ttl } = optionsOf(spec)
+  const fd = socket(domain, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
   if (fd < 0) throw new KernelError('socket', -fd)
   opened.push(fd)
   set(fd, SOL_SOCKET, SO_RCVBUFFORCE, SOCKET_BUFFER_OCTETS)
   set(fd, SOL_SOCKET, SO_SNDBUFFORCE, SOCKET_BUFFER_OCTETS)
-  set(fd, IPPROTO_IP, IP_TTL, spec.ttl)
+  set(fd, level, ttl, spec.ttl)
   // A VTEP must not fragment (RFC 7348 section 4.3): what does not fit is refused and counted.
-  set(fd, IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_DO)
-  if (!spec.udpChecksum) set(fd, SOL_SOCKET, SO_NO_CHECK, 1)
+  set(fd, level, mtuDiscover, IP_PMTUDISC_DO)
+  if (domain === AF_INET6) set(fd, IPPROTO_IPV6, IPV6_V6ONLY, 1)
+  if (!spec.udpChecksum && domain === AF_INET6) set(fd, IPPROTO_UDP, UDP_NO_CHECK6_RX, 1)
+  else if (!spec.udpChecksum) set(fd, SOL_SOCKET, SO_NO_CHECK, 1)
+  // A second address that is missing or still tentative must not stop IPv4.
+  if (spec.address === spec.address6) set(fd, IPPROTO_IP, IP_FREEBIND, 1)
   return fd
 }
 
@@ -125,8 +169,8 @@ function openSocket(spec: UnderlaySpec, opened: number[]): number {
  * net/ipv4/udp.c), nor of a neighbour that does not answer. What it keeps of each error nobody reads,
  * so it gets no room.
  */
-function hearErrors(sender: number): void {
-  set(sender, IPPROTO_IP, IP_RECVERR, 1)
+function hearErrors(sender: number, { level, receiveErrors }: Options): void {
+  set(sender, level, receiveErrors, 1)
   set(sender, SOL_SOCKET, SO_RCVBUFFORCE, 0)
 }
 
@@ -137,15 +181,16 @@ function hearErrors(sender: number): void {
 function openReceiver(spec: UnderlaySpec, isFirst: boolean, opened: number[]): number {
   const fd = openSocket(spec, opened)
   if (!isFirst) set(fd, SOL_SOCKET, SO_REUSEPORT, 1)
-  const bound = bind(fd, socketAddress(spec.address, spec.port))
+  const bound = bind(fd, socketAddressOf(spec.address, spec.port))
   if (bound < 0) throw bindError(-bound, spec)
   if (isFirst && spec.receivers > 1) set(fd, SOL_SOCKET, SO_REUSEPORT, 1)
-  set(fd, IPPROTO_IP, IP_RECVTOS, 1)
+  const { level, receiveTos } = optionsOf(spec)
+  set(fd, level, receiveTos, 1)
   return fd
 }
 
 function bindError(errno: number, spec: UnderlaySpec): Error {
-  const where = `${formatIpv4(spec.address)}:${spec.port}`
+  const where = formatHostPort(spec.address, spec.port)
   if (errno === EADDRINUSE) {
     return new ConflictError(
       `UDP ${where} is already in use by ${holderOf(spec.port)}; stop it, or change underlay.port`, { address: where })
@@ -171,7 +216,7 @@ function bindSourcePort(fd: number, spec: UnderlaySpec, i: number): number {
   let result = 0
   for (let port = first; port < first + part; port++) {
     if (port === spec.port) continue
-    result = bind(fd, socketAddress(spec.address, port))
+    result = bind(fd, socketAddressOf(spec.address, port))
     if (result >= 0) return port
     if (result !== -EADDRINUSE) break
   }
@@ -180,8 +225,9 @@ function bindSourcePort(fd: number, spec: UnderlaySpec, i: number): number {
 
 /** A train's datagrams need real checksums, and none may be larger than the device takes. */
 function segmentMax(spec: UnderlaySpec, sender: number): number {
-  const works = spec.segment && spec.udpChecksum && trySet(sender, IPPROTO_UDP, UDP_SEGMENT, 0)
-  return works ? spec.mtu - DATAGRAM_OVERHEAD_OCTETS : 0
+  const hasChecksums = spec.udpChecksum || familyOf(spec.address) === 6
+  const works = spec.segment && hasChecksums && trySet(sender, IPPROTO_UDP, UDP_SEGMENT, 0)
+  return works ? spec.mtu - optionsOf(spec).headerBytes : 0
 }
 
 /** Answers whether the kernel knows the option. */

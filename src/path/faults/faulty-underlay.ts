@@ -17,6 +17,7 @@ import {
 
 /** Ethernet, IPv4 and UDP in front of a datagram: a rate counts what the device would. */
 const OUTER_OCTETS = 14 + 20 + 8
+const OUTER_BYTES_IPV6 = 14 + 40 + 8
 /** What is let go together lies here until it is sent; the largest datagram fits. */
 const STAGE_OCTETS = 256 << 10
 /** The kernel's timeout counts milliseconds: who is due within half of one is. */
@@ -27,6 +28,8 @@ export type Aims = Readonly<{
   faults: readonly Fault[]
   /** By destination: a bit for each of the faults. */
   masks: Int32Array
+  /** By destination: 1 if it is an IPv6 VTEP. */
+  isIpv6: Uint8Array
   /** Addresses from which nothing arrives, and the fault that each belongs to. */
   cut: Int32Array
   cutBy: Int32Array
@@ -51,8 +54,8 @@ export class FaultyUnderlay implements Underlay {
   readonly #parts: Parts
   readonly #stage: number
   #waiting: Waiting | null = null
-  #aims: Aims = { faults: [], masks: new Int32Array(DESTINATIONS_MAX), cut: new Int32Array(0),
-    cutBy: new Int32Array(0), cutsAll: -1 }
+  #aims: Aims = { faults: [], masks: new Int32Array(DESTINATIONS_MAX), isIpv6: new Uint8Array(DESTINATIONS_MAX),
+    cut: new Int32Array(0), cutBy: new Int32Array(0), cutsAll: -1 }
   /** Datagrams and octets that were counted as sent, and were not. */
   readonly #dropped = new Float64Array(2)
 
@@ -86,8 +89,8 @@ export class FaultyUnderlay implements Underlay {
     this.#waiting = null
   }
 
-  receive(): number {
-    const count = this.#parts.underlay.receive()
+  receive(isSecond?: boolean): number {
+    const count = this.#parts.underlay.receive(isSecond)
     const { cut, cutsAll } = this.#aims
     return cut.length === 0 && cutsAll < 0 ? count : this.#sieve(count)
   }
@@ -99,7 +102,7 @@ export class FaultyUnderlay implements Underlay {
   queue(destination: number, flow: number, tos: number, headAt: number, headOctets: number,
     bodyAt: number, bodyOctets: number): void {
     const { underlay } = this.#parts
-    const { faults, masks } = this.#aims
+    const { faults, isIpv6, masks } = this.#aims
     const mask = masks[destination]!
     const octets = headOctets + bodyOctets
     let copies = 1
@@ -112,7 +115,7 @@ export class FaultyUnderlay implements Underlay {
       const isTwice = isDoubled(fault, met)
       if (isTwice) copies += 1
       const more = waitMicros(fault, met, this.#nowMicros() + wait | 0,
-        (octets + OUTER_OCTETS) * copies)
+        (octets + (isIpv6[destination] === 0 ? OUTER_OCTETS : OUTER_BYTES_IPV6)) * copies)
       wait += more
       if (more === NO_ROOM || (wait > 0 && !hasRoom(this.#waiting!, octets, copies))) {
         return this.#drop(fault, FULL, DROP_FAULT_QUEUE_FULL, octets)

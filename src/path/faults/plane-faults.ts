@@ -1,5 +1,6 @@
 // Puts the stand-in for the underlay port into a plane while there are faults, and takes it out again
 // when there are none and nothing waits any more.
+import { isHandle } from '../../kernel/io/ipv6-vteps.ts'
 import { DESTINATIONS_MAX, type Underlay } from '../../kernel/io/port.ts'
 import {
   MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_PORT, NETWORK_VNI,
@@ -74,6 +75,8 @@ export class PlaneFaults {
 /** What the faults are for, in the numbers of these tables. */
 function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], { privatePeers, tables }: Plane): Aims {
   const masks = new Int32Array(DESTINATIONS_MAX)
+  const isIpv6 = new Uint8Array(DESTINATIONS_MAX)
+  for (let m = 0; m < tables.memberCount; m++) isIpv6[m] = +isHandle(memberWord(tables, m, MEMBER_ADDRESS))
   rules.forEach(({ addresses, vni }, n) => {
     const named = addresses === null ? null : new Set(addresses.map(address => address | 0))
     for (let m = 0; m < tables.memberCount; m++) {
@@ -86,7 +89,7 @@ function aimsOf(rules: readonly FaultRule[], faults: readonly Fault[], { private
     ...[...privatePeers?.advertisedOf ?? []].filter(([, known]) => known === (address | 0)).map(([local]) => local)]
   const cuts = rules.flatMap(({ addresses, isPartition }, n) =>
     isPartition ? (addresses ?? []).flatMap(sourcesOf).map(address => [address, n] as const) : [])
-  return { faults, masks, cut: Int32Array.from(cuts, ([address]) => address),
+  return { faults, masks, isIpv6, cut: Int32Array.from(cuts, ([address]) => address),
     cutBy: Int32Array.from(cuts, ([, n]) => n),
     cutsAll: rules.findIndex(({ addresses, isPartition }) => isPartition && addresses === null) }
 }

@@ -10,7 +10,7 @@ export function define(command: Command): void {
   command
     .description('Add remote VXLAN tunnel endpoints for flood-and-learn forwarding, such as hosts outside a cluster or '
       + 'kernel VXLAN devices.')
-    .argument('<address...>', 'underlay addresses, as IP or IP:PORT')
+    .argument('<address...>', 'underlay addresses, as IP, IP:PORT or [IPv6]:PORT')
     .option('--network <network>', 'add them to this network only (default: all networks)')
     .option('--remote-checksum', 'use remote checksum offload; the VTEP must be a tapmesh node or a kernel VXLAN '
       + 'device with remcsumrx')
@@ -21,5 +21,5 @@ export function define(command: Command): void {
       }
     })
   addExample(command, 'tapmesh vtep add 192.168.56.12 192.168.56.13',
-    'tapmesh vtep add 192.168.56.13:8472 --network mynet')
+    'tapmesh vtep add 192.168.56.13:8472 --network mynet', 'tapmesh vtep add fd00::12 "[fd00::13]:4790"')
 }

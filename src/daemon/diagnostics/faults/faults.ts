@@ -145,7 +145,7 @@ export class Faults {
     const text = IpAddress.tryParse(which)?.toString() ?? which
     if (state.vteps.list().some(({ address }) => address === text)) return text
     const nodes = [...link?.records.nodes ?? []].map(([id, { address, name }]) => ({ id, address, name }))
-    const node = nodes.find(({ address }) => address === text)
+    const node = nodes.find(({ address, id }) => [address, link?.records.dataAddresses.get(id)?.advertised].includes(text))
       ?? (nodes.length === 0 ? undefined : findNamed('node', nodes, which))
     if (node === undefined) {
       throw new NotFoundError(`node or VTEP "${which}" not found; run \`tapmesh node ls\` or \`tapmesh vtep ls\``,
@@ -163,9 +163,9 @@ export class Faults {
   }
 
   #rule({ memory, network, seed, spec, to }: Held): FaultRule {
-    const nodes = this.#parts.state.link?.records.nodes
+    const nodes = this.#parts.state.link?.records.dataAddresses
     const addresses = to?.flatMap(which => {
-      const address = nodes?.get(which)?.address ?? which
+      const address = nodes?.get(which)?.advertised ?? which
       return IpAddress.tryParse(address) !== null ? [vtepNumber(address)] : []
     })
     return {

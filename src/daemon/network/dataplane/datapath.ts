@@ -14,6 +14,7 @@ import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
 import type { Traffic } from '../../../path/traffic.ts'
+import { vtepNumbers } from '../../../path/vtep-numbers.ts'
 import { type FlowStore, openFlowStore } from '../lb/flow-store.ts'
 import { SealingStore } from '../sealing/store.ts'
 import type { OnWarning } from './journal.ts'
@@ -33,6 +34,7 @@ export class Datapath {
   /** Sockets from an earlier process have counted its drops, too. */
   readonly #earlierDrops: number
   readonly #store: FlowStore
+  readonly #stopWatching: () => void
   #stopped: Promise<void> | undefined
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
@@ -46,6 +48,9 @@ export class Datapath {
     this.#store = store
     this.flows = store.shards
     this.sealing = sealing
+    this.#stopWatching = vtepNumbers.watch(changes => {
+      for (const worker of workers) worker.send({ type: 'handles', changes })
+    })
     this.failed = Promise.race(workers.map(worker => worker.failed))
     this.failed.catch(() => {}) // also when nobody listens yet; daemon.failed passes it on
   }
@@ -178,6 +183,7 @@ export class Datapath {
   }
 
   async #stop(): Promise<void> {
+    this.#stopWatching()
     await Promise.all(this.#workers.map(worker => worker.stop()))
     closeUnderlay(this.#sockets)
     this.#store.close()
@@ -185,7 +191,8 @@ export class Datapath {
   }
 
   #socketDrops(): number {
-    return this.#sockets.receivers.reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
+    const { receivers, second } = this.#sockets
+    return [...receivers, ...second?.receivers ?? []].reduce((sum, fd) => sum + receiveQueueDrops(fd), 0)
   }
 
   #sum(which: number): number {

@@ -10,6 +10,7 @@ import { tryLock } from '../../../kernel/file-lock.ts'
 import { closeUnderlay } from '../../../kernel/io/underlay.ts'
 import { primeThreadPool, withNetns } from '../../../kernel/namespace/netns.ts'
 import { isProcess, processStart, signalProcess } from '../../../kernel/process/processes.ts'
+import { vtepNumbers } from '../../../path/vtep-numbers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import { copyOffered, type Descriptors, type Offer, readOffer, type Role, withdrawOffer, writeOffer } from './offer.ts'
 import { PacketThread } from './packet-worker.ts'
@@ -26,6 +27,8 @@ const BUSY_WAIT_MS = 1000
 const POLL_MS = 1
 
 export type HolderSpec = TunnelSpec & Readonly<{ directory: string }>
+
+type Owned = Omit<Descriptors, 'sockets'> & Readonly<{ sockets: Descriptors['sockets'] | null }>
 
 export class Holder {
   readonly tunnel: Tunnel
@@ -61,9 +64,10 @@ export class Holder {
   static async resume(spec: HolderSpec, snapshot: Snapshot, from: Role): Promise<Holder> {
     const { clock, config, directory } = spec
     const threads = Array.from({ length: config.plane.workers }, () => new PacketThread())
-    let descriptors: Descriptors | null = null
+    let descriptors: Owned | null = null
     let lock: number | undefined
     try {
+      if (snapshot.handles !== undefined) vtepNumbers.restore(snapshot.handles)
       await primeThreadPool()
       const offer = readOffer(directory, from)
       if (offer !== null) {
@@ -75,9 +79,10 @@ export class Holder {
       if (offer === null && from === 'daemon') throw new Error('the daemon has exited')
       lock = await takeLock(directory, clock, from === 'standby' ? offer : null)
       descriptors ??= await reopen(spec, snapshot)
-      const { held, sockets, taps } = descriptors
+      const { held, taps } = descriptors
+      const sockets = descriptors.sockets!
       const ports = snapshot.ports.flatMap(port => port.slot in taps ? [{ ...port, tap: taps[port.slot]! }] : [])
-      descriptors = { held, taps: {}, sockets: { ...sockets, receivers: [], senders: [] } } // the rest is the tunnel's
+      descriptors = { held, taps: {}, sockets: null } // the rest is the tunnel's
       const tunnel = await Tunnel.resume(spec, { ...snapshot, ports }, sockets, threads)
       for (const [name, fd] of Object.entries(held)) tunnel.held.set(name, fd)
       return new Holder(directory, lock, tunnel)
@@ -175,9 +180,9 @@ async function whenFree<T>(clock: Clock, timeoutMs: number, open: () => T): Prom
   return opened === null ? open() : opened.value
 }
 
-function closeDescriptors({ held, sockets, taps }: Descriptors): void {
+function closeDescriptors({ held, sockets, taps }: Owned): void {
   stopSharingTaps()
-  closeUnderlay(sockets)
+  if (sockets !== null) closeUnderlay(sockets)
   for (const tap of Object.values(taps)) closeTap(tap)
   for (const fd of Object.values(held)) closeDescriptor(fd)
 }

@@ -3,6 +3,7 @@ import { readFileSync, statSync, utimesSync } from 'node:fs'
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import type { Patch } from '../../../path/fib/heap.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
+import { type SavedHandles, vtepNumbers } from '../../../path/vtep-numbers.ts'
 import type { OpenPort, TapChanges } from './ports.ts'
 import { type Origin, removeSnapshot, type SavedPort, snapshotPath, SnapshotWriter } from './snapshot.ts'
 
@@ -32,6 +33,7 @@ export class Journal {
   readonly #ports: Map<number, OpenPort>
   /** Those in the snapshot. */
   #privatePeers: readonly PrivatePeer[] = []
+  #handles: SavedHandles | undefined
   /** There is no snapshot, because a write failed. */
   #hasFailed = false
   #isRetryDue = false
@@ -56,7 +58,10 @@ export class Journal {
     for (const port of attached) this.#ports.set(port.slot, port)
     if (this.#isClosed || (this.#hasFailed && !this.#isRetryDue)) return
     this.#isRetryDue = false
-    const changed = privatePeers !== this.#privatePeers && { privatePeers }
+    const handles = vtepNumbers.saved
+    const changed = { ...privatePeers !== this.#privatePeers && { privatePeers },
+      ...handles !== this.#handles && { handles } }
+    this.#handles = handles
     this.#privatePeers = privatePeers
     try {
       if (update.isWhole || !this.#writer.canAppend) this.#replace(entry)
@@ -93,7 +98,8 @@ export class Journal {
   #replace({ copy, node }: Entry): void {
     const { origin } = this.#parts
     this.#writer.replace({ origin: { ...origin, identity: identityOf(origin.stateDirectory) }, words: copy(), node,
-      ports: this.ports.map(savedPort), ...this.#privatePeers.length > 0 && { privatePeers: this.#privatePeers } })
+      ports: this.ports.map(savedPort), handles: this.#handles,
+      ...this.#privatePeers.length > 0 && { privatePeers: this.#privatePeers } })
   }
 
   #fail(error: unknown): void {

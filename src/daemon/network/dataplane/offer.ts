@@ -2,11 +2,11 @@
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { closeDescriptor, copyDescriptorOf } from '../../../kernel/descriptor.ts'
 import type { Tap } from '../../../kernel/device/tap-device.ts'
-import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
+import { mapDescriptors, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 
 /** Increase it when `descriptors` changes. The other fields stay, so that any version can end a standby. */
-const VERSION = 1
+const VERSION = 2
 
 export type Role = 'daemon' | 'standby'
 
@@ -65,7 +65,7 @@ export function copyOffered(directory: string, role: Role, { descriptors, pid }:
   try {
     const { held, sockets, taps } = descriptors!
     const copied = {
-      sockets: { ...sockets, receivers: sockets.receivers.map(copy), senders: sockets.senders.map(copy) },
+      sockets: mapDescriptors(sockets, copy),
       taps: Object.fromEntries(Object.entries(taps).map(([slot, tap]) => [slot, { ...tap, fds: tap.fds.map(copy) }])),
       held: Object.fromEntries(Object.entries(held).map(([name, fd]) => [name, copy(fd)])),
     }

@@ -7,18 +7,22 @@ import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_thread
 import { assert } from '../../../base/assert.ts'
 import { monotonicOffsetMs, sharedClockOffsetMicros, systemClock } from '../../../base/clock.ts'
 import { KernelError } from '../../../base/errors.ts'
+import { familyOf } from '../../../base/ip.ts'
 import { makeArena } from '../../../kernel/io/arena.ts'
+import { DualStackPort } from '../../../kernel/io/dual-stack-port.ts'
 import { Epoll } from '../../../kernel/io/epoll.ts'
 import { GsoTunPort } from '../../../kernel/io/gso-tun-port.ts'
+import { Ipv6Vteps, isUnknownSender } from '../../../kernel/io/ipv6-vteps.ts'
+import type { Underlay } from '../../../kernel/io/port.ts'
 import { makeRoom } from '../../../kernel/io/ring.ts'
 import { makeStamp } from '../../../kernel/io/stamp.ts'
 import { makeTapArea, TapPort } from '../../../kernel/io/tap.ts'
 import { BatchedReads, BatchedWrites } from '../../../kernel/io/tap-batches.ts'
-import { makeUdpArea, UdpPort } from '../../../kernel/io/udp-port.ts'
+import { makeSenderAddress, makeUdpArea, makeUdpArea6, UdpPort } from '../../../kernel/io/udp-port.ts'
 import { Uring, URING_ENTRIES } from '../../../kernel/io/uring.ts'
 import { openUringQueues } from '../../../kernel/io/uring-queues.ts'
 import { AesOcb } from '../../../kernel/libcrypto.ts'
-import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../../path/engine.ts'
+import { breathe, TOKEN_FIRST_PORT, TOKEN_SECOND_UNDERLAY, TOKEN_UNDERLAY, TOKEN_WAKE } from '../../../path/engine.ts'
 import { PlaneFaults } from '../../../path/faults/plane-faults.ts'
 import { forget } from '../../../path/fdb/fdb.ts'
 import { makeLearnedRows } from '../../../path/fdb/rows.ts'
@@ -51,10 +55,12 @@ flushCompileCache() // the next start need not load the TypeScript compiler
 if (workerData === undefined) say({ type: 'loaded' })
 const spec = (workerData ?? awaitMessage()) as WorkerSpec
 const nice = takePriority()
+const vteps = new Ipv6Vteps()
+const udpArea6 = familyOf((spec.sockets.second ?? spec.sockets).address) === 6 ? makeUdpArea6(ring, udpArea, vteps) : null
 
 const plane = makePlane({
   ring,
-  underlay: new UdpPort(ring, spec.sockets, spec.worker, udpArea),
+  underlay: openPorts(),
   counters: spec.counters,
   clock: systemClock,
   stamp: makeStamp(ring),
@@ -81,8 +87,16 @@ let uring: Uring | null = null
 
 epoll.makeWatched(spec.wakeFd, TOKEN_WAKE)
 epoll.makeWatched(spec.sockets.receivers[spec.worker]!, TOKEN_UNDERLAY)
+if (spec.sockets.second !== undefined) epoll.makeWatched(spec.sockets.second.receivers[spec.worker]!, TOKEN_SECOND_UNDERLAY)
 say({ type: 'ready', nice, uringFault: openUring() })
 if (!spec.isResumed || resume()) run()
+
+function openPorts(): Underlay {
+  const { sockets, worker } = spec
+  if (sockets.second === undefined) return new UdpPort(ring, sockets, worker, udpArea6 ?? udpArea)
+  return new DualStackPort(new UdpPort(ring, sockets, worker, udpArea),
+    new UdpPort(ring, sockets.second, worker, udpArea6!))
+}
 
 function run(): void {
   for (;;) {
@@ -97,7 +111,10 @@ function run(): void {
 /** Packets that are already queued would be dropped without the tables. Returns false if told to stop instead. */
 function resume(): boolean {
   let message = awaitMessage() as ToWorker
-  for (; message.type === 'private-peers'; message = awaitMessage() as ToWorker) usePrivatePeers(message.peers)
+  for (; message.type === 'handles' || message.type === 'private-peers'; message = awaitMessage() as ToWorker) {
+    if (message.type === 'handles') for (const change of message.changes) vteps.apply(change)
+    else usePrivatePeers(message.peers)
+  }
   if (message.type !== 'tables') return stop()
   adopt(message.update, message.taps, message.tunnels)
   return true
@@ -151,6 +168,7 @@ function takeMessages(): boolean {
     else if (message.type === 'gso-tun') useGsoTun(message.tun)
     else if (message.type === 'faults') faults.set(message.rules)
     else if (message.type === 'private-peers') usePrivatePeers(message.peers)
+    else if (message.type === 'handles') for (const change of message.changes) vteps.apply(change)
     else if (message.type === 'probes') {
       const { address, contents, flow, isTrain, port, sizeOctets } = message
       sendProbes(plane, address, port, flow, contents, sizeOctets, isTrain)
@@ -177,7 +195,9 @@ function tellProbes(): void {
   const { probes } = plane
   const heard = Array.from({ length: probes.count }, (_, n) => {
     const at = probes.in + n * PROBE_CONTENT_MAX
-    return { source: probes.source[n]!, content: ring.octets.slice(at, at + probes.lengthOctets[n]!) }
+    const source = probes.source[n]!
+    return { source: isUnknownSender(source) ? makeSenderAddress(ring, udpArea6!, source) : source,
+      content: ring.octets.slice(at, at + probes.lengthOctets[n]!) }
   })
   say({ type: 'probes', probes: heard, isFull: probes.isFull })
   probes.count = 0

@@ -4,6 +4,7 @@ import { TapmeshError } from '../../../base/errors.ts'
 import type { TapFeatures } from '../../../kernel/device/features.ts'
 import { makeWake, wake } from '../../../kernel/io/eventfd.ts'
 import type { GsoTunSpec } from '../../../kernel/io/gso-tun-port.ts'
+import type { HandleChange } from '../../../kernel/io/ipv6-vteps.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import type { FlowShards } from '../../../path/conntrack/table.ts'
 import { type Counters, makeCounters } from '../../../path/counters.ts'
@@ -70,6 +71,7 @@ export type ToWorker =
   | { type: 'error'; packet: Uint8Array }
   | { type: 'faults'; rules: readonly FaultRule[] }
   | { type: 'private-peers'; peers: readonly PrivatePeer[] }
+  | { type: 'handles'; changes: readonly HandleChange[] }
   | ProbesToSend & { type: 'probes' }
   | { type: 'learned' | 'alive'; ask: number }
   | { type: 'gso-tun'; tun: GsoTun | null }
@@ -97,7 +99,8 @@ export type ProbesToSend = Readonly<{
 
 /** Probes that came in one breath. Nobody has looked yet whether they are what they seem. */
 export type HeardProbes = Readonly<{
-  probes: readonly Readonly<{ source: number; content: Uint8Array }>[]
+  /** `source`: for vtepText(). */
+  probes: readonly Readonly<{ source: number | Uint8Array; content: Uint8Array }>[]
   /** There were more, which are lost. */
   isFull: boolean
 }>

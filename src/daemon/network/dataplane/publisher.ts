@@ -10,6 +10,7 @@ import {
 import { findMember, findNetwork, makeTables, type Tables } from '../../../path/fib/tables.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
+import { vtepNumbers } from '../../../path/vtep-numbers.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
@@ -76,6 +77,7 @@ export class Publisher {
     })
     watchRows(state, records => records.networks, touchKeys)
     watchRows(state, ({ nodes }) => nodes, touchKeys)
+    watchRows(state, ({ dataAddresses }) => dataAddresses, touchKeys)
     watchRows(state, ({ sealings }) => sealings, touchKeys)
     state.watch('link', touchKeys)
     // The first turn of this node is the number of nodes with a lower ID, so each starts with another backend.
@@ -190,6 +192,7 @@ export class Publisher {
       taps.detached.push(slot)
       taps.closed.push(tap)
     }
+    vtepNumbers.sweep(() => this.#vtepsInUse())
     const update = this.#editor.commit(this.#generation, areNew)
     tunnel.save?.({ update, taps, node: link?.nodeId ?? null, copy: () => this.#editor.copy() })
     datapath.publish(update, taps, this.#tunnels)
@@ -199,6 +202,12 @@ export class Publisher {
   #publishSoon(): void {
     if (!this.#isDue) queueMicrotask(() => { if (this.#isDue) this.publish() })
     this.#isDue = true
+  }
+
+  #vtepsInUse(): string[] {
+    const { link, vteps } = this.#parts.state
+    return [...vteps.list().map(({ address }) => address),
+      ...[...link?.records.dataAddresses.values() ?? []].flatMap(({ advertised, local }) => [advertised, local])]
   }
 
   #reportLeftOut(): void {

@@ -59,6 +59,7 @@ export class RemoteRows {
       this.#stale.add(key)
     }))
     watchRows(state, ({ nodes }) => nodes, id => touch(this.#ofNode.get(id)))
+    watchRows(state, ({ dataAddresses }) => dataAddresses, id => touch(this.#ofNode.get(id)))
     networks.watch(id => touch(this.#inNetwork.get(id)))
     state.vteps.watch(() => touch([]))
   }
@@ -151,9 +152,10 @@ export class RemoteRows {
     if (row === undefined || row.hidden || node === undefined || network?.strict !== true) return undefined
     const [macHigh, macLow] = parseMac(row.mac)
     if ((macHigh & GROUP) !== 0) return void this.#damaged.add(key)
+    const vtep = this.#vtepOf(ownerOf(key))!
     // The row that was written first gets the address.
-    return { key, node, vtep: `${row.network} ${node.address}`, network: network.index, macHigh, macLow,
-      address: parseIpv4(row.address), member: vtepNumber(node.address), promiscuous: row.promiscuous,
+    return { key, node, vtep: `${row.network} ${vtep}`, network: network.index, macHigh, macLow,
+      address: parseIpv4(row.address), member: vtepNumber(vtep), promiscuous: row.promiscuous,
       rank: row.stamp.toString(16).padStart(20, '0') + key }
   }
 
@@ -163,12 +165,17 @@ export class RemoteRows {
     return node?.hidden === false ? node : undefined
   }
 
+  /** In the address family that the two nodes use. */
+  #vtepOf(id: string): string | undefined {
+    return this.#otherNode(id) && this.#parts.state.link!.records.dataAddresses.get(id)!.advertised
+  }
+
   /** In a network of the cluster, a node is what the cluster says, even if it was also added by hand. */
   #namedMembers(): Map<string, MemberRow> {
     const { networks, state } = this.#parts
     const vteps = state.vteps.list()
     if (vteps.length === 0) return new Map()
-    const nodes = new Set(Array.from(state.link?.records.nodes.keys() ?? [], id => this.#otherNode(id)?.address))
+    const nodes = new Set(Array.from(state.link?.records.nodes.keys() ?? [], id => this.#vtepOf(id)))
     const foreign = vteps.filter(({ address }) => !nodes.has(address))
     return new Map([...networks].flatMap(([id, { index, strict }]) =>
       vtepsOf(strict ? foreign : vteps, state.networks.get(id)!).map(({ address, port, remoteChecksum }) =>

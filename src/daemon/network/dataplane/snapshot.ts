@@ -12,11 +12,12 @@ import * as image from '../../../path/fib/image.ts'
 import * as published from '../../../path/fib/published.ts'
 import * as services from '../../../path/fib/services.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
+import type { SavedHandles } from '../../../path/vtep-numbers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
 import type { TunnelSettings } from './tunnel-settings.ts'
 
 /** Increase it when a record, or the meaning of a word of the tables, changes. A changed layout is noticed anyway. */
-const FORMAT = 1
+const FORMAT = 2
 const VERSION = crc32(JSON.stringify([FORMAT, ...[image, published, services].map(layout =>
   Object.entries(layout).filter(([, value]) => typeof value === 'number').sort())]))
 const MAGIC = 0x4e534d54 // "TMSN"
@@ -52,6 +53,7 @@ export type Change = Readonly<{
   node: string | null
   /** Absent: unchanged. */
   privatePeers?: readonly PrivatePeer[]
+  handles?: SavedHandles | undefined
 }>
 
 export type Snapshot = Readonly<{
@@ -60,6 +62,8 @@ export type Snapshot = Readonly<{
   ports: readonly SavedPort[]
   node: string | null
   privatePeers?: readonly PrivatePeer[]
+  /** Of the IPv6 VTEPs in the tables, the private peers and the keys. */
+  handles?: SavedHandles | undefined
 }>
 
 export const snapshotPath = (directory: string): string => `${directory}/snapshot`
@@ -80,13 +84,13 @@ export class SnapshotWriter {
     return this.#fd >= 0 && this.#length <= this.#lengthMax
   }
 
-  replace({ node, origin, ports, privatePeers, words }: Snapshot): void {
+  replace({ handles, node, origin, ports, privatePeers, words }: Snapshot): void {
     const fresh = `${this.#path}.new`
     this.close()
     this.#fd = openSync(fresh, 'w', 0o600)
     this.#length = HEADER_BYTES
     this.#checksum = 0
-    this.#write({ origin, detached: [], attached: ports, node, privatePeers }, words)
+    this.#write({ origin, detached: [], attached: ports, node, privatePeers, handles }, words)
     this.#lengthMax = 2 * this.#length + LOG_SLACK_BYTES
     renameSync(fresh, this.#path)
   }

@@ -2,7 +2,6 @@
 // it, and the packet workers that read from them. All three change together, or not at all.
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
-import { parseIpv4 } from '../../../base/text.ts'
 import { closeTap, stopSharingTaps } from '../../../kernel/device/tap-device.ts'
 import { closeUnderlay, openUnderlay, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { wholeUpdate } from '../../../path/fib/editor.ts'
@@ -136,7 +135,7 @@ export class Tunnel {
    * @throws what keeps the address from being used; nothing has changed then
    */
   async move(underlay: UnderlayAddress): Promise<void> {
-    const sockets = openSockets(this.#spec, underlay)
+    const sockets = openSockets(this.#spec, underlay, this.underlay === NO_UNDERLAY ? undefined : this.sockets)
     this.#parts.journal?.discard()
     await this.stop()
     try {
@@ -190,12 +189,13 @@ export class Tunnel {
   }
 }
 
-export function openSockets({ config }: TunnelSettings, underlay: UnderlayAddress): UnderlaySockets {
+export function openSockets({ config }: TunnelSettings, underlay: UnderlayAddress, current?: UnderlaySockets,
+): UnderlaySockets {
   const { port, ttl, udpChecksum, sourcePorts } = config.underlay
   const { udpSegment, udpGro, workers } = config.plane
   return openUnderlay({
-    address: parseIpv4(underlay.address), port: underlay === NO_UNDERLAY ? 0 : port, ttl,
+    address: underlay.address, address6: underlay.address6, port: underlay === NO_UNDERLAY ? 0 : port, ttl,
     udpChecksum, mtu: underlay.mtu, segment: udpSegment,
     gro: udpGro, receivers: workers, senders: sourcePorts,
-  })
+  }, current)
 }

@@ -1,14 +1,16 @@
 // VTEPs that were named by hand. What is learned from frames never stands here.
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
-import { parseAddressPort, parsePrefix } from '../../../base/ip.ts'
+import { parseAddressPort, parseIpPrefix } from '../../../base/ip.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import { vtepKey, type VtepRecord } from '../../store/state.ts'
 import type { VtepSpec, VtepView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
+import { sourceFor } from './families.ts'
+import { NO_UNDERLAY } from './no-underlay.ts'
 
 type Parts = Needs<'config' | 'state' | 'plane'>
 
-const NOT_UNICAST = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3'].map(parsePrefix)
+const NOT_UNICAST = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3', '::/127', 'ff00::/8'].map(parseIpPrefix)
 
 export const VTEPS_MAX = 4096
 
@@ -28,13 +30,19 @@ export class Vteps {
     const { config, plane: { underlay }, state } = this.#parts
     const { address, port } = parseAddressPort(spec.address, config.underlay.port)
     const text = address.toString()
-    if (text === underlay.address || text === state.link?.dataAddress.advertised) {
+    if ([underlay.address, underlay.address6, state.link?.dataAddress.advertised].includes(text)) {
       throw new ConflictError(`${text} is this node's own underlay address; specify the address of a remote VTEP`,
         { address: text })
     }
     if (NOT_UNICAST.some(range => range.contains(address))) {
       throw new UsageError(
         `invalid VTEP address ${text}: must be the unicast underlay address of another host`, { address: text })
+    }
+    if (underlay !== NO_UNDERLAY && sourceFor(underlay, text) === undefined) {
+      const setting = address.family === 6 ? 'underlay.address6 to an IPv6 address of this host or to "auto"'
+        : 'underlay.address to an IPv4 address of this host'
+      throw new ConflictError(`cannot reach VTEP ${text}: this node's underlay (${underlay.address}) has no `
+        + `IPv${address.family} address; set ${setting}, and restart the daemon`, { address: text })
     }
     if (spec.remoteChecksum === true && !config.underlay.udpChecksum) {
       throw new ConflictError(

@@ -166,7 +166,8 @@ export class NetworkKeys implements SealingLink {
       const salt = this.#holder.saltOf(id)
       const vni = this.#parts.state.networks.get(id)?.vni
       if (salt === undefined || vni === undefined) return []
-      const peers = network.peers.map(peer => ({ ...peer, address: vtepNumber(records.nodes.get(peer.node)!.address),
+      const peers = network.peers.map(peer => ({ ...peer,
+        address: vtepNumber(records.dataAddresses.get(peer.node)!.advertised),
         stamp: records.sealings.get(sealingRowKey(peer.node, id))!.stamp }))
       return [{ id, vni, own: { node: nodeId, salt }, keys: this.#holder.keysOf(network), peers }]
     })

@@ -1,14 +1,13 @@
 // What people are told of tunnels that are not open.
 import test from 'ava'
-import { parseIpv4 } from '../../../base/text.ts'
 import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
 import { tunnelFaults, tunnelSentence } from './tunnel-words.ts'
 
 const end = (n: number, port = 4789) =>
   ({ name: `node${n}`, address: `192.168.56.1${n}`, port, meshPort: 7946 })
-const OTHER = parseIpv4('10.0.2.15')
+const OTHER = '10.0.2.15'
 const OPEN: TunnelView =
-  { name: 'node3', out: 'open', in: 'open', seenFrom: parseIpv4(end(1).address) | 0, heardFrom: 0 }
+  { name: 'node3', out: 'open', in: 'open', seenFrom: end(1).address, heardFrom: '' }
 
 const rows: [name: string, view: Partial<TunnelView>, says: string[]][] = [
   ['all well', {}, []],

@@ -1,5 +1,4 @@
 // What is wrong with the tunnels between this node and another one, in sentences that say what to do. Pure.
-import { formatIpv4 } from '../../../base/text.ts'
 import type { TunnelView } from '../../../cluster/path-probing/tunnel-probe.ts'
 
 /** One end of a tunnel. */
@@ -44,8 +43,8 @@ export function isBehindNat({ address, local = address }: TunnelEnd): boolean {
   return local !== address
 }
 
-function faultsOf(from: TunnelEnd, to: TunnelEnd, way: TunnelView['out'], source: number): TunnelFault[] {
+function faultsOf(from: TunnelEnd, to: TunnelEnd, way: TunnelView['out'], source: string): TunnelFault[] {
   if (way === 'closed') return [{ from, to, source: null }]
-  const isOther = way === 'open' && source !== 0 && ![from.address, from.local].includes(formatIpv4(source))
-  return isOther ? [{ from, to, source: formatIpv4(source) }] : []
+  const isOther = way === 'open' && source !== '' && ![from.address, from.local].includes(source)
+  return isOther ? [{ from, to, source }] : []
 }

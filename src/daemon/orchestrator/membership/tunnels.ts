@@ -5,10 +5,11 @@ import { type Alarm, makeAlarm } from '../../../base/alarm.ts'
 import type { Cancel } from '../../../base/clock.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
 import { type NatPeer, PrivatePaths } from '../../../cluster/path-probing/private-paths.ts'
 import { decodeTunnel, type TunnelSign } from '../../../cluster/path-probing/tunnel-message.ts'
 import { type TunnelEffect, TunnelProbe } from '../../../cluster/path-probing/tunnel-probe.ts'
+import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
+import { sourceFor } from '../../network/dataplane/families.ts'
 import type { HeardProbes, ProbesToSend } from '../../network/dataplane/packet-worker.ts'
 import type { AddressPair } from '../../store/records/addresses.ts'
 import type { ClusterHost } from './host.ts'
@@ -79,7 +80,7 @@ export class ClusterTunnels {
     const isFirst = this.#ownAddress === null
     const resumed = isFirst && translated.length > 0 ? this.#host.plane.tunnel.privatePeers : []
     const switched = this.#paths.setPeers(translated, resumed.map(one =>
-      ({ ...one, advertised: formatIpv4(one.advertised), local: formatIpv4(one.local) })))
+      ({ ...one, advertised: vtepText(one.advertised), local: vtepText(one.local) })))
     this.#ownAddress = own
     this.#publishPaths()
     this.#ends = new Map(ends.map(end => [end.name, end]))
@@ -118,7 +119,7 @@ export class ClusterTunnels {
   faults(name: string): TunnelFault[] {
     const view = this.#probe.view(name)
     const other = this.#ends.get(name)
-    return view === null || other === undefined ? [] : tunnelFaults(this.#own, other, view)
+    return view === null || other === undefined ? [] : tunnelFaults(this.#ownEnd(other), other, view)
   }
 
   allFaults(): TunnelFault[] {
@@ -178,26 +179,27 @@ export class ClusterTunnels {
     return this.#host.clock.nowMs()
   }
 
-  get #own(): TunnelEnd {
+  #ownEnd(other: TunnelEnd): TunnelEnd {
     const { config, plane: { underlay } } = this.#host
-    return { name: this.#name, address: this.#ownAddress?.advertised ?? underlay.address, local: underlay.address,
-      port: config.underlay.port, meshPort: config.mesh.port }
+    const local = sourceFor(underlay, other.address) ?? underlay.address
+    const address = local === underlay.address ? this.#ownAddress?.advertised ?? local : local
+    return { name: this.#name, address, local, port: config.underlay.port, meshPort: config.mesh.port }
   }
 
   /** What has come through the tunnel: strangers cannot seal, and get no answer. */
   #arrived({ isFull, probes }: HeardProbes): void {
     if (isFull) this.#floodedMs = this.#nowMs
-    const opened = probes.flatMap(({ content, source }): { sign: TunnelSign; source: number }[] => {
+    const opened = probes.flatMap(({ content, source }): { sign: TunnelSign; source: string }[] => {
       const octets = this.#node.mesh.unseal(content)
       const sign = octets === null ? null : decodeTunnel(octets)
-      if (sign?.kind === 'probe') return [{ sign, source }]
+      if (sign?.kind === 'probe') return [{ sign, source: vtepText(source) }]
       this.#probe.counts.refused += 1
       return []
     })
     const effects = this.#probe.arrived(this.#nowMs, opened)
     for (const effect of effects) {
       if (effect.type !== 'change' || effect.direction !== 'in' || effect.way === 'unknown') continue
-      this.#paths.heard(effect.name, formatIpv4(this.#probe.view(effect.name)!.heardFrom))
+      this.#paths.heard(effect.name, this.#probe.view(effect.name)!.heardFrom)
     }
     this.#publishPaths() // before the confirmation, after which the peer sends frames from there
     this.#do(effects)
@@ -205,7 +207,7 @@ export class ClusterTunnels {
 
   #publishPaths(): void {
     const peers = this.#paths.list().map(({ advertised, isUsed, local }) =>
-      ({ advertised: parseIpv4(advertised), local: parseIpv4(local), isUsed }))
+      ({ advertised: vtepNumber(advertised), local: vtepNumber(local), isUsed }))
     if (this.#isClosed || this.#ownAddress === null) return
     if (this.#host.plane.publisher.publishPrivatePeers(peers)) this.onSwitch()
   }
@@ -240,7 +242,7 @@ export class ClusterTunnels {
     const end = this.#ends.get(to)
     if (end === undefined) return
     this.#flow += 1
-    const address = parseIpv4(target ?? end.address)
+    const address = vtepNumber(target ?? end.address)
     this.#host.plane.tunnel.datapath.sendProbes({ address, port: end.port, flow: this.#flow,
       contents: contents.map(octets => this.#node.mesh.seal(octets)), sizeOctets: 0, isTrain: false, ...how })
   }
