@@ -19,7 +19,9 @@ function faultsOf(t: ExecutionContext) {
     [`id${n + 1}`, { name, address: `192.168.56.1${n + 1}` }]))
   const state = memoryState({ networks: [{ id: 'n1', name: 'mynet', vni: 4097 }],
     vteps: [{ address: '192.168.56.20', port: 4789, network: null }] })
-  state.set({ link: { nodeId: 'id1', records: { nodes, dataAddresses: new Map([['id2', { current: '10.1.0.2' }]]) } } })
+  const dataAddresses = { get: (id: string) => nodes.has(id)
+    ? { advertised: nodes.get(id)!.address, ...id === 'id2' && { current: '10.1.0.2' } } : undefined }
+  state.set({ link: { nodeId: 'id1', records: { nodes, dataAddresses } } })
   const plane = { datapath: makeDatapath() }
   const log = { warn: () => {} } as unknown as Log
   const faults = new Faults({ plane, state, clock, log } as unknown as Parts)

@@ -112,7 +112,7 @@ export class RestartingNode {
         datapath: { workers, sealing: this.store, generation: Infinity } },
     }, { identity: this.#identity, nodeId: 'one', records: {
       networks: new Map([['net', { encrypted: true, createdAt: '', vni: VNI }]]),
-      nodes: new Map([['two', { address: '192.168.56.12', hidden: false }]]),
+      nodes: new Map([['two', { hidden: false }]]), dataAddresses: new Map([['two', { advertised: '192.168.56.12' }]]),
       get sealings() { return sealings() },
     } }, true)
     const row = keys.serve(this.served).get('one/net')

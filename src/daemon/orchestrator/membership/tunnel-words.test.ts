@@ -29,7 +29,7 @@ test('closed both ways', t =>
   t.is(tunnelFaults(end(1), end(3), { ...OPEN, out: 'closed', in: 'closed' }).length, 2))
 test('behind NAT, the local address is a valid source, and any other is blamed on the NAT', t => {
   const from = (source: string) => tunnelFaults(end(1), { ...end(3), local: '172.30.0.11' },
-    { ...OPEN, heardFrom: parseIpv4(source) }).map(tunnelSentence)
+    { ...OPEN, heardFrom: source }).map(tunnelSentence)
   t.deepEqual(from('172.30.0.11'), [])
   t.regex(from('192.168.56.203')[0]!, /Make the NAT translate 172.30.0.11 to 192.168.56.13 only/)
 })
