@@ -1,6 +1,5 @@
 // Two hosts with a router between them, and an echo socket in the near one.
 import { exec } from '../../src/base/exec.ts'
-import { parseIpv4 } from '../../src/base/text.ts'
 import { createNetns, deleteNetns, primeThreadPool, withNetns } from '../../src/kernel/namespace/netns.ts'
 import { type Echo, type EchoFailure, openEcho } from '../../src/kernel/socket/echo.ts'
 import type { EchoAnswer } from '../../src/kernel/socket/echo-ledger.ts'
@@ -46,9 +45,9 @@ export class Asker {
   readonly errors: Error[] = []
   readonly echo: Echo
 
-  constructor(address: string | null = NEAR_ADDRESS) {
+  constructor(address = NEAR_ADDRESS) {
     this.echo = withNetns(NEAR, () => openEcho({
-      address: address === null ? null : parseIpv4(address),
+      address,
       onAnswer: answer => { this.answers.set(answer.sequence, answer) },
       onError: error => { this.errors.push(error) },
       nowMs: () => performance.now(),
@@ -56,7 +55,7 @@ export class Asker {
   }
 
   async ask(sequence: number, sizeOctets: number, to = FAR_ADDRESS): Promise<Answer> {
-    this.echo.send(parseIpv4(to), sizeOctets, sequence)
+    this.echo.send(to, sizeOctets, sequence)
     return until(`an answer to ${sequence}`, () => this.answers.get(sequence))
   }
 }

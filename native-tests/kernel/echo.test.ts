@@ -2,7 +2,6 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { exec } from '../../src/base/exec.ts'
-import { parseIpv4 } from '../../src/base/text.ts'
 import { lacking } from '../harness/needs.ts'
 import { quiet, until } from '../harness/wait.ts'
 import {
@@ -40,7 +39,7 @@ echoTest('what does not fit the router is told by it, again and again', async (t
   for (const sequence of [1, 2, 3]) {
     // The kernel has learned of it by the first; that must not keep the next ones at home.
     t.strictSame(await asker.ask(sequence, ROUTER_MTU + 1), {
-      type: 'too-large', sequence, from: parseIpv4(ROUTER_ADDRESS), mtuOctets: ROUTER_MTU,
+      type: 'too-large', sequence, from: ROUTER_ADDRESS, mtuOctets: ROUTER_MTU,
     })
   }
 })
@@ -52,7 +51,7 @@ echoTest('what does not fit the own device does not leave', async (t, asker) => 
 })
 
 echoTest('a network that nobody knows: the router says so', async (t, asker) => {
-  const from = parseIpv4(ROUTER_ADDRESS)
+  const from = ROUTER_ADDRESS
   t.strictSame(await asker.ask(1, 84, '10.9.9.9'),
     { type: 'unreachable', sequence: 1, from, code: 0 })
 })
@@ -75,7 +74,7 @@ echoTest('what other programs ask and are answered does not even wake us', async
 
 echoTest('a burst of more than waits at most: each is answered or refused', async (t, asker) => {
   for (let sequence = 0; sequence < 600; sequence++) {
-    asker.echo.send(parseIpv4(FAR_ADDRESS), 84, sequence)
+    asker.echo.send(FAR_ADDRESS, 84, sequence)
   }
   await until('all have their answer', () => asker.answers.size === 600)
   const { sent, replies, refused } = asker.echo.counts()
@@ -97,8 +96,8 @@ t.test('requests leave from the address that was asked for, and from no other', 
   })
 
 t.test('after close nothing is called back', { skip }, async t => {
-  const asker = new Asker(null)
-  asker.echo.send(parseIpv4(FAR_ADDRESS), 84, 1)
+  const asker = new Asker('0.0.0.0')
+  asker.echo.send(FAR_ADDRESS, 84, 1)
   asker.echo.close()
   await quiet('the socket', () => asker.answers.size, 200)
   t.equal(asker.answers.size, 0)

@@ -362,7 +362,7 @@ check('what the queue of a device drops is counted', async (t, wire) => {
   for (let n = 0; n < 20; n++) wire.send({ octets: 1000, to: NOWHERE })
   t.ok(wire.port.refused[ENOBUFS]! > 10, `${wire.port.refused[ENOBUFS]} of 20`)
   t.equal(wire.port.refused[0], wire.port.refused[ENOBUFS])
-}, { address: parseIpv4(DEVICE_ADDRESS) })
+}, { address: DEVICE_ADDRESS })
 
 check('a neighbour that does not answer is heard of later, at nobody\'s cost', async (t, wire) => {
   wire.port.setDestination(NOWHERE, parseIpv4(SILENT), 4789)
@@ -381,7 +381,7 @@ check('a neighbour that does not answer is heard of later, at nobody\'s cost', a
     return seen.length >= sent
   })
   t.same(seen, upTo(sent, 3))
-}, { address: parseIpv4(DEVICE_ADDRESS) })
+}, { address: DEVICE_ADDRESS })
 
 for (const gro of [true, false]) {
   check(`trains are cut apart on receipt, with UDP_GRO ${gro ? 'on' : 'off'}`, async (t, wire) => {

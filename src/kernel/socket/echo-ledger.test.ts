@@ -2,22 +2,24 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom, pick } from '../../base/prng.ts'
+import { parseIpv4 } from '../../base/text.ts'
 import { complementSum, sumOctets } from '../../wire/checksum.ts'
 import {
   unreachableOctets, ICMP_ECHO_REPLY, ICMP_HEADER_OCTETS, writeFragmentationNeeded,
   writeIcmpEcho,
 } from '../../wire/icmp.ts'
 import { IPV4_HEADER_OCTETS, PROTOCOL_ICMP, writeIpv4Header } from '../../wire/ipv4.ts'
+import { octetsOfIp } from '../netlink/ip-octets.ts'
 import {
   ECHO_OCTETS_MAX, ECHO_OCTETS_MIN, ECHO_OUTSTANDING_MAX, type EchoAnswer, EchoLedger,
   type EchoRefusal,
 } from './echo-ledger.ts'
 
 const SEED = Number(process.env['TAPMESH_FUZZ_SEED'] ?? 1)
-const HERE = 0xc0a8380b
-const PEER = 0xc0a8380c
-const ROUTER = 0x0a000201
-const STRANGER = 0x08080808
+const HERE = '192.168.56.11'
+const PEER = '192.168.56.12'
+const ROUTER = '10.0.2.1'
+const STRANGER = '192.0.2.8'
 const SEQUENCE = 7
 const SIZE = 1500
 
@@ -27,10 +29,10 @@ function ledgerOf(): EchoLedger {
 }
 
 /** An IPv4 packet with this payload. */
-function packet(from: number, to: number, payload: Uint8Array, protocol = PROTOCOL_ICMP): Buffer {
+function packet(from: string, to: string, payload: Uint8Array, protocol = PROTOCOL_ICMP): Buffer {
   const octets = Buffer.alloc(IPV4_HEADER_OCTETS + payload.length)
   octets.set(payload, IPV4_HEADER_OCTETS)
-  writeIpv4Header(viewOf(octets), 0, octets.length, protocol, 64, 0, from, to, 0, false)
+  writeIpv4Header(viewOf(octets), 0, octets.length, protocol, 64, 0, parseIpv4(from), parseIpv4(to), 0, false)
   return octets
 }
 
@@ -39,7 +41,7 @@ function viewOf(octets: Buffer): DataView {
 }
 
 /** What a host makes of our request. */
-function replyTo(request: Buffer, over: { id?: number; sequence?: number; from?: number } = {}) {
+function replyTo(request: Buffer, over: { id?: number; sequence?: number; from?: string } = {}) {
   const message = Buffer.from(request)
   const id = over.id ?? message.readUInt16BE(4)
   const sequence = over.sequence ?? message.readUInt16BE(6)
@@ -50,7 +52,7 @@ function replyTo(request: Buffer, over: { id?: number; sequence?: number; from?:
 
 /** What a router makes of it. `quoted`: octets of the packet that it quotes. */
 function errorOn(request: Buffer, over: {
-  type?: number; code?: number; mtu?: number; quoted?: number; to?: number
+  type?: number; code?: number; mtu?: number; quoted?: number; to?: string
 } = {}): Buffer {
   const original = packet(HERE, over.to ?? PEER, request)
   const message = Buffer.alloc(unreachableOctets(original.length) + original.length)
@@ -206,4 +208,51 @@ test('no octets make it throw, or pass without the cookie', t => {
     for (let i = 0; i < octets.length; i++) octets[i] = random() & 0xff
     t.is(typeof ledger.receive(octets, 1), 'string')
   }
+})
+
+const PEER6 = 'fd00::12'
+const ROUTER6 = 'fd00::1'
+const reply6 = (request: Buffer): Buffer => Buffer.concat([Buffer.of(129), request.subarray(1)])
+
+function error6(request: Buffer, type: number, mtu = 0, to = PEER6): Buffer {
+  const head = Buffer.alloc(48)
+  head[0] = type
+  head.writeUInt32BE(mtu, 4)
+  head.set([0x60, 0, 0, 0, request.length >> 8, request.length & 0xff, 58, 64], 8)
+  head.set(octetsOfIp(to), 32)
+  return Buffer.concat([head, request]).subarray(0, 1240)
+}
+
+const tooBig = (mtuOctets: number): Received => ({ type: 'too-large', sequence: SEQUENCE, from: ROUTER6, mtuOctets })
+const rows6: [name: string, make: (request: Buffer) => Buffer, from: string, answer: Received][] = [
+  ['a reply', reply6, PEER6, { type: 'reply', sequence: SEQUENCE, rttMs: 5 }],
+  ['a reply from another host', reply6, ROUTER6, 'forged'],
+  ['packet too big', request => error6(request, 2, 1400), ROUTER6, tooBig(1400)],
+  ['an MTU below 1,280 is ignored', request => error6(request, 2, 1279), ROUTER6, tooBig(0)],
+  ['unreachable', request => error6(request, 1), ROUTER6, { type: 'unreachable', sequence: SEQUENCE, from: ROUTER6, code: 0 }],
+  ['time exceeded', request => error6(request, 3), ROUTER6, { type: 'expired', sequence: SEQUENCE, from: ROUTER6 }],
+  ['an error about another destination', request => error6(request, 2, 1400, ROUTER6), ROUTER6, 'forged'],
+  ['an error with another cookie', request => error6(request, 2, 1400).fill(0, 56), ROUTER6, 'forged'],
+  ['an error without the cookie', request => error6(request, 2, 1400).subarray(0, 56), ROUTER6, 'malformed'],
+]
+for (const [name, make, from, answer] of rows6) {
+  test(`ICMPv6: ${name}`, t => {
+    const ledger = ledgerOf()
+    const request = ledger.request(PEER6, SIZE, SEQUENCE, 100)
+    t.deepEqual([request[0], request.length], [128, SIZE - 40])
+    t.deepEqual(ledger.receive6(make(request), from, 105), answer)
+  })
+}
+
+test('ICMPv6: no message makes it throw, or passes without the cookie', t => {
+  const request = ledgerOf().request(PEER6, 84, SEQUENCE, 0)
+  const seeds = [reply6(request), error6(request, 2, 1400)]
+  const changes = fc.array(fc.tuple(fc.nat(91), fc.nat(255)), { maxLength: 4 })
+  t.notThrows(() => fc.assert(fc.property(fc.nat(1), changes, fc.nat(150), (which, some, length) => {
+    const ledger = ledgerOf()
+    ledger.request(PEER6, 84, SEQUENCE, 0)
+    const message = Buffer.from(seeds[which]!).subarray(0, length)
+    for (const [at, value] of some) message[at] = value
+    return typeof ledger.receive6(message, PEER6, 1) === 'string' || message.includes(request.subarray(8, 24))
+  }), { seed: SEED, numRuns: 2000 }))
 })

@@ -4,20 +4,28 @@
 import { timingSafeEqual } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { putLast } from '../../base/lru.ts'
+import { formatIpv4 } from '../../base/text.ts'
 import { complementSum, sumOctets } from '../../wire/checksum.ts'
 import {
   ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMP_FRAGMENTATION_NEEDED_CODE, ICMP_HEADER_OCTETS,
   ICMP_TIME_EXCEEDED, ICMP_UNREACHABLE, icmpCode, icmpIdentifier, icmpMtu, icmpSequence, icmpType,
-  writeIcmpEcho,
+  ICMPV6_ECHO_REPLY, ICMPV6_ECHO_REQUEST, ICMPV6_PACKET_TOO_BIG, icmpv6Mtu, writeIcmpEcho,
 } from '../../wire/icmp.ts'
 import {
-  IPV4_HEADER_OCTETS, ipv4Destination, ipv4HeaderOctets, ipv4Protocol, ipv4Source, ipv4TotalOctets,
-  PROTOCOL_ICMP,
+  IPV4_HEADER_OCTETS, ipv4HeaderOctets, ipv4Protocol, ipv4Source, ipv4TotalOctets, PROTOCOL_ICMP,
 } from '../../wire/ipv4.ts'
+import {
+  IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_MTU_MIN_OCTETS, IPV6_PAYLOAD, ipv6NextHeader, PROTOCOL_ICMPV6,
+} from '../../wire/ipv6.ts'
+import { octetsOfIp } from '../netlink/ip-octets.ts'
 
 const COOKIE_OCTETS = 16
+const IPV4_DESTINATION = 16
+// RFC 4443 sections 3.1 and 3.3
+const ICMPV6_UNREACHABLE = 1
+const ICMPV6_TIME_EXCEEDED = 3
 const HEADERS_OCTETS = IPV4_HEADER_OCTETS + ICMP_HEADER_OCTETS
-/** The shortest request: headers and cookie. */
+/** The shortest IPv4 request: headers and cookie. An IPv6 request is 20 bytes longer. */
 export const ECHO_OCTETS_MIN = HEADERS_OCTETS + COOKIE_OCTETS
 /** The longest IPv4 packet. */
 export const ECHO_OCTETS_MAX = 65_535
@@ -26,20 +34,20 @@ export const ECHO_OUTSTANDING_MAX = 4096
 /** RFC 791 section 3.2: no hop carries less, so less cannot be a next-hop MTU. */
 const HOP_MTU_MIN_OCTETS = 68
 
-/** An answer to the request with this number. Addresses are numbers, as in base/text.ts. */
+/** An answer to the request with this number. */
 export type EchoAnswer =
   | Readonly<{ type: 'reply'; sequence: number; rttMs: number }>
   /** A router dropped it. `mtuOctets`: what would pass there, 0 when the router does not say. */
-  | Readonly<{ type: 'too-large'; sequence: number; from: number; mtuOctets: number }>
+  | Readonly<{ type: 'too-large'; sequence: number; from: string; mtuOctets: number }>
   /** Somebody on the way, or the host itself, says that it cannot be reached. RFC 792. */
-  | Readonly<{ type: 'unreachable'; sequence: number; from: number; code: number }>
-  | Readonly<{ type: 'expired'; sequence: number; from: number }>
+  | Readonly<{ type: 'unreachable'; sequence: number; from: string; code: number }>
+  | Readonly<{ type: 'expired'; sequence: number; from: string }>
 
 /** Why something that came in is no answer. */
 export type EchoRefusal = 'malformed' | 'unknown' | 'forged'
 
 type Outstanding = {
-  readonly destination: number
+  readonly destination: Buffer
   readonly sizeOctets: number
   readonly cookie: Uint8Array
   sentMs: number
@@ -65,18 +73,21 @@ export class EchoLedger {
   }
 
   /**
-   * The ICMP message of a request; the kernel puts the IPv4 header before it.
+   * The ICMP message of a request; the kernel puts the IP header before it, and replaces the checksum for IPv6.
    * @param sizeOctets length of the whole packet, ECHO_OCTETS_MIN to ECHO_OCTETS_MAX
    * @param sequence   0 to 65535; an older request with it is forgotten
    */
-  request(destination: number, sizeOctets: number, sequence: number, nowMs: number): Buffer {
-    assert(sizeOctets >= ECHO_OCTETS_MIN && sizeOctets <= ECHO_OCTETS_MAX, 'the echo size is within limits')
+  request(to: string, sizeOctets: number, sequence: number, nowMs: number): Buffer {
+    const destination = octetsOfIp(to)
+    const bytes = sizeOctets - headerBytesOf(destination)
+    assert(bytes >= ICMP_HEADER_OCTETS + COOKIE_OCTETS && sizeOctets <= ECHO_OCTETS_MAX, 'the echo size is within limits')
     const cookie = this.#randomOctets(COOKIE_OCTETS)
     const request = { destination, sizeOctets, cookie, sentMs: nowMs }
     if (putLast(this.#outstanding, sequence, request, ECHO_OUTSTANDING_MAX)) this.#forgotten += 1
-    const message = Buffer.alloc(sizeOctets - IPV4_HEADER_OCTETS)
+    const message = Buffer.alloc(bytes)
     message.set(cookie, ICMP_HEADER_OCTETS)
-    writeIcmpEcho(viewOf(message), 0, ICMP_ECHO_REQUEST, this.identifier, sequence, message.length)
+    const type = destination.length === 4 ? ICMP_ECHO_REQUEST : ICMPV6_ECHO_REQUEST
+    writeIcmpEcho(viewOf(message), 0, type, this.identifier, sequence, message.length)
     return message
   }
 
@@ -99,15 +110,14 @@ export class EchoLedger {
     const octets = ipv4TotalOctets(view, 0) - headerOctets
     if (octets < ICMP_HEADER_OCTETS) return 'malformed'
     if (complementSum(sumOctets(view, headerOctets, octets, 0)) !== 0) return 'malformed'
-    const from = ipv4Source(view, 0) >>> 0
+    const from = formatIpv4(ipv4Source(view, 0))
     const type = icmpType(view, headerOctets)
     if (type === ICMP_ECHO_REPLY) return this.#reply(view, headerOctets, octets, from, nowMs)
     if (type !== ICMP_UNREACHABLE && type !== ICMP_TIME_EXCEEDED) return 'unknown'
     const sequence = this.#quoted(view, headerOctets + ICMP_HEADER_OCTETS,
       octets - ICMP_HEADER_OCTETS)
     if (typeof sequence !== 'number') return sequence
-    const { sizeOctets } = this.#outstanding.get(sequence)!
-    this.#outstanding.delete(sequence)
+    const { sizeOctets } = this.#take(sequence)
     if (type === ICMP_TIME_EXCEEDED) return { type: 'expired', sequence, from }
     const code = icmpCode(view, headerOctets)
     if (code !== ICMP_FRAGMENTATION_NEEDED_CODE) {
@@ -118,13 +128,41 @@ export class EchoLedger {
     return { type: 'too-large', sequence, from, mtuOctets: isPlausible ? mtuOctets : 0 }
   }
 
-  #reply(view: DataView, at: number, octets: number, from: number,
+  /** @param message ICMPv6, as a raw socket gives it */
+  receive6(message: Buffer, from: string, nowMs: number): EchoAnswer | EchoRefusal {
+    const view = viewOf(message)
+    if (message.length < ICMP_HEADER_OCTETS) return 'malformed'
+    const type = icmpType(view, 0)
+    if (type === ICMPV6_ECHO_REPLY) return this.#reply(view, 0, message.length, from, nowMs)
+    if (type !== ICMPV6_UNREACHABLE && type !== ICMPV6_PACKET_TOO_BIG && type !== ICMPV6_TIME_EXCEEDED) return 'unknown'
+    const at = ICMP_HEADER_OCTETS
+    const icmpAt = at + IPV6_HEADER_OCTETS
+    // An error quotes as much as fits 1,280 bytes (RFC 4443 section 2.4), so it must have the cookie.
+    if (message.length < icmpAt + ICMP_HEADER_OCTETS + COOKIE_OCTETS || view.getUint8(at) >>> 4 !== 6) return 'malformed'
+    if (ipv6NextHeader(view, at) !== PROTOCOL_ICMPV6 || icmpType(view, icmpAt) !== ICMPV6_ECHO_REQUEST) return 'unknown'
+    const sequence = this.#matchQuote(view, icmpAt, bytesAt(view, at + IPV6_DESTINATION, 16),
+      IPV6_HEADER_OCTETS + view.getUint16(at + IPV6_PAYLOAD), true)
+    if (typeof sequence !== 'number') return sequence
+    const { sizeOctets } = this.#take(sequence)
+    if (type === ICMPV6_TIME_EXCEEDED) return { type: 'expired', sequence, from }
+    if (type === ICMPV6_UNREACHABLE) return { type: 'unreachable', sequence, from, code: icmpCode(view, 0) }
+    const mtu = icmpv6Mtu(view, 0)
+    return { type: 'too-large', sequence, from, mtuOctets: mtu >= IPV6_MTU_MIN_OCTETS && mtu < sizeOctets ? mtu : 0 }
+  }
+
+  #take(sequence: number): Outstanding {
+    const request = this.#outstanding.get(sequence)!
+    this.#outstanding.delete(sequence)
+    return request
+  }
+
+  #reply(view: DataView, at: number, octets: number, from: string,
     nowMs: number): EchoAnswer | EchoRefusal {
     const sequence = icmpSequence(view, at)
     const request = this.#outstanding.get(sequence)
     if (icmpIdentifier(view, at) !== this.identifier || request === undefined) return 'unknown'
-    const isOurs = request.destination === from && icmpCode(view, at) === 0
-      && octets === request.sizeOctets - IPV4_HEADER_OCTETS
+    const isOurs = request.destination.equals(octetsOfIp(from)) && icmpCode(view, at) === 0
+      && octets === request.sizeOctets - headerBytesOf(request.destination)
       && hasCookie(view, at + ICMP_HEADER_OCTETS, request.cookie)
     if (!isOurs) return 'forged'
     this.#outstanding.delete(sequence)
@@ -142,23 +180,33 @@ export class EchoLedger {
     if (view.getUint8(at) >>> 4 !== 4 || headerOctets < IPV4_HEADER_OCTETS
       || octets < headerOctets + ICMP_HEADER_OCTETS) return 'malformed'
     const icmpAt = at + headerOctets
-    if (ipv4Protocol(view, at) !== PROTOCOL_ICMP || icmpType(view, icmpAt) !== ICMP_ECHO_REQUEST
-      || icmpIdentifier(view, icmpAt) !== this.identifier) return 'unknown'
+    if (ipv4Protocol(view, at) !== PROTOCOL_ICMP || icmpType(view, icmpAt) !== ICMP_ECHO_REQUEST) return 'unknown'
+    return this.#matchQuote(view, icmpAt, bytesAt(view, at + IPV4_DESTINATION, 4), ipv4TotalOctets(view, at),
+      octets >= headerOctets + ICMP_HEADER_OCTETS + COOKIE_OCTETS)
+  }
+
+  /** The sequence number of the echo request that is quoted at `icmpAt`, if it is ours. */
+  #matchQuote(view: DataView, icmpAt: number, destination: Uint8Array, sizeOctets: number, quotesCookie: boolean,
+  ): number | EchoRefusal {
     const sequence = icmpSequence(view, icmpAt)
     const request = this.#outstanding.get(sequence)
-    if (request === undefined) return 'unknown'
-    const cookieAt = icmpAt + ICMP_HEADER_OCTETS
-    const hasRoom = octets >= headerOctets + ICMP_HEADER_OCTETS + COOKIE_OCTETS
-    const isOurs = ipv4Destination(view, at) >>> 0 === request.destination
-      && ipv4TotalOctets(view, at) === request.sizeOctets
-      && (!hasRoom || hasCookie(view, cookieAt, request.cookie))
+    if (icmpIdentifier(view, icmpAt) !== this.identifier || request === undefined) return 'unknown'
+    const isOurs = request.destination.equals(destination) && sizeOctets === request.sizeOctets
+      && (!quotesCookie || hasCookie(view, icmpAt + ICMP_HEADER_OCTETS, request.cookie))
     return isOurs ? sequence : 'forged'
   }
 }
 
 function hasCookie(view: DataView, at: number, cookie: Uint8Array): boolean {
-  const found = new Uint8Array(view.buffer, view.byteOffset + at, COOKIE_OCTETS)
-  return timingSafeEqual(found, cookie)
+  return timingSafeEqual(bytesAt(view, at, COOKIE_OCTETS), cookie)
+}
+
+function bytesAt(view: DataView, at: number, length: number): Uint8Array {
+  return new Uint8Array(view.buffer, view.byteOffset + at, length)
+}
+
+function headerBytesOf(destination: Buffer): number {
+  return destination.length === 4 ? IPV4_HEADER_OCTETS : IPV6_HEADER_OCTETS
 }
 
 function viewOf(octets: Buffer): DataView {

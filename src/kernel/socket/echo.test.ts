@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads'
 import test from 'ava'
 import { openEcho } from './echo.ts'
 
-const options = { address: null, onAnswer: () => {}, onError: () => {}, nowMs: () => 0 }
+const options = { address: '0.0.0.0', onAnswer: () => {}, onError: () => {}, nowMs: () => 0 }
 
 test.serial('without the package it says what to do', t => {
   const loader = Module as unknown as { _load: (name: string, ...rest: unknown[]) => unknown }
@@ -26,7 +26,7 @@ test.serial('it opens and closes where it may, else says what is missing', t => 
     const echo = openEcho(options)
     echo.close()
     echo.close()
-    echo.send(0x7f000001, 84, 1)
+    echo.send('127.0.0.1', 84, 1)
     t.is(echo.counts().sent, 0)
   } catch (error) {
     t.like(error, { code: 'TM_ABSENT' })
@@ -36,7 +36,7 @@ test.serial('it opens and closes where it may, else says what is missing', t => 
 test('in a worker it is refused instead of silently never answered', async t => {
   const url = new URL('./echo.ts', import.meta.url)
   const worker = new Worker(`import(${JSON.stringify(url.href)}).then(({ openEcho }) =>
-    openEcho({ address: null, onAnswer() {}, onError() {}, nowMs: () => 0 }))`, { eval: true })
+    openEcho({ address: '0.0.0.0', onAnswer() {}, onError() {}, nowMs: () => 0 }))`, { eval: true })
   const error = await new Promise<Error>((resolve, reject) => {
     worker.once('error', resolve)
     worker.once('exit', () => reject(new Error('it was not refused')))

@@ -1,13 +1,13 @@
-// ICMP echo to other hosts, with DF: round trips, and whether a packet of a size gets there whole.
+// ICMP or ICMPv6 echo to other hosts, never fragmented: round trips, and whether a packet of a size gets there whole.
 import { randomBytes } from 'node:crypto'
 import { TapmeshError } from '../../base/errors.ts'
-import { formatIpv4 } from '../../base/text.ts'
-import { IP_MTU_DISCOVER, IP_PMTUDISC_PROBE, IPPROTO_IP } from '../constants.ts'
+import { familyOf } from '../../base/ip.ts'
+import { IP_MTU_DISCOVER, IP_PMTUDISC_PROBE, IPPROTO_IP, IPPROTO_IPV6, IPV6_MTU_DISCOVER } from '../constants.ts'
 import * as sys from '../syscalls.ts'
 import { checkResult } from '../node-error.ts'
-import { socketAddress } from './address.ts'
+import { socketAddressOf } from './address.ts'
 import { type EchoAnswer, EchoLedger, type EchoRefusal } from './echo-ledger.ts'
-import { attachFilter, echoAnswers } from './filter.ts'
+import { attachFilter, echoAnswers, echoAnswers6 } from './filter.ts'
 import { openRawIcmp, type RawSocket } from './raw.ts'
 
 /** Requests that may wait for the socket to take them. */
@@ -24,8 +24,8 @@ export type EchoCounts = Record<'sent' | 'replies' | 'errors' | 'refused' | 'fai
   | EchoRefusal, number>
 
 export type EchoOptions = Readonly<{
-  /** Own address that requests leave from, and that alone answers are taken at; null: any. */
-  address: number | null
+  /** Own address that requests leave from, and that alone answers are taken at; 0.0.0.0 or :: for any. */
+  address: string
   /** Called for each answer and each failure; it does not throw. */
   onAnswer: (answer: EchoAnswer | EchoFailure) => void
   /** The socket is broken, and closed. */
@@ -40,13 +40,16 @@ export type EchoOptions = Readonly<{
  * @throws KernelError  this host does not have `options.address`
  */
 export function openEcho(options: EchoOptions): Echo {
+  const { address } = options
+  const family = familyOf(address)
   const ledger = new EchoLedger(randomBytes)
-  const { socket, fd } = openRawIcmp('probing underlay paths')
+  const { socket, fd } = openRawIcmp('probing underlay paths', family)
   try {
-    attachFilter(fd, echoAnswers(ledger.identifier))
-    if (options.address !== null) bindTo(fd, options.address)
+    attachFilter(fd, (family === 4 ? echoAnswers : echoAnswers6)(ledger.identifier))
+    checkResult('bind', sys.bind(fd, socketAddressOf(address, 0)), { address })
     // DF, and what the kernel remembers of the path is not applied: it is what we want to measure.
-    socket.setOption(IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE)
+    if (family === 4) socket.setOption(IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_PROBE)
+    else socket.setOption(IPPROTO_IPV6, IPV6_MTU_DISCOVER, IP_PMTUDISC_PROBE)
     return new Echo(socket, ledger, options)
   } catch (error) {
     socket.close()
@@ -68,7 +71,7 @@ export class Echo {
     this.#socket = socket
     this.#ledger = ledger
     this.#options = options
-    socket.on('message', packet => this.#receive(packet))
+    socket.on('message', (packet, from) => this.#receive(packet, from))
     // One failed read is no reason to give up; when the package gives up, it closes the socket.
     socket.on('error', error => {
       this.#counts.failed += 1
@@ -80,11 +83,11 @@ export class Echo {
   /**
    * Send a request. What becomes of it, if anything is heard, goes to `onAnswer`, never before this
    * has returned.
-   * @param destination IPv4 address
-   * @param sizeOctets  length of the whole IPv4 packet, ECHO_OCTETS_MIN to ECHO_OCTETS_MAX
+   * @param destination in the family of the socket's address
+   * @param sizeOctets  length of the whole IP packet: see EchoLedger.request()
    * @param sequence    0 to 65535, not in use
    */
-  send(destination: number, sizeOctets: number, sequence: number): void {
+  send(destination: string, sizeOctets: number, sequence: number): void {
     if (this.#closed) return
     if (this.#waiting >= ECHO_WAITING_MAX) {
       this.#counts.refused += 1
@@ -95,7 +98,7 @@ export class Echo {
     const { nowMs } = this.#options
     const message = this.#ledger.request(destination, sizeOctets, sequence, nowMs())
     this.#waiting += 1
-    this.#socket.send(message, 0, message.length, formatIpv4(destination),
+    this.#socket.send(message, 0, message.length, destination,
       () => this.#ledger.sent(sequence, nowMs()),
       error => this.#sent(sequence, error))
   }
@@ -126,9 +129,11 @@ export class Echo {
     this.#tell(failure)
   }
 
-  #receive(packet: Buffer): void {
+  #receive(packet: Buffer, from: string): void {
     if (this.#closed) return
-    const answer = this.#ledger.receive(packet, this.#options.nowMs())
+    const nowMs = this.#options.nowMs()
+    const answer = familyOf(from) === 4 ? this.#ledger.receive(packet, nowMs)
+      : this.#ledger.receive6(packet, from, nowMs)
     if (typeof answer === 'string') this.#counts[answer] += 1
     else {
       this.#counts[answer.type === 'reply' ? 'replies' : 'errors'] += 1
@@ -152,8 +157,4 @@ export class Echo {
     const cause = this.#lastError?.message ?? 'closed unexpectedly'
     this.#options.onError(new TapmeshError('TM_ECHO', `the raw socket failed: ${cause}`))
   }
-}
-
-function bindTo(fd: number, address: number): void {
-  checkResult('bind', sys.bind(fd, socketAddress(address, 0)), { address: formatIpv4(address) })
 }

@@ -8,6 +8,9 @@ const SOCK_FILTER_OCTETS = 8
 // linux/bpf_common.h, linux/filter.h
 const BPF_RET_K = 0x06
 const BPF_JMP_JEQ_K = 0x15
+const BPF_LD_H_ABS = 0x28
+const BPF_LD_B_ABS = 0x30
+const BPF_JMP_JGT_K = 0x25
 const BPF_LDX_B_MSH = 0xb1
 const BPF_LD_B_IND = 0x50
 const BPF_LD_H_IND = 0x48
@@ -39,7 +42,22 @@ export function echoAnswers(identifier: number): readonly Instruction[] {
   ]
 }
 
-/** As above: "fragmentation needed", which a router says of a packet that is too long for it. */
+/** The same for a raw ICMPv6 socket, which gets messages without their IPv6 header. */
+export function echoAnswers6(identifier: number): readonly Instruction[] {
+  return [
+    [BPF_LD_B_ABS, 0, 0, 0], // ICMPv6 type
+    [BPF_JMP_JEQ_K, 0, 2, 129], // echo reply?
+    [BPF_LD_H_ABS, 0, 0, 4], // its identifier
+    [BPF_JMP_JEQ_K, 3, 4, identifier],
+    [BPF_JMP_JGT_K, 3, 0, 3], // not "unreachable", "packet too big" or "time exceeded"?
+    [BPF_LD_B_ABS, 0, 0, 14], // next header of the packet that it quotes
+    [BPF_JMP_JEQ_K, 0, 1, 58], // ICMPv6?
+    [BPF_RET_K, 0, 0, 0xffff],
+    [BPF_RET_K, 0, 0, 0],
+  ]
+}
+
+/** As echoAnswers(): "fragmentation needed", which a router says of a packet that is too long for it. */
 export function narrowPaths(): readonly Instruction[] {
   return [
     [BPF_LDX_B_MSH, 0, 0, 0],

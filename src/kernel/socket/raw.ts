@@ -5,6 +5,7 @@ import { readdirSync } from 'node:fs'
 import { isMainThread } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { AbsentError, TapmeshError } from '../../base/errors.ts'
+import type { Family } from '../../base/ip.ts'
 import { F_SETFD, FD_CLOEXEC, SO_TYPE, SOCK_RAW, SOL_SOCKET } from '../constants.ts'
 import { loadNativePackage } from '../native-package.ts'
 import * as sys from '../syscalls.ts'
@@ -20,17 +21,22 @@ export type RawSocket = {
   setOption(level: number, option: number, value: number): void
   close(): void
 }
-type RawSocketPackage = { createSocket(options: object): RawSocket; Protocol: { ICMP: number } }
+type RawSocketPackage = {
+  createSocket(options: object): RawSocket
+  Protocol: { ICMP: number; ICMPv6: number }
+  AddressFamily: { IPv4: number; IPv6: number }
+}
 
 /**
  * Opened in the network namespace in which the calling thread is now.
  * @param what it is for, to begin a sentence with
+ * @param family ICMPv6 messages arrive without their IP header, and the kernel computes and checks their checksums
  * @throws AbsentError  no package `raw-socket`, or no right to use raw sockets
  */
-export function openRawIcmp(what: string): { socket: RawSocket; fd: number } {
+export function openRawIcmp(what: string, family: Family = 4): { socket: RawSocket; fd: number } {
   assert(isMainThread, 'raw sockets are opened on the main thread')
   const before = new Set(rawDescriptors())
-  const socket = openSocket(loadNativePackage('raw-socket', what) as RawSocketPackage, what)
+  const socket = openSocket(loadNativePackage('raw-socket', what) as RawSocketPackage, what, family)
   const fd = rawDescriptors().find(other => !before.has(other))
   if (fd !== undefined) {
     // The package does not set this, and tasks would inherit the socket.
@@ -41,9 +47,10 @@ export function openRawIcmp(what: string): { socket: RawSocket; fd: number } {
   throw new TapmeshError('TM_ECHO', 'cannot find the file descriptor of a new raw socket')
 }
 
-function openSocket(raw: RawSocketPackage, what: string): RawSocket {
+function openSocket(raw: RawSocketPackage, what: string, family: Family): RawSocket {
   try {
-    return raw.createSocket({ protocol: raw.Protocol.ICMP, bufferSize: RECEIVE_OCTETS })
+    return raw.createSocket({ bufferSize: RECEIVE_OCTETS, addressFamily: raw.AddressFamily[`IPv${family}`],
+      protocol: family === 4 ? raw.Protocol.ICMP : raw.Protocol.ICMPv6 })
   } catch (error) {
     throw new AbsentError(`${what} requires root or CAP_NET_RAW: ${(error as Error).message}`, {},
       error)

@@ -1,6 +1,5 @@
 // Echoes to nodes, as they always were, and through the overlay to all else.
 import test from 'ava'
-import { parseIpv4 } from '../../../base/text.ts'
 import { silentAddresses } from '../../../daemon/fake-kernel/kernel.test-kit.ts'
 import { addWorker } from '../../server/daemon.test-kit.ts'
 import { clusterLab, lab } from '../cli.test-kit.ts'
@@ -24,7 +23,7 @@ test('a task or service, from a task of this node', async t => {
 
 test('no answer is exit code 1', async t => {
   const { run } = await lab(t)
-  silentAddresses.add(parseIpv4('10.0.1.99'))
+  silentAddresses.add('10.0.1.99')
   const { code, stdout } = await run('ping', '-c', '1', '10.0.1.99')
   t.is(code, 1)
   t.regex(stdout, /^overlay +100 % +- +- +-$/m)

@@ -2,8 +2,7 @@
 // network namespace, by its own device.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
-import { parsePrefix, toUint32, tryAddress } from '../../../base/ip.ts'
-import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { familyOf, parsePrefix, toUint32, tryAddress } from '../../../base/ip.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { type Echo, openEcho } from '../../../kernel/socket/echo.ts'
 import type { DnsNameView } from '../../network/dns/views.ts'
@@ -30,7 +29,7 @@ export function makeEcho(parts: Parts) {
   return { echo: async (spec: EchoSpec, signal: AbortSignal): Promise<EchoView> => {
     const targets = targetsOf(parts, spec)
     const { target, task } = wayTo(parts, spec, targets)
-    const answers = await echoesFrom(task, parseIpv4(target.address), { count: spec.count, clock: parts.clock, signal })
+    const answers = await echoesFrom(task, target.address, { count: spec.count, clock: parts.clock, signal })
     const notes = target.kind === 'service' && answers.times.length > 0
       ? ['This node replies for a service VIP while the service has a backend; '
         + 'ping a task to test the path to it'] : []
@@ -85,7 +84,7 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   { to, network: targets[0]!.network })
 }
 
-async function echoesFrom(task: TaskRecord, address: number,
+async function echoesFrom(task: TaskRecord, address: string,
   { clock, count, signal }: Readonly<{ clock: Clock; count: number; signal: AbortSignal }>,
 ): Promise<{ sent: number; times: number[]; notes: string[] }> {
   const times: number[] = []
@@ -93,11 +92,11 @@ async function echoesFrom(task: TaskRecord, address: number,
   const all = Promise.withResolvers<void>()
   let heard = 0
   const echo: Echo = withNetns(netnsOf(task), () => openEcho({
-    address: null,
+    address: familyOf(address) === 4 ? '0.0.0.0' : '::',
     nowMs: () => clock.nowMs(),
     onAnswer: answer => {
       if (answer.type === 'reply') times.push(answer.rttMs)
-      else notes.add('from' in answer ? `From ${formatIpv4(answer.from)}: ${answer.type}`
+      else notes.add('from' in answer ? `From ${answer.from}: ${answer.type}`
         : 'reason' in answer ? answer.reason : answer.type)
       heard += 1
       if (heard === count) all.resolve()

@@ -1,6 +1,6 @@
 // The driver with an echo of its own: what is told, and when. The real one is a native test.
 import test, { type ExecutionContext } from 'ava'
-import { systemClock } from '../../../base/clock.ts'
+import { sleep, systemClock } from '../../../base/clock.ts'
 import { AbsentError } from '../../../base/errors.ts'
 import { makeLog } from '../../../base/log.ts'
 import { makeRandom } from '../../../base/prng.ts'
@@ -32,14 +32,14 @@ class FakeEcho {
     return this
   }
 
-  send(destination: number, sizeOctets: number, sequence: number): void {
+  send(destination: string, sizeOctets: number, sequence: number): void {
     this.sent += 1
-    const mtu = this.mtus.get(destination)
+    const mtu = this.mtus.get(Number(destination.split(/[.:]/).at(-1)))
     if (mtu === undefined) return
     setImmediate(() => {
       if (!this.isOpen) return
       this.options?.onAnswer(sizeOctets <= mtu ? { type: 'reply', sequence, rttMs: 1 }
-        : { type: 'too-large', sequence, from: 1, mtuOctets: mtu })
+        : { type: 'too-large', sequence, from: '0.0.0.1', mtuOctets: mtu })
     })
   }
 
@@ -167,4 +167,20 @@ test('after it is closed nothing is sent or told', async t => {
   t.is(echo.sent, sent)
   t.deepEqual(told, [])
   t.is(prober.absent, 'closed')
+})
+
+test('a dual-stack node probes each path from its address of that family, and IPv4 works without IPv6', async t => {
+  const opened: string[] = []
+  let hasAddress6 = false
+  const { prober } = proberOf(t, { underlay: { address: '0.0.0.9', address6: 'fd00::9', mtu: 1500 }, open: options => {
+    opened.push(options.address)
+    if (options.address === 'fd00::9' && !hasAddress6) throw new Error('cannot assign requested address')
+    return new FakeEcho(new Map([options.address === 'fd00::9' ? [1, 1400] : [2, 1500]])).open(options)
+  } })
+  prober.start([{ name: 'six', address: 'fd00::1' }, { name: 'four', address: '0.0.0.2' }])
+  await sleep(systemClock, 1000)
+  t.deepEqual([prober.mtuOctets('six'), prober.mtuOctets('four'), opened], [null, 1500, ['0.0.0.9', 'fd00::9']])
+  hasAddress6 = true
+  await sleep(systemClock, 15_000)
+  t.is(prober.mtuOctets('six'), 1400)
 })

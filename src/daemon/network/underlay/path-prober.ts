@@ -2,8 +2,8 @@
 // needs is absent it says so, and the daemon works without.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, messageOf } from '../../../base/errors.ts'
+import { familyOf } from '../../../base/ip.ts'
 import type { Random32 } from '../../../base/prng.ts'
-import { parseIpv4 } from '../../../base/text.ts'
 import {
   PATH_PROBE_DEFAULTS, type PathMember, PathProbe, type PathProbeEvent, type PathProbeOptions,
 } from '../../../cluster/path-probing/path-probe.ts'
@@ -12,13 +12,15 @@ import type { Needs } from '../parts.ts'
 
 /** Without a member for so long, nothing is known of paths; a restart passes through that. */
 export const NO_MEMBERS_MS = 10_000
+/** After the IPv6 socket of a dual-stack node has failed. */
+const REOPEN_MS = 10_000
 /** The longest that setTimeout takes. */
 const TIMER_MAX_MS = 2 ** 31 - 1
 
 export type PathProberParts = Needs<'log' | 'clock'> & Readonly<{
   random: Random32
   /** Where the requests leave from: own address and MTU of its device. */
-  underlay: Readonly<{ address: string; mtu: number }>
+  underlay: Readonly<{ address: string; address6?: string | undefined; mtu: number }>
   /**
    * The smallest path MTU of all members is another one now, octets; null: nobody knows it, for
    * there are no members, or they cannot be probed. Told once at least. A larger one is told only
@@ -37,6 +39,9 @@ export class PathProber {
   readonly #parts: PathProberParts
   readonly #probe: PathProbe
   #echo: Pick<Echo, 'send' | 'close'> | null = null
+  /** For underlay.address6. It is opened when it is first needed, and its failures do not stop the other. */
+  #echo6: Pick<Echo, 'send' | 'close'> | null = null
+  #reopenMs = -Infinity
   #absent: string | null = 'not started'
   #cancel: Cancel | undefined
   /** Since when there are no members. */
@@ -55,14 +60,9 @@ export class PathProber {
 
   /** In the network namespace of the underlay, once. That it cannot probe is no error. */
   start(members: readonly PathMember[]): void {
-    const { clock, log, underlay, open = openEcho } = this.#parts
+    const { log, underlay } = this.#parts
     try {
-      this.#echo = open({
-        address: parseIpv4(underlay.address),
-        nowMs: () => clock.nowMs(),
-        onAnswer: answer => this.#step({ type: 'answer', answer }),
-        onError: error => this.#giveUp(error),
-      })
+      this.#echo = this.#open(underlay.address, error => this.#giveUp(error))
     } catch (error) {
       this.#giveUp(error)
       return
@@ -98,7 +98,8 @@ export class PathProber {
   close(): void {
     this.#cancel?.()
     this.#echo?.close()
-    this.#echo = null
+    this.#echo6?.close()
+    this.#echo = this.#echo6 = null
     this.#absent ??= 'closed'
   }
 
@@ -106,10 +107,34 @@ export class PathProber {
     if (this.#echo === null) return
     const nowMs = this.#parts.clock.nowMs()
     for (const { address, sequence, sizeOctets } of this.#probe.step(nowMs, event)) {
-      this.#echo.send(parseIpv4(address), sizeOctets, sequence)
+      this.#echoFor(address)?.send(address, sizeOctets, sequence)
     }
     this.#tell(nowMs)
     this.#wait(nowMs)
+  }
+
+  #open(address: string, onError: EchoOptions['onError']): Pick<Echo, 'send' | 'close'> {
+    const { clock, open = openEcho } = this.#parts
+    return open({ address, onError, nowMs: () => clock.nowMs(),
+      onAnswer: answer => this.#step({ type: 'answer', answer }) })
+  }
+
+  /** null: the request counts as lost. */
+  #echoFor(destination: string): Pick<Echo, 'send' | 'close'> | null {
+    const { clock, log, underlay: { address, address6 } } = this.#parts
+    if (familyOf(destination) === familyOf(address)) return this.#echo
+    if (this.#echo6 !== null || address6 === undefined || clock.nowMs() < this.#reopenMs) return this.#echo6
+    const onError = (error: unknown): void => {
+      if (this.#reopenMs === -Infinity) log.warn({ err: error }, 'failed to probe IPv6 paths; will retry')
+      this.#echo6 = null
+      this.#reopenMs = clock.nowMs() + REOPEN_MS
+    }
+    try {
+      this.#echo6 = this.#open(address6, onError)
+    } catch (error) {
+      onError(error)
+    }
+    return this.#echo6
   }
 
   #tell(nowMs: number): void {

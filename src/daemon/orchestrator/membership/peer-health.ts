@@ -118,7 +118,7 @@ export class PeerHealth {
     if (absent !== null) run.notes.push(`underlay latency not measured: ${absent}`)
     this.#paths.rise(name)
     const [underlay, mesh] = await Promise.all([
-      absent === null ? pingUnderlay(run, plane.underlay.address, this.tunnels.destinationOf(name, address)) : null,
+      absent === null ? pingUnderlay(run, plane.underlay, this.tunnels.destinationOf(name, address)) : null,
       pingMesh(run, () => this.#cluster.node.mesh.keepAliveOf(name)), this.tunnels.look(name),
     ])
     const tunnel = this.tunnels.view(name)

@@ -1,10 +1,11 @@
 // Round trips to another node, for `tapmesh ping`.
 import { type Clock, sleep } from '../../../base/clock.ts'
 import { settlesWithin } from '../../../base/promises.ts'
-import { parseIpv4 } from '../../../base/text.ts'
 import type { KeepAliveState } from '../../../cluster/mesh/keepalive.ts'
 import { SMALL_PROBE_OCTETS } from '../../../cluster/path-probing/probed-path.ts'
 import { openEcho } from '../../../kernel/socket/echo.ts'
+import { sourceFor } from '../../network/dataplane/families.ts'
+import type { UnderlayAddress } from '../../network/underlay/address.ts'
 import type { PingLine } from './views.ts'
 
 /** Between two samples; a keepalive comes every 300 ms. */
@@ -14,11 +15,17 @@ const PING_WAIT_MS = 1000
 
 type Run = Readonly<{ clock: Clock; count: number; signal: AbortSignal; notes: string[] }>
 
-export async function pingUnderlay({ clock, count, notes, signal }: Run, from: string, to: string): Promise<PingLine> {
+export async function pingUnderlay({ clock, count, notes, signal }: Run, underlay: UnderlayAddress, to: string,
+): Promise<PingLine | null> {
+  const from = sourceFor(underlay, to)
+  if (from === undefined) {
+    notes.push(`underlay latency not measured: this node has no address in the family of ${to}`)
+    return null
+  }
   const times: number[] = []
   const all = Promise.withResolvers<void>()
   const echo = openEcho({
-    address: parseIpv4(from),
+    address: from,
     nowMs: () => clock.nowMs(),
     onAnswer: answer => {
       if (answer.type === 'reply') times.push(answer.rttMs)
@@ -30,7 +37,7 @@ export async function pingUnderlay({ clock, count, notes, signal }: Run, from: s
   try {
     for (let sequence = 0; sequence < count && !signal.aborted; sequence++) {
       if (sequence > 0) await sleep(clock, PING_INTERVAL_MS)
-      echo.send(parseIpv4(to), SMALL_PROBE_OCTETS, sequence)
+      echo.send(to, SMALL_PROBE_OCTETS, sequence)
     }
     await settlesWithin(all.promise, PING_WAIT_MS, clock)
   } finally {
