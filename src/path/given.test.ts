@@ -7,6 +7,7 @@ import {
   arpFrame, arpReply, arpRequest, BROADCAST, ether, ipv6, ipv6Frame, NO_MAC, payloadOf, station,
   type Station, udpFrame, viewOf, VLAN_10, type Words4,
 } from './frames.test-kit.ts'
+import { linkLayerOption } from './ipv6.test-kit.ts'
 import { type EndpointOptions, Lab, type LabEndpoint, type LabOptions } from './lab.test-kit.ts'
 
 const PAYLOAD = payloadOf(50)
@@ -34,7 +35,7 @@ function solicitation(from: Station, target: Words4, source: Words4 = linkLocalW
   const view = viewOf(message)
   view.setUint8(0, 135)
   target.forEach((word, i) => view.setInt32(8 + i * 4, word))
-  message.set([1, 1], 24)
+  message.set(linkLayerOption(1, from.mac), 24)
   const last = target[3] & 0xffffff
   const group: Words4 = [0xff020000 | 0, 0, 1, (0xff000000 | last) | 0]
   const packet = ipv6({ source, destination: group, nextHeader: 58 }, message)

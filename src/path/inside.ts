@@ -20,7 +20,7 @@ import { parseFrame } from './frame.ts'
 import { fromHost, fromPublished } from './lb/published-ports.ts'
 import { clampFromPort, isSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
-import { answerSolicitation, switchArp } from './neighbour-suppression.ts'
+import { switchArp, switchSolicitation } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
 import { countFrame, deliver, drop, outerTos, type Plane } from './plane.ts'
 import { isForRouter, route } from './router.ts'
@@ -95,6 +95,7 @@ function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: nu
   }
   if (!enforceMtu(plane, slot, network)) return
   if (isSyn(view, frame)) clampFromPort(plane, network)
+  else if (frame.protocol === PROTOCOL_ICMPV6 && switchSolicitation(plane, slot, network)) return
   if (portWord(tables, slot, PORT_ROLE) === ROLE_PUBLISHED) {
     return fromPublished(plane, slot, network)
   }
@@ -104,9 +105,7 @@ function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: nu
 
 function switchGroup(plane: Plane, slot: number, network: number): void {
   const { frame } = plane
-  if (frame.etherType === ETHERTYPE_ARP) {
-    if (switchArp(plane, slot, network)) return
-  } else if (frame.protocol === PROTOCOL_ICMPV6 && answerSolicitation(plane, slot, network)) return
+  if (frame.etherType === ETHERTYPE_ARP && switchArp(plane, slot, network)) return
   const isReport = isListenerReport(frame)
   const sent = floodPorts(plane, slot, network, isReport) + floodTunnel(plane, network, false)
   if (sent === 0) drop(plane, DROP_NO_VTEP)

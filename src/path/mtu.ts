@@ -13,11 +13,11 @@ import {
   PROTOCOL_ICMP, writeIpv4Header,
 } from '../wire/ipv4.ts'
 import {
-  IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, ipv6Word, isIpv6Multicast,
-  PROTOCOL_ICMPV6, writeIpv6Header,
+  IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, ipv6Upper, isIpv6Multicast,
+  isIpv6Unspecified, PROTOCOL_ICMPV6, writeIpv6Header,
 } from '../wire/ipv6.ts'
 import {
-  COUNT_TOO_LARGE_LIMITED, COUNT_TOO_LARGE_SENT, DROP_MALFORMED, DROP_TOO_LARGE,
+  COUNT_TOO_LARGE_LIMITED, COUNT_TOO_LARGE_SENT, DROP_IPV6_MTU, DROP_MALFORMED, DROP_TOO_LARGE,
 } from './counters.ts'
 import { NETWORK_MTU } from './fib/image.ts'
 import { networkWord } from './fib/tables.ts'
@@ -38,9 +38,18 @@ export function enforceMtu(plane: Plane, slot: number, network: number): boolean
   const largestOctets = largestSegment(plane.ring.view, plane.frame)
   const mtu = networkWord(plane.tables, network, NETWORK_MTU)
   if (largestOctets >= 0 && largestOctets <= mtu + ETHER_HEADER_OCTETS) return true
-  if (largestOctets >= 0) answerTooLarge(plane, slot, mtu)
-  drop(plane, largestOctets < 0 ? DROP_MALFORMED : DROP_TOO_LARGE)
+  if (largestOctets < 0) drop(plane, DROP_MALFORMED)
+  else if (isWithinIpv6Minimum(plane.frame, largestOctets)) drop(plane, DROP_IPV6_MTU)
+  else {
+    answerTooLarge(plane, slot, mtu)
+    drop(plane, DROP_TOO_LARGE)
+  }
   return false
+}
+
+/** No ICMP error makes a sender go below 1,280 bytes (RFC 8201 section 4). TCP still works, by MSS clamping. */
+function isWithinIpv6Minimum(frame: Frame, largestOctets: number): boolean {
+  return frame.etherType === ETHERTYPE_IPV6 && largestOctets - (frame.l3At - frame.at) <= IPV6_MTU_MIN_OCTETS
 }
 
 /**
@@ -71,7 +80,7 @@ function answerTooLarge(plane: Plane, slot: number, mtu: number): void {
   }
   const l3At = at + ETHER_HEADER_OCTETS + tags
   const octets = isV4 ? writeIpv4Answer(plane.ring.view, frame, l3At, mtu - tags)
-    : writeIpv6Answer(plane.ring.view, frame, l3At, mtu - tags)
+    : writeIpv6Answer(plane.ring.view, frame, l3At, Math.max(mtu - tags, IPV6_MTU_MIN_OCTETS))
   sendTo(plane, slot, at, l3At - at + octets)
 }
 
@@ -86,10 +95,7 @@ function mayAnswerIpv4(view: DataView, frame: Frame): boolean {
 function mayAnswerIpv6(view: DataView, frame: Frame): boolean {
   if (frame.etherType !== ETHERTYPE_IPV6) return false
   const at = frame.l3At
-  if (isIpv6Multicast(view, at + IPV6_SOURCE)) return false
-  const isUnspecified = (ipv6Word(view, at, 0) | ipv6Word(view, at, 1) | ipv6Word(view, at, 2)
-    | ipv6Word(view, at, 3)) === 0
-  if (isUnspecified) return false
+  if (isIpv6Multicast(view, at + IPV6_SOURCE) || isIpv6Unspecified(view, at + IPV6_SOURCE)) return false
   const upper = ipv6Upper(view, at, frame.l4Octets)
   const upperAt = at + (upper >> 8)
   return upper < 0 || (upper & 0xff) !== PROTOCOL_ICMPV6 || upperAt >= frame.l4At + frame.l4Octets

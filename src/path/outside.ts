@@ -1,7 +1,6 @@
 // hot: datagrams of other VTEPs: checked, opened, handed to local ports, never back to the tunnel
-import { ARP_REQUEST, arpOperation, arpTargetAddress } from '../wire/arp.ts'
 import { ecnInner } from '../wire/ecn.ts'
-import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isGroupMac } from '../wire/ether.ts'
+import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, isGroupMac } from '../wire/ether.ts'
 import { setIpv4Tos } from '../wire/ipv4.ts'
 import { setIpv6TrafficClass } from '../wire/ipv6.ts'
 import { OPENED_FLAGS, SEALED_FLAG } from '../wire/sealed.ts'
@@ -19,15 +18,13 @@ import {
   MEMBER_MARKS_PARTIAL, MEMBER_TRAFFIC, NETWORK_LEARNED_MAX, NETWORK_SEALED, NETWORK_SERVICES, PLACE_HOST,
   STATION_PLACE,
 } from './fib/image.ts'
-import {
-  findMember, findNetwork, findStation, findStationByAddress, memberWord, networkWord,
-  stationWord,
-} from './fib/tables.ts'
+import { findMember, findNetwork, findStation, memberWord, networkWord, stationWord } from './fib/tables.ts'
 import { floodPorts, isListenerReport } from './flood.ts'
 import { type Frame, parseFrame } from './frame.ts'
 import { noteClient, tunnelToHost } from './lb/published-ports.ts'
 import { findAnswerFromTunnel } from './lb/reverse-nat.ts'
 import { clampFromTunnel, isSyn } from './mss.ts'
+import { findAsked } from './neighbour-suppression.ts'
 import { continueLatest, deliverBundled, flushBundles } from './offload/gro.ts'
 import { prepareForPort } from './offload/partial-checksum.ts'
 import { isGsoProbe, takeGsoProbe } from './offload/tunnel-gso-probe.ts'
@@ -181,14 +178,10 @@ function toOne(plane: Plane, network: number, vni: number): void {
 function toGroup(plane: Plane, network: number): void {
   const { frame, tables } = plane
   prepareForPort(plane, frame, plane.mayBePartial)
-  if (frame.etherType === ETHERTYPE_ARP) {
-    const view = plane.ring.view
-    const asked = arpOperation(view, frame.l3At, frame.l3Octets) === ARP_REQUEST
-      ? findStationByAddress(tables, network, arpTargetAddress(view, frame.l3At)) : -1
-    const place = asked < 0 ? -1 : stationWord(tables, asked, STATION_PLACE)
-    // Only the endpoint that is asked for needs to see the question.
-    if (place >= 0) return deliver(plane, place, frame)
-  }
+  const asked = findAsked(plane, network)
+  const place = asked < 0 ? -1 : stationWord(tables, asked, STATION_PLACE)
+  // Only the endpoint that is asked for needs to see the question.
+  if (place >= 0) return deliver(plane, place, frame)
   const isReport = isListenerReport(frame)
   if (floodPorts(plane, -1, network, isReport) > 0) return
   if (isReport) plane.counters[COUNT_MLD_SUPPRESSED]! += 1

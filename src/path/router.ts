@@ -3,8 +3,10 @@
 // pair of a task and a peer.
 import { ETHERTYPE_IPV4, writeMac } from '../wire/ether.ts'
 import { ipv4Destination } from '../wire/ipv4.ts'
+import { IPV6_DESTINATION } from '../wire/ipv6.ts'
 import { DROP_UNKNOWN_ADDRESS } from './counters.ts'
 import { STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from './fib/image.ts'
+import { ipv4OfIpv6 } from './fib/ipv6.ts'
 import { findStationByAddress, stationWord } from './fib/tables.ts'
 import type { Frame } from './frame.ts'
 import { drop, type Plane } from './plane.ts'
@@ -15,15 +17,16 @@ export const ROUTER_MAC = '02:42:00:00:00:00'
 const ROUTER_MAC_HIGH = 0x0242
 
 export function isForRouter(frame: Frame): boolean {
-  return frame.destinationLow === 0 && frame.destinationHigh === ROUTER_MAC_HIGH
-    && frame.etherType === ETHERTYPE_IPV4 && frame.ipHeaderOctets !== 0
+  return frame.destinationLow === 0 && frame.destinationHigh === ROUTER_MAC_HIGH && frame.ipHeaderOctets !== 0
 }
 
 /** Sends plane.frame to the owner of its destination address. It is not cached, because the cache rewrites no MAC. */
 export function route(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
-  const station = findStationByAddress(tables, network, ipv4Destination(view, frame.l3At))
+  const address = frame.etherType === ETHERTYPE_IPV4 ? ipv4Destination(view, frame.l3At)
+    : ipv4OfIpv6(tables, network, view, frame.l3At + IPV6_DESTINATION)
+  const station = findStationByAddress(tables, network, address)
   if (station < 0) return drop(plane, DROP_UNKNOWN_ADDRESS)
   frame.destinationHigh = stationWord(tables, station, STATION_KEY) & 0xffff
   frame.destinationLow = stationWord(tables, station, STATION_MAC_LOW)

@@ -3,20 +3,24 @@
 // and no frame takes one away: not in any network, and in a strict one (those of a cluster) nobody
 // sends from what was not given, but from behind a promiscuous endpoint.
 import { arpOperation, arpSenderAddress, arpSenderMacHigh, arpSenderMacLow } from '../wire/arp.ts'
-import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isVlanTag } from '../wire/ether.ts'
+import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, isVlanTag, macHigh, macLow } from '../wire/ether.ts'
+import {
+  ICMPV6_NEIGHBOUR_ADVERTISEMENT, ICMPV6_REDIRECT, ICMPV6_ROUTER_ADVERTISEMENT, ICMPV6_ROUTER_SOLICITATION, icmpType,
+} from '../wire/icmp.ts'
 import { ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../wire/ipv4.ts'
 import {
-  IPV6_SOURCE, ipv6Upper, ipv6Word, linkLocalMacHigh, linkLocalMacLow, PROTOCOL_ICMPV6,
+  hasIpv6FragmentHeader, IPV6_SOURCE, ipv6Upper, isIpv6Unspecified, linkLocalMacHigh, linkLocalMacLow, PROTOCOL_ICMPV6,
 } from '../wire/ipv6.ts'
-import { isNeighbourAdvertisement, NDP_OCTETS, NDP_TARGET, ndpTargetWord } from '../wire/ndp.ts'
+import { isLinkLayerOption, NDP_OCTETS, NDP_TARGET, ndpOptionOctets, ROUTER_SOLICITATION_OCTETS } from '../wire/ndp.ts'
 import {
-  DROP_MALFORMED, DROP_SOURCE_IS_LOCAL, DROP_SPOOFED_ADDRESS, DROP_SPOOFED_MAC, DROP_TOO_MANY_TAGS,
+  DROP_MALFORMED, DROP_ROGUE_ROUTER, DROP_SOURCE_IS_LOCAL, DROP_SPOOFED_ADDRESS, DROP_SPOOFED_MAC, DROP_TOO_MANY_TAGS,
   DROP_UNKNOWN_SOURCE, DROP_WRONG_VTEP,
 } from './counters.ts'
 import {
-  MEMBER_PROMISCUOUS, NETWORK_INGRESS, NETWORK_STRICT, PORT_ADDRESS, PORT_LINK_LOCAL, PORT_MAC_HIGH,
+  MEMBER_PROMISCUOUS, NETWORK_INGRESS, NETWORK_STRICT, PORT_ADDRESS, PORT_MAC_HIGH,
   PORT_MAC_LOW, PORT_PROMISCUOUS, STATION_ADDRESS, STATION_PLACE,
 } from './fib/image.ts'
+import { hasIpv6, ipv4OfIpv6, NOT_DERIVED } from './fib/ipv6.ts'
 import {
   findStation, findStationByAddress, isBalanced, memberWord, networkWord, portWord, stationWord,
   type Tables,
@@ -31,9 +35,6 @@ export const IS_UNKNOWN = -2
 /** It comes from a node, in the name of a client that has asked it for a published port. */
 export const IS_FOR_CLIENT = -3
 
-/** Where an advertisement might be: behind more headers than are followed, or cut off ones. */
-const HIDDEN = -2
-
 /**
  * The reason to drop plane.frame, which came from the endpoint in `slot`; else IS_GIVEN or
  * IS_UNKNOWN. A promiscuous endpoint may send from any MAC, but in a strict network it takes nothing
@@ -41,23 +42,26 @@ const HIDDEN = -2
  */
 export function portSourceFault(plane: Plane, slot: number, network: number): number {
   const { frame, tables } = plane
-  if (portWord(tables, slot, PORT_PROMISCUOUS) === 0) return ownSourceFault(plane, slot, frame)
+  if (portWord(tables, slot, PORT_PROMISCUOUS) === 0) return ownSourceFault(plane, slot, network, frame)
   const station = findStation(tables, network, frame.sourceHigh, frame.sourceLow)
   if (networkWord(tables, network, NETWORK_STRICT) !== 0) {
     if (station >= 0 && stationWord(tables, station, STATION_PLACE) !== slot) {
       return DROP_SPOOFED_MAC
     }
     const fault = addressFault(plane, network, slot, true, station)
-    if (fault >= 0) {
-      return fault === DROP_MALFORMED || fault === DROP_TOO_MANY_TAGS ? fault
-        : DROP_SPOOFED_ADDRESS
-    }
+    if (fault >= 0) return asPortFault(fault)
   }
   return station < 0 ? IS_UNKNOWN : IS_GIVEN
 }
 
+/** These three reasons are about VTEPs. */
+function asPortFault(fault: number): number {
+  return fault === DROP_UNKNOWN_SOURCE || fault === DROP_WRONG_VTEP || fault === DROP_SOURCE_IS_LOCAL
+    ? DROP_SPOOFED_ADDRESS : fault
+}
+
 /** The reason to drop what does not come from the endpoint's own addresses, or -1. */
-function ownSourceFault(plane: Plane, slot: number, frame: Frame): number {
+function ownSourceFault(plane: Plane, slot: number, network: number, frame: Frame): number {
   const { tables } = plane
   const view = plane.ring.view
   const high = portWord(tables, slot, PORT_MAC_HIGH)
@@ -70,9 +74,7 @@ function ownSourceFault(plane: Plane, slot: number, frame: Frame): number {
   }
   if (frame.etherType === ETHERTYPE_ARP) return ownArpFault(plane, slot, frame)
   if (frame.etherType === ETHERTYPE_IPV6) {
-    if (frame.ipHeaderOctets === 0) return DROP_MALFORMED
-    return isOwnLinkLocal(plane, slot, frame) ? ownAdvertisementFault(plane, slot, frame)
-      : DROP_SPOOFED_ADDRESS
+    return asPortFault(ipv6Fault(plane, network, slot, false, portWord(tables, slot, PORT_ADDRESS)))
   }
   return isVlanTag(frame.etherType) ? DROP_TOO_MANY_TAGS : -1
 }
@@ -86,32 +88,6 @@ function ownArpFault(plane: Plane, slot: number, frame: Frame): number {
   // A probe before an address is taken has sender 0: RFC 5227 section 1.1.
   const own = sender === 0 || sender === portWord(plane.tables, slot, PORT_ADDRESS)
   return own ? -1 : DROP_SPOOFED_ADDRESS
-}
-
-/** Who says where an IPv6 address is says so of its own. */
-function ownAdvertisementFault(plane: Plane, slot: number, frame: Frame): number {
-  const view = plane.ring.view
-  const at = advertisementAt(view, frame)
-  if (at < 0) return at === HIDDEN ? DROP_MALFORMED : -1
-  if (!holdsTarget(frame, at)) return DROP_MALFORMED
-  for (let i = 0; i < 4; i++) {
-    const word = ndpTargetWord(view, at, i)
-    if (word !== portWord(plane.tables, slot, PORT_LINK_LOCAL + i)) return DROP_SPOOFED_ADDRESS
-  }
-  return -1
-}
-
-/** Duplicate address detection sends from the unspecified address: RFC 4862 section 5.4.2. */
-function isOwnLinkLocal(plane: Plane, slot: number, frame: Frame): boolean {
-  const view = plane.ring.view
-  let unspecified = true
-  let own = true
-  for (let i = 0; i < 4; i++) {
-    const word = ipv6Word(view, frame.l3At, i)
-    if (word !== 0) unspecified = false
-    if (word !== portWord(plane.tables, slot, PORT_LINK_LOCAL + i)) own = false
-  }
-  return own || unspecified
 }
 
 /**
@@ -132,11 +108,12 @@ export function vtepSourceFault(plane: Plane, network: number, member: number): 
   return fault === DROP_UNKNOWN_SOURCE && isNode(plane, network, station) ? IS_FOR_CLIENT : fault
 }
 
-/** Whether plane.frame is IPv4 of a node itself: what backends are not is a node, in ingress. */
+/** Whether plane.frame is IP of a node itself: what backends are not is a node, in ingress. */
 function isNode(plane: Plane, network: number, station: number): boolean {
   const { frame, tables } = plane
   return networkWord(tables, network, NETWORK_INGRESS) === 1 && station >= 0
-    && frame.etherType === ETHERTYPE_IPV4 && !isBalanced(tables, station)
+    && (frame.etherType === ETHERTYPE_IPV4 || (frame.etherType === ETHERTYPE_IPV6 && hasIpv6(tables, network)))
+    && !isBalanced(tables, station)
 }
 
 /**
@@ -158,7 +135,10 @@ function addressFault(plane: Plane, network: number, place: number, isPromiscuou
   if (frame.etherType === ETHERTYPE_ARP) {
     return arpFault(plane, network, place, isPromiscuous, station)
   }
-  if (frame.etherType === ETHERTYPE_IPV6) return ipv6Fault(plane, network, place, isPromiscuous)
+  if (frame.etherType === ETHERTYPE_IPV6) {
+    return ipv6Fault(plane, network, place, isPromiscuous,
+      station < 0 ? NOT_DERIVED : stationWord(tables, station, STATION_ADDRESS))
+  }
   // Its receiver would find what the tags hide: the address of another, perhaps.
   return isVlanTag(frame.etherType) ? DROP_TOO_MANY_TAGS : -1
 }
@@ -178,12 +158,8 @@ function arpFault(plane: Plane, network: number, place: number, isPromiscuous: b
   const view = plane.ring.view
   const at = frame.l3At
   if (arpOperation(view, at, frame.l3Octets) < 0) return DROP_MALFORMED
-  const high = arpSenderMacHigh(view, at)
-  const low = arpSenderMacLow(view, at)
-  if (high !== frame.sourceHigh || low !== frame.sourceLow) {
-    const fault = ownerFault(tables, place, isPromiscuous, findStation(tables, network, high, low))
-    if (fault >= 0) return fault
-  }
+  const fault = macFault(plane, network, place, isPromiscuous, arpSenderMacHigh(view, at), arpSenderMacLow(view, at))
+  if (fault >= 0) return fault
   const sender = arpSenderAddress(view, at)
   // A probe before an address is taken has sender 0: RFC 5227 section 1.1.
   if (sender === 0) return -1
@@ -191,58 +167,83 @@ function arpFault(plane: Plane, network: number, place: number, isPromiscuous: b
   return ownerFault(tables, place, isPromiscuous, findStationByAddress(tables, network, sender))
 }
 
-function ipv6Fault(plane: Plane, network: number, place: number, isPromiscuous: boolean): number {
+/** @param own the IPv4 address that goes with the source MAC, which needs no lookup; or NOT_DERIVED */
+function ipv6Fault(plane: Plane, network: number, place: number, isPromiscuous: boolean, own: number): number {
   const { frame } = plane
-  const view = plane.ring.view
-  const at = frame.l3At
   if (frame.ipHeaderOctets === 0) return DROP_MALFORMED
-  const fault = ipv6AddressFault(plane, network, place, isPromiscuous, at + IPV6_SOURCE)
-  if (fault >= 0) return fault
-  const advertisement = advertisementAt(view, frame)
-  if (advertisement < 0) return advertisement === HIDDEN ? DROP_MALFORMED : -1
-  if (!holdsTarget(frame, advertisement)) return DROP_MALFORMED
-  return ipv6AddressFault(plane, network, place, isPromiscuous, advertisement + NDP_TARGET)
+  if (frame.protocol !== PROTOCOL_TCP && frame.protocol !== PROTOCOL_UDP) {
+    const fault = discoveryFault(plane, network, place, isPromiscuous, own)
+    if (fault >= 0) return fault
+  }
+  return ipv6AddressFault(plane, network, place, isPromiscuous, own, frame.l3At + IPV6_SOURCE)
 }
 
-/** A link-local address is given with the MAC that it is made of; no other is given to anybody. */
-function ipv6AddressFault(plane: Plane, network: number, place: number, isPromiscuous: boolean,
+/** An address belongs to the owner of the IPv4 address or, if link-local, of the MAC that it is derived from. */
+function ipv6AddressFault(plane: Plane, network: number, place: number, isPromiscuous: boolean, own: number,
   at: number): number {
-  const { frame, tables } = plane
+  const { tables } = plane
   const view = plane.ring.view
-  const word0 = view.getInt32(at)
-  const word1 = view.getInt32(at + 4)
+  const address = ipv4OfIpv6(tables, network, view, at)
+  if (address !== NOT_DERIVED) {
+    return address === own ? -1
+      : ownerFault(tables, place, isPromiscuous, findStationByAddress(tables, network, address))
+  }
   const word2 = view.getInt32(at + 8)
   const word3 = view.getInt32(at + 12)
-  const high = linkLocalMacHigh(word0, word1, word2, word3)
-  if (high >= 0) {
-    const low = linkLocalMacLow(word2, word3)
-    if (high === frame.sourceHigh && low === frame.sourceLow) return -1
-    return ownerFault(tables, place, isPromiscuous, findStation(tables, network, high, low))
-  }
+  const high = linkLocalMacHigh(view.getInt32(at), view.getInt32(at + 4), word2, word3)
+  if (high >= 0) return macFault(plane, network, place, isPromiscuous, high, linkLocalMacLow(word2, word3))
   // Duplicate address detection sends from the unspecified address: RFC 4862 section 5.4.2.
-  const isUnspecified = (word0 | word1 | word2 | word3) === 0
-  return isUnspecified || isPromiscuous ? -1 : DROP_UNKNOWN_SOURCE
+  return isPromiscuous || isIpv6Unspecified(view, at) ? -1 : DROP_UNKNOWN_SOURCE
 }
 
 /**
- * Where the neighbour advertisement in `frame`, which is well-formed IPv6, begins, -1 when there is
- * none, or HIDDEN. (A kernel takes none that comes in fragments: RFC 6980 section 5.) It says
- * "this address is at this MAC", as ARP does, so who may send it is looked at in the same way.
+ * Checks the neighbor discovery message in plane.frame, if there is one. It binds addresses to MACs, as ARP does.
+ * Only promiscuous senders may act as routers (RFC 6105). A packet whose headers do not show whether it is such a
+ * message is dropped (RFC 7113), and so is a fragmented one (RFC 6980).
  */
-function advertisementAt(view: DataView, frame: Frame): number {
-  let at = frame.l4At
-  if (frame.protocol !== PROTOCOL_ICMPV6) {
-    if (frame.protocol === PROTOCOL_TCP || frame.protocol === PROTOCOL_UDP) return -1
-    const upper = ipv6Upper(view, frame.l3At, frame.l4Octets)
-    if (upper < 0) return HIDDEN
-    if ((upper & 0xff) !== PROTOCOL_ICMPV6) return -1
-    at = frame.l3At + (upper >> 8)
+function discoveryFault(plane: Plane, network: number, place: number, isPromiscuous: boolean, own: number): number {
+  const { frame } = plane
+  const view = plane.ring.view
+  const upper = ipv6Upper(view, frame.l3At, frame.l4Octets)
+  if (upper < 0) return DROP_MALFORMED
+  if ((upper & 0xff) !== PROTOCOL_ICMPV6) return -1
+  const at = frame.l3At + (upper >> 8)
+  const end = frame.l4At + frame.l4Octets
+  if (at === end) return DROP_MALFORMED
+  const type = icmpType(view, at)
+  if (type < ICMPV6_ROUTER_SOLICITATION || type > ICMPV6_REDIRECT) return -1
+  if (type === ICMPV6_ROUTER_ADVERTISEMENT || type === ICMPV6_REDIRECT) return isPromiscuous ? -1 : DROP_ROGUE_ROUTER
+  if (type === ICMPV6_NEIGHBOUR_ADVERTISEMENT) {
+    if (end - at < NDP_OCTETS) return DROP_MALFORMED
+    const fault = ipv6AddressFault(plane, network, place, isPromiscuous, own, at + NDP_TARGET)
+    if (fault >= 0) return fault
   }
-  const octets = frame.l4At + frame.l4Octets - at
-  return isNeighbourAdvertisement(view, at, octets) ? at : -1
+  // In an IPv4-only network, promiscuous endpoints manage IPv6 themselves.
+  if (isPromiscuous && !hasIpv6(plane.tables, network)) return -1
+  if (hasIpv6FragmentHeader(view, frame.l3At, at)) return DROP_MALFORMED
+  const optionsAt = at + (type === ICMPV6_ROUTER_SOLICITATION ? ROUTER_SOLICITATION_OCTETS : NDP_OCTETS)
+  return optionsFault(plane, network, place, isPromiscuous, optionsAt, end)
 }
 
-/** Whether the advertisement at `at` is long enough to have a target. */
-function holdsTarget(frame: Frame, at: number): boolean {
-  return frame.l4At + frame.l4Octets - at >= NDP_OCTETS
+function optionsFault(plane: Plane, network: number, place: number, isPromiscuous: boolean, first: number,
+  end: number): number {
+  const view = plane.ring.view
+  for (let at = first; at < end;) {
+    const octets = ndpOptionOctets(view, at, end)
+    if (octets < 0) return DROP_MALFORMED
+    if (isLinkLayerOption(view, at)) {
+      const fault = macFault(plane, network, place, isPromiscuous, macHigh(view, at + 2), macLow(view, at + 2))
+      if (fault >= 0) return place >= 0 ? DROP_SPOOFED_MAC : fault
+    }
+    at += octets
+  }
+  return -1
+}
+
+/** As ownerFault(), for a MAC inside plane.frame. The frame's source MAC has been checked. */
+function macFault(plane: Plane, network: number, place: number, isPromiscuous: boolean, high: number,
+  low: number): number {
+  const { frame, tables } = plane
+  if (high === frame.sourceHigh && low === frame.sourceLow) return -1
+  return ownerFault(tables, place, isPromiscuous, findStation(tables, network, high, low))
 }

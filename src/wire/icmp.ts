@@ -18,8 +18,11 @@ export const ICMP_FRAGMENTATION_NEEDED_CODE = 4
 export const ICMPV6_PACKET_TOO_BIG = 2
 export const ICMPV6_ECHO_REQUEST = 128
 export const ICMPV6_ECHO_REPLY = 129
+export const ICMPV6_ROUTER_SOLICITATION = 133
+export const ICMPV6_ROUTER_ADVERTISEMENT = 134
 export const ICMPV6_NEIGHBOUR_SOLICITATION = 135
 export const ICMPV6_NEIGHBOUR_ADVERTISEMENT = 136
+export const ICMPV6_REDIRECT = 137
 
 /** RFC 1812 section 4.3.2.3: the whole error is at most 576 octets, of which 28 are headers. */
 const ICMP_QUOTE_OCTETS_MAX = 548

@@ -76,6 +76,22 @@ export function isIpv6Multicast(dv: DataView, addressAt: number): boolean {
   return dv.getUint8(addressAt) === 0xff
 }
 
+/** Whether the address at `addressAt` is "::". */
+export function isIpv6Unspecified(dv: DataView, addressAt: number): boolean {
+  return (dv.getInt32(addressAt) | dv.getInt32(addressAt + 4) | dv.getInt32(addressAt + 8)
+    | dv.getInt32(addressAt + 12)) === 0
+}
+
+/** Whether there is a fragment header before `upperAt`, which ipv6Upper() has found. */
+export function hasIpv6FragmentHeader(dv: DataView, at: number, upperAt: number): boolean {
+  let protocol = ipv6NextHeader(dv, at)
+  for (let next = at + IPV6_HEADER_OCTETS; next < upperAt; next += (dv.getUint8(next + 1) + 1) << 3) {
+    if (protocol === IPV6_FRAGMENT) return true
+    protocol = dv.getUint8(next)
+  }
+  return false
+}
+
 /**
  * What the packet carries behind its extension headers: (offset from `at` << 8) | protocol, or -1
  * when the chain leaves the payload or is longer than IPV6_EXTENSIONS_MAX. A fragment that is not

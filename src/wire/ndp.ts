@@ -19,7 +19,11 @@ export const NEIGHBOUR_ADVERTISEMENT_OCTETS = IPV6_HEADER_OCTETS + NDP_OCTETS + 
 const HOP_LIMIT = 255
 const CHECKSUM = 2
 const FLAGS = 4
-const SOLICITED_AND_OVERRIDE = 0x60000000
+export const NDP_ROUTER = 1 << 31
+export const NDP_SOLICITED = 1 << 30
+const OVERRIDE = 1 << 29
+/** The options of a router solicitation start here; those of the two messages above at NDP_OCTETS. */
+export const ROUTER_SOLICITATION_OCTETS = 8
 /** Option 2, target link-layer address, of one unit of eight octets: section 4.6.1. */
 const TARGET_LINK_LAYER = 0x0201
 
@@ -35,9 +39,16 @@ export function isNeighbourSolicitation(
     && icmpCode(dv, at) === 0 && ipv6HopLimit(dv, ipv6At) === HOP_LIMIT
 }
 
-/** Whether the ICMPv6 message at `at` is a neighbour advertisement, whole or not. */
-export function isNeighbourAdvertisement(dv: DataView, at: number, octets: number): boolean {
-  return octets > 0 && icmpType(dv, at) === ICMPV6_NEIGHBOUR_ADVERTISEMENT
+/** Bytes of the option at `at`, or -1 if its length is 0 or it does not end by `end`: RFC 4861 section 4.6. */
+export function ndpOptionOctets(dv: DataView, at: number, end: number): number {
+  const octets = end - at < 8 ? 0 : dv.getUint8(at + 1) << 3
+  return octets === 0 || octets > end - at ? -1 : octets
+}
+
+/** Whether the option at `at` is a source or target link-layer address. Its MAC starts at the third byte. */
+export function isLinkLayerOption(dv: DataView, at: number): boolean {
+  const type = dv.getUint8(at)
+  return type === 1 || type === 2
 }
 
 /** Word `which`, 0 to 3, of the address that a solicitation or advertisement is about; signed. */
@@ -47,19 +58,21 @@ export function ndpTargetWord(dv: DataView, at: number, which: number): number {
 
 /**
  * Write the whole IPv6 packet that answers a solicitation for `targetAt`: "this address is at this
- * MAC", solicited, overriding what was known before.
+ * MAC", overriding what was known before.
  * @param targetAt  the address asked for, 16 octets, and the answer's source
  * @param askerAt   the answer's destination, 16 octets; neither may overlap the packet
+ * @param flags     NDP_SOLICITED and NDP_ROUTER
  * @returns         NEIGHBOUR_ADVERTISEMENT_OCTETS
  */
 export function writeNeighbourAdvertisement(
   dv: DataView, ipv6At: number, targetAt: number, askerAt: number, macHigh: number, macLow: number,
+  flags = NDP_SOLICITED,
 ): number {
   const octets = NDP_OCTETS + 8
   writeIpv6Header(dv, ipv6At, octets, PROTOCOL_ICMPV6, HOP_LIMIT, 0, 0, targetAt, askerAt)
   const at = ipv6At + IPV6_HEADER_OCTETS
   dv.setUint32(at, ICMPV6_NEIGHBOUR_ADVERTISEMENT << 24)
-  dv.setInt32(at + FLAGS, SOLICITED_AND_OVERRIDE)
+  dv.setInt32(at + FLAGS, flags | OVERRIDE)
   for (let i = 0; i < 16; i += 4) dv.setInt32(at + NDP_TARGET + i, dv.getInt32(targetAt + i))
   dv.setUint16(at + NDP_OCTETS, TARGET_LINK_LAYER)
   writeMac(dv, at + NDP_OCTETS + 2, macHigh, macLow)

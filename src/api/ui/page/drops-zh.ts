@@ -57,4 +57,6 @@ export const DROPS_ZH: DropTexts = {
   sealed_bad_tag: drop('认证失败：数据包已损坏或系伪造', '检查底层网络是否存在数据损坏或伪造流量。'),
   sealed_replayed: drop('加密数据包重复，或已超出防重放窗口', '检查底层网络是否存在重复、严重乱序或重放流量。'),
   sealed_incomplete: drop('加密的 GSO 数据包缺少分片', '用 `tapmesh ping NODE` 检查底层网络是否丢包。'),
+  rogue_router: drop('发送方无权发送 IPv6 路由器通告或重定向', '如果该任务是路由器，请用 `--promiscuous` 运行。'),
+  ipv6_mtu: drop('网络的 MTU 低于 IPv6 要求的 1,280 字节', '用 `tapmesh doctor` 找出最窄的路径并提高其 MTU，或改用 IPv4。'),
 }

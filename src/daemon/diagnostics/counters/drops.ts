@@ -217,6 +217,16 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     remedy: 'Check the underlay for packet loss with `tapmesh ping NODE`.',
     lookAt: status,
   },
+  rogue_router: {
+    description: 'the sender may not send IPv6 router advertisements or redirects',
+    remedy: 'If the task is a router, run it with `--promiscuous`.',
+    lookAt: sender,
+  },
+  ipv6_mtu: {
+    description: 'the MTU of the network is below the 1,280 bytes that IPv6 requires',
+    remedy: 'Find the narrowest path with `tapmesh doctor` and raise its MTU, or use IPv4.',
+    lookAt: network,
+  },
 }
 
 /** Returns undefined for a reason that only a newer release has. */
