@@ -58,7 +58,9 @@ for (const task of TASKS) {
       ['type', `until [ "$(stty size)" = "${rows} ${columns}" ]; do sleep 0.1; done; echo $((${rows}*1000))\n`],
       ['see', `${rows}000`]]
     t.match(await atTerminal([['see', '# '], ...size(30, 100), ['resize', 40, 120], ...size(40, 120),
-      ['type', 'echo $((6*7))up; sleep 600\n'], ['see', '42up'], ['type', '\u0003exit 5\n'], ['end']], 'exec', '-it', task, 'sh'),
+      // The job prints the word itself: before it has the terminal, Ctrl-C would go to the shell.
+      ['type', "sh -c 'trap \"echo $((6*8))down; exit\" INT; echo $((6*7))up; while :; do sleep 0.1; done'\n"],
+      ['see', '42up'], ['type', '\u0003'], ['see', '48down'], ['type', 'exit 5\n'], ['end']], 'exec', '-it', task, 'sh'),
     { exitCode: 5 })
   })
 
