@@ -1,4 +1,5 @@
 // What there is in the cluster, as the page shows it, made of answers of the daemon.
+import { ipv6Of } from '../../cluster/networks/dual-stack.ts'
 import type {
   NetworkServiceView, NetworkView, NodeView, PeerView, ServiceTaskView, ServiceView, StatusView,
 } from '../client.ts'
@@ -17,6 +18,8 @@ export type Answers = Readonly<{
 }>
 export type Layout = Pick<View, 'nodes' | 'networks' | 'services' | 'tasks'>
 
+type PlaceOf = (network: string, address: string) => Place
+
 const FAULTS_MAX = 5
 const ID = '[0-9a-z]{25}'
 const OF_SERVICE = new RegExp(`^(.+)\\.(\\d+|${ID})\\.${ID}$`)
@@ -25,13 +28,19 @@ export function layoutOf(answers: Answers): Layout {
   const nodes = nodesOf(answers)
   const byAddress = new Map([...nodes].map(([name, { address }]) => [address, name]))
   const byId = new Map(answers.nodes.map(({ id, name }) => [id, name]))
+  const networks = new Map(answers.networks.map(network => [network.name, network]))
+  const placeOf: PlaceOf = (network, address) => {
+    const found = networks.get(network)
+    const address6 = found === undefined ? null : ipv6Of(found, address)
+    return { network, address, ...address6 !== null && { address6 } }
+  }
   return {
     nodes,
     networks: new Map(overlays(answers.networks).map(({ ingress, mtu, name, subnet, vni }) =>
       [name, { subnet, vni, mtu, isIngress: ingress }])),
     services: new Map(answers.services.map(service =>
-      [service.name, serviceItem(service, answers.lacking.get(service.name) ?? [])])),
-    tasks: tasksOf(answers, byAddress, byId),
+      [service.name, serviceItem(service, answers.lacking.get(service.name) ?? [], placeOf)])),
+    tasks: tasksOf(answers, byAddress, byId, placeOf),
   }
 }
 
@@ -64,7 +73,7 @@ function nodesOf({ nodes, status }: Answers): Map<string, NodeItem> {
 }
 
 function tasksOf({ contents, networks }: Answers, byAddress: ReadonlyMap<string, string>,
-  byId: ReadonlyMap<string, string>): Map<string, TaskItem> {
+  byId: ReadonlyMap<string, string>, placeOf: PlaceOf): Map<string, TaskItem> {
   const tasks = new Map<string, TaskItem & { places: Place[] }>()
   const ingress = networks.find(one => one.ingress)?.name
   // What others reach a task by comes first.
@@ -76,7 +85,7 @@ function tasksOf({ contents, networks }: Answers, byAddress: ReadonlyMap<string,
       for (const { address, host, name } of found) {
         const node = byAddress.get(host) ?? host
         const key = `${name} ${node}`
-        const place = { network, address }
+        const place = placeOf(network, address)
         const known = tasks.get(key)
         if (known === undefined) tasks.set(key, { label: shortName(name, byId), service, node, places: [place] })
         else known.places.push(place)
@@ -86,11 +95,10 @@ function tasksOf({ contents, networks }: Answers, byAddress: ReadonlyMap<string,
   return tasks
 }
 
-function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[]): ServiceItem {
+function serviceItem(service: ServiceView, tasks: readonly ServiceTaskView[], placeOf: PlaceOf): ServiceItem {
   const names = new Map(service.networks.map(({ id, name }) => [id, name]))
   return {
-    vips: service.vips.map(({ address, network }) =>
-      ({ network: names.get(network) ?? 'ingress', address: address.split('/')[0]! })),
+    vips: service.vips.map(({ address, network }) => placeOf(names.get(network) ?? 'ingress', address.split('/')[0]!)),
     ports: service.spec.ports.map(({ hostIp, protocol, published, target }) =>
       ({ published, target, protocol, ...hostIp === undefined ? {} : { hostIp } })),
     running: service.running, wanted: service.wanted, completed: service.completed,

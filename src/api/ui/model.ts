@@ -24,6 +24,8 @@ export type About = Readonly<{
 
 export type NodeItem = Readonly<{
   address: string
+  /** Of a dual-stack node. */
+  address6?: string
   /** '' : not known, or no node of ours */
   role: string
   isReady: boolean
@@ -48,7 +50,7 @@ export type ServiceItem = Readonly<{
   faults: readonly string[]
 }>
 
-export type Place = Readonly<{ network: string; address: string }>
+export type Place = Readonly<{ network: string; address: string; address6?: string }>
 
 export type TaskItem = Readonly<{
   /** "web.1"; the key has its id, too */

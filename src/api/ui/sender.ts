@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import type { Client } from '../client.ts'
-import { SELF, type TaskItem, type View } from './model.ts'
+import { type Place, SELF, type TaskItem, type View } from './model.ts'
 
 const CONNECT_TIMEOUT_MS = 5000
 /** Run by the Node that runs this, in another network namespace. It fails only where nothing could be sent. */
@@ -47,7 +47,8 @@ type Sender = Readonly<{ label: string; name: string; networks: ReadonlySet<stri
  */
 function senderOf({ about, networks, services, tasks }: View, from: string, to: string): Sender | null {
   const node = about.get(SELF)?.node
-  const there = services.get(to)?.vips ?? [...tasks.values()].find(({ label }) => label === to)?.places ?? []
+  const there = services.get(to)?.vips ?? [...tasks.values()].find(({ label }) => label === to)?.places
+    ?? placesAt(tasks, to)
   const isFit = (task: TaskItem): boolean => task.node === node && (from === '' ? task.label !== to
     && task.places.some(({ network }) => isPlain(networks, network) && there.some(one => one.network === network))
     : task.label === from)
@@ -64,15 +65,20 @@ const HTTP_PORT = 80
 
 /** null: it is none of the cluster's, and nobody sends there from here */
 function addressOf({ networks, nodes, services, tasks }: View, to: string, sender: Sender | null): Target | null {
-  for (const [name, { address }] of nodes) {
+  for (const [name, { address, address6 }] of nodes) {
+    if (to === address6) return { address: to, port: HTTP_PORT, isNode: true }
     if (to === address || to === name) return { address, port: HTTP_PORT, isNode: true }
   }
   const service = services.get(to)
   const places = service?.vips ?? [...tasks.values()].find(({ label }) => label === to)?.places
-    ?? [...tasks.values()].flatMap(one => one.places).filter(({ address }) => address === to)
+    ?? placesAt(tasks, to)
   const place = places.find(({ network }) => isPlain(networks, network) && sender?.networks.has(network) === true)
   return place === undefined ? null
-    : { address: place.address, port: service?.ports[0]?.target ?? HTTP_PORT, isNode: false }
+    : { address: place.address6 === to ? to : place.address, port: service?.ports[0]?.target ?? HTTP_PORT, isNode: false }
+}
+
+function placesAt(tasks: View['tasks'], to: string): Place[] {
+  return [...tasks.values()].flatMap(one => one.places).filter(({ address, address6 }) => [address, address6].includes(to))
 }
 
 function isPlain(networks: View['networks'], name: string): boolean {

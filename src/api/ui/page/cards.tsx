@@ -1,7 +1,7 @@
 // A few nodes: a card for each with its tasks, and cables between them as thick as what flows.
 import { useMemo, useState } from 'preact/hooks'
 import type { DropItem, NodeItem, TaskItem, View } from '../model.ts'
-import { bitsText, byName, compareNames } from './format.ts'
+import { addressesText, bitsText, byName, compareNames } from './format.ts'
 import { Chip, nodeColour } from './marks.tsx'
 import type { PacketState } from './following.ts'
 import { cablesHeight, cablesOf } from './places.ts'
@@ -50,7 +50,7 @@ export function Card({ name, node, packet, view, words }: Parts & { name: string
     </>
   }, [view.tasks, view.services, name, isWhole, words, packet.form])
   return <article class={`card ${node.isReady ? '' : 'gone'} ${drops.length > 0 ? 'hurt' : ''}`}>
-    <h3><i style={{ background: nodeColour(view.nodes, name) }} />{name} <small>{node.address}</small>
+    <h3><i style={{ background: nodeColour(view.nodes, name) }} />{name} <small>{addressesText(node)}</small>
       {!node.isReady && <b class="tag bad">{words.down}</b>}
       {node.availability !== 'Active' && <b class="tag">{node.availability}</b>}</h3>
     <div class="chips">{chips}</div>

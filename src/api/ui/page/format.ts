@@ -25,3 +25,7 @@ export function byName<T>(items: ReadonlyMap<string, T>): [name: string, item: T
 export function compareNames(a: string, b: string): number {
   return collator.compare(a, b)
 }
+
+export function addressesText({ address, address6 }: Readonly<{ address: string; address6?: string }>): string {
+  return address6 === undefined ? address : `${address} ${address6}`
+}

@@ -24,7 +24,8 @@ export function Chip({ packet, task, view, words }: { task: TaskItem; view: View
   const mark = form.from === task.label ? words.from : form.to === task.label ? words.to : ''
   return <button class="chip" aria-pressed={mark !== ''} style={{ '--c': serviceColour(view.services, task.service) }}
     onClick={() => packet.pick(task.label)}>
-    <span>{task.label}</span><small>{place?.address}</small>{mark !== '' && <em>{mark}</em>}</button>
+    <span>{task.label}</span><small>{place?.address}</small>
+    {place?.address6 !== undefined && <small>{place.address6}</small>}{mark !== '' && <em>{mark}</em>}</button>
 }
 
 export function Command({ text, words }: { text: string; words: Words }) {

@@ -1,5 +1,5 @@
 // Who has which address, for sentences of the page's own about the steps of a packet.
-import type { View } from '../model.ts'
+import type { Place, View } from '../model.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'
 import { compareNames } from './format.ts'
 
@@ -15,19 +15,24 @@ export type Names = Readonly<{
 export function namesOf({ networks, nodes, services, tasks }: View): Names {
   const vnis = new Map([...networks].map(([name, { vni }]) => [name, vni]))
   const owners = new Map<string, string>()
+  const addOwner = (name: string, { address, address6, network }: Place): void => {
+    for (const one of [address, address6]) if (one !== undefined) owners.set(`${vnis.get(network)} ${one}`, name)
+  }
   const places = new Map<string, { network: string; address: string }[]>()
   for (const { label, places: own } of tasks.values()) {
     places.set(label, [...own])
-    for (const { address, network } of own) owners.set(`${vnis.get(network)} ${address}`, label)
+    for (const place of own) addOwner(label, place)
   }
   for (const [name, { vips }] of services) {
     places.set(name, [...vips])
-    for (const { address, network } of vips) owners.set(`${vnis.get(network)} ${address}`, name)
+    for (const place of vips) addOwner(name, place)
   }
-  const byVtep = new Map([...nodes].map(([name, { address }]) => [address, name]))
+  const byVtep = new Map([...nodes].flatMap(([name, { address, address6 = address }]) =>
+    [[address, name], [address6, name]] as const))
   const who = (vni: number, end: string): string => {
-    const [, address = end, port = ''] = /^([\d.]+)(:\d+)?$/.exec(end) ?? []
-    return `${owners.get(`${vni} ${address}`) ?? byVtep.get(address) ?? address}${port}`
+    const [, address = end, port = ''] = /^([\d.]+)(:\d+)?$/.exec(end) ?? /^\[(.+)\](:\d+)$/.exec(end) ?? []
+    const name = owners.get(`${vni} ${address}`) ?? byVtep.get(address)
+    return name === undefined ? end : name + port
   }
   return {
     services: [...services.keys()].sort(compareNames),

@@ -1,7 +1,7 @@
 // Services: their address and ports, how many of their tasks run and where, and why others do not.
 import { useState } from 'preact/hooks'
 import { SELF, type ServiceItem, type View } from '../model.ts'
-import { byName, compareNames } from './format.ts'
+import { addressesText, byName, compareNames } from './format.ts'
 import { Command, serviceColour } from './marks.tsx'
 import type { PacketState } from './following.ts'
 import { ask } from './stream.ts'
@@ -33,7 +33,7 @@ function Service({ isLacking, name, packet, service, token, view, words }:
   const vip = vips.find(({ network }) => view.networks.get(network)?.isIngress === false)
   return <details>
     <summary><i style={{ background: serviceColour(view.services, name) }} /><b>{name}</b>{' '}
-      {vip !== undefined && <span>{vip.address}</span>}{' '}
+      {vip !== undefined && <span>{addressesText(vip)}</span>}{' '}
       <span class={isLacking ? 'bad' : 'soft'}>{words.running(running, wanted)}{
         completed > 0 && ` · ${words.completed(completed)}`}</span>{' '}
       {ports.map(port => <span key={words.port(port)} class="soft">{words.port(port)}</span>)}</summary>
@@ -45,6 +45,6 @@ function Service({ isLacking, name, packet, service, token, view, words }:
     {vip !== undefined && view.about.get(SELF)!.hasTrace && <button class="quiet"
       onClick={() => packet.follow({ from: '', to: name, protocol: 'tcp', port: '' })}>{words.followTo(name)}</button>}
     <ul>{tasks.map(({ label, node, places }) => <li key={label}>{label} <span class="soft">{words.on(node)} · {
-      places[0]?.address}</span></li>)}</ul>
+      places[0] && addressesText(places[0])}</span></li>)}</ul>
   </details>
 }

@@ -259,5 +259,6 @@ export function languageOf(languages: readonly string[]): Language {
 
 /** "8080 → 80", "127.0.0.1:53 → 5353/udp" */
 function mappingOf({ hostIp, protocol, published, target }: Port): string {
-  return `${hostIp === undefined ? '' : `${hostIp}:`}${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`
+  const host = hostIp === undefined ? '' : hostIp.includes(':') ? `[${hostIp}]:` : `${hostIp}:`
+  return `${host}${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`
 }
