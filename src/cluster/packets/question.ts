@@ -1,6 +1,6 @@
 // What can be asked of the packets of a node, by people and by other nodes.
-import { isIPv4 } from 'node:net'
 import { z } from 'zod'
+import { IpAddress } from '../../base/ip.ts'
 import { BPF_PROGRAM_MAX } from '../../wire/bpf.ts'
 
 /** Filters of one question; a packet has to fit one of them. */
@@ -8,14 +8,15 @@ export const FILTERS_ASKED_MAX = 8
 /** Where a packet is seen: see path/trace/memory.ts. */
 const HOPS = ['from-task', 'from-tunnel', 'to-task', 'to-tunnel', 'dropped', 'answered'] as const
 
-const address = z.string().refine(isIPv4, 'invalid IPv4 address').optional()
+const address = z.string().refine(text => IpAddress.tryParse(text) !== null, 'invalid IP address').optional()
 const packetFilter = z.strictObject({
   kind: z.enum(['trace', 'capture', 'dropped']).describe(
     '"capture": every frame; "dropped": dropped frames; "trace": the first packets of flows, correlated across nodes'),
   vni: z.int().min(0).max(0xff_ffff).optional(),
-  protocol: z.int().min(0).max(255).optional().describe('IP protocol number: 1 ICMP, 6 TCP, 17 UDP'),
-  from: address.describe('Source IPv4 address'),
-  to: address.describe('Destination IPv4 address, before any translation'),
+  protocol: z.int().min(0).max(255).optional().describe(
+    'IP protocol number: 1 ICMP (and ICMPv6, except for "capture"), 6 TCP, 17 UDP, 58 ICMPv6'),
+  from: address.describe('Source IP address'),
+  to: address.describe('Destination IP address, before any translation'),
   port: z.int().min(0).max(65_535).optional().describe('Destination port'),
   count: z.int().min(1).max(1_000_000).optional().describe('Maximum number of packets to select on each node'),
 })

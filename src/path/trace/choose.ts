@@ -1,20 +1,19 @@
 // hot: which frames are looked at: by the filters of the control block, or as the answer of a frame that was
-import { ETHERTYPE_IPV4 } from '../../wire/ether.ts'
-import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST } from '../../wire/icmp.ts'
-import {
-  ipv4Destination, ipv4Source, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP,
-} from '../../wire/ipv4.ts'
+import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REPLY, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
+import { PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_ACK, TCP_SYN, tcpFlags } from '../../wire/tcp.ts'
 import { COUNT_TRACE_LIMITED } from '../counters.ts'
 import type { Frame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
 import type { Plane } from '../plane.ts'
+import { destinationKey, sourceKey } from './address-key.ts'
 import {
   ANSWER_DESTINATION, ANSWER_PORTS, ANSWER_PROTOCOL, ANSWER_SECONDS, ANSWER_SOURCE, ANSWER_TRACE,
   ANSWER_UNTIL, ANSWER_WORDS, ANSWERS, ANSWERS_AT, CONTROL_ANSWERS_UNTIL, CONTROL_ON, FILTER_FROM, FILTER_KIND,
   FILTER_LEFT, FILTER_PORT, FILTER_PROTOCOL, FILTER_TO, FILTER_VNI, FILTER_WORDS, FILTERS_AT, FILTERS_END, IS_ANSWER,
-  KIND_NONE, KIND_TRACE, ON_ANSWERS, STAMP_BATCH, TRACE_MAX,
+  KIND_CAPTURE, KIND_NONE, KIND_TRACE, ON_ANSWERS, STAMP_BATCH, TRACE_MAX,
 } from './memory.ts'
 
 /**
@@ -28,16 +27,15 @@ export function chooseFilter(plane: Plane, vni: number, isFromPort: boolean): nu
   const { frame } = plane
   const { control } = plane.trace
   const view = plane.ring.view
-  const isIpv4 = frame.etherType === ETHERTYPE_IPV4 && frame.ipHeaderOctets !== 0
-  const source = isIpv4 ? ipv4Source(view, frame.l3At) : 0
-  const destination = isIpv4 ? ipv4Destination(view, frame.l3At) : 0
+  const source = sourceKey(view, frame)
+  const destination = destinationKey(view, frame)
   const port = hasPorts(frame) ? view.getUint16(frame.l4At + 2) : -2
   for (let at = FILTERS_AT; at < FILTERS_END; at += FILTER_WORDS) {
     const kind = control[at + FILTER_KIND]!
     if (kind === KIND_NONE || control[at + FILTER_LEFT] === 0) continue
-    if (kind === KIND_TRACE && !(isFromPort && isIpv4 && beginsFlow(view, frame))) continue
+    if (kind === KIND_TRACE && !(isFromPort && beginsFlow(view, frame))) continue
     if (control[at + FILTER_VNI] !== -1 && control[at + FILTER_VNI] !== vni) continue
-    if (control[at + FILTER_PROTOCOL] !== -1 && control[at + FILTER_PROTOCOL] !== frame.protocol) continue
+    if (!fitsProtocol(control[at + FILTER_PROTOCOL]!, frame.protocol, kind === KIND_CAPTURE)) continue
     if (control[at + FILTER_FROM] !== 0 && control[at + FILTER_FROM] !== source) continue
     if (control[at + FILTER_TO] !== 0 && control[at + FILTER_TO] !== destination) continue
     if (control[at + FILTER_PORT] !== -1 && control[at + FILTER_PORT] !== port) continue
@@ -48,9 +46,23 @@ export function chooseFilter(plane: Plane, vni: number, isFromPort: boolean): nu
   return KIND_NONE
 }
 
+/** ICMP stands for ICMPv6 too, except in a capture. @param wanted -1: any */
+export function fitsProtocol(wanted: number, protocol: number, isCapture: boolean): boolean {
+  return wanted === -1 || wanted === protocol || (!isCapture && wanted === PROTOCOL_ICMP && isIcmp(protocol))
+}
+
+function isIcmp(protocol: number): boolean {
+  return protocol === PROTOCOL_ICMP || protocol === PROTOCOL_ICMPV6
+}
+
+/** Whether an ICMP or ICMPv6 message has the type for its protocol. */
+function hasType(view: DataView, frame: Frame, icmp: number, icmpv6: number): boolean {
+  return frame.l4Octets >= 8 && view.getUint8(frame.l4At) === (frame.protocol === PROTOCOL_ICMP ? icmp : icmpv6)
+}
+
 /** Whether an answer can be told to be one: the first of a connection, an echo request, any datagram. */
 function beginsFlow(view: DataView, frame: Frame): boolean {
-  if (frame.protocol === PROTOCOL_ICMP) return frame.l4Octets >= 8 && view.getUint8(frame.l4At) === ICMP_ECHO_REQUEST
+  if (isIcmp(frame.protocol)) return hasType(view, frame, ICMP_ECHO_REQUEST, ICMPV6_ECHO_REQUEST)
   if (frame.protocol !== PROTOCOL_TCP) return frame.protocol === PROTOCOL_UDP
   return frame.l4Octets >= 20 && (tcpFlags(view, frame.l4At) & (TCP_SYN | TCP_ACK)) === TCP_SYN
 }
@@ -90,9 +102,9 @@ export function awaitAnswer(plane: Plane, trace: number): void {
   const { frame } = plane
   const { control } = plane.trace
   const view = plane.ring.view
-  if (frame.etherType !== ETHERTYPE_IPV4 || frame.protocol < 0 || frame.l4Octets < 8) return
-  const source = ipv4Destination(view, frame.l3At)
-  const destination = ipv4Source(view, frame.l3At)
+  if (frame.protocol < 0 || frame.l4Octets < 8) return
+  const source = destinationKey(view, frame)
+  const destination = sourceKey(view, frame)
   const ports = flowWord(view, frame, true)
   const at = answerRow(frame.protocol, source, destination, ports)
   const until = nowSeconds(plane) + ANSWER_SECONDS
@@ -112,10 +124,10 @@ export function takeAnswer(plane: Plane): number {
   const { frame } = plane
   const { control } = plane.trace
   const view = plane.ring.view
-  if (frame.etherType !== ETHERTYPE_IPV4 || frame.protocol < 0 || frame.l4Octets < 8) return 0
-  if (frame.protocol === PROTOCOL_ICMP && view.getUint8(frame.l4At) !== ICMP_ECHO_REPLY) return 0
-  const source = ipv4Source(view, frame.l3At)
-  const destination = ipv4Destination(view, frame.l3At)
+  if (frame.protocol < 0 || frame.l4Octets < 8) return 0
+  if (isIcmp(frame.protocol) && !hasType(view, frame, ICMP_ECHO_REPLY, ICMPV6_ECHO_REPLY)) return 0
+  const source = sourceKey(view, frame)
+  const destination = destinationKey(view, frame)
   const ports = flowWord(view, frame, false)
   const at = answerRow(frame.protocol, source, destination, ports)
   if (control[at + ANSWER_TRACE] === 0 || control[at + ANSWER_PROTOCOL] !== frame.protocol
@@ -141,7 +153,7 @@ function nowSeconds(plane: Plane): number {
 
 /** Both ports, or identifier and sequence number of an echo, which are alike on both ways. */
 function flowWord(view: DataView, frame: Frame, isReverse: boolean): number {
-  if (frame.protocol === PROTOCOL_ICMP) return view.getInt32(frame.l4At + 4)
+  if (isIcmp(frame.protocol)) return view.getInt32(frame.l4At + 4)
   const ports = view.getInt32(frame.l4At)
   return isReverse ? swapPorts(ports) : ports
 }

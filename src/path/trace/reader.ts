@@ -1,7 +1,8 @@
 // The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
-import { parseIpv4 } from '../../base/text.ts'
+import { addressBytes } from '../../base/ip-bytes.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
 import { vtepText } from '../vtep-numbers.ts'
+import { ipv6Key } from './address-key.ts'
 import {
   CONTROL_ON, FILTER_FROM, FILTER_KIND, FILTER_LEFT, FILTER_PORT, FILTER_PROTOCOL, FILTER_TO, FILTER_VNI,
   FILTER_WORDS, FILTERS_AT, FILTERS_MAX, FLAG_LEARNED, FLAG_NEW_FLOW, HEAD_OCTETS, HOP_ANSWERED, HOP_DROPPED,
@@ -52,7 +53,7 @@ export type PacketFilter = Readonly<{
   vni?: number | undefined
   /** That of IP. */
   protocol?: number | undefined
-  /** IPv4 addresses as the sender wrote them. */
+  /** IP addresses as the sender wrote them. */
   from?: string | undefined
   to?: string | undefined
   /** Destination port. */
@@ -86,8 +87,8 @@ export class TraceFilters {
     const { count = -1, from, kind, port = -1, protocol = -1, to, vni = -1 } = filter
     control[at + FILTER_VNI] = vni
     control[at + FILTER_PROTOCOL] = protocol
-    control[at + FILTER_FROM] = from === undefined ? 0 : parseIpv4(from) | 0
-    control[at + FILTER_TO] = to === undefined ? 0 : parseIpv4(to) | 0
+    control[at + FILTER_FROM] = keyOf(from)
+    control[at + FILTER_TO] = keyOf(to)
     control[at + FILTER_PORT] = port
     control[at + FILTER_LEFT] = count
     Atomics.store(control, at + FILTER_KIND, KINDS[kind]) // from now on it is seen
@@ -179,6 +180,12 @@ export class TraceReader {
       head: head.subarray(0, Math.min(lengthOctets, HEAD_OCTETS)),
     }
   }
+}
+
+function keyOf(address: string | undefined): number {
+  if (address === undefined) return 0
+  const bytes = addressBytes(address)
+  return bytes.byteLength === 4 ? bytes.getInt32(0) : ipv6Key(bytes, 0)
 }
 
 function nameOf(counter: number): string {

@@ -48,13 +48,14 @@ export function define(command: Command): void {
     .addOption(new Option('--proto <protocol>', 'match only this protocol').choices(['icmp', 'tcp', 'udp']))
     .option('--dport <port>', 'match this destination port, published or target',
       wholeNumber('--dport', 1, PORT_MAX))
-    .option('--dropped', 'wait for dropped packets and show the reason; ignores multicast and broadcast except ARP')
+    .option('--dropped', 'wait for dropped packets and show the reason; ignores multicast and broadcast except ARP '
+      + 'and neighbor discovery')
     .option('--count <n>', 'number of packets to trace; identical paths are grouped (default: 1)',
       wholeNumber('--count', 1, TRACED_MAX))
     .option('--timeout <duration>', `maximum time to wait (default: ${TRACE_MS / 1000}s)`,
       duration('--timeout', TRACE_MS_MAX))
     .option('--what-if <packet>', 'simulate a packet without sending it, such as "tcp a:5000 > web:80", '
-      + '"udp a > dns:53" (source port 40000) or "icmp a > b"')
+      + '"udp a > dns:53" (source port 40000) or "icmp a > b"; for IPv6, use tcp6, udp6, icmp6 or an IPv6 address')
     .option('-v, --verbose', 'show addresses, MACs, VNI and forwarding table generation at each step')
     .option('--json', 'print one JSON object per line')
     .action(async (options: Options) => {

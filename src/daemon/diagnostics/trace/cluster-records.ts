@@ -5,6 +5,7 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { REQUEST_OCTETS_MAX } from '../../../cluster/rpc/protocol.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
 import { machineClock, type MachineClock } from '../../../kernel/machine-clock.ts'
 import { HOPS, type PacketFilter, type PacketRecord } from '../../../path/trace/reader.ts'
 import type { Config } from '../../common/config.ts'
@@ -299,7 +300,8 @@ class Watcher {
       const isLast = this.#over.signal.aborted
       const askedMs = clock.monotonicMs()
       const isForClock = round < CLOCK_ROUNDS && askedMs < startMs + POLL_MS && !isLast
-      const body = await ask(RECORDS_SUBJECT, { ...question, ...isLast ? { isLast } : {}, ...isForClock ? { isForClock } : {} })
+      const body = await ask(RECORDS_SUBJECT, { ...question, filters: this.#understood(nodeId, question.filters),
+        ...isLast ? { isLast } : {}, ...isForClock ? { isForClock } : {} })
       const answeredMs = clock.monotonicMs()
       const answer = answerIn(body)
       const records = isSent ? answer.records : answer.records.filter(record => isWanted({ program }, record))
@@ -309,6 +311,12 @@ class Watcher {
       if (pauseMs > 0) await this.#pause(pauseMs)
     }
     return false
+  }
+
+  /** An older node refuses a question with an IPv6 address, and has no IPv6 packets to trace. */
+  #understood(nodeId: string, filters: RecordQuestion['filters']): RecordQuestion['filters'] {
+    if (can(this.#parts.state.link?.records.nodes.get(nodeId)?.labels ?? {}, 'ipv6')) return filters
+    return filters.filter(({ from, kind, to }) => kind === 'capture' || !`${from}${to}`.includes(':'))
   }
 
   #take(asked: RecordQuestion, exchange: Parameters<Gathering['take']>[0]): void {

@@ -3,8 +3,9 @@
 // the way and is different in each packet: identification, ports, sequence numbers, payload.
 import { putLast } from '../../../base/lru.ts'
 import type { PacketRecord } from '../../../path/trace/reader.ts'
-import { ETHERTYPE_IPV4 } from '../../../wire/ether.ts'
+import { ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../../wire/ether.ts'
 import { PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6NextHeader, PROTOCOL_ICMPV6 } from '../../../wire/ipv6.ts'
 import type { Crossing } from './clocks.ts'
 
 /** Frames that left or came, and whose other side was not heard of. */
@@ -63,16 +64,19 @@ function keyOf({ copies, head, isAnswer, traceId, vni }: PacketRecord): string {
   // Flooded, it arrives at many nodes; cut, it arrives as many frames.
   if (copies > 1) return ''
   const view = new DataView(head.buffer, head.byteOffset, head.length)
-  if (head.length < ETHERNET_OCTETS + 28 || view.getUint16(TYPE_AT) !== ETHERTYPE_IPV4) return ''
-  const l4At = ETHERNET_OCTETS + (view.getUint8(ETHERNET_OCTETS) & 0x0f) * 4
-  const protocol = view.getUint8(ETHERNET_OCTETS + 9)
+  const type = head.length < ETHERNET_OCTETS + 28 ? 0 : view.getUint16(TYPE_AT)
+  const isIpv4 = type === ETHERTYPE_IPV4
+  if (!isIpv4 && type !== ETHERTYPE_IPV6) return ''
+  const l4At = ETHERNET_OCTETS + (isIpv4 ? (view.getUint8(ETHERNET_OCTETS) & 0x0f) * 4 : IPV6_HEADER_OCTETS)
+  const protocol = isIpv4 ? view.getUint8(ETHERNET_OCTETS + 9) : ipv6NextHeader(view, ETHERNET_OCTETS)
   const octets = Buffer.from(head.buffer, head.byteOffset, head.length)
   // Lengths and checksums depend on offloads, and congestion marks on the way.
-  const identification = view.getUint16(ETHERNET_OCTETS + 4)
-  const addresses = octets.toString('latin1', ETHERNET_OCTETS + 12, ETHERNET_OCTETS + 20)
+  const identification = isIpv4 ? view.getUint16(ETHERNET_OCTETS + 4) : 0
+  const addresses = isIpv4 ? octets.toString('latin1', ETHERNET_OCTETS + 12, ETHERNET_OCTETS + 20)
+    : octets.toString('latin1', ETHERNET_OCTETS + IPV6_SOURCE, l4At)
   const begin = `${vni} ${protocol} ${identification} ${addresses}`
   if (protocol === PROTOCOL_TCP) return begin + octets.toString('latin1', l4At, l4At + 12)
   if (protocol === PROTOCOL_UDP) return begin + octets.toString('latin1', l4At, l4At + 4) + octets.toString('latin1', l4At + 8)
-  if (protocol === PROTOCOL_ICMP) return begin + octets.toString('latin1', l4At, l4At + 1) + octets.toString('latin1', l4At + 4)
-  return ''
+  if (protocol !== PROTOCOL_ICMP && protocol !== PROTOCOL_ICMPV6) return ''
+  return begin + octets.toString('latin1', l4At, l4At + 1) + octets.toString('latin1', l4At + 4)
 }

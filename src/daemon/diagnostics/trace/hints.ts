@@ -1,19 +1,20 @@
 // What to try when nothing was seen.
-import { parsePrefix, tryAddress } from '../../../base/ip.ts'
-import type { NameBook } from './names.ts'
+import { type NameBook, networksWith } from './names.ts'
 import type { TraceSpec } from './views.ts'
+import { literalOf } from './wanted.ts'
 
 export function hintsOf(spec: TraceSpec, book: NameBook): string[] {
   const { names } = book
   const { from, isDropped, protocol, to } = spec
   if (isDropped) return ['no matching packet was dropped; omit --dropped to trace forwarded packets']
-  const address = tryAddress(to ?? '')
-  const vni = [...names.subnets].find(([, subnet]) => address !== null && parsePrefix(subnet).contains(address))?.[0]
-  if (names.isWhole && vni !== undefined && book.who(vni, to!) === to) {
-    return [`no task or service has address ${to}, so ARP fails and no packet is sent; `
-      + 'run `tapmesh trace --dropped` to see the ARP request']
+  const address = literalOf(to ?? '')
+  const [vni] = address === null ? [] : networksWith(names, address)
+  if (names.isWhole && vni !== undefined && book.who(vni, `${address}`) === `${address}`) {
+    const [lookup, request] = address?.family === 6 ? ['neighbor discovery', 'solicitation'] : ['ARP', 'ARP request']
+    return [`no task or service has address ${to}, so ${lookup} fails and no packet is sent; `
+      + `run \`tapmesh trace --dropped\` to see the ${request}`]
   }
-  const isOutside = address !== null && vni === undefined && ![...names.nodes.values()].includes(to!)
+  const isOutside = address !== null && vni === undefined && book.node(`${address}`) === undefined
   if (isOutside) {
     return [`${to} is outside the overlay networks: tasks reach it through egress, which is not traced; `
       + 'run `tapmesh status` to check egress']

@@ -1,6 +1,9 @@
 // Who has which address, for the words of a trace: tasks, services, nodes and networks, as they are
 // at this moment.
+import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
+import { ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
+import { accepts, type Binding } from '../../../cluster/services/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -31,7 +34,7 @@ export type NamedService = Readonly<{
   scheduler: Scheduler
   /** Its virtual addresses by VNI. */
   vips: ReadonlyMap<number, string>
-  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target' | 'hostIp'>[]
+  ports: readonly Pick<PublishedPort, 'protocol' | 'published' | 'target' | 'hostIp' | 'family'>[]
 }>
 
 export type Names = Readonly<{
@@ -42,10 +45,14 @@ export type Names = Readonly<{
   services: readonly NamedService[]
   /** Underlay addresses by name of the node. */
   nodes: ReadonlyMap<string, string>
+  /** The IPv6 underlay addresses of dual-stack nodes, by name. */
+  nodes6?: ReadonlyMap<string, string>
   /** VNIs by name. */
   networks: ReadonlyMap<string, number>
   /** "10.0.1.0/24" by VNI. */
   subnets: ReadonlyMap<number, string>
+  /** The IPv6 subnets of dual-stack networks, by VNI. Tasks and services are listed with their IPv4 addresses. */
+  subnets6?: ReadonlyMap<number, string>
   /** Tasks of all nodes are among them: this node is in a cluster. */
   isWhole: boolean
   /** Names of the services, and of this node's tasks, that are on the host network. */
@@ -73,6 +80,7 @@ export function namesOf(parts: Parts): Names {
       nodes: new Map([[own.node, underlay.address]]),
       networks: new Map(state.networks.list().map(({ name, vni }) => [name, vni])),
       subnets: new Map(state.networks.list().map(({ subnet, vni }) => [vni, subnet])),
+      subnets6: subnets6Of(state.networks.list()),
     }
   }
   const { endpoints, networks, nodes } = link.records
@@ -93,7 +101,40 @@ export function namesOf(parts: Parts): Names {
     nodes: new Map([...nodes.values()].map(({ address, name }) => [name, address])),
     networks: new Map([...networks.values(), ...state.networks.list()].map(({ name, vni }) => [name, vni])),
     subnets: new Map([...networks.values(), ...state.networks.list()].map(({ subnet, vni }) => [vni, subnet])),
+    subnets6: subnets6Of([...networks.values(), ...state.networks.list()]),
   }
+}
+
+function subnets6Of(networks: readonly Readonly<{ vni: number; subnet6?: string | undefined }>[]): Map<number, string> {
+  return new Map(networks.flatMap(({ subnet6, vni }) => subnet6 === undefined ? [] : [[vni, subnet6]]))
+}
+
+/** The IPv6 address of the task or VIP with this IPv4 address; null in an IPv4-only network. */
+export function address6Of({ subnets, subnets6 }: Names, vni: number, address: string): string | null {
+  const subnet = subnets.get(vni)
+  return subnet === undefined ? null : ipv6Of({ subnet, subnet6: subnets6?.get(vni) }, address)
+}
+
+/** The IPv4 address under which the owner of an address of either family is listed. */
+export function listedAddress({ subnets, subnets6 }: Names, vni: number, address: string): string {
+  const [subnet, parsed] = [subnets.get(vni), familyOf(address) === 6 ? IpAddress.tryParse(address) : null]
+  return subnet === undefined || parsed === null ? address
+    : ipv4Of({ subnet, subnet6: subnets6?.get(vni) }, parsed) ?? address
+}
+
+/** The VNIs of the networks whose subnets contain the address. */
+export function networksWith({ subnets, subnets6 = new Map() }: Names, address: IpAddress): number[] {
+  return [...subnets, ...subnets6].filter(([, subnet]) => Prefix.tryParse(subnet)?.contains(address)).map(([vni]) => vni)
+}
+
+/** Whether a port is published on this address of a node. */
+export function isAt(port: Binding, address: string): boolean {
+  return (port.hostIp ?? address) === address && accepts(port, familyOf(address))
+}
+
+/** The underlay addresses of a node; empty if there is no such node. */
+export function nodeAddresses({ nodes, nodes6 }: Names, name: string): string[] {
+  return [nodes.get(name) ?? [], nodes6?.get(name) ?? []].flat()
 }
 
 /** "web.1.<25 digits>" -> "web.1"; of a service that has one task on each node "web.node2". */
@@ -116,23 +157,23 @@ export class NameBook {
     this.#tasks = new Map(names.tasks.map(task => [`${task.vni} ${task.address}`, task]))
     this.#services = new Map(names.services.flatMap(service =>
       [...service.vips].map(([vni, address]) => [`${vni} ${address}`, service] as const)))
-    this.#nodes = new Map([...names.nodes].map(([name, address]) => [address, name]))
+    this.#nodes = new Map([...names.nodes, ...names.nodes6 ?? []].map(([name, address]) => [address, name]))
     this.#networks = new Map([...names.networks].map(([name, vni]) => [vni, name]))
   }
 
   task(vni: number, address: string): NamedTask | undefined {
-    return this.#tasks.get(`${vni} ${address}`)
+    return this.#tasks.get(`${vni} ${listedAddress(this.names, vni, address)}`)
   }
 
   /** The service with this virtual address. */
   service(vni: number, address: string): NamedService | undefined {
-    return this.#services.get(`${vni} ${address}`)
+    return this.#services.get(`${vni} ${listedAddress(this.names, vni, address)}`)
   }
 
   /** The service that this port leads to at this address of a node. */
   published(protocol: string, address: string, port: number): NamedService | undefined {
     return this.names.services.find(({ ports }) =>
-      ports.some(one => one.protocol === protocol && one.published === port && (one.hostIp ?? address) === address))
+      ports.some(one => one.protocol === protocol && one.published === port && isAt(one, address)))
   }
 
   /** Name of the node whose tunnels begin there. */

@@ -1,21 +1,28 @@
 // What the first octets of a followed frame say: who speaks with whom, and what kind of packet it is.
+import { readIpv6 } from '../../../base/ip-bytes.ts'
 import { formatIpv4, formatMac } from '../../../base/text.ts'
-import { makeFrame, parseFrame } from '../../../path/frame.ts'
+import { type Frame, makeFrame, parseFrame } from '../../../path/frame.ts'
 import { ARP_REQUEST, arpOperation, arpSenderAddress, arpTargetAddress } from '../../../wire/arp.ts'
-import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../../wire/ether.ts'
-import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, icmpIsError, icmpType } from '../../../wire/icmp.ts'
+import { ETHERTYPE_ARP, ETHERTYPE_IPV4 } from '../../../wire/ether.ts'
+import {
+  ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, icmpIsError, icmpType, ICMPV6_ECHO_REPLY, ICMPV6_ECHO_REQUEST,
+  ICMPV6_NEIGHBOUR_SOLICITATION, icmpv6IsError,
+} from '../../../wire/icmp.ts'
 import {
   ipv4Destination, ipv4Protocol, ipv4Source, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP,
 } from '../../../wire/ipv4.ts'
+import { IPV6_DESTINATION, IPV6_SOURCE, PROTOCOL_ICMPV6 } from '../../../wire/ipv6.ts'
+import { NDP_TARGET } from '../../../wire/ndp.ts'
 import { TCP_ACK, TCP_FIN, TCP_RST, TCP_SYN, tcpFlags } from '../../../wire/tcp.ts'
 
 export type Packet = Readonly<{
-  /** "icmp", "tcp", "udp", "arp", "ipv6", "protocol 132", or "ethernet 0x88cc" */
+  /** "icmp" (also for ICMPv6), "tcp", "udp", "arp", "ndp", "protocol 132", or "ethernet 0x88cc" */
   protocol: string
-  /** "ping", "pong", "error"; "asks" of ARP; of TCP what its flags say. */
+  /** "ping", "pong", "error"; "asks" of ARP and NDP; of TCP what its flags say. */
   kind: 'ping' | 'pong' | 'error' | 'asks' | 'connects' | 'accepts' | 'resets' | 'closes' | 'data'
-  /** Empty: it has no IPv4 address. */
+  /** Empty: it has no IP address. */
   from: string
+  /** Of a neighbor solicitation, the address that it asks for. */
   to: string
   /** 0: it has none, or shows none. */
   fromPort: number
@@ -30,7 +37,9 @@ export type Packet = Readonly<{
 const ROOM_OCTETS = 256
 const GROUP_BIT = 0x0100
 const PROTOCOLS: Readonly<Record<number, string>> =
-  { [PROTOCOL_ICMP]: 'icmp', [PROTOCOL_TCP]: 'tcp', [PROTOCOL_UDP]: 'udp' }
+  { [PROTOCOL_ICMP]: 'icmp', [PROTOCOL_TCP]: 'tcp', [PROTOCOL_UDP]: 'udp', [PROTOCOL_ICMPV6]: 'icmp' }
+/** From router advertisement to redirect. Router solicitations are routine, like multicast reports. */
+const NDP_TYPES = { first: 134, last: 137 }
 
 /** @param lengthOctets of the whole frame, of which `head` is the beginning */
 export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
@@ -52,13 +61,11 @@ export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
       to: formatIpv4(arpTargetAddress(view, l3At)),
       kind: arpOperation(view, l3At, frame.l3Octets) === ARP_REQUEST ? 'asks' : 'data' }
   }
-  if (etherType === ETHERTYPE_IPV6) return { ...base, protocol: 'ipv6' }
-  if (etherType !== ETHERTYPE_IPV4 || frame.ipHeaderOctets === 0) {
+  if (frame.ipHeaderOctets === 0) {
     return { ...base, protocol: `ethernet 0x${etherType.toString(16).padStart(4, '0')}` }
   }
-  const number = ipv4Protocol(view, l3At)
-  const ends = { from: formatIpv4(ipv4Source(view, l3At)), to: formatIpv4(ipv4Destination(view, l3At)),
-    protocol: PROTOCOLS[number] ?? `protocol ${number}` }
+  const ends = endsOf(view, frame)
+  if (frame.protocol === PROTOCOL_ICMPV6) return { ...base, ...ends, ...icmpv6Parts(view, l4At, ends.from) }
   if (frame.protocol === PROTOCOL_ICMP) {
     return { ...base, ...ends, kind: icmpKind(icmpType(view, l4At)) }
   }
@@ -67,6 +74,32 @@ export function packetOf(head: Uint8Array, lengthOctets: number): Packet {
     ...base, ...ends, fromPort: view.getUint16(l4At), toPort: view.getUint16(l4At + 2),
     kind: frame.protocol === PROTOCOL_TCP ? tcpKind(tcpFlags(view, l4At)) : 'data',
   }
+}
+
+/** Whether it is ARP or its IPv6 counterpart. */
+export function isNeighborDiscovery({ protocol }: Packet): boolean {
+  return protocol === 'arp' || protocol === 'ndp'
+}
+
+function endsOf(view: DataView, { etherType, l3At, protocol }: Frame): Pick<Packet, 'from' | 'to' | 'protocol'> {
+  const isIpv4 = etherType === ETHERTYPE_IPV4
+  const number = isIpv4 ? ipv4Protocol(view, l3At) : protocol
+  return {
+    from: isIpv4 ? formatIpv4(ipv4Source(view, l3At)) : readIpv6(view, l3At + IPV6_SOURCE),
+    to: isIpv4 ? formatIpv4(ipv4Destination(view, l3At)) : readIpv6(view, l3At + IPV6_DESTINATION),
+    protocol: PROTOCOLS[number] ?? `protocol ${number}`,
+  }
+}
+
+function icmpv6Parts(view: DataView, at: number, from: string): Partial<Packet> {
+  const type = icmpType(view, at)
+  if (type === ICMPV6_ECHO_REQUEST) return { kind: 'ping' }
+  if (type === ICMPV6_ECHO_REPLY) return { kind: 'pong' }
+  if (icmpv6IsError(type)) return { kind: 'error' }
+  // Duplicate address detection, which has no source address, expects no reply.
+  if (type < NDP_TYPES.first || type > NDP_TYPES.last || from === '::') return {}
+  return type === ICMPV6_NEIGHBOUR_SOLICITATION ? { protocol: 'ndp', kind: 'asks', to: readIpv6(view, at + NDP_TARGET) }
+    : { protocol: 'ndp' }
 }
 
 function icmpKind(type: number): Packet['kind'] {

@@ -34,7 +34,7 @@ for (const scheduler of ['rr', 'wrr', 'lc', 'sh', 'maglev'] as const satisfies r
     const open: [port: number, task: number][] = []
     let thoughts = 0
     for (let port = 1025; thoughts < FLOWS; port += 1 + random() % 50) {
-      const packet = { protocol: 'tcp', from: parseIpv4(client.address), to: parseIpv4(VIP.address),
+      const packet = { protocol: 'tcp', from: client.address, to: VIP.address,
         fromPort: port, toPort: 80 } as const
       const rehearsal = rehearsalOn(one, client.address, VIP.address)
       const mac = parseMac(client.mac)
@@ -69,7 +69,7 @@ for (const scheduler of ['rr', 'wrr', 'lc', 'sh', 'maglev'] as const satisfies r
 test('the next node goes on where this one has ended', t => {
   const { client, lab, one, there, two } = serviceLab()
   const mac = parseMac(client.mac)
-  const packet = { protocol: 'icmp', from: parseIpv4(client.address), to: parseIpv4(there.address),
+  const packet = { protocol: 'icmp', from: client.address, to: there.address,
     fromPort: 0, toPort: 0 } as const
   const { onward } = rehearsalOn(one, client.address).fromPort(client.slot,
     makeFrame(packet, mac, parseMac(there.mac)))
@@ -82,7 +82,7 @@ test('the next node goes on where this one has ended', t => {
 test('nobody has the address: the question for it says why', t => {
   const { client, one } = serviceLab()
   const { mac, rehearsed } = rehearsalOn(one).macOf(client.slot,
-    makeQuestion(parseMac(client.mac), parseIpv4(client.address), parseIpv4('10.0.1.77')))
+    makeQuestion(parseMac(client.mac), client.address, '10.0.1.77'))
   t.is(mac, null)
   t.is(rehearsed.records.at(-1)?.reason, 'unknown_address')
 })

@@ -18,9 +18,7 @@ import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
 import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
 import { type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
 import { vtepText } from '../../../path/vtep-numbers.ts'
-import { ETHER_HEADER_OCTETS } from '../../../wire/ether.ts'
-import { ARP_REPLY, arpOperation, arpSenderMacHigh, arpSenderMacLow } from '../../../wire/arp.ts'
-import type { Mac } from './made-frame.ts'
+import { answeredMac, type Mac } from './made-frame.ts'
 
 /** 3 MiB: what the packet path needs for some frames. */
 const RING_PAGES = 48
@@ -80,15 +78,11 @@ export class Rehearsal {
     for (const row of learned) this.#learn(row)
   }
 
-  /** What the switch answers to the ARP request of a port, as its kernel would ask it; null: nothing. */
+  /** What the switch answers to the ARP request or neighbor solicitation of a port, as its kernel would ask it; null: nothing. */
   macOf(slot: number, question: Uint8Array): { mac: Mac | null; rehearsed: Rehearsed } {
     const rehearsed = this.fromPort(slot, question)
     const answer = this.#ports.get(slot)?.outbound.shift()?.octets
-    if (answer === undefined) return { mac: null, rehearsed }
-    const view = new DataView(answer.buffer, answer.byteOffset, answer.byteLength)
-    const at = ETHER_HEADER_OCTETS
-    const isReply = arpOperation(view, at, answer.length - at) === ARP_REPLY
-    return { mac: isReply ? [arpSenderMacHigh(view, at), arpSenderMacLow(view, at)] : null, rehearsed }
+    return { mac: answer === undefined ? null : answeredMac(answer), rehearsed }
   }
 
   /** A frame of the task, or the host, whose port has this slot. */

@@ -1,5 +1,6 @@
 // The records of one followed packet as a story: a verdict, the way step by step, and where to look.
 // What a node did to the packet is read from its headers, which were other ones at the step before.
+import { isIPv6 } from 'node:net'
 import { microsText } from '../../../base/text.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import { dropReason, toldOf } from './drop-reasons.ts'
@@ -132,7 +133,10 @@ function answerText({ from, fromPort, kind, protocol }: Packet, who: (address: s
 
 function sendText(packet: Packet, telling: Telling): string {
   const { isPublished, parts: { book }, service, vni } = telling
-  if (packet.kind === 'asks') return `${book.who(vni, packet.from)} sends an ARP request for ${packet.to}`
+  if (packet.kind === 'asks') {
+    const request = packet.protocol === 'arp' ? 'an ARP request' : 'a neighbor solicitation'
+    return `${book.who(vni, packet.from)} sends ${request} for ${packet.to}`
+  }
   if (isPublished) {
     return `${packet.from} sends to port ${packet.toPort}, published by service ${service!.name}`
   }
@@ -147,6 +151,7 @@ function wayText({ packet, seen }: Step, before: Step | undefined, telling: Tell
   const was = before?.packet ?? packet
   const isChanged = packet.to !== was.to || packet.toPort !== was.toPort
   const words: string[] = []
+  if (isIPv6(packet.to) !== isIPv6(was.to)) words.push(`translated to ${isIPv6(packet.to) ? 'IPv6' : 'IPv4'}`)
   if (isChanged && !seen.isAnswer) {
     const target = `${book.who(seen.vni, packet.to)} (${withPort(packet.to, packet.toPort)})`
     const flow = packet.protocol === PROTOCOL_UDP ? 'flow' : 'connection'
@@ -245,5 +250,5 @@ function toName({ first, isPublished, parts: { book }, vni }: Telling): string {
 }
 
 function withPort(name: string, port: number): string {
-  return port === 0 ? name : `${name}:${port}`
+  return port === 0 ? name : `${isIPv6(name) ? `[${name}]` : name}:${port}`
 }

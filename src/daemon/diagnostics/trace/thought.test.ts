@@ -1,6 +1,5 @@
 // "tcp a:5000 > web:80": who sends it, from where, and what is said of what makes no sense.
 import test from 'ava'
-import { formatIpv4 } from '../../../base/text.ts'
 import { thoughtOf } from './thought.ts'
 import { BOOK } from './trace.test-kit.ts'
 
@@ -20,7 +19,7 @@ for (const [text, words] of rows) {
   test(text, t => {
     const { isFromHost, isOutside, node, packet, vni } = thoughtOf(text, BOOK)
     const { from, fromPort, protocol, to, toPort } = packet
-    t.is(`${protocol} ${formatIpv4(from)}:${fromPort} > ${formatIpv4(to)}:${toPort} on ${node} in ${vni}`
+    t.is(`${protocol} ${from}:${fromPort} > ${to}:${toPort} on ${node} in ${vni}`
       + (isFromHost ? ' from the host' : '') + (isOutside ? ' outside' : ''), words)
   })
 }

@@ -1,11 +1,12 @@
 // "tcp a:5000 > web:80" understood: which protocol, and whose addresses in which network.
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
-import { isAddress, parsePrefix, tryAddress } from '../../../base/ip.ts'
-import { parseIpv4 } from '../../../base/text.ts'
+import { type Family, familyOf } from '../../../base/ip.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { ThoughtPacket } from './made-frame.ts'
-import type { NameBook, NamedTask, Names } from './names.ts'
-import { unknownName, vniOf } from './wanted.ts'
+import {
+  address6Of, listedAddress, type NameBook, type NamedTask, type Names, networksWith, nodeAddresses,
+} from './names.ts'
+import { literalOf, unknownName, vniOf } from './wanted.ts'
 
 /** A packet, and where it begins. */
 export type Thought = Readonly<{
@@ -23,44 +24,72 @@ export type Thought = Readonly<{
 /** What a client chooses is one of these; ours need not be free. */
 const CLIENT_PORT = 40_000
 const PORT_MAX = 65_535
-const SHAPE = /^(icmp|ping|tcp|udp)\s+([^\s:>]+)(?::(\d{1,5}))?\s*(?:>|→|to\s)\s*([^\s:>]+)(?::(\d{1,5}))?$/i
+/** A name, an IPv4 address, or an IPv6 address, which needs brackets before a port; then the port. */
+const END = String.raw`([^\s:>]+|\[[^\s\]]+\]|(?:[\da-f]*:){2,}[\da-f]*)(?::(\d{1,5}))?`
+const SHAPE = new RegExp(String.raw`^(icmp|ping|tcp|udp)(6?)\s+${END}\s*(?:>|→|to\s)\s*${END}$`, 'i')
+
+type Rest = Pick<ThoughtPacket, 'protocol' | 'fromPort' | 'toPort'>
 
 /** @throws UsageError it is not well formed; NotFoundError nobody has such a name */
 export function thoughtOf(text: string, book: NameBook, network?: string): Thought {
-  const [, word = '', from = '', fromPort, to = '', toPort] = SHAPE.exec(text.trim()) ?? []
+  const [, word = '', six, fromWord = '', fromPort, toWord = '', toPort] = SHAPE.exec(text.trim()) ?? []
   const protocol = word.toLowerCase() === 'ping' ? 'icmp' : word.toLowerCase() as ThoughtPacket['protocol']
   if (word === '' || (protocol !== 'icmp' && toPort === undefined)) {
-    throw new UsageError(`invalid packet "${text}": use a form such as "tcp a:5000 > web:80" or "icmp a > b"`)
+    throw new UsageError(`invalid packet "${text}": use a form such as "tcp a:5000 > web:80" or "icmp a > b"`
+      + (/:\w*:/.test(text) ? ', with brackets around an IPv6 address that has a port' : ''))
   }
   if (protocol === 'icmp' && (fromPort ?? toPort) !== undefined) throw new UsageError('ICMP has no ports')
   const ports = { fromPort: protocol === 'icmp' ? 0 : portOf(fromPort ?? String(CLIENT_PORT)),
     toPort: protocol === 'icmp' ? 0 : portOf(toPort!) }
+  const literals = [literalOf(fromWord), literalOf(toWord)]
+  const [from, to] = [literals[0]?.toString() ?? fromWord, literals[1]?.toString() ?? toWord]
+  const family = six === '6' || literals.some(one => one?.family === 6) ? 6 : 4
+  if (literals.some(one => one !== null && one.family !== family)) {
+    throw new UsageError(`invalid packet "${text}": it mixes IPv4 and IPv6`)
+  }
   const { names } = book
   const vni = network === undefined ? undefined : vniOf(network, names)
-  const senders = sendersOf(from, names, vni)
-  if (senders.length === 0) return fromOutside(from, to, { protocol, ...ports }, book)
+  const endpoints = sendersOf(from, names, vni)
+  const senders = endpoints.flatMap(one => {
+    const address = inFamily(family, names, one.vni, one.address)
+    return address === null ? [] : [{ ...one, address }]
+  })
+  if (senders.length === 0 && endpoints.length > 0) {
+    throw new ConflictError(`${from} has no IPv6 address; connect it to a network created with --ipv6`, { from })
+  }
+  if (senders.length === 0) return fromOutside(from, to, family, { protocol, ...ports }, book)
   for (const sender of senders) {
-    const address = targetOf(to, sender, book)
+    const address = targetOf(to, sender, family, names)
     if (address !== null) return thought(sender, address, { protocol, ...ports })
   }
-  if (!isAddress(to) && !names.nodes.has(to)) {
+  if (literals[1] === null && !names.nodes.has(to)) {
     const known = names.tasks.some(task => isNamed(task, to)) || names.services.some(({ name }) => name === to)
     if (!known) throw unknownName(to, names)
     const shared = senders.map(sender => book.network(sender.vni)).join(', ')
-    throw new ConflictError(`${to} shares no network with ${from}, which is on: ${shared}`, { from, to })
+    throw new ConflictError(`${to} shares no ${family === 6 ? 'dual-stack ' : ''}network with ${from}, which is on: ${shared}`, { from, to })
   }
-  const outside = isAddress(to) ? to : names.nodes.get(to)!
+  const outside = literals[1] === null ? nodeAddress(to, family, names) : to
   return { ...thought(senders[0]!, outside, { protocol, ...ports }), isOutside: true }
 }
 
-function thought(sender: NamedTask, to: string,
-  rest: Pick<ThoughtPacket, 'protocol' | 'fromPort' | 'toPort'>): Thought {
+function inFamily(family: Family, names: Names, vni: number, address: string): string | null {
+  return family === 4 ? address : address6Of(names, vni, address)
+}
+
+function nodeAddress(node: string, family: Family, names: Names): string {
+  const address = nodeAddresses(names, node).find(one => familyOf(one) === family)
+  if (address !== undefined) return address
+  throw new ConflictError(`node ${node} has no IPv${family} underlay address; `
+    + `simulate an IPv${family === 6 ? 4 : 6} packet instead`, { node })
+}
+
+function thought(sender: NamedTask, to: string, rest: Rest): Thought {
   if (sender.address === to) {
     throw new ConflictError(`${to} is the address of ${sender.name} itself, so the packet never leaves the task`,
       { address: to })
   }
   return { vni: sender.vni, node: sender.node, isFromHost: false, isOutside: false,
-    packet: { ...rest, from: parseIpv4(sender.address), to: parseIpv4(to) } }
+    packet: { ...rest, from: sender.address, to } }
 }
 
 function portOf(text: string): number {
@@ -74,9 +103,10 @@ function isNamed({ fullName, id, name }: NamedTask, word: string): boolean {
 }
 
 /** Endpoints that `word` may mean, one for each network; of a service those of its first task. */
-function sendersOf(word: string, { services, tasks }: Names, vni: number | undefined): NamedTask[] {
+function sendersOf(word: string, names: Names, vni: number | undefined): NamedTask[] {
+  const { services, tasks } = names
   const isThere = (task: NamedTask): boolean => (vni ?? task.vni) === task.vni && task.id !== 'ingress'
-  const own = tasks.filter(task => task.address === word || isNamed(task, word))
+  const own = tasks.filter(task => task.address === listedAddress(names, task.vni, word) || isNamed(task, word))
   const first = services.some(({ name }) => name === word)
     ? tasks.find(({ service }) => service === word)?.fullName : undefined
   // Tasks begin nothing in the network of published ports.
@@ -85,28 +115,26 @@ function sendersOf(word: string, { services, tasks }: Names, vni: number | undef
 }
 
 /** Address that the sender would write; null: `word` is nobody in its network. */
-function targetOf(word: string, sender: NamedTask, { names }: NameBook): string | null {
-  const address = tryAddress(word)
-  if (address !== null) {
-    const subnet = names.subnets.get(sender.vni)
-    return subnet !== undefined && parsePrefix(subnet).contains(address) ? word : null
-  }
+function targetOf(word: string, sender: NamedTask, family: Family, names: Names): string | null {
+  const literal = literalOf(word)
+  if (literal !== null) return networksWith(names, literal).includes(sender.vni) ? word : null
   const service = names.services.find(({ name }) => name === word)
-  return service?.vips.get(sender.vni)
+  const address = service?.vips.get(sender.vni)
     ?? names.tasks.find(task => task.vni === sender.vni && (isNamed(task, word) || task.service === word)
-      && task.id !== 'ingress')?.address ?? null
+      && task.id !== 'ingress')?.address
+  return address === undefined ? null : inFamily(family, names, sender.vni, address)
 }
 
 /** A client asks a port of a node. */
-function fromOutside(from: string, to: string, rest: Pick<ThoughtPacket, 'protocol' | 'fromPort' | 'toPort'>,
-  { names }: NameBook): Thought {
-  const client = names.nodes.get(from) ?? from
-  if (!isAddress(client)) throw unknownName(from, names)
-  const node = names.nodes.has(to) ? to : [...names.nodes].find(([, address]) => address === to)?.[0]
+function fromOutside(from: string, to: string, family: Family, rest: Rest, book: NameBook): Thought {
+  const { names } = book
+  const client = names.nodes.has(from) ? nodeAddress(from, family, names) : from
+  if (literalOf(client) === null) throw unknownName(from, names)
+  const node = names.nodes.has(to) ? to : book.node(to)
   if (node === undefined) {
     throw new NotFoundError(`${from} is not a task address, and external clients can only reach published ports; `
       + `specify a node as the destination: ${[...names.nodes.keys()].sort().join(', ')}`, { from, to })
   }
   return { vni: VNI_INGRESS, node, isFromHost: true, isOutside: false,
-    packet: { ...rest, from: parseIpv4(client), to: parseIpv4(names.nodes.get(node)!) } }
+    packet: { ...rest, from: client, to: nodeAddress(node, family, names) } }
 }

@@ -7,7 +7,7 @@ import { hintsOf } from './hints.ts'
 import { Joiner, SILENCE_MS } from './joiner.ts'
 import { NameBook, type Names } from './names.ts'
 import type { Seen } from './order.ts'
-import { packetOf } from './packet.ts'
+import { isNeighborDiscovery, packetOf } from './packet.ts'
 import { tellStory } from './story.ts'
 import type { TraceLineView, TraceSpec } from './views.ts'
 import { type Wanted, type WantedFilter, wantedOf } from './wanted.ts'
@@ -138,6 +138,6 @@ function isMeant(records: readonly Seen[], { isDropped }: TraceSpec, { fits }: W
   if (first === undefined || (isDropped && drop === undefined)) return false
   const packet = packetOf(first.head, first.lengthOctets)
   // Kernels greet all the time groups that nobody is in.
-  if (isDropped && packet.isGroup && packet.protocol !== 'arp') return false
+  if (isDropped && packet.isGroup && !isNeighborDiscovery(packet)) return false
   return fits(packet, first.vni)
 }

@@ -1,11 +1,11 @@
 // Which packets are meant: words of a person (names of tasks, services, nodes, or addresses) as
 // filters for the packet path, and as a question for what comes back, which may be more.
 import { NotFoundError, UsageError } from '../../../base/errors.ts'
-import { isAddress } from '../../../base/ip.ts'
+import { familyOf, IpAddress } from '../../../base/ip.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { PacketFilter } from '../../../path/trace/reader.ts'
-import type { NameBook, Names } from './names.ts'
-import type { Packet } from './packet.ts'
+import { address6Of, type NameBook, type Names, nodeAddresses } from './names.ts'
+import { isNeighborDiscovery, type Packet } from './packet.ts'
 import type { TraceSpec } from './views.ts'
 
 /** Names that an error lists of each kind. */
@@ -37,8 +37,8 @@ type Side = Readonly<{
   addresses: readonly string[]
   /** Ports of the host that lead to the service. */
   published: readonly HostPort[]
-  /** The address at which published ports may be reached, if the word is an address or a node. */
-  host: string | undefined
+  /** The addresses at which published ports may be reached, if the word is an address or a node. */
+  hosts: readonly string[]
 }>
 
 /** @throws NotFoundError that says what there is */
@@ -59,14 +59,18 @@ export function wantedOf(spec: Omit<TraceSpec, 'count' | 'timeoutMs'>, book: Nam
     ...protocol === undefined ? {} : { protocol: PROTOCOLS[protocol] } }
   const fitsPort = (packet: Packet, packetVni: number): boolean =>
     (port ?? packet.toPort) === packet.toPort || isFor(translated, packet, packetVni)
-  // Who has an unknown address is asked by ARP, and that question is what is dropped.
+  // Who has an unknown address is asked by ARP or NDP, and that question is what is dropped.
   const isByName = isDropped && (source ?? target) !== undefined
+  if (source !== undefined && target?.published.length === 0 && target.addresses.length > 0 && source.addresses.length > 0
+    && !source.addresses.some(one => target.addresses.some(other => familyOf(one) === familyOf(other)))) {
+    throw new UsageError(`${from} and ${to} have no address family in common`)
+  }
   const where = [...from === undefined ? [] : [`from ${from}`], ...to === undefined ? [] : [`to ${to}`]]
   return {
     ...isByName ? { isExact: false, filters: [vni === undefined ? {} : { vni }] }
       : filtersOf(rest, source, target, translated),
     fits: (packet, packetVni) => (vni === undefined || vni === packetVni)
-      && ((isByName && packet.protocol === 'arp')
+      && ((isByName && isNeighborDiscovery(packet))
         || ((protocol ?? packet.protocol) === packet.protocol && fitsPort(packet, packetVni)))
       && (source === undefined || source.addresses.includes(packet.from))
       && (target === undefined || target.addresses.includes(packet.to) || isFor(target.published, packet, packetVni)),
@@ -89,7 +93,8 @@ export function vniOf(network: string, { networks }: Names): number {
 }
 
 function sideOf(word: string, names: Names, vni: number | undefined): Side {
-  if (isAddress(word)) return { addresses: [word], published: [], host: word }
+  const literal = literalOf(word)?.toString()
+  if (literal !== undefined) return { addresses: [literal], published: [], hosts: [literal] }
   const isThere = (of: number): boolean => vni === undefined || vni === of
   const tasks = names.tasks.filter(task => task.name === word || task.fullName === word
     || (word.length >= 12 && task.id.startsWith(word)))
@@ -98,21 +103,28 @@ function sideOf(word: string, names: Names, vni: number | undefined): Side {
   if (tasks.length + services.length === 0 && node === undefined) throw unknownName(word, names)
   if (tasks.length === 0 && node === undefined && names.onHost?.includes(word) === true) throw unknownName(word, names)
   const ofServices = names.tasks.filter(({ service }) => services.some(({ name }) => name === service))
-  const vips = services.flatMap(({ vips: all }) => [...all].filter(([of]) => isThere(of))
-    .map(([, address]) => address))
-  const addresses = [...tasks, ...ofServices].filter(task => isThere(task.vni))
-    .map(({ address }) => address)
-  const all = [...new Set([...vips, ...addresses, ...node === undefined ? [] : [node]])]
+  const addresses = [...services.flatMap(({ vips }) => [...vips]),
+    ...[...tasks, ...ofServices].map(task => [task.vni, task.address] as const)]
+    .flatMap(([of, address]) => isThere(of) ? [address, address6Of(names, of, address) ?? []].flat() : [])
+  const hosts = nodeAddresses(names, word)
+  const all = [...new Set([...addresses, ...hosts])]
   if (all.length === 0 && services.length === 0) {
     const of = names.tasks.filter(({ name }) => name === word).map(task => networkName(task.vni, names))
     throw new NotFoundError(`${word} has no address in this network; ${listed('its networks', of)}`,
       { name: word })
   }
   return {
-    addresses: all, host: node,
+    addresses: all, hosts,
     published: services.flatMap(({ ports }) => ports.map(({ hostIp, protocol, published }) =>
       ({ hostIp, protocol, port: published }))),
   }
+}
+
+/** An address of either family, with or without brackets; null if the word is a name. @throws UsageError */
+export function literalOf(word: string): IpAddress | null {
+  const address = IpAddress.tryParse(word.replace(/^\[(.*)\]$/, '$1'))
+  if (address !== null || !/:.*%/.test(word)) return address
+  throw new UsageError(`invalid address "${word}": remove the zone, and select the network with --network`)
 }
 
 function networkName(vni: number, { networks }: Names): string {
@@ -150,15 +162,18 @@ function filtersOf(rest: WantedFilter, source: Side | undefined, target: Side | 
         .filter(one => rest.port === undefined || !('port' in one) || one.port === rest.port)
         .filter(one => rest.vni === undefined || !('vni' in one) || one.vni === rest.vni)
   const indirect = translated
-    .filter(one => target === undefined || target.host !== undefined
+    .filter(one => target === undefined || target.hosts.length > 0
       || target.published.some(({ port, protocol }) => port === one.port && protocol === one.protocol))
-    .map(({ port, protocol }): WantedFilter =>
-      ({ vni: VNI_INGRESS, protocol: PROTOCOLS[protocol], port, ...target?.host !== undefined && { to: target.host } }))
+    .flatMap(({ port, protocol }) => (target?.hosts.length ? target.hosts.map(to => ({ to })) : [{}])
+      .map((host): WantedFilter => ({ vni: VNI_INGRESS, protocol: PROTOCOLS[protocol], port, ...host })))
   const { port, ...portless } = rest
   const common = indirect.length === 0 ? rest : portless
   const tos = [...direct.map(one => port === undefined ? one : { ...one, port }), ...indirect]
-  const isExact = froms.length * tos.length <= FILTERS_MAX
-  const chosen = isExact ? froms.flatMap(from => tos.map(to => ({ ...from, ...to })))
+  const pairs = Math.max(froms.length, tos.length) > 2 * FILTERS_MAX ? null
+    : froms.flatMap(from => tos.map((to): WantedFilter => ({ ...from, ...to })))
+      .filter(({ from, to }) => from === undefined || to === undefined || familyOf(from) === familyOf(to))
+  const isExact = pairs !== null && pairs.length <= FILTERS_MAX
+  const chosen = isExact ? pairs
     : froms.length <= FILTERS_MAX && source !== undefined ? froms
     : tos.length <= FILTERS_MAX && target !== undefined ? tos : [{}]
   return { isExact, filters: chosen.map(one => ({ ...common, ...one })) }

@@ -2,16 +2,20 @@
 // tables. A manager asks the next node; a worker tells how far it knows.
 import { z } from 'zod'
 import { NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
+import { addressBytes } from '../../../base/ip-bytes.ts'
+import { familyOf, isIp } from '../../../base/ip.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../../base/text.ts'
+import { foldIpv6 } from '../../../path/conntrack/addresses.ts'
 import { copyFlows } from '../../../path/conntrack/copy.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
 import { workerOf } from '../../../path/steering.ts'
 import { HOPS, type PacketRecord } from '../../../path/trace/reader.ts'
-import { VXLAN_HEADER_OCTETS } from '../../../wire/vxlan.ts'
+import { vtepNumber } from '../../../path/vtep-numbers.ts'
+import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
 import type { Needs } from '../../network/parts.ts'
 import { makeFrame, makeQuestion, type Mac } from './made-frame.ts'
-import { NameBook, namesOf } from './names.ts'
+import { isAt, listedAddress, NameBook, type Names, namesOf, nodeAddresses } from './names.ts'
 import type { Seen } from './order.ts'
 import { packetOf } from './packet.ts'
 import { Rehearsal, type Rehearsed } from './rehearsal.ts'
@@ -29,16 +33,21 @@ const DATAGRAM_LETTERS_MAX = 4096
 const SEED = 1
 const NO_MAC: Mac = [0, 0]
 
-const number32 = z.int().min(0).max(0xffffffff)
+const ip = z.string().refine(isIp)
+/** Released nodes write an IPv4 address as a number. */
+const address = z.codec(z.union([z.int().min(0).max(0xffffffff), z.ipv6()]), z.string(), {
+  decode: sent => typeof sent === 'number' ? formatIpv4(sent) : sent,
+  encode: text => familyOf(text) === 4 ? parseIpv4(text) : text,
+})
 const port = z.int().min(0).max(65_535)
 const question = z.union([
   z.strictObject({
     vni: z.int(), isFromHost: z.boolean(),
-    packet: z.strictObject({ protocol: z.enum(['icmp', 'tcp', 'udp']), from: number32, to: number32,
-      fromPort: port, toPort: port }),
+    packet: z.strictObject({ protocol: z.enum(['icmp', 'tcp', 'udp']), from: address, to: address,
+      fromPort: port, toPort: port }).refine(({ from, to }) => familyOf(from) === familyOf(to)),
   }),
   /** As another node would send it. */
-  z.strictObject({ vtep: z.ipv4(), datagram: z.base64().max(DATAGRAM_LETTERS_MAX) }),
+  z.strictObject({ vtep: ip, datagram: z.base64().max(DATAGRAM_LETTERS_MAX) }),
 ])
 type Question = z.output<typeof question>
 
@@ -48,7 +57,7 @@ const answer = z.object({
     portId: z.int(), vtep: z.string(), reason: z.string(), lengthOctets: z.int(), vni: z.int(),
     generation: z.int(), copies: z.int(), isNewFlow: z.boolean(), isLearned: z.boolean(), head: z.base64(),
   })).max(1000),
-  onward: z.array(z.object({ vtep: z.ipv4(), datagram: z.base64() })).max(10_000),
+  onward: z.array(z.object({ vtep: ip, datagram: z.base64() })).max(10_000),
 })
 type Answer = z.output<typeof answer>
 
@@ -81,7 +90,7 @@ async function whatIf(parts: Parts, text: string, network: string | undefined): 
     }
     const [onward, ...others] = given.onward
     if (onward === undefined || others.length > 0) break
-    const own = book.names.nodes.get(node)
+    const own = nodeAddresses(book.names, node).find(one => familyOf(one) === familyOf(onward.vtep))
     node = book.node(onward.vtep)
     asked = { vtep: own ?? plane.underlay.address, datagram: onward.datagram }
   }
@@ -97,7 +106,7 @@ async function answerOf(parts: Parts, name: string, asked: Question,
   if (isOptional && (!link.isManager || id === undefined)) return null
   link.checkManager(`simulate packets that start on another node (${name})`)
   try {
-    return answer.parse(await link.rpc.node(id ?? '', line => line.observe(SUBJECT, asked)))
+    return answer.parse(await link.rpc.node(id ?? '', line => line.observe(SUBJECT, question.encode(asked))))
   } catch (error) {
     if (isOptional && (error instanceof TapmeshError || error instanceof z.ZodError)) return null
     throw error
@@ -107,24 +116,23 @@ async function answerOf(parts: Parts, name: string, asked: Question,
 /** What does not go through the packet path at all; null: it does. */
 function endOutside({ plane: { balancing } }: Parts, { isFromHost, isOutside, node, packet, vni }: Thought,
   book: NameBook): TraceView | null {
-  const { protocol, toPort } = packet
-  const to = formatIpv4(packet.to)
+  const { protocol, to, toPort } = packet
   const isPublished = book.published(protocol, to, toPort) !== undefined || balancing.all.some(({ ports }) =>
-    ports.some(one => one.protocol === protocol && one.published === toPort && (one.hostIp ?? to) === to))
+    ports.some(one => one.protocol === protocol && one.published === toPort && isAt(one, to)))
   if (!isOutside && (!isFromHost || isPublished)) return null
   const frame = makeFrame(packet, NO_MAC, NO_MAC)
   const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
     reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
     head: frame }], { book, watched: new Set(), isThought: true })
   const outcome = isOutside ? `would leave through egress on ${node}, bypassing the tunnel`
-    : `would be handled by the host ${node}: no service publishes this port`
+    : `would be handled by the host ${node}: no service publishes this port${familyOf(to) === 6 ? ' for IPv6' : ''}`
   return { ...view, title: `${view.about}: ${outcome}`, outcome,
     lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
 }
 
 async function answerHere(parts: Parts, asked: Question): Promise<Answer> {
   const rehearsed = 'datagram' in asked
-    ? await fromTunnel(parts, parseIpv4(asked.vtep), Buffer.from(asked.datagram, 'base64'))
+    ? await fromTunnel(parts, vtepNumber(asked.vtep), Buffer.from(asked.datagram, 'base64'))
     : await fromPort(parts, asked)
   return {
     records: rehearsed.records.map(record => ({ ...record, head: Buffer.from(record.head).toString('base64') })),
@@ -136,28 +144,31 @@ async function answerHere(parts: Parts, asked: Question): Promise<Answer> {
 async function fromTunnel(parts: Parts, source: number, datagram: Uint8Array): Promise<Rehearsed> {
   const head = datagram.subarray(VXLAN_HEADER_OCTETS)
   const { from, to } = packetOf(head, head.length)
-  const ends = [from, to].flatMap(address => address === '' ? [] : [parseIpv4(address)])
+  const view = new DataView(datagram.buffer, datagram.byteOffset, datagram.length)
+  const ends = from === '' ? [] : [from, to].map(end => flowKeyOf(namesOf(parts), vxlanVni(view, 0), end))
   const learned = await parts.plane.datapath.learned()
   return rehearsalOf(parts, learned, 0, ends).fromTunnel(source, datagram)
 }
 
 async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Question, { datagram: string }>,
 ): Promise<Rehearsed> {
-  const address = formatIpv4(packet.from)
+  const names = namesOf(parts)
+  const sender = listedAddress(names, vni, packet.from)
+  const ends = [packet.from, packet.to].map(end => flowKeyOf(names, vni, end))
   const networks = new Map(parts.state.networks.list().map(one => [one.id, one.vni]))
   const endpoint = isFromHost ? parts.state.host
     : [...parts.state.tasks.list().flatMap(({ endpoints }) => endpoints), ...parts.state.exposures.list()]
-      .find(one => one.address === address && networks.get(one.network) === vni)
+      .find(one => one.address === sender && networks.get(one.network) === vni)
   const tap = endpoint == null ? undefined : parts.state.taps.get(endpoint.portId)
   if (endpoint == null || tap === undefined) {
     throw new NotFoundError(isFromHost ? `${parts.config.node.name} currently has no published ports`
-      : `no task on ${parts.config.node.name} has address ${address}`, { address })
+      : `no task on ${parts.config.node.name} has address ${packet.from}`, { address: packet.from })
   }
   const mac = parseMac(endpoint.mac)
   const worker = tap.isMultiQueue ? steeredTo(parts, makeFrame(packet, mac, NO_MAC))
     : endpoint.portId % parts.plane.datapath.workers
   const learned = await parts.plane.datapath.learned()
-  const rehearsal = rehearsalOf(parts, learned, worker, [packet.from, packet.to])
+  const rehearsal = rehearsalOf(parts, learned, worker, ends)
   // What the kernel routes to the way to the host asks for nobody: both MACs are the device's.
   if (isFromHost) return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, mac))
   const { mac: target, rehearsed } = rehearsal.macOf(endpoint.slot, makeQuestion(mac, packet.from, packet.to))
@@ -165,12 +176,18 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
   const isAskedOn = rehearsed.records.every(({ hop }) => hop !== 'dropped')
   if (isAskedOn) {
     // Somebody elsewhere may answer: a task of tapmesh has a MAC that follows from its address.
-    return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, parseMac(macOfAddress(packet.to))))
+    return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, parseMac(macOfAddress(ends[1]!))))
   }
   // Nobody answers for the address, so the packet itself is never sent: what becomes of the question, becomes of it.
   const head = makeFrame(packet, mac, NO_MAC)
   return { onward: [], records: rehearsed.records.map((record): PacketRecord =>
     ({ ...record, lengthOctets: head.length, head })) }
+}
+
+/** The 32 bits that stand for an address in a flow. */
+function flowKeyOf(names: Names, vni: number, end: string): number {
+  const listed = listedAddress(names, vni, end)
+  return familyOf(listed) === 4 ? parseIpv4(listed) : foldIpv6(addressBytes(listed), 0) >>> 0
 }
 
 /** The worker that the kernel gives this frame of a shared device. */
@@ -187,7 +204,7 @@ function rehearsalOf(parts: Parts, learned: readonly LearnedRow[], worker: numbe
   const { plane: { datapath, underlay }, state: { host } } = parts
   const addresses = new Set([...ends, ...host === null ? [] : [parseIpv4(host.address)]].map(one => one | 0))
   return new Rehearsal({
-    tables: parts.plane.publisher.tablesOf(worker), learned, seed: SEED, underlay: parseIpv4(underlay.address),
+    tables: parts.plane.publisher.tablesOf(worker), learned, seed: SEED, underlay: vtepNumber(underlay.address),
     flows: copyFlows(datapath.flows, SEED, worker, addresses),
   })
 }

@@ -1,10 +1,12 @@
 // Which records are whose: all who look at packets share the rings, and each sees what it has asked for.
-import { parseIpv4 } from '../../../base/text.ts'
+import { addressBytes } from '../../../base/ip-bytes.ts'
+import { fitsProtocol } from '../../../path/trace/choose.ts'
 import type { PacketFilter, PacketRecord } from '../../../path/trace/reader.ts'
-import { ETHERTYPE_IPV4, typeFieldAt } from '../../../wire/ether.ts'
+import { ETHERTYPE_IPV4, ETHERTYPE_IPV6, typeFieldAt } from '../../../wire/ether.ts'
 import {
-  ipv4Destination, ipv4HeaderOctets, ipv4IsFragment, ipv4Protocol, ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP,
+  IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4HeaderOctets, ipv4IsFragment, ipv4Protocol, PROTOCOL_TCP, PROTOCOL_UDP,
 } from '../../../wire/ipv4.ts'
+import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6NextHeader } from '../../../wire/ipv6.ts'
 
 /** What is known of a worker's latest frame from its first record on. */
 type Latest = { from: PacketRecord; isCaptured: boolean; isDropWanted: boolean }
@@ -50,17 +52,32 @@ export function fitsFilter(filter: PacketFilter, { head, vni }: PacketRecord): b
   if (filter.vni !== undefined && filter.vni !== vni) return false
   if (from === undefined && port === undefined && protocol === undefined && to === undefined) return true
   const view = new DataView(head.buffer, head.byteOffset, head.byteLength)
-  const typeAt = typeFieldAt(view, 0, head.length)
-  const l3At = typeAt + 2
-  const headerOctets = typeAt < 0 || view.getUint16(typeAt) !== ETHERTYPE_IPV4 ? -1
-    : ipv4HeaderOctets(view, l3At, Infinity)
-  if (headerOctets < 0) return false
-  if (from !== undefined && (parseIpv4(from) | 0) !== ipv4Source(view, l3At)) return false
-  if (to !== undefined && (parseIpv4(to) | 0) !== ipv4Destination(view, l3At)) return false
-  const carried = ipv4IsFragment(view, l3At) ? -1 : ipv4Protocol(view, l3At)
-  if (protocol !== undefined && protocol !== carried) return false
+  const packet = ipHeaderOf(view)
+  if (packet === null) return false
+  const { addressBytes: size, carried, l4At, sourceAt } = packet
+  const hasAt = (at: number, address: string): boolean =>
+    Buffer.from(addressBytes(address).buffer).equals(head.subarray(at, at + size))
+  if (from !== undefined && !hasAt(sourceAt, from)) return false
+  if (to !== undefined && !hasAt(sourceAt + size, to)) return false
+  if (!fitsProtocol(protocol ?? -1, carried, filter.kind === 'capture')) return false
   if (port === undefined) return true
-  const portAt = l3At + headerOctets + 2
-  return (carried === PROTOCOL_TCP || carried === PROTOCOL_UDP) && portAt + 2 <= head.length
-    && view.getUint16(portAt) === port
+  return (carried === PROTOCOL_TCP || carried === PROTOCOL_UDP) && l4At + 4 <= head.length
+    && view.getUint16(l4At + 2) === port
+}
+
+/** The destination address follows the source address. `carried` is -1 in an IPv4 fragment. */
+type IpHeader = Readonly<{ sourceAt: number; addressBytes: number; carried: number; l4At: number }>
+
+function ipHeaderOf(view: DataView): IpHeader | null {
+  const typeAt = typeFieldAt(view, 0, view.byteLength)
+  const type = typeAt < 0 ? -1 : view.getUint16(typeAt)
+  const at = typeAt + 2
+  if (type === ETHERTYPE_IPV6 && at + IPV6_HEADER_OCTETS <= view.byteLength) {
+    return { sourceAt: at + IPV6_SOURCE, addressBytes: 16, carried: ipv6NextHeader(view, at),
+      l4At: at + IPV6_HEADER_OCTETS }
+  }
+  const headerBytes = type === ETHERTYPE_IPV4 && at + IPV4_HEADER_OCTETS <= view.byteLength
+    ? ipv4HeaderOctets(view, at, Infinity) : -1
+  return headerBytes < 0 ? null : { sourceAt: at + IPV4_SOURCE, addressBytes: 4, l4At: at + headerBytes,
+    carried: ipv4IsFragment(view, at) ? -1 : ipv4Protocol(view, at) }
 }
