@@ -24,6 +24,7 @@ import { type TableChanges, TableEditor } from './fib/editor.ts'
 import { MEMBER_ADDRESS, MEMBER_PORT, NETWORKS_MAX, NETWORK_VNI, PORTS_MAX } from './fib/image.ts'
 import { makeTables, memberWord, networkWord, type Tables } from './fib/tables.ts'
 import { type Frame, makeFrame } from './frame.ts'
+import { makeTranslation, type Translation } from './lb/translation.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import type { GsoSender } from './offload/tunnel-gso-state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
@@ -61,6 +62,7 @@ export type Plane = CacheState & {
   readonly learned: Learned
   readonly flows: Flows
   readonly fragments: Fragments
+  readonly translation: Translation
   readonly news: News
   readonly counters: Counters
   readonly traffic: Traffic
@@ -170,6 +172,7 @@ export function makePlane(parts: PlaneParts): Plane {
     learned: makeLearned(seed, parts.counters, news, () => clearCache(plane, parts.ring.words)),
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
+    translation: makeTranslation(parts.ring, (flows?.mine ?? 0) * 0x10000 / workers),
     news,
     traffic,
     trace,

@@ -72,3 +72,19 @@ export function writeVirtioGso(
   dv.setUint16(at + HEADER_OCTETS, headerOctets, true)
   dv.setUint16(at + GSO_SIZE, gsoSize, true)
 }
+
+/**
+ * Copies the header of a frame whose IP header is replaced. `to` may equal `from`.
+ * @param shiftBytes how much further from the frame's start the transport header is now
+ * @param tcpType    GSO_TCPV4 or GSO_TCPV6, for the new family
+ */
+export function translateVirtio(dv: DataView, to: number, from: number, shiftBytes: number, tcpType: number): void {
+  if (!virtioNeedsChecksum(dv, from)) return clearVirtio(dv, to)
+  const type = virtioGsoType(dv, from)
+  const ecn = dv.getUint8(from + GSO_TYPE) & GSO_ECN
+  const start = virtioChecksumStart(dv, from) + shiftBytes
+  const offset = virtioChecksumOffset(dv, from)
+  if (type === GSO_NONE) return writeVirtioChecksum(dv, to, start, offset)
+  writeVirtioGso(dv, to, (type === GSO_UDP ? type : tcpType) | ecn, virtioGsoSize(dv, from),
+    Math.max(0, dv.getUint16(from + HEADER_OCTETS, true) + shiftBytes), start, offset)
+}

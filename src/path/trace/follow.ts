@@ -23,7 +23,7 @@ import type { Plane } from '../plane.ts'
 import { isProbe } from '../probes.ts'
 import { awaitAnswer, chooseFilter, drawTrace, endAnswers, mayFollow, takeAnswer } from './choose.ts'
 import {
-  FLAG_LEARNED, FLAG_NEW_FLOW, HOP_ANSWERED, HOP_DROPPED, HOP_FROM_TASK, HOP_FROM_TUNNEL, HOP_TO_TASK,
+  FLAG_LEARNED, FLAG_NEW_FLOW, HEAD_OCTETS, HOP_ANSWERED, HOP_DROPPED, HOP_FROM_TASK, HOP_FROM_TUNNEL, HOP_TO_TASK,
   HOP_TO_TUNNEL, IS_ANSWER, KIND_DROPPED, KIND_NONE, KIND_TRACE, ON_ANSWERS, ON_PORTS,
   ON_RECORDER, ON_TUNNEL, STAMP_BATCH, STAMP_FRAME,
 } from './memory.ts'
@@ -121,6 +121,7 @@ export function recordFromTunnel(plane: Plane, at: number, lengthOctets: number)
 
 function rememberCounters(plane: Plane): void {
   const { before } = plane.trace
+  plane.translation.at = -1
   for (let n = 0; n < before.length; n++) before[n] = plane.counters[n]!
 }
 
@@ -135,8 +136,21 @@ function noteDropped(plane: Plane, vni: number, at: number, lengthOctets: number
   while (reason < DROPS && growth(plane, reason) <= 0) reason += 1
   if (reason === DROPS) return
   if (!isShown) publishRecord(plane)
-  parseFrame(plane.ring.view, at, lengthOctets, plane.frame)
+  parseOutcome(plane, at, lengthOctets)
   noteDrops(plane, 0, vni)
+}
+
+/** Parses what the frame at `at` has become. One that was translated to the other family is somewhere else now. */
+function parseOutcome(plane: Plane, at: number, lengthOctets: number): void {
+  const { frame, ring, translation } = plane
+  if (translation.at < 0) parseFrame(ring.view, at, lengthOctets, frame)
+  else {
+    const { bodyAt, bytes, headBytes } = translation
+    for (let n = headBytes; n < HEAD_OCTETS && n < bytes; n++) {
+      ring.octets[translation.at + n] = ring.octets[bodyAt + n - headBytes]!
+    }
+    parseFrame(ring.view, translation.at, bytes, frame)
+  }
 }
 
 function noteDrops(plane: Plane, id: number, vni: number): void {
@@ -150,7 +164,7 @@ function noteDrops(plane: Plane, id: number, vni: number): void {
 function noteEnd(plane: Plane, id: number, network: number, vni: number, at: number,
   lengthOctets: number): void {
   const { frame, tables } = plane
-  parseFrame(plane.ring.view, at, lengthOctets, frame)
+  parseOutcome(plane, at, lengthOctets)
   const isNew = growth(plane, COUNT_FLOWS_MADE) > 0 ? FLAG_NEW_FLOW : 0
   noteDrops(plane, id, vni)
   const answered = answeredBy(plane)
