@@ -56,7 +56,7 @@ export const PINGED: readonly string[] = [
   'node1 a sends to b', 'node1 through the tunnel to node3', 'node3 arrives from node1', 'node3 into b',
   'node3 b replies', 'node3 through the tunnel to node1', 'node1 arrives from node3', 'node1 into a',
 ]
-const ASKED = [
+export const ASKED = [
   'node1 a sends to service web:80',
   'node1 new connection, round robin: web.1 (ADDRESS:80), through the tunnel to node2',
   'node2 arrives from node1', 'node2 into web.1', 'node2 web.1 replies', 'node2 through the tunnel to node1',
@@ -68,11 +68,12 @@ const PUBLISHED = [
   'node2 arrives from node1', 'node2 into web.1', 'node2 web.1 replies', 'node2 through the tunnel to node1',
   'node1 arrives from node2', 'node1 source rewritten to 192.168.56.11:8080, back to the client',
 ]
-const nameless = (steps: string[]): string[] => steps.map(step => step.replace(/\(10\.0\.\d+\.\d+:/, '(ADDRESS:'))
+export const nameless = (steps: string[]): string[] =>
+  steps.map(step => step.replace(/\((10\.0\.\d+\.\d+|\[fd[\da-f:]+\]):/, '(ADDRESS:'))
 
 /** A retransmitted SYN is traced as a packet of its own, and may get the reply that was meant for the first. */
 const SINGLE_SYN = `nft -f - <<'NFT'
-table ip single_syn {
+table inet single_syn {
   set sent { type inet_service; flags dynamic; }
   chain output {
     type filter hook output priority 0
@@ -83,9 +84,9 @@ table ip single_syn {
 NFT`
 
 /** An HTTP request that sends only one SYN, however long the reply takes. */
-async function request(lab: Lab, where: string, url: string): Promise<void> {
+export async function request(lab: Lab, where: string, url: string): Promise<void> {
   await lab.sh(where, SINGLE_SYN)
-  await curl(lab, where, url).finally(() => lab.out(where, 'nft', 'delete', 'table', 'ip', 'single_syn'))
+  await curl(lab, where, url).finally(() => lab.out(where, 'nft', 'delete', 'table', 'inet', 'single_syn'))
 }
 
 /** Traces a ping, a request to the VIP of "web", and one to its published port. */

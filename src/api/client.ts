@@ -190,8 +190,9 @@ export function makeClient(options: ClientOptions = {}) {
     pingNode: (which: string, count: number): Promise<PingView> =>
       call('pingNode', which, { count }, longer(count * 1000)),
     /** Echoes through the overlay, from a task of this node. */
-    ping: (to: string, { count, from }: { count?: number; from?: string | undefined } = {}): Promise<EchoView> =>
-      call('ping', { to, from, count }, longer((count ?? PING_COUNT) * 1000)),
+    ping: (to: string, { count, from, ipv6 }: { count?: number; from?: string | undefined; ipv6?: boolean } = {},
+    ): Promise<EchoView> =>
+      call('ping', { to, from, count, ipv6: ipv6 || undefined }, longer((count ?? PING_COUNT) * 1000)),
     /** @param look find out first whether the tunnels are open */
     peers: (look = false): Promise<PeerView[]> => call('peers', { look: look || undefined }),
     tables: (): Promise<TableView[]> => call('tables'),

@@ -290,7 +290,8 @@ export const nodePing = z.strictObject({
 
 /** GET /v1/ping */
 export const echoTo = nodePing.extend({
-  to: z.string().min(1).max(253).describe('Service name, task name or IPv4 address'),
+  to: z.string().min(1).max(253).describe('Service name, task name or IP address'),
+  ipv6: flag.optional().describe('Ping the IPv6 address of the service or task'),
   from: z.string().min(1).max(128).optional()
     .describe('Name or ID of the local task to send from; default: any task on the network'),
 })

@@ -12,7 +12,8 @@ const ECHO_SECONDS_MAX = 3
 
 type Repeat = (count: number, ask: () => Promise<EchoView>, add: (sum: EchoView, next: EchoView) => EchoView,
 ) => Promise<EchoView>
-type Asked = Readonly<{ client: Client; to: string; from: string | undefined; count: number; repeat: Repeat }>
+type Asked = Readonly<{ client: Client; to: string; from: string | undefined; count: number; repeat: Repeat
+  ipv6: boolean }>
 
 /** @throws NotFoundError nothing is called `to` */
 export async function echoes(asked: Asked): Promise<EchoView> {
@@ -25,12 +26,12 @@ export async function echoes(asked: Asked): Promise<EchoView> {
   }
 }
 
-async function echoesFrom({ client, count, from, repeat, to }: Asked): Promise<EchoView> {
+async function echoesFrom({ client, count, from, ipv6, repeat, to }: Asked): Promise<EchoView> {
   let before: EchoView | null = null
   return repeat(count, async () => {
     if (before !== null) await delay(INTERVAL_MS)
     // All of them go the way that the first one went.
-    before = await client.ping(to, { count: 1, from: before?.from ?? from })
+    before = await client.ping(to, { count: 1, from: before?.from ?? from, ipv6 })
     return before
   }, (sum, next) => ({ ...next, ...addPingLine(sum, next), notes: [...new Set([...sum.notes, ...next.notes])] }))
 }

@@ -13,7 +13,7 @@ import { addExample, wholeNumber } from '../words.ts'
 import { addPingLine, lineCells, PING_HEADING, type PingLine } from './ping-line.ts'
 import { echoes, echoText } from './ping-overlay.ts'
 
-type Options = ViewOptions & { count?: number; from?: string }
+type Options = ViewOptions & { count?: number; from?: string; ipv6?: true }
 
 export function define(command: Command): void {
   command
@@ -25,14 +25,15 @@ export function define(command: Command): void {
     .option('-c, --count <n>', `number of probes per path (default: ${PING_COUNT})`,
       wholeNumber('--count', 1, PING_COUNT_MAX))
     .option('--from <task>', 'local task to send overlay pings from')
-    .action(async (target: string, { count = PING_COUNT, from, ...options }: Options) => {
+    .option('-6, --ipv6', 'ping the IPv6 address of the task or service')
+    .action(async (target: string, { count = PING_COUNT, from, ipv6, ...options }: Options) => {
       const client = clientOf(command)
       const showNode = viewPrinter(options, pingText)
       const showEcho = viewPrinter(options, echoText)
-      const isOverlay = from !== undefined || await isOverlayName(client, target)
+      const isOverlay = from !== undefined || ipv6 === true || await isOverlayName(client, target)
       const stranger = isOverlay ? new NotFoundError('') : await showIfNode(client, target, count, showNode)
       if (stranger === null) return
-      const echo = await echoes({ client, to: target, from, count, repeat }).catch((error: unknown) => {
+      const echo = await echoes({ client, to: target, from, count, repeat, ipv6: ipv6 === true }).catch((error: unknown) => {
         if (!(error instanceof NotFoundError) || isOverlay) throw error
         // In no cluster, or an ambiguous id: there is more to say than that nothing is called so.
         throw stranger instanceof ConflictError ? stranger

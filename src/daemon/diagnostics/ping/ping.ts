@@ -1,8 +1,10 @@
 // Echoes to tasks and services, through the overlay as a task of this node sends them: out of its
 // network namespace, by its own device.
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { ConflictError, NotFoundError } from '../../../base/errors.ts'
-import { familyOf, parsePrefix, toUint32, tryAddress } from '../../../base/ip.ts'
+import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { familyOf, IpAddress, parseIp, parsePrefix, Prefix } from '../../../base/ip.ts'
+import { parseIpv4 } from '../../../base/text.ts'
+import { ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { type Echo, openEcho } from '../../../kernel/socket/echo.ts'
 import type { DnsNameView } from '../../network/dns/views.ts'
@@ -12,8 +14,8 @@ import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
 import type { EchoSpec, EchoView } from './views.ts'
 
-/** Of an echo as `ping` sends it: 20 of IP, 8 of ICMP, 56 of data. */
-const ECHO_OCTETS = 84
+/** As `ping` sends it: the IP header, 8 bytes of ICMP and 56 of data. */
+const ECHO_BYTES = { 4: 84, 6: 104 } as const
 const INTERVAL_MS = 300
 /** What has not come back by then is lost. */
 const WAIT_MS = 1000
@@ -39,22 +41,38 @@ export function makeEcho(parts: Parts) {
 }
 
 /** All that `to` may mean. */
-function targetsOf({ names, plane, state }: Parts, { from, to }: EchoSpec): Target[] {
-  const address = tryAddress(to)
+function targetsOf({ names, plane, state }: Parts, { from, ipv6, to }: EchoSpec): Target[] {
+  const address = familyOf(to) === 6 ? parseIp(to) : IpAddress.tryParse(to)
   if (address !== null) {
-    const inside = state.networks.list().filter(({ subnet }) => parsePrefix(subnet).contains(address))
+    if (ipv6 === true && address.family === 4) throw new UsageError(`${to} is not an IPv6 address`)
+    const inside = state.networks.list().filter(({ subnet, subnet6 = '' }) =>
+      parsePrefix(subnet).contains(address) || Prefix.tryParse(subnet6)?.contains(address))
     if (inside.length === 0 && from === undefined) {
       throw new NotFoundError(`${to} is outside the overlay networks; specify --from TASK to ping it through egress`,
         { to })
     }
     const vips = new Set(plane.balancing.all.map(({ row }) => row.address))
-    return inside.length === 0 ? [{ kind: 'address', address: to, network: null }] : inside.map(({ name }) =>
-      ({ kind: vips.has(toUint32(address)) ? 'service' : 'address', address: to, network: name }))
+    if (inside.length === 0) return [{ kind: 'address', address: `${address}`, network: null }]
+    return inside.map(network => {
+      const ipv4 = address.family === 4 ? to : ipv4Of(network, address)
+      return { kind: ipv4 !== null && vips.has(parseIpv4(ipv4)) ? 'service' : 'address', address: `${address}`,
+        network: network.name }
+    })
   }
   const found = names().filter(name => isCalled(name, to.toLowerCase())).flatMap(({ addresses, kind, network }) =>
     addresses.map((address): Target => ({ kind: kind === 'task' ? 'task' : 'service', address, network })))
-  if (found.length > 0) return found
-  throw new NotFoundError(`task or service "${to}" not found; run \`tapmesh dns ls\` to list names`, { to })
+  if (found.length === 0) {
+    throw new NotFoundError(`task or service "${to}" not found; run \`tapmesh dns ls\` to list names`, { to })
+  }
+  if (ipv6 !== true) return found
+  const networks = new Map(state.networks.list().map(network => [network.name, network]))
+  const found6 = found.flatMap(target => {
+    const network = networks.get(target.network ?? '')
+    const address6 = network === undefined ? null : ipv6Of(network, target.address)
+    return address6 === null ? [] : [{ ...target, address: address6 }]
+  })
+  if (found6.length > 0) return found6
+  throw new NotFoundError(`"${to}" has no IPv6 address; connect it to a network created with --ipv6`, { to })
 }
 
 /** A task of this node that is where the target is. */
@@ -64,8 +82,9 @@ function wayTo(parts: Parts, { from, to }: EchoSpec, targets: readonly Target[],
   const names = new Map(parts.state.networks.list().map(({ id, name }) => [id, name]))
   const isBeside = (task: TaskRecord, { network }: Target): boolean => network === null
     || task.endpoints.some(endpoint => names.get(endpoint.network) === network)
-  const isTarget = ({ endpoints }: TaskRecord): boolean =>
-    endpoints.some(({ address }) => targets.some(target => target.address === address))
+  const addresses = new Set<string | null>(targets.map(({ address }) => address))
+  const isTarget = ({ endpoints }: TaskRecord): boolean => endpoints.some(({ address, network }) =>
+    addresses.has(address) || addresses.has(ipv6Of(parts.state.networks.get(network)!, address)))
   // A task that asks itself shows little.
   const living = parts.state.tasks.list().filter(({ complete, handedOver, state }) =>
     complete && handedOver === undefined && state !== 'exited' && state !== 'failed')
@@ -107,7 +126,7 @@ async function echoesFrom(task: TaskRecord, address: string,
   try {
     for (; sent < count && !signal.aborted; sent++) {
       if (sent > 0) await sleep(clock, INTERVAL_MS)
-      echo.send(address, ECHO_OCTETS, sent)
+      echo.send(address, ECHO_BYTES[familyOf(address)], sent)
     }
     await Promise.race([all.promise, sleep(clock, WAIT_MS)])
   } finally {

@@ -13,8 +13,10 @@ export const echoShape = pingLineShape.extend({
 export interface EchoView extends z.output<typeof echoShape> {}
 
 export type EchoSpec = Readonly<{
-  /** A name that tasks can ask for, or an IPv4 address. */
+  /** A name that tasks can ask for, or an IP address. */
   to: string
+  /** Ping the IPv6 address of a name. */
+  ipv6?: boolean | undefined
   /** A task of this node; absent: one that is in the network. */
   from?: string | undefined
   count: number
