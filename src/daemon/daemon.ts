@@ -20,6 +20,7 @@ import { Exclusive } from './common/exclusive.ts'
 import { Exposures } from './network/exposure/exposures.ts'
 import { isOverlayDevice } from './network/exposure/names.ts'
 import { Faults } from './diagnostics/faults/faults.ts'
+import { Ipv6Forwarding } from './network/host/ipv6-forwarding.ts'
 import { Obstacles } from './network/host/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
@@ -108,9 +109,10 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const networks = new Networks(base, host)
   const dns = new DnsServers({ state, directory: plane.publisher.directory }, clock,
     log.child({ room: 'dns' }), tunnel.held)
-  const wayOut = new WayOut(base, host)
+  const ipv6Forwarding = new Ipv6Forwarding({ ...base, host })
+  const wayOut = new WayOut({ ...base, ipv6Forwarding }, host)
   const leases = new Leases(base, networks, changes)
-  const exposures = new Exposures({ ...base, host, changes, networks, dns, addresses: leases.client })
+  const exposures = new Exposures({ ...base, host, changes, networks, dns, ipv6Forwarding, addresses: leases.client })
   const ingress = new Ingress({ ...base, host, changes })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
@@ -168,6 +170,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const resumption = new Resumption({ ...base, changes, cluster, ingress })
   const order: Component[] = [
     { start: () => plane.publisher.publish() },
+    ipv6Forwarding,
     { stop: () => wayOut.end() },
     { stop: () => tasks.closeStreams() },
     { stop: () => changes.close(async () => {}) },

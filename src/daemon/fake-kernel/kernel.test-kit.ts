@@ -53,6 +53,7 @@ const KERNEL: Record<string, object> = {
   'device/counters': { readDeviceCounts: () => new Map(), readSendDropped: nothing },
   'device/features': { checkMachine: nothing, probeTap: (wanted: unknown) => wanted, probeSteering: () => -1,
     probeUringReads: () => false },
+  'device/ipv6-settings': { isIpv6Enabled: () => true, switchIpv6On: nothing },
   'device/sysctl': { readSysctl: () => 1, writeSysctl: nothing, switchIpv6Off: nothing, readConntrack: () => null },
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },

@@ -46,6 +46,8 @@ export class NodeState {
   declare readonly wayOut: Settings['wayOut']
   declare readonly lastCluster: Settings['lastCluster']
   declare readonly hasHostRules: boolean
+  declare readonly hasHostRules6: boolean
+  declare readonly ipv6Forwarding: Settings['ipv6Forwarding']
   /** Present while ports are published. Its TAP is one of `taps`. */
   readonly host: HostEndpoint | null = null
   /** The cluster that this node is in. */

@@ -66,6 +66,19 @@ const wayOut = z.object({
   isStanding: z.boolean(),
   /** Devices that pass on packets because we told them to, which is to end with the way out. */
   opened: z.array(z.string()),
+  /** Its IPv6 address and rules may be in the kernel. */
+  hasIpv6: z.boolean().optional(),
+})
+
+/** What network/host/ipv6-forwarding.ts has changed, and for whom. */
+const ipv6Forwarding = z.object({
+  users: z.array(z.string()),
+  /** Interfaces with force_forwarding. */
+  opened: z.array(z.string()),
+  /** Forwarding is on for all interfaces. */
+  isGlobal: z.boolean(),
+  /** While that setting is being switched: the settings to restore. */
+  roles: z.array(z.object({ device: z.string(), forwarding: z.int(), acceptRa: z.int() })).nullable(),
 })
 
 /** Why this node is in no cluster any more, when that is not what somebody here wanted. */
@@ -105,12 +118,15 @@ export const settings = z.object({
   lastCluster: lastCluster.nullable().default(null),
   /** Devices or rules of exposed networks may be in the kernel. */
   hasHostRules: z.boolean().default(false),
+  hasHostRules6: z.boolean().default(false),
+  ipv6Forwarding: ipv6Forwarding.nullable().default(null),
 })
 
 export type NetworkRecord = Readonly<z.output<typeof network>>
 export type ExposureRecord = Readonly<z.output<typeof exposure>>
 export type VtepRecord = Readonly<z.output<typeof vtep>>
 export type WayOutRecord = Readonly<z.output<typeof wayOut>>
+export type Ipv6ForwardingRecord = Readonly<z.output<typeof ipv6Forwarding>>
 export type LastCluster = z.output<typeof lastCluster>
 export type Settings = Readonly<Omit<z.output<typeof settings>, 'wayOut'> & { wayOut: WayOutRecord | null }>
 

@@ -5,7 +5,7 @@ import { readSysctl, writeSysctl } from './sysctl.ts'
 
 const foreign = [
   ['ipv4', 'conf', 'all', 'ip_forward'],
-  ['ipv6', 'conf', 'lo', 'forwarding'],
+  ['ipv6', 'conf', 'lo', 'proxy_ndp'],
   ['ipv6', 'neigh', 'lo', 'accept_ra'],
   ['ipv6', 'conf', 'lo', 'accept_ra', 'x'],
 ]

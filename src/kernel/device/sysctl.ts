@@ -11,6 +11,9 @@ import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
  * router_solicitations  0: do not ask for any
  * addr_gen_mode         1: make no link-local address by itself
  * disable_ipv6          1: no IPv6 on this device
+ * accept_redirects      0: ignore ICMPv6 redirects
+ * forwarding            of `all`, 1: forward packets; of a device, 1: act as a router in neighbor discovery
+ * force_forwarding      1: forward what this device receives, whatever `all` says (Linux 6.17)
  *
  * and of IPv4:
  * accept_local    1: what comes in may be from an address of this host
@@ -19,7 +22,8 @@ import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
  * rp_filter       0, 2: what comes in from an address may leave to it by another device; 1: may not
  */
 const DEVICE_KNOBS = {
-  ipv6: ['accept_ra', 'router_solicitations', 'addr_gen_mode', 'disable_ipv6'],
+  ipv6: ['accept_ra', 'router_solicitations', 'addr_gen_mode', 'disable_ipv6', 'accept_redirects', 'forwarding',
+    'force_forwarding'],
   ipv4: ['accept_local', 'forwarding', 'route_localnet', 'rp_filter'],
 } as const
 

@@ -43,7 +43,7 @@ function factsText(status: StatusView, nowMs: number): string {
     ['Features', featuresText(plane.features)],
     ...tunnelGsoRows(plane),
     ['DNS', `serving ${plural(dns.servers, 'task')}, upstream ${dns.upstreams.join(', ') || 'none'}`],
-    ['Egress', wayOutText(wayOut)],
+    ...egressRows(wayOut),
     ...sealedRows(status, nowMs),
     ...faultRows(status),
     ...metricsRows(status),
@@ -92,8 +92,14 @@ function underlayText(underlay: StatusView['underlay']): string {
   return `${device} ${address}, UDP port ${port}, MTU ${mtu}, checksum ${udpChecksum ? 'on' : 'off'}`
 }
 
-function wayOutText(wayOut: StatusView['wayOut']): string {
-  const { device, opened, reason, state, subnet, tasks } = wayOut
+function egressRows(wayOut: StatusView['wayOut']): [string, string][] {
+  const { device, ipv6, notice } = wayOut
+  const ipv6Lines = ipv6 === undefined ? []
+    : [`${ipv6.state === 'closed' ? 'IPv6 ' : ''}${wayOutText({ ...ipv6, device })}`]
+  return [wayOutText(wayOut), ...ipv6Lines, ...notice === undefined ? [] : [notice]].map(line => ['Egress', line])
+}
+
+function wayOutText({ device, opened, reason, state, subnet, tasks }: StatusView['wayOut']): string {
   if (state === 'closed') return `closed: ${reason}`
   if (state !== 'open') return state
   return `${subnet} via ${device}, ${plural(tasks, 'task')}`

@@ -1,26 +1,31 @@
 // The kernel objects of the gateway network. On the host one TAP that nobody reads, which only has
 // the gateway's address; and for each task a pair of veth devices, one end of it in the task. All
 // steps look first and change only what differs, so they can be done again at any time.
-import { parsePrefix } from '../../../base/ip.ts'
+import type { Family } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
+import { isIpv6Enabled, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { makeTap } from '../../../kernel/device/tap-device.ts'
 import { openNetns, withNetns } from '../../../kernel/namespace/netns.ts'
 import { setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import { setNeighbour } from '../../../kernel/netlink/neighbour.ts'
-import { deviceTowards, putRoute, routes, setRoute } from '../../../kernel/netlink/route.ts'
+import { deleteRoute, deviceTowards, putRoute, routes } from '../../../kernel/netlink/route.ts'
 import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { withRtnetlink } from '../networks/endpoints.ts'
+import { DEFAULT_ROUTES, PRIVATE_RANGES } from './reach.ts'
+import type { GatewayAddress } from './subnet.ts'
 
 /** Has the gateway's address; no packet passes through it. */
 export const GATEWAY_DEVICE = 'tapmesh_gw'
 /** As docker_gwbridge has it. */
 export const WAY_OUT_MTU_OCTETS = 1500
-const DEFAULT_ROUTE = '0.0.0.0/0'
+/** A network of the task that is as wide as a private range keeps its own route. */
+const PRIVATE_METRIC = 2048
 
-export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
+/** What a task routes to its host: every address, only the private ranges, or nothing new. */
+export type Reach = 'all' | 'private' | 'none'
 export type Plug = Readonly<{ address: string; mac: string; interface: string; device: string }>
 
 /** @param host a netlink socket in the machine's own namespace */
@@ -33,7 +38,14 @@ export async function setGatewayDevice(host: Rtnetlink, gateway: GatewayAddress)
   await setLink(host, GATEWAY_DEVICE, { mac: gateway.mac, mtu: WAY_OUT_MTU_OCTETS, up: true })
   const link = await linkByName(host, GATEWAY_DEVICE)
   if (link === null) return // taken away this moment; it is made again at the next look
-  await setAddress(host, link.index, `${gateway.address}/${parsePrefix(gateway.subnet).length}`)
+  await setAddress(host, link.index, cidrOf(gateway.address, gateway))
+}
+
+export async function setGatewayIpv6(host: Rtnetlink, gateway: GatewayAddress): Promise<void> {
+  const link = await linkByName(host, GATEWAY_DEVICE)
+  if (link === null) return
+  switchIpv6On(GATEWAY_DEVICE, false)
+  await setAddress(host, link.index, cidrOf(gateway.address, gateway), { noDad: true })
 }
 
 export async function removeGatewayDevice(host: Rtnetlink): Promise<void> {
@@ -42,11 +54,11 @@ export async function removeGatewayDevice(host: Rtnetlink): Promise<void> {
 
 /**
  * The pair of a task, and the host's way to it.
- * @param open settles when packets are let through; false: they are not, so the task gets no
- *             default route, and hears at once that nothing is reachable
+ * @param reach settles when packets are let through; "none": they are not, so the task gets no
+ *              default route, and hears at once that nothing is reachable
  */
 export async function setPlug(host: Rtnetlink, netns: string, plug: Plug, gateway: GatewayAddress,
-  open: Promise<boolean>): Promise<void> {
+  reach: Promise<Reach>): Promise<void> {
   await withRtnetlink(netns, async rt => {
     let [near, far] = await bothEnds(host, rt, plug)
     if (near === null || far === null) {
@@ -59,25 +71,70 @@ export async function setPlug(host: Rtnetlink, netns: string, plug: Plug, gatewa
     writeSysctl(['ipv4', 'conf', plug.device, 'rp_filter'], 1)
     await setEnd(host, near, gateway.mac)
     await setEnd(rt, far, plug.mac)
-    await setAddress(rt, far.index, `${plug.address}/${parsePrefix(gateway.subnet).length}`)
-    // Whether a host answers "who has" depends on its settings (arp_ignore, arp_filter): nobody asks.
-    await setNeighbour(rt, far.index, gateway.address, gateway.mac)
-    await setNeighbour(host, near.index, plug.address, plug.mac)
-    if (await deviceTowards(host, plug.address) !== near.index) {
-      await putRoute(host, { destination: `${plug.address}/32`, device: near.index,
-        source: gateway.address })
-    }
-    if (!await open) return
-    await setRoute(rt, { destination: DEFAULT_ROUTE, device: far.index, gateway: gateway.address })
+    await setAddresses(host, rt, [near, far], plug, gateway)
+    await setRoutes(rt, far.index, gateway.address, 4, await reach)
   })
 }
 
+/**
+ * Adds IPv6 to a pair from setPlug(), unless the task has disabled it.
+ * @param plug with its IPv6 address
+ * @param isDeclined the task's sysctls disable IPv6 on this interface
+ */
+export async function setPlugIpv6(host: Rtnetlink, netns: string, plug: Plug, gateway: GatewayAddress, reach: Reach,
+  isDeclined: boolean): Promise<void> {
+  if (isDeclined || !withNetns(netns, () => isIpv6Enabled())) return
+  await withRtnetlink(netns, async rt => {
+    const [near, far] = await bothEnds(host, rt, plug)
+    if (near === null || far === null) return
+    switchIpv6On(plug.device)
+    withNetns(netns, () => switchIpv6On(plug.interface, false))
+    await setAddresses(host, rt, [near, far], plug, gateway)
+    await setRoutes(rt, far.index, gateway.address, 6, reach)
+  })
+}
+
+/** Removes the pair's IPv6 addresses and routes. The host's end is enabled first and disabled last. */
+export function clearPlugIpv6(netns: string, plug: Plug): void {
+  if (!isIpv6Enabled(plug.device) && isIpv6Enabled()) return
+  withNetns(netns, () => switchIpv6Off(plug.interface))
+  switchIpv6Off(plug.device)
+}
+
 /** Whether the namespace has a default route by another device than this one. */
-export async function leadsElsewhere(netns: string, device: string): Promise<boolean> {
+export async function leadsElsewhere(netns: string, device: string, family: Family = 4): Promise<boolean> {
   return withRtnetlink(netns, async rt => {
     const own = (await linkByName(rt, device))?.index
-    return (await routes(rt)).some(route => route.destination === DEFAULT_ROUTE && route.device !== own)
+    return (await routes(rt, family)).some(route => route.destination === DEFAULT_ROUTES[family] && route.device !== own)
   })
+}
+
+async function setAddresses(host: Rtnetlink, rt: Rtnetlink, [near, far]: readonly [Link, Link], plug: Plug,
+  gateway: GatewayAddress): Promise<void> {
+  const isIpv6 = plug.address.includes(':')
+  await setAddress(rt, far.index, cidrOf(plug.address, gateway), { noDad: isIpv6 })
+  // Whether a host answers "who has" depends on its settings (arp_ignore, arp_filter): nobody asks.
+  await setNeighbour(rt, far.index, gateway.address, gateway.mac)
+  await setNeighbour(host, near.index, plug.address, plug.mac)
+  if (await deviceTowards(host, plug.address) === near.index) return
+  await putRoute(host, { destination: `${plug.address}/${isIpv6 ? 128 : 32}`, device: near.index,
+    source: gateway.address })
+}
+
+async function setRoutes(rt: Rtnetlink, device: number, gateway: string, family: Family, reach: Reach): Promise<void> {
+  if (reach === 'none') return
+  const present = (await routes(rt, family)).filter(route => route.device === device && route.gateway === gateway)
+  const isPresent = (wanted: { destination: string }): boolean =>
+    present.some(({ destination }) => destination === wanted.destination)
+  const all = [{ destination: DEFAULT_ROUTES[family], device, gateway }]
+  const some = PRIVATE_RANGES[family].map(destination => ({ destination, device, gateway, metric: PRIVATE_METRIC }))
+  const [wanted, unwanted] = reach === 'all' ? [all, some] : [some, all]
+  for (const route of wanted) if (!isPresent(route)) await putRoute(rt, route)
+  for (const route of unwanted) if (isPresent(route)) await deleteRoute(rt, route)
+}
+
+function cidrOf(address: string, { subnet }: GatewayAddress): string {
+  return address + subnet.slice(subnet.indexOf('/'))
 }
 
 /** With the host's end goes the task's. */

@@ -8,10 +8,12 @@ export type FaultPart = 'subnet' | 'filter' | 'devices'
 
 export class WayOutFaults {
   readonly #log: Log
+  readonly #subject: string
   readonly #now = new Map<FaultPart, string>()
   readonly #once = new LogOnce()
 
-  constructor(log: Log) {
+  constructor(log: Log, subject = 'egress') {
+    this.#subject = subject
     this.#log = log
   }
 
@@ -27,12 +29,12 @@ export class WayOutFaults {
   tell(part: FaultPart, error: unknown): void {
     const reason = messageOf(error)
     this.#now.set(part, reason)
-    if (this.#once.isNew(part, reason)) this.#log.warn({ reason }, 'egress is unavailable for tasks')
+    if (this.#once.isNew(part, reason)) this.#log.warn({ reason }, `${this.#subject} is unavailable for tasks`)
   }
 
   heal(part: FaultPart): void {
     this.#now.delete(part)
-    if (this.#once.forget(part)) this.#log.info('egress restored')
+    if (this.#once.forget(part)) this.#log.info(`${this.#subject} restored`)
   }
 
   /** What is tried anew for each task is forgotten first; what was said of it stays said. */

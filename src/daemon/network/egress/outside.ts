@@ -10,6 +10,11 @@ export function leadOutside(networks: readonly Pick<NetworkRecord, 'vni' | 'inte
   return chosenOf(networks).some(({ internal }) => !internal)
 }
 
+/** Only a dual-stack network that is not internal gives its tasks IPv6 egress. */
+export function leadOutsideByIpv6(networks: readonly Pick<NetworkRecord, 'vni' | 'internal' | 'subnet6'>[]): boolean {
+  return chosenOf(networks).some(({ internal, subnet6 }) => !internal && subnet6 !== undefined)
+}
+
 /** Without that of published ports, unless there is no other. */
 export function chosenOf<N extends Pick<NetworkRecord, 'vni'>>(networks: readonly N[]): readonly N[] {
   const chosen = networks.filter(({ vni }) => vni !== VNI_INGRESS)

@@ -2,7 +2,7 @@
 // touched. That the kernel takes it is shown in native-tests/networking/egress.test.ts.
 import test from 'ava'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
-import { noRules, wayOutRules } from './rules.ts'
+import { EGRESS_TABLES, wayOutRules } from './rules.ts'
 
 type Match = { op: string; left: Record<string, Record<string, string>>; right: unknown }
 
@@ -80,5 +80,5 @@ test('all of it is in one table, which is made anew, and hooks accept what is no
 })
 
 test('taking it away needs no table to be there', t => {
-  t.deepEqual(noRules().map(command => Object.keys(command)), [['add'], ['delete']])
+  t.deepEqual(EGRESS_TABLES[4].removal().map(command => Object.keys(command)), [['add'], ['delete']])
 })

@@ -1,23 +1,21 @@
-// What the packet filter of the host is told, so that tasks get out and nothing else changes: one
-// table of nftables, replaced as a whole. Pure.
+// The nftables tables that let tasks out and change nothing else, one for each address family. Pure.
+import type { Family } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { EXPOSURE_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
+import {
+  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, match, meta, NftTable, otherDevice,
+  PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
+} from '../host/nft-rules.ts'
 
 /** Beginning of the names of the host's ends; `iifname "tmg*"` finds them all. */
 export const HOST_END_PREFIX = 'tmg'
 export const OWN_TABLE = 'tapmesh'
-const TABLE = { family: 'ip', name: OWN_TABLE }
-/** Priorities of netfilter's hooks: linux/netfilter_ipv4.h. */
-const PRIORITY_RAW = -300
-const PRIORITY_FILTER = 0
-const PRIORITY_SOURCE_NAT = 100
-
-type Expression = NftCommand
+export const EGRESS_TABLES = { 4: new NftTable(4, OWN_TABLE), 6: new NftTable(6, OWN_TABLE) } as const
 
 export type WayOutPlan = Readonly<{
   /** Of the gateway network. */
   subnet: string
-  /** Devices that pass on packets only because we told them to. */
+  /** Devices that pass on packets only because we told them to. For IPv6, see host/ipv6-forwarding.ts. */
   opened: readonly string[]
   /** To which what comes for published ports is passed on. */
   ingressDevice: string
@@ -31,72 +29,31 @@ export type WayOutPlan = Readonly<{
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function wayOutRules({ subnet, opened, ingressDevice, udpPort, isUsed }: WayOutPlan):
-NftCommand[] {
+export function wayOutRules({ subnet, opened, ingressDevice, udpPort, isUsed }: WayOutPlan, family: Family = 4,
+): NftCommand[] {
+  const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
-  return [
-    ...noRules(),
-    { add: { table: TABLE } },
+  const [fromTask, toTask] = [device('iifname', ours), device('oifname', ours)]
+  const isForeign = table.address('saddr', '!=', subnet)
+  return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
-      chain(`untracked-${hook}`, 'filter', hook, PRIORITY_RAW),
-      rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), udpPort), NOTRACK),
+      table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
+      table.rule(`untracked-${hook}`, 'tunnels', match('==', field('dport', 'udp'), udpPort), { notrack: null }),
     ]),
-    chain('forward', 'filter', 'forward', PRIORITY_FILTER),
-    rule('forward', 'isolate tasks from each other', device('iifname', ours), device('oifname', ours),
-      COUNTED, DROP),
-    rule('forward', 'drop spoofed source addresses', device('iifname', ours),
-      match('!=', field('saddr'), prefixOf(subnet)), COUNTED, DROP),
-    ...isUsed ? [rule('forward', 'allow return traffic', device('oifname', ours),
-      match('in', { ct: { key: 'state' } }, ['established', 'related']), ACCEPT)] : [],
-    rule('forward', 'drop other inbound traffic', device('oifname', ours), COUNTED, DROP),
-    ...opened.length === 0 ? [] : [rule('forward', 'do not forward unrelated traffic',
+    // This includes packets for the host, such as router advertisements.
+    ...family === 4 ? [] : [table.chain('prerouting', 'filter', PRIORITY_RAW), ...[isForeign, IS_SPOOFED].map(test =>
+      table.rule('prerouting', 'drop spoofed source addresses', fromTask, test, COUNTED, DROP))],
+    table.chain('forward', 'filter', PRIORITY_FILTER),
+    table.rule('forward', 'isolate tasks from each other', fromTask, toTask, COUNTED, DROP),
+    ...family === 6 ? [] : [table.rule('forward', 'drop spoofed source addresses', fromTask, isForeign, COUNTED, DROP)],
+    ...isUsed ? [table.rule('forward', 'allow return traffic', toTask, IS_KNOWN, ACCEPT)] : [],
+    table.rule('forward', 'drop other inbound traffic', toTask, COUNTED, DROP),
+    ...opened.length === 0 ? [] : [table.rule('forward', 'do not forward unrelated traffic',
       match('==', meta('iifname'), { set: [...opened] }),
       // The table of exposed networks decides about their devices.
-      ...[ingressDevice, `${EXPOSURE_PREFIX}*`, `${POD_VETH_PREFIX}*`].map(name => match('!=', meta('oifname'), name)),
-      COUNTED, DROP)],
-    ...isUsed ? [chain('postrouting', 'nat', 'postrouting', PRIORITY_SOURCE_NAT),
-      rule('postrouting', 'masquerade egress traffic', match('==', field('saddr'),
-        prefixOf(subnet)), match('!=', meta('oifname'), ours), { masquerade: null })] : [],
-  ]
-}
-
-/** Takes the table away, whether there is one or not. */
-export function noRules(): NftCommand[] {
-  return [{ add: { table: TABLE } }, { delete: { table: TABLE } }]
-}
-
-export const COUNTED: Expression = { counter: null }
-export const DROP: Expression = { drop: null }
-export const ACCEPT: Expression = { accept: null }
-const NOTRACK: Expression = { notrack: null }
-
-function chain(name: string, type: 'filter' | 'nat', hook: string, prio: number): NftCommand {
-  return { add: { chain: { family: TABLE.family, table: TABLE.name, name, type, hook, prio,
-    policy: 'accept' } } }
-}
-
-function rule(inChain: string, comment: string, ...expr: Expression[]): NftCommand {
-  return { add: { rule: { family: TABLE.family, table: TABLE.name, chain: inChain, comment,
-    expr } } }
-}
-
-export function device(key: 'iifname' | 'oifname', name: string): Expression {
-  return match('==', meta(key), name)
-}
-
-export function match(op: string, left: object, right: unknown): Expression {
-  return { match: { op, left, right } }
-}
-
-export function meta(key: string): object {
-  return { meta: { key } }
-}
-
-export function field(name: string, protocol = 'ip'): object {
-  return { payload: { protocol, field: name } }
-}
-
-export function prefixOf(subnet: string): object {
-  const [addr, len] = subnet.split('/')
-  return { prefix: { addr, len: Number(len) } }
+      ...otherDevice('oifname', [ingressDevice, `${EXPOSURE_PREFIX}*`, `${POD_VETH_PREFIX}*`]), COUNTED, DROP)],
+    ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
+      table.rule('postrouting', 'masquerade egress traffic', table.address('saddr', '==', subnet),
+        ...otherDevice('oifname', [ours]), MASQUERADE)] : [],
+  ])
 }

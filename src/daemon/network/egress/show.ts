@@ -3,13 +3,16 @@
 import { ConflictError } from '../../../base/errors.ts'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import { parsePrefix } from '../../../base/ip.ts'
+import { plural } from '../../../base/text.ts'
 import type { ObstacleView } from '../host/views.ts'
-import type { PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
+import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import type { NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { GATEWAY_DEVICE, WAY_OUT_MTU_OCTETS } from './devices.ts'
+import { leadOutsideByIpv6 } from './outside.ts'
+import { address6Of, gateway6Of, gatewayOf } from './subnet.ts'
 import type { PlugView, WayOutView } from './views.ts'
-import { gatewayOf, type WayOut } from './way-out.ts'
+import type { WayOut } from './way-out.ts'
 
 type Parts = Needs<'config' | 'state'>
 
@@ -17,13 +20,17 @@ type Parts = Needs<'config' | 'state'>
 const GATEWAY_NETWORK = 'tapmesh_gwbridge'
 /** It is found by this name, too, unless a network has it. */
 const DOCKER_NAME = 'docker_gwbridge'
+const PREFIX6 = 64
 
 /** @param obstacles what the host keeps from getting through */
 export function wayOutView({ config, state }: Parts, wayOut: WayOut,
   obstacles: readonly ObstacleView[]): WayOutView {
   const tasks = state.tasks.list().filter(task => task.wayOut !== null).length
-  const [first] = obstacles.filter(({ hinders }) => hinders === 'way out')
-  const reason = wayOut.faults.reason ?? first?.reason ?? null
+  const tasks6 = state.tasks.list().filter(task => wayOut.ipv6.isFor(task)).length
+  const blocked = (ipv6: true | undefined): string | null =>
+    obstacles.find(one => one.hinders === 'way out' && one.ipv6 === ipv6)?.reason ?? null
+  const reason = wayOut.faults.reason ?? blocked(undefined)
+  const notice = noticeOf(wayOut.ipv6.isPublic, tasks - tasks6, tasks6)
   const isOff = !config.wayOut.enabled && tasks === 0
   return {
     state: isOff ? 'off' : reason === null ? 'open' : 'closed',
@@ -33,21 +40,43 @@ export function wayOutView({ config, state }: Parts, wayOut: WayOut,
     device: GATEWAY_DEVICE,
     tasks,
     opened: [...state.wayOut?.opened ?? []],
+    ...tasks6 > 0 && state.wayOut !== null
+      && { ipv6: ipv6View(state, state.wayOut, tasks6, wayOut.ipv6.faults.reason ?? blocked(true)) },
+    ...notice !== null && wayOut.ipv6.faults.reason === null && { notice },
   }
 }
 
-export function plugView(plug: PlugRecord, wayOut: WayOutRecord): PlugView {
+function ipv6View({ ipv6Forwarding }: Parts['state'], wayOut: WayOutRecord, tasks: number, reason: string | null,
+): NonNullable<WayOutView['ipv6']> {
+  const { address: gateway, subnet } = gateway6Of(wayOut)
+  return { state: reason === null ? 'open' : 'closed', reason, subnet, gateway, tasks,
+    opened: ipv6Forwarding?.isGlobal === true ? ['all'] : [...ipv6Forwarding?.opened ?? []] }
+}
+
+function noticeOf(isPublic: WayOut['ipv6']['isPublic'], ipv4Tasks: number, dualStackTasks: number): string | null {
+  if (!isPublic[6]) {
+    return dualStackTasks === 0 ? null : 'this host has no IPv6 default route, so tasks reach only private IPv6 addresses'
+  }
+  return isPublic[4] || ipv4Tasks === 0 ? null : `this host has no IPv4 default route, so ${plural(ipv4Tasks, 'task')} `
+    + 'without IPv6 cannot reach the internet; use a network created with --ipv6'
+}
+
+/** @param networks of the task */
+export function plugView(plug: PlugRecord, wayOut: WayOutRecord, networks: readonly NetworkRecord[]): PlugView {
   return {
     ...plug,
     network: GATEWAY_NETWORK,
     prefix: parsePrefix(wayOut.subnet).length,
     gateway: gatewayOf(wayOut).address,
+    ...wayOut.hasIpv6 === true && leadOutsideByIpv6(networks)
+      && { address6: address6Of(wayOut, plug.address), prefix6: PREFIX6, gateway6: gateway6Of(wayOut).address },
     mtu: WAY_OUT_MTU_OCTETS,
   }
 }
 
 /** The gateway network, if it is there. */
-export function gatewayNetworks({ state: { tasks, wayOut } }: Parts): NetworkView[] {
+export function gatewayNetworks({ state }: Parts): NetworkView[] {
+  const { tasks, wayOut } = state
   if (wayOut === null || !wayOut.isStanding) return []
   return [{
     id: wayOut.id,
@@ -57,6 +86,7 @@ export function gatewayNetworks({ state: { tasks, wayOut } }: Parts): NetworkVie
     createdAt: wayOut.createdAt,
     subnet: wayOut.subnet,
     gateway: gatewayOf(wayOut).address,
+    ...wayOut.hasIpv6 === true && { subnet6: gateway6Of(wayOut).subnet, gateway6: gateway6Of(wayOut).address },
     vni: 0,
     mtu: WAY_OUT_MTU_OCTETS,
     labels: {},
@@ -64,15 +94,16 @@ export function gatewayNetworks({ state: { tasks, wayOut } }: Parts): NetworkVie
     internal: false,
     ingress: false,
     skipped: [],
-    endpoints: tasks.list().flatMap(task => task.wayOut === null ? [] : [containerOf(task, wayOut)]),
+    endpoints: tasks.list().flatMap(task => task.wayOut === null ? [] : [containerOf(state, task, wayOut)]),
     peers: [],
     vteps: [],
   }]
 }
 
 /** Docker's names for what stands in this network. */
-function containerOf(task: TaskRecord, wayOut: WayOutRecord): NetworkView['endpoints'][number] {
-  const { gateway: _, device: __, ...shown } = plugView(task.wayOut!, wayOut)
+function containerOf(state: Parts['state'], task: TaskRecord, wayOut: WayOutRecord): NetworkView['endpoints'][number] {
+  const networks = task.endpoints.flatMap(({ network }) => state.networks.get(network) ?? [])
+  const { gateway: _, gateway6: __, device: ___, ...shown } = plugView(task.wayOut!, wayOut, networks)
   return { ...shown, task: `gateway_${task.id.slice(0, HOSTNAME_DIGITS)}`, taskId: task.id,
     ipv6: '', promiscuous: false }
 }

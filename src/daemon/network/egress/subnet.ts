@@ -1,8 +1,12 @@
 // Which subnet the gateway network of a node has: the one that was set, or the first that nothing
 // on this machine uses, in the order of Docker's. Pure.
 import { ConflictError, LimitError } from '../../../base/errors.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { macOf, parsePrefix, Prefix } from '../../../base/ip.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { obstaclesOf, type Taken } from '../../../cluster/networks/subnets.ts'
+import type { WayOutRecord } from '../../store/state.ts'
+
+export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
 
 /** 172.18.0.0/16 to 172.31.0.0/16, and then 192.168.0.0/16 in sixteen parts. */
 export const CANDIDATES: readonly string[] = [
@@ -30,4 +34,24 @@ export function chooseWayOutSubnet(taken: readonly Taken[], wanted: string | und
   if (free !== undefined) return free
   throw new LimitError(`no subnet from ${CANDIDATES[0]} to ${CANDIDATES.at(-1)} is available on this host; `
     + 'set egress.subnet to an unused subnet')
+}
+
+export function gatewayOf({ subnet }: Pick<WayOutRecord, 'subnet'>): GatewayAddress {
+  const address = parsePrefix(subnet).first.plus(1).toString()
+  return { subnet, address, mac: macOf(address) }
+}
+
+export function gateway6Of(wayOut: Pick<WayOutRecord, 'id' | 'subnet'>): GatewayAddress {
+  const { address, mac } = gatewayOf(wayOut)
+  return { subnet: subnet6Of(wayOut), address: address6Of(wayOut, address), mac }
+}
+
+/** The IPv6 address that goes with an IPv4 address of the gateway network. */
+export function address6Of(wayOut: Pick<WayOutRecord, 'id' | 'subnet'>, address: string): string {
+  return ipv6Of({ subnet: wayOut.subnet, subnet6: subnet6Of(wayOut) }, address)!
+}
+
+/** A unique local prefix. Its 40 random bits (RFC 4193) are those of the network's ID. */
+function subnet6Of({ id }: Pick<WayOutRecord, 'id'>): string {
+  return Prefix.tryParse(`fd${id.slice(0, 2)}:${id.slice(2, 6)}:${id.slice(6, 10)}::/64`)!.toString()
 }

@@ -8,6 +8,9 @@ export const plugShape = z.strictObject({
   address: z.string().describe('"172.18.0.3"'),
   prefix: z.int(),
   gateway: z.string(),
+  address6: z.string().optional().describe('IPv6 address; absent if the task has no IPv6 egress'),
+  prefix6: z.int().optional(),
+  gateway6: z.string().optional(),
   mac: z.string(),
   mtu: z.int(),
   device: z.string().describe('Name of the host-side interface'),
@@ -23,6 +26,15 @@ export const wayOutShape = z.strictObject({
   device: z.string().describe('Host interface that holds the gateway address'),
   tasks: count,
   opened: z.array(z.string()).describe('Interfaces on which tapmesh enabled IP forwarding'),
+  ipv6: z.strictObject({
+    state: z.enum(['open', 'closed']),
+    reason: z.string().nullable().describe('Why IPv6 egress is closed'),
+    subnet: z.string(),
+    gateway: z.string(),
+    tasks: count,
+    opened: z.array(z.string()).describe('Interfaces on which tapmesh enabled IPv6 forwarding, or "all"'),
+  }).optional().describe('IPv6 egress; absent if no task of a dual-stack network has an egress interface'),
+  notice: z.string().optional().describe('What tasks cannot reach because the host routes only one address family'),
 }).meta({ id: 'WayOut' })
 /** `state`: "closed" when packets are not let through, "off" by setting. */
 export interface WayOutView extends z.output<typeof wayOutShape> {}

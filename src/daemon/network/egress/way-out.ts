@@ -3,29 +3,28 @@
 //
 // What it changes on the host stands in the state file before it is changed. The host's side is
 // there while a daemon runs, and stays without one as long as a task has a plug in it.
-import { AbsentError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
 import { fromUint32, macOf, parseAddress, parsePrefix, toUint32 } from '../../../base/ip.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { AddressPool } from '../../../cluster/networks/ipam.ts'
 import { takenByNetwork } from '../../../cluster/networks/subnets.ts'
-import { changeNft, nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
+import type { Ipv6Forwarding } from '../host/ipv6-forwarding.ts'
+import { KeptTable } from '../host/kept-table.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
 import type { NetworkRecord, PlugRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'
 import { netnsOf } from '../networks/endpoints.ts'
 import type { Needs } from '../parts.ts'
-import {
-  GATEWAY_DEVICE, type GatewayAddress, leadsElsewhere, removeGatewayDevice, removePlug, setGatewayDevice, setPlug,
-} from './devices.ts'
+import { GATEWAY_DEVICE, leadsElsewhere, removeGatewayDevice, removePlug, setGatewayDevice, setPlug } from './devices.ts'
 import { WayOutFaults } from './faults.ts'
+import { Ipv6Egress } from './ipv6.ts'
 import { leadOutside } from './outside.ts'
-import { HOST_END_PREFIX, noRules, wayOutRules } from './rules.ts'
-import { chooseWayOutSubnet } from './subnet.ts'
+import { EGRESS_TABLES, HOST_END_PREFIX, wayOutRules } from './rules.ts'
+import { chooseWayOutSubnet, gatewayOf } from './subnet.ts'
 import { areOpen, closedUplinks, closeUplinks, openUplinks } from './uplinks.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state'> & Readonly<{ ipv6Forwarding: Ipv6Forwarding }>
 
 /** Of the task's id in the name of the host's end: with the prefix it is as long as may be. */
 const DEVICE_DIGITS = 12
@@ -34,13 +33,12 @@ const KEPT_ADDRESS = 2
 
 export class WayOut {
   readonly faults: WayOutFaults
+  readonly ipv6: Ipv6Egress
   readonly #parts: Parts
   readonly #host: Rtnetlink
   readonly #plugged: Index<TaskRecord>
+  readonly #table = new KeptTable(EGRESS_TABLES[4])
   #pool: AddressPool | null = null
-  #nftables: Rtnetlink | undefined
-  /** Of the packet filter, after our last change of it. */
-  #generation = -1
   #opening: Promise<boolean> | undefined
   #making: Promise<void> | undefined
   /** Whether our rules are those for tasks. */
@@ -52,6 +50,7 @@ export class WayOut {
     this.#plugged = parts.state.tasks.index(task => task.wayOut === null ? null : '')
     this.#host = host
     this.faults = new WayOutFaults(parts.log)
+    this.ipv6 = new Ipv6Egress({ ...parts, host })
   }
 
   /** Whether a task that begins in these networks gets a way out; in none it has nothing else. */
@@ -82,11 +81,13 @@ export class WayOut {
     try {
       // Whoever made the namespace may lead it outside, too.
       const isLed = task.givenNetns !== null && await leadsElsewhere(netnsOf(task), task.wayOut.interface)
-      await setPlug(this.#host, netnsOf(task), task.wayOut, gatewayOf(wayOut),
-        isLed ? Promise.resolve(false) : this.#opening!)
+      const reach = Promise.all([this.#opening!, this.ipv6.prepare(task)])
+        .then(([isOpen, wanted]) => isOpen && !isLed ? wanted : 'none' as const)
+      await setPlug(this.#host, netnsOf(task), task.wayOut, gatewayOf(wayOut), reach)
     } catch (error) {
-      this.faults.tell('devices', error)
+      return this.faults.tell('devices', error)
     }
+    await this.ipv6.attach(task)
   }
 
   /** Take it away. */
@@ -110,16 +111,17 @@ export class WayOut {
     if (!this.#isUsed()) await this.#choose()
     const { wayOut } = this.#parts.state
     if (wayOut === null || !wayOut.isStanding) return
-    if (this.#opening !== undefined && await this.#isOpen(wayOut)) await this.#hold(wayOut)
-    else await this.#makeOpen(wayOut)
+    await this.#makeOpen(wayOut)
     await this.#opening
+    await this.ipv6.look()
   }
 
   /** A change: the daemon ends. */
   async end(): Promise<void> {
     // Routing into exposed networks depends on the opened uplinks.
     if (!this.#isUsed() && this.#parts.state.exposures.size === 0) await this.#takeDown()
-    this.#nftables?.close()
+    this.#table.close()
+    this.ipv6.close()
   }
 
   /** Choose a subnet while none is in use, by what the machine uses itself now. */
@@ -174,30 +176,16 @@ export class WayOut {
     return this.#plugged('').size > 0
   }
 
-  async #isOpen(wayOut: WayOutRecord): Promise<boolean> {
-    const { opened } = wayOut
-    if (this.faults.has('filter') || this.#isForTasks !== this.#isUsed()) return false
-    try {
-      const wanted = await closedUplinks(this.#host, opened, gatewayOf(wayOut).address)
-      return wanted.length === opened.length && areOpen(opened)
-        && await nftGeneration(this.#filter()) === this.#generation
-    } catch {
-      return false // it is tried again from the beginning, which tells what is wrong
-    }
-  }
-
   /** Let packets through. @returns false, and the reason is told, when that cannot be */
   async #open(): Promise<boolean> {
     try {
       const { subnet, opened: before } = this.#parts.state.wayOut!
       const opened = await closedUplinks(this.#host, before, gatewayOf(this.#parts.state.wayOut!).address)
       this.#update({ opened })
-      const generation = await nftGeneration(this.#filter())
       const { port: udpPort } = this.#parts.config.underlay
-      await changeNft(wayOutRules({ subnet, opened, ingressDevice: INGRESS_DEVICE, udpPort,
+      await this.#table.set(wayOutRules({ subnet, opened, ingressDevice: INGRESS_DEVICE, udpPort,
         isUsed: this.#isForTasks }))
-      this.#generation = generation + 1
-      openUplinks(opened) // after the rules, which keep others out
+      if (!areOpen(opened)) openUplinks(opened) // after the rules, which keep others out
       this.faults.heal('filter')
       return true
     } catch (error) {
@@ -211,31 +199,20 @@ export class WayOut {
     this.#opening = undefined
     if (wayOut === null || !wayOut.isStanding) return
     try {
+      await this.ipv6.takeDown()
       await removeGatewayDevice(this.#host)
       closeUplinks(this.#parts.state.wayOut!.opened)
-      await changeNft(noRules()).catch(error => {
-        if (!(error instanceof AbsentError)) throw error // else we have made no rules either
-      })
+      await this.#table.remove()
       this.#update({ opened: [], isStanding: false })
     } catch (error) {
       this.faults.tell('filter', error)
     }
   }
 
-  #filter(): Rtnetlink {
-    this.#nftables ??= openNftables()
-    return this.#nftables
-  }
-
   #poolOf({ lastGiven, subnet }: WayOutRecord): AddressPool {
     this.#pool ??= makePool(subnet, lastGiven, this.#parts)
     return this.#pool
   }
-}
-
-export function gatewayOf({ subnet }: Pick<WayOutRecord, 'subnet'>): GatewayAddress {
-  const address = parsePrefix(subnet).first.plus(1).toString()
-  return { subnet, address, mac: macOf(address) }
 }
 
 function makePool(text: string, lastGiven: number | null, { config, state }: Parts): AddressPool {

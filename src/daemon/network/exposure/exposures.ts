@@ -3,12 +3,16 @@
 import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { tapOffload } from '../../../kernel/device/features.ts'
+import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
 import { makeTap } from '../../../kernel/device/tap-device.ts'
 import { linkByName } from '../../../kernel/netlink/link.ts'
 import type { ExposureRecord, NetworkRecord } from '../../store/state.ts'
 import type { DnsServers } from '../dns/servers.ts'
 import { checkNotGateway } from '../egress/show.ts'
+import type { Ipv6Forwarding } from '../host/ipv6-forwarding.ts'
+import { KeptTable } from '../host/kept-table.ts'
 import { beginForwarding, isForwarding } from '../ingress/device.ts'
 import type { AddressClient } from '../leases/client.ts'
 import { hostSubnets } from '../networks/host-subnets.ts'
@@ -17,21 +21,24 @@ import type { Attachment, NetworkSpec, NetworkView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 import { checkExposable, checkNoOverlap, checkNoRoutedTasks } from './conflicts.ts'
 import { configureDevice, removeDevices } from './device.ts'
-import { ExposureFilter } from './filter.ts'
 import { exposureDevice } from './names.ts'
+import { EXPOSURE_TABLES, exposureRules } from './rules.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
   networks: Networks
   addresses: Pick<AddressClient, 'with'>
   dns: Pick<DnsServers, 'serveHost'>
+  ipv6Forwarding: Ipv6Forwarding
 }>
+
+type Exposed = Readonly<{ exposure: ExposureRecord; network: NetworkRecord }>
 
 /** The first delay after a failure. It doubles up to the reconciliation interval. */
 const RETRY_MS = 300
 
 export class Exposures {
   readonly #parts: Parts
-  readonly #filter = new ExposureFilter()
+  readonly #tables = { 4: new KeptTable(EXPOSURE_TABLES[4]), 6: new KeptTable(EXPOSURE_TABLES[6]) }
   /** Requests that wait for an address or for their turn, by network ID. */
   readonly #requests = new Map<string, Promise<unknown>>()
   readonly #stops: (() => void)[] = []
@@ -72,7 +79,7 @@ export class Exposures {
     this.#isStopped = true
     for (const stop of this.#stops) stop()
     this.#cancelRetry?.()
-    await this.#parts.changes.runSurely(() => this.#filter.close())
+    await this.#parts.changes.runSurely(() => { for (const table of Object.values(this.#tables)) table.close() })
   }
 
   /** Creates a network. If it is to be exposed and cannot be on this node, it is removed again. */
@@ -187,7 +194,7 @@ export class Exposures {
 
   /** Makes the kernel follow the records. @returns the errors, by network ID */
   async #apply(): Promise<Map<string, unknown>> {
-    const { dns, host, log, plane, state } = this.#parts
+    const { host, log, plane, state } = this.#parts
     const failures = new Map<string, unknown>()
     if (!state.hasHostRules && state.exposures.size === 0) return failures
     // Copies, because the cluster changes networks outside the queue.
@@ -201,9 +208,7 @@ export class Exposures {
         this.#mayHaveLeftovers = false
         await removeDevices(host, state.exposures.list().map(one => one.interface))
       }
-      await this.#filter.set(
-        exposed.map(({ exposure, network: { internal, subnet } }) => ({ ...exposure, internal, subnet })),
-        dns.serveHost(exposed.length > 0))
+      await this.#setRules(exposed)
       if (exposed.length === 0 && !this.#mayHaveLeftovers) state.set({ hasHostRules: false })
     } catch (err) {
       this.#mayHaveLeftovers = true
@@ -218,6 +223,26 @@ export class Exposures {
     }
     if (state.exposureErrors.size === 0) this.#retryMs = RETRY_MS
     return failures
+  }
+
+  async #setRules(exposed: readonly Exposed[]): Promise<void> {
+    const { dns, ipv6Forwarding, state } = this.#parts
+    const resolverPort = dns.serveHost(exposed.length > 0)
+    const ipv4 = exposed.map(({ exposure, network: { internal, subnet } }) => ({ ...exposure, internal, subnet }))
+    await (ipv4.length === 0 ? this.#tables[4].remove() : this.#tables[4].set(exposureRules(4, ipv4, resolverPort)))
+    const ipv6 = exposed.flatMap(({ exposure, network }) =>
+      network.subnet6 === undefined || !fits(exposure, network) || !isIpv6Enabled() ? []
+        : [{ ...exposure, address: ipv6Of(network, exposure.address)!, subnet: network.subnet6,
+          internal: network.internal }])
+    if (ipv6.length > 0) {
+      state.set({ hasHostRules6: true })
+      await this.#tables[6].set(exposureRules(6, ipv6, null))
+      await ipv6Forwarding.set('exposure', true)
+    } else if (state.hasHostRules6) {
+      await ipv6Forwarding.set('exposure', false)
+      await this.#tables[6].remove()
+      state.set({ hasHostRules6: false })
+    }
   }
 
   async #attach(exposure: ExposureRecord, network: NetworkRecord): Promise<void> {

@@ -15,6 +15,7 @@ import { EXPOSURE_TABLE } from '../exposure/rules.ts'
 import type { Steered } from '../ingress/steered-ports.ts'
 import type { Needs } from '../parts.ts'
 import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
+import { FORWARDING_TABLE } from './ipv6-forwarding.ts'
 import { needsOf } from './needs.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
@@ -123,7 +124,7 @@ export class Obstacles {
     this.#nftables ??= openNftables()
     const generation = await nftGeneration(this.#nftables)
     if (generation === this.#generation) return
-    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE)
+    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE, FORWARDING_TABLE.name)
     this.#generation = generation
   }
 

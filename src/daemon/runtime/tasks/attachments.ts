@@ -94,6 +94,7 @@ export class Attachments {
     }
     await this.#letGo(task, endpoint)
     await routeMulticast(this.#parts, task)
+    await this.#wayOut.attach(task) // it may have left its last dual-stack network
     this.#parts.log.info({ task: task.name, network: network.name }, 'task disconnected from a network')
     return this.#tasks.view(task.id)
   }

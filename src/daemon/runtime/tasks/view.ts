@@ -73,7 +73,8 @@ export function taskView(task: TaskRecord, networks: readonly NetworkRecord[], w
       const network = networks.find(one => one.id === endpoint.network)
       return network === undefined ? [] : [endpointView(task, endpoint, network)]
     }),
-    wayOut: task.wayOut === null || wayOut === null ? null : plugView(task.wayOut, wayOut),
+    wayOut: task.wayOut === null || wayOut === null ? null : plugView(task.wayOut, wayOut,
+      networks.filter(({ id }) => task.endpoints.some(({ network }) => network === id))),
     ...routedIn !== undefined && { routed: routedView(task, routedIn) },
   }
 }

@@ -1,0 +1,72 @@
+// Builds the commands for tapmesh's own nftables tables, in the format of libnftables-json(5). Pure.
+import type { Family } from '../../../base/ip.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+
+/** linux/netfilter_ipv4.h; IPv6 has the same. */
+export const PRIORITY_RAW = -300
+export const PRIORITY_DESTINATION_NAT = -100
+export const PRIORITY_FILTER = 0
+export const PRIORITY_SOURCE_NAT = 100
+
+export const COUNTED: NftCommand = { counter: null }
+export const DROP: NftCommand = { drop: null }
+export const ACCEPT: NftCommand = { accept: null }
+export const MASQUERADE: NftCommand = { masquerade: null }
+export const IS_KNOWN = match('in', { ct: { key: 'state' } }, ['established', 'related'])
+/** The route back to the source uses another interface. IPv6 has no rp_filter. */
+export const IS_SPOOFED = match('==', { fib: { result: 'oif', flags: ['saddr', 'iif'] } }, false)
+
+export class NftTable {
+  readonly family: 'ip' | 'ip6'
+  readonly name: string
+
+  constructor(family: Family, name: string) {
+    this.family = family === 4 ? 'ip' : 'ip6'
+    this.name = name
+  }
+
+  /** Removes the table, whether it exists or not. */
+  removal(): NftCommand[] {
+    const table = { family: this.family, name: this.name }
+    return [{ add: { table } }, { delete: { table } }]
+  }
+
+  /** Replaces the table in one transaction. */
+  replacement(contents: readonly NftCommand[]): NftCommand[] {
+    return [...this.removal(), { add: { table: { family: this.family, name: this.name } } }, ...contents]
+  }
+
+  chain(hook: string, type: 'filter' | 'nat', prio: number, name = hook): NftCommand {
+    return { add: { chain: { family: this.family, table: this.name, name, type, hook, prio, policy: 'accept' } } }
+  }
+
+  rule(chain: string, comment: string, ...expr: NftCommand[]): NftCommand {
+    return { add: { rule: { family: this.family, table: this.name, chain, comment, expr } } }
+  }
+
+  /** @param value an address or a subnet */
+  address(name: 'saddr' | 'daddr', op: '==' | '!=', value: string): NftCommand {
+    const [addr, len] = value.split('/')
+    return match(op, field(name, this.family), len === undefined ? addr : { prefix: { addr, len: Number(len) } })
+  }
+}
+
+export function device(key: 'iifname' | 'oifname', name: string): NftCommand {
+  return match('==', meta(key), name)
+}
+
+export function otherDevice(key: 'iifname' | 'oifname', names: readonly string[]): NftCommand[] {
+  return names.map(name => match('!=', meta(key), name))
+}
+
+export function match(op: string, left: object, right: unknown): NftCommand {
+  return { match: { op, left, right } }
+}
+
+export function meta(key: string): object {
+  return { meta: { key } }
+}
+
+export function field(name: string, protocol: string): object {
+  return { payload: { protocol, field: name } }
+}
