@@ -117,7 +117,8 @@ lab.test('a network of Docker is one of tapmesh, or is refused with the reason',
   ]
   for (const [what, words, refusal] of rows) t.match(await one.refusal(...CREATE, ...words), refusal, what)
   for (const docker of [one, two]) {
-    await docker.out(...CREATE, ...OURS, 'network=mynet', '--subnet', '10.0.1.0/24', 'mynet')
+    await docker.out(...CREATE, ...OURS, 'network=mynet', '--subnet', '10.0.1.0/24',
+      '--ipv6', '--subnet', 'fd00:1::/64', 'mynet')
     await docker.out(...CREATE, '--ipam-driver', 'tapmesh', '--subnet', '10.0.3.0/24', 'second')
   }
   await untilClean()
@@ -128,12 +129,14 @@ lab.test('containers of two nodes, services and tasks find each other', async t 
   await lab.client('node1').createService({ name: 'hello', networks: [{ network: 'mynet' }], replicas: 2,
     ports: [{ published: 8080, target: 80 }], command: ['tapmesh', 'whoami'] })
   await one.begin('web', 'mynet', '-p', '8081:80')
-  await two.begin('far', 'mynet', '--ip', '10.0.1.77')
+  await two.begin('far', 'mynet', '--ip', '10.0.1.77', '--ip6', 'fd00:1::4d')
   await untilServing(lab, 'hello', 2)
   await untilLed(lab, 'hello', 2)
   await untilBalanced(lab, 'hello', 'mynet', 2)
   await untilReached(one, 'web', 'far')
   await untilReached(two, 'far', 'web')
+  await untilReached(one, 'web', 'fd00:1::4d')
+  await untilReached(two, 'far', await one.out('inspect', '-f', '{{.NetworkSettings.Networks.mynet.GlobalIPv6Address}}', 'web'))
   for (const [docker, container] of [[one, 'web'], [two, 'far']] as const) {
     await until(`${container} serves its page`, () => page(docker, container, '127.0.0.1').catch(() => null))
   }

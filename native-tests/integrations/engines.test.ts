@@ -217,14 +217,15 @@ lab.test('netavark: create, setup and teardown', async t => {
   const network = { name: 'mynet', id: 'a1'.repeat(32), driver: 'tapmesh', dns_enabled: true, options: null }
   const created = await plugin({}, network, 'create')
   t.match(created, { code: 0, answer: { ...network, dns_enabled: false, ipam_options: { driver: 'none' },
-    subnets: [{ subnet: '10.0.1.0/24', gateway: '10.0.1.1' }] } })
+    subnets: [{ subnet: '10.0.1.0/24', gateway: '10.0.1.1' }, { subnet: 'fd00:1::/64', gateway: 'fd00:1::1' }] } })
   t.match(await plugin({}, { ...network, name: 'nobody' }, 'create'), { code: 1, answer: { error: /nobody/ } })
   const asked = { container_id: BOX, container_name: 'box', network: created.answer,
-    network_options: { interface_name: 'eth0', static_ips: ['10.0.1.98'] } }
+    network_options: { interface_name: 'eth0', static_ips: ['fd00:1::62'] } }
   for (const _ of ['once', 'again']) {
     t.same(await plugin({}, asked, 'setup', '/run/netns/hand'), { code: 0, answer: {
       dns_search_domains: [], dns_server_ips: ['127.0.0.11'],
-      interfaces: { eth0: { mac_address: '02:42:0a:00:01:62', subnets: [{ ipnet: '10.0.1.98/24' }] } } } })
+      interfaces: { eth0: { mac_address: '02:42:0a:00:01:62',
+        subnets: [{ ipnet: '10.0.1.98/24' }, { ipnet: 'fd00:1::62/64' }] } } } })
   }
   await untilReached(lab, 'node2/far', '10.0.1.98')
   for (const _ of ['once', 'again']) {
@@ -258,9 +259,10 @@ lab.test('podman: a container finds tasks and services, and they find it, also a
   await lab.sh(NODE, SETUP)
   await podman('import', '/run/pods/box.tar', 'localhost/box')
   await start('box', '--ip', '10.0.1.97')
-  await start('crate')
+  await start('crate', '--ip6', 'fd00:1::60')
+  t.match(await podman('inspect', '--format', '{{.NetworkSettings.Networks.mynet.GlobalIPv6Address}}', 'box'), 'fd00:1::61')
   const look = async (): Promise<void> => {
-    await untilReached(lab, 'node2/far', '10.0.1.97')
+    for (const address of ['10.0.1.97', 'fd00:1::60']) await untilReached(lab, 'node2/far', address)
     for (const [from, to] of [['box', 'crate'], ['crate', 'far']] as const) {
       await until(`${from} reaches ${to}`, async () =>
         (await lab.run(NODE, ...PODMAN, 'exec', from, '/bin/ping', '-c1', '-W5', to)).code === 0)

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { exec } from '../../src/base/exec.ts'
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -12,14 +13,15 @@ import { curl, ping } from '../harness/traffic.ts'
 import { DEADLINE_MS, until } from '../harness/wait.ts'
 import { INET, isEchoed, isSilent, NODE } from './egress-lab.ts'
 
-const lab = useLab({ nodes: 2, peers: 'none', needs: { tools: ['ping', 'curl', 'ip', 'nft', 'sysctl', 'tcpdump'] } })
-/** The address that the router of node1 has there: all of node1 is seen behind it. */
-const INET_SEES = '198.51.100.11'
-const CLIENT = '192.168.56.1'
+const lab = useLab({ nodes: 2, peers: 'none', ipv6: true,
+  needs: { tools: ['ping', 'curl', 'ip', 'nft', 'sysctl', 'tcpdump'] } })
+/** `inetSees` is the address of node1's router: all of node1 is seen behind it. */
+const OF_FAMILY = {
+  4: { inetSees: '198.51.100.11', foreign: '192.0.2.1', echo: 'icmp[icmptype] = icmp-echo' },
+  6: { inetSees: '2001:db8:100::11', foreign: '2001:db8:200::1', echo: 'icmp6 and ip6[40] = 128' },
+}
 const FILE = join(tmpdir(), `tapmesh-way-out-${process.pid}`)
 const MULTICAST = join(import.meta.dirname, 'multicast.py')
-/** Offset of the IPv4 source address in an Ethernet frame. */
-const SOURCE_AT = 26
 
 /** Run a command in the namespace of a NAT router of the lab. */
 async function inRouter(router: string, ...command: string[]): Promise<void> {
@@ -76,44 +78,58 @@ lab.test('B2, B15, E7, E9: host, network ls and inspect show it as Docker does',
   }
 })
 
+lab.test('a task of a dual-stack network has IPv6 there at once, until it leaves that network', async t => {
+  await lab.createNetwork('dual', [NODE], { ipv6: true })
+  const addresses = () => lab.out(`${NODE}/web`, 'ip', '-6', '-o', 'address', 'show', 'dev', 'eth1')
+  await lab.client(NODE).connectTask('dual', { task: 'web' })
+  await lab.client(NODE).disconnectTask('dual', 'web')
+  t.equal(await addresses(), '')
+  const { wayOut } = await lab.client(NODE).connectTask('dual', { task: 'web' })
+  t.match(await addresses(), `inet6 ${wayOut?.address6}/64 scope global nodad`)
+  t.match(await lab.out(`${NODE}/web`, 'ip', '-6', 'route'), `default via ${wayOut?.gateway6} dev eth1`)
+  t.match(await lab.tapmesh(NODE, 'status'), /^Egress +fd\S+::\/64 via tapmesh_gw, 1 task, forwarding on /m)
+  t.notMatch(await lab.out('node2', 'nft', 'list', 'tables'), 'ip6', 'a node without such tasks has no IPv6 rules')
+})
+
 lab.test('C15: ping and curl get out, with an address of the host', async t => {
   lab.start('inet', 'tapmesh', 'whoami', '--port', '80')
-  const captures = await Promise.all([['inet', 'eth0'], ['client', 'eth1']].map(([where, device]) =>
-    tcpdump(lab, where!, device!, 'icmp[icmptype] = icmp-echo')))
-  for (const target of [INET, INET, CLIENT]) t.ok(await isEchoed(lab, `${NODE}/web`, target), target)
-  const sources = ([INET_SEES, '192.168.56.11'] as const).entries()
-  for (const [n, source] of sources) {
-    await captures[n]!.atLeast(1)
-    await captures[n]!.stop()
-    const seen = captures[n]!.frames().map(frame => frame.subarray(SOURCE_AT, SOURCE_AT + 4).join('.'))
-    t.same(new Set(seen), new Set([source]), 'nobody sees 172.18.0.3')
+  for (const { client, host, inet, name, ofNode, version } of FAMILIES) {
+    const { echo, inetSees } = OF_FAMILY[version]
+    const capture = await tcpdump(lab, 'client', 'eth1', `${echo} and src host ${ofNode(NODE)}`)
+    for (const target of [inet, client]) t.ok(await isEchoed(lab, `${NODE}/web`, target), target)
+    await capture.atLeast(1)
+    await capture.stop()
+    const page = await until('the page', async () => {
+      const { code, stdout } = await lab.run(`${NODE}/web`, 'curl', '-s', `http://${host(inet)}/`)
+      return code === 0 && stdout
+    })
+    t.match(page, /^Hostname: inet$/m, name)
+    t.match(page, `RemoteAddr: ${host(inetSees)}:`, name)
   }
-  const page = await until('the page', async () => {
-    const { code, stdout } = await lab.run(`${NODE}/web`, 'curl', '-s', `http://${INET}/`)
-    return code === 0 && stdout
-  })
-  t.match(page, /^Hostname: inet$/m)
-  t.match(page, new RegExp(`^RemoteAddr: ${INET_SEES}:`, 'm'))
 })
 
 lab.test('tasks of a node do not meet there, and nobody comes in', async t => {
-  await lab.bareTask(NODE, 'other', 'mynet')
+  await lab.bareTask(NODE, 'other', 'dual')
   const { wayOut } = await lab.task(NODE, 'other')
   t.equal(wayOut?.address, '172.18.0.4')
-  t.ok(await isSilent(lab, `${NODE}/web`, '172.18.0.4'), 'as a neighbour')
-  await lab.out(`${NODE}/web`, 'ip', 'route', 'add', '172.18.0.4/32', 'via', '172.18.0.1')
-  t.ok(await isSilent(lab, `${NODE}/web`, '172.18.0.4'), 'through the host')
-  t.ok(await isEchoed(lab, NODE, '172.18.0.4'), 'the host itself reaches it')
-  await lab.sh('client', `ip route add 172.18.0.0/16 via 192.168.56.11
-    ip route add 198.51.100.0/24 via 192.168.56.11`)
-  t.ok(await isSilent(lab, 'client', '172.18.0.4'), 'from outside')
-  t.ok(await isSilent(lab, 'client', INET), 'the node is no router for others')
-  await lab.out(`${NODE}/web`, 'ip', 'address', 'add', '192.0.2.1/32', 'dev', 'lo')
-  t.ok(await isSilent(lab, `${NODE}/web`, INET, '-I', '192.0.2.1'), 'from an address that is not its own')
-  const dropped = await lab.out(NODE, 'nft', 'list', 'chain', 'ip', 'tapmesh', 'forward')
-  for (const rule of ['isolate tasks from each other', 'drop other inbound traffic', 'do not forward unrelated']) {
-    t.match(dropped, new RegExp(`packets [1-9].*${rule}`))
-  }
+  await Promise.all(FAMILIES.map(async ({ inet, name, ofNode, version }) => {
+    const [other, gateway] = version === 4 ? [wayOut!.address, wayOut!.gateway] : [wayOut!.address6!, wayOut!.gateway6!]
+    const { foreign } = OF_FAMILY[version]
+    t.ok(await isSilent(lab, `${NODE}/web`, other), `${name}: as a neighbor`)
+    await lab.out(`${NODE}/web`, 'ip', 'route', 'add', other, 'via', gateway)
+    t.ok(await isSilent(lab, `${NODE}/web`, other), `${name}: through the host`)
+    t.ok(await isEchoed(lab, NODE, other), `${name}: the host itself reaches it`)
+    await lab.sh('client', `ip route add ${other} via ${ofNode(NODE)}; ip route add ${inet} via ${ofNode(NODE)}`)
+    t.ok(await isSilent(lab, 'client', other), `${name}: from outside`)
+    t.ok(await isSilent(lab, 'client', inet), `${name}: the node is no router for others`)
+    await lab.out(`${NODE}/web`, 'ip', 'address', 'add', foreign, 'dev', 'lo')
+    t.ok(await isSilent(lab, `${NODE}/web`, inet, '-I', foreign), `${name}: from an address that is not its own`)
+    await lab.out(`${NODE}/web`, 'ip', 'address', 'del', `${foreign}/${version === 4 ? 32 : 128}`, 'dev', 'lo')
+    const dropped = await lab.out(NODE, 'nft', 'list', 'ruleset', version === 4 ? 'ip' : 'ip6')
+    for (const rule of ['isolate tasks from each other', 'drop other inbound traffic', 'do not forward unrelated']) {
+      t.match(dropped, new RegExp(`packets [1-9].*${rule}`), `${name}: ${rule}`)
+    }
+  }))
 })
 
 lab.test('a host that answers no question for its addresses is a way out, too', async t => {
@@ -132,16 +148,18 @@ lab.test('a host that answers no question for its addresses is a way out, too', 
 lab.test('a narrow path is told of, and long transfers pass', async t => {
   await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1300')
   const long = ['-c1', '-W2', '-M', 'do', '-s', '1400']
-  await until('fragmentation needed', async () =>
-    /Frag needed.*mtu = 1300|mtu=1300/.test((await ping(lab, `${NODE}/web`, INET, ...long)).text))
-  t.ok(await isEchoed(lab, `${NODE}/web`, INET, '-M', 'do', '-s', '1272'))
   lab.start('inet', process.execPath, SERVER, '8000')
-  const [url, hash] = [`http://${INET}:8000/`, sha256(makeOctets())]
   await until('the server of files', async () =>
     (await lab.run('inet', 'curl', '-sfo', '/dev/null', 'http://127.0.0.1:8000/')).code === 0)
-  const got = await lab.sh(`${NODE}/web`, `curl -sS --fail --max-time 100 ${url} | sha256sum`)
-  t.equal(got, `${hash}  -\n`)
-  t.equal(await curl(lab, `${NODE}/web`, '--upload-file', FILE, url), hash)
+  for (const { headerBytes, host, inet, name } of FAMILIES) {
+    await until(`${name}: the packet is too big`, async () =>
+      /mtu ?[=:] ?1300/.test((await ping(lab, `${NODE}/web`, inet, ...long)).text))
+    t.ok(await isEchoed(lab, `${NODE}/web`, inet, '-M', 'do', '-s', `${1292 - headerBytes}`), name)
+    const [url, hash] = [`http://${host(inet)}:8000/`, sha256(makeOctets())]
+    const got = await lab.sh(`${NODE}/web`, `curl -gsS --fail --max-time 100 '${url}' | sha256sum`)
+    t.equal(got, `${hash}  -\n`, name)
+    t.equal(await curl(lab, `${NODE}/web`, '--upload-file', FILE, url), hash, name)
+  }
   await inRouter('nat1', 'ip', 'link', 'set', 'wan', 'mtu', '1500')
 })
 

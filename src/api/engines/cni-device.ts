@@ -6,6 +6,7 @@ import { linkByName } from '../../kernel/netlink/link.ts'
 import { routes } from '../../kernel/netlink/route.ts'
 import { openRtnetlink, type Rtnetlink } from '../../kernel/netlink/rtnetlink.ts'
 import type { EndpointView } from '../client.ts'
+import { cidrsOf } from './containers.ts'
 
 /**
  * @param hostEnd the host's end of the veth pair, in routed mode
@@ -24,17 +25,16 @@ export async function deviceFault(netns: string, endpoint: EndpointView, hostEnd
   }
 }
 
-async function compare(rt: Rtnetlink, { address, interface: name, mac, mtu, prefix }: EndpointView,
-): Promise<string | null> {
+async function compare(rt: Rtnetlink, endpoint: EndpointView): Promise<string | null> {
+  const { interface: name, mac, mtu } = endpoint
   const link = await linkByName(rt, name)
   if (link === null) return 'does not exist'
   if (!link.up) return 'is down'
   if (link.mac !== mac) return `has MAC address ${link.mac}, but tapmesh requires ${mac}`
   if (link.mtu > mtu) return `has MTU ${link.mtu}, but the network allows at most ${mtu}`
   const own = (await addresses(rt)).filter(({ index }) => index === link.index)
-  if (!own.some(one => one.address === address && one.prefix === prefix)) {
-    return `does not have the address ${address}/${prefix}`
-  }
+  const missing = cidrsOf(endpoint).find(cidr => !own.some(({ address, prefix }) => `${address}/${prefix}` === cidr))
+  if (missing !== undefined) return `does not have the address ${missing}`
   return (await routes(rt)).some(({ device }) => device === link.index) ? null : 'has no route'
 }
 

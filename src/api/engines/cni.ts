@@ -4,9 +4,11 @@ import { ApiError, ConflictError, messageOf, TapmeshError, UsageError } from '..
 import type { Client, TaskView } from '../client.ts'
 import { identityOf } from './cni-identity.ts'
 import {
-  connectContainer, type ContainerPort, containerOf, disconnectContainer, findPort, tasksOfContainers,
+  cidrsOf, connectContainer, type ContainerPort, containerOf, disconnectContainer, findPort, tasksOfContainers,
 } from './containers.ts'
-import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
+import {
+  checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, parseFields, staticAddresses, textIn,
+} from './input.ts'
 
 const VERSIONS = ['0.3.1', '0.4.0', '1.0.0', '1.1.0']
 /** Name of the configuration by which a container came. */
@@ -64,16 +66,21 @@ async function add(client: Client, port: ContainerPort, conf: Fields): Promise<o
   const previous = fieldsIn(conf, 'prevResult')
   const interfaces = listIn(previous, 'interfaces')
   const dns = fieldsIn(previous, 'dns')
-  const gateway = (routed ?? wayOut)?.gateway
+  const via = routed ?? wayOut
+  const families = cidrsOf(endpoint).map((address, n) => n === 0
+    ? { address, family: '4', dst: '0.0.0.0/0', gateway: via?.gateway }
+    : { address, family: '6', dst: '::/0', gateway: via?.gateway6 })
   return {
     interfaces: [...interfaces,
       { name: endpoint.interface, mac: endpoint.mac, ...version === '1.1.0' && { mtu: endpoint.mtu },
         sandbox: port.netns },
       // The bandwidth plugin looks here for the host's end of the veth pair.
       ...routed === undefined ? [] : [{ name: routed.device, mac: routed.mac }]],
-    ips: [...listIn(previous, 'ips'), { ...version.startsWith('0.') && { version: '4' }, interface: interfaces.length,
-      address: `${endpoint.address}/${endpoint.prefix}`, ...routed !== undefined && { gateway } }],
-    routes: [...listIn(previous, 'routes'), ...gateway === undefined ? [] : [{ dst: '0.0.0.0/0', gw: gateway }]],
+    ips: [...listIn(previous, 'ips'), ...families.map(({ address, family, gateway }) => ({
+      ...version.startsWith('0.') && { version: family }, interface: interfaces.length, address,
+      ...routed !== undefined && { gateway } }))],
+    routes: [...listIn(previous, 'routes'),
+      ...families.flatMap(({ dst, gateway }) => gateway === undefined ? [] : [{ dst, gw: gateway }])],
     // Resolvers ask the first server, and only ours knows the cluster's names.
     dns: { ...dns, nameservers: [...new Set(['127.0.0.11', ...listIn(dns, 'nameservers')])],
       options: [...new Set(['ndots:0', ...listIn(dns, 'options')])] },
@@ -85,10 +92,11 @@ async function check(client: Client, env: Environment, conf: Fields): Promise<nu
   const netns = needed(env, 'CNI_NETNS')
   const { endpoint, task } = await findPort(client,
     { container: needed(env, 'CNI_CONTAINERID'), interface: needed(env, 'CNI_IFNAME'), netns })
-  const { address, interface: device, prefix } = endpoint
+  const device = endpoint.interface
   const known = listIn(fieldsIn(conf, 'prevResult'), 'ips').map(ip => (ip as Fields | null)?.['address'])
-  if (known.length > 0 && !known.includes(`${address}/${prefix}`)) {
-    throw new ConflictError(`${device} has address ${address}/${prefix}, expected ${known.join(', ')}`)
+  const other = cidrsOf(endpoint).find(cidr => !known.includes(cidr))
+  if (known.length > 0 && other !== undefined) {
+    throw new ConflictError(`${device} has address ${other}, expected ${known.join(', ')}`)
   }
   const fault = await (await import('./cni-device.ts')).deviceFault(netns, endpoint, task.routed?.device)
   if (fault === null) return null
@@ -142,13 +150,14 @@ function portOf(env: Environment, conf: Fields): ContainerPort {
   }))
   const runtime = fieldsIn(conf, 'runtimeConfig')
   const ips = listIn(runtime, 'ips')
-  const address = oneAddress(ips.length > 0 ? ips : args.get('IP')?.split(',') ?? [])
+  const { address, address6 } = staticAddresses(ips.length > 0 ? ips : args.get('IP')?.split(',') ?? [])
   checkMac(textIn(runtime, 'mac') ?? args.get('MAC'), address)
   const container = needed(env, 'CNI_CONTAINERID')
   const { labels, name } = identityOf(container, args, conf)
   return {
     container, netns: needed(env, 'CNI_NETNS'), interface: needed(env, 'CNI_IFNAME'), network: networkOf(conf),
-    address, name, routed: isRouted(conf), labels: { ...labels, [NETWORK_LABEL]: textIn(conf, 'name') ?? '' },
+    address, address6, name, routed: isRouted(conf),
+    labels: { ...labels, [NETWORK_LABEL]: textIn(conf, 'name') ?? '' },
   }
 }
 

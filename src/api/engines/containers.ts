@@ -2,6 +2,7 @@
 // network namespace. Engines call twice, in any order, and for what is gone, so each call looks what is there.
 import { statSync } from 'node:fs'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
+import { requestedAddress } from '../../cluster/networks/dual-stack.ts'
 import type { Client, EndpointView, TaskView } from '../client.ts'
 
 /** Whose container it is, in the engine's words. */
@@ -17,6 +18,7 @@ export type ContainerPort = Readonly<{
   /** As the container calls it: "eth0" */
   interface: string
   address: string | undefined
+  address6?: string | undefined
   /** By which others find it, if no task has the name. */
   name: string | undefined
   labels?: Readonly<Record<string, string>>
@@ -31,9 +33,15 @@ export const tasksOfContainers = async (client: Client): Promise<TaskView[]> =>
 
 export const containerOf = ({ labels }: TaskView): string => labels[CONTAINER_LABEL] ?? ''
 
+/** The endpoint's addresses with their prefix lengths. IPv4 is first, which makes it the primary address of a pod. */
+export function cidrsOf({ address, address6, prefix, prefix6 }: EndpointView): string[] {
+  return [`${address}/${prefix}`, ...address6 === undefined ? [] : [`${address6}/${prefix6}`]]
+}
+
 /** Give the container this interface, if it has not got it yet. */
 export async function connectContainer(client: Client, port: ContainerPort): Promise<Connected> {
-  const { address, container, interface: device, network } = port
+  const { container, interface: device, network } = port
+  const address = port.address6 === undefined ? port.address : requestedAddress(await client.network(network), port)
   const netns = inodeOf(port.netns)
   if (netns === undefined) throw new UsageError(`network namespace ${port.netns} not found`)
   const tasks = await client.tasks()

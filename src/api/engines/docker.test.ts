@@ -77,7 +77,7 @@ const refusals: [what: string, call: string, body: unknown, message: RegExp][] =
   ['a path that is none', 'NetworkDriver.Join', { NetworkID: NETWORK, EndpointID: ENDPOINT, SandboxKey: 'x' }, /SandboxKey/],
   ['a text without end', 'IpamDriver.ReleasePool', { PoolID: 'x'.repeat(5000) }, /PoolID/],
   ['an address that is none', 'IpamDriver.RequestAddress', { PoolID: POOL, Address: '10.0.1' }, /IPv4 address/],
-  ['IPv6', 'IpamDriver.RequestPool', { V6: true }, /remove --ipv6/],
+  ['IPv6', 'IpamDriver.RequestPool', { V6: true, Options: { network: 'mynet' } }, /remove --ipv6/],
   ['a range', 'IpamDriver.RequestPool', { SubPool: '10.0.1.64/26' }, /remove --ip-range/],
   ['no network', 'IpamDriver.RequestPool', {}, /no tapmesh network specified; specify --ipam-opt network=NAME/],
   ['an unknown network', 'IpamDriver.RequestPool', { Options: { network: 'other' } }, /network "other" not found/],
@@ -107,4 +107,15 @@ test('addresses of a network that is gone are free already', async t => {
   const { asked, driver } = makeDriver([])
   t.deepEqual(await driver('IpamDriver.ReleaseAddress', { PoolID: POOL, Address: '10.0.1.5' }), {})
   t.deepEqual(asked, [])
+})
+
+test('containers that start at once get IPv6 addresses that match their IPv4 addresses', async t => {
+  const { driver } = makeDriver([{ ...MYNET, subnet6: 'fd00:1::/64' }])
+  const ask = (PoolID: string, Address = '') => driver('IpamDriver.RequestAddress', { PoolID, Address })
+  const start = async (ipv4: string, ipv6?: string) => ask(POOL, ipv4).then(() => ask('mynet/fd00:1::/64', ipv6))
+  t.like(await Promise.all([start('10.0.1.7'), start('10.0.1.10'), start('10.0.1.11', 'fd00:1::b')]),
+    [{ Address: 'fd00:1::7/64' }, { Address: 'fd00:1::a/64' }, { Address: 'fd00:1::b/64' }])
+  await t.throwsAsync(start('10.0.1.12', 'fd00:1::20'), { message: /add --ip 10\.0\.1\.32$/ })
+  await t.throwsAsync(start('10.0.1.66'), { message: /in use/ })
+  t.like(await start('10.0.1.13'), { Address: 'fd00:1::d/64' })
 })

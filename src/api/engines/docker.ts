@@ -5,9 +5,11 @@
 // are endpoints there, and nothing of it is remembered but these.
 import { z } from 'zod'
 import { TapmeshError, UsageError } from '../../base/errors.ts'
-import { isAddress, parsePrefix } from '../../base/ip.ts'
+import { isAddress, isIp, parsePrefix } from '../../base/ip.ts'
+import { ipv6CidrOf, ipv6Of, requestedAddress } from '../../cluster/networks/dual-stack.ts'
 import type { HandedDevice } from '../../daemon/runtime/engines/endpoints.ts'
 import type { NetworkView } from '../../daemon/network/networks/views.ts'
+import { AddressPairs } from './docker-pairs.ts'
 
 /** What the driver asks of the daemon. */
 export type DockerDaemon = Readonly<{
@@ -29,7 +31,7 @@ const TEXT_MAX = 4096
 
 const text = z.string().max(TEXT_MAX)
 const id = z.string().regex(/^[0-9a-f]{12,64}$/, 'must be a Docker ID')
-const address = z.string().refine(value => value === '' || isAddress(value), 'must be an IPv4 address')
+const address = z.string().refine(value => value === '' || isIp(value), 'must be an IPv4 address or an IPv6 address')
 const options = z.record(text, z.unknown()).nullish()
 const nothing = z.unknown()
 
@@ -53,7 +55,9 @@ type Call = Readonly<{ body: z.ZodType; run: (body: never) => object | Promise<o
 const call = <S extends z.ZodType>(body: S, run: (body: z.output<S>) => object | Promise<object>): Call => ({ body, run })
 
 export function makeDockerDriver(daemon: DockerDaemon): DockerDriver {
-  const calls = new Map(Object.entries({ ...generalCalls(), ...addressCalls(daemon), ...networkCalls(daemon) }))
+  const pairs = new AddressPairs()
+  const calls = new Map(Object.entries({
+    ...generalCalls(), ...addressCalls(daemon, pairs), ...networkCalls(daemon, pairs) }))
   return async (name, body) => {
     const found = calls.get(name)
     if (found === undefined) return undefined
@@ -94,14 +98,17 @@ function generalCalls(): Record<string, Call> {
   }
 }
 
-function addressCalls(daemon: DockerDaemon): Record<string, Call> {
+function addressCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string, Call> {
   /** Pools whose network Docker has not made yet: what it asks for meanwhile is not for containers. */
   const fresh = new Set<string>()
   return {
     'IpamDriver.RequestPool': call(pool, async ({ Options, Pool, SubPool, V6 }) => {
-      if (V6) throw new UsageError('tapmesh networks support only IPv4; remove --ipv6')
       if (SubPool !== '') throw new UsageError('tapmesh allocates from the whole subnet; remove --ip-range')
-      const { name, subnet } = await networkFor(daemon, Options?.['network'], Pool)
+      const { name, subnet: subnet4, subnet6 } = await networkFor(daemon, Options?.['network'], Pool)
+      const subnet = V6 ? subnet6 : subnet4
+      if (subnet === undefined) {
+        throw new UsageError(`tapmesh network "${name}" has no IPv6 subnet; remove --ipv6, or recreate that network with it`)
+      }
       const PoolID = `${name}/${subnet}`
       fresh.add(PoolID)
       return { PoolID, Pool: subnet, Data: {} }
@@ -111,43 +118,63 @@ function addressCalls(daemon: DockerDaemon): Record<string, Call> {
       return {}
     }),
     'IpamDriver.RequestAddress': call(poolAddress, async ({ Address, Options, PoolID }) => {
-      const { gateway, name, subnet } = await networkOfPool(daemon, PoolID)
+      const found = await networkOfPool(daemon, PoolID)
+      const { gateway, name, subnet, subnet6 } = found
+      const isGateway = Options?.['RequestAddressType'] === GATEWAY_REQUEST
+      if (splitPool(PoolID)[1] === subnet6) {
+        if (!isGateway && fresh.has(PoolID)) {
+          throw new UsageError('tapmesh reserves an IPv6 address with its IPv4 address; give that one to --aux-address')
+        }
+        return { Address: isGateway ? gateway6For(found, Address) : address6For(found, Address, pairs), Data: {} }
+      }
       const prefix = parsePrefix(subnet).length
-      if (Options?.['RequestAddressType'] === GATEWAY_REQUEST) {
+      if (isGateway) {
         if (Address === '' || Address === gateway) return { Address: `${gateway}/${prefix}`, Data: {} }
         throw new UsageError(`the gateway of network "${name}" is ${gateway}; remove --gateway`)
       }
-      const held = await daemon.hold(name, Address === '' ? undefined : Address, fresh.has(PoolID))
+      const hold = (): Promise<string> => daemon.hold(name, Address === '' ? undefined : Address, fresh.has(PoolID))
+      const held = await (subnet6 === undefined || fresh.has(PoolID) ? hold() : pairs.begin(name, hold))
       return { Address: `${held}/${prefix}`, Data: {} }
     }),
     'IpamDriver.ReleaseAddress': call(poolAddress, async ({ Address, PoolID }) => {
       const [name] = splitPool(PoolID)
       // With a network that is gone, its addresses are.
       const isThere = (await daemon.networks()).some(one => one.name === name)
-      if (isThere && Address !== '') await daemon.release(name, Address)
+      pairs.end(Address, name)
+      if (isThere && isAddress(Address)) await daemon.release(name, Address)
       return {}
     }),
     'NetworkDriver.CreateNetwork': call(newNetwork, async ({ IPv4Data, IPv6Data }) => {
-      if ((IPv6Data ?? []).length > 0) throw new UsageError('tapmesh networks support only IPv4; remove --ipv6')
+      if ((IPv4Data ?? []).length === 0 && (IPv6Data ?? []).length > 0) {
+        throw new UsageError('a tapmesh network always has IPv4; remove --ipv4=false')
+      }
       const [first, ...others] = IPv4Data ?? []
       if (first?.AddressSpace !== ADDRESS_SPACE) {
         throw new UsageError('the tapmesh network driver requires the tapmesh IPAM driver; add --ipam-driver tapmesh '
           + '--ipam-opt network=NAME')
       }
-      if (others.length > 0) throw new UsageError('a tapmesh network has only one subnet; remove the extra --subnet')
+      if (others.length > 0 || (IPv6Data ?? []).length > 1) {
+        throw new UsageError('a tapmesh network has only one subnet of each family; remove the extra --subnet')
+      }
       const { name, subnet } = await networkFor(daemon, undefined, first.Pool)
       fresh.delete(`${name}/${subnet}`)
+      for (const { Pool } of IPv6Data ?? []) {
+        await networkFor(daemon, name, Pool) // both subnets are of one network
+        fresh.delete(`${name}/${Pool}`)
+      }
       return {}
     }),
   }
 }
 
-function networkCalls(daemon: DockerDaemon): Record<string, Call> {
+function networkCalls(daemon: DockerDaemon, pairs: AddressPairs): Record<string, Call> {
   return {
     'NetworkDriver.DeleteNetwork': call(network, () => ({})),
     'NetworkDriver.CreateEndpoint': call(newEndpoint, async ({ EndpointID, Interface }) => {
       const { Address = '', MacAddress = '' } = Interface ?? {}
-      const mac = await daemon.claim(EndpointID, Address.split('/')[0] ?? '')
+      const [ipv4 = ''] = Address.split('/')
+      pairs.end(ipv4) // without --ipv6, Docker asks for no second address
+      const mac = await daemon.claim(EndpointID, ipv4)
       if (MacAddress !== '' && MacAddress.toLowerCase() !== mac) {
         throw new UsageError('tapmesh derives the MAC address from the IP address; remove --mac-address')
       }
@@ -171,25 +198,43 @@ function networkCalls(daemon: DockerDaemon): Record<string, Call> {
   }
 }
 
+function gateway6For(found: NetworkView, wanted: string): string {
+  const { gateway, name } = found
+  if (wanted === '' || wanted === ipv6Of(found, gateway)) return ipv6CidrOf(found, gateway)!
+  throw new UsageError(`the IPv6 gateway of network "${name}" is ${ipv6Of(found, gateway)}; remove --gateway`)
+}
+
+/** The IPv6 address that goes with the IPv4 address that the container has just been given. */
+function address6For(found: NetworkView, wanted: string, pairs: AddressPairs): string {
+  const held = pairs.current(found.name)
+  if (held === undefined) throw new UsageError('the tapmesh daemon restarted during the request; try again')
+  pairs.end(held, found.name)
+  const needed = wanted === '' ? held : requestedAddress(found, { address6: wanted })
+  if (needed === held) return ipv6CidrOf(found, held)!
+  throw new UsageError(`cannot assign ${wanted} with ${held}: both addresses of a container must have the same host `
+    + `number; add --ip ${needed}`)
+}
+
 /** The network that Docker's user means, by --ipam-opt network=NAME, by --subnet, or both. */
 async function networkFor(daemon: DockerDaemon, name: unknown, subnet: string): Promise<NetworkView> {
   const networks = await daemon.networks()
   const found = typeof name === 'string' ? networks.find(one => one.name === name || one.id === name)
-    : networks.find(one => one.subnet === subnet)
+    : networks.find(one => one.subnet === subnet || one.subnet6 === subnet)
   if (found === undefined) {
     const what = typeof name === 'string' ? `tapmesh network "${name}" not found`
       : subnet === '' ? 'no tapmesh network specified' : `no tapmesh network has subnet ${subnet}`
     throw new UsageError(`${what}; specify --ipam-opt network=NAME with a name from \`tapmesh network ls\`, or run `
       + '`tapmesh network create NAME` first')
   }
-  if (subnet === '' || subnet === found.subnet) return found
-  throw new UsageError(`network "${found.name}" has subnet ${found.subnet}, not ${subnet}`)
+  const own = [found.subnet, ...found.subnet6 === undefined ? [] : [found.subnet6]]
+  if (subnet === '' || own.includes(subnet)) return found
+  throw new UsageError(`network "${found.name}" has subnet ${own.join(' and ')}, not ${subnet}`)
 }
 
 async function networkOfPool(daemon: DockerDaemon, poolId: string): Promise<NetworkView> {
   const [name, subnet] = splitPool(poolId)
   const found = (await daemon.networks()).find(one => one.name === name)
-  if (found?.subnet === subnet) return found
+  if (found !== undefined && [found.subnet, found.subnet6].includes(subnet)) return found
   throw new UsageError(`tapmesh network "${name}" with subnet ${subnet} no longer exists; run \`docker network rm\`, `
     + 'then recreate both networks')
 }

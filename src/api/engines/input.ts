@@ -38,10 +38,14 @@ export function textIn(fields: Fields, key: string): string | undefined {
   throw new UsageError(`"${key}" must be a string`)
 }
 
-/** Of the addresses that a container is to have, "10.0.1.7" or "10.0.1.7/24" each, the one that it can have. */
-export function oneAddress(wanted: readonly unknown[]): string | undefined {
-  if (wanted.length > 1) throw new UsageError('a container can have only one address per tapmesh network')
-  return wanted.length === 0 ? undefined : String(wanted[0]).split('/')[0]
+export type StaticAddresses = Readonly<{ address: string | undefined; address6: string | undefined }>
+
+/** @param wanted "10.0.1.7", "10.0.1.7/24" or the same in IPv6 @throws UsageError for two of one family */
+export function staticAddresses(wanted: readonly unknown[]): StaticAddresses {
+  const all = wanted.map(one => String(one).split('/')[0]!)
+  const [ipv4, ipv6] = [all.filter(one => !one.includes(':')), all.filter(one => one.includes(':'))]
+  if (ipv4.length <= 1 && ipv6.length <= 1) return { address: ipv4[0], address6: ipv6[0] }
+  throw new UsageError('a container can have only one address of each family per tapmesh network')
 }
 
 /**

@@ -2,8 +2,10 @@
 // on stdin: plugin-API.md of netavark.
 import { messageOf, UsageError } from '../../base/errors.ts'
 import type { Client } from '../client.ts'
-import { connectContainer, disconnectContainer } from './containers.ts'
-import { checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, oneAddress, parseFields, textIn } from './input.ts'
+import { cidrsOf, connectContainer, disconnectContainer } from './containers.ts'
+import {
+  checkMac, type EngineAnswer, type Fields, fieldsIn, listIn, parseFields, staticAddresses, textIn,
+} from './input.ts'
 
 const API_VERSION = '1.0.0'
 
@@ -29,26 +31,32 @@ export async function answerNetavark(client: Client, [verb, netns]: readonly str
 
 /** A network of podman is one of tapmesh that is there already: that of its name, or of `--opt network=NAME`. */
 async function create(client: Client, network: Fields): Promise<object> {
-  const { gateway, internal, name, subnet } = await client.network(networkOf(network))
-  const other = listIn(network, 'subnets').map(one => (one as Fields | null)?.['subnet']).find(one => one !== subnet)
-  if (other !== undefined) throw new UsageError(`tapmesh network "${name}" has subnet ${subnet}, not ${other}`)
+  const { gateway, gateway6, internal, name, subnet, subnet6 } = await client.network(networkOf(network))
+  const subnets = [{ subnet, gateway }, ...subnet6 === undefined ? [] : [{ subnet: subnet6, gateway: gateway6 }]]
+  const own = subnets.map(one => one.subnet)
+  const other = listIn(network, 'subnets').map(one => (one as Fields | null)?.['subnet'])
+    .find(one => !own.includes(String(one)))
+  if (other !== undefined) throw new UsageError(`tapmesh network "${name}" has subnet ${own.join(' and ')}, not ${other}`)
+  if (network['ipv6_enabled'] === true && subnet6 === undefined) {
+    throw new UsageError(`tapmesh network "${name}" has no IPv6 subnet; remove --ipv6, or recreate that network with it`)
+  }
   // Podman is to choose no addresses, and to serve no names.
-  return { ...network, subnets: [{ subnet, gateway }], internal, ipv6_enabled: false, dns_enabled: false,
+  return { ...network, subnets, internal, ipv6_enabled: subnet6 !== undefined, dns_enabled: false,
     ipam_options: { driver: 'none' } }
 }
 
 async function setup(client: Client, netns: string, asked: Fields): Promise<object> {
   const { container, device, options } = containerIn(asked)
-  const address = oneAddress(listIn(options, 'static_ips'))
+  const { address, address6 } = staticAddresses(listIn(options, 'static_ips'))
   checkMac(textIn(options, 'static_mac'), address)
   const { endpoint } = await connectContainer(client, {
     container, netns, interface: device, network: networkOf(fieldsIn(asked, 'network')),
-    address, name: textIn(asked, 'container_name'),
+    address, address6, name: textIn(asked, 'container_name'),
   })
   return {
     dns_search_domains: [], dns_server_ips: ['127.0.0.11'],
     interfaces: { [device]: { mac_address: endpoint.mac,
-      subnets: [{ ipnet: `${endpoint.address}/${endpoint.prefix}` }] } },
+      subnets: cidrsOf(endpoint).map(ipnet => ({ ipnet })) } },
   }
 }
 

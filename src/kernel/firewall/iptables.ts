@@ -1,13 +1,14 @@
 // Rules of iptables, only read. There are two kinds: one keeps its rules in nftables, in words that
 // only it understands in full; the older one has tables of its own, of which nftables knows nothing.
+import type { Family } from '../../base/ip.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { isProgram, readProgram } from '../process/read-program.ts'
 
-export type IptablesKind = 'iptables-nft' | 'iptables-legacy'
+export type IptablesKind = `${'iptables' | 'ip6tables'}-${'nft' | 'legacy'}`
 
 const FOLDERS = ['/usr/sbin', '/sbin', '/usr/local/sbin']
 const LIMITS = { timeoutMs: 10_000, octetsMax: 32 << 20 }
-const NAMES = '/proc/thread-self/net/ip_tables_names'
+const NAMES = { 4: '/proc/thread-self/net/ip_tables_names', 6: '/proc/thread-self/net/ip6_tables_names' }
 
 /**
  * What iptables-save(8) prints of the table "filter", in the network namespace of the calling
@@ -21,6 +22,6 @@ export async function savedFilter(kind: IptablesKind): Promise<string | null> {
 }
 
 /** Whether the older kind has a table "filter" here; asking for its rules would make one. */
-export function hasLegacyFilter(): boolean {
-  return readOrEmpty(NAMES).split('\n').includes('filter')
+export function hasLegacyFilter(family: Family): boolean {
+  return readOrEmpty(NAMES[family]).split('\n').includes('filter')
 }

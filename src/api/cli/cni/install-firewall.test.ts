@@ -6,7 +6,7 @@ import { emptyLab } from '../cli.test-kit.ts'
 
 test('install warns with the rules that pods need, before there is a pod', async t => {
   const rules: string[] = []
-  replacements.set('kernel/firewall/iptables.ts', { hasLegacyFilter: () => true,
+  replacements.set('kernel/firewall/iptables.ts', { hasLegacyFilter: (family: number) => family === 4,
     savedFilter: async () => ['*filter', ':FORWARD DROP [0:0]', ...rules, 'COMMIT'].join('\n') })
   const { client, folder, run } = await emptyLab(t)
   const cni = (verb: string) => run('cni', verb, '--bin-dir', folder, '--conf-dir', folder)

@@ -4,6 +4,7 @@ import { ConflictError, LimitError } from '../../../base/errors.ts'
 import { macOf, parsePrefix, Prefix } from '../../../base/ip.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { obstaclesOf, type Taken } from '../../../cluster/networks/subnets.ts'
+import { uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
 import type { WayOutRecord } from '../../store/state.ts'
 
 export type GatewayAddress = Readonly<{ subnet: string; address: string; mac: string }>
@@ -51,7 +52,6 @@ export function address6Of(wayOut: Pick<WayOutRecord, 'id' | 'subnet'>, address:
   return ipv6Of({ subnet: wayOut.subnet, subnet6: subnet6Of(wayOut) }, address)!
 }
 
-/** A unique local prefix. Its 40 random bits (RFC 4193) are those of the network's ID. */
 function subnet6Of({ id }: Pick<WayOutRecord, 'id'>): string {
-  return Prefix.tryParse(`fd${id.slice(0, 2)}:${id.slice(2, 6)}:${id.slice(6, 10)}::/64`)!.toString()
+  return new Prefix(uniqueLocalPrefix(id).first, 64).toString()
 }

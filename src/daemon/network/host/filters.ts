@@ -1,9 +1,10 @@
 // Firewalls of this host, beside the table of our own: what they drop of that which tapmesh needs,
 // and the words that let it through.
+import type { Family } from '../../../base/ip.ts'
 import { hasLegacyFilter, type IptablesKind, savedFilter } from '../../../kernel/firewall/iptables.ts'
 import { listNft, nftRule, type NftCommand } from '../../../kernel/firewall/nft.ts'
 import {
-  type BaseChain, droppingRule, type FilterTable, type Hook, isDropped, type Packet,
+  type BaseChain, droppingRule, type FilterTable, type Hook, isDropped, type Packet, packetFamily,
 } from './firewall.ts'
 import { iptablesTable } from './firewall-iptables.ts'
 import { nftBases, nftTable } from './firewall-nft.ts'
@@ -13,6 +14,8 @@ import type { ObstacleView } from './views.ts'
 export type Need = Readonly<{
   hinders: ObstacleView['hinders']
   hook: Hook
+  /** Absent: IPv4. */
+  family?: Family
   /** One for each port that matters, or a single one without. */
   cases: readonly Readonly<{
     port: number | null
@@ -34,6 +37,8 @@ export type NeedWords = Readonly<{
 export type HostFilter = Readonly<{
   table: FilterTable
   base: BaseChain
+  /** The only address family that it filters; absent: both. */
+  family?: Family | undefined
   /** "chain FORWARD of iptables-nft" */
   title: string
   /** Of nftables: "inet filter" */
@@ -44,6 +49,7 @@ export type HostFilter = Readonly<{
 
 /** Docker asks this chain first, and leaves it to people. */
 const DOCKER_CHAIN = 'DOCKER-USER'
+const IPTABLES = { 4: 'iptables', 6: 'ip6tables' } as const
 
 /**
  * Those of nftables.
@@ -55,34 +61,40 @@ export async function nftFilters(...own: string[]): Promise<HostFilter[]> {
   const tables = new Set(bases.map(({ family, table }) => `${family} ${table}`))
   const filters: HostFilter[] = []
   for (const name of tables) {
-    const kept = name === 'ip filter' ? await iptablesFilters('iptables-nft') : []
-    filters.push(...kept.length > 0 ? kept : filtersOf(name, await listNft('table',
-      ...name.split(' '))))
+    const family = name.startsWith('ip ') ? 4 : name.startsWith('ip6 ') ? 6 : undefined
+    const kept = family !== undefined && name.endsWith(' filter') ? await iptablesFilters(family, 'nft') : []
+    filters.push(...kept.length > 0 ? kept : filtersOf(name, family, await listNft('table', ...name.split(' '))))
   }
   return filters
 }
 
 /** Those of the older iptables, which nftables does not show. */
 export async function legacyFilters(): Promise<HostFilter[]> {
-  return hasLegacyFilter() ? iptablesFilters('iptables-legacy') : []
+  const families = ([4, 6] as const).filter(family => hasLegacyFilter(family))
+  return (await Promise.all(families.map(family => iptablesFilters(family, 'legacy')))).flat()
 }
 
 /** What these filters keep from getting through, one entry for each chain and what it hinders. */
 export function filteredOut(filters: readonly HostFilter[], needs: readonly Need[],
 ): ObstacleView[] {
-  return filters.flatMap(({ base, helpFor, table, title }) => {
-    const dropped = needs.filter(({ hook }) => hook === base.hook).flatMap(need => {
-      const cases = need.cases.filter(({ packets }) =>
-        packets.every(packet => isDropped(table, base, packet)))
-      const ports = cases.flatMap(({ port }) => port ?? [])
-      return cases.length === 0 ? [] : [{ hinders: need.hinders, words: need.wordsFor(ports) }]
-    })
-    return [...Map.groupBy(dropped, ({ hinders }) => hinders)].map(([hinders, group]) => ({
-      hinders,
-      reason: `${title} drops ${group.map(({ words }) => words.what).join(' and ')}`,
-      help: group.map(({ words }) => helpFor(words)),
-    }))
+  return filters.flatMap(filter => ([4, 6] as const).filter(family => family === (filter.family ?? family))
+    .flatMap(family => obstaclesIn(filter, family, needs.filter(need => family === (need.family ?? 4)))))
+}
+
+function obstaclesIn({ base, helpFor, table, title }: HostFilter, family: Family, needs: readonly Need[],
+): ObstacleView[] {
+  const dropped = needs.filter(({ hook }) => hook === base.hook).flatMap(need => {
+    const cases = need.cases.filter(({ packets }) =>
+      packets.every(packet => isDropped(table, base, { ...packet, family })))
+    const ports = cases.flatMap(({ port }) => port ?? [])
+    return cases.length === 0 ? [] : [{ hinders: need.hinders, words: need.wordsFor(ports) }]
   })
+  return [...Map.groupBy(dropped, ({ hinders }) => hinders)].map(([hinders, group]) => ({
+    hinders,
+    ...family === 6 && { ipv6: true as const },
+    reason: `${title} drops ${group.map(({ words }) => words.what).join(' and ')}${family === 6 ? ' over IPv6' : ''}`,
+    help: group.map(({ words }) => helpFor(words)),
+  }))
 }
 
 /**
@@ -91,7 +103,8 @@ export function filteredOut(filters: readonly HostFilter[], needs: readonly Need
  */
 export async function whatDrops(filters: readonly HostFilter[], packet: Packet, words: NeedWords,
 ): Promise<Readonly<{ rule: string; help: string }> | null> {
-  for (const { base, helpFor, name = '', table, title } of filters) {
+  for (const { base, family, helpFor, name = '', table, title } of filters) {
+    if (family !== undefined && family !== packetFamily(packet)) continue
     const found = base.hook === 'input' ? droppingRule(table, base, packet) : null
     if (found === null) continue
     const text = found === 'policy' ? null
@@ -101,15 +114,16 @@ export async function whatDrops(filters: readonly HostFilter[], packet: Packet, 
   return null
 }
 
-function filtersOf(name: string, entries: readonly NftCommand[]): HostFilter[] {
+function filtersOf(name: string, family: Family | undefined, entries: readonly NftCommand[]): HostFilter[] {
   const table = nftTable(entries)
   return table.bases.map(base => ({
-    table, base, name, title: `chain ${base.name} of nftables table ${name}`,
+    table, base, family, name, title: `chain ${base.name} of nftables table ${name}`,
     helpFor: ({ nft }) => `nft insert rule ${name} ${base.name} ${nft}`,
   }))
 }
 
-async function iptablesFilters(kind: IptablesKind): Promise<HostFilter[]> {
+async function iptablesFilters(family: Family, variant: 'nft' | 'legacy'): Promise<HostFilter[]> {
+  const kind: IptablesKind = `${IPTABLES[family]}-${variant}`
   const text = await savedFilter(kind)
   if (text === null) return []
   const table = iptablesTable(text)
@@ -117,7 +131,7 @@ async function iptablesFilters(kind: IptablesKind): Promise<HostFilter[]> {
     const chain = base.hook === 'forward' && table.chains.has(DOCKER_CHAIN) ? DOCKER_CHAIN
       : base.name
     return {
-      table, base, title: `chain ${base.name} of ${kind}`,
+      table, base, family, title: `chain ${base.name} of ${kind}`,
       helpFor: ({ iptables }) => `${kind} -I ${chain} ${iptables}`,
     }
   })

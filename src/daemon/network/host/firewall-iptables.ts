@@ -1,15 +1,15 @@
 // The table "filter" of iptables as iptables-save(8) prints it, for firewall.ts: that of nftables
 // and the old one look alike there. What is not understood is something that nobody knows. Pure.
 import {
-  any, type Answer, type BaseChain, type Condition, type FilterTable, not, type Packet, type Rule,
-  type Verdict,
+  any, type Answer, type BaseChain, type Condition, type FilterTable, not, type Packet, packetFamily,
+  type Rule, type Verdict,
 } from './firewall.ts'
 import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
 
 const HOOKS = { FORWARD: 'forward', INPUT: 'input' } as const
 /** Targets after which the next rule is asked. */
 const PASSING = ['LOG', 'NFLOG', 'ULOG', 'MARK', 'CONNMARK', 'CONNSECMARK', 'SECMARK', 'SET',
-  'TCPMSS', 'TOS', 'DSCP', 'TTL', 'CLASSIFY', 'TRACE', 'AUDIT', 'NOTRACK', 'CT', 'ECN', 'TEE']
+  'TCPMSS', 'TOS', 'DSCP', 'TTL', 'HL', 'CLASSIFY', 'TRACE', 'AUDIT', 'NOTRACK', 'CT', 'ECN', 'TEE']
 /** kube-proxy sets it only on connections to Kubernetes Services, which no packet here belongs to. */
 const KUBE_PROXY_MARK = '0x4000/0x4000'
 
@@ -62,14 +62,15 @@ function conditionOf({ name, words: [value = ''] }: Option): Condition {
   switch (name) {
     case '-i': return ({ input }) => isDevice(input, value, '+')
     case '-o': return ({ output }) => isDevice(output, value, '+')
-    case '-s': return ({ source }) => isInSubnet(source, value)
-    case '-d': return ({ destination }) => isInSubnet(destination, value)
+    case '-s': return packet => isInSubnet(packetFamily(packet), packet.source, value)
+    case '-d': return packet => isInSubnet(packetFamily(packet), packet.destination, value)
     case '-p': return ({ protocol }) =>
       value === 'all' ? true : protocol === null ? null : protocol === value
     case '--dport': case '--dports': return ({ port }) => isPort(port, value)
     case '--sport': case '--sports': return ({ sourcePort }) => isPort(sourcePort, value)
     case '--ctstate': case '--state': return ({ state }) =>
       value.toLowerCase().split(',').includes(state)
+    case '--rt-type': return () => false // no packet here has a routing header
     case '--mark': return () => value === KUBE_PROXY_MARK ? false : null
     default: return () => null
   }

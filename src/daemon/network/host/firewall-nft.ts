@@ -2,7 +2,7 @@
 // is not understood is something that nobody knows, never a reason to drop or to accept. Pure.
 import {
   all, any, type Answer, type BaseChain, type Condition, type FilterTable, type Hook, not, type Packet,
-  type Rule, type Verdict,
+  packetFamily, type Rule, type Verdict,
 } from './firewall.ts'
 import { isDevice, isInRange, isInSubnet } from './firewall-values.ts'
 
@@ -17,8 +17,9 @@ export type NftBase = BaseChain & Readonly<{ family: string; table: string }>
 /** Statements that change nothing about who gets through. */
 const SILENT = ['counter', 'log', 'comment', 'notrack', 'mangle', 'flow', 'ct helper']
 const PROTOCOL_NUMBERS: Readonly<Record<number, string>> = { 6: 'tcp', 17: 'udp' }
-/** Of these families IPv4 packets are asked about. */
-const FAMILIES = ['ip', 'inet']
+const FAMILIES = ['ip', 'ip6', 'inet']
+/** What nftables calls the header of each address family. */
+const HEADERS = { 4: 'ip', 6: 'ip6' } as const
 
 /** Chains of `nft -j list chains` that the kernel asks for what comes in or is passed on. */
 export function nftBases(entries: readonly NftEntry[]): NftBase[] {
@@ -106,8 +107,8 @@ function conditionOf(left: unknown, op: string, right: unknown,
 }
 
 function hasHeader(packet: Packet, protocol: unknown): Answer {
-  if (protocol === undefined || protocol === 'ip' || protocol === 'th') return true
-  return protocol === 'ip6' ? false : isProtocol(packet, protocol)
+  if (protocol === undefined || protocol === 'th') return true
+  return protocol === 'ip' || protocol === 'ip6' ? protocol === HEADERS[packetFamily(packet)] : isProtocol(packet, protocol)
 }
 
 function compareAny(packet: Packet, value: unknown, compare: Comparison,
@@ -135,14 +136,14 @@ function comparisonOf(left: Fields): Comparison | null {
       return ({ input }, value) => isDevice(input, String(value), '*')
     case 'oif': case 'oifname':
       return ({ output }, value) => isDevice(output, String(value), '*')
-    case 'l4proto': case 'protocol':
-      return key === 'protocol' ? (_, value) => value === 'ip' : isProtocol
+    case 'l4proto': case 'protocol': case 'nexthdr':
+      return key === 'protocol' ? (packet, value) => value === HEADERS[packetFamily(packet)] : isProtocol
     case 'nfproto':
-      return (_, value) => value === 'ipv4'
+      return (packet, value) => value === `ipv${packetFamily(packet)}`
     case 'saddr':
-      return ({ source }, value) => isAddress(source, value)
+      return (packet, value) => isAddress(packet, packet.source, value)
     case 'daddr':
-      return ({ destination }, value) => isAddress(destination, value)
+      return (packet, value) => isAddress(packet, packet.destination, value)
     case 'dport':
       return ({ port }, value) => isPort(port, value)
     case 'sport':
@@ -162,10 +163,11 @@ function isProtocol({ protocol }: Packet, value: unknown): Answer {
   return protocol === null ? null : protocol === (PROTOCOL_NUMBERS[Number(value)] ?? value)
 }
 
-function isAddress(address: string | null, value: unknown): Answer {
-  if (typeof value === 'string') return isInSubnet(address, value)
+function isAddress(packet: Packet, address: string | null, value: unknown): Answer {
+  const family = packetFamily(packet)
+  if (typeof value === 'string') return isInSubnet(family, address, value)
   const { addr, len } = fieldsOf(fieldsOf(value)['prefix'])
-  return addr === undefined ? null : isInSubnet(address, `${String(addr)}/${String(len)}`)
+  return addr === undefined ? null : isInSubnet(family, address, `${String(addr)}/${String(len)}`)
 }
 
 function isPort(port: number | null, value: unknown): Answer {

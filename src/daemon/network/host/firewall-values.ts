@@ -1,5 +1,5 @@
 // What rules of a packet filter compare: names of devices, addresses, ports and protocols.
-import { tryAddress, tryPrefix } from '../../../base/ip.ts'
+import { type Family, IpAddress, Prefix } from '../../../base/ip.ts'
 import type { Answer } from './firewall.ts'
 
 /** @param wildcard stands at the end of a name for any ending */
@@ -8,11 +8,11 @@ export function isDevice(name: string, pattern: string, wildcard: '*' | '+'): bo
 }
 
 /** @param cidr an address without a prefix length is that one; of another family it is never it */
-export function isInSubnet(address: string | null, cidr: string): Answer {
-  if (cidr.includes(':')) return false
-  const subnet = tryPrefix(cidr.includes('/') ? cidr : `${cidr}/32`)
-  const host = tryAddress(address ?? '')
-  if (subnet === null || host === null) return address === null && cidr === '0.0.0.0/0' ? true : null
+export function isInSubnet(family: Family, address: string | null, cidr: string): Answer {
+  if ((cidr.includes(':') ? 6 : 4) !== family) return false
+  const subnet = Prefix.tryParse(cidr.includes('/') ? cidr : `${cidr}/${family === 4 ? 32 : 128}`)
+  const host = IpAddress.tryParse(address ?? '')
+  if (subnet === null || host === null) return subnet?.length === 0 ? true : null
   return subnet.contains(host)
 }
 

@@ -1,9 +1,12 @@
 // What a firewall of the host does with a packet, as far as its rules tell. A rule may ask what
 // nobody here knows, so an answer is "yes", "no" or "who knows", and a packet counts as dropped
 // only when there is no way through. Pure; firewall-nft.ts and firewall-iptables.ts read the rules.
+import type { Family } from '../../../base/ip.ts'
 
 /** What is known of a packet; null: it may be anything. */
 export type Packet = Readonly<{
+  /** Absent: that of its addresses, or else IPv4. */
+  family?: Family
   /** Device by which it comes in. */
   input: string
   /** Device by which it leaves; '' when it is for the host itself. */
@@ -73,6 +76,10 @@ function dropIn(table: FilterTable, chain: string, packet: Packet): Rule | 'acce
     if (found !== 'return' || !verdict.comesBack) return found
   }
   return 'return'
+}
+
+export function packetFamily({ destination, family, source }: Packet): Family {
+  return family ?? ((source ?? destination)?.includes(':') === true ? 6 : 4)
 }
 
 export function not(answer: Answer): Answer {

@@ -69,3 +69,11 @@ test('a forward policy that drops pod traffic is reported, also with the rules o
   }
   t.deepEqual(filteredOut(filters('-A FORWARD -s 10.244.0.0/16 -j ACCEPT'), needs), [])
 })
+
+test('a filter of one family blocks only that family', t => {
+  const needs = [...needsOf({ ...NOTHING, wayOut: '172.18.0.3' }), ...needsOf({ ...NOTHING, family: 6, wayOut: 'fd00::3' })]
+  const blocked = (family: 4 | 6 | undefined, ...rules: string[]) =>
+    filteredOut(filters(...rules).map(filter => ({ ...filter, family })), needs).map(({ ipv6 }) => ipv6 ? 6 : 4)
+  t.deepEqual([blocked(4), blocked(6), blocked(undefined)], [[4], [6], [4, 6]])
+  t.deepEqual(blocked(undefined, '-A FORWARD -s fd00::/64 -j ACCEPT', '-A FORWARD -d fd00::/64 -j ACCEPT'), [4])
+})

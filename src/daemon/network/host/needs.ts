@@ -1,4 +1,5 @@
 // What of tapmesh passes the firewalls of its host. Pure.
+import type { Family } from '../../../base/ip.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
@@ -13,7 +14,10 @@ const NAMED_PORTS_MAX = 15
 
 type Exposed = Readonly<{ interface: string; address: string; route: boolean }>
 
+/** What passes in one address family. */
 export type Passing = Readonly<{
+  /** Absent: IPv4. */
+  family?: Family
   /** Devices by which packets come from outside and leave. */
   uplinks: readonly string[]
   /** Address of a task in the gateway network; null: tasks have no way out by us. */
@@ -23,20 +27,20 @@ export type Passing = Readonly<{
   /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
   /** Device and ports by which other nodes reach this one; null: there are none. */
-  underlay: Readonly<{ device: string; tunnels: number; gossip: number | null; gossipDevice?: string }> | null
+  underlay: Readonly<{ device: string; tunnels: number | null; gossip: number | null; gossipDevice?: string }> | null
 }>
 
 const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
   source: null, destination: null, state: 'new' }
 
-export function needsOf({ exposed = [], pod, published, underlay, uplinks, wayOut }: Passing): Need[] {
+export function needsOf({ exposed = [], family = 4, pod, published, underlay, uplinks, wayOut }: Passing): Need[] {
   return [
     ...wayOut === null ? [] : wayOutNeeds(uplinks, wayOut),
     ...published.length === 0 ? [] : publishedNeeds(uplinks, published),
     ...underlay === null ? [] : underlayNeeds(underlay),
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
     ...pod === undefined ? [] : podNeeds(pod),
-  ]
+  ].map(one => ({ ...one, family }))
 }
 
 /** The host forwards all traffic of a routed pod, between its veth and its TAP. */
@@ -81,7 +85,7 @@ function wayOutNeeds(uplinks: readonly string[], address: string): Need[] {
 }
 
 function publishedNeeds(uplinks: readonly string[], published: readonly Steered[]): Need[] {
-  const looked = published.filter(port => !isLoopback(port)).slice(0, PORTS_LOOKED_AT_MAX)
+  const looked = published.filter(port => !isLoopback(port) && port.hostIp !== '::1').slice(0, PORTS_LOOKED_AT_MAX)
   const answers = published.slice(0, 1).map(({ protocol, published: sourcePort }): Packet =>
     ({ ...ANYTHING, input: INGRESS_DEVICE, protocol, sourcePort, state: 'established' }))
   const answered = { nft: `iifname ${INGRESS_DEVICE} accept`,
@@ -122,7 +126,7 @@ function underlayNeeds({ device, gossip, gossipDevice = device, tunnels }: NonNu
     // Tunnels are not tracked while there is a way out.
     need(hinders, 'input', (['new', 'untracked'] as const).map(state =>
       ({ ...ANYTHING, input, protocol, port, state })), fromNodes(input, protocol, port))
-  return [from('tunnels', device, 'udp', tunnels), ...gossip === null ? []
+  return [...tunnels === null ? [] : [from('tunnels', device, 'udp', tunnels)], ...gossip === null ? []
     : [from('cluster', gossipDevice, 'udp', gossip), from('cluster', gossipDevice, 'tcp', gossip)]]
 }
 

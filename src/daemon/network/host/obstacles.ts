@@ -3,20 +3,24 @@
 // looked at while the daemon runs, and told in `status` and once in the log.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError } from '../../../base/errors.ts'
-import { isAddress, parsePrefix } from '../../../base/ip.ts'
+import { type Family, familyOf, isIp, parsePrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { settlesWithin } from '../../../base/promises.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { portsOfFamily } from '../../../cluster/services/port-claims.ts'
+import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
 import { nftGeneration, openNftables } from '../../../kernel/firewall/nft.ts'
 import { addressedDevices, defaultRouteDevice, deviceOfAddress } from '../../../kernel/netlink/device.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { ExposureRecord } from '../../store/state.ts'
 import { OWN_TABLE } from '../egress/rules.ts'
+import { address6Of } from '../egress/subnet.ts'
 import { EXPOSURE_TABLE } from '../exposure/rules.ts'
 import type { Steered } from '../ingress/steered-ports.ts'
 import type { Needs } from '../parts.ts'
 import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
 import { FORWARDING_TABLE } from './ipv6-forwarding.ts'
-import { needsOf } from './needs.ts'
+import { needsOf, type Passing } from './needs.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
 
@@ -83,21 +87,8 @@ export class Obstacles {
   }
 
   async #look(): Promise<void> {
-    const { config, plane: { underlay }, state, state: { link }, host, published } = this.#parts
-    const uplinks = [...new Set([underlay.device, await defaultRouteDevice(host)
-      ?? underlay.device])]
-    const gossipDevice = await this.#gossipDevice() ?? underlay.device
-    const wayOut = state.wayOut?.isStanding === true ? state.wayOut : null
-    const ports = published()
-    const isAlone = link === null && state.vteps.size === 0
-    const exposed = state.exposures.list()
-    const needs = needsOf({ uplinks, published: ports, exposed,
-      pod: state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]?.address
-        ?? exposed.find(one => this.#forPods.has(one))?.address,
-      wayOut: wayOut === null ? null
-        : parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString(),
-      underlay: isAlone ? null : { device: underlay.device, tunnels: config.underlay.port,
-        gossip: link === null ? null : config.mesh.port, gossipDevice } })
+    const ipv4 = await this.#passing(4)
+    const needs = [...needsOf(ipv4), ...isIpv6Enabled() ? needsOf(await this.#passing(6)) : []]
     let complaint = ''
     await this.#readNft().catch(error => {
       this.#filters = []
@@ -107,15 +98,43 @@ export class Obstacles {
     })
     const filters = [...this.#filters, ...await legacyFilters()]
     this.#tell([...filteredOut(filters, needs),
-      ...settingObstacles(uplinks, { wayOut: wayOut !== null, published: ports.length > 0 })])
+      ...settingObstacles(ipv4.uplinks, { wayOut: ipv4.wayOut !== null, published: ipv4.published.length > 0 })])
     this.#complain(complaint)
+  }
+
+  async #passing(family: Family): Promise<Passing> {
+    const { config, plane: { underlay }, state, host, published } = this.#parts
+    const uplinks = [...new Set([underlay.device, await defaultRouteDevice(host, family) ?? underlay.device])]
+    const gossipDevice = await this.#gossipDevice() ?? underlay.device
+    const { link, wayOut } = state
+    const inFamily = (one: Readonly<{ network: string; address: string }> | undefined): string | undefined => {
+      if (family === 4 || one === undefined) return one?.address
+      const network = state.networks.get(one.network)
+      return network && (ipv6Of(network, one.address) ?? undefined)
+    }
+    const task = wayOut?.isStanding === true ? parsePrefix(wayOut.subnet).first.plus(TASK_ADDRESS).toString() : null
+    const exposures = state.exposures.list()
+    // Nodes that both have IPv4 use it, so a dual-stack node needs IPv6 only for peers without IPv4.
+    const peers = [...link?.records.nodes.values() ?? []]
+    const isUsedBy = (others: readonly Readonly<{ address: string }>[]): boolean => familyOf(underlay.address) === family
+      || (family === 6 && others.some(({ address }) => familyOf(address) === 6))
+    return {
+      family, uplinks, published: portsOfFamily(published(), family),
+      exposed: exposures.flatMap(one => inFamily(one) === undefined ? [] : [{ ...one, address: inFamily(one)! }]),
+      pod: inFamily(state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]
+        ?? exposures.find(one => this.#forPods.has(one))),
+      wayOut: family === 4 || task === null ? task : wayOut?.hasIpv6 === true ? address6Of(wayOut, task) : null,
+      underlay: link === null && state.vteps.size === 0 ? null : { device: underlay.device, gossipDevice,
+        tunnels: isUsedBy([...peers, ...state.vteps.list()]) ? config.underlay.port : null,
+        gossip: link !== null && isUsedBy(peers) ? config.mesh.port : null },
+    }
   }
 
   /** Undefined if gossip follows the underlay, or if this host lacks its address. */
   async #gossipDevice(): Promise<string | undefined> {
     const { config, host, state } = this.#parts
     const wanted = config.mesh.listenAddress ?? state.clusterAddresses?.listen?.device
-    if (wanted === undefined || !isAddress(wanted)) return wanted
+    if (wanted === undefined || !isIp(wanted)) return wanted
     return deviceOfAddress(await addressedDevices(host), wanted)?.device
   }
 

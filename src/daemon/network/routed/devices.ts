@@ -3,9 +3,11 @@
 //   task eth0 <-> tmr… (host: routing and NAT) tmt… <-> packet worker
 //
 // Each step can be repeated, and none lists the host's devices or routes, so its cost is independent of other tasks.
-import { macOf, parsePrefix } from '../../../base/ip.ts'
+import { familyOf, macOf, parseAddress, parsePrefix } from '../../../base/ip.ts'
+import { ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
+import { isIpv6Enabled, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { openNetns, withNetns } from '../../../kernel/namespace/netns.ts'
@@ -18,11 +20,16 @@ import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { netnsOf, withRtnetlink } from '../networks/endpoints.ts'
+import { DEFAULT_ROUTES } from '../egress/reach.ts'
+import { hasIpv6, netnsOf, withRtnetlink } from '../networks/endpoints.ts'
 import { tapOf, vethOf } from './names.ts'
-import { addTaskRules, deleteTaskRules, routeToTap, routeToTask } from './routing.ts'
+import { addTaskRules, deleteTaskRules, hostPrefix, routeToTap, routeToTask } from './routing.ts'
 
-const DEFAULT_ROUTE = '0.0.0.0/0'
+/** Lower than the 256 of the kernel's own route to an IPv6 subnet. */
+const SUBNET6_METRIC = 128
+
+/** Of one family. `hostAddress` is that of the host in the network. */
+type Addresses = Readonly<{ address: string; gateway: string; subnet: string; hostAddress: string | null | undefined }>
 
 /** `network` has the MTU that is in use. */
 export type Routed = Readonly<{ task: TaskRecord; endpoint: EndpointRecord; network: NetworkRecord }>
@@ -49,19 +56,30 @@ export async function configureRouted(state: NodeState, routed: Routed): Promise
     const ends = await findPair(host, rt, routed) ?? await makePair(host, rt, routed)
     if (tap === null || ends === null) return // deleted just now; the reconciler creates it again
     const [near, far] = ends
-    if (tap.mac !== endpoint.mac) await forgetAddress(host, rt, near, far, tap.mac)
+    if (tap.mac !== endpoint.mac) await forgetAddress(host, rt, near, far, tap.mac, network)
     // A chained plugin may have lowered the MTU in the task.
     const mtu = far.mtu < near.mtu ? Math.min(far.mtu, network.mtu) : network.mtu
-    withNetns(netnsOf(task), () => switchIpv6Off(far.name))
+    switchIpv6(routed, mtu) // before the devices are up
     await setUp(rt, far, endpoint.mac, mtu)
     await setUpOnHost(host, near, macOf(network.gateway), network.mtu)
-    await setNeighbour(host, near.index, endpoint.address, endpoint.mac)
-    await configureInside(rt, far, routed)
     if (!tap.up) await setNoArp(host, tap) // the host must not reply to ARP requests in the task's name
     await setUpOnHost(host, tap, endpoint.mac, network.mtu)
-    await setNeighbour(host, tap.index, network.gateway, ROUTER_MAC)
-    await routeToTap(host, tap.index, endpoint, network)
-    await routeToTask(host, near.index, endpoint, state.exposures.get(network.id)?.address)
+    const { gateway, subnet, subnet6 } = network
+    const hostAddress = state.exposures.get(network.id)?.address
+    const families: Addresses[] = [{ address: endpoint.address, gateway, subnet, hostAddress }]
+    // Again, because raising the MTU to 1,280 resets a device's IPv6 settings.
+    if (switchIpv6(routed, mtu) && subnet6 !== undefined) {
+      await addTaskRules(host, task, endpoint, 6)
+      families.push({ address: ipv6Of(network, endpoint.address)!, gateway: ipv6Of(network, gateway)!, subnet: subnet6,
+        hostAddress: hostAddress && ipv6Of(network, hostAddress) })
+    }
+    for (const one of families) {
+      await setNeighbour(host, near.index, one.address, endpoint.mac)
+      await configureInside(rt, far, one, macOf(gateway))
+      await setNeighbour(host, tap.index, one.gateway, ROUTER_MAC)
+      await routeToTap(host, tap.index, endpoint, one)
+      await routeToTask(host, near.index, one.address, one.hostAddress)
+    }
   }))
 }
 
@@ -104,21 +122,32 @@ async function makePair(host: Rtnetlink, rt: Rtnetlink, routed: Routed): Promise
 }
 
 /** After a change of address, the TAP still has the MAC of the previous one. */
-async function forgetAddress(host: Rtnetlink, rt: Rtnetlink, near: Link, far: Link, mac: string | null): Promise<void> {
+async function forgetAddress(host: Rtnetlink, rt: Rtnetlink, near: Link, far: Link, mac: string | null,
+  network: NetworkRecord): Promise<void> {
   for (const { address, index, prefix } of near.up ? await addresses(rt) : []) {
     if (index !== far.index || address.includes(':') || macOf(address) !== mac) continue
     await setLink(host, near.name, { up: false }) // removes its route and its neighbor
     await setLink(host, near.name, { up: true })
+    const cidr6 = parsePrefix(network.subnet).contains(parseAddress(address)) ? ipv6CidrOf(network, address) : null
+    if (cidr6 !== null && isIpv6Enabled()) await deleteAddress(rt, index, cidr6)
     await deleteAddress(rt, index, `${address}/${prefix}`)
   }
 }
 
+/** @returns whether the task has IPv6: its network, its MTU, the host and its own namespace all allow it */
+function switchIpv6({ endpoint, network, task }: Routed, mtu: number): boolean {
+  const isOn = network.subnet6 !== undefined && hasIpv6({ mtu }) && isIpv6Enabled()
+    && withNetns(netnsOf(task), () => isIpv6Enabled())
+  withNetns(netnsOf(task), () => isOn ? switchIpv6On(endpoint.interface, false) : switchIpv6Off(endpoint.interface))
+  for (const device of [vethOf(task), tapOf(task)]) (isOn ? switchIpv6On : switchIpv6Off)(device)
+  return isOn
+}
+
 /**
  * These devices have no address, so rp_filter is strict on them even if it is loose for the host: the task can send
- * only from its own address, and its TAP accepts only packets for the task.
+ * only from its own address, and its TAP accepts only packets for the task. For IPv6, see exposure/rules.ts.
  */
 async function setUpOnHost(host: Rtnetlink, link: Link, mac: string, mtu: number): Promise<void> {
-  switchIpv6Off(link.name)
   writeSysctl(['ipv4', 'conf', link.name, 'rp_filter'], 1)
   writeSysctl(['ipv4', 'conf', link.name, 'forwarding'], 1)
   await setUp(host, link, mac, mtu)
@@ -129,14 +158,16 @@ async function setUp(rt: Rtnetlink, link: Link, mac: string, mtu: number): Promi
 }
 
 /** Everything goes to the gateway, also the task's own subnet. Another interface's default route is left alone. */
-async function configureInside(rt: Rtnetlink, { index: device }: Link, { endpoint, network }: Routed): Promise<void> {
-  const { gateway, subnet } = network
-  await setAddress(rt, device, `${endpoint.address}/${parsePrefix(subnet).length}`)
-  await setNeighbour(rt, device, gateway, macOf(gateway))
-  const present = await routes(rt)
-  const wanted = [{ destination: `${gateway}/32`, gateway: null }, { destination: subnet, gateway }]
-  if (!present.some(({ destination }) => destination === DEFAULT_ROUTE)) {
-    wanted.push({ destination: DEFAULT_ROUTE, gateway })
+async function configureInside(rt: Rtnetlink, { index: device }: Link, { address, gateway, subnet }: Addresses,
+  gatewayMac: string): Promise<void> {
+  const family = familyOf(address)
+  await setAddress(rt, device, address + subnet.slice(subnet.indexOf('/')), { noDad: family === 6 })
+  await setNeighbour(rt, device, gateway, gatewayMac)
+  const present = await routes(rt, family)
+  const wanted = [{ destination: hostPrefix(gateway), gateway: null, metric: 0 },
+    { destination: subnet, gateway, metric: family === 4 ? 0 : SUBNET6_METRIC }]
+  if (!present.some(({ destination }) => destination === DEFAULT_ROUTES[family])) {
+    wanted.push({ destination: DEFAULT_ROUTES[family], gateway, metric: 0 })
   }
   for (const route of wanted) {
     if (present.some(one => one.destination === route.destination && one.gateway === route.gateway)) continue

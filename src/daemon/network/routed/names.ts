@@ -1,5 +1,6 @@
 // The host's devices and the packet mark of routed tasks.
 import { macOf } from '../../../base/ip.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { POD_TAP_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 import type { RoutedView } from './views.ts'
@@ -16,6 +17,8 @@ export const vethOf = ({ id }: Pick<TaskRecord, 'id'>): string => `${POD_VETH_PR
 export const tapOf = ({ id }: Pick<TaskRecord, 'id'>): string => `${POD_TAP_PREFIX}${id.slice(0, ID_DIGITS)}`
 export const tapOfVeth = (veth: string): string => tapOf({ id: veth.slice(POD_VETH_PREFIX.length) })
 
-export function routedView(task: Pick<TaskRecord, 'id'>, { gateway }: Pick<NetworkRecord, 'gateway'>): RoutedView {
-  return { gateway, device: vethOf(task), mac: macOf(gateway), tap: tapOf(task) }
+export function routedView(task: Pick<TaskRecord, 'id'>, network: NetworkRecord): RoutedView {
+  const { gateway } = network
+  const gateway6 = ipv6Of(network, gateway)
+  return { gateway, ...gateway6 !== null && { gateway6 }, device: vethOf(task), mac: macOf(gateway), tap: tapOf(task) }
 }

@@ -11,15 +11,15 @@ import { isRoutedTable, LOCAL_TASKS_RULE } from './routing.ts'
 export async function sweepRouted({ log, state }: Needs<'log' | 'state'>): Promise<void> {
   const known = new Set(state.tasks.list().filter(task => task.routed && task.endpoints.length > 0).map(vethOf))
   await withHost(async host => {
-    for (const { inputDevice: device, priority, table } of await rules(host)) {
+    for (const { family = 4, inputDevice: device, priority, table } of [...await rules(host), ...await rules(host, 6)]) {
       if (!isRoutedTable(table)) continue
       if (device === undefined) {
-        if (known.size === 0) await deleteRule(host, LOCAL_TASKS_RULE)
+        if (known.size === 0) await deleteRule(host, { ...LOCAL_TASKS_RULE, family })
       } else if (!known.has(device)) {
         if (await linkByName(host, device) !== null) await setLink(host, device, { up: false })
         await deleteLink(host, tapOfVeth(device))
-        await deleteRule(host, { priority, table, inputDevice: device })
-        log.warn({ device }, 'disconnected a routed container that has no task')
+        await deleteRule(host, { family, priority, table, inputDevice: device })
+        if (family === 4) log.warn({ device }, 'disconnected a routed container that has no task')
       }
     }
   })
