@@ -11,6 +11,7 @@ import {
 import {
   ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, ICMPV6_ECHO_REQUEST, ICMPV6_NEIGHBOUR_SOLICITATION, writeIcmpEcho,
   writeIcmpv6Echo,
+  ICMPV6_NEIGHBOUR_ADVERTISEMENT,
 } from '../../../wire/icmp.ts'
 import {
   IPV4_HEADER_OCTETS, PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP, writeIpv4Header,
@@ -18,7 +19,7 @@ import {
 import {
   IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header,
 } from '../../../wire/ipv6.ts'
-import { isNeighbourAdvertisement, NDP_OCTETS, NDP_TARGET } from '../../../wire/ndp.ts'
+import { NDP_OCTETS, NDP_TARGET } from '../../../wire/ndp.ts'
 import { TCP_CHECKSUM_FIELD, TCP_HEADER_OCTETS, TCP_SYN, writeTcpHeader } from '../../../wire/tcp.ts'
 import { UDP_CHECKSUM_FIELD, UDP_HEADER_OCTETS, udpChecksumOnWire, writeUdpHeader } from '../../../wire/udp.ts'
 
@@ -91,7 +92,7 @@ export function answeredMac(frame: Uint8Array): Mac | null {
   const view = new DataView(frame.buffer, frame.byteOffset, frame.byteLength)
   if (view.getUint16(ETHER_TYPE) === ETHERTYPE_IPV6) {
     const at = ICMPV6_AT + NDP_OCTETS + 2
-    return frame.length >= at + 6 && isNeighbourAdvertisement(view, ICMPV6_AT, NDP_OCTETS)
+    return frame.length >= at + 6 && view.getUint8(ICMPV6_AT) === ICMPV6_NEIGHBOUR_ADVERTISEMENT
       ? [macHigh(view, at), macLow(view, at)] : null
   }
   return arpOperation(view, L3_AT, frame.length - L3_AT) === ARP_REPLY
