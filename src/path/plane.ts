@@ -118,6 +118,8 @@ export type Plane = CacheState & {
   answerSource: number
   answerDestination: number
   answerPorts: number
+  /** Its flow, which has the full addresses of an IPv6 client. */
+  answerFlow: number
   tables: Tables
   nowSeconds: number
   /** The same time in microseconds, at index 0: the lower 32 bits, so only differences count. */
@@ -203,6 +205,7 @@ export function makePlane(parts: PlaneParts): Plane {
     answerSource: 0,
     answerDestination: 0,
     answerPorts: 0,
+    answerFlow: 0,
     nowSeconds: 0,
     nowMicros: new Int32Array(1),
     ageing: false,

@@ -15,6 +15,8 @@ export const ICMP_TIME_EXCEEDED = 11
 const ICMP_PARAMETER_PROBLEM = 12
 export const ICMP_HOST_UNREACHABLE_CODE = 1
 export const ICMP_FRAGMENTATION_NEEDED_CODE = 4
+export const ICMPV6_UNREACHABLE = 1
+export const ICMPV6_ADDRESS_UNREACHABLE_CODE = 3
 export const ICMPV6_PACKET_TOO_BIG = 2
 export const ICMPV6_ECHO_REQUEST = 128
 export const ICMPV6_ECHO_REPLY = 129
@@ -158,10 +160,18 @@ export function writePacketTooBig(
   dv: DataView, at: number, mtu: number, originalAt: number, originalOctets: number,
   addressesAt: number,
 ): number {
+  return writeIcmpv6Error(dv, at, ICMPV6_PACKET_TOO_BIG, 0, mtu, originalAt, originalOctets, addressesAt)
+}
+
+/** As writePacketTooBig, for any error. @param rest the word after the checksum */
+export function writeIcmpv6Error(
+  dv: DataView, at: number, type: number, code: number, rest: number, originalAt: number, originalOctets: number,
+  addressesAt: number,
+): number {
   const octets = packetTooBigOctets(originalOctets)
   copyOctets(dv, at + ICMP_HEADER_OCTETS, originalAt, octets - ICMP_HEADER_OCTETS)
-  dv.setUint32(at, ICMPV6_PACKET_TOO_BIG << 24)
-  dv.setUint32(at + MTU, mtu)
+  dv.setUint32(at, type << 24 | code << 16)
+  dv.setUint32(at + MTU, rest)
   writeIcmpv6Checksum(dv, at, octets, addressesAt)
   return octets
 }

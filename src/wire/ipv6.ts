@@ -9,7 +9,7 @@ export const IPV6_DESTINATION = 24
 export const IPV6_MTU_MIN_OCTETS = 1280
 
 export const IPV6_HOP_BY_HOP = 0
-const IPV6_ROUTING = 43
+export const IPV6_ROUTING = 43
 export const IPV6_FRAGMENT = 44
 export const PROTOCOL_ICMPV6 = 58
 const IPV6_DESTINATION_OPTIONS = 60
@@ -84,12 +84,19 @@ export function isIpv6Unspecified(dv: DataView, addressAt: number): boolean {
 
 /** Whether there is a fragment header before `upperAt`, which ipv6Upper() has found. */
 export function hasIpv6FragmentHeader(dv: DataView, at: number, upperAt: number): boolean {
+  return ipv6ExtensionAt(dv, at, upperAt, IPV6_FRAGMENT) >= 0
+}
+
+/** The offset of the first extension header of this type before `upperAt`, which ipv6Upper() has found; or -1. */
+export function ipv6ExtensionAt(dv: DataView, at: number, upperAt: number, type: number): number {
   let protocol = ipv6NextHeader(dv, at)
-  for (let next = at + IPV6_HEADER_OCTETS; next < upperAt; next += (dv.getUint8(next + 1) + 1) << 3) {
-    if (protocol === IPV6_FRAGMENT) return true
+  for (let next = at + IPV6_HEADER_OCTETS; next < upperAt;) {
+    if (protocol === type) return next
+    const bytes = protocol === IPV6_FRAGMENT ? 8 : (dv.getUint8(next + 1) + 1) << 3
     protocol = dv.getUint8(next)
+    next += bytes
   }
-  return false
+  return -1
 }
 
 /**

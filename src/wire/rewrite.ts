@@ -3,11 +3,12 @@
 // The checksums that cover them are changed by the difference (RFC 1624 equation 3), so a packet
 // that was damaged stays damaged, and its receiver finds out. A partial checksum, the sum of the
 // pseudo-header that somebody else will complete, is not complemented and covers no ports.
-import { foldSum } from './checksum.ts'
+import { foldSum, sumOctets } from './checksum.ts'
 import { ICMP_HEADER_OCTETS } from './icmp.ts'
 import {
   IPV4_DESTINATION, IPV4_HEADER_OCTETS, IPV4_SOURCE, PROTOCOL_TCP, PROTOCOL_UDP,
 } from './ipv4.ts'
+import { IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, PROTOCOL_ICMPV6 } from './ipv6.ts'
 import { TCP_CHECKSUM_FIELD } from './tcp.ts'
 import { UDP_CHECKSUM_FIELD } from './udp.ts'
 
@@ -26,7 +27,28 @@ const NO_PORTS = -1
  */
 export function rewriteIpv4(dv: DataView, l3At: number, l4At: number, l4Octets: number,
   protocol: number, source: number, destination: number, ports: number, isPartial: boolean): void {
-  const addresses = rewriteAddresses(dv, l3At, source, destination)
+  rewritePorts(dv, l4At, l4Octets, protocol, rewriteAddresses(dv, l3At, source, destination), ports, isPartial)
+}
+
+/** The sum of both addresses of the IPv6 packet at `l3At`. Take it before changing them. */
+export function sumIpv6Addresses(dv: DataView, l3At: number): number {
+  return foldSum(sumOctets(dv, l3At + IPV6_SOURCE, 32, 0))
+}
+
+/**
+ * As rewriteIpv4(), for an IPv6 packet whose addresses the caller has changed. The checksum of ICMPv6 covers them too.
+ * @param before the result of sumIpv6Addresses() before that
+ */
+export function rewriteIpv6(dv: DataView, l3At: number, l4At: number, l4Bytes: number, protocol: number, before: number,
+  ports: number, isPartial: boolean): void {
+  const addresses = changeOfAddresses(dv, l3At, before)
+  if (protocol === PROTOCOL_ICMPV6) changeIcmpChecksum(dv, l4At, addresses)
+  else rewritePorts(dv, l4At, l4Bytes, protocol, addresses, ports, isPartial)
+}
+
+/** @param addresses the sum by which the addresses have changed */
+function rewritePorts(dv: DataView, l4At: number, l4Octets: number, protocol: number, addresses: number, ports: number,
+  isPartial: boolean): void {
   const field = checksumField(protocol)
   if (field < 0 || l4Octets < 4) return
   const before = dv.getInt32(l4At)
@@ -51,16 +73,44 @@ export function rewriteIpv4(dv: DataView, l3At: number, l4At: number, l4Octets: 
 export function rewriteQuoted(dv: DataView, icmpAt: number, octets: number, source: number,
   destination: number, ports: number): void {
   const l3At = icmpAt + ICMP_HEADER_OCTETS
-  const l4At = quotedPortsAt(dv, icmpAt)
   const checksumBefore = dv.getUint16(l3At + IPV4_CHECKSUM)
   const addresses = rewriteAddresses(dv, l3At, source, destination)
-  let change = addresses + difference(checksumBefore, dv.getUint16(l3At + IPV4_CHECKSUM))
-  const protocol = dv.getUint8(l3At + IPV4_PROTOCOL)
+  const header = difference(checksumBefore, dv.getUint16(l3At + IPV4_CHECKSUM))
+  const transport = rewriteQuotedPorts(dv, quotedPortsAt(dv, icmpAt), icmpAt + octets, quotedProtocol(dv, icmpAt),
+    addresses, ports)
+  changeIcmpChecksum(dv, icmpAt, addresses + header + transport)
+}
+
+/**
+ * As rewriteQuoted(), for an ICMPv6 error whose quoted addresses the caller has changed.
+ * @param upper  the result of quotedUpper6()
+ * @param before the result of sumIpv6Addresses() for the quoted packet before that
+ */
+export function rewriteQuoted6(dv: DataView, icmpAt: number, bytes: number, upper: number, before: number,
+  ports: number): void {
+  const l3At = icmpAt + ICMP_HEADER_OCTETS
+  const addresses = changeOfAddresses(dv, l3At, before)
+  const transport = rewriteQuotedPorts(dv, l3At + (upper >> 8), icmpAt + bytes, upper & 0xff, addresses, ports)
+  changeIcmpChecksum(dv, icmpAt, addresses + transport)
+}
+
+/** As ipv6Upper(), for the packet that an ICMPv6 error quotes; -1 unless the quote has the ports of TCP or UDP. */
+export function quotedUpper6(dv: DataView, icmpAt: number, bytes: number): number {
+  const l3At = icmpAt + ICMP_HEADER_OCTETS
+  const quoted = bytes - ICMP_HEADER_OCTETS
+  if (quoted < IPV6_HEADER_OCTETS || dv.getUint8(l3At) >>> 4 !== 6) return -1
+  const upper = ipv6Upper(dv, l3At, quoted - IPV6_HEADER_OCTETS)
+  return upper >= 0 && checksumField(upper & 0xff) >= 0 && (upper >> 8) + 4 <= quoted ? upper : -1
+}
+
+/** Returns the sum by which the quoted transport header has changed. @param end of the quote */
+function rewriteQuotedPorts(dv: DataView, l4At: number, end: number, protocol: number, addresses: number,
+  ports: number): number {
   const portsChange = difference(dv.getInt32(l4At), ports)
   dv.setInt32(l4At, ports)
-  change += portsChange
+  let change = portsChange
   const at = l4At + checksumField(protocol)
-  if (at + 2 <= icmpAt + octets) {
+  if (at + 2 <= end) {
     const inner = dv.getUint16(at)
     if (inner !== 0 || protocol !== PROTOCOL_UDP) {
       const next = addresses + portsChange === 0 ? inner
@@ -69,7 +119,11 @@ export function rewriteQuoted(dv: DataView, icmpAt: number, octets: number, sour
       change += difference(inner, next)
     }
   }
-  // Words of the quoted packet stand at even distances from the checksum: headers are even.
+  return change
+}
+
+/** Words of the quoted packet stand at even distances from the checksum: headers are even. */
+function changeIcmpChecksum(dv: DataView, icmpAt: number, change: number): void {
   const outer = dv.getUint16(icmpAt + ICMP_CHECKSUM)
   if (change !== 0) dv.setUint16(icmpAt + ICMP_CHECKSUM, ~foldSum((~outer & 0xffff) + change))
 }
@@ -120,6 +174,11 @@ function rewriteAddresses(dv: DataView, l3At: number, source: number, destinatio
   const checksum = dv.getUint16(l3At + IPV4_CHECKSUM)
   dv.setUint16(l3At + IPV4_CHECKSUM, ~foldSum((~checksum & 0xffff) + change))
   return change
+}
+
+function changeOfAddresses(dv: DataView, l3At: number, before: number): number {
+  const after = sumIpv6Addresses(dv, l3At)
+  return before === after ? 0 : (~before & 0xffff) + after
 }
 
 /** What is added to a sum when one 32-bit word in it changes; 0 when it does not. */

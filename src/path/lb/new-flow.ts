@@ -1,13 +1,15 @@
 // hot: the first packet of a flow: to which backend, and in whose name
-import { ipv4Destination, ipv4Source, PROTOCOL_TCP } from '../../wire/ipv4.ts'
+import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
+import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_ACK, TCP_RST, TCP_SYN, tcpFlags } from '../../wire/tcp.ts'
+import { storeAddresses } from '../conntrack/addresses.ts'
 import {
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS,
-  FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, PHASE_DATAGRAMS, PHASE_OPENING,
+  FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS, FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL,
+  KIND_IPV6, KIND_TRANSLATED, PHASE_DATAGRAMS, PHASE_OPENING, protocolOf,
 } from '../conntrack/memory.ts'
 import {
-  enterFlow, findReply, type Flows, flowWord, isOwnFlow, NO_FLOW, removeFlow, ROW_MASK, takeRow,
+  enterFlow, findReply6, flowWord, isOwnFlow, NO_FLOW, removeFlow, ROW_MASK, takeRow,
 } from '../conntrack/table.ts'
 import { STATE_IN_MIDDLE } from '../conntrack/tracking.ts'
 import {
@@ -19,10 +21,10 @@ import {
 } from '../fib/published.ts'
 import { BACKEND_ADDRESS, SERVICE_MARK } from '../fib/services.ts'
 import {
-  backendWord, findPublished, findStationByAddress, networkWord, portWord, publishedWord,
-  serviceWord,
+  backendWord, findPublished, findPublished6, findStationByAddress, networkWord, portWord, publishedWord, serviceWord,
 } from '../fib/tables.ts'
 import { drop, type Plane } from '../plane.ts'
+import { destinationKey, isIpv6, sourceKey, transportAt } from './packet.ts'
 import { followsFromFlow, pickBackend, takesFlows } from './scheduler.ts'
 import { answerReset, answerUnreachable } from './vip-replies.ts'
 
@@ -34,6 +36,8 @@ const NO_STATE = -1
 const NONE = -1
 /** 127.0.0.0/8: a task would take it for itself. */
 const LOOPBACK_NETWORK = 127
+/** fe80::/10. */
+const LINK_LOCAL = 0xfe80
 
 /**
  * Choose a backend for plane.frame, TCP or UDP from the client to a virtual address, and remember
@@ -44,14 +48,14 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   kind: number): number {
   const { flows, frame, tables } = plane
   const view = plane.ring.view
-  const ports = view.getInt32(frame.l4At)
-  const virtual = ipv4Destination(view, frame.l3At)
-  const published = given >= 0 ? NONE : findPublished(tables, kind >>> 24, virtual, ports & 0xffff)
+  const ports = view.getInt32(transportAt(view, frame))
+  const virtual = destinationKey(plane, network)
+  const published = given >= 0 ? NONE : publishedFor(plane, protocolOf(kind), virtual, ports & 0xffff)
   const service = published < 0 ? given
     : publishedWord(tables, published, PUBLISHED_SERVICE)
   if (service < 0) {
     // The kernel has heard of a port before or after us.
-    if (kind >>> 24 === PROTOCOL_TCP) answerReset(plane, slot)
+    if (protocolOf(kind) === PROTOCOL_TCP) answerReset(plane, slot)
     drop(plane, DROP_INGRESS_NO_FLOW)
     return NO_FLOW
   }
@@ -66,16 +70,19 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
     drop(plane, DROP_VIP_NO_FLOW)
     return NO_FLOW
   }
-  const client = ipv4Source(view, frame.l3At)
+  const client = sourceKey(plane, network)
   const backend = pickBackend(flows, tables, service, kind, client, ports)
   const address = backendWord(tables, backend, BACKEND_ADDRESS)
   const source = shownAs(plane, network, published, client, address)
+  // The backend of a published port gets IPv6 only if it sees the client's address.
+  const isTranslated = published >= 0 && isIpv6(frame) && source !== client
+  const replyKind = isTranslated ? kind ^ KIND_IPV6 : kind
   const wanted = published < 0 ? swapPorts(ports)
     : publishedWord(tables, published, PUBLISHED_TARGET) << 16 | ports >>> 16
   if (published >= 0 && state === STATE_IN_MIDDLE) {
-    takeOver(plane, network, kind, address, source, wanted)
+    takeOver(plane, network, replyKind, address, source, wanted)
   }
-  const replyPorts = freePorts(flows, kind, address, source, wanted)
+  const replyPorts = freePorts(plane, replyKind, address, source, wanted)
   if (replyPorts === NO_PORTS) {
     drop(plane, DROP_VIP_PORTS)
     return NO_FLOW
@@ -83,7 +90,8 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   const row = takeRow(flows)
   const { rows } = flows.own
   const at = row << FLOW_SHIFT
-  rows[at + FLOW_KIND] = kind
+  if (isIpv6(frame)) storeAddresses(flows.own, row, view, frame.l3At + IPV6_SOURCE, frame.l3At + IPV6_DESTINATION)
+  rows[at + FLOW_KIND] = isTranslated ? replyKind | KIND_TRANSLATED : kind
   rows[at + FLOW_CLIENT] = client
   rows[at + FLOW_VIRTUAL] = virtual
   rows[at + FLOW_PORTS] = ports
@@ -94,6 +102,12 @@ export function beginFlow(plane: Plane, slot: number, network: number, given: nu
   return enterFlow(flows, row, state, backend, plane.nowSeconds)
 }
 
+function publishedFor(plane: Plane, protocol: number, virtual: number, port: number): number {
+  const { frame, tables } = plane
+  return isIpv6(frame) ? findPublished6(tables, protocol, plane.ring.view, frame.l3At + IPV6_DESTINATION, port)
+    : findPublished(tables, protocol, virtual, port)
+}
+
 /** In whose name a client is shown to the backend at `address`. */
 function shownAs(plane: Plane, network: number, published: number, client: number,
   address: number): number {
@@ -102,9 +116,15 @@ function shownAs(plane: Plane, network: number, published: number, client: numbe
     // A task that meets itself would answer itself, past us, and never see the virtual address.
     return address === client ? networkWord(tables, network, NETWORK_GATEWAY) : client
   }
-  const isShown = publishedWord(tables, published, PUBLISHED_PRESERVING) === 1
-    && client >>> 24 !== LOOPBACK_NETWORK
+  const isShown = publishedWord(tables, published, PUBLISHED_PRESERVING) === 1 && isRoutable(plane, client)
   return isShown ? client : portWord(tables, tables.hostSlot, PORT_ADDRESS)
+}
+
+/** Whether a task can reply to the client of plane.frame: not to a loopback or an IPv6 link-local address. */
+function isRoutable(plane: Plane, client: number): boolean {
+  if (!isIpv6(plane.frame)) return client >>> 24 !== LOOPBACK_NETWORK
+  const first = plane.ring.view.getUint16(plane.frame.l3At + IPV6_SOURCE)
+  return first !== 0 && (first & 0xffc0) !== LINK_LOCAL
 }
 
 /** Below all that two ports can be as a word, which has 32 bits. */
@@ -112,8 +132,8 @@ const NO_PORTS = -(2 ** 40)
 
 /** State of a flow that begins with plane.frame; NO_STATE: where it belongs is not known. */
 function firstState(plane: Plane, service: number, kind: number): number {
-  if (kind >>> 24 !== PROTOCOL_TCP) return PHASE_DATAGRAMS
-  const flags = tcpFlags(plane.ring.view, plane.frame.l4At)
+  if (protocolOf(kind) !== PROTOCOL_TCP) return PHASE_DATAGRAMS
+  const flags = tcpFlags(plane.ring.view, transportAt(plane.ring.view, plane.frame))
   if ((flags & (TCP_SYN | TCP_ACK | TCP_RST)) === TCP_SYN) return PHASE_OPENING
   return (flags & TCP_RST) === 0 && followsFromFlow(plane.tables, service) ? STATE_IN_MIDDLE
     : NO_STATE
@@ -123,18 +143,23 @@ function firstState(plane: Plane, service: number, kind: number): number {
 function takeOver(plane: Plane, network: number, kind: number, backend: number, source: number,
   ports: number): void {
   const { flows, tables } = plane
-  const flow = findReply(flows, kind, backend, source, ports)
+  const flow = findByReply(plane, kind, backend, source, ports)
   if (flow === NO_FLOW || !isOwnFlow(flows, flow)) return
   if (findStationByAddress(tables, network, flowWord(flows, flow, FLOW_VIRTUAL)) < 0) return
   if (flowWord(flows, flow, FLOW_CLIENT) === source) removeFlow(flows, flow & ROW_MASK)
 }
 
+/** The flow that already has the reply that plane.frame would get. */
+function findByReply(plane: Plane, kind: number, backend: number, source: number, ports: number): number {
+  return findReply6(plane.flows, kind, backend, source, plane.ring.view, plane.frame.l3At + IPV6_SOURCE, ports)
+}
+
 /** Ports of an answer that no other flow of this backend has; at first those of the client. */
-function freePorts(t: Flows, kind: number, backend: number, source: number,
+function freePorts(plane: Plane, kind: number, backend: number, source: number,
   wanted: number): number {
   let ports = wanted
   for (let tries = 0; tries < PORT_TRIES_MAX; tries++) {
-    if (findReply(t, kind, backend, source, ports) === NO_FLOW) return ports
+    if (findByReply(plane, kind, backend, source, ports) === NO_FLOW) return ports
     const port = ports & 0xffff
     const next = FIRST_PORT + (port * 31 + 7) % (0x10000 - FIRST_PORT)
     ports = ports & ~0xffff | next

@@ -45,9 +45,8 @@ import { deliverBundled } from '../offload/gro.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { isPartial } from '../offload/partial-checksum.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
-import {
-  applyAnswer, findAnswer, findAnswerFromTunnel, kindOf, portedProtocol,
-} from './reverse-nat.ts'
+import { kindOf, portedProtocol } from './packet.ts'
+import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
 import { errorToService, FROM_HOST, partToService, toService } from './vip.ts'
 
 /** RFC 1812 section 4.3.2.3; what is longer might not fit through the tunnel. */
@@ -65,7 +64,7 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   if (isSyn(view, frame)) clampFromPort(plane, network)
   const protocol = ipv4Protocol(view, frame.l3At)
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return drop(plane, DROP_VIP_PROTOCOL)
-  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, network, protocol)
+  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, network)
   if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
   toService(plane, slot, network, FROM_HOST, protocol)
 }

@@ -4,42 +4,42 @@
 // The backend sees the client's own address, so its answer comes to this node by itself: see
 // reverse-nat.ts. Only where a task meets itself it is shown the gateway, or it would answer
 // itself without us.
-import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHER_SOURCE, writeMac } from '../../wire/ether.ts'
-import { ICMP_ECHO_REQUEST, icmpIsError, icmpType } from '../../wire/icmp.ts'
+import { ETHERTYPE_ARP, ETHER_SOURCE, writeMac } from '../../wire/ether.ts'
+import { ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, icmpType, ICMPV6_ECHO_REQUEST } from '../../wire/icmp.ts'
+import { ipv4Destination, ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { IPV6_DESTINATION, IPV6_SOURCE } from '../../wire/ipv6.ts'
 import {
-  ipv4Destination, ipv4FragmentOffset, ipv4Identification, ipv4Protocol, ipv4Source,
-  PROTOCOL_ICMP, PROTOCOL_TCP, PROTOCOL_UDP,
-} from '../../wire/ipv4.ts'
-import {
-  quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, rewriteIpv4,
-  rewriteQuoted, swapPorts,
+  quotedDestination, quotedIsWhole, quotedPortsAt, quotedProtocol, quotedSource, quotedUpper6, rewriteIpv4,
+  rewriteIpv6, rewriteQuoted, rewriteQuoted6, sumIpv6Addresses, swapPorts,
 } from '../../wire/rewrite.ts'
 import { tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
+import { writeClient } from '../conntrack/addresses.ts'
 import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
-import { findFragment, noteFragment } from '../conntrack/fragments.ts'
-import {
-  FLOW_BACKEND, FLOW_CLIENT, FLOW_MARK, FLOW_REPLY_PORTS, FLOW_SOURCE,
-} from '../conntrack/memory.ts'
-import { findForward, flowWord, NO_FLOW } from '../conntrack/table.ts'
+import { FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
+import { findForward, findForward6, flowWord, NO_FLOW } from '../conntrack/table.ts'
 import { touchFlow, trackForward } from '../conntrack/tracking.ts'
 import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
   DROP_VIP_PROTOCOL,
 } from '../counters.ts'
 import { NETWORK_GATEWAY, NOWHERE, PLACE_FIRST_SERVICE } from '../fib/image.ts'
+import { writeIpv6OfIpv4 } from '../fib/ipv6.ts'
 import {
   BACKEND_MAC_HIGH, BACKEND_MAC_LOW, BACKEND_PLACE, SERVICE_ADDRESS, VIRTUAL_MAC_HIGH,
 } from '../fib/services.ts'
-import { backendWord, findBackendOf, networkWord, serviceWord } from '../fib/tables.ts'
+import { backendWord, networkWord, serviceWord } from '../fib/tables.ts'
 import { flowHash } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
-import { isPartial } from '../offload/partial-checksum.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
 import { beginFlow } from './new-flow.ts'
-import { answerToGateway, kindOf, portedProtocol } from './reverse-nat.ts'
+import {
+  bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
+  noteFirstFragment, portedProtocol, transportAt, upperProtocol,
+} from './packet.ts'
+import { answerToGateway } from './reverse-nat.ts'
 import { takesFlows } from './scheduler.ts'
-import { answerEcho, answerUnreachable } from './vip-replies.ts'
+import { answerEcho, answerUnreachable, icmpProtocol, isIcmpError } from './vip-replies.ts'
 
 /** In the place of a service: it follows from the port that was asked; see published-ports.ts. */
 export const FROM_HOST = -1
@@ -52,18 +52,19 @@ export function toVirtual(plane: Plane, slot: number, network: number, place: nu
   if (frame.etherType === ETHERTYPE_ARP) {
     return switchArp(plane, slot, network) ? undefined : drop(plane, DROP_VIP_PROTOCOL)
   }
-  if (frame.etherType !== ETHERTYPE_IPV4) return drop(plane, DROP_VIP_PROTOCOL)
   const service = PLACE_FIRST_SERVICE - place
   const address = service < 0 ? networkWord(tables, network, NETWORK_GATEWAY)
     : serviceWord(tables, service, SERVICE_ADDRESS)
-  if (frame.ipHeaderOctets === 0 || ipv4Destination(view, frame.l3At) !== address) {
+  if (frame.ipHeaderOctets === 0 || destinationKey(plane, network) !== address) return drop(plane, DROP_VIP_PROTOCOL)
+  const protocol = upperProtocol(view, frame)
+  if (protocol === icmpProtocol(frame)) return icmpToVirtual(plane, slot, network, service)
+  const isLater = isLaterFragment(view, frame)
+  // A later IPv6 fragment may name an extension header that only the first one has.
+  if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP && !(isLater && isIpv6(frame))) {
     return drop(plane, DROP_VIP_PROTOCOL)
   }
-  const protocol = ipv4Protocol(view, frame.l3At)
-  if (protocol === PROTOCOL_ICMP) return icmpToVirtual(plane, slot, network, service)
-  if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return drop(plane, DROP_VIP_PROTOCOL)
   if (service < 0) return answerToGateway(plane, network)
-  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, network, protocol)
+  if (isLater) return partToService(plane, network)
   if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
   toService(plane, slot, network, service, protocol)
 }
@@ -76,61 +77,76 @@ export function toService(plane: Plane, slot: number, network: number, service: 
   protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
-  const client = ipv4Source(view, frame.l3At)
-  const virtual = ipv4Destination(view, frame.l3At)
+  const { l3At } = frame
+  const l4At = transportAt(view, frame)
   const kind = kindOf(plane, network, protocol)
-  let flow = findForward(flows, kind, client, virtual, view.getInt32(frame.l4At))
+  const ports = view.getInt32(l4At)
+  let flow = isIpv6(frame) ? findForward6(flows, kind, view, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION, ports)
+    : findForward(flows, kind, ipv4Source(view, l3At), ipv4Destination(view, l3At), ports)
   let backend = backendOf(flows, flow, plane.tables)
   if (backend === BACKEND_AWAITED) return drop(plane, DROP_VIP_NO_BACKEND)
   if (backend === NO_BACKEND) flow = NO_FLOW
   if (flow !== NO_FLOW) {
     if (protocol === PROTOCOL_UDP) touchFlow(flows, flow, plane.nowSeconds)
-    else if (!trackForward(flows, flow, tcpFlags(view, frame.l4At), tcpSequence(view, frame.l4At),
-      tcpAcknowledgment(view, frame.l4At), plane.nowSeconds)) flow = NO_FLOW
+    else if (!trackForward(flows, flow, tcpFlags(view, l4At), tcpSequence(view, l4At), tcpAcknowledgment(view, l4At),
+      plane.nowSeconds)) flow = NO_FLOW
   }
   if (flow === NO_FLOW) {
     flow = beginFlow(plane, slot, network, service, kind)
     if (flow === NO_FLOW) return
     backend = backendOf(flows, flow, plane.tables)
   }
-  const source = flowWord(flows, flow, FLOW_SOURCE)
-  const destination = flowWord(flows, flow, FLOW_BACKEND)
-  if (frame.protocol < 0) {
-    noteFragment(plane.fragments, kind, client, virtual, ipv4Identification(view, frame.l3At),
-      source, destination, flowWord(flows, flow, FLOW_MARK), plane.nowSeconds)
-  }
-  rewriteIpv4(view, frame.l3At, frame.l4At, frame.l4Octets, protocol, source, destination,
-    swapPorts(flowWord(flows, flow, FLOW_REPLY_PORTS)), isPartial(view, frame))
-  sendToBackend(plane, network, backend, source !== client)
+  if (isFragment(view, frame)) noteFirstFragment(plane, network, flow)
+  forward(plane, network, flow, backend, protocol)
 }
 
 /** A later fragment goes where the first one went. */
-export function partToService(plane: Plane, network: number, protocol: number): void {
-  const { fragments, frame, tables } = plane
-  const view = plane.ring.view
-  const { l3At } = frame
-  const client = ipv4Source(view, l3At)
-  const row = findFragment(fragments, kindOf(plane, network, protocol), client,
-    ipv4Destination(view, l3At), ipv4Identification(view, l3At), plane.nowSeconds)
-  const backend = row < 0 ? -1 : findBackendOf(tables, network, fragments.newDestination[row]!, fragments.mark[row]!)
+export function partToService(plane: Plane, network: number): void {
+  const flow = flowOfFragment(plane, network)
+  const backend = backendOf(plane.flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_FRAGMENT)
-  const source = fragments.newSource[row]!
-  rewriteIpv4(view, l3At, frame.l4At, frame.l4Octets, -1, source, fragments.newDestination[row]!, 0,
-    false)
-  sendToBackend(plane, network, backend, source !== client)
+  forward(plane, network, flow, backend, -1)
 }
 
-/** Send plane.frame, which has been translated. @param inOurName its source is not the client */
-function sendToBackend(plane: Plane, network: number, backend: number, inOurName: boolean): void {
+/** Rewrite plane.frame for the flow's backend, and send it. @param protocol -1 for a later fragment */
+function forward(plane: Plane, network: number, flow: number, backend: number, protocol: number): void {
+  const { flows, frame } = plane
+  const view = plane.ring.view
+  const { l3At } = frame
+  const l4At = transportAt(view, frame)
+  const source = flowWord(flows, flow, FLOW_SOURCE)
+  const ports = swapPorts(flowWord(flows, flow, FLOW_REPLY_PORTS))
+  const isPartial = hasPartialChecksum(view, frame)
+  if (isIpv6(frame)) {
+    const before = sumIpv6Addresses(view, l3At)
+    writeBackendSide(plane, network, flow, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION)
+    rewriteIpv6(view, l3At, l4At, bytesFrom(frame, l4At), protocol, before, ports, isPartial)
+  } else {
+    rewriteIpv4(view, l3At, l4At, frame.l4Octets, protocol, source, flowWord(flows, flow, FLOW_BACKEND), ports,
+      isPartial)
+  }
+  if (source !== flowWord(flows, flow, FLOW_CLIENT)) writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, source)
+  sendToBackend(plane, network, backend)
+}
+
+/** Writes the two addresses of an IPv6 flow that its backend sees. */
+function writeBackendSide(plane: Plane, network: number, flow: number, sourceAt: number, backendAt: number): void {
+  const { flows, tables } = plane
+  const view = plane.ring.view
+  const source = flowWord(flows, flow, FLOW_SOURCE)
+  if (source === flowWord(flows, flow, FLOW_CLIENT)) writeClient(flows, flow, view, sourceAt)
+  else writeIpv6OfIpv4(tables, network, source, view, sourceAt)
+  writeIpv6OfIpv4(tables, network, flowWord(flows, flow, FLOW_BACKEND), view, backendAt)
+}
+
+/** Send plane.frame, which has been rewritten except for its destination MAC. */
+export function sendToBackend(plane: Plane, network: number, backend: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
   const place = backendWord(tables, backend, BACKEND_PLACE)
   if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
   writeMac(view, frame.at, backendWord(tables, backend, BACKEND_MAC_HIGH),
     backendWord(tables, backend, BACKEND_MAC_LOW))
-  if (inOurName) {
-    writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, ipv4Source(view, frame.l3At))
-  }
   if (place >= 0) return deliver(plane, place, frame)
   tunnelAlone(plane, network, ~place, flowHash(view, frame), outerTos(plane, frame))
 }
@@ -139,38 +155,53 @@ function sendToBackend(plane: Plane, network: number, backend: number, inOurName
 function icmpToVirtual(plane: Plane, slot: number, network: number, service: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
-  const isLater = ipv4FragmentOffset(view, frame.l3At) !== 0
-  if (!isLater && frame.l4Octets < 8) return drop(plane, DROP_MALFORMED)
-  if (isLater || icmpType(view, frame.l4At) === ICMP_ECHO_REQUEST) {
+  const at = transportAt(view, frame)
+  const isLater = isLaterFragment(view, frame)
+  if (!isLater && bytesFrom(frame, at) < ICMP_HEADER_OCTETS) return drop(plane, DROP_MALFORMED)
+  if (isLater || icmpType(view, at) === (isIpv6(frame) ? ICMPV6_ECHO_REQUEST : ICMP_ECHO_REQUEST)) {
     if (service < 0 || takesFlows(tables, service)) return answerEcho(plane, slot)
     answerUnreachable(plane, slot)
     return drop(plane, DROP_VIP_NO_BACKEND)
   }
-  if (!icmpIsError(icmpType(view, frame.l4At))) return drop(plane, DROP_VIP_PROTOCOL)
+  if (!isIcmpError(view, frame, at)) return drop(plane, DROP_VIP_PROTOCOL)
   if (service < 0) return answerToGateway(plane, network)
   errorToService(plane, network)
 }
 
 /**
- * An ICMP error of the client, or of somebody on the way to it, about an answer: what it quotes is
+ * An ICMP or ICMPv6 error of the client, or of somebody on the way to it, about an answer: what it quotes is
  * what the backend sent.
  */
 export function errorToService(plane: Plane, network: number): void {
-  const { flows, frame, tables } = plane
+  const { flows, frame } = plane
   const view = plane.ring.view
-  const { l3At, l4At } = frame
-  if (frame.protocol < 0 || !quotedIsWhole(view, l4At, frame.l4Octets)) {
-    return drop(plane, DROP_VIP_NO_FLOW)
+  const at = transportAt(view, frame)
+  const bytes = bytesFrom(frame, at)
+  const flow = isFragment(view, frame) ? NO_FLOW : findQuotedReply(plane, network, at, bytes)
+  const backend = backendOf(flows, flow, plane.tables)
+  if (backend < 0) return drop(plane, DROP_VIP_NO_FLOW)
+  const ports = flowWord(flows, flow, FLOW_REPLY_PORTS)
+  if (isIpv6(frame)) {
+    const quotedAt = at + ICMP_HEADER_OCTETS
+    const before = sumIpv6Addresses(view, quotedAt)
+    writeBackendSide(plane, network, flow, quotedAt + IPV6_DESTINATION, quotedAt + IPV6_SOURCE)
+    rewriteQuoted6(view, at, bytes, quotedUpper6(view, at, bytes), before, ports)
+  } else rewriteQuoted(view, at, bytes, flowWord(flows, flow, FLOW_BACKEND), flowWord(flows, flow, FLOW_SOURCE), ports)
+  forward(plane, network, flow, backend, icmpProtocol(frame))
+}
+
+/** The flow whose reply the error at `at` quotes, or NO_FLOW. */
+function findQuotedReply(plane: Plane, network: number, at: number, bytes: number): number {
+  const { flows } = plane
+  const view = plane.ring.view
+  if (!isIpv6(plane.frame)) {
+    return !quotedIsWhole(view, at, bytes) ? NO_FLOW
+      : findForward(flows, kindOf(plane, network, quotedProtocol(view, at)), quotedDestination(view, at),
+        quotedSource(view, at), swapPorts(view.getInt32(quotedPortsAt(view, at))))
   }
-  const flow = findForward(flows, kindOf(plane, network, quotedProtocol(view, l4At)),
-    quotedDestination(view, l4At), quotedSource(view, l4At),
-    swapPorts(view.getInt32(quotedPortsAt(view, l4At))))
-  const row = backendOf(flows, flow, tables)
-  if (row < 0) return drop(plane, DROP_VIP_NO_FLOW)
-  const source = flowWord(flows, flow, FLOW_SOURCE)
-  const backend = flowWord(flows, flow, FLOW_BACKEND)
-  rewriteQuoted(view, l4At, frame.l4Octets, backend, source,
-    flowWord(flows, flow, FLOW_REPLY_PORTS))
-  rewriteIpv4(view, l3At, l4At, frame.l4Octets, -1, source, backend, 0, false)
-  sendToBackend(plane, network, row, source !== flowWord(flows, flow, FLOW_CLIENT))
+  const upper = quotedUpper6(view, at, bytes)
+  const quotedAt = at + ICMP_HEADER_OCTETS
+  return upper < 0 ? NO_FLOW
+    : findForward6(flows, kindOf(plane, network, upper & 0xff), view, quotedAt + IPV6_DESTINATION,
+      quotedAt + IPV6_SOURCE, swapPorts(view.getInt32(quotedAt + (upper >> 8))))
 }

@@ -34,6 +34,7 @@ export type Bundles = Readonly<{
   answerSource: Int32Array
   answerDestination: Int32Array
   answerPorts: Int32Array
+  answerFlow: Int32Array
   /** Folded sum of addresses and protocol, once verified. */
   pseudo: Int32Array
   /** The bundle that was begun last, -1 when it is closed; its VTEP and outer TOS, at index 0. */
@@ -54,7 +55,7 @@ export function makeBundles(): Bundles {
     size: perBundle(), octets: perBundle(), sequence: perBundle(), flags: perBundle(),
     verified: perBundle(), partial: perBundle(), pseudo: perBundle(),
     isAnswer: perBundle(), answerSource: perBundle(), answerDestination: perBundle(),
-    answerPorts: perBundle(),
+    answerPorts: perBundle(), answerFlow: perBundle(),
     latest: new Int32Array(1).fill(-1), latestSource: new Int32Array(1),
     latestTos: new Int32Array(1), latestTraffic: new Int32Array(1),
     pieceAt: new Int32Array(BUNDLES * BUNDLE_PIECES_MAX),

@@ -129,6 +129,7 @@ function begin(plane: Plane, key: number, slot: number, type: number): void {
     bundles.answerSource[key] = plane.answerSource
     bundles.answerDestination[key] = plane.answerDestination
     bundles.answerPorts[key] = plane.answerPorts
+    bundles.answerFlow[key] = plane.answerFlow
   }
   bundles.flags[key] = 0
   bundles.sequence[key] = type === GSO_UDP ? 0
@@ -185,15 +186,17 @@ function flushBundle(plane: Plane, key: number): void {
 
 /** The first frame's headers stand for all. Of several, both checksums are written anew later. */
 function translateBundle(plane: Plane, key: number): void {
-  const { bundles, answerSource, answerDestination, answerPorts } = plane
+  const { bundles, answerSource, answerDestination, answerPorts, answerFlow } = plane
   plane.answerSource = bundles.answerSource[key]!
   plane.answerDestination = bundles.answerDestination[key]!
   plane.answerPorts = bundles.answerPorts[key]!
+  plane.answerFlow = bundles.answerFlow[key]!
   applyAnswer(plane, plane.bundleFrame, virtioNeedsChecksum(plane.ring.view, plane.vnet))
   // A frame that is being looked at may have let go of this bundle.
   plane.answerSource = answerSource
   plane.answerDestination = answerDestination
   plane.answerPorts = answerPorts
+  plane.answerFlow = answerFlow
 }
 
 /** One header for all: the first frame's, with the lengths of the whole and a partial checksum. */
