@@ -14,6 +14,7 @@ const LISTING: Listing<BalancedView> = {
     Service: { heading: 'SERVICE', of: ({ service }) => service },
     Network: { heading: 'NETWORK', of: ({ network }) => network },
     Vip: { heading: 'VIP', of: ({ vip }) => vip },
+    Vip6: { heading: 'IPV6 VIP', of: ({ vip6 }) => vip6 ?? '' },
     Scheduler: { heading: 'SCHEDULER', of: ({ scheduler }) => scheduler },
     Backends: { heading: 'BACKENDS',
       of: ({ backends }) => backends.map(({ address }) => address).join(',') },
@@ -28,7 +29,8 @@ const LISTING: Listing<BalancedView> = {
 export function define(command: Command): void {
   command.description('List virtual services and their backends in ipvsadm format. Each service is identified by a '
     + 'mark (FWM); see `tapmesh lb rules`. The counts cover connections from this node. Established TCP connections '
-    + 'are active; UDP flows and TCP connections that are opening or closing are inactive.')
+    + 'are active; UDP flows and TCP connections that are opening or closing are inactive. In a dual-stack network, a '
+    + 'backend is listed once, with the counts of both families.')
   addListOptions(command, LISTING)
   command.action(async (options: ListOptions) => {
     const client = clientOf(command)
@@ -65,10 +67,14 @@ export function balancedText(services: readonly BalancedView[], rules: readonly 
   return [SERVICE_COLUMNS, BACKEND_COLUMNS, ...lines].join('\n')
 }
 
+function hostPrefix(address: string): string {
+  return address === '*' ? '' : address.includes(':') ? `[${address}]:` : `${address}:`
+}
+
 /** What leads to a service: published ports, else its address. */
 function waysText(rules: readonly LbRuleView[]): string {
   const ports = rules.filter(({ kind }) => kind === 'published')
-    .map(one => `${one.address === '*' ? '' : `${one.address}:`}${one.ports}/${one.protocols}`)
+    .map(one => `${hostPrefix(one.address)}${one.ports}/${one.protocols}`)
   return ports.length > 0 ? `published ${ports.join(', ')}`
     : rules.map(({ address, network }) => `${address} in ${network}`).join(', ')
 }

@@ -1,7 +1,9 @@
 // Load balancing on this node as people see it: what stands in the forwarding tables, and the flows that
 // the workers keep in shared memory.
 import { NotFoundError } from '../../../base/errors.ts'
+import { IpAddress } from '../../../base/ip.ts'
 import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { PHASE_NAMES } from '../../../path/conntrack/memory.ts'
 import { type FlowRow, flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
@@ -33,12 +35,13 @@ export function flowsTo({ plane: { balancing, datapath } }: Parts, task: string)
 
 function rulesOf(parts: Parts, { mark, row, networkId, service, ports }: Balanced): LbRuleView[] {
   const rest = { network: networkName(parts, networkId), mark, service: service.name }
+  const vips = [addressText(row.address), ipv6Text(parts, networkId, row.address)]
   return [
     ...steeredRanges(ports).map(({ protocol, first, last, hostIp }): LbRuleView => ({ kind: 'published',
       address: hostIp ?? '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
       ...rest })),
-    ...row.address === null ? [] : [{ kind: 'vip' as const, address: formatIpv4(row.address),
-      protocols: 'tcp,udp', ports: 'all', ...rest }],
+    ...vips.flatMap((address): LbRuleView[] =>
+      address ? [{ kind: 'vip', address, protocols: 'tcp,udp', ports: 'all', ...rest }] : []),
   ]
 }
 
@@ -47,14 +50,17 @@ function balancedView(parts: Parts, { mark, row, networkId, service }: Balanced)
   const backends = row.backends.map(({ id, address, weight }): BackendView => {
     const task = names.get(formatIpv4(address))
     const node = task?.node ?? ''
+    const address6 = ipv6Text(parts, networkId, address)
     return {
       task: task?.name ?? '', node: parts.state.link?.records.nodes.get(node)?.name ?? node,
-      address: formatIpv4(address), weight, ...flowsOfBackend(parts.plane.datapath.flows, id),
+      address: formatIpv4(address), ...address6 !== null && { address6 }, weight,
+      ...flowsOfBackend(parts.plane.datapath.flows, id),
     }
   })
+  const vip6 = ipv6Text(parts, networkId, row.address)
   return {
     mark, service: service.name, network: networkName(parts, networkId),
-    vip: addressText(row.address), scheduler: row.scheduler, backends,
+    vip: addressText(row.address), ...vip6 !== null && { vip6 }, scheduler: row.scheduler, backends,
   }
 }
 
@@ -76,14 +82,27 @@ function flowsOf(parts: Parts, which: string | undefined, most: number): FlowsVi
 }
 
 function flowView(parts: Parts, row: FlowRow, { mark, networkId, service }: Balanced): FlowView {
+  const { ipv6 } = row
+  const backend6 = ipv6?.isTranslated === false ? ipv6Text(parts, networkId, row.backend) : null
   return {
     protocol: row.protocol === PROTOCOL_TCP ? 'tcp' : 'udp',
     service: service.name, network: networkName(parts, networkId), mark,
-    client: `${formatIpv4(row.client)}:${row.clientPort}`,
-    vip: `${formatIpv4(row.virtual)}:${row.virtualPort}`,
-    backend: `${formatIpv4(row.backend)}:${row.backendPort}`,
+    client: `${hostText(row.client, ipv6?.client)}:${row.clientPort}`,
+    vip: `${hostText(row.virtual, ipv6?.virtual)}:${row.virtualPort}`,
+    backend: `${backend6 === null ? formatIpv4(row.backend) : `[${backend6}]`}:${row.backendPort}`,
     state: PHASE_NAMES[row.phase]!, idleMs: row.idleSeconds * 1000,
   }
+}
+
+/** An address as it is written before ":PORT". */
+function hostText(ipv4: number, ipv6: bigint | undefined): string {
+  return ipv6 === undefined ? formatIpv4(ipv4) : `[${new IpAddress(6, ipv6).toString()}]`
+}
+
+/** The IPv6 address that goes with `address`; null in an IPv4-only network. */
+function ipv6Text(parts: Parts, networkId: string, address: number | null): string | null {
+  const network = parts.state.networks.get(networkId)
+  return network === undefined || address === null ? null : ipv6Of(network, formatIpv4(address))
 }
 
 function networkName(parts: Parts, id: string): string {

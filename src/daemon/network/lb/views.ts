@@ -6,6 +6,7 @@ export const backendShape = z.strictObject({
   task: z.string().describe('"web.1.<25 digits>"'),
   node: z.string(),
   address: z.string(),
+  address6: z.string().optional().describe('Only in a dual-stack network'),
   weight: z.number().describe('0 means draining: existing flows continue, new flows go to other backends'),
   active: count.describe('Open connections from this node'),
   inactive: count.describe('All other flows from this node'),
@@ -18,6 +19,7 @@ export const balancedShape = z.strictObject({
   service: z.string(),
   network: z.string(),
   vip: z.string().describe('Empty for an entry that serves only host-mode ports'),
+  vip6: z.string().optional().describe('The IPv6 VIP; only in a dual-stack network'),
   scheduler: z.enum(['rr', 'wrr', 'lc', 'sh', 'maglev']),
   backends: z.array(backendShape),
 }).meta({ id: 'Balanced' })
@@ -39,9 +41,9 @@ export const flowShape = z.strictObject({
   service: z.string(),
   network: z.string(),
   mark: z.int(),
-  client: z.string().describe('Address and port: "10.0.1.2:5000"'),
+  client: z.string().describe('Address and port: "10.0.1.2:5000" or "[fd00:1::2]:5000"'),
   vip: z.string(),
-  backend: z.string(),
+  backend: z.string().describe('IPv4 also for an IPv6 client, if the flow is translated'),
   state: z.enum(['opening', 'established', 'closing', 'closed', 'datagrams']),
   idleMs: z.number(),
 }).meta({ id: 'Flow' })
