@@ -5,7 +5,7 @@ import { forwardFromPort } from './cache/forward.ts'
 import { cacheFromPort } from './cache/rows.ts'
 import { NO_HIT } from './cache/state.ts'
 import {
-  COUNT_TAP_IN, DROP_MALFORMED, DROP_NO_VTEP, DROP_SOURCE_IS_GROUP, DROP_TO_ITSELF,
+  COUNT_TAP_IN, DROP_MALFORMED, DROP_NO_VTEP, DROP_SOURCE_IS_GROUP,
 } from './counters.ts'
 import { findLearned, learn } from './fdb/fdb.ts'
 import {
@@ -22,7 +22,7 @@ import { clampFromPort, isSyn } from './mss.ts'
 import { enforceMtu } from './mtu.ts'
 import { switchArp, switchSolicitation } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
-import { countFrame, deliver, drop, outerTos, type Plane } from './plane.ts'
+import { countFrame, drop, outerTos, type Plane } from './plane.ts'
 import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
 import { toPlace } from './to-place.ts'
@@ -120,8 +120,7 @@ function switchUnicast(plane: Plane, slot: number, network: number): void {
     frame.destinationHigh, frame.destinationLow)
   if (entry >= 0) {
     const port = plane.learned.port[entry]!
-    if (port === slot) return drop(plane, DROP_TO_ITSELF)
-    if (port >= 0) return deliver(plane, port, frame)
+    if (port >= 0) return toPlace(plane, slot, network, port)
     const member = findMember(tables, network, plane.learned.address[entry]!)
     if (member >= 0) return toKnown(plane, slot, network, ~member)
   }

@@ -158,21 +158,25 @@ function toOne(plane: Plane, network: number, vni: number): void {
       return drop(plane, DROP_UNKNOWN_MAC)
     }
     if (plane.isSingle) cacheFromTunnel(plane, network, place)
-    if (networkWord(tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
-      return deliverBundled(plane, place)
-    }
-    plane.isAnswer = findAnswerFromTunnel(plane, network)
-    deliverBundled(plane, place)
-    plane.isAnswer = false
-    return
+    return toPort(plane, network, place)
   }
   const entry = findLearned(plane.learned, vni, frame.destinationHigh, frame.destinationLow)
   const port = entry < 0 ? FROM_UNDERLAY : plane.learned.port[entry]!
-  if (port >= 0) return deliverBundled(plane, port)
+  if (port >= 0) return toPort(plane, network, port)
   // It may be for a machine behind a promiscuous endpoint that has not spoken yet. What was learned
   // from the underlay does not go back there: split horizon.
   prepareForPort(plane, frame, plane.mayBePartial)
   if (floodPorts(plane, -1, network, true) === 0) drop(plane, DROP_UNKNOWN_MAC)
+}
+
+/** Delivers plane.frame, with reverse NAT if it is the reply of a backend. */
+function toPort(plane: Plane, network: number, slot: number): void {
+  if (networkWord(plane.tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
+    return deliverBundled(plane, slot)
+  }
+  plane.isAnswer = findAnswerFromTunnel(plane, network)
+  deliverBundled(plane, slot)
+  plane.isAnswer = false
 }
 
 function toGroup(plane: Plane, network: number): void {
