@@ -9,7 +9,8 @@ import {
 } from '../conntrack/memory.ts'
 import type { Flows } from '../conntrack/table.ts'
 import type { Scheduler } from '../fib/rows.ts'
-import { echo, ether, ipv4, payloadOf, udp, type Station } from '../frames.test-kit.ts'
+import { echo, ether, ipv4, payloadOf, segmentOf, udp, type Station } from '../frames.test-kit.ts'
+import { fragments6, frame6, icmp6 } from '../ipv6.test-kit.ts'
 import {
   ACK, type Backend, datagram, FIN, GATEWAY, icmpFrame, RST, serviceLab, serviceRow, SYN, tcpFrame,
   used, VIP,
@@ -30,6 +31,7 @@ function anyFrame(random: Random32, from: Station, to: Station): Uint8Array {
   const flags = [SYN, SYN | ACK, ACK, ACK, FIN | ACK, RST][pick(random, 6)]!
   const words = { source: from.address, destination: to.address, protocol: 17,
     id: pick(random, 4), fragment: [0x2000, 0x2001, 1, 20][pick(random, 4)]! }
+  if (pick(random, 2) === 0) return anyFrame6(random, from, to, turned, flags, payload)
   switch (pick(random, 8)) {
     case 0: case 1: case 2: return tcpFrame(from, to, turned, flags, payload)
     case 3: return datagram(from, to, turned, payload)
@@ -39,6 +41,23 @@ function anyFrame(random: Random32, from: Station, to: Station): Uint8Array {
       ...tcpFrame(to, from, turned, flags).subarray(14, 14 + 8 + pick(random, 40))))
     default: return icmpFrame(from, to, Uint8Array.of(3, 3, 0, 0, 0, 0, 0, 0,
       ...datagram(to, from, turned, payload).subarray(14)))
+  }
+}
+
+function anyFrame6(random: Random32, from: Station, to: Station, ports: readonly [number, number], flags: number,
+  payload: Uint8Array): Uint8Array {
+  const extensions = Array.from({ length: Math.max(0, pick(random, 6) - 3) }, () => [0, 43, 44, 60][pick(random, 4)]!)
+  const segment = segmentOf(...ports, flags, 1, 1, payload)
+  switch (pick(random, 6)) {
+    case 0: case 1: return frame6(from, to, 6, segment, { extensions })
+    case 2: return frame6(from, to, 17, udp(...ports, payload), { extensions })
+    case 3: {
+      const parts = fragments6(frame6(from, to, 17, udp(...ports, payload)), 32, pick(random, 4))
+      return parts[pick(random, parts.length)]!
+    }
+    case 4: return frame6(from, to, 58, icmp6(128, 0, 1, payload), { extensions })
+    default: return frame6(from, to, 58, icmp6(1 + pick(random, 4), 0, 1280,
+      frame6(to, from, 6, segment, { extensions }).subarray(14, 14 + 32 + pick(random, 60))))
   }
 }
 
@@ -69,9 +88,9 @@ function faultOfFlows({ own }: Flows): string {
   return listed === own.head[0] && counted === listed ? '' : `${listed}, counted ${counted}`
 }
 
-test('40,000 changed frames for virtual addresses', t => {
+test('40,000 changed IPv4 and IPv6 frames for virtual addresses', t => {
   const random = makeRandom(SEED)
-  const { lab, one, two, client, here, there, beyond, serve } = serviceLab(BACKENDS)
+  const { lab, one, two, client, here, there, beyond, serve } = serviceLab(BACKENDS, 'rr', { ipv6: true })
   const stations: Station[] = [client, here, there, beyond]
   for (let done = 0; done < FRAMES; done += BATCH) {
     for (let n = 0; n < BATCH; n++) {

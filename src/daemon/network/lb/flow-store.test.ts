@@ -7,15 +7,17 @@ import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { SHARED_CHUNK_BYTES } from '../../../kernel/io/shared-file.ts'
 import { makeCounters } from '../../../path/counters.ts'
+import { foldIpv6, storeAddresses } from '../../../path/conntrack/addresses.ts'
 import { ageFlows } from '../../../path/conntrack/ageing.ts'
 import {
-  CHUNK_ROWS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_MARK, FLOW_SHIFT, FLOWS_DEFAULT, PHASE_DATAGRAMS,
-  ROWS_OFFSET,
+  addressesOffset, CHUNK_ROWS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOW_MARK, FLOW_SHIFT, FLOWS_DEFAULT, KIND_IPV6,
+  KIND_TRANSLATED, PHASE_DATAGRAMS, ROWS_OFFSET,
 } from '../../../path/conntrack/memory.ts'
 import { flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
 import { openFlowStore, type FlowStoreSpec } from './flow-store.ts'
 import {
-  enterFlow, findForward, findReply, type Flows, flowWord, makeFlows, NO_FLOW, removeFlow, ROW_MASK, takeRow,
+  enterFlow, findForward, findForward6, findReply, findReply6, type Flows, flowWord, makeFlows, NO_FLOW, removeFlow,
+  ROW_MASK, takeRow,
 } from '../../../path/conntrack/table.ts'
 import { STATE_IN_MIDDLE, touchFlow } from '../../../path/conntrack/tracking.ts'
 
@@ -166,6 +168,47 @@ test('a file of another version or size is discarded, and a damaged row alone, w
     const next = open(directory)
     t.deepEqual([next.warnings, known(next.flows, 10)], [[warning], left])
   }
+})
+
+test('a file of version 1, which has no IPv6 addresses, is read', t => {
+  const directory = directoryFor(t)
+  const first = open(directory)
+  for (const n of range(4)) put(first.flows, n)
+  first.close()
+  overwrite(`${directory}/flows`, 0, Buffer.from('tapmesh 1'))
+  truncateSync(`${directory}/flows`, SHARED_CHUNK_BYTES + addressesOffset(first.capacity))
+  const next = open(directory)
+  t.deepEqual([next.warnings, known(next.flows, 4)], [[], range(4)])
+})
+
+test('flows of IPv6 clients are kept and found by their full address, unless it is damaged', t => {
+  const directory = directoryFor(t)
+  const first = open(directory)
+  /** The client 2001:db8::n, then the address that it called. */
+  const ends = (n: number): DataView =>
+    new DataView(Uint8Array.of(0x20, 1, 0x0d, 0xb8, ...new Uint8Array(11), n, 0xfd, ...new Uint8Array(14), 1).buffer)
+  // All clients have the same 32-bit key and ports. The last flow is translated.
+  const key = foldIpv6(ends(0), 0)
+  for (const n of range(4)) {
+    const row = takeRow(first.flows)
+    storeAddresses(first.flows.own, row, ends(n), 0, 16)
+    first.flows.own.rows.set([UDP | (n < 3 ? KIND_IPV6 : KIND_TRANSLATED), key, 1000, 53, 2000, n < 3 ? key : 3000,
+      53 << 16, 256 + n], row << FLOW_SHIFT)
+    enterFlow(first.flows, row, PHASE_DATAGRAMS, 3, 0)
+  }
+  first.close()
+  overwrite(`${directory}/flows`, SHARED_CHUNK_BYTES + addressesOffset(first.capacity) + 32, Buffer.of(9))
+  const next = open(directory, { workers: 2 })
+  const markOf = (flow: number): number => flow === NO_FLOW ? 0 : flowWord(next.flows, flow, FLOW_MARK)
+  t.deepEqual(next.warnings, ['damaged flows discarded'])
+  t.deepEqual(range(5).map(n => markOf(findForward6(next.flows, UDP | KIND_IPV6, ends(n), 0, 16, 53))),
+    [0, 257, 258, 259, 0])
+  t.deepEqual(range(4).map(n => markOf(findReply6(next.flows, UDP | KIND_IPV6, 2000, key, ends(n), 0, 53 << 16))),
+    [0, 257, 258, 0])
+  t.is(markOf(findReply(next.flows, UDP, 2000, 3000, 53 << 16)), 259)
+  t.deepEqual(makeFlowRows(next.shards, mark => mark === 259, 1)[0]!.ipv6,
+    { client: 0x20010db8n << 96n | 3n, virtual: 0xfdn << 120n | 1n, isTranslated: true })
+  t.is(usedAfterExpiry(next), 0)
 })
 
 test('fuzz: a damaged file yields only flows that were in it, in a table that works', t => {
