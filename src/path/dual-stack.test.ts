@@ -1,6 +1,7 @@
 // Source checks and neighbor discovery in dual-stack networks.
 import test from 'ava'
 import { linkLocalOfMac, parseIpv4 } from '../base/text.ts'
+import { writeVirtioChecksum } from '../wire/virtio.ts'
 import { writeVxlan } from '../wire/vxlan.ts'
 import type { DropName } from './counters.ts'
 import { payloadOf, PRIORITY_TAG, type Station, station, udp, viewOf, VLAN_10 } from './frames.test-kit.ts'
@@ -118,6 +119,17 @@ test('in an IPv4-only network, only a promiscuous endpoint may be an IPv6 router
     t.deepEqual(far.takeAll(), promiscuous ? frames : [])
     t.deepEqual(one.drops(), promiscuous ? {} : { rogue_router: 1, spoofed_address: 3 })
   }
+})
+
+test('checksum offload cannot overwrite an ICMPv6 type or an extension header after the checks', t => {
+  const { lab, one, a, far } = makeMesh()
+  for (const extensions of [[], [OPTIONS]]) {
+    const vnetHeader = new Uint8Array(10)
+    writeVirtioChecksum(viewOf(vnetHeader), 0, 54, 0)
+    a.port.inbound.push({ octets: discovery(icmp6(128, 0, 1), { extensions }), vnetHeader, source: 0, tos: 0, flow: 0 })
+  }
+  lab.run()
+  t.deepEqual([far.takeAll(), one.drops()], [[], { malformed: 2 }])
 })
 
 function advertisement(owner: Station, to: Station, flags: number, options?: Options6): Uint8Array {

@@ -4,7 +4,8 @@ import { ETHERTYPE_IPV4 } from '../wire/ether.ts'
 import { VXLAN_HEADER_OCTETS } from '../wire/vxlan.ts'
 import { breathe } from './engine.ts'
 import { orderFragments } from './fragment-order.ts'
-import { ether, ipv4, payloadOf, type Station, station, udpFrame, viewOf } from './frames.test-kit.ts'
+import { ether, ipv4, payloadOf, type Station, station, udp, udpFrame, viewOf } from './frames.test-kit.ts'
+import { fragments6, frame6 } from './ipv6.test-kit.ts'
 import { Lab } from './lab.test-kit.ts'
 
 const [A, B] = [station('10.0.1.11'), station('10.0.1.12')]
@@ -51,6 +52,15 @@ test('no fragment passes a whole packet, a runt or a datagram with its identific
   t.deepEqual(order([...first, ...datagram(3, 1), ...second]), [0, 1, 2, 3, 4])
   t.deepEqual(order([...first, second[0]!.slice(0, 33), ...second]), [0, 1, 2, 3, 4])
   t.deepEqual(order([...first, ...first]), [0, 1, 2, 3])
+})
+
+test('IPv6 fragments are ordered in the same way, and an atomic fragment is a whole packet', t => {
+  const whole = frame6(A, B, 17, udp(1, 2, payloadOf(40)))
+  const [first, second] = [fragments6(whole, 32, 1), fragments6(whole, 32, 2)]
+  t.deepEqual(order([...first, ...second, ...datagram(3, 2)]), [0, 2, 4, 1, 3, 5])
+  t.deepEqual(order([...first, ...first]), [0, 1, 2, 3])
+  t.deepEqual(order([...first, ...fragments6(whole, 48, 3), ...second]), [0, 1, 2, 3, 4])
+  t.deepEqual(order([...first, second[0]!.slice(0, 61), ...second]), [0, 1, 2, 3, 4])
 })
 
 test('no frame is lost or repeated, datagrams complete in order, and their fragments stay in order', t => {

@@ -5,10 +5,13 @@ import test, { type ExecutionContext } from 'ava'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { makeRandom, pick, type Random32 } from '../base/prng.ts'
-import { formatMac } from '../base/text.ts'
+import { formatMac, parseIpv4 } from '../base/text.ts'
+import { ipv6Upper } from '../wire/ipv6.ts'
 import { hexOf, INNER_FRAME, OUTER_VXLAN, vector, vectorNames } from '../wire/vectors.test-kit.ts'
-import { viewOf, withChecksum } from './frames.test-kit.ts'
+import { payloadOf, segmentOf, station, udp, viewOf, withChecksum } from './frames.test-kit.ts'
+import { bytes6, fragments6, frame6, icmp6, linkLayerOption, solicitation, text6, words6 } from './ipv6.test-kit.ts'
 import { type LabEndpoint, type LabHost, Lab, VNI } from './lab.test-kit.ts'
+import { GATEWAY, serviceRow, VIP } from './lb/services.test-kit.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
 export const FULL_RUN = 100_000
@@ -17,7 +20,7 @@ const LEARNED_PER_NETWORK = 64
 const GROWTH_OCTETS_MAX = 4 << 20
 
 /** Values that stand at the limits of fields. */
-const EDGES = [0, 1, 4, 5, 6, 0x0f, 0x40, 0x45, 0x60, 0x7f, 0x80, 0x81, 0x86, 0x88, 0xfe, 0xff]
+const EDGES = [0, 1, 4, 5, 6, 0x0f, 0x2c, 0x3a, 0x3c, 0x40, 0x45, 0x60, 0x7f, 0x80, 0x81, 0x86, 0x88, 0xfe, 0xff]
 
 const frames = vectorNames().map(name => vector(name).subarray(INNER_FRAME))
 const datagrams = vectorNames().map(name => vector(name).subarray(OUTER_VXLAN))
@@ -142,6 +145,34 @@ function makeStrictTargets() {
   return { lab, one, two, three, ends }
 }
 
+/** IPv6 that the endpoint 10.0.1.8 might send, to 10.0.1.9 and to a VIP. */
+function dualStackFrames(): Uint8Array[] {
+  const [from, peer] = [station('10.0.1.8'), station('10.0.1.9')]
+  const quote = frame6(VIP, from, 17, udp(53, 5000, payloadOf(8))).subarray(14)
+  const messages: [protocol: number, message: Uint8Array][] = [
+    [6, segmentOf(5000, 80, 2)], [17, udp(5000, 53, payloadOf(40))], [58, icmp6(128, 0, 1, payloadOf(24))],
+    [58, icmp6(2, 0, 1280, quote)], [58, icmp6(134, 0, 0, new Uint8Array(8))],
+    [58, icmp6(136, 0, 0, [...bytes6(words6(from.address)), ...linkLayerOption(2, from.mac)])],
+  ]
+  return [peer, VIP].flatMap(to => [solicitation(from, to.address), ...messages.flatMap(([protocol, message]) => {
+    const [plain, extended] = [[], [0, 43, 60]].map(extensions => frame6(from, to, protocol, message, { extensions }))
+    return [plain!, extended!, ...fragments6(plain!, 24), ...fragments6(extended!, 32)]
+  })])
+}
+
+/** What is wrong with a frame of the endpoint 10.0.1.8 that another endpoint got, or ''. */
+function faultOfIpv6(octets: Uint8Array): string {
+  const view = viewOf(octets)
+  if (view.getUint16(12) !== 0x86dd) return ''
+  if (!['fd00:1::8', '::'].includes(text6(octets, 22))) return 'source address'
+  const upper = ipv6Upper(view, 14, view.getUint16(18))
+  if (upper < 0) return 'incomplete headers'
+  if ((upper & 0xff) !== 58) return ''
+  const at = 14 + (upper >> 8)
+  if (octets[at] === 134 || octets[at] === 137) return 'router message'
+  return octets[at] === 136 && !['fd00:1::8', '::'].includes(text6(octets, at + 8)) ? 'advertised address' : ''
+}
+
 type Targets = ReturnType<typeof makeTargets>
 type Feed = (random: Random32, targets: Targets) => void
 
@@ -248,6 +279,39 @@ export function testMutations(mutations: number): void {
       'wrong_vtep', 'unknown_source', 'frames.tap_out'])
     t.is(one.count('fdb.learned'), 0)
     t.is(one.count('frames.underlay_out'), 0)
+  })
+
+  test(`${all} changed IPv6 packets in a dual-stack network`, t => {
+    const random = makeRandom(SEED + 4)
+    const lab = new Lab({ strict: true, ipv6: true })
+    const [one, two] = [lab.host(0), lab.host(1)]
+    const [sender, receiver] = [one.addEndpoint('10.0.1.8'), two.addEndpoint('10.0.1.9')]
+    for (const { rows } of lab.hosts) {
+      rows.networks[0]!.gateway = parseIpv4(GATEWAY.address)
+      rows.services = [serviceRow([{ id: 0, address: receiver.address }])]
+    }
+    lab.share()
+    const seeds = dualStackFrames()
+    const header = datagrams[0]!.subarray(0, 8)
+    for (let done = 0; done < mutations; done += BATCH) {
+      for (let n = 0; n < BATCH; n++) {
+        const octets = mutated(random, seeds)
+        // The other changes mostly end before the extension headers.
+        if (octets.length > 54) octets[54 + pick(random, octets.length - 54)] = EDGES[pick(random, EDGES.length)]!
+        if (n % 2 === 0) sender.send(octets)
+        else two.receive(Uint8Array.of(...header, ...octets), one.address)
+      }
+      lab.run()
+      sender.takeAll()
+      for (const octets of receiver.takeAll()) {
+        const fault = faultOfIpv6(octets)
+        if (fault !== '') return t.fail(`TAPMESH_SEED=${SEED} near ${done}: ${fault}: ${hexOf(octets)}`)
+      }
+    }
+    for (const name of ['malformed', 'rogue_router', 'spoofed_address', 'ndp.answered', 'frames.underlay_out']) {
+      t.true(reached(one).includes(name), name)
+    }
+    for (const name of ['rogue_router', 'unknown_source', 'frames.tap_out']) t.true(reached(two).includes(name), name)
   })
 
   test(`${half} changed frames from an endpoint of a network where all is given`, t => {

@@ -17,15 +17,15 @@ const ENGINE = ['--expose-gc', '--no-concurrent-recompilation', '--no-incrementa
   '--initial-old-space-size=256']
 
 export async function measure(traffic: Traffic, batch: number, frames = FRAMES,
-  engine: readonly string[] = []): Promise<GarbageReport> {
+  engine: readonly string[] = [], family = 'IPv4'): Promise<GarbageReport> {
   const { stdout } = await promisify(execFile)(process.execPath,
-    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames)])
+    [...ENGINE, ...engine, PROGRAM, traffic, String(batch), String(frames), family])
   return JSON.parse(stdout) as GarbageReport
 }
 
-export function testNoGarbage(name: string, traffic: Traffic, batch: number): void {
-  test.serial(`no collection over 3 million frames: ${name}`, async t => {
-    const report = await measure(traffic, batch)
+export function testNoGarbage(name: string, traffic: Traffic, batch: number, family: 'IPv4' | 'IPv6' = 'IPv4'): void {
+  test.serial(`no collection over 3 million ${family} frames: ${name}`, async t => {
+    const report = await measure(traffic, batch, FRAMES, [], family)
     t.true(report.forwarded >= FRAMES)
     t.is(report.drops, 0)
     t.is(report.cacheHits >= FRAMES, traffic.endsWith('-cached'))

@@ -35,6 +35,11 @@ const ROWS: [name: string, traffic: Traffic, batch: number][] = [
 ]
 for (const row of ROWS) testNoGarbage(...row)
 
+const ALSO_IPV6: Traffic[] = ['out-folded', 'out-super', 'out-fragments', 'in-given', 'in-train-given', 'out-vip-begin',
+  'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached']
+for (const row of ROWS) if (ALSO_IPV6.includes(row[1])) testNoGarbage(...row, 'IPv6')
+testNoGarbage('neighbor solicitations', 'out-solicitations-given', 64, 'IPv6')
+
 // Which functions the engine draws into others depends on when it compiles them, and so on what
 // else the machine does: forwarding must make no garbage either way. Only the clock, once in 64
 // frames, gives a number that needs the heap; in a million frames these fill it once at most.

@@ -1,12 +1,12 @@
 // Run as a program of its own by garbage.test.ts, so that nobody else's garbage counts: forwards
 // frames through breathe() over ports that allocate nothing, and prints as JSON what the collector
-// did meanwhile. Arguments: traffic, frames of a batch, and how many frames are to be forwarded.
+// did meanwhile. Arguments: traffic, frames of a batch, how many frames are to be forwarded, and the address family.
 import { GCProfiler } from 'node:v8'
 import type { Clock } from '../base/clock.ts'
 import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay, type Waiter } from '../kernel/io/port.ts'
 import { makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
-import { GSO_TCPV4, writeVirtioChecksum, writeVirtioGso } from '../wire/virtio.ts'
+import { GSO_TCPV4, GSO_TCPV6, writeVirtioChecksum, writeVirtioGso } from '../wire/virtio.ts'
 import { makeFlowMemory } from './conntrack/memory.ts'
 import { COUNT_CACHE_HITS, COUNT_TAP_OUT, COUNT_UNDERLAY_OUT, DROP_NAMES, makeCounters } from './counters.ts'
 import { breathe, TOKEN_FIRST_PORT, TOKEN_UNDERLAY } from './engine.ts'
@@ -15,8 +15,9 @@ import { PlaneFaults } from './faults/plane-faults.ts'
 import { buildTables } from './fib/image.test-kit.ts'
 import type { PublishedRow, RemoteRow, ServiceRow } from './fib/rows.ts'
 import {
-  ether, ipv4, payloadOf, type Station, station, tcp, viewOf, withChecksum,
+  ether, ipv4, payloadOf, type Station, station, tcp, udp, viewOf,
 } from './frames.test-kit.ts'
+import { FAMILIES, fragments6, frame6, LAB_IPV6, solicitation } from './ipv6.test-kit.ts'
 import { adoptPrivatePeers, adoptTables, makePlane, type Plane } from './plane.ts'
 import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
 
@@ -33,7 +34,7 @@ export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'i
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
-  | 'in-private'
+  | 'in-private' | 'out-solicitations-given'
 
 export type GarbageReport = {
   forwarded: number
@@ -56,8 +57,10 @@ const VIP = station('10.9.0.1')
 const BACKENDS = 100
 /** So few that a table of flows that begin is full at once. */
 const FLOWS = 4096
-const SEGMENT_OCTETS = 1400
-const HEAD_OCTETS = 14 + 20 + 20
+const SEGMENT_OCTETS = 1380
+const FAMILY = FAMILIES.find(({ name }) => name === process.argv[5]) ?? FAMILIES[0]
+const L4 = FAMILY.l4At
+const HEAD_OCTETS = L4 + 20
 /** 1,460: more than fits, so each frame that begins a flow is changed. */
 const MSS_OPTION = [2, 4, 0x05, 0xb4]
 /** Rounds of warm-up, until two of them have left the heap as it was. */
@@ -71,7 +74,7 @@ const CALM_OCTETS_MAX = 8192
 const MS_PER_FRAME = 0.01
 const time = Float64Array.of(1000.5)
 const quickClock: Clock = { nowMs: () => time[0]!, wallMs: () => 1_700_000_000_000 + time[0]! }
-const KEPT_OCTETS = 64
+const KEPT_OCTETS = L4 + 30
 const VXLAN_HEADER = [8, 0, 0, 0, 0, VNI >> 8, VNI & 0xff, 0]
 
 /** Frames in the ring that are received again and again. */
@@ -124,6 +127,7 @@ class ReplayPort implements FramePort {
   readonly #isVirtual: boolean
   readonly #isBeginning: boolean
   readonly #isSuper: boolean
+  readonly #isTcp: boolean
   #began = 0
   sent = 0
 
@@ -133,6 +137,7 @@ class ReplayPort implements FramePort {
     this.#isVirtual = /^out.*vip/.test(traffic)
     this.#isBeginning = traffic.endsWith('-begin')
     this.#isSuper = traffic === 'out-super'
+    this.#isTcp = !/solicitations|fragments/.test(traffic)
   }
 
   /** Checksums are left to the switch, as a kernel does that is told it may. */
@@ -144,12 +149,12 @@ class ReplayPort implements FramePort {
       const header = at[n]! - VNET_HEADER_OCTETS
       if (this.#isBeginning) {
         this.#began = (this.#began + 1) & 0xffff
-        view.setUint16(at[n]! + 34, this.#began)
+        view.setUint16(at[n]! + L4, this.#began)
       }
       if (this.#isSuper) {
-        writeVirtioGso(view, header, GSO_TCPV4, SEGMENT_OCTETS, HEAD_OCTETS, 34, 16)
-      } else {
-        writeVirtioChecksum(view, header, 34, 16)
+        writeVirtioGso(view, header, FAMILY.ipv6 ? GSO_TCPV6 : GSO_TCPV4, SEGMENT_OCTETS, HEAD_OCTETS, L4, 16)
+      } else if (this.#isTcp) {
+        writeVirtioChecksum(view, header, L4, 16)
       }
     }
     return count
@@ -240,8 +245,7 @@ function segment(from: Station, to: Station, flow: number, sequence: number,
   octets: number): Uint8Array {
   const message = tcp(5000 + flow, 80, payloadOf(octets))
   viewOf(message).setInt32(4, sequence)
-  const words = { source: from.address, destination: to.address, protocol: 6, tos: flow & 2 }
-  return ether(to.mac, from.mac, 0x0800, withChecksum(ipv4(words, message), 'right'))
+  return FAMILY.frame(from, to, 6, message, { trafficClass: flow & 2 })
 }
 
 /**
@@ -252,6 +256,13 @@ function outgoing(traffic: string): Uint8Array[] {
   if (traffic === 'out-folded') {
     return Array.from({ length: 32 }, (_, n) => segment(HERE, THERE, n >> 1, 1, (n & 1) * 100))
   }
+  if (traffic === 'out-solicitations-given') {
+    return [solicitation(HERE, THERE.address), solicitation({ ...HERE, address: '::' }, THERE.address)]
+  }
+  if (traffic === 'out-fragments' && FAMILY.ipv6) {
+    const whole = frame6(HERE, THERE, 17, udp(1, 2, payloadOf(1400)))
+    return Array.from({ length: 32 }, (_, id) => fragments6(whole, 1360, id)).flat()
+  }
   if (traffic === 'out-fragments') {
     return Array.from({ length: 64 }, (_, n) => ether(THERE.mac, HERE.mac, 0x0800, ipv4({ source: HERE.address,
       destination: THERE.address, protocol: 17, id: n >> 1, fragment: n & 1 ? 170 : 0x2000 }, payloadOf(n & 1 ? 48 : 1360))))
@@ -261,14 +272,14 @@ function outgoing(traffic: string): Uint8Array[] {
     const frame = segment(HERE, traffic.includes('vip') ? VIP : THERE, flow, 1,
       isSuper ? SEGMENT_OCTETS * 40 : MSS_OPTION.length + flow * 150)
     if (traffic.endsWith('-begin')) {
-      frame[46] = (20 + MSS_OPTION.length) << 2
-      frame[47] = 2 // SYN
+      frame[L4 + 12] = (20 + MSS_OPTION.length) << 2
+      frame[L4 + 13] = 2 // SYN
       frame.set(MSS_OPTION, HEAD_OCTETS)
     }
     if (traffic.startsWith('in')) { // the flows that are answered: to the ports that answer
       const view = viewOf(frame)
-      const ports = view.getInt32(34)
-      view.setInt32(34, ports << 16 | ports >>> 16)
+      const ports = view.getInt32(L4)
+      view.setInt32(L4, ports << 16 | ports >>> 16)
     }
     return frame
   })
@@ -331,7 +342,7 @@ function makeTarget(traffic: string, batch: number): Plane {
   adoptTables(plane, buildTables({
     generation: 1,
     networks: [{ vni: VNI, mtu: 1450, learnedMax: 4096, strict: isGiven,
-      gateway: parseIpv4('10.0.1.1'), isIngress: isHost }],
+      gateway: parseIpv4('10.0.1.1'), isIngress: isHost, ipv6: FAMILY.ipv6 ? LAB_IPV6 : undefined }],
     services: isVirtual ? services(traffic) : [],
     published: isHost ? published(traffic) : [],
     ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,

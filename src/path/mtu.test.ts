@@ -97,6 +97,14 @@ test('the answer says what the kernel\'s own routers say, in the same form', t =
   t.is(hexOf(ours.subarray(38, 42)), hexOf(theirs.subarray(38, 42)))
 })
 
+test('below an MTU of 1,280, packet too big reports 1,280, and smaller packets are dropped for that reason', t => {
+  t.is(send(big6(1200), { mtu: 1200 }).passed.length, 1)
+  const small = send(big6(1280), { mtu: 1200 })
+  t.deepEqual([small.answer, small.host.drops()], [undefined, { ipv6_mtu: 1 }])
+  const large = send(big6(1281), { mtu: 1200 })
+  t.deepEqual([viewOf(large.answer!.octets).getUint32(14 + 40 + 4), large.host.drops()], [1280, { too_large: 1 }])
+})
+
 test('a neighbour on the same host is no way around the MTU', t => {
   const lab = new Lab()
   const a = lab.host(0).addEndpoint(A.address)

@@ -1,7 +1,8 @@
 // Which frames use the flow cache. That it treats them as the ordinary path does is checked by twins.test-kit.ts.
 import test from 'ava'
 import { followTables } from '../conntrack/ageing.ts'
-import { payloadOf, udpFrame } from '../frames.test-kit.ts'
+import { payloadOf, segmentOf, udp, udpFrame } from '../frames.test-kit.ts'
+import { frame6, icmp6 } from '../ipv6.test-kit.ts'
 import { Lab } from '../lab.test-kit.ts'
 import { ACK, connect, got, serviceLab, SYN, tcpFrame, VIP } from '../lb/services.test-kit.ts'
 import { testTwins } from './twins.test-kit.ts'
@@ -24,6 +25,17 @@ test('single frames of a connection to a VIP hit in both directions; SYNs and ba
   lab.run()
   t.is(got(there).length, 3)
   t.deepEqual(hits(lab), [2, 2])
+})
+
+test('IPv6 TCP, UDP and echoes hit, and a router advertisement between the same addresses is still dropped', t => {
+  const { client, lab, one, there } = serviceLab([], 'rr', { ipv6: true })
+  const frames = [frame6(client, there, 6, segmentOf(5000, 80, ACK)), frame6(client, there, 17, udp(1, 2, payloadOf(9))),
+    frame6(client, there, 58, icmp6(128, 0, 1))].flatMap(frame => [frame, frame])
+  for (const frame of [...frames, frame6(client, there, 58, icmp6(134, 0, 0, new Uint8Array(8)))]) {
+    client.send(frame)
+    lab.run()
+  }
+  t.deepEqual([there.takeAll(), hits(lab), one.drops()], [frames, [3, 3], { rogue_router: 1 }])
 })
 
 test('sparse frames keep hitting, and keep their learned MACs from expiring', t => {

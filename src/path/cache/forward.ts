@@ -1,7 +1,8 @@
 // hot: forwards a single frame by its row in the flow cache. After a sleep the CPU's caches are cold, so latency
 // depends on how much code and data a frame touches. Connection tracking and encryption use their ordinary functions.
-import { foldSum } from '../../wire/checksum.ts'
-import { macHigh, macLow } from '../../wire/ether.ts'
+import { foldSum, pseudoSumIpv6 } from '../../wire/checksum.ts'
+import { ETHER_HEADER_OCTETS, macHigh, macLow } from '../../wire/ether.ts'
+import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { TCP_CHECKSUM_FIELD } from '../../wire/tcp.ts'
 import { UDP_CHECKSUM_FIELD } from '../../wire/udp.ts'
 import { clearVirtio, VIRTIO_HEADER_OCTETS, writeVirtioChecksum } from '../../wire/virtio.ts'
@@ -12,15 +13,16 @@ import { FROM_UNDERLAY, learn } from '../fdb/fdb.ts'
 import { NETWORK_LEARNED_MAX, NETWORK_VNI } from '../fib/image.ts'
 import { networkWord } from '../fib/tables.ts'
 import { flushAll } from '../flush.ts'
-import { parseFrame } from '../frame.ts'
+import { flowHash, parseFrame } from '../frame.ts'
 import { hash3 } from '../hash.ts'
 import { applyAnswer, findAnswer } from '../lb/reverse-nat.ts'
 import { countFrame, headerOf, type Plane, sendTo } from '../plane.ts'
 import { toPlace } from '../to-place.ts'
 import { countTraffic, TRAFFIC_IN_FRAMES, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import {
-  AT_DESTINATION, AT_L4, AT_SOURCE, findRow, IS_FROM_BACKEND, IS_PLAIN, IS_SOURCE_LEARNED, MAY_BE_PARTIAL, protocolAt,
-  ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS, ROW_TRAFFIC, TCP, UDP,
+  AT_DESTINATION, AT_L4, AT_L4_IPV6, AT_SOURCE, findRow, findRow6, IS_FROM_BACKEND, IS_PLAIN, IS_SOURCE_LEARNED,
+  isIpv6At, MAY_BE_PARTIAL, protocol6At, protocolAt, ROW_FLAGS, ROW_NETWORK, ROW_PLACE, ROW_SEEN_SECONDS, ROW_TRAFFIC,
+  TCP, UDP,
 } from './rows.ts'
 import { TUNNEL_HIT } from './state.ts'
 
@@ -33,11 +35,14 @@ const CHECKSUM_START = 0xffff
 export function forwardFromPort(plane: Plane, slot: number, at: number, length: number): boolean {
   const { counters, ring, underlay } = plane
   const { view, words } = ring
-  const row = findRow(plane, slot, 0, 0, at, length)
+  const isIpv6 = isIpv6At(view, at)
+  const l4 = isIpv6 ? AT_L4_IPV6 : AT_L4
+  const row = isIpv6 ? findRow6(plane, slot, 0, 0, at, length) : findRow(plane, slot, 0, 0, at, length)
   const offload = view.getInt32(at - VIRTIO_HEADER_OCTETS, true)
   const checksum = view.getInt32(at - 4, true)
-  const field = AT_L4 + (checksum >>> 16)
-  const badChecksum = checksum & CHECKSUM_START ^ AT_L4 | length - 2 - field >> 31
+  const field = l4 + (checksum >>> 16)
+  const badChecksum = checksum & CHECKSUM_START ^ l4 | length - 2 - field >> 31
+    | (isIpv6 && protocol6At(view, at) === PROTOCOL_ICMPV6 ? 1 : 0)
   if (row < 0 || (offload & GSO_TYPE | -(offload & NEEDS_CHECKSUM) & badChecksum) !== 0) return false
   const network = words[row + ROW_NETWORK]!
   const place = words[row + ROW_PLACE]!
@@ -46,11 +51,9 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
     toPlace(plane, slot, network, place)
     flushAll(plane)
   } else {
-    const protocol = protocolAt(view, at)
-    const ports = view.getInt32(at + AT_L4) & ((protocol ^ TCP) - 1 | (protocol ^ UDP) - 1) >> 31
-    const flow = hash3(protocol, view.getInt32(at + AT_SOURCE), view.getInt32(at + AT_DESTINATION), ports)
+    const flow = isIpv6 ? flowHash6(plane, at, length) : flowHash4(view, at)
     if ((offload & NEEDS_CHECKSUM) !== 0) {
-      const sum = ~ring.sum(at + AT_L4, length - AT_L4) & 0xffff
+      const sum = ~ring.sum(at + l4, length - l4) & 0xffff
       view.setInt16(at + field, sum === 0 ? 0xffff : sum)
     }
     const isClean = underlay.sendSingle(~place, flow, headerOf(plane, network), VXLAN_HEADER_OCTETS, at, length)
@@ -64,18 +67,32 @@ export function forwardFromPort(plane: Plane, slot: number, at: number, length: 
   return true
 }
 
+function flowHash4(view: DataView, at: number): number {
+  const protocol = protocolAt(view, at)
+  const ports = view.getInt32(at + AT_L4) & ((protocol ^ TCP) - 1 | (protocol ^ UDP) - 1) >> 31
+  return hash3(protocol, view.getInt32(at + AT_SOURCE), view.getInt32(at + AT_DESTINATION), ports)
+}
+
+function flowHash6({ frame, ring }: Plane, at: number, length: number): number {
+  parseFrame(ring.view, at, length, frame)
+  return flowHash(ring.view, frame)
+}
+
 /** As forwardFromPort(), for the only datagram of a batch, after decryption. The virtio header replaces its header. */
 export function forwardFromTunnel(plane: Plane, header: number, length: number): boolean {
   const { view, words } = plane.ring
   const at = header + VXLAN_HEADER_OCTETS
-  const row = findRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
+  const isIpv6 = isIpv6At(view, at)
+  const row = isIpv6 ? findRow6(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
+    : findRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), at, length)
   if (row < 0 || (plane.tos & 3) !== 0 || at === plane.superframeAt) return false
   const flags = words[row + ROW_FLAGS]!
   const network = words[row + ROW_NETWORK]!
-  const field = (flags & MAY_BE_PARTIAL) === 0 ? 0 : partialField(view, at, length)
+  const field = (flags & MAY_BE_PARTIAL) === 0 ? 0
+    : isIpv6 ? partialField6(view, at, length) : partialField(view, at, length)
   if (field === 0) clearVirtio(view, at - VIRTIO_HEADER_OCTETS)
   else {
-    writeVirtioChecksum(view, at - VIRTIO_HEADER_OCTETS, AT_L4, field)
+    writeVirtioChecksum(view, at - VIRTIO_HEADER_OCTETS, isIpv6 ? AT_L4_IPV6 : AT_L4, field)
     plane.counters[COUNT_PARTIAL]! += 1
   }
   if ((flags & IS_FROM_BACKEND) !== 0 || ((flags & IS_SOURCE_LEARNED) === 0 && isHolding(plane.flows))) {
@@ -100,8 +117,18 @@ function partialField(view: DataView, at: number, length: number): number {
   const destination = view.getInt32(at + AT_DESTINATION)
   const pseudo = foldSum((source >>> 16) + (source & 0xffff) + (destination >>> 16) + (destination & 0xffff) + protocol
     + length - AT_L4)
+  return fieldWith(view, at + AT_L4, protocol, pseudo)
+}
+
+function partialField6(view: DataView, at: number, length: number): number {
+  const protocol = protocol6At(view, at)
+  const pseudo = foldSum(pseudoSumIpv6(view, at + ETHER_HEADER_OCTETS, protocol, length - AT_L4_IPV6))
+  return fieldWith(view, at + AT_L4_IPV6, protocol, pseudo)
+}
+
+function fieldWith(view: DataView, l4At: number, protocol: number, sum: number): number {
   const field = TCP_CHECKSUM_FIELD & (protocol ^ TCP) - 1 >> 31 | UDP_CHECKSUM_FIELD & (protocol ^ UDP) - 1 >> 31
-  return view.getInt32(at + AT_L4 + field) >>> 16 === pseudo ? field : 0
+  return view.getInt32(l4At + field) >>> 16 === sum ? field : 0
 }
 
 function refreshSource(plane: Plane, network: number, at: number): void {

@@ -1,8 +1,10 @@
-// hot: the flow cache: what the switch decided for a single IPv4 frame, kept for the next one with the same headers.
+// hot: the flow cache: what the switch decided for a single IP frame, kept for the next one with the same headers.
 //
 // The key holds everything that the source guard and the lookups read. Only the ordinary path writes rows, and all of
 // them are cleared when the forwarding tables change or a learned MAC moves or goes. forward.ts uses them.
-import { ETHER_HEADER_OCTETS } from '../../wire/ether.ts'
+import { ETHER_HEADER_OCTETS, ETHERTYPE_IPV6 } from '../../wire/ether.ts'
+import { ICMPV6_ECHO_REPLY } from '../../wire/icmp.ts'
+import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { VXLAN_HEADER_OCTETS, vxlanMark } from '../../wire/vxlan.ts'
 import {
   MEMBER_REMOTE_CHECKSUM, MEMBER_SEALED, MEMBER_TRAFFIC, NETWORK_INGRESS, NETWORK_MTU, NETWORK_SERVICES, NOWHERE,
@@ -10,7 +12,7 @@ import {
 } from '../fib/image.ts'
 import { isBalanced, memberWord, networkWord, portWord } from '../fib/tables.ts'
 import type { Plane } from '../plane.ts'
-import { CACHE_ROW_BITS, CACHE_ROW_WORDS } from './state.ts'
+import { CACHE_ADDRESSES6, CACHE_ROW_BITS, CACHE_ROW_WORDS } from './state.ts'
 
 // The key. The origin is a port's slot with two zeros, or a VTEP's address with the two words of the VXLAN header.
 const ROW_ORIGIN = 0
@@ -52,6 +54,19 @@ export const TCP = 6
 export const UDP = 17
 const TCP_FRAME_MIN = AT_L4 + 20
 const FRAME_MIN = AT_L4 + 8
+// The same for IPv6 without extension headers.
+const AT_PAYLOAD_AND_PROTOCOL6 = 18
+const AT_ADDRESSES6 = 22
+export const AT_L4_IPV6 = 54
+const FLOW_LABEL_BITS = 0xf
+
+export function isIpv6At(view: DataView, at: number): boolean {
+  return view.getInt32(at + AT_TYPE) >>> 16 === ETHERTYPE_IPV6
+}
+
+export function protocol6At(view: DataView, at: number): number {
+  return view.getInt32(at + AT_PAYLOAD_AND_PROTOCOL6) >> 8 & 0xff
+}
 
 export function protocolAt(view: DataView, at: number): number {
   return view.getInt32(at + AT_FRAGMENT_AND_PROTOCOL) & 0xff
@@ -87,6 +102,34 @@ export function findRow(plane: Plane, origin: number, vxlanFlags: number, vxlanV
   return differences === 0 ? row : -1
 }
 
+function rowOf6(plane: Plane, at: number, protocol: number): number {
+  const { view } = plane.ring
+  return rowOf(plane, view.getInt32(at + AT_ADDRESSES6 + 12), view.getInt32(at + AT_ADDRESSES6 + 28), protocol | 0x100)
+}
+
+/** As findRow(), for IPv6. Of ICMPv6 only echoes match, because neighbor discovery is checked by its contents. */
+export function findRow6(plane: Plane, origin: number, vxlanFlags: number, vxlanVni: number, at: number,
+  length: number): number {
+  if (length < AT_L4_IPV6 + 8) return -1
+  const { view, words } = plane.ring
+  const protocol = protocol6At(view, at)
+  const row = rowOf6(plane, at, protocol)
+  const badTcp = view.getInt32(at + AT_L4_IPV6 + AT_TCP_FLAGS - AT_L4) & SYN | length - AT_L4_IPV6 - 20 >> 31
+  const badIcmp = (view.getInt32(at + AT_L4_IPV6) >>> 24 | 1) ^ ICMPV6_ECHO_REPLY
+  let differences = words[row + ROW_ORIGIN]! ^ origin
+    | words[row + ROW_ORIGIN + 1]! ^ vxlanFlags | words[row + ROW_ORIGIN + 2]! ^ vxlanVni
+    | words[row + ROW_ETHER]! ^ view.getInt32(at) | words[row + ROW_ETHER + 1]! ^ view.getInt32(at + 4)
+    | words[row + ROW_ETHER + 2]! ^ view.getInt32(at + 8)
+    | (words[row + ROW_ETHER + 3]! ^ view.getInt32(at + 12)) & ~FLOW_LABEL_BITS
+    | words[row + ROW_PROTOCOL]! ^ protocol | words[row + ROW_LENGTH_MAX]! - length >> 31
+    | (view.getInt32(at + AT_PAYLOAD_AND_PROTOCOL6) >>> 16) + AT_L4_IPV6 ^ length
+    | (protocol === TCP ? badTcp : 0) | (protocol === PROTOCOL_ICMPV6 ? badIcmp : 0)
+  for (let i = 0; i < 8; i++) {
+    differences |= words[row + CACHE_ADDRESSES6 + i]! ^ view.getInt32(at + AT_ADDRESSES6 + i * 4)
+  }
+  return differences === 0 ? row : -1
+}
+
 /** plane.frame, from the port in `slot`, has passed the checks and is for `place`. @param tos its outer TOS */
 export function cacheFromPort(plane: Plane, slot: number, network: number, place: number, tos: number): void {
   const { tables } = plane
@@ -119,21 +162,37 @@ function writeRow(plane: Plane, origin: number, vxlanFlags: number, vxlanVni: nu
   place: number): number {
   const { at, protocol } = plane.frame
   const { view, words } = plane.ring
-  if (protocol < 0 || view.getInt32(at + AT_TYPE) >>> 8 !== PLAIN_IPV4) return -1
-  const source = view.getInt32(at + AT_SOURCE)
-  const destination = view.getInt32(at + AT_DESTINATION)
-  const row = rowOf(plane, source, destination, protocol)
+  const row = isIpv6At(view, at) ? writeAddresses6(plane, at, protocol) : writeAddresses(plane, at, protocol)
+  if (row < 0) return -1
   words[row + ROW_ORIGIN] = origin
   words[row + ROW_ORIGIN + 1] = vxlanFlags
   words[row + ROW_ORIGIN + 2] = vxlanVni
   for (let i = 0; i < 4; i++) words[row + ROW_ETHER + i] = view.getInt32(at + i * 4)
   words[row + ROW_PROTOCOL] = protocol
-  words[row + ROW_SOURCE] = source
-  words[row + ROW_DESTINATION] = destination
   words[row + ROW_LENGTH_MAX] = networkWord(plane.tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
   words[row + ROW_NETWORK] = network
   words[row + ROW_PLACE] = place
   words[row + ROW_FLAGS] = 0
   plane.isCacheEmpty = false
+  return row
+}
+
+/** Returns the row of the frame, or -1 if it may have none. */
+function writeAddresses(plane: Plane, at: number, protocol: number): number {
+  const { view, words } = plane.ring
+  if (protocol < 0 || view.getInt32(at + AT_TYPE) >>> 8 !== PLAIN_IPV4) return -1
+  const source = view.getInt32(at + AT_SOURCE)
+  const destination = view.getInt32(at + AT_DESTINATION)
+  const row = rowOf(plane, source, destination, protocol)
+  words[row + ROW_SOURCE] = source
+  words[row + ROW_DESTINATION] = destination
+  return row
+}
+
+function writeAddresses6(plane: Plane, at: number, protocol: number): number {
+  const { view, words } = plane.ring
+  if (protocol !== TCP && protocol !== UDP && protocol !== PROTOCOL_ICMPV6) return -1
+  const row = rowOf6(plane, at, protocol)
+  for (let i = 0; i < 8; i++) words[row + CACHE_ADDRESSES6 + i] = view.getInt32(at + AT_ADDRESSES6 + i * 4)
   return row
 }

@@ -3,7 +3,9 @@
 export const CACHE_ROW_BITS = 8
 export const CACHE_ROWS = 1 << CACHE_ROW_BITS
 export const CACHE_ROW_WORDS = 16
-export const CACHE_WORDS = CACHE_ROWS * CACHE_ROW_WORDS
+/** The addresses of an IPv6 row are this many words after it, so that IPv4 rows stay in one CPU cache line. */
+export const CACHE_ADDRESSES6 = CACHE_ROWS * CACHE_ROW_WORDS
+export const CACHE_WORDS = 2 * CACHE_ADDRESSES6
 
 /** Values of `lastHit`, besides the slots of ports. */
 export const NO_HIT = -1
@@ -23,6 +25,6 @@ export type CacheState = {
 
 export function clearCache(state: CacheState, words: Int32Array): void {
   if (state.isCacheEmpty) return
-  words.fill(0, state.cacheRows, state.cacheRows + CACHE_WORDS)
+  words.fill(0, state.cacheRows, state.cacheRows + CACHE_ADDRESSES6)
   state.isCacheEmpty = true
 }

@@ -13,7 +13,8 @@ import { makeRule } from '../faults/faults.test-kit.ts'
 import { PlaneFaults } from '../faults/plane-faults.ts'
 import { forget, FROM_UNDERLAY, learnTold } from '../fdb/fdb.ts'
 import { makeLearnedRows } from '../fdb/rows.ts'
-import { echo, ether, ipv4, payloadOf, segmentOf, type Station, udp, viewOf, withChecksum } from '../frames.test-kit.ts'
+import { echo, payloadOf, segmentOf, type Station, udp, viewOf, withChecksum } from '../frames.test-kit.ts'
+import { FAMILIES, icmp6, text6 } from '../ipv6.test-kit.ts'
 import { Lab, type LabEndpoint, type LabHost, VNI } from '../lab.test-kit.ts'
 import { ACK, FIN, GATEWAY, RST, serviceRow, SYN, VIP } from '../lb/services.test-kit.ts'
 import { Sealing } from '../sealing/associations.ts'
@@ -28,9 +29,9 @@ const MTU = 300
 const SOURCE_PORTS = 4
 const STEPS_PER_STATE_CHECK = 50
 const TCP_FLAGS = [ACK, ACK, ACK, ACK, ACK | 8, ACK | 8, SYN, SYN, SYN | ACK, FIN | ACK, RST]
-const EDGES = [0, 1, 2, 6, 8, 17, 0x20, 0x45, 0x46, 0x81, 0xff]
+const EDGES = [0, 1, 2, 6, 8, 17, 0x20, 44, 58, 0x45, 0x46, 0x81, 134, 136, 0xff]
 
-type Talk = { from: number; to: Station; protocol: number; ports: number[]; tos: number }
+type Talk = { from: number; to: Station; protocol: number; ports: number[]; tos: number; ipv6: boolean }
 
 /** One lab, and the random walk through it. The walk depends only on the seed and on what the lab has sent. */
 class Walk {
@@ -51,7 +52,7 @@ class Walk {
     this.#kind = kind
     this.#random = makeRandom(SEED)
     this.lab = new Lab({ hosts: 3, vnis: [VNI, VNI + 1], mtu: MTU, learnedMax: 5, inheritDscp: true, hasCache,
-      strict: kind !== 'learning', isSealed: kind === 'encrypted' })
+      ipv6: true, strict: kind !== 'learning', isSealed: kind === 'encrypted' })
     const { hosts } = this.lab
     // The second network has the same addresses as the first.
     this.#ends = [0, 0, 1].flatMap((network, n) => hosts.map((host, h) =>
@@ -137,7 +138,8 @@ class Walk {
     if (this.#talks.length < 4 || this.#pick(40) === 0) {
       const to = this.#kind !== 'learning' && this.#pick(2) === 0 ? VIP : this.#any(this.#ends)
       this.#talks[this.#talks.length < 4 ? this.#talks.length : this.#pick(4)] = { from: this.#pick(this.#ends.length),
-        to, protocol: this.#any([6, 6, 17, 1]), ports: [5000 + this.#pick(4), 80], tos: this.#any([0, 0, 0, 2, 0x28]) }
+        to, protocol: this.#any([6, 6, 17, 1]), ports: [5000 + this.#pick(4), 80], tos: this.#any([0, 0, 0, 2, 0x28]),
+        ipv6: this.#pick(2) === 0 }
     }
     this.#send(this.#any(this.#talks))
   }
@@ -146,29 +148,31 @@ class Walk {
     if (this.#received === null || this.#received.frame.length < 42) return this.#talk()
     const { end, frame } = this.#received
     const mac = Array.from(frame.subarray(6, 12), byte => byte.toString(16).padStart(2, '0')).join(':')
-    const ports = [viewOf(frame).getUint16(36), viewOf(frame).getUint16(34)]
-    const to = { mac, address: frame.subarray(26, 30).join('.') }
-    this.#send({ from: end, to, protocol: frame[23]!, ports, tos: 0 })
+    const ipv6 = frame[12] === 0x86 && frame.length >= 62
+    const l4At = ipv6 ? 54 : 34
+    const ports = [viewOf(frame).getUint16(l4At + 2), viewOf(frame).getUint16(l4At)]
+    const to = { mac, address: ipv6 ? text6(frame, 22) : frame.subarray(26, 30).join('.') }
+    this.#send({ from: end, to, protocol: frame[ipv6 ? 20 : 23]!, ports, tos: 0, ipv6 })
   }
 
-  #send({ from, ports: [sourcePort, port], protocol, to, tos }: Talk): void {
+  #send({ from, ipv6, ports: [sourcePort, port], protocol, to, tos }: Talk): void {
     const end = this.#ends[from]!
-    const payload = payloadOf(this.#pick(8) === 0 ? MTU - 44 + this.#pick(20) : this.#pick(20), this.#pick(256))
+    const payload = payloadOf(this.#pick(8) === 0 ? MTU - (ipv6 ? 64 : 44) + this.#pick(20) : this.#pick(20), this.#pick(256))
     const flags = this.#any(TCP_FLAGS)
     const hasMss = (flags & SYN) !== 0
-    const message = protocol === 17 ? udp(sourcePort!, port!, payload) : protocol !== 6 ? echo(8, 1, payload)
+    const message = protocol === 17 ? udp(sourcePort!, port!, payload)
+      : protocol !== 6 ? ipv6 ? icmp6(this.#any([128, 128, 129, 134, 135, 136]), 0, 1, payload) : echo(8, 1, payload)
       : segmentOf(sourcePort!, port!, flags, this.#random(), this.#random(),
         hasMss ? Uint8Array.of(2, 4, 5, 0) : payload)
     if (protocol === 6 && hasMss) message[12] = 0x60
-    let packet = ipv4({ source: end.address, destination: to.address, protocol, tos }, message)
+    const family = FAMILIES[+ipv6]!
+    const isPorted = protocol === 6 || protocol === 17
+    const isPartial = isPorted && this.#pick(2) === 0
+    const frame = family.frame(end, to, ipv6 && protocol === 1 ? 58 : protocol, message,
+      { checksum: isPartial ? 'partial' : 'right', trafficClass: tos })
     const vnetHeader = new Uint8Array(10)
-    if (protocol === 6 || protocol === 17) {
-      const isPartial = this.#pick(2) === 0
-      packet = withChecksum(packet, isPartial ? 'partial' : 'right')
-      if (isPartial) writeVirtioChecksum(viewOf(vnetHeader), 0, 34, protocol === 6 ? 16 : 6)
-    }
+    if (isPartial) writeVirtioChecksum(viewOf(vnetHeader), 0, family.l4At, protocol === 6 ? 16 : 6)
     if (this.#pick(15) === 0) vnetHeader[this.#pick(10)] = this.#pick(2) === 0 ? this.#any(EDGES) : this.#pick(40)
-    const frame = ether(to.mac, end.mac, 0x0800, packet)
     const sender = this.#pick(30) === 0 ? this.#any(this.#ends) : end
     sender.port.inbound.push({ octets: this.#pick(5) === 0 ? this.#mutate(frame, 0) : frame, vnetHeader, source: 0,
       tos: 0, flow: 0 })
@@ -181,7 +185,7 @@ class Walk {
     let bytes = delivery.octets.slice()
     const choice = this.#pick(8)
     if (choice < 4) bytes = this.#mutate(bytes, 8)
-    else if (choice < 6 && bytes.length >= 62 && bytes[22] === 0x45) {
+    else if (choice < 6 && (bytes[22] === 0x45 ? bytes.length >= 62 : bytes[20] === 0x86 && bytes.length >= 82)) {
       bytes.set(withChecksum(bytes.subarray(22), 'partial'), 22)
     }
     const source = this.#pick(12) === 0 ? this.lab.host(0).address + this.#pick(4) : delivery.source
@@ -189,15 +193,16 @@ class Walk {
   }
 
   #mutate(bytes: Uint8Array, frameAt: number): Uint8Array {
-    const at = this.#pick(frameAt + 54)
+    const at = this.#pick(frameAt + (bytes[frameAt + 12] === 0x86 ? 74 : 54))
     const choice = this.#pick(5)
     if (choice < 2) bytes[at]! ^= 1 << this.#pick(8)
     else if (choice === 2) bytes[at] = this.#any(EDGES)
     if (choice < 3) return bytes
     const resized = new Uint8Array(this.#pick(2) === 0 ? frameAt + 30 + this.#pick(30) : bytes.length + this.#pick(20))
     resized.set(bytes.subarray(0, resized.length))
-    if (choice === 3 && resized.length >= frameAt + 18) {
-      viewOf(resized).setUint16(frameAt + 16, resized.length - frameAt - 14)
+    if (choice === 3 && resized.length >= frameAt + 20) {
+      if (bytes[frameAt + 12] === 0x86) viewOf(resized).setUint16(frameAt + 18, resized.length - frameAt - 54)
+      else viewOf(resized).setUint16(frameAt + 16, resized.length - frameAt - 14)
     }
     return resized
   }
@@ -221,6 +226,7 @@ class Walk {
       () => edit(rows.networks[0]!, { mtu: 60 + this.#pick(MTU) }),
       () => edit(rows.networks[0]!, { strict: !rows.networks[0]!.strict }),
       () => edit(rows.networks[0]!, { isIngress: true }),
+      () => edit(rows.networks[0]!, { ipv6: undefined }),
       () => edit(member, { remoteChecksum: true }),
       () => edit(member, { marksPartial: !member.marksPartial }),
       () => edit(rows, { members: rows.members.filter(one => one !== member) }),

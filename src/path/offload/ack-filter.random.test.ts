@@ -70,9 +70,9 @@ const lies = fc.array(fc.record({ changes: lie, octets: fc.integer({ min: 1, max
 test('nothing that a task may write leads out of its frame, or away from the count', t => {
   const { lab, one, a } = pair()
   const data = { payload: 64, flags: PSH | ACK }
-  fc.assert(fc.property(lies, told => {
+  fc.assert(fc.property(lies, fc.boolean(), (told, ipv6) => {
     const before = one.count('frames.tap_in')
-    const frames = [{}, data, { flags: FIN | ACK, sequence: 164 }].map(sent)
+    const frames = [{}, data, { flags: FIN | ACK, sequence: 164 }].map(words => sent({ ...words, ipv6 }))
     send(a, frames.map(({ octets, header }, n) => {
       const { changes, octets: rest } = told[n]!
       for (const [at, value] of changes) if (at < octets.length) octets[at] = value

@@ -3,6 +3,7 @@ import { octetsOf } from '../../wire/vectors.test-kit.ts'
 import {
   ether, ipv4, type Ipv4Words, payloadOf, segmentOf, station, viewOf, withChecksum,
 } from '../frames.test-kit.ts'
+import { frame6 } from '../ipv6.test-kit.ts'
 import { Lab, type LabEndpoint, type LabOptions } from '../lab.test-kit.ts'
 import { ACK, RST, SYN } from '../lb/services.test-kit.ts'
 import { payloadAt, shapeOf, unpacked, virtioHeader } from './offload.test-kit.ts'
@@ -29,6 +30,7 @@ export type Words = {
   kind?: 'partial' | 'right'
   /** Octets of payload that each segment of a super-frame has. */
   size?: number
+  ipv6?: boolean
 }
 export type Sent = { octets: Uint8Array; header: Uint8Array }
 
@@ -41,6 +43,16 @@ export function sent(words: Words): Sent {
     Uint8Array.of(...list, ...payloadOf(payload, sequence)))
   segment[12] = (20 + list.length) << 2
   viewOf(segment).setUint16(14, window)
+  if (words.ipv6 === true) {
+    const extensions = ip.options !== undefined ? [60] : ip.fragment !== undefined ? [44] : []
+    const isPartial = kind === 'partial' && tags.length + extensions.length === 0 && ip.protocol === undefined
+    return {
+      octets: frame6(A, to, ip.protocol ?? 6, segment,
+        { checksum: isPartial ? 'partial' : 'right', extensions, tags, trafficClass: ip.tos ?? 0 }),
+      header: virtioHeader(isPartial ? { flags: 1, start: 54, offset: 16,
+        ...size > 0 && { type: 4, size, headerOctets: 54 + 20 + list.length } } : {}),
+    }
+  }
   const packet = ipv4({ source: A.address, destination: to.address, protocol: 6, ...ip }, segment)
   const isPlain = tags.length === 0 && ip.options === undefined && ip.protocol === undefined
   const whole = isPlain ? withChecksum(packet, kind) : packet
@@ -50,7 +62,7 @@ export function sent(words: Words): Sent {
 }
 
 export function pair(options: LabOptions = {}) {
-  const lab = new Lab(options)
+  const lab = new Lab({ ipv6: true, ...options })
   const [one, two] = [lab.host(0), lab.host(1)]
   return { lab, one, a: one.addEndpoint(A.address), b: two.addEndpoint(B.address) }
 }

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { octetsOf } from '../../wire/vectors.test-kit.ts'
 import { station, viewOf, VLAN_10 } from '../frames.test-kit.ts'
+import { FAMILIES } from '../ipv6.test-kit.ts'
 import { Lab } from '../lab.test-kit.ts'
 import { ACK, RST, SYN } from '../lb/services.test-kit.ts'
 import {
@@ -44,10 +45,11 @@ const FOLDED: [name: string, batch: Words[], carried: string[], acks: number, fi
     [{}, { ...DATA, payload: 2500, size: 1000 }, { ...END, sequence: 2600 }],
     ['A 100+1000', 'A 1100+1000', 'FPA 2100+500'], 1, 1],
 ]
-for (const [name, batch, carried, acks, fins] of FOLDED) {
-  test(`folded: ${name}`, t => {
+for (const [name, batch, carried, acks, fins] of FOLDED) for (const { ipv6, name: family } of FAMILIES) {
+  test(`folded, ${family}: ${name}`, t => {
+    const frames = batch.map(words => sent({ ...words, ipv6 }))
     const { lab, one, a, b } = pair()
-    send(a, batch.map(sent))
+    send(a, frames)
     lab.run()
     const got = takeAll(b)
     t.deepEqual(got.map(nameOf), carried)
@@ -55,8 +57,7 @@ for (const [name, batch, carried, acks, fins] of FOLDED) {
     t.is(one.count('tcp.acks_folded'), acks)
     t.is(one.count('tcp.fins_folded'), fins)
     t.is(one.count('frames.tap_in'), batch.length)
-    t.is(one.count('octets.tap_in'),
-      batch.reduce((sum, words) => sum + sent(words).octets.length, 0))
+    t.is(one.count('octets.tap_in'), frames.reduce((sum, { octets }) => sum + octets.length, 0))
     t.deepEqual(one.drops(), {})
   })
 }
@@ -106,13 +107,22 @@ for (const [name, batch] of AS_THEY_ARE) {
     const folding = pair()
     const plain = pair({ folds: false })
     for (const { a, lab } of [folding, plain]) {
-      send(a, batch.map(sent))
-      lab.run()
+      for (const { ipv6 } of FAMILIES) {
+        send(a, batch.map(words => sent({ ...words, ipv6 })))
+        lab.run()
+      }
     }
     t.deepEqual(takeAll(folding.b), takeAll(plain.b))
     t.is(folding.one.count('tcp.acks_folded') + folding.one.count('tcp.fins_folded'), 0)
   })
 }
+
+test('segments of different families are not folded', t => {
+  const { lab, a, b } = pair()
+  send(a, [{}, { ...DATA, ipv6: true }, AFTER].map(sent))
+  lab.run()
+  t.deepEqual(takeAll(b).map(nameOf).sort(), ['A 100', 'FA 164', 'PA 100+64'])
+})
 
 test('nothing is folded where it is not wanted, and not across two reads', t => {
   for (const folds of [false, true]) {

@@ -12,7 +12,7 @@
 import { foldSum } from '../../wire/checksum.ts'
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6 } from '../../wire/ether.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
-import { ipv6Upper } from '../../wire/ipv6.ts'
+import { ipv6Upper, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { tcpHeaderOctets } from '../../wire/tcp.ts'
 import {
   GSO_NONE, GSO_TCPV4, GSO_TCPV6, GSO_UDP, virtioChecksumOffset, virtioChecksumStart, virtioGsoSize,
@@ -40,6 +40,7 @@ const TCP_CHECKSUM = 16
 const UDP_HEADER_OCTETS = 8
 const UDP_LENGTH = 4
 const UDP_CHECKSUM = 6
+const ICMP_CHECKSUM = 2
 const FIN_PSH = 0x09
 const CWR = 0x80
 const IPV4_TOTAL = 2
@@ -75,6 +76,16 @@ function mayComplete(view: DataView, frame: Frame): boolean {
     + virtioChecksumOffset(view, frame.vnetAt)
   return frame.etherType !== ETHERTYPE_ARP && fieldAt >= frame.l3At + frame.ipHeaderOctets
     && fieldAt + 2 <= frame.at + frame.lengthOctets
+    && (frame.etherType !== ETHERTYPE_IPV6 || mayCompleteIpv6(view, frame, fieldAt))
+}
+
+/** A checksum written into an extension header or ICMPv6 could turn a checked packet into a router advertisement. */
+function mayCompleteIpv6(view: DataView, frame: Frame, fieldAt: number): boolean {
+  if (frame.protocol === PROTOCOL_TCP || frame.protocol === PROTOCOL_UDP || frame.ipHeaderOctets === 0) return true
+  const upper = ipv6Upper(view, frame.l3At, frame.l4Octets)
+  if (upper < 0) return false
+  const offset = fieldAt - frame.l3At - (upper >> 8)
+  return (upper & 0xff) === PROTOCOL_ICMPV6 ? offset === ICMP_CHECKSUM : offset >= 0
 }
 
 function isCuttable(view: DataView, frame: Frame, type: number, l4At: number,

@@ -69,7 +69,7 @@ function verdictOf({ octets, header }: Passed): Verdict {
 function isPlaceForChecksum(octets: Uint8Array, { start, offset }: VirtioWords): boolean {
   const typeAt = octets[12] === 0x81 ? 16 : 12
   const type = viewOf(octets).getUint16(typeAt)
-  const ip = type === 0x0800 ? (octets[typeAt + 2]! & 15) * 4 : type === 0x86dd ? 40 : 0
+  const ip = type === 0x0800 || type === 0x86dd ? shapeOf(octets)!.l4At - typeAt - 2 : 0
   return type !== 0x0806 && start + offset >= typeAt + 2 + ip
     && start + offset + 2 <= octets.length
 }
