@@ -2,7 +2,7 @@
 // fast as it can, and one that sends as much as it can by one. The clients end by themselves and
 // print one JSON object.
 //
-//   connect serve PORT                            "ready", then serves for ever
+//   connect serve PORT [ADDRESS]                  "ready", then serves for ever
 //   connect many ADDRESS PORT AT_ONCE SECONDS     new connections, AT_ONCE of them at a time
 //   connect bulk ADDRESS PORT SECONDS             one connection, flat out
 //
@@ -45,9 +45,13 @@ static struct { uint32_t address; uint64_t count; } backends[BACKENDS_MAX];
 static uint64_t done, failed;
 static int open_now, poll_set, first_error;
 
-static struct sockaddr_in place_of(const char *address, const char *port) {
-  struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(atoi(port))};
-  must(inet_pton(AF_INET, address, &at.sin_addr) == 1, "address");
+union place { struct sockaddr any; struct sockaddr_in v4; struct sockaddr_in6 v6; };
+
+static union place place_of(const char *address, const char *port) {
+  union place at = {.v6 = {.sin6_port = htons(atoi(port))}}; // both families have the port there
+  at.any.sa_family = strchr(address, ':') ? AF_INET6 : AF_INET;
+  void *bytes = at.any.sa_family == AF_INET6 ? (void *)&at.v6.sin6_addr : (void *)&at.v4.sin_addr;
+  must(inet_pton(at.any.sa_family, address, bytes) == 1, "address");
   return at;
 }
 
@@ -65,11 +69,11 @@ static void accept_all(int listener) {
 }
 
 static void answer(int s, uint64_t counted) {
-  struct sockaddr_in own = {0};
+  union place own = {0};
   socklen_t size = sizeof own;
   char text[OCTETS] = {0};
   getsockname(s, (void *)&own, &size);
-  memcpy(text, &own.sin_addr, 4);
+  memcpy(text, own.any.sa_family == AF_INET6 ? (void *)&own.v6.sin6_addr.s6_addr[12] : (void *)&own.v4.sin_addr, 4);
   memcpy(text + 8, &counted, 8);
   // The buffer of a fresh socket is empty; who does not get the answer says so.
   if (send(s, text, OCTETS, MSG_NOSIGNAL) != OCTETS) perror("connect: answer");
@@ -87,8 +91,8 @@ static void serve_one(int s) {
 }
 
 static void serve(char **a) {
-  struct sockaddr_in at = place_of("0.0.0.0", a[0]);
-  int one = 1, listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+  union place at = place_of(a[1] ? a[1] : "0.0.0.0", a[0]);
+  int one = 1, listener = socket(at.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK, 0);
   must(listener >= 0, "socket");
   setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
   must(bind(listener, (void *)&at, sizeof at) == 0 && listen(listener, BACKLOG) == 0, "bind");
@@ -104,8 +108,8 @@ static void serve(char **a) {
   }
 }
 
-static void begin(const struct sockaddr_in *to) {
-  int s = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+static void begin(const union place *to) {
+  int s = socket(to->any.sa_family, SOCK_STREAM | SOCK_NONBLOCK, 0);
   must(s >= 0 && s < SOCKETS_MAX, "socket");
   connections[s] = (struct connection){.began = now_ns()};
   open_now++;
@@ -179,7 +183,7 @@ static void print_many(uint64_t counted, double seconds) {
 }
 
 static void open_many(char **a) {
-  struct sockaddr_in to = place_of(a[0], a[1]);
+  union place to = place_of(a[0], a[1]);
   int at_once = atoi(a[2]);
   must(at_once > 0 && at_once < SOCKETS_MAX / 2, "at once (1 to 2047)");
   int64_t start = now_ns(), end = start + (int64_t)(atof(a[3]) * 1e9), t = start, looked = start;
@@ -198,10 +202,10 @@ static void open_many(char **a) {
 }
 
 static void send_bulk(char **a) {
-  struct sockaddr_in to = place_of(a[0], a[1]);
+  union place to = place_of(a[0], a[1]);
   struct timeval limit = {STALL_S, 0};
   uint64_t sent = 0, arrived;
-  int s = socket(AF_INET, SOCK_STREAM, 0);
+  int s = socket(to.any.sa_family, SOCK_STREAM, 0);
   must(s >= 0, "socket");
   setsockopt(s, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
   setsockopt(s, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
@@ -226,7 +230,7 @@ int main(int count, char **words) {
   const char *what = count > 1 ? words[1] : "";
   poll_set = epoll_create1(0);
   must(poll_set >= 0, "epoll_create1");
-  if (strcmp(what, "serve") == 0 && count == 3) return serve(words + 2), 0;
+  if (strcmp(what, "serve") == 0 && (count == 3 || count == 4)) return serve(words + 2), 0;
   if (strcmp(what, "many") == 0 && count == 6) return open_many(words + 2), 0;
   if (strcmp(what, "bulk") == 0 && count == 5) return send_bulk(words + 2), 0;
   fprintf(stderr, "usage: connect serve|many|bulk ... (see bench/balancer/connect.c)\n");

@@ -12,6 +12,8 @@ import { until } from '../harness/wait.ts'
 export const [NODE1, NODE2, NODE3] = ['192.168.56.11', '192.168.56.12', '192.168.56.13']
 export const [A, B] = ['10.9.0.11', '10.9.0.12']
 export const URL = `http://${B}:8000`
+export const PRIVATE = { subnet: '10.9.0.0/24', subnet6: 'fd00:9::/64' }
+export const PLAIN = { subnet: '10.8.0.0/24', subnet6: 'fd00:8::/64' }
 export const VNI = 5000
 export const STATE = '/var/lib/tapmesh'
 export const KEYS = `${STATE}/identity/network-keys`
@@ -23,16 +25,19 @@ const OUTER_OCTETS = 42
 /**
  * A manager and two workers, with tasks on node1 and node2: a and b in the encrypted network "private", c and d in the
  * unencrypted "plain", e and f in the encrypted "other". node2 has two packet workers.
+ * @param ipv6 "private" and "plain" are dual-stack; call silenceTasks() afterwards
  */
-export async function setUp(lab: Lab): Promise<void> {
+export async function setUp(lab: Lab, ipv6 = false): Promise<void> {
+  const dualStack = ({ subnet6 }: typeof PLAIN): string[] => ipv6 ? ['--ipv6', '--subnet', subnet6] : []
   await lab.sh('node2', "printf 'plane:\\n  workers: 2\\n' >>/etc/tapmesh/tapmesh.yaml")
   await lab.daemon('node2', 'restart')
   await lab.tapmesh('node1', 'init', '--seal-ingress')
   const token = await tokenOf(lab, 'node1', 'worker')
   for (const node of ['node2', 'node3']) await lab.client(node).joinCluster({ token, seeds: [NODE1] })
   await lab.tapmesh('node1', 'network', 'create', '--opt', 'encrypted', '--subnet', '10.9.0.0/24', '--vni', String(VNI),
-    'private')
-  await lab.tapmesh('node1', 'network', 'create', '--opt', 'encrypted=false', '--subnet', '10.8.0.0/24', 'plain')
+    ...dualStack(PRIVATE), 'private')
+  await lab.tapmesh('node1', 'network', 'create', '--opt', 'encrypted=false', '--subnet', '10.8.0.0/24',
+    ...dualStack(PLAIN), 'plain')
   await lab.tapmesh('node1', 'network', 'create', '-o', 'encrypted=true', '--subnet', '10.7.0.0/24', 'other')
   await untilEqual(lab)
   for (const [near, far, network, net] of [['a', 'b', 'private', 9], ['c', 'd', 'plain', 8],
@@ -40,9 +45,14 @@ export async function setUp(lab: Lab): Promise<void> {
     await lab.bareTask('node1', near, `${network},ip=10.${net}.0.11`)
     await lab.runTask('node2', far, `${network},ip=10.${net}.0.12`, ...streamServer(8000))
     await untilStreams(lab, `node1/${near}`, `http://10.${net}.0.12:8000`)
-    // So that they send nothing by themselves.
-    for (const task of [`node1/${near}`, `node2/${far}`]) await lab.out(task, 'sysctl',
-      'net.ipv6.conf.eth0.disable_ipv6=1')
+  }
+  if (!ipv6) await silenceTasks(lab)
+}
+
+/** Without IPv6 they send nothing by themselves. */
+export async function silenceTasks(lab: Lab): Promise<void> {
+  for (const task of ['node1/a', 'node2/b', 'node1/c', 'node2/d', 'node1/e', 'node2/f']) {
+    await lab.out(task, 'sysctl', 'net.ipv6.conf.eth0.disable_ipv6=1')
   }
 }
 

@@ -1,6 +1,7 @@
 // Encrypted networks between a manager and two workers: what the wire shows, who has the key, and what is dropped.
 // It leaves the nodes in a cluster, so it comes last in a shared lab.
 import { rowsOf } from '../harness/cluster.ts'
+import { FAMILIES } from '../harness/families.ts'
 import { EXPERIMENT, sendDatagrams, vxlan } from '../harness/frames.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
@@ -8,7 +9,7 @@ import { ping } from '../harness/traffic.ts'
 import { NO_RECONCILING, resetUnderlay } from '../harness/underlay.ts'
 import { until } from '../harness/wait.ts'
 import {
-  A, B, checkStreams, KEYS, keysOn, NODE2, recorded, setUp, showsMarker, untilDropped, URL, VNI,
+  A, B, checkStreams, KEYS, keysOn, NODE2, PLAIN, PRIVATE, recorded, setUp, showsMarker, silenceTasks, untilDropped, VNI,
 } from './encrypted-network.ts'
 
 const lab = useLab({ nodes: 3, timers: NO_RECONCILING, needs: {
@@ -26,17 +27,21 @@ lab.test('what cannot be sealed is refused, with what to do', async t => {
   await lab.client('node1').leaveCluster(true)
 })
 
-lab.test('a marker is on the wire of a plain network, and not on that of a sealed one', async t => {
-  await setUp(lab)
-  t.equal(await showsMarker(lab, 'node1/c', 'http://10.8.0.12:8000'), true)
-  t.equal(await showsMarker(lab, 'node1/a', URL), false)
-})
+lab.test('a cluster with dual-stack networks', () => setUp(lab, true))
 
-lab.test('a stream crosses an encrypted network intact, both ways', async t => {
-  await checkStreams(t, lab, 'node1/a', URL)
-})
+for (const { name, host, inNetwork } of FAMILIES) {
+  const url = `http://${host(inNetwork(PRIVATE, B))}:8000`
+
+  lab.test(`${name}: a marker is on the wire of a plain network, and not on that of an encrypted one`, async t => {
+    t.equal(await showsMarker(lab, 'node1/c', `http://${host(inNetwork(PLAIN, '10.8.0.12'))}:8000`), true)
+    t.equal(await showsMarker(lab, 'node1/a', url), false)
+  })
+
+  lab.test(`${name}: a stream crosses an encrypted network intact, both ways`, t => checkStreams(t, lab, 'node1/a', url))
+}
 
 lab.test('state and age of the key are shown; only who serves the network has it, and nobody tells it', async t => {
+  await silenceTasks(lab)
   await until('node1 and node2 report the network as encrypted', async () => {
     const views = await Promise.all(['node1', 'node2'].map(node => lab.client(node).network('private')))
     return views.every(({ sealing }) => sealing?.state === 'sealed')

@@ -1,4 +1,5 @@
 // Lengths: what fits the MTU passes, what does not is answered so that its sender learns the MTU.
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { ONE_REPLY, ping, untilListens, untilReached } from '../harness/traffic.ts'
@@ -9,10 +10,9 @@ const lab = useLab({ nodes: 3, timers: NO_RECONCILING, needs: { tools: ['ping', 
 const NODES = ['node1', 'node2']
 const A = 'node1/a'
 const B = '10.0.1.12'
-const B_IPV6 = 'fe80::42:aff:fe00:10c%eth0'
-/** Echo requests of 1450 and 1451 octets: 20 (or 40) of IP and 8 of ICMP around the data. */
+const MYNET = { subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
+/** Echo requests of 1450 and 1451 octets: 20 of IP and 8 of ICMP around the data. */
 const FITS = 1422
-const FITS_IPV6 = 1402
 const ONCE = [...ONE_REPLY, '-M', 'do']
 /** For a request that the sender's own kernel refuses: ping still waits for its timeout. */
 const REFUSED = ['-c1', '-W0.1', '-M', 'do']
@@ -25,7 +25,7 @@ async function setMtu(where: string, octets: number): Promise<void> {
 
 lab.test('tasks have the MTU of the underlay less 50', async t => {
   await resetUnderlay(lab, NODES)
-  await lab.createNetwork('mynet', NODES)
+  await lab.createNetwork('mynet', NODES, { ipv6: true, subnet6: MYNET.subnet6 })
   await lab.bareTask('node1', 'a', 'mynet,ip=10.0.1.11')
   await lab.runTask('node2', 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
   t.match(await lab.out(A, 'ip', 'link', 'show', 'eth0'), 'mtu 1450')
@@ -33,50 +33,52 @@ lab.test('tasks have the MTU of the underlay less 50', async t => {
   await untilListens(lab, 'node2/b', 8000)
 })
 
-lab.test('ping -M do: 1422 octets of data pass, 1423 do not', async t => {
-  t.equal((await ping(lab, A, B, ...ONCE, '-s', String(FITS))).received, 1)
-  const late = await ping(lab, A, B, ...REFUSED, '-s', String(FITS + 1))
-  t.equal(late.received, 0)
-  t.match(late.text, 'mtu=1450')
-  t.equal((await ping(lab, A, B_IPV6, ...ONCE, '-s', String(FITS_IPV6))).received, 1)
-  t.equal((await ping(lab, A, B_IPV6, ...REFUSED, '-s', String(FITS_IPV6 + 1))).received, 0)
+lab.test('link-local IPv6 has the same MTU', async t => {
+  const linkLocal = 'fe80::42:aff:fe00:10c%eth0'
+  t.equal((await ping(lab, A, linkLocal, ...ONCE, '-s', '1402')).received, 1)
+  await setMtu(A, 1500)
+  t.match((await ping(lab, A, linkLocal, ...ONCE, '-s', '1403')).text, /^From fe80::42:aff:fe00:10c.*too big: mtu=1450/m)
 })
 
-lab.test('ping without -M do: longer ones pass in parts', async t => {
-  t.equal((await ping(lab, A, B, ...ONE_REPLY, '-M', 'dont', '-s', '8000')).received, 1)
-  t.equal((await ping(lab, A, B_IPV6, ...ONE_REPLY, '-M', 'dont', '-s', '8000')).received, 1)
-})
+for (const { name, flag, headerBytes, host, inNetwork, version } of FAMILIES) {
+  const target = inNetwork(MYNET, B)
+  const fits = 1450 - headerBytes - 8
 
-lab.test('a task that raises its MTU is told the right one, in ICMP', async t => {
-  const before = await lab.status('node1')
-  const told = async (target: string, octets: number) => {
-    await setMtu(A, 1500)
-    return (await ping(lab, A, target, ...ONCE, '-s', String(octets))).text
-  }
-  const needed = /^From 10\.0\.1\.12 .*Frag needed.*\(mtu = 1450\)/m
-  const tooBig = /^From fe80::42:aff:fe00:10c.*Packet too big: mtu=1450/m
-  t.match(await told(B, FITS + 1), needed)
-  t.match(await told(B_IPV6, FITS_IPV6 + 1), tooBig)
-  await until('both are counted', async () => {
-    const { counters, drops } = await lab.status('node1')
-    return counters['icmp.too_large_sent']! >= before.counters['icmp.too_large_sent']! + 2
-      && drops['too_large']! >= before.drops['too_large']! + 2
+  lab.test(`${name}: ping -M do: ${fits} bytes of data pass, one more does not`, async t => {
+    await setMtu(A, 1450)
+    await setMtu('node2/b', 1450)
+    t.equal((await ping(lab, A, target, flag, ...ONCE, '-s', String(fits))).received, 1)
+    t.match(await ping(lab, A, target, ...REFUSED, '-s', String(fits + 1)), { received: 0, text: /mtu(=|: )1450/ })
   })
-})
 
-lab.test('the MTU that was told is used: the next one fails at home', async t => {
-  await setMtu(A, 1500)
-  await ping(lab, A, B, ...ONCE, '-s', String(FITS + 1))
-  t.match((await ping(lab, A, B, ...REFUSED, '-s', String(FITS + 1))).text, /message too long, mtu=1450/)
-  t.match(await lab.out(A, 'ip', 'route', 'get', B), 'mtu 1450')
-})
+  lab.test(`${name}: ping without -M do: longer packets pass in fragments`, async t => {
+    t.equal((await ping(lab, A, target, ...ONE_REPLY, '-M', 'dont', '-s', '8000')).received, 1)
+  })
 
-lab.test('TCP finds its way with both ends at 1500', async t => {
-  await setMtu(A, 1500)
-  await setMtu('node2/b', 1500)
-  const got = await lab.sh(A, `curl -sS --fail --max-time 60 http://${B}:8000/ | sha256sum`)
-  t.equal(got, `${sha256(makeOctets())}  -\n`)
-})
+  lab.test(`${name}: a task that raises its MTU learns the right one from ICMP, and uses it`, async t => {
+    const before = await lab.status('node1')
+    await setMtu(A, 1500)
+    const { text } = await ping(lab, A, target, ...ONCE, '-s', String(fits + 1))
+    t.match(text, `\nFrom ${target} `)
+    t.match(text, version === 4 ? /Frag needed.*\(mtu = 1450\)/ : /Packet too big: mtu=1450/)
+    t.match((await ping(lab, A, target, ...REFUSED, '-s', String(fits + 1))).text, /message too long, mtu(=|: )1450/)
+    t.match(await lab.out(A, 'ip', 'route', 'get', target), 'mtu 1450')
+    await until('it is counted', async () => {
+      const { counters, drops } = await lab.status('node1')
+      return counters['icmp.too_large_sent']! > before.counters['icmp.too_large_sent']!
+        && drops['too_large']! > before.drops['too_large']!
+    })
+  })
+
+  lab.test(`${name}: TCP works with both ends at 1500, because its MSS is clamped`, async t => {
+    await setMtu(A, 1500)
+    await setMtu('node2/b', 1500)
+    const before = await lab.count('node1', 'tcp.mss_clamped')
+    const got = await lab.sh(A, `curl -sS --fail --max-time 60 'http://${host(target)}:8000/' | sha256sum`)
+    t.equal(got, `${sha256(makeOctets())}  -\n`)
+    t.ok(await lab.count('node1', 'tcp.mss_clamped') > before)
+  })
+}
 
 lab.test('what does not fit the underlay is dropped and counted, not cut in parts', async t => {
   const before = await lab.drops('node1', 'underlay_too_large')

@@ -2,9 +2,11 @@
 // already have the MTU that fits, with and without a word from the router on the way.
 import { isDeepStrictEqual } from 'node:util'
 import { peersOf, untilEqual } from '../harness/cluster.ts'
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { makeOctets, SERVER, sha256 } from '../harness/octets-server.ts'
 import { mssOf, sizesTold, sumOf, SYNS, whileWide } from '../harness/segment-size.ts'
+import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { tcpdump } from '../harness/tcpdump.ts'
 import { ONE_REPLY, ping, untilListens, untilReached } from '../harness/traffic.ts'
 import { untilSame } from '../harness/until-same.ts'
@@ -20,8 +22,10 @@ const [NEAR_ADDRESS, ROUTER_ADDRESS, FAR_ADDRESS] = ['192.168.56.11', '192.168.5
   '192.168.56.13'] as const
 const A = 'node1/a'
 const B = '10.0.1.13'
+const MYNET = { subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
 const NARROW = 1400
 const VXLAN = 50
+const TRANSFER_BYTES = 5_000_000
 
 /** Both ways between the two hosts lead through the third, which passes packets of this size. */
 async function setRouter(mtu: number): Promise<void> {
@@ -72,7 +76,7 @@ lab.test('a path as wide as the devices changes nothing', async () => {
   await setRouter(1500)
   await lab.out(NEAR, 'ip', 'route', 'add', `${FAR_ADDRESS}/32`, 'via', ROUTER_ADDRESS)
   await lab.out(FAR, 'ip', 'route', 'add', `${NEAR_ADDRESS}/32`, 'via', ROUTER_ADDRESS)
-  await lab.createNetwork('mynet', [NEAR])
+  await lab.createNetwork('mynet', [NEAR], { ipv6: true, subnet6: MYNET.subnet6 })
   await untilEqual(lab)
   await lab.bareTask(NEAR, 'a', 'mynet,ip=10.0.1.11')
   await lab.runTask(FAR, 'b', `mynet,ip=${B}`, process.execPath, SERVER, '8000')
@@ -90,10 +94,18 @@ lab.test('the router gets narrower: running tasks follow, and everything still p
   await untilPaths(FAR, { [NEAR]: NARROW, [ROUTER]: 1500 })
   t.match(await lab.tapmesh(NEAR, 'network', 'inspect', 'mynet'), /"Mtu": 1350/)
   t.match((await lab.task(NEAR, 'a')).endpoints, [{ mtu: NARROW - VXLAN }])
-  const fits = NARROW - VXLAN - 28
-  t.equal((await ping(lab, A, B, ...ONE_REPLY, '-M', 'do', '-s', String(fits))).received, 1)
-  t.match((await ping(lab, A, B, '-c1', '-W0.1', '-M', 'do', '-s', String(fits + 1))).text, 'mtu=1350')
-  t.equal(await fetchSum(), `${sha256(makeOctets())}  -\n`)
+  const server = lab.start('node3/b', ...streamServer(8001))
+  for (const { name, flag, headerBytes, host, inNetwork } of FAMILIES) {
+    const [target, fits] = [inNetwork(MYNET, B), NARROW - VXLAN - headerBytes - 8]
+    t.equal((await ping(lab, A, target, flag, ...ONE_REPLY, '-M', 'do', '-s', String(fits))).received, 1, name)
+    t.match((await ping(lab, A, target, '-c1', '-W0.1', '-M', 'do', '-s', String(fits + 1))).text, /mtu(=|: )1350/, name)
+    const url = `http://${host(target)}:8001`
+    await untilStreams(lab, A, url)
+    for (const transfer of [download, upload]) {
+      t.equal(await transfer(lab, A, url, TRANSFER_BYTES), streamHash(TRANSFER_BYTES), `${name}: ${transfer.name}`)
+    }
+  }
+  await server.stop()
 })
 
 lab.test('connections of tasks with a larger MTU begin with what fits: nothing is too large',
@@ -173,6 +185,7 @@ lab.test('the router gets wider again: so do tasks, and nothing remembers', asyn
   await until('a ping as long as it may be', async () =>
     (await ping(lab, A, B, '-c1', '-W1', '-M', 'do', '-s', '1422')).received === 1)
   await until('IPv6 is back', async () => (await addressesOf(A)).includes(A_IPV6))
+  await untilReached(lab, A, 'fd00:1::d')
   const settings = ['addr_gen_mode', 'accept_ra', 'router_solicitations']
   // The kernel may create the same address before the daemon has written these settings.
   await untilSame(t, 'and no router is asked for',

@@ -1,6 +1,8 @@
 // Who may send what: an endpoint only from its own addresses, an underlay host only if it is a
 // given VTEP. All else is dropped, and counted under a name.
 import type { Test } from 'tap'
+import { frame6, icmp6 } from '../../src/path/ipv6.test-kit.ts'
+import { FAMILIES } from '../harness/families.ts'
 import {
   arp, BROADCAST, EXPERIMENT, frame, sendDatagrams, sendFrames, udpPacket, vxlan,
 } from '../harness/frames.ts'
@@ -19,6 +21,7 @@ const B_IP = '10.0.1.12'
 const B_MAC = '02:42:0a:00:01:0c'
 const STRANGER = '10.0.1.99'
 const STRANGER_MAC = '02:42:de:ad:00:01'
+const MYNET = { subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
 const VNI = 4097
 /** What node1 had dropped before this file began. */
 let earlierDrops: Readonly<Record<string, number>> = {}
@@ -53,7 +56,7 @@ async function leaves(t: Test, where: string, octets: string, isExpected = true)
 
 lab.test('an endpoint, and one that is promiscuous', async t => {
   await resetUnderlay(lab, NODES)
-  await lab.createNetwork('mynet', NODES)
+  await lab.createNetwork('mynet', NODES, { ipv6: true, subnet6: MYNET.subnet6 })
   await lab.bareTask('node1', 'a', `mynet,ip=${A_IP}`)
   await lab.bareTask('node1', 'free', 'mynet,ip=10.0.1.21', { promiscuous: true })
   await lab.bareTask('node2', 'b', `mynet,ip=${B_IP}`, { promiscuous: true })
@@ -124,17 +127,35 @@ lab.test('a kernel takes no IPv4 out of what is carried unread', async t => {
   t.equal(await taken(), before + 1, 'is taken')
 })
 
-lab.test('the same with ordinary programs: an address that was added', async t => {
-  await lab.out('node2/b', 'ip', 'neigh', 'flush', 'all') // it believed what it was just told
-  // So did A, and a kernel ignores a correction within a second of the entry's last change.
-  await lab.out(A, 'ip', 'neigh', 'replace', B_IP, 'lladdr', B_MAC, 'dev', 'eth0')
-  await lab.out(A, 'ip', 'address', 'add', `${STRANGER}/24`, 'dev', 'eth0')
-  await lab.out('node1/free', 'ip', 'address', 'add', '10.0.1.98/24', 'dev', 'eth0')
-  await dropsDuring('spoofed_address', 1, async () => {
-    t.equal((await ping(lab, A, B_IP, '-c1', '-W1', '-I', STRANGER)).received, 0)
+for (const { name, inNetwork, version } of FAMILIES) {
+  lab.test(`${name}: the same with ordinary programs: an address that was added`, async t => {
+    const [own, b, stranger, free] = [A_IP, B_IP, STRANGER, '10.0.1.98'].map(address => inNetwork(MYNET, address))
+    const add = (where: string, address: string) => lab.sh(where,
+      `ip address add ${address}${version === 4 ? '/24' : '/64 nodad'} dev eth0`)
+    await lab.out('node2/b', 'ip', 'neigh', 'flush', 'all') // it believed what it was just told
+    // So did A, and a kernel ignores a correction within a second of the entry's last change.
+    await lab.out(A, 'ip', 'neigh', 'replace', b, 'lladdr', B_MAC, 'dev', 'eth0')
+    await add(A, stranger)
+    await add('node1/free', free)
+    await dropsDuring('spoofed_address', 1, async () => {
+      t.equal((await ping(lab, A, b, '-c1', '-W1', '-I', stranger)).received, 0)
+    })
+    t.equal((await ping(lab, 'node1/free', b, ...ONE_REPLY, '-I', free)).received, 1)
+    t.equal((await ping(lab, A, b, ...ONE_REPLY, '-I', own)).received, 1, 'its own goes on')
   })
-  t.equal((await ping(lab, 'node1/free', B_IP, ...ONE_REPLY, '-I', '10.0.1.98')).received, 1)
-  t.equal((await ping(lab, A, B_IP, ...ONE_REPLY, '-I', A_IP)).received, 1, 'its own goes on')
+}
+
+lab.test('a router advertisement passes only from a promiscuous endpoint', async t => {
+  const capture = await tcpdump(lab, 'node2/b', 'eth0', 'icmp6 and ip6[40] = 134')
+  const from = (mac: string, address: string) => Buffer.from(frame6({ mac, address },
+    { mac: '33:33:00:00:00:01', address: 'ff02::1' }, 58, icmp6(134, 0, 0, new Uint8Array(8)), { hopLimit: 255 }))
+  const allowed = from('02:42:0a:00:01:15', 'fe80::42:aff:fe00:115')
+  t.equal(await dropsDuring('rogue_router', 1, () =>
+    sendFrames(lab, A, 'eth0', from(A_MAC, 'fe80::42:aff:fe00:10b').toString('hex'))), 1)
+  await sendFrames(lab, 'node1/free', 'eth0', allowed.toString('hex'))
+  await capture.atLeast(1)
+  await capture.stop()
+  t.same(capture.frames(), [allowed])
 })
 
 lab.test('the same with ordinary programs: a macvlan device', async t => {

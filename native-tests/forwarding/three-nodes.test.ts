@@ -1,4 +1,5 @@
 // The main promise: three nodes, one network, and ordinary programs that reach each other.
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { curl, iperf, iperfServer, ping, pingEach, untilListens, untilReached } from '../harness/traffic.ts'
@@ -13,6 +14,8 @@ const OCTETS_MIN = 1_000_000
 const TRANSFER = ['--bytes', '8M', '--window', '256K']
 const UDP_OCTETS = 2_000_000
 
+const MESH = { subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
+
 /** Each node's web server, and where a user of that node stands. */
 const WEB = new Map([['node1', '10.0.1.11'], ['node2', '10.0.1.12'], ['node3', '10.0.1.13']])
 const pairs = [...WEB.keys()].flatMap(from => [...WEB.keys()]
@@ -20,7 +23,7 @@ const pairs = [...WEB.keys()].flatMap(from => [...WEB.keys()]
 
 lab.test('a network and a web server on each node', async t => {
   await resetUnderlay(lab)
-  await lab.createNetwork('mesh', lab.nodes)
+  await lab.createNetwork('mesh', lab.nodes, { ipv6: true, subnet6: MESH.subnet6 })
   for (const [node, address] of WEB) {
     await lab.runTask(node, 'web', `mesh,ip=${address}`, 'tapmesh', 'whoami', '--port', '80')
   }
@@ -29,12 +32,14 @@ lab.test('a network and a web server on each node', async t => {
   for (const node of lab.nodes) await untilListens(lab, `${node}/web`, 80)
 })
 
-lab.test('ping reaches every node from every node', async t => {
-  for (const [from, to] of pairs) {
-    const { received, text } = await pingEach(lab, `${from}/web`, WEB.get(to)!, 3)
-    t.equal(received, 3, `${from} to ${to}: ${text}`)
-  }
-})
+for (const { name, flag, inNetwork } of FAMILIES) {
+  lab.test(`${name}: ping reaches every node from every node`, async t => {
+    for (const [from, to] of pairs) {
+      const { received, text } = await pingEach(lab, `${from}/web`, inNetwork(MESH, WEB.get(to)!), 3, flag)
+      t.equal(received, 3, `${from} to ${to}: ${text}`)
+    }
+  })
+}
 
 lab.test('a ping crosses the underlay as VXLAN on UDP port 4789', async t => {
   const capture = await tcpdump(lab, 'node2', 'eth1', `${TUNNELLED} and udp[28:2] = 0x0800 and udp[39] = 1`)
@@ -55,42 +60,48 @@ lab.test('each node has learned where the others are', async t => {
   t.match(table, /mesh +02:42:0a:00:01:0d +192\.168\.56\.13/)
 })
 
-lab.test('curl gets the page of every node, and is seen from its own address', async t => {
-  for (const [from, to] of pairs) {
-    const page = await curl(lab, `${from}/web`, `http://${WEB.get(to)}/path?query`)
-    const { hostname } = await lab.task(to, 'web')
-    t.equal(page.split('\n')[0], `Hostname: ${hostname}`, `${from} to ${to}`)
-    t.match(page, `IP: ${WEB.get(to)}\n`)
-    t.match(page, new RegExp(`^RemoteAddr: ${WEB.get(from)}:\\d+$`, 'm'))
-    t.match(page, /^GET \/path\?query HTTP\/1\.1$/m)
-    t.match(page, `Host: ${WEB.get(to)}\n`)
-  }
-})
+for (const { name, headerBytes, host, inNetwork } of FAMILIES) {
+  const addressOf = (node: string): string => inNetwork(MESH, WEB.get(node)!)
+  const length = 1450 - headerBytes - 8
 
-lab.test('iperf3 runs in both directions, and between two pairs at once', async t => {
-  const servers = [await iperfServer(lab, 'node1/web'), await iperfServer(lab, 'node2/web')]
-  const results = [
-    await iperf(lab, 'node2/web', '10.0.1.11', ...TRANSFER),
-    await iperf(lab, 'node3/web', '10.0.1.11', ...TRANSFER, '--reverse'),
-    ...await Promise.all([
-      iperf(lab, 'node3/web', '10.0.1.11', ...TRANSFER, '--parallel', '4'),
-      iperf(lab, 'node1/web', '10.0.1.12', ...TRANSFER),
-    ]),
-  ]
-  for (const { end } of results) t.ok(end.sum_received.bytes >= OCTETS_MIN)
-  await Promise.all(servers.map(server => server.stop()))
-})
+  lab.test(`${name}: curl gets the page of every node, and is seen from its own address`, async t => {
+    for (const [from, to] of pairs) {
+      const page = await curl(lab, `${from}/web`, `http://${host(addressOf(to))}/path?query`)
+      const { hostname } = await lab.task(to, 'web')
+      t.equal(page.split('\n')[0], `Hostname: ${hostname}`, `${from} to ${to}`)
+      t.match(page, `IP: ${addressOf(to)}\n`)
+      t.match(page, `\nRemoteAddr: ${host(addressOf(from))}:`)
+      t.match(page, /^GET \/path\?query HTTP\/1\.1$/m)
+      t.match(page, `Host: ${host(addressOf(to))}\n`)
+    }
+  })
 
-lab.test('iperf3 with UDP, in packets that fill the MTU', async t => {
-  const server = await iperfServer(lab, 'node2/web')
-  // In reverse the run ends when the receiver has all the bytes, however many datagrams a full queue drops.
-  const { end } = await iperf(lab, 'node1/web', '10.0.1.12', '--udp', '--reverse', '--bitrate', '40M',
-    '--length', '1422', '--bytes', String(UDP_OCTETS))
-  t.ok(end.sum_received.bytes >= UDP_OCTETS, `${end.sum_received.bytes} bytes`)
-  await server.stop()
-  const count = Math.ceil(UDP_OCTETS / 1422)
-  t.equal(await echoUdp(lab, { from: 'node2/web', to: 'node1/web', address: '10.0.1.11', length: 1422, count }), count)
-})
+  lab.test(`${name}: iperf3 runs in both directions, and between two pairs at once`, async t => {
+    const servers = [await iperfServer(lab, 'node1/web'), await iperfServer(lab, 'node2/web')]
+    const results = [
+      await iperf(lab, 'node2/web', addressOf('node1'), ...TRANSFER),
+      await iperf(lab, 'node3/web', addressOf('node1'), ...TRANSFER, '--reverse'),
+      ...await Promise.all([
+        iperf(lab, 'node3/web', addressOf('node1'), ...TRANSFER, '--parallel', '4'),
+        iperf(lab, 'node1/web', addressOf('node2'), ...TRANSFER),
+      ]),
+    ]
+    for (const { end } of results) t.ok(end.sum_received.bytes >= OCTETS_MIN)
+    await Promise.all(servers.map(server => server.stop()))
+  })
+
+  lab.test(`${name}: iperf3 with UDP, in packets that fill the MTU`, async t => {
+    const server = await iperfServer(lab, 'node2/web')
+    // In reverse the run ends when the receiver has all the bytes, however many datagrams a full queue drops.
+    const { end } = await iperf(lab, 'node1/web', addressOf('node2'), '--udp', '--reverse', '--bitrate', '40M',
+      '--length', String(length), '--bytes', String(UDP_OCTETS))
+    t.ok(end.sum_received.bytes >= UDP_OCTETS, `${end.sum_received.bytes} bytes`)
+    await server.stop()
+    const count = Math.ceil(UDP_OCTETS / length)
+    const address = addressOf('node1')
+    t.equal(await echoUdp(lab, { from: 'node2/web', to: 'node1/web', address, length, count }), count)
+  })
+}
 
 lab.test('a node that left the network is not reached, and is when it is back', async t => {
   await lab.client('node3').removeTask('web', true)

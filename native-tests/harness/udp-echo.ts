@@ -9,14 +9,17 @@ const BURST_BYTES = 40_000
 const BURST_DATAGRAMS = 32
 
 const SERVER = `
-  socket(S, AF_INET, SOCK_DGRAM, 0) && bind(S, sockaddr_in(${PORT}, INADDR_ANY)) or die "bind: $!";
+  socket(S, $ARGV[0] =~ /:/ ? AF_INET6 : AF_INET, SOCK_DGRAM, 0) or die "socket: $!";
+  bind(S, $ARGV[0] =~ /:/ ? Socket::pack_sockaddr_in6(${PORT}, Socket::IN6ADDR_ANY) : pack_sockaddr_in(${PORT}, INADDR_ANY))
+    or die "bind: $!";
   syswrite(STDOUT, "listening");
   while (my $from = recv(S, my $data, 65536, 0)) { send(S, $data, 0, $from) or die "send: $!" }
 `
 
 const CLIENT = `
   my ($host, $length, $count, $burst) = @ARGV;
-  socket(S, AF_INET, SOCK_DGRAM, 0) && connect(S, sockaddr_in(${PORT}, inet_aton($host))) or die "connect: $!";
+  my (undef, $peer) = Socket::getaddrinfo($host, ${PORT}, { flags => Socket::AI_NUMERICHOST });
+  socket(S, $peer->{family}, SOCK_DGRAM, 0) && connect(S, $peer->{addr}) or die "connect: $!";
   sub datagram { substr(pack("N", $_[0]) x $length, 0, $length) }
   my $intact = 0;
   $SIG{ALRM} = sub { print $intact; exit };
@@ -33,7 +36,7 @@ export type UdpEcho = Readonly<{ from: string; to: string; address: string; leng
 
 /** Sends bursts of datagrams, each after the echo of the previous burst. @returns how many came back intact */
 export async function echoUdp(lab: Lab, { address, count, from, length, to }: UdpEcho): Promise<number> {
-  const server = lab.start(to, 'perl', '-MSocket', '-e', SERVER)
+  const server = lab.start(to, 'perl', '-MSocket', '-e', SERVER, address)
   await until(`the UDP echo server in ${to}`, () => server.stdout.includes('listening'))
   const burst = Math.min(BURST_DATAGRAMS, Math.ceil(BURST_BYTES / length))
   const intact = await lab.out(from, 'perl', '-MSocket', '-e', CLIENT, address, ...[length, count, burst].map(String))

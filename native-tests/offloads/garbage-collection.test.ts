@@ -22,6 +22,7 @@ const B = 'node2/b'
 const A_ADDRESS = '10.0.1.11'
 /** Of task a, in the network that is tried. */
 let target = A_ADDRESS
+let target6 = 'fd00:1::b'
 const CONFIG = '/etc/tapmesh/tapmesh.yaml'
 const MAIN = join(import.meta.dirname, '..', '..', 'src', 'api', 'cli', 'main.ts')
 /**
@@ -47,14 +48,14 @@ async function work(): Promise<{ frames: number; breaths: number }> {
   return { frames, breaths: counters['plane.breaths']! }
 }
 
-/** A little of everything: long streams, small datagrams, and frames that come alone. */
+/** A little of everything, in both families: long streams, small datagrams, and frames that come alone. */
 async function round(): Promise<void> {
   for (const direction of [[], ['-R']]) {
-    await iperf(lab, B, target, '-t', '2', '-P', '2', ...direction)
-    await iperf(lab, B, target, '--udp', '--length', '64', '--bitrate', '0', '-t', '1',
+    for (const address of [target, target6]) await iperf(lab, B, address, '-t', '1', '-P', '2', ...direction)
+    await iperf(lab, B, direction.length === 0 ? target : target6, '--udp', '--length', '64', '--bitrate', '0', '-t', '1',
       ...direction)
   }
-  await ping(lab, B, target, '-q', '-f', '-c', '10000')
+  for (const address of [target, target6]) await ping(lab, B, address, '-q', '-f', '-c', '5000')
 }
 
 /** Start the daemon of node1, which does not run, so that its collections are told. */
@@ -114,7 +115,7 @@ async function check(t: Test, workers: number): Promise<void> {
 }
 
 lab.test('a network with a task on each node', async () => {
-  await lab.createNetwork('mynet', lab.nodes)
+  await lab.createNetwork('mynet', lab.nodes, { ipv6: true, subnet6: 'fd00:1::/64' })
   await lab.bareTask('node1', 'a', `mynet,ip=${A_ADDRESS}`)
   await lab.bareTask('node2', 'b', 'mynet,ip=10.0.1.12')
   await untilReached(lab, B, A_ADDRESS)
@@ -128,10 +129,12 @@ for (const workers of [1, 2]) {
 
 lab.test(`no collection in a sealed network over ${PACKETS} packets`, async t => {
   target = '10.9.0.11'
+  target6 = 'fd00:9::b'
   await lab.daemon('node1', 'start')
   await lab.client('node2').initCluster({})
   await lab.client('node1').joinCluster({ token: await tokenOf(lab, 'node2', 'worker'), seeds: ['192.168.56.12'] })
-  await lab.createNetwork('private', ['node2'], { encrypted: true, subnet: '10.9.0.0/24' })
+  await lab.createNetwork('private', ['node2'], { encrypted: true, subnet: '10.9.0.0/24', ipv6: true,
+    subnet6: 'fd00:9::/64' })
   await untilEqual(lab)
   await lab.client('node1').connectTask('private', { task: 'a', address: target })
   await lab.client('node2').connectTask('private', { task: 'b' })
