@@ -164,13 +164,14 @@ function dualStackFrames(): Uint8Array[] {
 function faultOfIpv6(octets: Uint8Array): string {
   const view = viewOf(octets)
   if (view.getUint16(12) !== 0x86dd) return ''
-  if (!['fd00:1::8', '::'].includes(text6(octets, 22))) return 'source address'
+  const own = ['fd00:1::8', 'fe80::42:aff:fe00:108', '::']
+  if (!own.includes(text6(octets, 22))) return 'source address'
   const upper = ipv6Upper(view, 14, view.getUint16(18))
   if (upper < 0) return 'incomplete headers'
   if ((upper & 0xff) !== 58) return ''
   const at = 14 + (upper >> 8)
   if (octets[at] === 134 || octets[at] === 137) return 'router message'
-  return octets[at] === 136 && !['fd00:1::8', '::'].includes(text6(octets, at + 8)) ? 'advertised address' : ''
+  return octets[at] === 136 && !own.includes(text6(octets, at + 8)) ? 'advertised address' : ''
 }
 
 type Targets = ReturnType<typeof makeTargets>
