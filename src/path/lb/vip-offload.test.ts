@@ -2,15 +2,17 @@
 // kernel, is what the two ends would have sent each other without one. fast-check prints the seed.
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
-import type { Station } from '../frames.test-kit.ts'
+import { segmentOf, type Station, udp } from '../frames.test-kit.ts'
+import { FAMILIES } from '../ipv6.test-kit.ts'
 import type { LabEndpoint } from '../lab.test-kit.ts'
 import { ACK, firstDifference, type Passed, segmentsOf, TCP, unpacked } from '../offload/offload.test-kit.ts'
 import { joinableSpec, specOf, superFrame, type SuperSpec } from '../offload/superpacket.test-kit.ts'
-import { datagram, serviceLab, SYN, tcpFrame, VIP } from './services.test-kit.ts'
+import { serviceLab, SYN, tcpFrame, VIP } from './services.test-kit.ts'
 
 const RUNS = { numRuns: 150 }
-const spec4 = fc.tuple(joinableSpec, fc.integer({ min: 0, max: 10 })).map(([spec, options]) =>
-  ({ ...spec, version: 4 as const, options, flags: spec.flags | ACK }))
+/** Half of them have IPv4 options or an IPv6 extension header. */
+const anyFamily = fc.tuple(joinableSpec, fc.integer({ min: -10, max: 10 })).map(([spec, options]) =>
+  ({ ...spec, isDerived: true, options: Math.max(0, options), flags: spec.flags | ACK }))
 
 function takePassed(end: LabEndpoint): Passed[] {
   const all: Passed[] = []
@@ -35,15 +37,16 @@ function passed(end: LabEndpoint): Uint8Array[] {
 }
 
 function begin(client: LabEndpoint, spec: SuperSpec, ports: readonly [number, number]): Uint8Array {
-  return spec.protocol === TCP ? tcpFrame(client, VIP, ports, SYN) : datagram(client, VIP, ports)
+  return FAMILIES[spec.version === 4 ? 0 : 1].frame(client, VIP, spec.protocol,
+    spec.protocol === TCP ? segmentOf(...ports, SYN, 1, 1, new Uint8Array()) : udp(...ports, new Uint8Array(8)))
 }
 
 for (const address of ['10.0.1.9', '10.0.1.3']) {
   const where = address === '10.0.1.9' ? 'another host' : 'this host'
   test(`super-frames to a backend of ${where}`, t => {
-    const { lab, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600 })
+    const { lab, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600, ipv6: true })
     const backend = address === here.address ? here : there
-    fc.assert(fc.property(spec4, spec => {
+    fc.assert(fc.property(anyFamily, spec => {
       client.send(begin(client, spec, [spec.sourcePort, 5201]))
       lab.run()
       backend.takeAll()
@@ -54,9 +57,9 @@ for (const address of ['10.0.1.9', '10.0.1.3']) {
   })
 
   test(`super-frames from a backend of ${where}`, t => {
-    const { lab, one, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600 })
+    const { lab, one, client, here, there } = serviceLab([{ id: 0, address }], 'rr', { mtu: 1600, ipv6: true })
     const backend = address === here.address ? here : there
-    fc.assert(fc.property(spec4, spec => {
+    fc.assert(fc.property(anyFamily, spec => {
       client.send(begin(client, spec, [5201, spec.sourcePort]))
       lab.run()
       backend.takeAll()

@@ -3,6 +3,7 @@ import fc from '../../base/fast-check.test-kit.ts'
 import { makeRandom } from '../../base/prng.ts'
 import { linkLocalWords, parseMac } from '../../base/text.ts'
 import { type Station, viewOf, type Words4 } from '../frames.test-kit.ts'
+import { words6 } from '../ipv6.test-kit.ts'
 import {
   A, ACK, B, CWR, finished, gsoTypeOf, IP_OCTETS_MAX, type Passed, plainChecksum, pseudoHeader, PSH,
   shapeOf, TCP, UDP, virtioHeader,
@@ -10,6 +11,8 @@ import {
 
 export type SuperSpec = {
   version: 4 | 6
+  /** IPv6 addresses of a dual-stack network, instead of link-local ones. */
+  isDerived?: boolean
   protocol: typeof TCP | typeof UDP
   tags: readonly number[]
   /** Options behind the IPv4 header, or octets of an extension header in IPv6, in 4 or 8 octets. */
@@ -127,8 +130,8 @@ function networkHead(spec: SuperSpec, from: Station, to: Station): Uint8Array {
   view.setUint32(0, 0x60000000 + spec.tos * 2 ** 20 + spec.flowLabel)
   head[6] = extensions === 0 ? spec.protocol : spec.extension
   head[7] = spec.ttl
-  writeWords(view, 8, linkLocalWords(from.mac))
-  writeWords(view, 24, linkLocalWords(to.mac))
+  writeWords(view, 8, spec.isDerived ? words6(from.address) : linkLocalWords(from.mac))
+  writeWords(view, 24, spec.isDerived ? words6(to.address) : linkLocalWords(to.mac))
   if (extensions > 0) head.set([spec.protocol, extensions - 1, 1, extensions * 8 - 4], 40)
   return head
 }
