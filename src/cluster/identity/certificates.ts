@@ -5,6 +5,7 @@ import {
   createHash, createPrivateKey, createPublicKey, generateKeyPairSync, X509Certificate,
   type KeyObject,
 } from 'node:crypto'
+import { canonicalIp } from '../../base/ip.ts'
 import { isMember, OBJECT_ID, ROLES, type Member } from './member.ts'
 
 /** Ours have less than 600; more is not looked at. */
@@ -73,7 +74,7 @@ export function readNodeCertificate(
   const [, nodeName = '', address = ''] = names
   const role = ROLES.find(each => unit === ROLE_PREFIX + each)
   if (role === undefined || clusterId !== authority.clusterId) return 'damaged-certificate'
-  const member = { nodeId, nodeName, role, address }
+  const member = { nodeId, nodeName, role, address: canonicalIp(address) }
   if (!isMember(member)) return 'damaged-certificate'
   return {
     ...member, ...validityOf(x509), octets: Uint8Array.from(octets), clusterId,

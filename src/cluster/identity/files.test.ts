@@ -54,7 +54,7 @@ test('a new cluster has a manager that can let others in', t => {
 for (const [change, message] of [
   [{ clusterName: '' }, /invalid cluster name ""/],
   [{ nodeName: 'a b' }, /invalid node name "a b"/],
-  [{ address: '::1' }, /invalid node address "::1"/],
+  [{ address: 'fe80::1%eth0' }, /invalid node address "fe80::1%eth0"/],
 ] as const) {
   test(`no cluster with ${JSON.stringify(change)}`, async t => {
     const made = createCluster({ ...facts, ...change }, NOW_MS)

@@ -77,7 +77,7 @@ export function joinToken({ authority, secrets }: Identity, role: Role): string 
 export function checkMember(member: Member): void {
   checkName('node', member.nodeName)
   if (!isMember(member)) {
-    throw new UsageError(`invalid node address "${member.address}": expected an IPv4 address such as 192.168.56.11`,
+    throw new UsageError(`invalid node address "${member.address}": expected an IP address such as 192.168.56.11`,
       { address: member.address })
   }
 }

@@ -29,6 +29,8 @@ export const RESERVATIONS_MAX = 1024
 
 export type Candidate = Member & Readonly<{
   version: string
+  /** The second address of a dual-stack node that joins. */
+  address6?: string | undefined
   /** From where it called. */
   source: string
   /** It is a member already and wants a new certificate. */
@@ -53,8 +55,8 @@ export type JoinAuthorityOptions = Readonly<{
   clock: Clock
   /** As it is now: rings rotate, certificates are renewed. */
   identity: () => Identity
-  /** Members whom a new one may meet first. */
-  seeds: () => readonly MeshAddress[]
+  /** Members whom a new one with this address may meet first. */
+  seeds: (address: string) => readonly MeshAddress[]
   /**
    * The last word on who is let in; null lets it in. To be looked at: that no live member has its
    * name or its address (but the same node id when it renews).
@@ -62,7 +64,7 @@ export type JoinAuthorityOptions = Readonly<{
   objection: (candidate: Candidate) => Objection | null | Promise<Objection | null>
   isRemoved: (nodeId: string) => boolean
   /** Call a newcomer back where it says that it is. */
-  reach: (request: ReachRequest, source: string) => Promise<Response<'reach'>>
+  reach: (request: ReachRequest, source: string) => Promise<Response<'reach'> | Refused>
   /** Absent: no role can be changed here. */
   roles?: RoleGrant
   onCertified: (candidate: Candidate) => void
@@ -105,7 +107,8 @@ export class JoinAuthority {
     if (isRefused(answer)) return answer
     const { cluster } = this.#options.identity()
     return {
-      ...answer, role, insecure: cluster.insecure, seeds: this.#options.seeds().slice(0, ADDRESSES_MAX),
+      ...answer, role, insecure: cluster.insecure,
+      seeds: this.#options.seeds(request.address).slice(0, ADDRESSES_MAX),
       authorityKey: this.#authorityKeyFor(role),
     }
   }
@@ -140,13 +143,13 @@ export class JoinAuthority {
   }
 
   async #certify(
-    request: Request<'renew'>, { nodeId, nodeName, role }: Omit<Member, 'address'>,
+    request: Request<'renew'> & Pick<Candidate, 'address6'>, { nodeId, nodeName, role }: Omit<Member, 'address'>,
     { checkAgain, exporter, source, version }: Omit<Caller<'renew'>, 'member'>, isRenewal: boolean,
   ): Promise<Response<'renew'> | Refused> {
     const publicKey = provenKey(request, exporter)
     if (publicKey === null) return refuse('bad-proof', 'the request signature does not match its public key')
     const member = { nodeId, nodeName, role, address: request.address }
-    const candidate = { ...member, source, version, isRenewal }
+    const candidate = { ...member, source, version, isRenewal, ...request.address6 && { address6: request.address6 } }
     const refusal = await this.#refusal(candidate, isRenewal ? nodeId : Buffer.from(request.publicKey).toString('hex'))
     if (refusal !== null) return refusal
     const { authority, authorityKey } = this.#options.identity()

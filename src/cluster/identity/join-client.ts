@@ -4,6 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
 import { messageOf } from '../../base/errors.ts'
+import { familyOf } from '../../base/ip.ts'
 import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
 import { dial, type Line } from '../rpc/dial.ts'
 import { refusalError, RpcError } from '../rpc/error.ts'
@@ -25,9 +26,11 @@ export type JoinOptions = Readonly<{
   /** As it was printed. */
   token: string
   nodeName: string
-  /** The advertised gossip address of this node, IPv4, and its port. */
+  /** The advertised gossip address of this node, and its port. */
   address: string
   port: number
+  /** The second address of a dual-stack node, and how to check it: called when that check begins. */
+  ipv6?: Readonly<{ address: string; reach: () => ReachOptions }> | undefined
   version: string
   clock: Clock
   /** Have the manager call back before anything is asked of it; absent: who joins is believed. */
@@ -79,7 +82,11 @@ async function askForEntry(
   const { target } = options
   const first = await enterAt(options, token, keys, target)
   if (!('managers' in first)) return first
-  const { managers, worker } = first
+  const { worker } = first
+  const isUsable = ({ host }: MeshAddress): boolean =>
+    familyOf(host) === familyOf(options.address) || options.ipv6 !== undefined
+  const managers = first.managers.filter(isUsable)
+  if (managers.length === 0 && first.managers.length > 0) throw noCommonFamily(options, `the managers of ${worker} have`)
   const failures: string[] = []
   for (const manager of managers.slice(0, MANAGERS_CALLED_MAX)) {
     try {
@@ -104,15 +111,38 @@ type SentOn = Readonly<{ managers: readonly MeshAddress[]; worker: string }>
 async function enterAt(
   options: JoinOptions, token: JoinToken, keys: KeyPair, target: Target,
 ): Promise<Joined | Refused | SentOn> {
-  const { reach } = options
+  const { address, ipv6, port, reach } = options
+  const secret = formatBase36(token.secret)
   let found = NOTHING_FOUND
+  let checksIpv6 = false
   const sentOn = reach === undefined ? null : await callAt(options, target, token, async line => {
     if (line.peer.role !== 'manager') return sentOnBy(line)
-    found = await beReached({ ...options, target }, reach, formatBase36(token.secret), line)
+    const { families, needsIpv6 } = line.hello
+    if (families === undefined && familyOf(address) === 6) {
+      throw noCommonFamily(options, `${line.peer.nodeName} runs an older release, which has`)
+    }
+    checksIpv6 = needsIpv6 === true && families?.includes(6) === true
+    found = ipv6 === undefined || families?.includes(4) !== false
+      ? await beReached({ address, port, target }, reach, secret, line)
+      : { ...NOTHING_FOUND, notices: [`${line.peer.nodeName} has only IPv6 and could not test ${address}, which other `
+        + `nodes with IPv4 will use; if they cannot reach it, leave and join with --advertise-addr ${ipv6.address}`] }
     return null
   })
+  if (checksIpv6 && ipv6 !== undefined) {
+    await callAt(options, target, token,
+      line => beReached({ address: ipv6.address, port, target }, ipv6.reach(), secret, line))
+  }
   return sentOn ?? await callAt(options, target, token, async line =>
     line.peer.role === 'manager' ? await enter(options, token, keys, line, found) : sentOnBy(line))
+}
+
+/** @param subject ends with its verb */
+function noCommonFamily({ address, nodeName }: JoinOptions, subject: string): RpcError {
+  const [other, fix] = familyOf(address) === 6
+    ? [4, 'upgrade all nodes that run an older release, set underlay.address6 to auto on them and restart their daemons']
+    : [6, `add an IPv6 address to the underlay interface of ${nodeName}`]
+  return new RpcError('not-admitted',
+    `no common address family: ${nodeName} has only IPv${familyOf(address)}, and ${subject} only IPv${other}; ${fix}`)
 }
 
 function sentOnBy({ hello, peer }: Line): SentOn {
@@ -132,8 +162,9 @@ async function enter(
   options: JoinOptions, { secret }: JoinToken, keys: KeyPair, line: Line, found: ReachResult,
 ): Promise<Joined | Refused> {
   const { nodeName, address, port } = options
+  const address6 = line.hello.families === undefined ? undefined : options.ipv6?.address
   const answer = await line.exchange('join',
-    { ...keyRequest(keys, line), secret: formatBase36(secret), nodeName, address, port })
+    { ...keyRequest(keys, line), secret: formatBase36(secret), nodeName, address, port, ...address6 && { address6 } })
   if (isRefused(answer)) return answer
   const { authority, hello, peer } = line
   const { role, insecure, seeds } = answer

@@ -2,6 +2,7 @@
 // member that is alone.
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { formatHostPort } from '../../base/ip.ts'
 import { formatMeshAddress, type MeshAddress, type Target } from '../mesh/address.ts'
 import type { NatAddress } from '../mesh/local-paths.ts'
 import type { Response } from '../rpc/calls.ts'
@@ -74,8 +75,8 @@ export async function beReached({ address, port, target }: Newcomer, reach: Reac
     // An older manager tests the VXLAN port at the gossip address.
     if ((knowsNat || data.advertised === address) && !await untilHeard(reach)) {
       const host = isLocal === true && data.local === localAddress ? localAddress : data.advertised
-      throw new RpcError('not-reached', `${peer} cannot reach ${host}:${tunnelPort}/udp, the VXLAN port; ${reach.hint}`,
-        { address })
+      throw new RpcError('not-reached',
+        `${peer} cannot reach ${formatHostPort(host, tunnelPort)}/udp, the VXLAN port; ${reach.hint}`, { address })
     }
     return {
       behindNat: manager === undefined ? [] : [manager],
@@ -123,7 +124,7 @@ function portFault(node: string, source: MeshAddress, port: number): string {
 }
 
 function closedPort({ address, datagram, isHeard, peer, port, stream }: Findings): string | null {
-  const at = `${address}:${port}`
+  const at = formatHostPort(address, port)
   if (stream === 'taken') return `${peer} reaches a different host at ${at}`
   if (!datagram && isHeard) {
     return `${peer} can reach ${at}/udp, but this node's replies do not reach ${peer}`

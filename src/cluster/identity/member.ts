@@ -1,5 +1,5 @@
 // Who a member is: what its certificate says, and what it asks for when it joins.
-import { isAddress } from '../../base/ip.ts'
+import { isIp } from '../../base/ip.ts'
 
 export const ROLES = ['worker', 'manager'] as const
 export type Role = (typeof ROLES)[number]
@@ -10,7 +10,7 @@ export type Member = Readonly<{
   /** One live node has it at a time. */
   nodeName: string
   role: Role
-  /** Underlay address, IPv4: where its VTEP and its mesh are. */
+  /** Its advertised gossip address: IPv4, unless it has only IPv6. */
   address: string
 }>
 
@@ -25,5 +25,5 @@ function isRole(text: string): text is Role {
 
 export function isMember(member: Member): boolean {
   return OBJECT_ID.test(member.nodeId) && NODE_NAME.test(member.nodeName)
-    && isRole(member.role) && isAddress(member.address)
+    && isRole(member.role) && isIp(member.address)
 }

@@ -4,6 +4,7 @@
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { createConnection, createServer, type Server } from 'node:net'
+import { type Family, familyOf } from '../../base/ip.ts'
 import type { MeshAddress, Target } from '../mesh/address.ts'
 
 /** From the first packet to the last answer. */
@@ -51,7 +52,7 @@ export function isReached({ datagram, stream }: Reached): boolean {
 /** The side of the cluster. */
 export class ReachCaller {
   readonly #send: (to: MeshAddress, octets: Uint8Array) => void
-  readonly #own: () => string
+  readonly #own: (family: Family) => string
   /** By the text of the awaited datagram. */
   readonly #waiting = new Map<string, (from: MeshAddress | undefined) => void>()
 
@@ -59,7 +60,7 @@ export class ReachCaller {
    * @param send from the socket of the mesh, for what firewalls let through depends on both ports
    * @param own the local data path address of this node
    */
-  constructor(send: (to: MeshAddress, octets: Uint8Array) => void, own: () => string) {
+  constructor(send: (to: MeshAddress, octets: Uint8Array) => void, own: (family: Family) => string) {
     this.#send = send
     this.#own = own
   }
@@ -67,7 +68,7 @@ export class ReachCaller {
   /** Tests both ports. */
   async reach(request: ReachRequest): Promise<Reached> {
     const { address, dataAddress = address, localAddress, localDataAddress, sparePort, tunnelPort, word } = request
-    const tunnel = createSocket('udp4').bind({ address: this.#own() })
+    const tunnel = createSocket(`udp${familyOf(address)}`).bind({ address: this.#own(familyOf(address)) })
     await once(tunnel, 'listening').catch(error => {
       tunnel.close()
       throw error
@@ -130,12 +131,14 @@ export class ReachListener {
   /** Where datagrams for the advertised address came from: the first at the gossip port, and one at the spare port. */
   readonly sources = new Map<Kind, MeshAddress>()
   readonly #word: string
-  readonly #udp = createSocket('udp4')
-  readonly #spare = createSocket('udp4')
+  readonly #udp: DatagramSocket
+  readonly #spare: DatagramSocket
   readonly #tcp: Server
   #manager: Target | null = null
 
-  private constructor(word: string) {
+  private constructor(word: string, family: Family) {
+    this.#udp = createSocket(`udp${family}`)
+    this.#spare = createSocket(`udp${family}`)
     this.#word = word
     this.#tcp = createServer(socket => {
       socket.on('error', () => {})
@@ -147,7 +150,7 @@ export class ReachListener {
 
   /** @throws what the system says when the address cannot be had */
   static async open(address: MeshAddress, word: string): Promise<ReachListener> {
-    const listener = new ReachListener(word)
+    const listener = new ReachListener(word, familyOf(address.host))
     const { host, port } = address
     try {
       listener.#tcp.listen({ host, port })

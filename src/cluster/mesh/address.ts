@@ -15,6 +15,16 @@ export function formatMeshAddress({ host, port }: Target): string {
   return formatHostPort(host, port)
 }
 
+/** For a printed command. Some shells take unquoted brackets for a pattern. */
+export function shellWordOf(target: Target): string {
+  return formatMeshAddress(target).replace(/^\[.*/, "'$&'")
+}
+
+/** The host of "192.168.56.11:7946" or "[fd00::11]:7946". */
+export function hostOf(place: string): string {
+  return /^\[(.*)\]|^([^:]*):\d+$/.exec(place)?.slice(1).find(Boolean) ?? place
+}
+
 /** @param octets 4 or 16 of them */
 export function addressOf(octets: Uint8Array, port: number): MeshAddress {
   return { host: addressText(octets), port: port === 0 ? MESH_PORT : port }

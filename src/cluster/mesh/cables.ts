@@ -2,6 +2,7 @@
 // network for the whole process, and so there is one of these: whoever speaks to another node, by
 // gossip or by a call, asks here.
 import type { LookupFunction } from 'node:net'
+import { familyOf } from '../../base/ip.ts'
 
 export interface Cables {
   /** Nothing comes from that host, and nothing gets there. */
@@ -41,7 +42,7 @@ export function whenWhole(host: string, then: () => void, patienceMs = PATIENCE_
 export function placeOf(host: string): { host: string; lookup?: LookupFunction } {
   if (!isCut(host)) return { host }
   return { host: 'cut.invalid', lookup: (_, { all }, done) => whenWhole(host, () => {
-    if (all === true) done(null, [{ address: host, family: 4 }])
-    else done(null, host, 4)
+    if (all === true) done(null, [{ address: host, family: familyOf(host) }])
+    else done(null, host, familyOf(host))
   }) }
 }

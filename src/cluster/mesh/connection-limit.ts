@@ -1,6 +1,7 @@
 // Places for connections of callers who are not known yet. One address may have all of them while
 // nobody else comes, for there may be many machines behind it. When all are taken, the address that
-// has most gives one up: so nobody keeps the others out.
+// has most gives one up: so nobody keeps the others out. An IPv6 /64 counts as one address.
+import { familyOf, Prefix } from '../../base/ip.ts'
 
 type Seat = { readonly source: string; isSettled: boolean }
 
@@ -26,7 +27,8 @@ export class ConnectionLimit<T> {
     return this.#seats.size
   }
 
-  take(caller: T, source: string): Offer<T> {
+  take(caller: T, address: string): Offer<T> {
+    const source = familyOf(address) === 6 ? String(Prefix.tryParse(`${address}/64`) ?? address) : address
     if (this.#seats.size < this.#max) {
       this.#seats.set(caller, { source, isSettled: false })
       return { isTaken: true, loser: null, crowd: null }

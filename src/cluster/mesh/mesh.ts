@@ -1,6 +1,7 @@
 // A member of the mesh: what comes as octets is opened and given to the membership, the
 // keep-alives or the program above; what these want to say is sealed. Still no clock, no socket and
 // no chance of its own.
+import { familyOf } from '../../base/ip.ts'
 import type { Random32 } from '../../base/prng.ts'
 import { RateLimit, type Said } from '../../base/rate-limited-log.ts'
 import { encodeMessage } from '../../wire/memberlist/encode.ts'
@@ -15,6 +16,7 @@ import { isGone, type MemberView } from '../swim/members.ts'
 import { Swim } from '../swim/swim.ts'
 import { LAN_TIMINGS, type SwimTimings } from '../swim/timings.ts'
 import { addressOf, type MeshAddress, sameAddress } from './address.ts'
+import { DualStackMembers } from './dual-stack-members.ts'
 import type { MeshEffect, MeshEvent, MeshKeys } from './events.ts'
 import { KeepAlive, type KeepAliveEffect, type KeepAliveState } from './keepalive.ts'
 import { KEEP_ALIVE } from './keepalive-message.ts'
@@ -53,6 +55,8 @@ export type MeshOptions = Readonly<{
   localHost?: string
   /** The `localHost` in a member's metadata, if it has one. */
   localHostOf?: (meta: Uint8Array) => string | undefined
+  /** The IPv6 host in the metadata of a dual-stack member. */
+  host6Of?: (meta: Uint8Array) => string | undefined
   /** Seconds of the boot, higher than those of any boot before. */
   epoch: number
   meta: Uint8Array
@@ -81,6 +85,7 @@ export class Mesh {
   /** By member name. */
   readonly #sources = new Map<string, MeshAddress>()
   readonly #localHosts = new WeakMap<Uint8Array, string | undefined>()
+  readonly #dualStack = new DualStackMembers()
   #seeds: readonly MeshAddress[] = []
   /** Seeds that have not been members yet. */
   #seedsBehindNat: readonly NatAddress[] = []
@@ -95,7 +100,8 @@ export class Mesh {
     this.#nowMs = nowMs
     this.#envelope = new Envelope(label, keys, randomOctets)
     const packetOctetsMax = this.#envelope.roomOctets
-    this.swim = new Swim({ ...options, incarnation: epoch, packetOctetsMax })
+    this.swim = new Swim({ ...options, incarnation: epoch, packetOctetsMax,
+      memberAddressOf: seed => this.#senderOf(seed) })
     this.keepAlive = new KeepAlive({ epoch, name, nowMs, timings: options.keepAliveTimings })
     const { address: { host }, localHost = host, random } = options
     this.paths = new LocalPaths({ advertised: host, local: localHost }, {
@@ -151,10 +157,23 @@ export class Mesh {
     return this.#sources.get(name)
   }
 
+  /** Where the member with this advertised address is reached now. */
+  route(to: MeshAddress): MeshAddress {
+    return (this.#isIpv6Only ? this.#dualStack : this.paths).route(to)
+  }
+
+  #senderOf(from: MeshAddress): MeshAddress {
+    return (this.#isIpv6Only ? this.#dualStack : this.paths).senderOf(from)
+  }
+
+  get #isIpv6Only(): boolean {
+    return familyOf(this.paths.own.advertised) === 6
+  }
+
   #handle(event: MeshEvent): void {
     switch (event.type) {
       case 'datagram': return this.#open(event.from, event.octets)
-      case 'stream': return this.#asked(event.id, this.paths.senderOf(event.from), event.read)
+      case 'stream': return this.#asked(event.id, this.#senderOf(event.from), event.read)
       case 'exchanged': return this.#exchanged(event.id, event.read, event.reason)
       case 'send': return this.#send(event.to, event.octets, event.reliable === true)
       case 'keys':
@@ -180,7 +199,7 @@ export class Mesh {
       if (!this.paths.receive(this.#nowMs, source, first.octets)) this.counters.pathProbesRefused += 1
       return
     }
-    const from = this.paths.senderOf(source)
+    const from = this.#senderOf(source)
     // Only a ping names its sender.
     const isNamed = first.type === 'ping' && first.sourceAddress.length > 0
     const sender = this.swim.memberAt(isNamed ? addressOf(first.sourceAddress, first.sourcePort) : from)
@@ -285,14 +304,20 @@ export class Mesh {
       case 'member':
         this.#effects.push(effect)
         if (effect.change === 'forgotten') this.#sources.delete(effect.member.name)
+        this.#learnHost6(effect.member, effect.member.state === 'alive')
         this.#declarePaths()
         return this.#choosePeers()
       case 'contest': {
+        this.#learnHost6(effect, true)
         const local = this.#localHostOf(effect.meta)
         return local === undefined ? undefined : this.paths.suggest(this.#nowMs, { advertised: effect.address, local })
       }
       default: this.#effects.push(effect)
     }
+  }
+
+  #learnHost6({ address, meta }: Pick<MemberView, 'address' | 'meta'>, isAlive: boolean): void {
+    this.#dualStack.learn(address.host, this.#options.host6Of?.(meta), isAlive)
   }
 
   #kept(effects: readonly KeepAliveEffect[]): void {
@@ -335,6 +360,7 @@ export class Mesh {
 
   /** Metadata is replaced, never changed, so each is parsed once. */
   #localHostOf(meta: Uint8Array): string | undefined {
+    if (this.#isIpv6Only) return undefined // NAT concerns only IPv4
     if (!this.#localHosts.has(meta)) this.#localHosts.set(meta, this.#options.localHostOf?.(meta))
     return this.#localHosts.get(meta)
   }
@@ -350,7 +376,7 @@ export class Mesh {
 
   #datagram(to: MeshAddress, parts: readonly Uint8Array[], checksum: boolean): void {
     const octets = this.#envelope.packet(parts, checksum)
-    this.#effects.push({ type: 'datagram', to: this.paths.route(to), octets })
+    this.#effects.push({ type: 'datagram', to: this.route(to), octets })
   }
 
   #exchange(to: MeshAddress, message: StreamMessage, awaitsAnswer: boolean, timeoutMs: number,
@@ -358,7 +384,7 @@ export class Mesh {
     const id = ++this.#exchangeId
     this.#exchanges.set(id, whose)
     const octets = this.#envelope.stream(message, 'caller')
-    this.#effects.push({ type: 'exchange', id, to: this.paths.route(to), octets, awaitsAnswer, timeoutMs })
+    this.#effects.push({ type: 'exchange', id, to: this.route(to), octets, awaitsAnswer, timeoutMs })
   }
 
   #answer(id: number, message: StreamMessage | null): void {

@@ -1,6 +1,7 @@
 // The streams of the mesh over TCP. Each has a time limit and a limit of octets; those that speak
 // TLS are not for the mesh and are given away whole.
 import { createConnection, createServer, type Server, type Socket } from 'node:net'
+import { familyOf } from '../../base/ip.ts'
 import type { MeshAddress } from './address.ts'
 import { placeOf, whenWhole } from './cables.ts'
 import { ConnectionLimit } from './connection-limit.ts'
@@ -26,6 +27,9 @@ export type StreamOptions = Readonly<{
 /** What of an unfinished message is in memory. */
 type Held = { readonly source: string; octets: number }
 
+/** Shared, because one transport may have several listeners. */
+let lastId = 0
+
 export class NodeStreams {
   readonly #options: StreamOptions
   readonly #counters: TransportCounters
@@ -37,7 +41,8 @@ export class NodeStreams {
   readonly #sockets = new Set<Socket>()
   #second: Readonly<{ host: string; server: Server }> | null = null
   #handlers: TransportHandlers | undefined
-  #id = 0
+  /** Receivers identify a member by its source address, and the kernel would prefer a temporary IPv6 address. */
+  #source: { localAddress?: string } = {}
 
   constructor(options: StreamOptions, counters: TransportCounters) {
     this.#options = options
@@ -48,6 +53,7 @@ export class NodeStreams {
   /** @returns the port, which the system chooses when it is 0 */
   async listen(address: MeshAddress, handlers: TransportHandlers): Promise<number> {
     this.#handlers = handlers
+    if (familyOf(address.host) === 6) this.#source = { localAddress: address.host }
     await new Promise<void>((resolve, reject) => {
       this.#server.once('error', reject)
       this.#server.listen(address, () => {
@@ -78,7 +84,7 @@ export class NodeStreams {
     const handlers = this.#handlers
     if (handlers === undefined) return
     this.#counters.exchanges += 1
-    const socket = createConnection({ ...placeOf(to.host), port: to.port, noDelay: true })
+    const socket = createConnection({ ...placeOf(to.host), ...this.#source, port: to.port, noDelay: true })
     let isDone = false
     const done = (read: ReadMessage | null, reason: string) => {
       if (isDone) return
@@ -124,8 +130,7 @@ export class NodeStreams {
       return void socket.destroy()
     }
     this.#counters.streamsIn += 1
-    this.#id += 1
-    const id = this.#id
+    const id = ++lastId
     this.#incoming.set(socket, { source: from.host, octets: 0 })
     this.#asked.set(id, socket)
     socket.on('close', () => this.#release(id, socket))

@@ -1,6 +1,7 @@
 // The mesh over the sockets of the system: one UDP socket and one TCP listener at one address, which
-// may be another one later, or not be there yet.
+// may be another one later, or not be there yet. A dual-stack node has a second pair for IPv6.
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
+import { familyOf } from '../../base/ip.ts'
 import { zeroCounters } from '../swim/context.ts'
 import { type MeshAddress, sameAddress } from './address.ts'
 import { carry, isCut } from './cables.ts'
@@ -14,7 +15,7 @@ import { NodeStreams, type StreamOptions } from './transport-streams.ts'
 const RECEIVE_BUFFER_OCTETS = 2 << 20
 
 export type NodeTransportOptions = StreamOptions & Readonly<{
-  /** IPv4 to listen at, port 0 takes any; null: none yet, so nothing comes and nothing goes. */
+  /** Where to listen, port 0 takes any; null: none yet, so nothing comes and nothing goes. */
   address: MeshAddress | null
   /** Takes datagrams that are not for the mesh; false: it is for the mesh. */
   onOther?: (octets: Uint8Array, from: MeshAddress) => boolean
@@ -29,6 +30,7 @@ export class NodeTransport implements MeshTransport {
   readonly #options: NodeTransportOptions
   #handlers: TransportHandlers | null = null
   #sockets: Sockets | null = null
+  #sockets6: Sockets | null = null
   #isClosed = false
 
   constructor(options: NodeTransportOptions) {
@@ -38,6 +40,11 @@ export class NodeTransport implements MeshTransport {
   /** Where it listens, once open. */
   get address(): MeshAddress {
     return this.#sockets?.address ?? this.#options.address ?? NOWHERE
+  }
+
+  /** The second host of a dual-stack node, while it listens there. */
+  get host6(): string | undefined {
+    return this.#sockets6?.address.host
   }
 
   get isListening(): boolean {
@@ -64,6 +71,21 @@ export class NodeTransport implements MeshTransport {
     if (before !== null) await closeSockets(before)
   }
 
+  /**
+   * Listens at an IPv6 host besides the IPv4 one; null stops that. Calls must not overlap.
+   * @throws what the system says when the address cannot be had: it then listens on IPv4 only
+   */
+  async moveIpv6(host: string | null): Promise<void> {
+    const before = this.#sockets6
+    if (this.#handlers === null || this.#isClosed || host === (before?.address.host ?? null)) return
+    this.#sockets6 = null
+    if (before !== null) await closeSockets(before)
+    if (host === null) return
+    const sockets = await this.#openAt({ host, port: this.address.port }, this.#handlers)
+    if (this.#isClosed) return closeSockets(sockets)
+    this.#sockets6 = sockets
+  }
+
   /** Accepts streams at a second host too, until the next move; null stops that. */
   listenAlso(host: string | null, onError: (error: Error) => void): void {
     this.#sockets?.streams.listenAlso(host === null ? null : { host, port: this.address.port }, onError)
@@ -71,12 +93,12 @@ export class NodeTransport implements MeshTransport {
 
   send(to: MeshAddress, octets: Uint8Array): void {
     if (this.#isClosed) return
-    if (this.#sockets === null) return void (this.counters.datagramsFailed += 1)
+    if (this.#socketsFor(to) === null) return void (this.counters.datagramsFailed += 1)
     this.counters.datagramsOut += 1
     this.counters.datagramOctetsOut += octets.length
     carry(to.host, () => {
       if (this.#isClosed) return
-      this.#sockets?.udp.send(octets, to.port, to.host, error => {
+      this.#socketsFor(to)?.udp.send(octets, to.port, to.host, error => {
         if (error !== null) this.counters.datagramsFailed += 1
       })
     })
@@ -84,15 +106,18 @@ export class NodeTransport implements MeshTransport {
 
   exchange(exchange: Exchange): void {
     if (this.#isClosed) return
-    if (this.#sockets !== null) return this.#sockets.streams.exchange(exchange)
+    const sockets = this.#socketsFor(exchange.to)
+    if (sockets !== null) return sockets.streams.exchange(exchange)
     this.counters.exchangesFailed += 1
     setImmediate(() => {
-      if (!this.#isClosed) this.#handlers?.exchanged(exchange.id, null, 'this node has no address')
+      const what = this.#sockets === null ? 'address' : `IPv${familyOf(exchange.to.host)} address`
+      if (!this.#isClosed) this.#handlers?.exchanged(exchange.id, null, `this node has no ${what}`)
     })
   }
 
   answer(id: number, octets: Uint8Array | null): void {
     this.#sockets?.streams.answer(id, octets)
+    this.#sockets6?.streams.answer(id, octets)
   }
 
   /** An immediate runs after sockets were read; when nothing came by then, nothing was there. */
@@ -109,15 +134,21 @@ export class NodeTransport implements MeshTransport {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (this.#sockets !== null) await closeSockets(this.#sockets)
+    await Promise.all([this.#sockets, this.#sockets6].filter(sockets => sockets !== null).map(closeSockets))
+  }
+
+  #socketsFor({ host }: MeshAddress): Sockets | null {
+    if (familyOf(host) === familyOf(this.address.host)) return this.#sockets
+    return familyOf(host) === 6 ? this.#sockets6 : null
   }
 
   async #openAt(wanted: MeshAddress, handlers: TransportHandlers): Promise<Sockets> {
+    const family = familyOf(wanted.host)
     const udp = createSocket({
-      type: 'udp4',
+      type: `udp${family}`,
       recvBufferSize: RECEIVE_BUFFER_OCTETS,
       // Hosts are literals. Without this each datagram would wait for a turn of the resolver.
-      lookup: (host, _, done) => done(null, host, 4),
+      lookup: (host, _, done) => done(null, host, family),
     })
     const streams = new NodeStreams(this.#options, this.counters)
     const { host } = wanted

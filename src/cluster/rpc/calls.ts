@@ -7,7 +7,7 @@ import { STREAM_RESULTS } from '../identity/reach.ts'
 import { networkKey } from '../sealing/keys.ts'
 import { CONTENT_KINDS, CONTENT_OCTETS_MAX } from '../secrets/limits.ts'
 import { CONTENT_NAME } from '../secrets/rows.ts'
-import { addresses, port, REQUEST_OCTETS_MAX } from './protocol.ts'
+import { addresses, ip, ipv6, port, REQUEST_OCTETS_MAX } from './protocol.ts'
 
 /** Of a task's output in one response, which is a third longer in base64. */
 export const LOG_OCTETS_MAX = 45_000
@@ -40,26 +40,27 @@ const count = z.int().min(0)
 const path = z.string().max(REQUEST_OCTETS_MAX).nullable()
 const secret = z.string().regex(/^[0-9a-z]{25}$/)
 /** `publicKey` is SPKI, and `proof` its signature over proofOctets(). */
-const certificateRequest = { publicKey: bytes(64), proof: bytes(64), address: z.ipv4(), port }
+const certificateRequest = { publicKey: bytes(64), proof: bytes(64), address: ip, port }
 const keys = {
   ring: z.string().max(RING_TEXT_LENGTH_MAX),
   /** Join secrets in base 36; null for workers. */
   secrets: z.strictObject({ worker: z.string().length(25), manager: z.string().length(25) }).nullable(),
 }
-const ipv4AndPort = z.strictObject({ host: z.ipv4(), port })
+const ipAndPort = z.strictObject({ host: ip, port })
 /** See identity/reach.ts. */
 const callBack = {
-  address: z.ipv4(), localAddress: z.ipv4().optional(), port, word: z.string().regex(/^[0-9a-f]{32}$/),
+  address: ip, localAddress: ip.optional(), port, word: z.string().regex(/^[0-9a-f]{32}$/),
 }
 const reached = {
   stream: z.enum(STREAM_RESULTS), datagram: z.boolean(),
-  isLocal: z.boolean().optional(), datagramSource: ipv4AndPort.optional(),
+  isLocal: z.boolean().optional(), datagramSource: ipAndPort.optional(),
 }
 
 export const CALLS = {
   'join': {
     access: 'token', responseType: 'joined',
-    request: { ...certificateRequest, secret, nodeName: z.string().regex(NODE_NAME) },
+    /** `address6` is the second address of a dual-stack node. */
+    request: { ...certificateRequest, secret, nodeName: z.string().regex(NODE_NAME), address6: ipv6.optional() },
     response: {
       ...keys, certificate: bytes(2048), role: z.enum(ROLES), insecure: z.boolean(), seeds: addresses,
       /** PKCS 8, DER; null for workers. */
@@ -128,14 +129,14 @@ export const CALLS = {
     access: 'token',
     request: {
       ...callBack, secret, tunnelPort: port,
-      dataAddress: z.ipv4().optional(), localDataAddress: z.ipv4().optional(), sparePort: port.optional(),
+      dataAddress: ip.optional(), localDataAddress: ip.optional(), sparePort: port.optional(),
     },
     response: {
       ...reached,
       /** Of the request's connection. */
-      source: z.ipv4().optional(),
+      source: ip.optional(),
       /** The server's addresses, if it is behind NAT. */
-      manager: z.strictObject({ advertised: ipv4AndPort, local: z.ipv4() }).optional(),
+      manager: z.strictObject({ advertised: ipAndPort, local: ip }).optional(),
       /** A node outside the private network that has tested the advertised address. */
       witness: z.strictObject({ name: z.string().regex(NODE_NAME), isReached: z.boolean() }).optional(),
     },

@@ -3,8 +3,9 @@ import { DialFaults } from './dial-faults.ts'
 
 const refusalAt = host => new DialFaults({ host, port: 7946 }, 1000).ofConnection({ code: 'ECONNREFUSED' })
 
-test('a refused IPv6 connection is explained by the address family', t => {
-  t.like(refusalAt('fd00::1'), { reason: 'unreachable',
-    message: 'connection to [fd00::1]:7946 refused: cluster nodes listen only on IPv4; specify an IPv4 address' })
+test('a refused IPv6 connection names the setting that enables IPv6', t => {
+  t.regex(refusalAt('fd00::1').message, /^connection to \[fd00::1\]:7946 refused: .*set underlay\.address6 to auto/)
   t.notRegex(refusalAt('192.0.2.1').message, /IPv4/)
+  const both = new AggregateError([{ code: 'ENETUNREACH' }, { code: 'ECONNREFUSED', address: 'fd00::1' }])
+  t.regex(new DialFaults({ host: 'node1', port: 7946 }, 1000).ofConnection(both).message, /underlay\.address6/)
 })

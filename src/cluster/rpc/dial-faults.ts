@@ -5,6 +5,10 @@ import { RpcError, type RpcFault, type Refusal } from './error.ts'
 
 const NO_WAY = ['EHOSTUNREACH', 'ENETUNREACH', 'ENETDOWN', 'EHOSTDOWN', 'EADDRNOTAVAIL']
 const NO_NAME = ['ENOTFOUND', 'EAI_AGAIN', 'EAI_NODATA', 'EAI_NONAME']
+const IPV4_ONLY_HINT = '; if that node uses only IPv4, upgrade it if it runs an older release, set underlay.address6 '
+  + 'to auto there and restart its daemon'
+
+type Attempt = Readonly<{ code?: string; address?: string }>
 
 export class DialFaults {
   readonly #at: string
@@ -55,11 +59,12 @@ export class DialFaults {
   /** There never was a TLS connection. */
   ofConnection(error: unknown): RpcError {
     if (error instanceof RpcError) return error
-    const code = (error as NodeJS.ErrnoException).code ?? 'unknown'
+    // A host name is tried at each of its addresses. A refusal tells more than a family without a route.
+    const attempts = (error instanceof AggregateError ? error.errors : [error]) as Attempt[]
+    const { address = this.#host, code = 'unknown' } = attempts.find(one => one.code === 'ECONNREFUSED') ?? attempts[0]!
     if (code === 'ECONNREFUSED') {
-      const cause = isIPv6(this.#host) ? 'cluster nodes listen only on IPv4; specify an IPv4 address'
-        : 'no cluster node is listening there, or a firewall rejects the connection; check the address and port'
-      return this.of('unreachable', `connection to ${this.#at} refused: ${cause}`)
+      return this.of('unreachable', `connection to ${this.#at} refused: no cluster node is listening there, or a `
+        + `firewall rejects the connection; check the address and port${isIPv6(address) ? IPV4_ONLY_HINT : ''}`)
     }
     if (code === 'ETIMEDOUT') return this.late()
     if (NO_WAY.includes(code)) {

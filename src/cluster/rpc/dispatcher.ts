@@ -31,6 +31,7 @@ export type DispatcherOptions = Readonly<{
   identity: () => Identity
   /** The live managers. */
   managers: () => readonly MeshAddress[]
+  families?: () => Pick<Hello, 'families' | 'needsIpv6'>
   isRemoved: (nodeId: string) => boolean
   /** Such a node counts as a worker, whatever its certificate states. */
   isDemoted?: (nodeId: string) => boolean
@@ -50,11 +51,11 @@ export class RpcDispatcher {
   }
 
   hello(): Hello {
-    const { clock, identity, managers, version } = this.#options
+    const { clock, families, identity, managers, version } = this.#options
     return {
       type: 'hello', protocol: RPC_PROTOCOL, version, timeMs: Math.floor(clock.wallMs()),
       clusterName: identity().cluster.name, managers: managers().slice(0, ADDRESSES_MAX), hasStoredLogs: true,
-      knowsNat: true, repeatsContent: true,
+      knowsNat: true, repeatsContent: true, ...families?.(),
     }
   }
 

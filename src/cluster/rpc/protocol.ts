@@ -2,6 +2,7 @@
 // a hello, the client a request, and the server a response or a refusal. calls.ts defines the requests and responses.
 import { isIP } from 'node:net'
 import { z } from 'zod'
+import { canonicalIp, ipv6Problem } from '../../base/ip.ts'
 import { NODE_NAME } from '../identity/member.ts'
 import { type Refusal, REFUSALS } from './error.ts'
 
@@ -25,6 +26,9 @@ const RETRY_MS_MAX = 600_000
 /** Printable, since it is shown on terminals. */
 const text = (lengthMax: number) => z.string().max(lengthMax).regex(/^[ -~]*$/)
 export const port = z.int().min(1).max(65_535)
+/** Addresses are compared as text, so only the canonical form is valid. */
+export const ipv6 = z.ipv6().refine(text => ipv6Problem(text) === null && canonicalIp(text) === text)
+export const ip = z.union([z.ipv4(), ipv6])
 export const addresses = z.array(z.strictObject({
   host: z.string().max(45).refine(host => isIP(host) !== 0, 'invalid IP address'), port,
 })).max(ADDRESSES_MAX)
@@ -46,6 +50,10 @@ export const hello = z.object({
   knowsNat: z.boolean().optional(),
   /** The server keeps the connection open after a content request. */
   repeatsContent: z.boolean().optional(),
+  /** The address families of the server, which accepts IPv6 addresses in requests. Earlier releases have only IPv4. */
+  families: z.array(z.literal([4, 6])).max(2).optional(),
+  /** The cluster has an IPv6-only node. */
+  needsIpv6: z.boolean().optional(),
 })
 export type Hello = z.output<typeof hello>
 

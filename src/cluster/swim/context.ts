@@ -1,6 +1,7 @@
 // What the parts of the membership machine share: who we are, what time it is, what was counted,
 // and what has to be done.
 import type { Random32 } from '../../base/prng.ts'
+import type { MeshAddress } from '../mesh/address.ts'
 import type { Awareness } from './awareness.ts'
 import type { MemberChange, SwimEffect } from './events.ts'
 import type { GossipQueue } from './gossip-queue.ts'
@@ -44,6 +45,7 @@ export type SwimContext = {
   readonly awareness: Awareness
   readonly queue: GossipQueue
   readonly timers: Timers
+  readonly memberAddressOf: (seed: MeshAddress) => MeshAddress
   effects: SwimEffect[]
 }
 

@@ -31,6 +31,8 @@ export type SwimOptions = Readonly<{
   membersMax?: number
   /** When a node was started, by its metadata; any unit. Its incarnation when not given. */
   bootOf?: BootOf
+  /** The address by which the member at a seed is known; default: the seed. */
+  memberAddressOf?: (seed: MeshAddress) => MeshAddress
 }>
 
 /** What all parts share at the start: a cluster of one. */
@@ -52,6 +54,7 @@ export function makeContext(options: SwimOptions): SwimContext {
     awareness: new Awareness(timings.awarenessMax),
     queue: new GossipQueue(),
     timers: new Timers(),
+    memberAddressOf: options.memberAddressOf ?? (seed => seed),
     effects: [],
   }
 }

@@ -158,12 +158,12 @@ export class Sync {
 
   /** Who is alone calls several; who is not, one that is no member: another part may be there. */
   #callSeeds(): void {
-    const { members, random } = this.#context
+    const { memberAddressOf, members, random } = this.#context
     this.#callLater()
     const isAlone = this.#isAlone()
     if (!isAlone) this.#retryMs = FIRST_SEED_RETRY_MS
     const strangers = this.#seeds.filter(seed => {
-      const member = members.at(seed)
+      const member = members.at(memberAddressOf(seed))
       return member === undefined || isGone(member)
     })
     const first = pick(random, Math.max(1, strangers.length))

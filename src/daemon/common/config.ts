@@ -50,6 +50,10 @@ export function parseConfig(text: string, where: string): Config {
   }
   applyAliases(written, file)
   const { node, underlay, paths } = file
+  if (underlay.address?.includes(':') === true && (underlay.address6 ?? 'auto') !== 'auto') {
+    throw new ConfigError(`${where}: underlay.address6 applies only to a node with an IPv4 underlay address; `
+      + 'remove it, or set underlay.address to an IPv4 address', { path: where })
+  }
   return {
     ...file,
     node: { name: node.name ?? hostname() },

@@ -2,11 +2,13 @@
 // while the daemon runs, or the first one long after it has started.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, ConfigError } from '../../../base/errors.ts'
+import { familyOf } from '../../../base/ip.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { isThere } from '../../../base/storage-error.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import type { Settings } from '../../store/state.ts'
+import { watchRows } from '../directory/sources.ts'
 import type { Needs } from '../parts.ts'
 import { type Advertised, findUnderlay, NO_UNDERLAY, type UnderlayAddress } from './address.ts'
 import { type Attacher, moveTunnels } from './advertise.ts'
@@ -50,6 +52,9 @@ export class UnderlayFollower {
 
   start(): void {
     this.#stopListening = this.#parts.plane.addressWatch.listen(() => this.#lookIn(GATHER_MS))
+    watchRows(this.#parts.state, ({ dataAddresses }) => dataAddresses, (_, after) => {
+      if (after !== undefined && familyOf(after.advertised) === 6) this.#lookIn(0)
+    })
     this.#lookIn(0)
   }
 
@@ -105,19 +110,29 @@ export class UnderlayFollower {
     }
   }
 
-  #isFollowed({ address, device }: UnderlayAddress): boolean {
-    const { config, plane: { underlay }, state } = this.#parts
+  #isFollowed(found: UnderlayAddress): boolean {
+    const { address, device } = found
+    const { config, state } = this.#parts
     const isNamed = config.underlay.address !== undefined || config.underlay.device !== undefined
     const isKept = isNamed || state.advertise === null
       || (state.advertise === address && state.advertiseDevice === device)
-    return isKept && address === underlay.address
+    return isKept && !this.#mustMove(found)
+  }
+
+  /** A move restarts the packet workers, so a cluster that uses only IPv4 ignores changes of the IPv6 address. */
+  #mustMove({ address, address6 }: UnderlayAddress): boolean {
+    const { plane: { underlay }, state: { link, vteps } } = this.#parts
+    if (address !== underlay.address) return true
+    if (address6 === undefined || address6 === underlay.address6) return false
+    return link === null || vteps.list().some(vtep => familyOf(vtep.address) === 6)
+      || [...link.records.dataAddresses.values()].some(({ advertised }) => familyOf(advertised) === 6)
   }
 
   /** In the queue of changes: `init` and `join` move the tunnels, too. */
   async #follow(found: UnderlayAddress | null): Promise<void> {
     const { plane, state, tasks } = this.#parts
     if (found === null || this.#isFollowed(found)) return
-    if (found.address !== plane.underlay.address) await moveTunnels(this.#parts, tasks, found)
+    if (this.#mustMove(found)) await moveTunnels(this.#parts, tasks, found)
     plane.underlayFault = null
     if (state.advertise !== null) state.set({ advertise: found.address, advertiseDevice: found.device })
   }

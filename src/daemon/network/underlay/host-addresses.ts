@@ -1,5 +1,6 @@
-// The addresses at which other hosts may reach this one: one per interface, IPv4 if it has one. The interfaces of
-// tapmesh, Docker and containers are left out.
+// The addresses at which other hosts may reach this one: one per interface, and IPv6 only on a host without IPv4. The
+// interfaces of tapmesh, Docker and containers are left out.
+import { familyOf } from '../../../base/ip.ts'
 import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
 import { GATEWAY_DEVICE } from '../egress/devices.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
@@ -27,7 +28,8 @@ export function hostAddresses(there: readonly AddressedDevice[]): HostAddress[] 
     if (!isUp || isOurs || isLocal || OF_CONTAINERS.test(device) || found.has(device)) continue
     found.set(device, { device, address })
   }
-  return [...found.values()]
+  const all = [...found.values()]
+  return all.filter(({ address }) => familyOf(address) === familyOf(all[0]!.address))
 }
 
 /** "10.0.2.15 (eth0) and 192.168.56.11 (eth1)" */

@@ -1,10 +1,13 @@
 // Chooses the addresses with which a node begins or joins a cluster: from the options and the configuration, or else
 // from the host, where that leaves no doubt.
 import { createSocket } from 'node:dgram'
-import { ConflictError } from '../../../base/errors.ts'
+import { ConflictError, messageOf, UsageError } from '../../../base/errors.ts'
+import { familyOf, formatHostPort, IpAddress, isAddress, Prefix } from '../../../base/ip.ts'
 import type { Target } from '../../../cluster/mesh/address.ts'
-import { addressesText, type HostAddress } from '../../network/underlay/host-addresses.ts'
-import { type AddressOptions, ANY_ADDRESS, type Named, readAddressOptions } from './address-options.ts'
+import type { AddressedDevice } from '../../../kernel/netlink/device.ts'
+import { findAddress6 } from '../../network/underlay/address.ts'
+import { addressesText, hostAddresses, type HostAddress } from '../../network/underlay/host-addresses.ts'
+import { type AddressOptions, type Named, readAddressOptions } from './address-options.ts'
 import type { ClusterHost } from './host.ts'
 import { OwnAddresses } from './own-addresses.ts'
 import type { AddressSpec } from './views.ts'
@@ -12,8 +15,6 @@ import type { AddressSpec } from './views.ts'
 /** Undoes what was changed for the addresses. */
 export type WayBack = () => Promise<void>
 export type Chosen = Readonly<{ own: OwnAddresses; notices: readonly string[]; goBack: WayBack }>
-
-const NOTHING_DONE: WayBack = async () => {}
 
 /**
  * Moves the tunnels to the local data path address, and stores the other addresses.
@@ -25,18 +26,38 @@ export async function chooseAddresses(host: ClusterHost, spec: AddressSpec, targ
   const { changes, config, plane, state } = host
   const options = await readAddressOptions(host, spec)
   const { advertise, dataPath, listen } = options
-  const gossip = listen?.text ?? (advertise?.local ? advertise.text : await chooseLocal(host, advertise, targets))
+  const devices = await host.devices()
+  const sources = await sourcesTowards(devices,
+    [...targets ?? [], ...advertise?.local === null ? [{ ...config.mesh, host: advertise.text }] : []])
+  const gossip = localText(listen) ?? localText(advertise)
+    ?? chooseLocal(host, devices, sources, targets !== null || advertise !== undefined)
   const gossipDevice = listen?.local ?? advertise?.local
   // A configured underlay is the default of --data-path-addr.
   const isSeparate = Boolean(dataPath?.local)
     || (listen !== undefined && !isOpen(host) && listen.local!.address !== plane.underlay.address)
   const { address, device } = gossipDevice
-    ?? (gossip === null ? plane.underlay : (await host.addresses()).find(one => one.address === gossip)!)
-  const underlay = isSeparate ? dataPath?.local ? dataPath.text : null : gossip
+    ?? (gossip === null ? plane.underlay : devices.find(one => one.address === gossip)!)
+  const underlay = isSeparate ? localText(dataPath) ?? null : gossip
   if ((underlay === null || (gossip === null && isSeparate)) && plane.underlayFault !== null) {
     throw new ConflictError(`this node has no address to advertise: ${plane.underlayFault}`)
   }
-  const moveBack = underlay === null ? NOTHING_DONE : await changes.run(() => host.advertise(underlay))
+  const data = isSeparate ? dataPath?.local ?? plane.underlay : { address, device }
+  const other = [advertise?.local?.address ?? advertise?.text, dataPath?.local?.address ?? dataPath?.text, data.address]
+    .find(one => one !== undefined && familyOf(one) !== familyOf(address))
+  if (other !== undefined) {
+    throw new UsageError(`cannot use both ${address} and ${other}: gossip and the data path need the same address `
+      + 'family; specify addresses of one family. A node with IPv4 addresses also serves IPv6: see underlay.address6')
+  }
+  // Gossip and the data path share the IPv6 address, so a node that separates them has none by default.
+  const address6 = findAddress6(devices, data, config.underlay.address6 ?? (data.address === address ? 'auto' : 'off'),
+    sources.find(source => familyOf(source.address) === 6)?.address ?? null)
+  const notices: string[] = []
+  const moveBack = await changes.run(() => host.advertise({ address: underlay, address6 }).catch(async error => {
+    if (address6 === undefined) throw error
+    const back = await host.advertise({ address: underlay, address6: undefined })
+    notices.push(`this node uses only IPv4: ${messageOf(error)}`)
+    return back
+  }))
   const stored = { advertise: foreignOption(advertise), dataPath: foreignOption(dataPath),
     listen: isSeparate ? { address, device } : null }
   state.set({ clusterAddresses: Object.values(stored).some(value => value !== null) ? stored : null })
@@ -49,13 +70,14 @@ export async function chooseAddresses(host: ClusterHost, spec: AddressSpec, targ
     await goBack()
     throw error
   })
-  return { own, goBack, notices: noticesOf(options, own, config, targets === null) }
+  return { own, goBack, notices: [...notices, ...own.faults, ...noticesOf(options, own, config, targets === null)] }
 }
 
 /** What to do when the others do not reach this node where it says that it is. */
-export function reachHint({ config }: Pick<ClusterHost, 'config'>, { data, mesh }: OwnAddresses,
+export function reachHint({ config }: Pick<ClusterHost, 'config'>, { address6, data, mesh }: OwnAddresses,
   found: readonly HostAddress[]): string {
   const others = found.filter(({ address }) => address !== mesh.local)
+  const ipv6 = address6 === undefined ? '' : `, or ${address6} to use only IPv6`
   const ports = `allow inbound TCP and UDP port ${config.mesh.port} and UDP port ${config.underlay.port}`
   const nat = [mesh, data].find(({ advertised, local }) => advertised !== local)
   const checks = [
@@ -63,27 +85,35 @@ export function reachHint({ config }: Pick<ClusterHost, 'config'>, { data, mesh 
     ...data.advertised === mesh.advertised ? [] : [`the other nodes have a route to ${data.advertised}`],
   ]
   if (checks.length > 0) return `check that ${checks.join(' and that ')}, and ${ports}`
-  if (others.length === 0) return ports
+  if (others.length === 0 && address6 === undefined) return ports
   const how = isOpen({ config }) ? '--advertise-addr' : 'underlay.address in the configuration file'
-  return `${ports}, or specify another address of this host with ${how}: ${addressesText(others)}`
+  return `${ports}, or specify another address of this host with ${how}: `
+    + (others.length === 0 ? `${address6}, to use only IPv6` : addressesText(others) + ipv6)
+}
+
+/** An interface is passed on by name only if that finds the same address, which prefers IPv4. */
+function localText(named: Named | undefined): string | undefined {
+  if (!named?.local) return undefined
+  return familyOf(named.local.address) === 6 ? named.local.address : named.text
 }
 
 /**
  * The local address of gossip when none was named; null: that of the underlay.
- * @param advertise not an address of this host
+ * @param isDirected there are nodes to join, or a NAT address; `sources` lead to them
  */
-async function chooseLocal(host: ClusterHost, advertise: Named | undefined, targets: readonly Target[] | null,
-): Promise<string | null> {
-  const { config, plane, state } = host
-  const towards = [...targets ?? [], ...advertise === undefined ? [] : [{ ...config.mesh, host: advertise.text }]]
-  if (!isOpen(host) || (towards.length === 0 && state.advertise !== null)) return null
-  const found = await host.addresses()
-  if (found.length === 1 && found[0]!.address === plane.underlay.address) return null
-  for (const target of towards) {
-    const source = await sourceTowards(target)
-    if (found.some(({ address }) => address === source)) return source
-  }
-  if (towards.length > 0) return null
+function chooseLocal(host: ClusterHost, devices: readonly AddressedDevice[], sources: readonly AddressedDevice[],
+  isDirected: boolean): string | null {
+  const { plane, state } = host
+  if (!isOpen(host) || (!isDirected && state.advertise !== null)) return null
+  const found = hostAddresses(devices)
+  // On a dual-stack interface, the IPv6 source becomes the second address.
+  const chosen = sources.flatMap(source => isAddress(source.address)
+    ? found.filter(({ address }) => address === source.address)
+    : [...found.filter(({ address, device }) => device === source.device && isAddress(address)), ...hostAddresses([source])],
+  )[0]?.address
+  const current = plane.underlay.address
+  if (found.length === 1 && found[0]!.address === current && (chosen ?? current) === current) return null
+  if (isDirected) return chosen ?? null
   if (found.length <= 1) return found[0]?.address ?? null
   throw new ConflictError('could not choose an IP address to advertise since this host has multiple addresses: '
     + `${addressesText(found)}; specify one with --advertise-addr`)
@@ -95,14 +125,14 @@ function foreignOption(named: Named | undefined): string | null {
 }
 
 /** A join tests the advertised addresses; `init` cannot. */
-function noticesOf({ isAnyAddress }: AddressOptions, { data, mesh }: OwnAddresses, config: ClusterHost['config'],
+function noticesOf({ anyAddress }: AddressOptions, { data, mesh }: OwnAddresses, config: ClusterHost['config'],
   isInit: boolean): string[] {
   const pairs = data.advertised === mesh.advertised ? [mesh] : [mesh, data]
   return [
     ...pairs.filter(({ advertised, local }) => isInit && advertised !== local).map(({ advertised, local }) =>
       `${advertised} is not an address of this host; assuming that 1:1 NAT maps it to ${local}. `
       + 'If it is mistyped, run `tapmesh leave --force`, then `tapmesh init` again'),
-    ...isAnyAddress ? [`listening on ${mesh.local}:${config.mesh.port} instead of ${ANY_ADDRESS}, `
+    ...anyAddress !== undefined ? [`listening on ${formatHostPort(mesh.local, config.mesh.port)} instead of ${anyAddress}, `
       + 'because gossip binds one address'] : [],
   ]
 }
@@ -113,9 +143,19 @@ function isOpen({ config }: Pick<ClusterHost, 'config'>): boolean {
   return address === undefined && device === undefined
 }
 
+/** The addresses from which this host reaches the targets. A stable address stands in for a temporary one. */
+async function sourcesTowards(devices: readonly AddressedDevice[], targets: readonly Target[],
+): Promise<AddressedDevice[]> {
+  const sources = await Promise.all(targets.flatMap(target =>
+    (['udp4', 'udp6'] as const).map(async type => IpAddress.tryParse(await sourceTowards(target, type) ?? ''))))
+  return sources.filter(source => source !== null).flatMap(source =>
+    devices.find(({ address }) => address === String(source)) ?? devices.find(({ address, prefix }) =>
+      source.family === 6 && Prefix.tryParse(`${address}/${prefix}`)!.contains(source)) ?? [])
+}
+
 /** As the kernel chooses it; nothing is sent. Null: there is no way, or no such name. */
-async function sourceTowards({ host, port }: Target): Promise<string | null> {
-  const socket = createSocket('udp4')
+async function sourceTowards({ host, port }: Target, type: 'udp4' | 'udp6'): Promise<string | null> {
+  const socket = createSocket(type)
   try {
     return await new Promise(resolve => {
       socket.on('error', () => resolve(null))

@@ -11,7 +11,7 @@ import { isThere } from '../../../base/storage-error.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { OBJECT_ID } from '../../../cluster/identity/member.ts'
 import { isSteppingDown, pendingRole } from '../../../cluster/identity/roles.ts'
-import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
+import { shellWordOf } from '../../../cluster/mesh/address.ts'
 import { subnetPoolOf } from '../../../cluster/networks/subnet-pool.ts'
 import { type NodeSpecRow, TABLE_NODE_SPEC } from '../../../cluster/services/rows.ts'
 import { Exclusive } from '../../common/exclusive.ts'
@@ -420,7 +420,7 @@ export class Cluster {
     await this.#close()
     this.#host.state.set({ lastCluster: last })
     removeIdentity(this.#stateDirectory)
-    this.#host.state.set({ clusterAddresses: null })
+    this.#host.state.set({ clusterAddresses: null, advertise6: null })
     removeStore(this.#stateDirectory)
     removeVault(this.#stateDirectory)
     this.#host.shared.release()
@@ -491,7 +491,7 @@ function lastCluster(life: ClusterLife, end: LastCluster['end'], by: string | nu
   wallMs: number): LastCluster {
   const { certificate, cluster } = life.identity
   const manager = life.managers(true).find(({ id }) => id !== certificate.nodeId)
-  const place = manager === undefined ? 'MANAGER' : formatMeshAddress(life.route(manager.address))
+  const place = manager === undefined ? 'MANAGER' : shellWordOf(life.route(manager.address))
   return {
     name: cluster.name, nodeId: certificate.nodeId, role: certificate.role, end,
     by: by === null ? null : life.records.nodes.get(by)?.name ?? by,

@@ -4,6 +4,7 @@ import type { Networks } from '../../network/networks/networks.ts'
 import type { SharedNetworks } from '../../network/networks/shared-networks.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
+import type { WantedUnderlay } from '../../network/underlay/advertise.ts'
 import type { HostAddress } from '../../network/underlay/host-addresses.ts'
 import type { Follower } from './followers.ts'
 
@@ -17,8 +18,8 @@ export type ClusterHost = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
    * Have the tunnels begin at an address or device of this machine; a change, said in its turn.
    * Answers the way back, which takes its turn itself.
    */
-  advertise: (wanted: string) => Promise<() => Promise<void>>
-  /** All IPv4 addresses of this host. */
+  advertise: (wanted: WantedUnderlay) => Promise<() => Promise<void>>
+  /** All IPv4 addresses of this host, then its stable IPv6 addresses. */
   devices: () => Promise<AddressedDevice[]>
   /** By which others may reach this machine. */
   addresses: () => Promise<HostAddress[]>

@@ -14,13 +14,15 @@ export function clusterView(life: ClusterLife): ClusterView {
   const { cluster, certificate, ring } = life.identity
   const { nodeId, nodeName, notAfterMs } = certificate
   const role = life.isManager ? 'manager' : 'worker'
-  const { address, dataAddress, localAddress } = life
+  const { address, address6, addressFaults, dataAddress, localAddress } = life
   const { mesh, tables, transport } = life.node
   const tunnelFaults = life.health.tunnels.allFaults().map(tunnelSentence)
   const pool = life.records.settings.get(KEY_SETTINGS)?.pool
   return {
     id: cluster.id, name: cluster.name, nodeId, nodeName, role, insecure: cluster.insecure,
     address: formatMeshAddress(address),
+    ...address6 !== undefined && { address6: formatMeshAddress(address6) },
+    ...addressFaults.length > 0 && { addressFaults },
     ...localAddress.host !== address.host && { localAddress: formatMeshAddress(localAddress) },
     ...dataAddress.advertised !== address.host && { dataPathAddress: dataAddress.advertised },
     members: 1 + life.node.members().filter(isPresent).length,

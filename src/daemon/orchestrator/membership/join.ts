@@ -1,5 +1,6 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
-import { parseHostPort } from '../../../base/ip.ts'
+import { familyOf, isIp, parseHostPort } from '../../../base/ip.ts'
+import type { ReachOptions } from '../../../cluster/identity/join-reach.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
@@ -19,6 +20,11 @@ export const LARGE_ROWS_SUFFIX = '+large-rows'
 const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
 /** Many routers do not hairpin. */
 const SAME_NAT_HINT = 'if that node is behind the same NAT as this one, specify its private address instead'
+/** By the only family of this node. */
+const OTHER_FAMILY_HINTS = {
+  4: 'this node has only IPv4: specify an IPv4 address, or add an IPv6 address to its underlay interface',
+  6: 'this node has only IPv6: specify an IPv6 address, which an IPv4 node gets with the setting underlay.address6',
+} as const
 
 /**
  * @returns also `place`, the one of the named nodes that answered: "192.168.56.11:7946"
@@ -26,7 +32,8 @@ const SAME_NAT_HINT = 'if that node is behind the same NAT as this one, specify 
  */
 export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAddresses,
 ): Promise<Joined & { place: string }> {
-  const targets = targetsOf(spec.seeds)
+  const isForeign = ({ host: seed }: Target): number => Number(isIp(seed) && familyOf(seed) !== familyOf(own.mesh.local))
+  const targets = targetsOf(spec.seeds).toSorted((a, b) => isForeign(a) - isForeign(b))
   const failures: string[] = []
   for (const [n, target] of targets.entries()) {
     try {
@@ -37,6 +44,9 @@ export async function joinCluster(host: ClusterHost, spec: JoinSpec, own: OwnAdd
       if (next?.host !== target.host) failures.push(error.message)
       if (next === undefined && error.reason === 'no-answer' && own.mesh.advertised !== own.mesh.local) {
         throw new RpcError(error.reason, [...failures, SAME_NAT_HINT].join('; '), error.facts)
+      }
+      if (next === undefined && own.address6 === undefined && targets.every(isForeign)) {
+        throw new RpcError(error.reason, [...failures, OTHER_FAMILY_HINTS[own.family]].join('; '), error.facts)
       }
       if (next === undefined) throw failures.length === 1 ? error : new RpcError(error.reason, failures.join('; '))
       host.log.warn({ err: error }, 'join failed; trying the next address')
@@ -51,15 +61,19 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, tar
   const { advertised: address, local } = own.mesh
   // What a manager sends to see whether it arrives is dropped there, and counted so.
   const strangeFrames = (): number => plane.datapath.drops()['bad_flags'] ?? 0
-  const before = strangeFrames()
+  const reachAt = (localAddress: string, hint: string): ReachOptions => {
+    const before = strangeFrames()
+    return { localAddress, tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before, hint,
+      explain: error => listenError(error, { host: localAddress, port: mesh.port }) }
+  }
+  const { address6 } = own
+  const hint6 = `the cluster has IPv6-only nodes, so allow inbound TCP and UDP port ${mesh.port} and UDP port `
+    + `${underlay.port} over IPv6, or set underlay.address6 to another address`
   return joinThrough({
     target, token: spec.token, nodeName: node.name, address, clock, version: version + LARGE_ROWS_SUFFIX,
     port: mesh.port, waitMs: NAME_WAIT_MS,
-    reach: {
-      localAddress: local, data: own.data, tunnelPort: underlay.port, isTunnelHeard: () => strangeFrames() > before,
-      hint: reachHint(host, own, await host.addresses()),
-      explain: error => listenError(error, { host: local, port: mesh.port }),
-    },
+    reach: { ...reachAt(local, reachHint(host, own, await host.addresses())), data: own.data },
+    ipv6: address6 === undefined ? undefined : { address: address6, reach: () => reachAt(address6, hint6) },
     onWait: text => log.warn({ reason: text }, 'waiting to join'),
   })
 }

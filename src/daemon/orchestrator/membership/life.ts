@@ -2,7 +2,8 @@
 // networks, addresses and table images here, and what this node has becomes rows there.
 import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { NotManagerError } from '../../../base/errors.ts'
+import { messageOf, NotManagerError } from '../../../base/errors.ts'
+import { type Family, familyOf } from '../../../base/ip.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
 import { activeRole, isSteppingDown } from '../../../cluster/identity/roles.ts'
@@ -13,7 +14,7 @@ import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { makeDrainCounters } from '../../../cluster/services/drains.ts'
 import type { ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { Change, Write } from '../../../cluster/tables/events.ts'
-import { type AddressPair, meshAddressOf } from '../../store/records/addresses.ts'
+import { type AddressPair, meshAddressFor, meshAddressOf } from '../../store/records/addresses.ts'
 import { tasksOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { ClusterRecords, recordOf } from '../../store/records/records.ts'
@@ -25,6 +26,7 @@ import { ownLabels } from '../../network/sealing/cipher.ts'
 import { NetworkKeys } from '../../network/sealing/network-keys.ts'
 import { openStore, type Store } from '../../store/store.ts'
 import { StoreKeeper } from '../../store/store-keeper.ts'
+import { familyFault } from './families.ts'
 import { Followers, where } from './followers.ts'
 import type { ClusterHost } from './host.ts'
 import { ClusterNode, type Seeds } from './node.ts'
@@ -50,7 +52,7 @@ export class ClusterLife implements ClusterLink {
   readonly drainCounters = makeDrainCounters()
   /** Calls newcomers back. */
   readonly reachCaller = new ReachCaller((to, octets) => this.node.transport.send(to, octets),
-    () => this.dataAddress.local)
+    family => family === this.own.family ? this.dataAddress.local : this.address6!.host)
   readonly own: OwnAddresses
   readonly #host: ClusterHost
   readonly #store: Store
@@ -60,6 +62,11 @@ export class ClusterLife implements ClusterLink {
   readonly #pending: Change[] = []
   /** The addresses in this node's row. */
   #published: RowAddresses | undefined
+  /** The second address in this node's row. */
+  #published6: string | undefined
+  /** Why gossip does not listen at the second address. */
+  #listenFault: string | null = null
+  #loggedFaults: readonly string[] = []
   #isFirst = false
   #isClosed = false
 
@@ -68,6 +75,7 @@ export class ClusterLife implements ClusterLink {
     const { clock, config, log } = host
     this.#host = host
     this.own = own
+    this.records.setFamily(own.family)
     this.sealing = new NetworkKeys(host, this)
     const path = `${config.paths.state}/cluster.db`
     this.#store = openStore(path, clock.wallMs())
@@ -104,6 +112,7 @@ export class ClusterLife implements ClusterLink {
       ...host.followers,
       { follow: () => this.health.follow(), inputs: ({ records }) => [records.nodes, records.dataAddresses] },
       { follow: () => this.#serveOlderNodes(), inputs: ({ records }) => [records.nodes] },
+      { follow: () => this.#logFaults(), inputs: ({ records }) => [records.nodes] },
     ])
     const { tables } = this.node
     for (const { name } of SHARED_TABLES) {
@@ -129,6 +138,20 @@ export class ClusterLife implements ClusterLink {
     return { host: this.own.mesh.advertised, port: this.#host.config.mesh.port }
   }
 
+  /** The second gossip address of a dual-stack node. */
+  get address6(): MeshAddress | undefined {
+    const host = this.node.transport.host6
+    return host === undefined ? undefined : { host, port: this.#host.config.mesh.port }
+  }
+
+  /** Problems with the addresses of this node, and their fixes. */
+  get addressFaults(): string[] {
+    const self = { name: this.identity.certificate.nodeName, address: this.address.host, address6: this.address6?.host }
+    const others = [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => node)
+    return !this.own.isPresent ? []
+      : [...this.own.faults, this.#listenFault, familyFault(self, others)].filter(fault => fault !== null)
+  }
+
   get localAddress(): MeshAddress {
     return { host: this.own.mesh.local, port: this.#host.config.mesh.port }
   }
@@ -151,14 +174,21 @@ export class ClusterLife implements ClusterLink {
   }
 
   managerPlaces(): MeshAddress[] {
-    return this.managers().flatMap(({ address, id }) => {
-      const host = this.records.nodes.get(id)?.localMeshAddress
-      return host === undefined ? [address] : [address, { ...address, host }]
-    })
+    const managers = this.managers()
+    const at = (field: 'localMeshAddress' | 'address6', { address, id }: (typeof managers)[number]): MeshAddress[] => {
+      const host = this.records.nodes.get(id)?.[field]
+      return host === undefined ? [] : [{ ...address, host }]
+    }
+    return [...managers.flatMap(one => [one.address, ...at('localMeshAddress', one)]),
+      ...managers.flatMap(one => at('address6', one))]
   }
 
   route(address: MeshAddress): MeshAddress {
-    return this.node.mesh.paths.route(address)
+    const routed = this.node.mesh.route(address)
+    if (this.own.family === 4 || familyOf(routed.host) === 6) return routed
+    // After a restart, the rows are known before the members.
+    const node = this.records.nodes.values().find(one => meshAddressOf(one).host === address.host)
+    return node === undefined ? address : meshAddressFor(node, 6)
   }
 
   addressOf(nodeId: string): MeshAddress | undefined {
@@ -167,8 +197,8 @@ export class ClusterLife implements ClusterLink {
   }
 
   /** Where gossip of this node and of the others that are here arrives. */
-  places(): MeshAddress[] {
-    return [...this.records.nodes.values()].filter(node => !node.hidden).map(meshAddressOf)
+  places(family: Family): MeshAddress[] {
+    return [...this.records.nodes.values()].filter(node => !node.hidden).map(node => meshAddressFor(node, family))
   }
 
   isRemoved(nodeId: string): boolean {
@@ -196,7 +226,7 @@ export class ClusterLife implements ClusterLink {
   async open({ behindNat, seeds }: Seeds = NO_SEEDS): Promise<void> {
     const known = this.#knownSeeds()
     this.#isFirst = seeds.length + known.seeds.length === 0
-    await this.node.open([...seeds, ...known.seeds], [...behindNat, ...known.behindNat])
+    await this.node.open([...seeds, ...known.seeds], [...behindNat, ...known.behindNat], () => this.#listenOnIpv6())
     if (this.#isClosed) return
     this.#writeOwnNode()
     this.trust.begin()
@@ -211,14 +241,20 @@ export class ClusterLife implements ClusterLink {
   async move(): Promise<void> {
     await this.own.refresh()
     if (!this.own.isPresent || this.#isClosed) return
+    this.records.setFamily(this.own.family)
     this.#host.shared.follow(this) // the MTU of networks depends on that of the underlay
+    await this.#listenOnIpv6()
+    if (this.#isClosed) return
     if (!this.node.isAt(this.localAddress) || !isDeepStrictEqual(this.#published, this.#rowAddresses())) {
       await this.node.move(this.address, this.localAddress, this.#knownSeeds())
       if (this.#isClosed) return
       this.#writeOwnNode()
       this.health.move()
     }
+    if (this.#published6 !== this.address6?.host) this.#writeOwnNode()
+    this.health.followUnderlay()
     this.#serveOlderNodes()
+    this.#logFaults()
   }
 
   /** @throws ConflictError if this node was demoted after the caller checked: no other node would accept the rows */
@@ -289,7 +325,19 @@ export class ClusterLife implements ClusterLink {
       .map(([id, node]) => ({ id, address: meshAddressOf(node) }))
   }
 
+  /** IPv4 does not depend on this. The next move() tries again. */
+  async #listenOnIpv6(): Promise<void> {
+    this.#listenFault = await this.node.moveIpv6(this.own.address6).then(() => null, messageOf)
+  }
+
+  #logFaults(): void {
+    const faults = this.addressFaults
+    for (const reason of faults) if (!this.#loggedFaults.includes(reason)) this.#host.log.warn({ reason }, 'address problem')
+    this.#loggedFaults = faults
+  }
+
   #writeOwnNode(isCopying = this.trust.roles.own.isCopying): void {
+    this.#published6 = this.address6?.host
     this.#published = this.#rowAddresses()
     const value = encodeRow({ ...this.#ownNode(), ...isCopying && { isCopying } })
     this.write([{ table: TABLE_NODE, key: nodeKey(this.nodeId), value }])
@@ -316,7 +364,7 @@ export class ClusterLife implements ClusterLink {
     const { nodeName, role } = this.identity.certificate
     const before = this.records.nodes.get(this.nodeId)
     return {
-      name: nodeName, role, version, ...this.#rowAddresses(),
+      name: nodeName, role, version, ...this.#rowAddresses(), address6: this.address6?.host,
       port: config.underlay.port, meshPort: config.mesh.port,
       joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
       remoteChecksum: config.plane.remoteChecksum && config.underlay.udpChecksum,
@@ -329,7 +377,7 @@ export class ClusterLife implements ClusterLink {
   #knownSeeds(): Seeds {
     const others = [...this.records.nodes].filter(([id]) => id !== this.nodeId).map(([, node]) => node)
     return {
-      seeds: others.map(meshAddressOf),
+      seeds: others.map(node => meshAddressFor(node, this.own.family)),
       behindNat: others.flatMap(node =>
         node.localMeshAddress === undefined ? [] : [{ advertised: meshAddressOf(node), local: node.localMeshAddress }]),
     }

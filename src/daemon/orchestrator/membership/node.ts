@@ -16,6 +16,7 @@ import type { NatAddress } from '../../../cluster/mesh/local-paths.ts'
 import { Mesh } from '../../../cluster/mesh/mesh.ts'
 import { STREAMS_MAX } from '../../../cluster/mesh/transport.ts'
 import { NodeTransport } from '../../../cluster/mesh/transport.node.ts'
+import { ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { DRAIN_MESSAGE } from '../../../cluster/services/drain-message.ts'
 import { TUNNEL_MESSAGE } from '../../../cluster/path-probing/tunnel-message.ts'
 import type { MemberView } from '../../../cluster/swim/members.ts'
@@ -38,6 +39,8 @@ export type GossipMember = Pick<MemberView, 'name' | 'address' | 'state' | 'hear
   reason: string
   /** The address that it binds, if it is behind NAT. */
   localHost?: string | undefined
+  /** The second address of a dual-stack member. */
+  host6?: string | undefined
   /** Of its last authenticated datagram. */
   source?: MeshAddress | undefined
 }>
@@ -103,6 +106,7 @@ export class ClusterNode {
   #isBusy = false
   #joinFailure = 'no node responded'
   #epoch: number
+  #host6: string | undefined
   #isClosed = false
 
   constructor(parts: ClusterNodeParts) {
@@ -115,7 +119,7 @@ export class ClusterNode {
     this.mesh = new Mesh({
       nowMs: clock.nowMs(), random, randomOctets: octets => randomBytes(octets), name, address,
       epoch, meta: this.#meta(address.host, localHost), label, keys,
-      localHost, localHostOf: meta => decodeMeta(meta)?.local,
+      localHost, localHostOf: meta => decodeMeta(meta)?.local, host6Of: meta => decodeMeta(meta)?.ip6,
       bootOf: (meta, incarnation) => decodeMeta(meta)?.epoch ?? incarnation,
       hasKeepAlive: member => decodeMeta(member.meta) !== null,
       ...failureDetectionTimings(parts.failureDetectionMultiplier ?? 1),
@@ -141,12 +145,33 @@ export class ClusterNode {
     return this.#epoch
   }
 
-  /** @throws ConflictError when the address is in use or is not this machine's */
-  async open(seeds: readonly MeshAddress[], behindNat: readonly NatAddress[] = []): Promise<void> {
+  /**
+   * @param beforeJoining called once it listens
+   * @throws ConflictError when the address is in use or is not this machine's
+   */
+  async open(seeds: readonly MeshAddress[], behindNat: readonly NatAddress[] = [], beforeJoining?: () => Promise<void>,
+  ): Promise<void> {
     await this.#driver.open()
       .catch(error => Promise.reject(listenError(error, this.transport.address)))
     this.#step({ type: 'start' })
+    await beforeJoining?.()
     this.#driver.handle({ type: 'join', seeds, behindNat })
+  }
+
+  /**
+   * Listens at a second address and announces it; undefined stops that. Calls must not overlap.
+   * @throws ConflictError when it cannot be had; this node then has only its IPv4 address
+   */
+  async moveIpv6(host: string | undefined): Promise<void> {
+    try {
+      await this.transport.moveIpv6(host ?? null)
+    } catch (error) {
+      throw listenError(error as NodeJS.ErrnoException, { ...this.transport.address, host: host! })
+    } finally {
+      this.#host6 = this.transport.host6
+      const meta = this.#meta(this.mesh.paths.own.advertised, this.mesh.paths.own.local)
+      if (!sameOctets(meta, this.mesh.swim.self.meta)) this.#driver.handle({ type: 'meta', meta })
+    }
   }
 
   /** Whether its gossip is received there. */
@@ -215,9 +240,9 @@ export class ClusterNode {
   members(): GossipMember[] {
     return this.mesh.swim.members().filter(({ name }) => name !== this.#parts.name).map(member => {
       const { address, heardMs, name, roundTripMs, state } = member
-      const { epoch = 0, id = null, local } = decodeMeta(member.meta) ?? {}
+      const { epoch = 0, id = null, ip6, local } = decodeMeta(member.meta) ?? {}
       return { name, id, epoch, address, state, heardMs, roundTripMs, reason: this.#reasons.get(name) ?? '',
-        localHost: local, source: this.mesh.sourceOf(name) }
+        localHost: local, host6: ip6, source: this.mesh.sourceOf(name) }
     })
   }
 
@@ -244,7 +269,8 @@ export class ClusterNode {
   }
 
   #meta(advertised: string, local: string): Uint8Array {
-    return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local })
+    return encodeMeta({ id: this.#parts.nodeId, epoch: this.#epoch, local: local === advertised ? undefined : local,
+      ip6: this.#host6 })
   }
 
   #heard(news: MeshNews): void {
@@ -389,12 +415,14 @@ const shape = z.object({
   keeps: z.boolean().optional(),
   /** The address that it binds, if it is behind NAT. */
   local: z.ipv4().optional(),
+  /** The second address of a dual-stack node. */
+  ip6: ipv6.optional(),
 })
 
 type NodeMeta = Omit<z.output<typeof shape>, 'tapmesh'>
 
-function encodeMeta({ id, epoch, local }: NodeMeta): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true, local }))
+function encodeMeta({ id, epoch, ip6, local }: NodeMeta): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify({ tapmesh: 1, id, epoch, large: true, keeps: true, local, ip6 }))
 }
 
 /** null: this member is no node of ours, but another program that speaks the same gossip. */

@@ -25,12 +25,15 @@ export class PeerHealth {
   readonly #host: ClusterHost
   readonly #cluster: Cluster
   #paths: PathProber
+  /** The second address of the underlay when #paths was made. */
+  #address6: string | undefined
 
   /** @param name of this node */
   constructor(host: ClusterHost, cluster: Cluster, name: string) {
     this.#host = host
     this.#cluster = cluster
     this.#paths = makeProber(host)
+    this.#address6 = host.plane.underlay.address6
     this.tunnels = new ClusterTunnels(host, cluster.node, name)
     this.tunnels.onSwitch = () => this.#followPaths()
   }
@@ -45,8 +48,9 @@ export class PeerHealth {
     const { dataAddress, records } = this.#cluster
     const ends = this.#present().flatMap(({ id, name }) => {
       const row = records.nodes.get(id!)
-      return row === undefined || records.restarting.has(id!) ? []
-        : [{ name, address: row.address, local: row.localAddress, port: row.port, meshPort: row.meshPort }]
+      if (row === undefined || records.restarting.has(id!)) return []
+      const { advertised: address, local } = records.dataAddresses.get(id!)!
+      return [{ name, address, ...local !== address && { local }, port: row.port, meshPort: row.meshPort }]
     })
     // A node that is down may have the name of the one that replaced it, so it comes first.
     const peers = [...records.nodes].toSorted(([, a], [, b]) => Number(b.hidden) - Number(a.hidden))
@@ -63,17 +67,23 @@ export class PeerHealth {
 
   /** The path MTU is measured where frames go. */
   #followPaths(): void {
-    const { nodes } = this.#cluster.records
-    this.#paths.setMembers(this.#present().map(({ address, id, name }) =>
-      ({ name, address: this.tunnels.destinationOf(name, nodes.get(id!)?.address ?? address.host) })))
+    const { node, records } = this.#cluster
+    this.#paths.setMembers(this.#present().map(({ address, id, name }) => ({ name,
+      address: this.tunnels.destinationOf(name, records.dataAddresses.get(id!)?.advertised ?? node.mesh.route(address).host) })))
   }
 
   /** The underlay has another address, so all paths are new. */
   move(): void {
     this.#paths.close()
     this.#paths = makeProber(this.#host)
+    this.#address6 = this.#host.plane.underlay.address6
     this.#paths.start([])
     this.follow()
+  }
+
+  /** The tunnels may have another IPv6 address now. */
+  followUnderlay(): void {
+    if (this.#address6 !== this.#host.plane.underlay.address6) this.move()
   }
 
   /** A removed node that still gossips, for example from a backup of its identity, counts as gone. */
@@ -90,15 +100,16 @@ export class PeerHealth {
     const nowMs = this.#host.clock.nowMs()
     const replicas = new Map(tables.peers().map(peer => [peer.name, peer]))
     return this.members().map((member): PeerView => {
-      const { address, heardMs, id, localHost, name, reason, roundTripMs, source, state } = member
+      const { address, heardMs, host6, id, localHost, name, reason, roundTripMs, source, state } = member
       const keepAlive = mesh.keepAliveOf(name)
       const doubt = keepAlive?.doubt ?? null
       const { clockAheadMs = null, isEqual = null } = replicas.get(name) ?? {}
       const tunnel = this.tunnels.view(name)
       return {
         name, id, mesh: formatMeshAddress(address), state,
+        ...host6 !== undefined && { mesh6: formatMeshAddress({ ...address, host: host6 }) },
         ...localHost !== undefined && { localMesh: formatMeshAddress({ ...address, host: localHost }),
-          usesLocal: mesh.paths.route(address).host === localHost },
+          usesLocal: mesh.route(address).host === localHost },
         ...source !== undefined && { source: formatMeshAddress(source) },
         reason: state === 'left' ? reason : doubt ?? reason, doubtful: doubt !== null,
         // Keepalives are more frequent than the probes of SWIM.
@@ -111,7 +122,8 @@ export class PeerHealth {
   }
 
   /** Measures one node now. */
-  async ping({ address, name }: NodeView, count: number, signal: AbortSignal): Promise<PingView> {
+  async ping({ id, name }: NodeView, count: number, signal: AbortSignal): Promise<PingView> {
+    const { advertised: address } = this.#cluster.records.dataAddresses.get(id)!
     const { clock, plane } = this.#host
     const run = { clock, count, signal, notes: [] as string[] }
     const { absent } = this.#paths

@@ -1,4 +1,5 @@
 // The cluster's side of the reachability check of a joining node.
+import { familyOf } from '../../../base/ip.ts'
 import { isReached, REACH_TIMEOUT_MS, type ReachRequest } from '../../../cluster/identity/reach.ts'
 import type { Response } from '../../../cluster/rpc/calls.ts'
 import type { ClusterAccess } from './trust-parts.ts'
@@ -14,18 +15,22 @@ type Witness = Response<'reach'>['witness']
 /** @param source the address that the joining node connects from */
 export async function checkReach(cluster: Cluster, request: ReachRequest, source: string): Promise<Response<'reach'>> {
   const { address, localAddress, reachCaller } = cluster
-  const manager = localAddress.host === address.host ? undefined : { advertised: address, local: localAddress.host }
+  const isIpv4 = familyOf(request.address) === 4
+  const manager = localAddress.host === address.host || !isIpv4 ? undefined
+    : { advertised: address, local: localAddress.host }
   const reached = await reachCaller.reach({ ...request, sparePort: manager && request.sparePort })
   // Released nodes send no local address, and refuse other fields.
   if (request.localAddress === undefined) return reached
   const isUntested = reached.isLocal === true && !isReached(reached) && manager !== undefined
-  return { ...reached, source, manager, witness: isUntested ? await askWitnesses(cluster, request) : undefined }
+  // The source is a hint at NAT, which concerns only IPv4.
+  return { ...reached, source: isIpv4 && familyOf(source) === 4 ? source : undefined, manager,
+    witness: isUntested ? await askWitnesses(cluster, request) : undefined }
 }
 
 /** Asks nodes outside this node's private network. Undefined: there is none, or none can tell. */
 async function askWitnesses(cluster: Cluster, { address, localAddress, port, word }: ReachRequest): Promise<Witness> {
   const outside = cluster.health.members().filter(member => member.id !== null && member.state === 'alive'
-    && cluster.route(member.address).host === member.address.host)
+    && familyOf(member.address.host) === 4 && cluster.route(member.address).host === member.address.host)
   const witnesses = await Promise.all(outside.slice(0, WITNESSES).map(async ({ id, name }): Promise<Witness> => {
     const reached = await cluster.rpc.node(id!, line => line.call('call-back', { address, localAddress, port, word }),
       { timeoutMs: WITNESS_TIMEOUT_MS }).catch(() => null)

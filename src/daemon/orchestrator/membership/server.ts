@@ -1,13 +1,16 @@
 // The RPC server of one membership, with the rules for admitting a node.
 import type { Socket } from 'node:net'
+import { familyOf } from '../../../base/ip.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { type Candidate, JoinAuthority, type Objection, type RoleGrant } from '../../../cluster/identity/join-authority.ts'
 import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
+import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
+import { familiesOf, familyFault, type NodeAddresses } from './families.ts'
 import { LARGE_ROWS_SUFFIX } from './join.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { checkReach } from './reach-check.ts'
@@ -34,12 +37,28 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
   const isRemoved = (nodeId: string): boolean => revocations.has(nodeId)
   const refused = new RateLimitedLog(log, clock, 'join request rejected')
   const crowded = new RateLimitedLog(log, clock, 'join connection limit reached, mostly by one source address')
+  const self = (): NodeAddresses =>
+    ({ name: identity().certificate.nodeName, address: cluster.address.host, address6: cluster.address6?.host })
+  /** Nodes that are down count, because they may return. Gossip knows a new node before its row arrives. */
+  const members = (): NodeAddresses[] => [...new Map([
+    ...cluster.health.members().filter(member => member.id !== null && isPresent(member))
+      .map(({ address, host6, name }) => ({ name, address: address.host, address6: host6 })),
+    ...cluster.records.nodes.values(), self(),
+  ].map(node => [node.name, node])).values()]
   const authority = new JoinAuthority(handlers, {
     clock, identity, isRemoved, roles,
-    seeds: () => cluster.places(),
-    reach: (request, source) => checkReach(cluster, request, source),
+    seeds: address => cluster.places(familyOf(address)),
+    reach: async (request, source) => {
+      const newcomer = { name: 'this node', address: request.address }
+      if (familiesOf(self()).includes(familyOf(request.address))) return checkReach(cluster, request, source)
+      return refuse('not-admitted', familyFault(newcomer, members())!)
+    },
     objection: async candidate => {
       if (!candidate.isRenewal) await keys.untilSwitched()
+      const { address, address6, isRenewal, nodeName: name } = candidate
+      const text = isRenewal ? null
+        : familyFault({ name, address, address6 }, members().filter(member => member.name !== name))
+      if (text !== null) return { reason: 'not-admitted', retryAfterMs: null, text }
       return objectionTo(candidate, cluster, identity())
     },
     onCertified: ({ isRenewal, nodeName, role, source }) =>
@@ -50,6 +69,8 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
     clock, version, handlers, identity, isRemoved,
     isDemoted: nodeId => cluster.records.roles.get(nodeId)?.role === 'worker',
     managers: () => cluster.managerPlaces(),
+    families: () =>
+      ({ families: familiesOf(self()), needsIpv6: members().some(({ address }) => familyOf(address) === 6) }),
     onRefusal: (source, refusal) => refused.warn(source, refusal),
   })
   const server = new RpcServer(
@@ -76,15 +97,17 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
     return { reason: 'not-admitted', retryAfterMs: null,
       text: `${candidate.nodeName} runs an older release that cannot ${lack}; upgrade it, then join again` }
   }
-  const here = health.members().filter(isPresent).map(({ address, id, name }) => ({ id, name, address: address.host }))
-  here.push({ id: certificate.nodeId, name: certificate.nodeName, address: own.host })
-  for (const { address, id, name } of here) {
+  const here = health.members().filter(isPresent)
+    .map(({ address, host6, id, name }) => ({ id, name, hosts: [address.host, host6] }))
+  here.push({ id: certificate.nodeId, name: certificate.nodeName, hosts: [own.host, cluster.address6?.host] })
+  for (const { hosts, id, name } of here) {
     if (id === candidate.nodeId) continue
     if (name === candidate.nodeName) {
       return { reason: 'name-in-use', retryAfterMs: NAME_RETRY_MS,
         text: `the name ${name} is already in use by a live node; change node.name on one of the two nodes` }
     }
-    if (address === candidate.address) {
+    const address = [candidate.address, candidate.address6].find(one => one !== undefined && hosts.includes(one))
+    if (address !== undefined) {
       return { reason: 'not-admitted', retryAfterMs: NAME_RETRY_MS,
         text: `the address ${address} is already in use by live node ${name}` }
     }

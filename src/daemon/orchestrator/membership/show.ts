@@ -62,6 +62,7 @@ function nodeView(whole: Whole, id: string, row: Known<NodeRow>, leader: string 
     managerStatus: row.role === 'worker' ? '' : !ready ? 'Unreachable'
       : id === leader ? 'Leader' : 'Reachable',
     version: row.version, address: row.address, mesh: formatMeshAddress(meshAddressOf(row)),
+    ...row.address6 !== undefined && { address6: row.address6 },
     ...row.localAddress !== undefined && { localAddress: row.localAddress },
     ...row.localMeshAddress !== undefined && { localMesh: `${row.localMeshAddress}:${row.meshPort}` },
     joinedAt: row.joinedAt, epoch: self ? whole.epoch : member?.epoch ?? 0, 

@@ -1,4 +1,5 @@
 // What key rotation, certificate renewal and the RPC server need from a cluster membership.
+import type { Family } from '../../../base/ip.ts'
 import type { ReachCaller } from '../../../cluster/identity/reach.ts'
 import type { MeshAddress } from '../../../cluster/mesh/address.ts'
 import type { RpcClient } from '../../../cluster/rpc/client.ts'
@@ -16,6 +17,8 @@ export interface ClusterAccess {
   /** The advertised gossip address of this node, and the one that it binds. */
   readonly address: MeshAddress
   readonly localAddress: MeshAddress
+  /** The second gossip address of a dual-stack node. */
+  readonly address6: MeshAddress | undefined
   readonly records: ClusterRecords
   readonly isCaughtUp: boolean
   /** False from the moment that this node reads its demotion. */
@@ -25,14 +28,14 @@ export interface ClusterAccess {
   readonly reachCaller: Pick<ReachCaller, 'callBack' | 'reach'>
   /** Where the node with this advertised address is reached now. */
   route(address: MeshAddress): MeshAddress
-  /** The addresses of the live managers, each advertised one followed by its local one. */
+  /** The addresses of the live managers, each advertised one followed by its local one, then the second addresses. */
   managerPlaces(): MeshAddress[]
   /** Managers that are here, this node perhaps among them. @param all also those that are not */
   managers(all?: boolean): { id: string; address: MeshAddress }[]
   /** Demoted managers that have not handed over yet. @param all also those that are down */
   steppingDown(all?: boolean): { id: string; address: MeshAddress }[]
-  /** Where gossip of this node and of the others that are here arrives. */
-  places(): MeshAddress[]
+  /** Where a node with a main address of this family reaches this node and the others that are here. */
+  places(family: Family): MeshAddress[]
   /** @throws ConflictError on a worker */
   checkManager(what: string): void
   /** @throws StorageError when rows that are written now would not outlive a restart */

@@ -7,7 +7,7 @@ import { type Identity, joinToken } from '../../../cluster/identity/identity.ts'
 import { isRotator } from '../../../cluster/identity/keyring.ts'
 import { makeTrust, signerOf, type Trust } from '../../../cluster/identity/signature.ts'
 import { rotateSecret } from '../../../cluster/identity/token.ts'
-import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
+import { shellWordOf } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { decodeOwnerEpoch, EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
@@ -113,7 +113,8 @@ export class ClusterTrust {
     this.#cluster.checkManager('view join tokens')
     const token = joinToken(this.identity, role)!
     // Nodes behind the same router may reach only the local address.
-    const place = [...new Set([this.#cluster.address, this.#cluster.localAddress].map(formatMeshAddress))].join(' ')
+    const { address, address6, localAddress } = this.#cluster
+    const place = [...new Set([address, localAddress, address6 ?? address].map(shellWordOf))].join(' ')
     return { role, token, command: `tapmesh join --token ${token} ${place}` }
   }
 

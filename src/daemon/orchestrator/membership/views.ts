@@ -16,6 +16,9 @@ export const clusterShape = z.strictObject({
   role: role.describe('Role of this node'),
   insecure: z.boolean().describe('Whether gossip is unencrypted'),
   address: z.string().describe('Gossip address of this node, such as "192.168.56.11:7946"'),
+  address6: z.string().optional().describe('IPv6 gossip address of a dual-stack node, such as "[fd00:56::11]:7946"'),
+  addressFaults: z.array(z.string()).optional()
+    .describe("Problems with this node's addresses, and their fixes; absent if there are none"),
   localAddress: z.string().optional().describe('Address that gossip listens on, if this node is behind NAT'),
   dataPathAddress: z.string().optional().describe('Advertised VXLAN address, if it is not that of gossip'),
   members: count.describe('Number of live nodes, including this one'),
@@ -68,6 +71,7 @@ export const nodeShape = z.strictObject({
     .describe('"Leader" is a label computed from the list of live managers; there is no election'),
   version: z.string(),
   address: z.string().describe("Advertised address of the node's VTEP"),
+  address6: z.string().optional().describe('IPv6 address of a dual-stack node, for its VTEP and gossip'),
   localAddress: z.string().optional().describe('Local address of the VTEP, if it is behind NAT'),
   mesh: z.string().describe('Advertised gossip address of the node'),
   localMesh: z.string().optional().describe('Local gossip address, if it is behind NAT'),
@@ -103,6 +107,7 @@ export const peerShape = z.strictObject({
   name: z.string(),
   id: z.string().nullable(),
   mesh: z.string().describe('Advertised gossip address'),
+  mesh6: z.string().optional().describe('IPv6 gossip address of a dual-stack peer'),
   localMesh: z.string().optional().describe('Local gossip address of a peer behind NAT'),
   usesLocal: z.boolean().optional().describe('Whether this node sends to `localMesh`; absent without NAT'),
   source: z.string().optional()

@@ -1,6 +1,7 @@
 // What the shared tables say, understood: nodes, networks and endpoints by their keys. It follows
 // every change of a row and is never written to by anything else.
 import { isDeepStrictEqual } from 'node:util'
+import type { Family } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
@@ -95,6 +96,7 @@ export class ClusterRecords {
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
   /** As the nodes wrote them, with the roles of their certificates. */
   readonly #nodeRows = new WatchedMap<Known<NodeRow>>()
+  #family: Family = 4
   #localPaths: ReadonlyMap<string, string> = new Map()
 
   constructor() {
@@ -155,6 +157,12 @@ export class ClusterRecords {
     for (const id of this.nodes.keys()) this.#updateAddresses(id)
   }
 
+  /** @param family of the main address of this node */
+  setFamily(family: Family): void {
+    this.#family = family
+    for (const id of this.nodes.keys()) this.#updateAddresses(id)
+  }
+
   /** The endpoints of a network that are there now. */
   endpointsOf(networkId: string): Known<EndpointRow>[] {
     return [...this.endpoints.values()].filter(one => one.network === networkId && !one.hidden)
@@ -174,7 +182,7 @@ export class ClusterRecords {
   #updateAddresses(id: string): void {
     const node = this.nodes.get(id)
     if (node === undefined) return void this.dataAddresses.delete(id)
-    const addresses = dataAddressesOf(node, this.#localPaths)
+    const addresses = dataAddressesOf(node, this.#family, this.#localPaths)
     if (!isDeepStrictEqual(addresses, this.dataAddresses.get(id))) this.dataAddresses.set(id, addresses)
   }
 

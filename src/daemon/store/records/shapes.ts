@@ -1,6 +1,7 @@
 // What stands in the tables that all nodes share: one shape per table, as JSON, so that people can
 // read it (`tapmesh cluster tables`). What does not have its shape is not used.
 import { z } from 'zod'
+import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, tryPrefix } from '../../../base/ip.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
@@ -57,12 +58,14 @@ export const nodeRow = z.object({
   /** See RoleState. */
   isCopying: z.boolean().optional(),
   version: z.string().max(64),
-  /** Its VTEP, as advertised. */
-  address: ipv4,
+  /** Its VTEP, as advertised: IPv4, unless it has only IPv6. */
+  address: ip,
+  /** The second address of a dual-stack node, for both its VTEP and its gossip. */
+  address6: ipv6.optional(),
   /** Behind NAT: the address that its VTEP is bound to. */
   localAddress: ipv4.optional(),
   /** Its advertised gossip address. Released nodes do not write it, and use `address` for gossip too. */
-  meshAddress: ipv4.optional(),
+  meshAddress: ip.optional(),
   /** Behind NAT: the address that its gossip is bound to. */
   localMeshAddress: ipv4.optional(),
   port,
