@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs'
 import { cpus, machine, release, totalmem } from 'node:os'
 import { NotFoundError } from '../../base/errors.ts'
+import { hostOf } from '../../cluster/mesh/address.ts'
 import type { Control } from '../../daemon/control.ts'
 import { send } from '../server/http.ts'
 import type { Context, Route } from './route.ts'
 import { swarmView } from './swarm.ts'
 import { API_VERSION, API_VERSION_MIN } from './versions.ts'
-import { hostOf } from './views/node.ts'
 
 /** Counting images starts podman, and the docker CLI requests /info before many commands. */
 const IMAGE_COUNT_AGE_MS = 30_000

@@ -31,10 +31,15 @@ test('unusable addresses are refused', async t => {
   const { client, run } = await emptyLab(t)
   for (const [option, value, message] of [
     ['--advertise-addr', '203.0.113.11:2377', /the gossip port is 7946; omit the port/],
-    ['--advertise-addr', '0.0.0.0', /must be an IPv4 address of this host or of its 1:1 NAT/],
-    ['--advertise-addr', 'fd00::1', /must be an IPv4 address/],
-    ['--listen-addr', '203.0.113.11', /must be an IPv4 address of this host, or an interface/],
-    ['--data-path-addr', 'eth9', /must be an IPv4 address/],
+    ['--advertise-addr', '0.0.0.0', /must be an address of this host or of its 1:1 NAT/],
+    ['--advertise-addr', 'fd00::1', /an IPv6 address must be on this host/],
+    ['--advertise-addr', 'fd00::1:7946', /needs brackets/],
+    ['--advertise-addr', '[fd00::1]:2377', /the gossip port is 7946/],
+    ['--listen-addr', 'fe80::1', /link-local/],
+    ['--data-path-addr', 'fd00::1%eth1', /zone/],
+    ['--data-path-addr', '[fd00::1]:4789', /it takes no port/],
+    ['--listen-addr', '203.0.113.11', /must be an address of this host, or an interface/],
+    ['--data-path-addr', 'eth9', /must be an address/],
     ['--data-path-addr', 'eth1:4789', /it takes no port/],
   ] as const) {
     const { code, stderr } = await run('init', option, value)

@@ -14,7 +14,7 @@ export function define(command: Command): void {
   command
     .description('Join a cluster. The token determines whether this node becomes a worker or a manager. If the cluster '
       + 'cannot reach the advertised address, the join fails and changes nothing.')
-    .argument('<host[:port]...>', 'addresses of cluster nodes; one reachable node is enough')
+    .argument('<host[:port]...>', 'addresses of cluster nodes, with IPv6 as [ADDRESS]:PORT; one reachable node is enough')
     .option('--token <token>', 'join token, as printed by `tapmesh join-token` on a manager')
     .option('--token-file <path>', 'read the token from a file, or "-" for stdin, to keep it out of the process list')
     .action(async (seeds: string[], { token, tokenFile, ...addresses }: Options) => {
@@ -28,7 +28,8 @@ export function define(command: Command): void {
       }
     })
   addAddressOptions(command, 'the source address of the route to the host')
-  addExample(command, 'tapmesh join --token TMTKN-1-... 192.168.56.11:7946')
+  addExample(command, 'tapmesh join --token TMTKN-1-... 192.168.56.11:7946',
+    "tapmesh join --token TMTKN-1-... '[fd00:56::11]:7946'")
 }
 
 function tokenOf(token: string | undefined, path: string | undefined): string {

@@ -14,6 +14,7 @@ const LISTING: Listing<PeerView> = {
     Name: { heading: 'PEER', of: ({ name }) => name },
     ID: { heading: 'ID', of: ({ id }) => id ?? '' },
     Address: { heading: 'ADDRESS', of: ({ mesh }) => mesh },
+    IPv6Address: { heading: 'IPV6 ADDRESS', of: ({ mesh6 }) => mesh6 ?? '-' },
     LocalAddress: { heading: 'LOCAL ADDRESS', of: localOf },
     State: { heading: 'STATE', of: stateOf },
     RTT: { heading: 'RTT', of: ({ rttMs }) => rttMs === null ? '-' : `${rttMs.toFixed(2)} ms` },
@@ -59,10 +60,11 @@ function sealedOf({ sealed = [] }: PeerView): string {
     `${network} (${keyMadeAt === null ? 'no key' : `key ${elapsedText(keyMadeAt, Date.now()).toLowerCase()} old`})`).join(', ') || '-'
 }
 
-/** With the columns for NAT and encrypted networks, in clusters that have them. */
+/** With the columns for dual-stack nodes, NAT and encrypted networks, in clusters that have them. */
 function listingFor(peers: readonly PeerView[]): Listing<PeerView> {
   const { table, terminal } = LISTING
   const more = [
+    ...peers.some(({ mesh6 }) => mesh6 !== undefined) ? ['IPv6Address'] : [],
     ...peers.some(({ localMesh }) => localMesh !== undefined) ? ['LocalAddress'] : [],
     ...peers.some(({ sealed }) => sealed !== undefined) ? ['Sealed'] : [],
   ]

@@ -3,7 +3,7 @@ import { cpus, release, totalmem, type } from 'node:os'
 import type { Command } from 'commander'
 import type { Client, NodeView, StatusView, TaskView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
-import { hostOf } from '../../docker/views/node.ts'
+import { hostOf } from '../../../cluster/mesh/address.ts'
 import { addViewOptions, type ViewOptions, viewPrinter } from '../output.ts'
 import { addExample } from '../words.ts'
 
@@ -38,6 +38,7 @@ function swarmOf({ cluster }: StatusView, nodes: readonly NodeView[]) {
   const managers = nodes.filter(({ role }) => role === 'manager')
   return {
     NodeID: cluster?.nodeId ?? '', NodeAddr: cluster === null ? '' : hostOf(cluster.address),
+    ...cluster?.address6 !== undefined && { NodeIPv6Addr: hostOf(cluster.address6) },
     ...cluster?.localAddress !== undefined && { ListenAddr: cluster.localAddress },
     ...cluster?.dataPathAddress !== undefined && { DataPathAddr: cluster.dataPathAddress },
     LocalNodeState: cluster === null ? 'inactive' : 'active',
@@ -66,6 +67,7 @@ function swarmLines(swarm: Info['Swarm']): string[] {
     `  Is Manager: ${swarm.ControlAvailable}`, `  ClusterID: ${swarm.Cluster.ID}`,
     `  Managers: ${swarm.Managers}`, `  Nodes: ${swarm.Nodes}`,
     `  Node Address: ${swarm.NodeAddr}`,
+    ...swarm.NodeIPv6Addr === undefined ? [] : [`  Node IPv6 Address: ${swarm.NodeIPv6Addr}`],
     ...swarm.ListenAddr === undefined ? [] : [`  Listen Address: ${swarm.ListenAddr}`],
     ...swarm.DataPathAddr === undefined ? [] : [`  Data Path Address: ${swarm.DataPathAddr}`],
     '  Manager Addresses:',

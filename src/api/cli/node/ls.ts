@@ -16,6 +16,7 @@ const LISTING: Listing<NodeView> = {
     ManagerStatus: { heading: 'MANAGER STATUS', of: ({ managerStatus }) => managerStatus },
     EngineVersion: { heading: 'ENGINE VERSION', of: ({ version }) => version },
     Address: { heading: 'ADDRESS', of: ({ address }) => address },
+    IPv6Address: { heading: 'IPV6 ADDRESS', of: ({ address, address6 }) => address6 ?? (address.includes(':') ? address : '') },
   },
   table: COLUMNS,
   terminal: { columns: COLUMNS, spare: ['EngineVersion'] },

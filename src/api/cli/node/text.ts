@@ -1,7 +1,7 @@
 // The text of `node inspect --pretty`.
 import { octetsText, printableLine } from '../../../base/text.ts'
+import { hostOf } from '../../../cluster/mesh/address.ts'
 import type { NodeView } from '../../client.ts'
-import { hostOf } from '../../docker/views/node.ts'
 
 /** As `node inspect --pretty` has it: only what people look for. */
 export function nodeText(node: NodeView): string {
@@ -13,6 +13,7 @@ export function nodeText(node: NodeView): string {
     ['Hostname:', node.name], ['Joined at:', node.joinedAt],
     ['Status:', ''], [' State:', node.status], [' Availability:', node.availability],
     [' Address:', hostOf(node.mesh)],
+    ...node.address6 === undefined ? [] : [[' IPv6 Address:', node.address6] as [string, string]],
     ...node.pendingRole === undefined ? [] : [[' Pending Role:', node.pendingRole] as [string, string]],
     ...managerRows(node),
     ...node.resources == null ? [] : [['Resources:', ''], [' CPUs:', String(node.resources.nanoCpus / 1e9)],

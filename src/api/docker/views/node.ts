@@ -1,4 +1,5 @@
 // A node in Docker's shape, for the Docker API and `node inspect`.
+import { hostOf } from '../../../cluster/mesh/address.ts'
 import type { NodeView } from '../../client.ts'
 
 /** A node as `docker node inspect` shows it, and our own Self, Mesh and DataPath. */
@@ -18,11 +19,7 @@ export function nodeInspection(node: NodeView): Record<string, unknown> {
       Reachability: managerStatus === 'Unreachable' ? 'unreachable' : 'reachable',
     } },
     Mesh: { Addr: mesh, Epoch: node.epoch, ...node.localMesh !== undefined && { LocalAddr: node.localMesh } },
-    DataPath: { Addr: address, ...node.localAddress !== undefined && { LocalAddr: node.localAddress } },
+    DataPath: { Addr: address, ...node.address6 !== undefined && { IPv6Addr: node.address6 },
+      ...node.localAddress !== undefined && { LocalAddr: node.localAddress } },
   }
-}
-
-/** The host of "192.168.56.11:7946". */
-export function hostOf(address: string): string {
-  return address.replace(/:\d+$/, '')
 }

@@ -64,7 +64,7 @@ export class OwnAddresses {
     const { mesh, underlay } = this.#parts.config
     const ignored = (setting: string, value: string | undefined, { advertised }: AddressPair): string[] =>
       value === undefined || value === advertised ? []
-        : [`${setting} ${value} is ignored, because NAT is supported only for IPv4; this node advertises ${advertised}`]
+        : [`${setting} ${value} is ignored, because NAT is supported only for IPv4; remove the setting`]
     const lacksIpv6 = this.family === 4 && (underlay.address6 ?? 'off') !== 'off' && this.#address6 === undefined
     return [
       ...ignored('mesh.advertiseAddress', mesh.advertiseAddress, this.mesh),

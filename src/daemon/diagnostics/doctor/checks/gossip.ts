@@ -1,5 +1,6 @@
 // Gossip that is blocked in one direction, or that arrives from another address or port than the advertised one.
 import { sleep } from '../../../../base/clock.ts'
+import { hostOf } from '../../../../cluster/mesh/address.ts'
 import type { PeerView } from '../../../orchestrator/membership/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
@@ -43,14 +44,14 @@ function doubtsOf(peers: readonly PeerView[]): Map<string, string> {
   }))
 }
 
-type Peer = Pick<PeerView, 'name' | 'state' | 'mesh' | 'localMesh' | 'source'>
+type Peer = Pick<PeerView, 'name' | 'state' | 'mesh' | 'mesh6' | 'localMesh' | 'source'>
 
 export function sourceProblem(peer: Peer | undefined, self: string): Problem | null {
   if (peer?.source === undefined || peer.state === 'left') return null
-  const { localMesh, mesh, name, source } = peer
+  const { localMesh, mesh6, name, source } = peer
+  const mesh = source.startsWith('[') ? mesh6 ?? peer.mesh : peer.mesh
   if (source === mesh || source === localMesh) return null
-  const [host = '', port = ''] = mesh.split(':')
-  const [sourceHost = ''] = source.split(':')
+  const [host, port, sourceHost] = [hostOf(mesh), mesh.split(':').at(-1), hostOf(source)]
   const node = `${name} → ${self}`
   const text = `gossip arrives from ${source} instead of the advertised ${mesh}`
   return sourceHost === host ? {

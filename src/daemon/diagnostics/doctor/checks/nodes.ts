@@ -1,5 +1,8 @@
 // Nodes that are down: whether their machine answers, and whether their daemon does.
 import { connect } from 'node:net'
+import { familyOf } from '../../../../base/ip.ts'
+import { formatMeshAddress, hostOf } from '../../../../cluster/mesh/address.ts'
+import { meshAddressFor } from '../../../store/records/addresses.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
 const NAME = 'nodes'
@@ -13,15 +16,18 @@ export const nodes: Check = {
   run: async (parts, signal) => {
     const { cluster } = parts
     if (parts.state.link === null) return IN_NO_CLUSTER
+    const { records } = parts.state.link
     // One that has fallen silent this moment is not called dead yet.
     const silent = new Set(cluster.peers().filter(({ doubtful, state }) => doubtful || state === 'suspect').map(({ id }) => id))
     const all = cluster.nodes()
     const asked = all.filter(({ id, status }) => status !== 'Ready' || silent.has(id))
-    const self = hostOf(all.find(node => node.self)?.mesh ?? parts.plane.underlay.address)
+    const own = all.find(node => node.self)
+    const main = hostOf(own?.mesh ?? parts.plane.underlay.address)
     const local = new Map(cluster.peers().filter(({ usesLocal }) => usesLocal).map(peer => [peer.id, peer.localMesh]))
-    const found = await Promise.all(asked.map(async ({ id, mesh: advertised, name, restartSecondsLeft, status }) => {
+    const found = await Promise.all(asked.map(async ({ id, name, restartSecondsLeft, status }) => {
       if (restartSecondsLeft !== undefined) return [{ node: name, ...restartWords(name, restartSecondsLeft) }]
-      const mesh = local.get(id) ?? advertised
+      const mesh = local.get(id) ?? formatMeshAddress(meshAddressFor(records.nodes.get(id)!, familyOf(main)))
+      const self = familyOf(hostOf(mesh)) === 6 ? own?.address6 ?? main : main
       const answer = await call(mesh, signal)
       return answer === 'daemon' && status === 'Ready' ? []
         : [{ node: name, ...downWords(answer, { address: hostOf(mesh), mesh, name, self }) }]
@@ -32,15 +38,13 @@ export const nodes: Check = {
 
 type Place = Readonly<{ address: string; mesh: string; name: string; self: string }>
 
-const hostOf = (place: string): string => place.split(':')[0]!
-
 function restartWords(name: string, seconds: number): Problem {
   return { text: `the daemon is restarting; its tasks are moved if it is not back in ${seconds} s`, severity: 'warning',
     mend: `wait, or run: systemctl status tapmesh   # on ${name}` }
 }
 
 export function downWords(answer: Answer, { address, mesh, name, self }: Place): Problem {
-  const port = mesh.split(':')[1] ?? ''
+  const port = mesh.split(':').at(-1)
   switch (answer) {
     case 'daemon': return { text: `the node is marked down, but its daemon responds on TCP port ${port}: `
       + `UDP port ${port} is blocked`, mend: `allow UDP port ${port} between ${address} and ${self}` }
@@ -54,9 +58,8 @@ export function downWords(answer: Answer, { address, mesh, name, self }: Place):
 
 /** @param place "192.168.56.12:7946", where its gossip arrives, by UDP and TCP */
 async function call(place: string, signal: AbortSignal): Promise<Answer> {
-  const [host = '', port = ''] = place.split(':')
   const { promise, resolve } = Promise.withResolvers<Answer>()
-  const socket = connect({ host, port: Number(port) })
+  const socket = connect({ host: hostOf(place), port: Number(place.split(':').at(-1)) })
   socket.setTimeout(ANSWER_MS, () => resolve('silent'))
   socket.on('connect', () => resolve('daemon'))
   socket.on('error', error => resolve('code' in error && error.code === 'ECONNREFUSED' ? 'refused' : 'silent'))

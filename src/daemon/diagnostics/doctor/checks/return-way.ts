@@ -1,5 +1,6 @@
 // Where the kernel asks whence packets come (rp_filter) it drops those whose answers would leave by
 // another device: tunnels of some nodes, or clients of published ports.
+import { familyOf } from '../../../../base/ip.ts'
 import { readSysctl } from '../../../../kernel/device/sysctl.ts'
 import { links } from '../../../../kernel/netlink/link.ts'
 import { deviceTowards } from '../../../../kernel/netlink/route.ts'
@@ -19,12 +20,13 @@ export const returnWay: Check = {
 /** Nodes whose tunnels come by the device of the underlay, and have their way back by another one. */
 async function lostNodes({ cluster, host, plane, state }: DoctorParts): Promise<Problem[]> {
   const { device } = plane.underlay
-  if (state.link === null || !isStrict(device)) return []
+  // rp_filter applies only to IPv4.
+  if (state.link === null || familyOf(plane.underlay.address) === 6 || !isStrict(device)) return []
   const names = new Map((await links(host)).map(({ index, name }) => [index, name]))
   const found: Problem[] = []
   for (const { address: advertised, name, self } of cluster.nodes()) {
     const address = currentAddress({ state }, advertised)
-    const back = self ? null : await deviceTowards(host, address)
+    const back = self || familyOf(address) === 6 ? null : await deviceTowards(host, address)
     const other = back === null ? undefined : names.get(back)
     if (other === undefined || other === device) continue
     found.push({

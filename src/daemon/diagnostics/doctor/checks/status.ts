@@ -18,14 +18,16 @@ export const status: Check = {
 
 const warning = (problem: Problem): Problem => ({ ...problem, severity: 'warning' })
 
-export function complaints({ faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved, wayOut }: StatusView,
-): Problem[] {
+export function complaints({ cluster, faults = 0, lastCluster, metrics, networks = [], node, obstacles, underlay, unsaved,
+  wayOut }: StatusView): Problem[] {
   const isTold = obstacles.some(({ reason }) => reason === wayOut.reason)
   return [
     ...faults === 0 ? [] : [warning({ text: `${plural(faults, 'injected fault')} may drop or delay packets`,
       mend: 'tapmesh fault rm --all   # to list them first: tapmesh fault ls' })],
     ...underlay.fault === null ? [] : [{ text: `the underlay address is unavailable: ${underlay.fault}`,
       mend: `ip address add ADDRESS dev ${underlay.device}   # or change underlay.address in the configuration file` }],
+    // Each is a cause, a semicolon and the fix.
+    ...(cluster?.addressFaults ?? []).map(fault => ({ text: fault.split('; ')[0]!, mend: fault.replace(/^.*?; /, '') })),
     ...networks.flatMap(({ name, sealing }) => (sealing?.faults ?? []).filter(fault => fault.node === node).map(({ reason }) =>
       ({ text: `encrypted network ${name}: ${reason}`,
         mend: 'allow TCP from this node to the gossip port of a manager; the node retries every 5 s' }))),
