@@ -86,7 +86,7 @@ test('nobody is certified for longer than the authority lasts', async t => {
 })
 
 for (const bad of [{ nodeId: 'N'.repeat(25) }, { nodeName: 'a\nb' }, { nodeName: 'a, b' },
-  { address: '::1' }, { role: 'king' as 'worker' }]) {
+  { address: 'fe80::1%eth0' }, { role: 'king' as 'worker' }]) {
   test(`not certified: ${JSON.stringify(bad)}`, async t => {
     const asked = { ...member, ...bad }
     await t.throwsAsync(

@@ -288,7 +288,7 @@ for (const [name, objection] of [
 
 test('names and addresses that cannot be are refused before anybody is called', async t => {
   const nowhere = { target: { host: '127.0.0.1', port: 1 } }
-  for (const change of [{ nodeName: 'a b' }, { address: 'node-3' }, { address: '::1' }]) {
+  for (const change of [{ nodeName: 'a b' }, { address: 'node-3' }, { address: 'fe80::1%eth0' }]) {
     await t.throwsAsync(joinCluster(options(nowhere, change)), { code: 'TM_USAGE' })
   }
 })

@@ -19,6 +19,7 @@ function hostOf(t: ExecutionContext, onChange: (change: { link?: ClusterLife | n
   t.teardown(() => rmSync(state, { recursive: true }))
   return {
     log: pino({ level: 'silent' }), clock: new FakeClock(NOW_MS), version: '', followers: [], notify() {},
+    devices: async () => [], advertise: async () => async () => {}, changes: { run: (change: () => unknown) => change() },
     shared: { follow() {} }, state: { pathMtu: null, unsaved: new Map(), set: onChange },
     plane: { underlay: { address: OWN_HOST }, underlayFault: null, tunnel: { hearProbes() {} } },
     config: { node: { name: 'node-1' }, paths: { state }, mesh: { port: 0 }, timers: {}, plane: {},
