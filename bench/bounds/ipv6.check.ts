@@ -1,24 +1,19 @@
 // IPv6 against IPv4 between the same tasks of a dual-stack network, in alternating rounds.
 import type { Test } from 'tap'
 import { ipv6Of } from '../../src/cluster/networks/dual-stack.ts'
-import { untilEqual } from '../../native-tests/harness/cluster.ts'
+import { CLIENT, createService, NETWORK } from '../../native-tests/forwarding/dual-stack-service.ts'
 import { useLab } from '../../native-tests/harness/lab.ts'
-import { placeOf, untilConverged } from '../../native-tests/harness/services.ts'
-import { untilListens, untilReached } from '../../native-tests/harness/traffic.ts'
-import { until } from '../../native-tests/harness/wait.ts'
 import { PORT } from '../balancer/connect.ts'
 import { compile, programOf } from '../common/compile.ts'
 import { checkBound, median } from './bound.ts'
 
 const lab = useLab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: ['cc', 'ss', 'ping'] } })
 const PROGRAM = programOf('connect')
-const NETWORK = { subnet: '10.77.0.0/24', subnet6: 'fd00:77::/64' }
-const CLIENT = 'node1/client'
 const ROUNDS = Number(process.env['ROUNDS'] ?? 7)
 const SECONDS = '1'
 const AT_ONCE = '64'
 const RATIO_MIN = 0.9
-const targets = { direct: '', VIP: '' }
+let targets = { direct: '', VIP: '' }
 
 async function throughput(address: string): Promise<number> {
   const { octets, seconds } = JSON.parse(await lab.out(CLIENT, PROGRAM, 'bulk', address, PORT, SECONDS))
@@ -43,18 +38,7 @@ async function compare(t: Test, what: string, unit: string, measure: typeof thro
 
 lab.test('a client, and a service on the other node', async () => {
   await compile('balancer/connect')
-  await lab.createNetwork('bench', ['node1'], { ipv6: true, ...NETWORK })
-  await untilEqual(lab)
-  await lab.bareTask('node1', 'client', 'bench')
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--network', 'bench',
-    '--constraint', 'node.hostname==node2', '--', PROGRAM, 'serve', PORT, '::')
-  const backend = await placeOf(lab, (await untilConverged(lab, 'web', 1))[0])
-  await untilListens(lab, backend, Number(PORT))
-  const resolve = (name: string) =>
-    until(`${name} resolves`, async () => (await lab.run(CLIENT, 'getent', 'ahostsv4', name)).stdout.split(' ')[0] || null)
-  targets.direct = await resolve('tasks.web')
-  targets.VIP = await resolve('web')
-  await untilReached(lab, CLIENT, targets.VIP)
+  targets = await createService(lab, Number(PORT), [PROGRAM, 'serve', PORT, '::'])
 })
 
 for (const way of ['direct', 'VIP'] as const) {

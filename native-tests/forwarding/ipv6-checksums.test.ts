@@ -1,17 +1,17 @@
 // tshark verifies the checksum of every IPv6 packet between two tasks, directly and through a VIP.
 import type { Test } from 'tap'
-import { untilEqual } from '../harness/cluster.ts'
+import { ipv6Of } from '../../src/cluster/networks/dual-stack.ts'
 import { useLab } from '../harness/lab.ts'
-import { placeOf, untilConverged } from '../harness/services.ts'
 import { download, streamHash, streamServer, untilStreams, upload } from '../harness/stream-server.ts'
 import { BULK, type Tcpdump, tcpdump, TUNNELLED } from '../harness/tcpdump.ts'
 import { ONE_REPLY, ping } from '../harness/traffic.ts'
 import { echoUdp } from '../harness/udp-echo.ts'
 import { setOffloads } from '../harness/underlay.ts'
-import { until } from '../harness/wait.ts'
+import { CLIENT, createService, NETWORK } from './dual-stack-service.ts'
 
-const lab = useLab({ nodes: 2, peers: 'cluster', needs: { tools: ['ping', 'curl', 'perl', 'tcpdump', 'tshark', 'ethtool'] } })
-const CLIENT = 'node1/client'
+const lab = useLab({ nodes: 2, peers: 'cluster', needs: {
+  tools: ['ping', 'curl', 'perl', 'tcpdump', 'tshark', 'ethtool', 'ss'],
+} })
 const BYTES = 300_000
 const PROTOCOLS = ['icmpv6', 'tcp', 'udp']
 /** tshark's checksum.status. */
@@ -30,19 +30,10 @@ async function checkChecksums(t: Test, capture: Tcpdump, outerHeaders: number): 
   }
 }
 
-lab.test('a client, and a service on the other node', async t => {
-  await lab.createNetwork('dual', ['node1'], { ipv6: true })
-  await untilEqual(lab)
-  await lab.bareTask('node1', 'client', 'dual')
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'web', '--network', 'dual',
-    '--constraint', 'node.hostname==node2', '--', ...streamServer(8000))
-  const [task] = await untilConverged(lab, 'web', 1)
-  backend = await placeOf(lab, task)
-  const resolve = (name: string) =>
-    until(`${name} resolves`, async () => (await lab.run(CLIENT, 'getent', 'ahostsv6', name)).stdout.split(' ')[0] || null)
-  targets = [await resolve('tasks.web'), await resolve('web')]
-  t.match(targets, [/^fd/, /^fd/])
-  t.not(targets[0], targets[1])
+lab.test('a client, and a service on the other node', async () => {
+  const service = await createService(lab, 8000, streamServer(8000))
+  backend = service.backend
+  targets = [service.direct, service.VIP].map(address => ipv6Of(NETWORK, address))
   for (const target of targets) await untilStreams(lab, CLIENT, `http://[${target}]:8000`)
   // A veth pair would carry GSO packets whole, with partial checksums.
   await setOffloads(lab, 'off', lab.nodes)
