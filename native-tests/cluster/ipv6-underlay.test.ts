@@ -10,7 +10,7 @@ const IPV6_ONLY = ['node2', 'node3']
 
 /** Starts the daemon with these underlay settings. */
 async function start(node: string, underlay: string): Promise<void> {
-  await lab.sh(node, `echo '{ node: { name: ${node} }, underlay: { ${underlay} } }' >/etc/tapmesh/tapmesh.yaml`)
+  await lab.sh(node, `printf 'node: { name: ${node} }\\nunderlay: { ${underlay} }\\n' >/etc/tapmesh/tapmesh.yaml`)
   await lab.daemon(node, 'start')
 }
 

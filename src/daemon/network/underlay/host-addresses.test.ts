@@ -21,6 +21,10 @@ const rows: [name: string, there: ReturnType<typeof at>[], found: string][] = [
   '192.0.2.7 (br0), 192.0.2.130 (br-lan) and 10.8.0.2 (wg0)'],
   ['a second address of one device is no choice', [at('eth0', '192.0.2.7'),
     at('eth0', '192.0.2.100')], '192.0.2.7 (eth0)'],
+  ['an interface with only IPv6 is no choice on an IPv4 host', [at('eth0', '192.0.2.7'), at('eth0', 'fd00::7'),
+    at('wg0', 'fd00:1::7')], '192.0.2.7 (eth0)'],
+  ['an IPv6-only host with Docker', [at('lo', '127.0.0.1'), at('docker0', '172.17.0.1'), at('eth0', 'fd00::7'),
+    at('eth0', 'fd00::8')], 'fd00::7 (eth0)'],
   ['a device that is down, and one without DHCP', [at('eth0', '192.0.2.7', false),
     at('eth1', '169.254.3.4')], 'none'],
 ]
