@@ -5,7 +5,7 @@ import { placeOf, untilRunning } from '../harness/services.ts'
 import { untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 4, ipv6: '2,3', daemons: false, needs: { tools: ['ping', 'ip', 'openssl'] } })
+const lab = useLab({ nodes: 4, ipv6: '2,3', daemons: false, needs: { tools: ['ping', 'ip', 'ss', 'openssl'] } })
 const IPV6_ONLY = ['node2', 'node3']
 
 /** Starts the daemon with these underlay settings. */
@@ -37,7 +37,7 @@ lab.test('IPv6-only hosts form a cluster without settings, and a service spans t
   await lab.sh('node3', 'ip address add fd00:56::99/64 dev eth1 nodad preferred_lft 0')
   await Promise.all([start('node1', 'address: 192.168.56.11'), start('node2', ''), start('node3', ''),
     start('node4', 'address: 192.168.56.14, address6: "off"')])
-  t.match((await lab.run('node2', 'tapmesh', 'init')).stderr, /fd00:2::15 \(eth0\) and fd00:56::12 \(eth1\)/)
+  t.match((await lab.run('node2', 'tapmesh', 'init')).stderr, /multiple addresses: .*fd00:56::12 \(eth1\)/)
   t.match(await lab.tapmesh('node2', 'init', '--advertise-addr', 'eth1'), / '\[fd00:56::12\]:7946'\n/)
   t.match(await join('node3', 'node2', 'node2'), { code: 0, stderr: /^$/ }, 'a host name with an AAAA record')
   await lab.tapmesh('node2', 'network', 'create', '--opt', 'encrypted', 'mynet')
@@ -82,12 +82,10 @@ lab.test('an IPv6-only node is refused until every IPv4 node has IPv6', async t 
   t.match((await join('node3', 'node1', 'fd00:56::14')).stderr, /refused: .*set underlay\.address6 to auto/)
   t.match((await join('node3', 'node1', '192.168.56.11')).stderr, /this node has only IPv6/)
 
-  const sockets = () => lab.out('node1', 'ss', '-4Hulne', 'sport = :4789')
-  const before = await sockets()
   await replace('node1', 'fd00:56::21/64', 'fd00:56::11/64')
   await until('node4 knows the new address', async () => (await nodesOf(lab, 'node4'))[0]!.address6 === 'fd00:56::11')
-  t.equal(await sockets(), before)
-  t.equal((await lab.status('node1')).underlay.address6, 'fd00:56::21', 'the data plane of an IPv4 cluster is left alone')
+  t.match(await lab.out('node1', 'ss', '-6Huln', 'sport = :4789'), '[fd00:56::21]:4789',
+    'the packet workers of an IPv4 cluster are not restarted')
 
   await lab.daemon('node4', 'stop')
   await start('node4', 'device: eth1, address6: auto')

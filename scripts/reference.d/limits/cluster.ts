@@ -6,6 +6,7 @@ import { JOIN_CONNECTIONS_MAX } from '../../../src/cluster/rpc/server.ts'
 import { ROTATE_GAP_MS } from '../../../src/cluster/identity/keyring.ts'
 import { REACH_TIMEOUT_MS } from '../../../src/cluster/identity/reach.ts'
 import { BLOCKS_MAX } from '../../../src/cluster/leases/share.ts'
+import { DUAL_STACK_ADDRESSES_MAX } from '../../../src/cluster/mesh/dual-stack-members.ts'
 import { LOCAL_PATHS_MAX } from '../../../src/cluster/mesh/local-paths.ts'
 import { HELD_OCTETS_MAX, HELD_OF_SOURCE_OCTETS_MAX, STREAMS_MAX } from '../../../src/cluster/mesh/transport.ts'
 import { POOL_RANGES_MAX, SUBNET_SIZE_MAX } from '../../../src/cluster/networks/subnet-pool.ts'
@@ -28,6 +29,8 @@ import { bytes, count, duration, ERROR, type Limit, OMITTED } from './limit.ts'
 export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Gossip members, including departed ones', count(MEMBERS_MAX),
     'New members are ignored; counter `swim.membersFull`.'],
+  ['Addresses of dual-stack nodes that an IPv6-only node remembers', count(DUAL_STACK_ADDRESSES_MAX),
+    'The one announced longest ago is forgotten.'],
   ['Nodes behind NAT whose local address is probed', count(LOCAL_PATHS_MAX), 'Others are reached through NAT.'],
   ['Nodes whose tunnels are probed', count(TUNNELS_MAX), 'Other tunnels have the state `unknown`.'],
   ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,

@@ -35,6 +35,7 @@ function factsText(status: StatusView, nowMs: number): string {
   const rows: [name: string, value: string][] = [
     ['Node', `${node} (tapmesh ${version}, pid ${pid}, up ${up.toLowerCase()})`],
     ['Cluster', clusterText(cluster)],
+    ...(cluster?.addressFaults ?? []).map((fault): [string, string] => ['Addresses', fault]),
     ...(cluster?.tunnelFaults ?? []).map((fault): [string, string] => ['Tunnels', fault]),
     ...lastClusterRows(status, nowMs),
     ['Underlay', underlayText(underlay)],
@@ -88,8 +89,9 @@ function obstaclesText({ obstacles }: Partial<StatusView>): string {
 
 function underlayText(underlay: StatusView['underlay']): string {
   if (typeof underlay.fault === 'string') return `waiting for an address: ${underlay.fault}`
-  const { address, device, mtu, port, udpChecksum } = underlay
-  return `${device} ${address}, UDP port ${port}, MTU ${mtu}, checksum ${udpChecksum ? 'on' : 'off'}`
+  const { address, address6, device, mtu, port, udpChecksum } = underlay
+  const addresses = address6 === undefined ? address : `${address} and ${address6}`
+  return `${device} ${addresses}, UDP port ${port}, MTU ${mtu}, checksum ${udpChecksum ? 'on' : 'off'}`
 }
 
 function egressRows(wayOut: StatusView['wayOut']): [string, string][] {
@@ -115,9 +117,10 @@ function workersText({ workers, ports, multiQueuePorts }: StatusView['plane']): 
 
 function clusterText(cluster: StatusView['cluster']): string {
   if (cluster === null) return 'inactive'
-  const { name, role, members, address, localAddress, insecure } = cluster
+  const { name, role, members, address, address6, localAddress, insecure } = cluster
   return `${name}, ${role}, ${plural(members, 'member')}, gossip on ${address}`
-    + (localAddress === undefined ? '' : ` (local ${localAddress})`) + (insecure ? ', unencrypted' : '')
+    + (localAddress === undefined ? '' : ` (local ${localAddress})`)
+    + (address6 === undefined ? '' : ` and ${address6}`) + (insecure ? ', unencrypted' : '')
 }
 
 function metricsRows({ metrics }: StatusView): [string, string][] {

@@ -15,6 +15,7 @@ export const statusShape = z.strictObject({
   underlay: z.strictObject({
     device: z.string(),
     address: z.string(),
+    address6: z.string().optional().describe('IPv6 address at which a dual-stack node receives VXLAN'),
     port: z.int(),
     mtu: z.int(),
     fault: z.string().nullable(),
