@@ -19,9 +19,9 @@ import { FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_PORTS, FLOW_VIRTUAL, KIND_IP
 import { findReply, findReply6, flowWord, isHolding, isTranslated, NO_FLOW } from '../conntrack/table.ts'
 import { touchFlow, trackReply } from '../conntrack/tracking.ts'
 import { DROP_VIP_NO_FLOW } from '../counters.ts'
-import { NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
+import { NETWORK_INGRESS, NOWHERE, STATION_KEY, STATION_MAC_LOW, STATION_PLACE } from '../fib/image.ts'
 import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
-import { findStationByAddress, isBalanced, stationWord } from '../fib/tables.ts'
+import { findStationByAddress, isBalanced, networkWord, stationWord } from '../fib/tables.ts'
 import { flowHash, type Frame } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
@@ -117,6 +117,9 @@ function findAnswerOfError(plane: Plane, network: number): boolean {
   const flow = findQuotedRequest(plane, network, at, bytes)
   if (!revalidateFlow(flows, flow, plane.tables)) return false
   setAnswer(plane, flow)
+  // The client has asked another node, which finds its own flow by the quoted packet: see noteClient().
+  if (networkWord(plane.tables, network, NETWORK_INGRESS) === 1
+    && findStationByAddress(plane.tables, network, plane.answerSource) >= 0) return true
   const ports = flowWord(flows, flow, FLOW_PORTS)
   if (isIpv6(frame)) {
     const quotedAt = at + ICMP_HEADER_OCTETS
