@@ -36,8 +36,9 @@ const ROWS: [name: string, traffic: Traffic, batch: number][] = [
 for (const row of ROWS) testNoGarbage(...row)
 
 const ALSO_IPV6: Traffic[] = ['out-folded', 'out-super', 'out-fragments', 'in-given', 'in-train-given', 'out-vip-begin',
-  'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached']
+  'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached', 'out-host-vip', 'in-host-vip']
 for (const row of ROWS) if (ALSO_IPV6.includes(row[1])) testNoGarbage(...row, 'IPv6')
+testNoGarbage('translated bundles', 'in-train-host-vip', 64, 'IPv6')
 testNoGarbage('neighbor solicitations', 'out-solicitations-given', 64, 'IPv6')
 
 // Which functions the engine draws into others depends on when it compiles them, and so on what

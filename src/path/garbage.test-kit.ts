@@ -34,7 +34,7 @@ export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'i
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
-  | 'in-private' | 'out-solicitations-given'
+  | 'in-train-host-vip' | 'in-private' | 'out-solicitations-given'
 
 export type GarbageReport = {
   forwarded: number
@@ -52,6 +52,8 @@ const OWN_ADDRESS = parseIpv4('192.168.56.11')
 const PEER_ADDRESS = parseIpv4('192.168.56.12')
 const HERE = station('10.0.1.2')
 const THERE = station('10.0.1.3')
+/** Its packets are translated, so the replies are IPv4. */
+const CLIENT6: Station = { ...HERE, address: '2001:db8::9' }
 const GIVEN = 10_000
 const VIP = station('10.9.0.1')
 const BACKENDS = 100
@@ -59,6 +61,7 @@ const BACKENDS = 100
 const FLOWS = 4096
 const SEGMENT_OCTETS = 1380
 const FAMILY = FAMILIES.find(({ name }) => name === process.argv[5]) ?? FAMILIES[0]
+const IS_TRANSLATED = FAMILY.ipv6 && process.argv[2]!.includes('host')
 const L4 = FAMILY.l4At
 const HEAD_OCTETS = L4 + 20
 /** 1,460: more than fits, so each frame that begins a flow is changed. */
@@ -245,7 +248,7 @@ function segment(from: Station, to: Station, flow: number, sequence: number,
   octets: number): Uint8Array {
   const message = tcp(5000 + flow, 80, payloadOf(octets))
   viewOf(message).setInt32(4, sequence)
-  return FAMILY.frame(from, to, 6, message, { trafficClass: flow & 2 })
+  return (IS_TRANSLATED && from === THERE ? FAMILIES[0] : FAMILY).frame(from, to, 6, message, { trafficClass: flow & 2 })
 }
 
 /**
@@ -269,7 +272,7 @@ function outgoing(traffic: string): Uint8Array[] {
   }
   const isSuper = traffic === 'out-super'
   return Array.from({ length: 8 }, (_, flow) => {
-    const frame = segment(HERE, traffic.includes('vip') ? VIP : THERE, flow, 1,
+    const frame = segment(IS_TRANSLATED ? CLIENT6 : HERE, traffic.includes('vip') ? VIP : THERE, flow, 1,
       isSuper ? SEGMENT_OCTETS * 40 : MSS_OPTION.length + flow * 150)
     if (traffic.endsWith('-begin')) {
       frame[L4 + 12] = (20 + MSS_OPTION.length) << 2
@@ -314,7 +317,7 @@ function services(traffic: string): ServiceRow[] {
 function published(traffic: string): PublishedRow[] {
   const ports = traffic.startsWith('in') ? Array.from({ length: 8 }, (_, n) => 5000 + n) : [80]
   return ports.map(port =>
-    ({ protocol: 6, port, mark: 256, target: port, isPreserving: false }))
+    ({ protocol: 6, port, mark: 256, target: port, isPreserving: false, families: [4, 6] }))
 }
 
 function makeTarget(traffic: string, batch: number): Plane {

@@ -5,52 +5,58 @@
 // (docs/explanation/load-balancing.md). So the way there is that of a virtual address (vip.ts), and the way
 // back that of its answers (reverse-nat.ts). Here stands what is different: who may speak with
 // whom in that network, and how a client is answered whose own address the backend sees.
+// IPv6 clients are translated to IPv4 (translate-request.ts, translate-reply.ts), unless it sees their address.
 import { VNET_HEADER_OCTETS } from '../../kernel/io/ring.ts'
+import { complementSum, pseudoSumIpv6, sumOctets } from '../../wire/checksum.ts'
 import {
-  ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHER_HEADER_OCTETS, writeEtherHeader, writeMac,
+  ETHER_HEADER_OCTETS, ETHERTYPE_ARP, ETHERTYPE_IPV4, ETHERTYPE_IPV6, writeEtherHeader, writeMac,
 } from '../../wire/ether.ts'
-import { ICMP_HEADER_OCTETS, icmpIsError, icmpType } from '../../wire/icmp.ts'
-import {
-  ipv4Destination, ipv4FragmentOffset, ipv4Protocol, ipv4Source, PROTOCOL_ICMP, PROTOCOL_TCP,
-  PROTOCOL_UDP,
-} from '../../wire/ipv4.ts'
+import { ICMP_HEADER_OCTETS } from '../../wire/icmp.ts'
+import { ipv4FragmentOffset, ipv4Protocol, PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
+import { IPV6_DESTINATION, IPV6_MTU_MIN_OCTETS, IPV6_SOURCE, PROTOCOL_ICMPV6, writeIpv6Header } from '../../wire/ipv6.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_ACK, tcpAcknowledgment, tcpFlags, tcpSequence, TCP_SYN } from '../../wire/tcp.ts'
+import { ICMP_ERROR_BYTES_MAX } from '../../wire/translate-icmp.ts'
+import { storeAddresses } from '../conntrack/addresses.ts'
 import { revalidateFlow } from '../conntrack/ageing.ts'
 import {
   FLOW_BACKEND, FLOW_CLIENT, FLOW_KIND, FLOW_MARK, FLOW_PORTS, FLOW_REPLY_PORTS,
   FLOW_SHIFT, FLOW_SOURCE, FLOW_VIRTUAL, PHASE_DATAGRAMS, PHASE_OPENING,
 } from '../conntrack/memory.ts'
 import {
-  enterFlow, findReply, flowWord, isOwnFlow, removeFlow, ROW_MASK, takeRow,
+  enterFlow, findReply6, flowWord, isOwnFlow, isTranslated, removeFlow, ROW_MASK, takeRow,
 } from '../conntrack/table.ts'
 import { STATE_IN_MIDDLE, touchFlow, trackForward } from '../conntrack/tracking.ts'
 import {
-  DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_PROTOCOL,
+  COUNT_MLD_SUPPRESSED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_PROTOCOL,
 } from '../counters.ts'
 import {
   NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, STATION_ADDRESS,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from '../fib/image.ts'
+import { hasIpv6 } from '../fib/ipv6.ts'
 import { BACKEND_MARK } from '../fib/services.ts'
 import {
   backendWord, findBackendAt, findStation, findStationByAddress, isBalanced, portWord, stationWord,
 } from '../fib/tables.ts'
+import { isListenerReport } from '../flood.ts'
 import { flush } from '../flush.ts'
-import { flowHash, parseFrame } from '../frame.ts'
+import { flowHash, type Frame, parseFrame } from '../frame.ts'
 import { clampFromPort, isSyn } from '../mss.ts'
 import { enforceMtu } from '../mtu.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { deliverBundled } from '../offload/gro.ts'
 import { tunnelAlone } from '../offload/gso.ts'
-import { isPartial } from '../offload/partial-checksum.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
-import { kindOf, portedProtocol } from './packet.ts'
+import { destinationKey, hasPartialChecksum, isIpv6, kindOf, portedProtocol, sourceKey, transportAt } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
+import { deliverTranslated } from './translate-reply.ts'
+import { requestFault } from './translate-request.ts'
+import { icmpProtocol, isIcmpError } from './vip-replies.ts'
 import { errorToService, FROM_HOST, partToService, toService } from './vip.ts'
 
-/** RFC 1812 section 4.3.2.3; what is longer might not fit through the tunnel. */
-const HOST_ERROR_OCTETS_MAX = 576
+const HOP_LIMIT = 64
+const ICMP_CHECKSUM = 2
 
 /** What the kernel has routed to the way to the host, in `slot`: it is for a published port. */
 export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: number): void {
@@ -58,7 +64,9 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   const view = plane.ring.view
   const network = portWord(plane.tables, slot, PORT_NETWORK)
   if (!parseFrame(view, at, lengthOctets, frame)) return drop(plane, DROP_MALFORMED)
-  if (frame.etherType !== ETHERTYPE_IPV4) return drop(plane, DROP_VIP_PROTOCOL)
+  if (frame.etherType !== ETHERTYPE_IPV4) {
+    return isIpv6(frame) ? fromHost6(plane, slot, network) : drop(plane, DROP_VIP_PROTOCOL)
+  }
   if (frame.ipHeaderOctets === 0) return drop(plane, DROP_MALFORMED)
   if (!enforceMtu(plane, slot, network)) return
   if (isSyn(view, frame)) clampFromPort(plane, network)
@@ -69,27 +77,59 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   toService(plane, slot, network, FROM_HOST, protocol)
 }
 
+function fromHost6(plane: Plane, slot: number, network: number): void {
+  const { frame } = plane
+  const { packet } = plane.translation
+  if (frame.ipHeaderOctets === 0) return drop(plane, DROP_MALFORMED)
+  if (suppressesReport(plane) || !enforceMtu(plane, slot, network)) return
+  const fault = requestFault(plane)
+  if (fault >= 0) return drop(plane, fault)
+  if (isSyn(plane.ring.view, frame)) clampFromPort(plane, network)
+  if (packet.offset !== 0) partToService(plane, network)
+  else toService(plane, slot, network, FROM_HOST, packet.protocol)
+  plane.writes?.flush() // a translated frame is gathered, and such a write may wait
+}
+
+/** A kernel sends listener reports on every interface that has IPv6. Nobody in the ingress network needs them. */
+function suppressesReport(plane: Plane): boolean {
+  if (!isListenerReport(plane.frame)) return false
+  plane.counters[COUNT_MLD_SUPPRESSED]! += 1
+  return true
+}
+
 /**
- * An ICMP error that the host was sent about an answer to a client, because a router is in the way
+ * An ICMP or ICMPv6 error that the host was sent about an answer to a client, because a router is in the way
  * that it is too long for: its task is told.
- * @param packet from its IPv4 header on
+ * @param packet from its IP header on. Of an IPv6 header, which raw sockets do not return, only the version, the payload
+ *               length and the next header are used; the kernel has verified the checksum.
  */
 export function errorFromHost(plane: Plane, packet: Uint8Array): void {
   const { frame, ring, tables } = plane
+  const { view } = ring
   const slot = tables.hostSlot
   if (slot < 0) return
-  if (packet.length > HOST_ERROR_OCTETS_MAX) return drop(plane, DROP_MALFORMED)
+  const isV6 = packet.length > 0 && packet[0]! >> 4 === 6
+  if (packet.length > (isV6 ? IPV6_MTU_MIN_OCTETS : ICMP_ERROR_BYTES_MAX)) return drop(plane, DROP_MALFORMED)
   const at = plane.scratch + VNET_HEADER_OCTETS
   const high = portWord(tables, slot, PORT_MAC_HIGH)
   const low = portWord(tables, slot, PORT_MAC_LOW)
   ring.octets.fill(0, plane.scratch, at)
-  writeEtherHeader(ring.view, at, high, low, high, low, ETHERTYPE_IPV4)
+  writeEtherHeader(view, at, high, low, high, low, isV6 ? ETHERTYPE_IPV6 : ETHERTYPE_IPV4)
   ring.octets.set(packet, at + ETHER_HEADER_OCTETS)
-  parseFrame(ring.view, at, ETHER_HEADER_OCTETS + packet.length, frame)
-  if (frame.protocol !== PROTOCOL_ICMP || frame.l4Octets < ICMP_HEADER_OCTETS
-    || !icmpIsError(icmpType(ring.view, frame.l4At))) return drop(plane, DROP_MALFORMED)
+  parseFrame(view, at, ETHER_HEADER_OCTETS + packet.length, frame)
+  if (frame.protocol !== icmpProtocol(frame) || frame.l4Octets < ICMP_HEADER_OCTETS
+    || !isIcmpError(view, frame, frame.l4At)) return drop(plane, DROP_MALFORMED)
+  if (isV6) completeError6(view, frame)
   errorToService(plane, portWord(tables, slot, PORT_NETWORK))
   flush(plane)
+}
+
+/** Gives the error a hop limit, and a checksum that matches whatever addresses it has. */
+function completeError6(view: DataView, { l3At, l4At, l4Octets }: Frame): void {
+  writeIpv6Header(view, l3At, l4Octets, PROTOCOL_ICMPV6, HOP_LIMIT, 0, 0, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION)
+  view.setUint16(l4At + ICMP_CHECKSUM, 0)
+  view.setUint16(l4At + ICMP_CHECKSUM,
+    complementSum(sumOctets(view, l4At, l4Octets, pseudoSumIpv6(view, l3At, PROTOCOL_ICMPV6, l4Octets))))
 }
 
 /**
@@ -101,7 +141,10 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
   if (frame.etherType === ETHERTYPE_ARP) {
     return switchArp(plane, slot, network) ? undefined : drop(plane, DROP_INGRESS_APART)
   }
-  if (frame.etherType !== ETHERTYPE_IPV4) return drop(plane, DROP_INGRESS_APART)
+  if (frame.etherType !== ETHERTYPE_IPV4) {
+    if (suppressesReport(plane)) return
+    if (!isIpv6(frame) || !hasIpv6(tables, network)) return drop(plane, DROP_INGRESS_APART)
+  }
   const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
   const place = station < 0 ? NOWHERE : stationWord(tables, station, STATION_PLACE)
   if (place === PLACE_HOST) return answerToHost(plane, network)
@@ -121,9 +164,18 @@ export function tunnelToHost(plane: Plane, network: number): void {
 }
 
 function answerToHost(plane: Plane, network: number): void {
+  if (findAnswer(plane, network)) deliverToHost(plane)
+  else drop(plane, DROP_INGRESS_NO_FLOW)
+}
+
+/** plane.frame comes from a local task, and findAnswer() has found its flow. */
+function deliverToHost(plane: Plane): void {
   const { frame } = plane
-  if (!findAnswer(plane, network)) return drop(plane, DROP_INGRESS_NO_FLOW)
-  applyAnswer(plane, frame, isPartial(plane.ring.view, frame))
+  if (isTranslated(plane.flows, plane.answerFlow)) {
+    deliverTranslated(plane, frame, plane.answerFlow)
+    return plane.writes?.flush()
+  }
+  applyAnswer(plane, frame, hasPartialChecksum(plane.ring.view, frame))
   deliver(plane, plane.tables.hostSlot, frame)
 }
 
@@ -138,8 +190,8 @@ function answerToClient(plane: Plane, network: number): void {
     // Its kernel has sent it to the gateway.
     writeMac(view, frame.at, portWord(tables, tables.hostSlot, PORT_MAC_HIGH),
       portWord(tables, tables.hostSlot, PORT_MAC_LOW))
-    applyAnswer(plane, frame, isPartial(view, frame))
-    return deliver(plane, tables.hostSlot, frame)
+    parseFrame(view, frame.at, frame.lengthOctets, frame)
+    return deliverToHost(plane)
   }
   const place = stationWord(tables, station, STATION_PLACE)
   if (place >= 0 || place <= NOWHERE) return drop(plane, DROP_NO_VTEP)
@@ -158,17 +210,18 @@ export function noteClient(plane: Plane, network: number): void {
   const protocol = portedProtocol(view, frame)
   if (protocol < 0) return
   const kind = kindOf(plane, network, protocol)
-  const client = ipv4Source(view, frame.l3At)
-  const address = ipv4Destination(view, frame.l3At)
+  const client = sourceKey(plane, network)
+  const address = destinationKey(plane, network)
+  const l4At = transportAt(view, frame)
   const node = stationWord(tables, plane.sourceStation, STATION_ADDRESS)
-  const ports = view.getInt32(frame.l4At)
-  const flags = protocol === PROTOCOL_TCP ? tcpFlags(view, frame.l4At) : 0
-  const flow = findReply(flows, kind, address, client, swapPorts(ports))
+  const ports = view.getInt32(l4At)
+  const flags = protocol === PROTOCOL_TCP ? tcpFlags(view, l4At) : 0
+  const flow = findReply6(flows, kind, address, client, view, frame.l3At + IPV6_SOURCE, swapPorts(ports))
   if (revalidateFlow(flows, flow, tables)) {
     const isSame = flowWord(flows, flow, FLOW_VIRTUAL) === node
     if (isSame && protocol === PROTOCOL_UDP) return touchFlow(flows, flow, plane.nowSeconds)
-    if (isSame && trackForward(flows, flow, flags, tcpSequence(view, frame.l4At),
-      tcpAcknowledgment(view, frame.l4At), plane.nowSeconds)) return
+    if (isSame && trackForward(flows, flow, flags, tcpSequence(view, l4At),
+      tcpAcknowledgment(view, l4At), plane.nowSeconds)) return
     // By another node the client has begun another connection, with the same four numbers.
     if (!isSame && isOwnFlow(flows, flow)) removeFlow(flows, flow & ROW_MASK)
   }
@@ -177,6 +230,7 @@ export function noteClient(plane: Plane, network: number): void {
   const row = takeRow(flows)
   const { rows } = flows.own
   const at = row << FLOW_SHIFT
+  if (isIpv6(frame)) storeAddresses(flows.own, row, view, frame.l3At + IPV6_SOURCE, frame.l3At + IPV6_DESTINATION)
   rows[at + FLOW_KIND] = kind
   rows[at + FLOW_CLIENT] = client
   rows[at + FLOW_VIRTUAL] = node

@@ -1,7 +1,7 @@
 // hot: turns the packets of an IPv6 client of a published port into IPv4 for its backend
 import { VNET_HEADER_OCTETS } from '../../kernel/io/ring.ts'
 import { ETHER_HEADER_OCTETS, ETHERTYPE_IPV4, writeEtherHeader } from '../../wire/ether.ts'
-import { IPV4_HEADER_OCTETS, PROTOCOL_ICMP, PROTOCOL_UDP, writeIpv4Header } from '../../wire/ipv4.ts'
+import { IPV4_HEADER_OCTETS, ipv4Source, PROTOCOL_ICMP, PROTOCOL_UDP, writeIpv4Header } from '../../wire/ipv4.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_HEADER_OCTETS, tcpHeaderOctets } from '../../wire/tcp.ts'
 import { NOT_TRANSLATED, parseQuoted6, translateErrorToIpv4 } from '../../wire/translate-icmp.ts'
@@ -14,6 +14,7 @@ import {
 import { FLOW_BACKEND, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
 import { flowWord } from '../conntrack/table.ts'
 import { DROP_MALFORMED, DROP_TOO_LARGE, DROP_VIP_PROTOCOL } from '../counters.ts'
+import { VIRTUAL_MAC_HIGH } from '../fib/services.ts'
 import { parseFrame } from '../frame.ts'
 import type { Plane } from '../plane.ts'
 import { noteTranslated } from './translation.ts'
@@ -80,7 +81,8 @@ function replaceFrame(plane: Plane, at: number, l4Bytes: number): void {
   const { frame } = plane
   const { view } = plane.ring
   const bytes = ETHER_HEADER_OCTETS + IPV4_HEADER_OCTETS + l4Bytes
-  writeEtherHeader(view, at, frame.destinationHigh, frame.destinationLow, frame.sourceHigh, frame.sourceLow, ETHERTYPE_IPV4)
+  writeEtherHeader(view, at, frame.destinationHigh, frame.destinationLow, VIRTUAL_MAC_HIGH,
+    ipv4Source(view, at + ETHER_HEADER_OCTETS), ETHERTYPE_IPV4)
   parseFrame(view, at, bytes, frame)
   noteTranslated(plane.translation, at, bytes, bytes, 0)
 }

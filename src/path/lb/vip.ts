@@ -16,7 +16,7 @@ import { tcpAcknowledgment, tcpFlags, tcpSequence } from '../../wire/tcp.ts'
 import { writeClient } from '../conntrack/addresses.ts'
 import { BACKEND_AWAITED, backendOf, NO_BACKEND } from '../conntrack/ageing.ts'
 import { FLOW_BACKEND, FLOW_CLIENT, FLOW_REPLY_PORTS, FLOW_SOURCE } from '../conntrack/memory.ts'
-import { findForward, findForward6, flowWord, NO_FLOW } from '../conntrack/table.ts'
+import { findForward, findForward6, flowWord, isTranslated, NO_FLOW } from '../conntrack/table.ts'
 import { touchFlow, trackForward } from '../conntrack/tracking.ts'
 import {
   DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_FRAGMENT, DROP_VIP_NO_BACKEND, DROP_VIP_NO_FLOW,
@@ -39,6 +39,7 @@ import {
 } from './packet.ts'
 import { answerToGateway } from './reverse-nat.ts'
 import { takesFlows } from './scheduler.ts'
+import { translateClientError, translateRequest } from './translate-request.ts'
 import { answerEcho, answerUnreachable, icmpProtocol, isIcmpError } from './vip-replies.ts'
 
 /** In the place of a service: it follows from the port that was asked; see published-ports.ts. */
@@ -112,6 +113,10 @@ export function partToService(plane: Plane, network: number): void {
 function forward(plane: Plane, network: number, flow: number, backend: number, protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
+  if (isIpv6(frame) && isTranslated(flows, flow)) {
+    translateRequest(plane, flow)
+    return sendToBackend(plane, network, backend)
+  }
   const { l3At } = frame
   const l4At = transportAt(view, frame)
   const source = flowWord(flows, flow, FLOW_SOURCE)
@@ -140,7 +145,7 @@ function writeBackendSide(plane: Plane, network: number, flow: number, sourceAt:
 }
 
 /** Send plane.frame, which has been rewritten except for its destination MAC. */
-export function sendToBackend(plane: Plane, network: number, backend: number): void {
+function sendToBackend(plane: Plane, network: number, backend: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
   const place = backendWord(tables, backend, BACKEND_PLACE)
@@ -180,6 +185,9 @@ export function errorToService(plane: Plane, network: number): void {
   const flow = isFragment(view, frame) ? NO_FLOW : findQuotedReply(plane, network, at, bytes)
   const backend = backendOf(flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_NO_FLOW)
+  if (isTranslated(flows, flow)) {
+    return translateClientError(plane, flow) ? sendToBackend(plane, network, backend) : drop(plane, DROP_VIP_PROTOCOL)
+  }
   const ports = flowWord(flows, flow, FLOW_REPLY_PORTS)
   if (isIpv6(frame)) {
     const quotedAt = at + ICMP_HEADER_OCTETS

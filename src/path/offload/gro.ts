@@ -12,15 +12,19 @@ import {
   setTcpFlags, TCP_ACK, TCP_CHECKSUM_FIELD, TCP_CWR, TCP_FIN, TCP_PSH, TCP_RST, TCP_SYN, TCP_URG,
   tcpFlags, tcpHeaderOctets, tcpSequence,
 } from '../../wire/tcp.ts'
+import { HEADER_GROWTH_BYTES } from '../../wire/translate.ts'
 import { UDP_CHECKSUM_FIELD, UDP_HEADER_OCTETS, udpChecksum, udpOctets } from '../../wire/udp.ts'
 import {
   GSO_NONE, GSO_TCPV4, GSO_TCPV6, GSO_UDP, VIRTIO_HEADER_OCTETS, virtioNeedsChecksum,
   writeVirtioGso,
 } from '../../wire/virtio.ts'
 import { VXLAN_HEADER_OCTETS } from '../../wire/vxlan.ts'
-import { COUNT_COALESCED, COUNT_TAP_OUT } from '../counters.ts'
+import { FLOW_CLIENT } from '../conntrack/memory.ts'
+import { flowWord, isTranslated } from '../conntrack/table.ts'
+import { COUNT_COALESCED, COUNT_TAP_OUT, DROP_INGRESS_NO_FLOW } from '../counters.ts'
 import { flowHash, type Frame, parseFrame } from '../frame.ts'
 import { applyAnswer } from '../lb/reverse-nat.ts'
+import { deliverTranslated, needsFragments, translateBundleHead } from '../lb/translate-reply.ts'
 import { deliver, gatherTo, HEAD_LEAD_OCTETS, type Plane } from '../plane.ts'
 import { BUNDLE_PIECES_MAX, BUNDLES } from './gro-state.ts'
 import { prepareForPort } from './partial-checksum.ts'
@@ -167,15 +171,42 @@ function flushBundle(plane: Plane, key: number): void {
   bundles.open[0]! -= 1
   if (bundles.latest[0] === key) bundles.latest[0] = -1
   parseFrame(ring.view, bundles.at[key]!, bundles.lengthOctets[key]!, bundleFrame)
+  if (bundles.isAnswer[key] !== 0 && isTranslated(plane.flows, bundles.answerFlow[key]!)) {
+    return flushTranslated(plane, key, count)
+  }
   if (count === 1) {
     prepareForPort(plane, bundleFrame, bundles.partial[key] !== 0)
     if (bundles.isAnswer[key] !== 0) translateBundle(plane, key)
     return deliver(plane, bundles.slot[key]!, bundleFrame)
   }
   if (bundles.isAnswer[key] !== 0) translateBundle(plane, key)
+  writeHead(plane, key)
+  sendBundle(plane, key, count, plane.bundleHead + HEAD_LEAD_OCTETS - VIRTIO_HEADER_OCTETS, bundles.headOctets[key]!)
+}
+
+/** As the rest of flushBundle(), for IPv4 replies to an IPv6 client. */
+function flushTranslated(plane: Plane, key: number, count: number): void {
+  const { bundles, bundleFrame, flows } = plane
+  const flow = bundles.answerFlow[key]!
+  // While the bundle waited, the row may have been given to another flow.
+  if (flowWord(flows, flow, FLOW_CLIENT) !== bundles.answerDestination[key]) {
+    plane.counters[DROP_INGRESS_NO_FLOW]! += count
+    return
+  }
+  if (count === 1) {
+    prepareForPort(plane, bundleFrame, bundles.partial[key] !== 0)
+    return deliverTranslated(plane, bundleFrame, flow)
+  }
   const headOctets = bundles.headOctets[key]!
   writeHead(plane, key)
-  const head = plane.bundleHead + HEAD_LEAD_OCTETS - VIRTIO_HEADER_OCTETS
+  parseFrame(plane.ring.view, plane.bundleHead + HEAD_LEAD_OCTETS, headOctets + bundles.octets[key]!, bundleFrame)
+  translateBundleHead(plane, bundleFrame, headOctets, flow)
+  sendBundle(plane, key, count, plane.translation.output, headOctets + HEADER_GROWTH_BYTES)
+}
+
+/** @param head the virtio header, followed by `headOctets` of headers */
+function sendBundle(plane: Plane, key: number, count: number, head: number, headOctets: number): void {
+  const { bundles } = plane
   const sent = gatherTo(plane, bundles.slot[key]!, head, VIRTIO_HEADER_OCTETS + headOctets,
     bundles.pieceAt, bundles.pieceOctets, key * BUNDLE_PIECES_MAX, count, count)
   if (!sent) return
@@ -231,8 +262,13 @@ function writeHead(plane: Plane, key: number): void {
 function deliverSingle(plane: Plane, slot: number): void {
   const { frame } = plane
   prepareForPort(plane, frame, plane.mayBePartial)
+  if (isTranslatedAnswer(plane)) return deliverTranslated(plane, frame, plane.answerFlow)
   if (plane.isAnswer) applyAnswer(plane, frame, virtioNeedsChecksum(plane.ring.view, frame.vnetAt))
   deliver(plane, slot, frame)
+}
+
+function isTranslatedAnswer(plane: Plane): boolean {
+  return plane.isAnswer && isTranslated(plane.flows, plane.answerFlow)
 }
 
 /** How plane.frame could be bundled, or GSO_NONE. */
@@ -253,7 +289,7 @@ function bundleType(plane: Plane): number {
   if (frame.protocol !== PROTOCOL_UDP || !offload.udp) return GSO_NONE
   if (udpOctets(view, frame.l4At, frame.l4Octets) !== frame.l4Octets) return GSO_NONE
   if (frame.l4Octets === UDP_HEADER_OCTETS || udpChecksum(view, frame.l4At) === 0) return GSO_NONE
-  return GSO_UDP
+  return isTranslatedAnswer(plane) && needsFragments(view, frame, frame.l4Octets) ? GSO_NONE : GSO_UDP
 }
 
 /** The sender wants it delivered at once, and nothing waits for it: so it is. */

@@ -1,10 +1,12 @@
 // Frames that somebody looks at: what is written down of them at each hop, and that nothing else changes.
 import test from 'ava'
 import { ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST } from '../../wire/icmp.ts'
+import { reversed } from '../../wire/translate.test-kit.ts'
 import { TOKEN_UNDERLAY } from '../engine.ts'
 import { echo, payloadOf, station, udpFrame } from '../frames.test-kit.ts'
 import { Lab, type LabHost } from '../lab.test-kit.ts'
 import { ACK, answer, datagram, endsOf, icmpFrame, serviceLab, SYN, tcpFrame, VIP } from '../lb/services.test-kit.ts'
+import { hex, packetOf, scene } from '../lb/translate.test-kit.ts'
 import { FOLLOWED_PER_SECOND } from './choose.ts'
 import { CONTROL_ON, FILTERS_MAX, ON_ANSWERS, ON_RECORDER } from './memory.ts'
 import { type PacketRecord, TraceFilters, TraceReader } from './reader.ts'
@@ -220,3 +222,18 @@ test('answers are waited for 10 seconds, and then nothing is looked at', t => {
   t.deepEqual(hops(readers[1].read().records), ['from-tunnel 192.168.56.11', 'to-task'])
   t.is(two.plane.trace.control[CONTROL_ON], 0)
 })
+
+for (const isRemote of [false, true]) {
+  test(`a translated flow is recorded as IPv6 at the host and as IPv4 beyond it: remote ${isRemote}`, t => {
+    const { entry, inside, outside, reply, request } = scene(isRemote)
+    const reader = readerOf(entry)
+    filtersOf(entry).add({ kind: 'trace', count: 1 })
+    const packets = [outside, inside, reversed(inside), reversed(outside)].map(ends => packetOf(ends, 17, payloadOf(100)))
+    request(packets[0]!)
+    reply(packets[2]!)
+    const { records } = reader.read()
+    t.deepEqual(records.map(({ hop }) => hop),
+      isRemote ? ['from-task', 'to-tunnel', 'from-tunnel', 'to-task'] : ['from-task', 'to-task', 'from-task', 'to-task'])
+    t.deepEqual(records.map(({ head }) => hex(head.subarray(14))), packets.map(packet => hex(packet.subarray(0, 66))))
+  })
+}
