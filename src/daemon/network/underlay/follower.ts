@@ -121,11 +121,11 @@ export class UnderlayFollower {
 
   /** A move restarts the packet workers, so a cluster that uses only IPv4 ignores changes of the IPv6 address. */
   #mustMove({ address, address6 }: UnderlayAddress): boolean {
-    const { plane: { underlay }, state: { link, vteps } } = this.#parts
+    const { config, plane: { underlay }, state, state: { link, vteps } } = this.#parts
     if (address !== underlay.address) return true
     if (address6 === undefined || address6 === underlay.address6) return false
-    return link === null || vteps.list().some(vtep => familyOf(vtep.address) === 6)
-      || [...link.records.dataAddresses.values()].some(({ advertised }) => familyOf(advertised) === 6)
+    return !advertisedOf(config, state).isMember || vteps.list().some(vtep => familyOf(vtep.address) === 6)
+      || [...link?.records.dataAddresses.values() ?? []].some(({ advertised }) => familyOf(advertised) === 6)
   }
 
   /** In the queue of changes: `init` and `join` move the tunnels, too. */

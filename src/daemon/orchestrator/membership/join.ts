@@ -1,4 +1,5 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
+import { UsageError } from '../../../base/errors.ts'
 import { familyOf, isIp, parseHostPort } from '../../../base/ip.ts'
 import type { ReachOptions } from '../../../cluster/identity/join-reach.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'

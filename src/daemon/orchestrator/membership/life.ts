@@ -187,7 +187,7 @@ export class ClusterLife implements ClusterLink {
     const routed = this.node.mesh.route(address)
     if (this.own.family === 4 || familyOf(routed.host) === 6) return routed
     // After a restart, the rows are known before the members.
-    const node = this.records.nodes.values().find(one => meshAddressOf(one).host === address.host)
+    const node = [...this.records.nodes.values()].find(one => meshAddressOf(one).host === address.host)
     return node === undefined ? address : meshAddressFor(node, 6)
   }
 
