@@ -36,6 +36,9 @@ export function complaints({ cluster, faults = 0, lastCluster, metrics, networks
     ...wayOut.state !== 'closed' || isTold ? [] : [{ text: `tasks cannot reach external networks: ${
       wayOut.reason ?? 'unknown cause'}`,
     mend: 'tapmesh status   # shows the egress state; setup is retried every 10 s' }],
+    ...wayOut.ipv6?.state !== 'closed' || obstacles.some(({ reason }) => reason === wayOut.ipv6?.reason) ? []
+      : [warning({ text: `tasks cannot reach external networks over IPv6: ${wayOut.ipv6.reason ?? 'unknown cause'}`,
+        mend: 'tapmesh status   # shows the egress state; setup is retried every 10 s' })],
     ...typeof metrics?.fault !== 'string' ? [] : [warning({
       text: `cannot serve metrics on ${metrics.listen}: ${metrics.fault}`,
       mend: 'change metrics.listen in the configuration file, then run: systemctl reload tapmesh' })],
