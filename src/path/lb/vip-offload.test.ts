@@ -10,9 +10,9 @@ import { joinableSpec, specOf, superFrame, type SuperSpec } from '../offload/sup
 import { serviceLab, SYN, tcpFrame, VIP } from './services.test-kit.ts'
 
 const RUNS = { numRuns: 150 }
-/** Half of them have IPv4 options or an IPv6 extension header. */
+/** Half of them have IPv4 options or IPv6 destination options. */
 const anyFamily = fc.tuple(joinableSpec, fc.integer({ min: -10, max: 10 })).map(([spec, options]) =>
-  ({ ...spec, isDerived: true, options: Math.max(0, options), flags: spec.flags | ACK }))
+  ({ ...spec, isDerived: true, extension: 60, options: Math.max(0, options), flags: spec.flags | ACK }))
 
 function takePassed(end: LabEndpoint): Passed[] {
   const all: Passed[] = []
