@@ -50,7 +50,8 @@ export async function undeploy(lab: Lab, name: string): Promise<void> {
 }
 
 /** Creates a network in the cluster, always with the subnet 10.0.1.0/24, and waits until every node has it. */
-export async function deployNetwork(lab: Lab, name: string, options: { subnet6?: string } = {}): Promise<void> {
+export async function deployNetwork(lab: Lab, name: string,
+  options: { ipv6?: boolean; subnet6?: string } = {}): Promise<void> {
   await lab.client('node1').createNetwork({ name, subnet: '10.0.1.0/24', ...options })
   for (const node of lab.nodes) {
     await until(`${node} has network ${name}`, async () =>
