@@ -1,13 +1,14 @@
 // Connections through a VIP: bulk data, a backend that goes, a forged reset, and a restart of the daemon.
 import { join } from 'node:path'
 import { undeploy, untilBalanced } from '../harness/deploy.ts'
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { liveTasksOf, placeOf, taskOutput } from '../harness/services.ts'
 import { iperf } from '../harness/traffic.ts'
 import { until, within } from '../harness/wait.ts'
 import { checkEven, hostnames, TASKS } from './balancing.ts'
 import { untilPublished } from './ingress-lab.ts'
-import { clientOn, deployVip, setUpClients } from './vip-lab.ts'
+import { clientOn, deployVip, MYNET, setUpClients } from './vip-lab.ts'
 
 const CONNECTIONS = 60
 const IPERF_PORT = 5201
@@ -18,15 +19,18 @@ const UDP_SERVER = `use Socket; use Sys::Hostname;
   while (defined(my $from = recv(S, my $word, 2000, 0))) { send(S, hostname(), 0, $from) }`
 const CLIENT_PORT = 4444
 const MADE_UP_RESET = join(import.meta.dirname, 'made-up-reset.py')
-/** Answers HTTP requests with its host name, and never closes an idle connection. */
-const PATIENT_SERVER = `import socket, socketserver
+/** Answers HTTP requests with its host name, and never closes an idle connection. Port 81 is IPv4 only. */
+const PATIENT_SERVER = `import socket, socketserver, threading
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
         while request := self.rfile.readline():
             while self.rfile.readline().strip(): pass
             self.wfile.write(b'HTTP/1.0 200 OK\\r\\n\\r\\nHostname: %s\\n' % socket.gethostname().encode())
             if b'HTTP/1.0' in request: break
-socketserver.ThreadingTCPServer(('', 80), Handler).serve_forever()`
+class DualStack(socketserver.ThreadingTCPServer):
+    address_family = socket.AF_INET6
+threading.Thread(target=socketserver.ThreadingTCPServer(('', 81), Handler).serve_forever).start()
+DualStack(('::', 80), Handler).serve_forever()`
 
 const lab = useLab({ nodes: 3, peers: 'cluster',
   needs: { tools: ['ping', 'curl', 'iperf3', 'perl', 'python3', 'ip', 'ss'], rawSocket: true } })
@@ -45,10 +49,11 @@ lab.test('much data passes, in both directions, and its checksums hold', async t
   const place = await placeOf(lab, task!)
   let runs = 0
   for (const node of lab.nodes) {
-    for (const words of [[], ['-R']]) {
+    for (const [family, words] of FAMILIES.flatMap(one => [[one, []], [one, ['-R']]] as const)) {
       await untilIdle(place, runs++)
-      const { end } = await iperf(lab, clientOn(node), address, '-n', '64M', ...words)
-      t.ok(end.sum_received.bytes > 10_000_000, `${node} ${words.join('')}: ${end.sum_received.bytes} bytes`)
+      const { end } = await iperf(lab, clientOn(node), family.inNetwork(MYNET, address), '-n', '32M', ...words)
+      t.ok(end.sum_received.bytes > 10_000_000,
+        `${node} ${family.name} ${words.join('')}: ${end.sum_received.bytes} bytes`)
     }
   }
   for (const where of [place, ...lab.nodes.map(clientOn)]) {
@@ -113,23 +118,25 @@ lab.test('a reset with a made-up number ends no connection, through a VIP or a p
   await undeploy(lab, 'kept')
 }, { tools: ['python3'] })
 
-lab.test('a connection survives a stop and a start of its daemon, also with other settings', async t => {
+lab.test('IPv4 and IPv6 connections survive a stop and a start of their daemon, also with other settings', async t => {
   const vip = await deployVip(lab, { name: 'web', replicas: TASKS, command: ['python3', '-c', PATIENT_SERVER] }, 80)
-  const hold = lab.start(clientOn('node2'), 'perl', '-e', `use IO::Socket::INET; $| = 1;
-    my $s = IO::Socket::INET->new(PeerAddr => "${vip}:80") or die "$@";
-    while (<STDIN>) { syswrite($s, "GET / HTTP/1.1\\n\\n"); print sysread($s, my $b, 999) ? "answered\\n" : "$!\\n" }`)
+  const hold = lab.start(clientOn('node2'), 'perl', '-e', `use IO::Socket::IP; $| = 1;
+    my @sockets = map { IO::Socket::IP->new(PeerHost => $_, PeerPort => 80) or die "$@" } @ARGV;
+    while (<STDIN>) {
+      print join(" ", map { syswrite($_, "GET / HTTP/1.1\\n\\n"); sysread($_, my $b, 999) ? "answered" : "$!" } @sockets), "\\n"
+    }`, ...FAMILIES.map(family => family.inNetwork(MYNET, vip)))
   let requests = 0
   const request = (): Promise<string> => {
     const line = requests++
     hold.write('go on\n')
     return until('the request ends', () => hold.stdout.split('\n').slice(0, -1)[line])
   }
-  t.equal(await request(), 'answered')
+  t.equal(await request(), 'answered answered')
   const file = '/etc/tapmesh/tapmesh.yaml'
   for (const change of ['true', `echo 'plane: { workers: 2, flows: 4096 }' >>${file}`, `sed -i '$d' ${file}`]) {
     await lab.sh('node2', change)
     await lab.daemon('node2', 'restart')
-    t.equal(await request(), 'answered', change)
+    t.equal(await request(), 'answered answered', change)
     await untilBalanced(lab, 'web', 'mynet', 3)
     await until('its backend has it', async () =>
       (await lab.client('node2').balanced()).find(({ service }) => service === 'web')!.backends
@@ -137,4 +144,14 @@ lab.test('a connection survives a stop and a start of its daemon, also with othe
   }
   checkEven(t, await hostnames(lab, clientOn('node2'), vip, CONNECTIONS), 'after the restarts')
   await hold.stop()
+})
+
+lab.test('a task that listens on IPv4 only refuses IPv6 clients, so that they fall back', async t => {
+  const { vip, vip6 } = (await lab.client('node1').balanced()).find(({ service }) => service === 'web')!
+  for (const node of lab.nodes) {
+    const curl = (...words: string[]) => lab.run(clientOn(node), 'curl', '-v', '--http1.0', '--max-time', '60',
+      '--happy-eyeballs-timeout-ms', '60000', '--resolve', `both:81:[${vip6}],${vip}`, ...words, 'http://both:81/')
+    t.match((await curl('-6')).stderr, /Connection refused/)
+    t.match((await curl()).stdout, /^Hostname: /)
+  }
 })
