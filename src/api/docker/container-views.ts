@@ -1,6 +1,7 @@
 // The responses of container list and inspect, from the view and the record of a task.
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
 import { withTag } from '../../cluster/services/image-names.ts'
+import { perFamily } from '../../cluster/services/port-claims.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { taskStatus } from '../cli/task/status.ts'
@@ -67,8 +68,9 @@ function networkMode({ endpoints, hostNetwork }: TaskView): string {
 
 /** As in Docker, a port of the routing mesh belongs to the service, and has no public port here. */
 export function portsOf({ ports }: TaskView) {
-  return ports.map(({ hostIp = '0.0.0.0', mode, protocol, published, target }) =>
-    ({ PrivatePort: target, Type: protocol, ...mode === 'host' && { IP: hostIp, PublicPort: published } }))
+  return ports.flatMap(port => port.mode === 'host' ? perFamily([port]) : port)
+    .map(({ family, hostIp = family === 'ipv6' ? '::' : '0.0.0.0', mode, protocol, published, target }) =>
+      ({ PrivatePort: target, Type: protocol, ...mode === 'host' && { IP: hostIp, PublicPort: published } }))
 }
 
 type Bindings = Record<string, { HostIp: string; HostPort: string }[] | null>

@@ -71,7 +71,7 @@ function familiarName(image: string): string {
 }
 
 /**
- * A port keeps its `source`, its host addresses and a number that tapmesh chose. So does a port that moves to another
+ * A port keeps its `source`, its family, its host addresses and a number that tapmesh chose. So does a port that moves to another
  * number: it must not open on all addresses because of that.
  */
 function withOwnPortFields(ports: readonly PortInput[], current: readonly PublishedPort[]): PortInput[] {
@@ -88,7 +88,8 @@ function withOwnPortFields(ports: readonly PortInput[], current: readonly Publis
     seen.add(keyOf(port))
     const before = same ?? spare.get(targetOf(port))?.shift()
     const modes = same?.some(({ mode }) => mode === port.mode) ?? false
-    return before?.map(one => ({ ...one, mode: modes ? one.mode : port.mode, published: port.published ?? one.published }))
+    return before?.map(one => ({ ...one, mode: modes ? one.mode : port.mode, published: port.published ?? one.published,
+      ...port.family && { family: port.family } }))
       ?? [port]
   })
 }

@@ -124,7 +124,9 @@ function placementInput(placement: Fields, isGlobal: boolean) {
 function portInput(port: Fields) {
   port.ignore('Name', 'ports have no names in tapmesh')
   return { protocol: port.text('Protocol')?.toLowerCase(), mode: port.text('PublishMode'),
-    target: port.number('TargetPort'), published: port.number('PublishedPort') || undefined }
+    target: port.number('TargetPort'), published: port.number('PublishedPort') || undefined,
+    // An extension: Docker has no such field.
+    ...port.has('Family') && { family: port.text('Family') } }
 }
 
 /** As in Docker, a policy without Parallelism replaces all tasks at once, and Monitor 0 is the default period. */

@@ -7,6 +7,12 @@ import { IpAddress, parseAddress, parsePrefix, Prefix } from '../../base/ip.ts'
 /** `subnet6` is absent in an IPv4-only network. Its prefix length is at most 96. */
 export type Subnets = Readonly<{ subnet: string; subnet6?: string | undefined }>
 
+/**
+ * The IPv6 subnet of the ingress network, for ports that preserve the address of IPv6 clients. It is never stored, and
+ * only dual-stack tasks have an address in it.
+ */
+export const INGRESS_SUBNET6 = 'fd74:6d65:7368::/64'
+
 /** The IPv6 address that goes with an IPv4 address of the network; null in an IPv4-only network. */
 export function ipv6Of({ subnet, subnet6 }: Subnets, address: string): string | null {
   if (subnet6 === undefined) return null

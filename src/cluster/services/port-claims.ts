@@ -1,7 +1,7 @@
 // Which published ports overlap, and which service gets a port that several claim. As with bind(2), two ports overlap
 // if they have the same number and protocol and share an address family, unless both have an address and the addresses
 // differ.
-import type { Family } from '../../base/ip.ts'
+import { type Family, ipv6Problem, isIp } from '../../base/ip.ts'
 import type { PublishedPort } from './rows.ts'
 
 export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
@@ -18,6 +18,11 @@ export function portFamily({ family = 'ipv4', hostIp }: Binding): PortFamily {
   return hostIp === undefined ? family : hostIp.includes(':') ? 'ipv6' : 'ipv4'
 }
 
+/** Why a port cannot be published on this host address; null if it can. */
+export function hostIpProblem(text: string): string | null {
+  return ipv6Problem(text) ?? (isIp(text) ? null : 'expected an IP address, such as 127.0.0.1 or ::1')
+}
+
 export function familiesOf(port: Binding): readonly Family[] {
   return FAMILIES[portFamily(port)]
 }
@@ -30,6 +35,11 @@ export function accepts(port: Binding, family: Family): boolean {
 export function portsOfFamily<T extends Binding>(ports: readonly T[], family: Family): T[] {
   return ports.filter(port => accepts(port, family))
     .map(port => portFamily(port) === 'both' ? { ...port, family: `ipv${family}` } : port)
+}
+
+/** Each port once for each of its families, IPv4 first. */
+export function perFamily<T extends Binding>(ports: readonly T[]): T[] {
+  return [...portsOfFamily(ports, 4), ...portsOfFamily(ports, 6)]
 }
 
 /** "127.0.0.1", "[::1]", "0.0.0.0" or "[::]"; "*" for all addresses of both families. */

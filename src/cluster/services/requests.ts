@@ -1,9 +1,10 @@
 // What a service can be created with, and how it can be changed.
 import { z } from 'zod'
-import { isAddress } from '../../base/ip.ts'
+import { canonicalIp } from '../../base/ip.ts'
 import { labelsOf, name, oneOf, text, whole } from '../../base/schemas.ts'
 import { DURATION_MS_MAX } from './limits.ts'
 import { SERVICE_MODES } from './modes.ts'
+import { hostIpProblem, PORT_FAMILIES } from './port-claims.ts'
 import { resourcesChange } from './resources.ts'
 import { REPLICAS_MAX } from './rows.ts'
 import { linuxCapabilities, serviceOptions, type ServiceOptions } from './task-options.ts'
@@ -21,7 +22,8 @@ const labels = labelsOf(z.string(), SERVICE_LABELS_MAX)
 const names = z.array(text)
 const attachments = z.array(z.strictObject({ network: which, aliases: z.array(name).default([]) }))
 const protocol = oneOf('tcp', 'udp').default('tcp')
-const ipv4 = z.string().refine(isAddress, 'must be an IPv4 address, such as 127.0.0.1')
+const hostIp = z.string().refine(address => hostIpProblem(address) === null,
+  { error: ({ input }) => `is not a host address: ${hostIpProblem(String(input))}` }).overwrite(canonicalIp)
 
 const publish = z.strictObject({
   protocol,
@@ -29,8 +31,10 @@ const publish = z.strictObject({
   published: port.optional().describe('Default: a free port from 30000 to 32767'),
   target: port,
   source: z.enum(['node', 'preserve']).optional(),
-  hostIp: ipv4.transform(address => address === '0.0.0.0' ? undefined : address).optional()
-    .describe('Publish only on this host address; default: all addresses'),
+  hostIp: hostIp.optional()
+    .describe('Publish only on this host address; "0.0.0.0" and "::" mean all of one family. Default: all addresses'),
+  family: oneOf(...PORT_FAMILIES).optional().describe('The clients that the port accepts. Default: the family of '
+    + '`hostIp`, or "both"; "ipv4" for a service that an older release published'),
 })
 export type PortInput = z.output<typeof publish>
 
@@ -119,7 +123,7 @@ export const serviceChange = z.strictObject({
   networksAdd: attachments,
   networksRemove: z.array(which),
   portsAdd: z.array(publish),
-  portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: ipv4.optional() }))
+  portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: hostIp.optional() }))
     .describe('Matched by target port and, if specified, `hostIp`'),
   secretsAdd: secrets,
   secretsRemove: names.describe('Names or IDs'),

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import { IpAddress, isAddress } from '../../base/ip.ts'
+import { isAddress, isIp } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
 import { PORT_FAMILIES } from './port-claims.ts'
 import type { ServiceOptions } from './task-options.ts'
@@ -49,7 +49,7 @@ export const publishedPort = z.object({
   /** Whether the task sees the client's own address, or that of the node that was asked. */
   source: z.enum(['node', 'preserve']).default('node'),
   /** The only address of the nodes at which it is published; absent: all. */
-  hostIp: z.string().refine(address => IpAddress.tryParse(address) !== null, 'not an IP address').optional(),
+  hostIp: z.string().refine(isIp, 'not an IP address').optional(),
   family: z.enum(PORT_FAMILIES).optional()
     .describe('The clients that it accepts; absent: those of the family of `hostIp`, or IPv4 clients'),
 })

@@ -23,7 +23,8 @@ type Route = Readonly<{
 
 type RouteSpec = Readonly<{
   destination: string
-  device: number
+  /** null: the destination is unreachable. */
+  device: number | null
   gateway?: string | null | undefined
   table?: number | undefined
   source?: string | null | undefined
@@ -122,7 +123,8 @@ function routeOf(spec: RouteSpec): Route {
 
 function formatRoute(route: Route, kind: Pick<RouteHeader, 'protocol' | 'scope'>): Buffer {
   const { octets, prefix } = parseIpPrefix(route.destination)
-  const fixed: RouteHeader = { family: familyOf(octets), dstLen: prefix, type: 'UNICAST', ...kind }
+  const fixed: RouteHeader = { family: familyOf(octets), dstLen: prefix, ...kind,
+    type: route.device === null ? 'UNREACHABLE' : 'UNICAST' }
   const header = netlink.rt.formatRoute(fixed)
   const attributes: Attribute[] = [[RTA_TABLE, u32(route.table)]]
   if (prefix > 0) attributes.push([RTA_DST, octets])

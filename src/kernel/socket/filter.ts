@@ -70,6 +70,11 @@ export function narrowPaths(): readonly Instruction[] {
   ]
 }
 
+/** For a raw ICMPv6 socket: Packet Too Big. */
+export function narrowPaths6(): readonly Instruction[] {
+  return [[BPF_LD_B_ABS, 0, 0, 0], [BPF_JMP_JEQ_K, 0, 1, 2], [BPF_RET_K, 0, 0, 0xffff], [BPF_RET_K, 0, 0, 0]]
+}
+
 /** @throws KernelError */
 export function attachFilter(fd: number, program: readonly Instruction[]): void {
   // struct sock_fprog and its instructions in one memory: what only an address refers to could be

@@ -4,48 +4,32 @@
 import { KernelError } from '../../base/errors.ts'
 import { formatIpv4 } from '../../base/text.ts'
 import {
-  AF_INET, AF_INET6, EADDRNOTAVAIL, EAFNOSUPPORT, IPPROTO_IPV6, IPV6_V6ONLY, SOCK_CLOEXEC,
+  AF_INET, AF_INET6, IPPROTO_IPV6, IPV6_V6ONLY, SOCK_CLOEXEC,
   SOCK_DGRAM, SOCK_NONBLOCK, SOCK_STREAM, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET,
 } from '../constants.ts'
 import { checkResult } from '../node-error.ts'
 import { bind, close, setsockopt, socket } from '../syscalls.ts'
-import { anyAddress6, socketAddress } from './address.ts'
+import { socketAddress, socketAddressOf } from './address.ts'
 
 /**
- * A socket that reserves a port on all addresses, and neither listens nor reads. A TCP port is reserved for IPv6 too.
- * A UDP port is not: the socket would absorb IPv6 datagrams, and their senders would time out instead of being refused.
- * @param address only of this IPv4 address, in host order
+ * A socket that reserves a port in one address family, and neither listens nor reads.
+ * @param address "0.0.0.0" or "::" for all addresses
  * @returns a descriptor; the caller closes it
- * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`
+ * @throws KernelError EADDRINUSE; EADDRNOTAVAIL when the host does not have `address`; EAFNOSUPPORT
  */
-export function openReserved(kind: 'udp' | 'tcp', port: number, address?: number): number {
-  if (address !== undefined || kind === 'udp') {
-    return checkResult('bind', reserve(AF_INET, kind, port, address), { kind, port })
-  }
-  const results = [reserve(AF_INET6, kind, port)]
-  // Where IPv6 is not there, or switched off.
-  if ([-EAFNOSUPPORT, -EADDRNOTAVAIL].includes(results[0]!)) {
-    results.push(reserve(AF_INET, kind, port))
-  }
-  return checkResult('bind', results.at(-1)!, { kind, port })
-}
-
-/** Answers a descriptor, or minus errno. */
-function reserve(family: number, kind: 'udp' | 'tcp', port: number, address = 0): number {
+export function openReserved(kind: 'udp' | 'tcp', port: number, address: string): number {
+  const family = address.includes(':') ? AF_INET6 : AF_INET
   const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
-  const fd = socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)
-  if (fd < 0) return fd
-  const number = (value: number): Uint8Array => new Uint8Array(new Int32Array([value]).buffer)
-  const results = [
+  const fd = checkResult('socket', socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
+  const one = new Uint8Array(new Int32Array([1]).buffer)
+  const fault = [
     // What is not for us piles up here: as little as the kernel allows.
-    setsockopt(fd, SOL_SOCKET, SO_RCVBUF, number(1)),
-    family === AF_INET6 ? setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, number(0)) : 0,
-    bind(fd, family === AF_INET6 ? anyAddress6(port) : socketAddress(address, port)),
-  ]
-  const fault = results.find(result => result < 0)
-  if (fault === undefined) return fd
-  close(fd)
-  return fault
+    setsockopt(fd, SOL_SOCKET, SO_RCVBUF, one),
+    family === AF_INET6 ? setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, one) : 0,
+    bind(fd, socketAddressOf(address, port)),
+  ].find(result => result < 0)
+  if (fault !== undefined) close(fd)
+  return checkResult('bind', fault ?? fd, { kind, port })
 }
 
 /** An IPv4 socket that is neither bound nor connected. @returns a descriptor; the caller gives it to Node */

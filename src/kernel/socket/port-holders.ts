@@ -1,6 +1,7 @@
 // Which programs of this machine have which ports: the sockets of a network namespace,
 // and the descriptors of all processes.
 import { closeSync, openSync, readlinkSync } from 'node:fs'
+import type { Family } from '../../base/ip.ts'
 import { listOrEmpty, readOrEmpty } from '../../base/read-file.ts'
 import { withNetns } from '../namespace/netns.ts'
 import { type Listener, tcpListeners } from './tcp-listeners.ts'
@@ -12,6 +13,8 @@ type HeldPort = Readonly<{
   inode: string
   /** At a loopback address, where nobody else reaches it. */
   isLocal: boolean
+  /** Absent: it is bound to "::", and may accept both families. */
+  family?: Family
 }>
 
 /** proc(5), /proc/net/tcp: the states in which a port is held for whoever comes. */
@@ -19,6 +22,7 @@ const TCP_LISTENS = '0A'
 const UDP_UNCONNECTED = '07'
 /** 127.0.0.0/8, also as IPv6 has it, and ::1: words of 32 bits in the order of this machine. */
 const LOOPBACK = /^(?:0{16}FFFF0000)?[\dA-F]{6}7F$|^0{24}01000000$/
+const IPV4 = /^(?:0{16}FFFF0000)?[\dA-F]{8}$/
 const LOCAL_FIELD = 1
 const STATE_FIELD = 3
 const INODE_FIELD = 9
@@ -29,9 +33,15 @@ export function heldPorts(): HeldPort[] {
 }
 
 function tcpPorts(pid: number | 'self'): HeldPort[] {
-  return (pid === 'self' ? tcpListeners() : listenersBeside(pid))?.map(({ address, inode, port }) => ({
-    protocol: 'tcp', port, inode: String(inode), isLocal: LOOPBACK.test(address.swap32().toString('hex').toUpperCase()),
+  return (pid === 'self' ? tcpListeners() : listenersBeside(pid))?.map(({ address, inode, isIpv6Only, port }) => ({
+    protocol: 'tcp', port, inode: String(inode), ...scopeOf(address.swap32().toString('hex').toUpperCase()),
+    ...isIpv6Only && { family: 6 },
   })) ?? portsByProc(pid, 'tcp')
+}
+
+/** @param address as in /proc/net/tcp */
+function scopeOf(address: string): Pick<HeldPort, 'isLocal' | 'family'> {
+  return { isLocal: LOOPBACK.test(address), ...!/^0{32}$/.test(address) && { family: IPV4.test(address) ? 4 : 6 } }
 }
 
 /** Null also when the process has ended, or we may not go there. */
@@ -117,7 +127,7 @@ export function portsIn(table: string, protocol: Transport): HeldPort[] {
     const port = parseInt(digits, 16)
     const inode = fields[INODE_FIELD]
     return fields[STATE_FIELD] !== wanted || inode === undefined || !(port > 0) ? []
-      : [{ protocol, port, inode, isLocal: LOOPBACK.test(address) }]
+      : [{ protocol, port, inode, ...scopeOf(address) }]
   })
 }
 

@@ -4,7 +4,7 @@ import { AF_INET, AF_INET6, AF_NETLINK, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK 
 import { addressOf, close, read, send, socket } from '../syscalls.ts'
 
 /** `address`: 4 or 16 octets. */
-export type Listener = Readonly<{ address: Buffer; port: number; inode: number }>
+export type Listener = Readonly<{ address: Buffer; port: number; inode: number; isIpv6Only: boolean }>
 
 // linux/netlink.h, linux/sock_diag.h, linux/inet_diag.h; offsets are from the netlink header.
 const NETLINK_SOCK_DIAG = 4
@@ -17,7 +17,8 @@ const TYPE = 4
 const FLAGS = 6
 const BODY = 16
 const REQUEST = { octets: 72, states: 20 } as const
-const ANSWER = { port: 20, address: 24, inode: 84 } as const
+const ANSWER = { port: 20, address: 24, inode: 84, attributes: 88 } as const
+const INET_DIAG_SKV6ONLY = 11
 
 const answers = Buffer.alloc(32_768)
 
@@ -31,6 +32,15 @@ export function tcpListeners(): Listener[] | null {
   } finally {
     close(fd)
   }
+}
+
+/** @param message its offset in `answers` */
+function isIpv6Only(message: number): boolean {
+  const end = message + answers.readUInt32LE(message)
+  for (let at = message + ANSWER.attributes; at < end; at += (answers.readUInt16LE(at) + 3) & ~3) {
+    if (answers.readUInt16LE(at + 2) === INET_DIAG_SKV6ONLY) return answers[at + 4] === 1
+  }
+  return false
 }
 
 /** The kernel makes each part of its answer within our calls, so none is waited for. */
@@ -49,7 +59,7 @@ function dump(fd: number, family: number): Listener[] | null {
     for (let at = 0; at < octets; at += (answers.readUInt32LE(at) + 3) & ~3) {
       const type = answers.readUInt16LE(at + TYPE)
       if (type !== SOCK_DIAG_BY_FAMILY) return type === NLMSG_DONE && answers.readInt32LE(at + BODY) === 0 ? found : null
-      found.push({ port: answers.readUInt16BE(at + ANSWER.port), inode: answers.readUInt32LE(at + ANSWER.inode),
+      found.push({ isIpv6Only: isIpv6Only(at), port: answers.readUInt16BE(at + ANSWER.port), inode: answers.readUInt32LE(at + ANSWER.inode),
         address: Buffer.copyBytesFrom(answers, at + ANSWER.address, family === AF_INET ? 4 : 16) })
     }
   }

@@ -1,6 +1,7 @@
 // A service as `docker service inspect --pretty` shows it.
 import { octetsText, printableLine } from '../../../base/text.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
+import { portFamily } from '../../../cluster/services/port-claims.ts'
 import type {
   ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
 } from '../../client.ts'
@@ -127,9 +128,10 @@ function mountLines({ readOnly = false, source = '', target, type }: MountInput,
     `  ReadOnly:\t${readOnly}`, `  Type:\t\t${type}`]
 }
 
-function portLines({ published, protocol, target, mode, hostIp }: PublishedPort): string[] {
+function portLines({ published, protocol, target, mode, hostIp, family }: PublishedPort): string[] {
   return [` PublishedPort = ${published}`, `  Protocol = ${protocol}`, `  TargetPort = ${target}`,
-    `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`]]
+    `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`],
+    `  Family = ${portFamily({ family, hostIp })}`]
 }
 
 /** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */

@@ -1,6 +1,7 @@
 // Values of service options: published ports, network attachments and weights.
 import { UsageError } from '../../../base/errors.ts'
-import { isAddress } from '../../../base/ip.ts'
+import { canonicalIp } from '../../../base/ip.ts'
+import { hostIpProblem, PORT_FAMILIES } from '../../../cluster/services/port-claims.ts'
 import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { pairsOf } from '../words.ts'
 
@@ -13,13 +14,16 @@ const RANGE_MAX = 1024
 const SHORT = /^(?:(\w+),)?(?:(\[.*\]|[^:]*):(?=[^:]*:))?(?:([\d-]*):)?([\d-]*)(?:\/(\w+))?$/
 
 /**
- * "8080:80", "127.0.0.1:8080:80", "host,8080:80/udp", "80", "8000-8002:80-82", or Docker's long form
+ * "8080:80", "127.0.0.1:8080:80", "[::1]:8080:80", "host,8080:80/udp", "80", "8000-8002:80-82", or Docker's long form
  * "published=8080,target=80,protocol=udp,mode=host".
  */
 export function portsOf(words: string): Publish[] {
   if (words.includes('=')) return [longPort(words)]
   const [, mode = 'ingress', address, published = '', target = '', protocol = 'tcp'] = SHORT.exec(words)
     ?? []
+  if (target === '' && /^[^[]*:[^[]*:[^[]*:/.test(words) && /::|(?::.*){7}/.test(words)) {
+    throw new UsageError(`--publish "${words}": an IPv6 address needs brackets, as in [::1]:8080:80`)
+  }
   if (target === '') {
     throw new UsageError(`--publish "${words}" has no target port; expected PUBLISHED:TARGET, such as 8080:80 or `
       + 'host,8080:80/udp')
@@ -62,8 +66,8 @@ export function weightsOf(words: string[]): Record<string, number> {
 }
 
 function longPort(words: string): Publish {
-  const keys = ['published', 'target', 'protocol', 'mode', 'source', 'host_ip']
-  const { target, published, protocol = 'tcp', mode = 'ingress', source, host_ip: address }
+  const keys = ['published', 'target', 'protocol', 'mode', 'source', 'host_ip', 'family']
+  const { target, published, protocol = 'tcp', mode = 'ingress', source, host_ip: address, family }
     = Object.fromEntries(pairsOf('--publish', words, keys)) as Record<string, string | undefined>
   if (target === undefined) {
     throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
@@ -73,14 +77,22 @@ function longPort(words: string): Publish {
   }
   return { target: portOf(words, target), mode: modeOf(words, mode), source,
     published: published === undefined ? undefined : portOf(words, published),
-    protocol: protocolOf(words, protocol), ...hostIpOf(words, address) }
+    protocol: protocolOf(words, protocol), ...hostIpOf(words, address), ...familyOf(words, family) }
 }
 
 function hostIpOf(words: string, address: string | undefined): Pick<Publish, 'hostIp'> {
   if (address === undefined) return {}
-  if (isAddress(address)) return { hostIp: address }
-  throw new UsageError(`--publish "${words}": "${address}" is not an IPv4 address; expected IP:PUBLISHED:TARGET, such `
-    + 'as 127.0.0.1:8080:80')
+  const host = address.replace(/^\[(.*)\]$/, '$1')
+  const problem = hostIpProblem(host)
+  if (problem === null) return { hostIp: canonicalIp(host) }
+  throw new UsageError(`--publish "${words}": invalid host address "${address}": ${problem}`)
+}
+
+function familyOf(words: string, text: string | undefined): Pick<Publish, 'family'> {
+  if (text === undefined) return {}
+  const family = PORT_FAMILIES.find(one => one === text)
+  if (family !== undefined) return { family }
+  throw new UsageError(`--publish "${words}": invalid family "${text}"; expected "ipv4", "ipv6" or "both"`)
 }
 
 /** "80" -> [80], "80-82" -> [80, 81, 82] */

@@ -1,5 +1,6 @@
 // Services and their tasks in the words of Docker's listings.
 import { compareText } from '../../../base/text.ts'
+import { hostLabel } from '../../../cluster/services/port-claims.ts'
 import { portRanges } from '../../../cluster/services/port-ranges.ts'
 import type { PublishedPort, ServiceView } from '../../client.ts'
 import { cut } from '../text.ts'
@@ -21,12 +22,13 @@ export function imageText(command: readonly string[]): string {
 
 /**
  * "*:8080->80/tcp"; neighbours are one range: "*:80-81->80-81/tcp".
- * @param host "*:", or nothing
+ * A port of one family shows its address: "0.0.0.0:80->80/tcp", "[::]:80->80/tcp".
+ * @param host for a port on all addresses of both families: "*:", or nothing
  */
 export function portsText(ports: readonly PublishedPort[], host = '*:'): string {
   const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
-  return portRanges(sorted).map(({ first: { hostIp, published, target, protocol }, count }) =>
-    `${hostIp === undefined ? host : `${hostIp}:`}${span(published, count)}->${span(target, count)}/${protocol}`).join(', ')
+  return portRanges(sorted).map(({ first: { published, target, protocol, ...binding }, count }) =>
+    `${hostLabel(binding)}:${span(published, count)}->${span(target, count)}/${protocol}`.replace('*:', host)).join(', ')
 }
 
 export function stateWord(state: string): string {

@@ -5,6 +5,7 @@ import { HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
 import { givenHealth } from '../../../cluster/services/given-health.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
 import { isJobMode } from '../../../cluster/services/modes.ts'
+import { portFamily } from '../../../cluster/services/port-claims.ts'
 import { optionsOf, taskOptions } from '../../../cluster/services/task-options.ts'
 import type { ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy } from '../../client.ts'
 
@@ -138,9 +139,9 @@ function endpointInspection({ endpointMode, ports, scheduler, weights }: Service
     Weights: weights }
 }
 
-function portInspection({ protocol, target, published, mode, source, hostIp }: PublishedPort) {
+function portInspection({ protocol, target, published, mode, source, hostIp, family }: PublishedPort) {
   return { Protocol: protocol, TargetPort: target, PublishedPort: published, PublishMode: mode,
-    Source: source, ...hostIp === undefined ? {} : { HostIp: hostIp } }
+    Source: source, Family: portFamily({ family, hostIp }), ...hostIp === undefined ? {} : { HostIp: hostIp } }
 }
 
 function mountInspection(mount: MountInput) {

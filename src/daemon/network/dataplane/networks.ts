@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parseIpv4 } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
-import { ipv6Words } from '../../../cluster/networks/dual-stack.ts'
+import { INGRESS_SUBNET6, ipv6Words } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { FDB_NETWORK_MAX } from '../../../path/fdb/fdb.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
@@ -74,7 +74,8 @@ export class NetworkRows {
     const before = this.placed.get(id)
     const placed = { index: before?.index ?? this.#free.pop() ?? this.placed.size, vni, isSealed,
       strict: link !== null && scope === 'swarm', isIngress: vni === VNI_INGRESS }
-    this.#editor.setNetwork(placed.index, { ...placed, gateway: parseIpv4(gateway), ipv6: ipv6Words(network),
+    this.#editor.setNetwork(placed.index, { ...placed, gateway: parseIpv4(gateway),
+      ipv6: ipv6Words(placed.isIngress ? { ...network, subnet6: INGRESS_SUBNET6 } : network),
       mtu: networkMtu(mtu, this.#underlayMtu, pathMtu, isSealed),
       learnedMax: FDB_NETWORK_MAX - (this.#portCounts.get(id) ?? 0) })
     if (!isDeepStrictEqual(placed, before)) this.placed.set(id, placed)

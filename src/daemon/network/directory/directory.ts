@@ -6,11 +6,13 @@ import { compareText } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
 import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
-import { leaseKey, taskName } from '../../../cluster/services/rows.ts'
+import { accepts } from '../../../cluster/services/port-claims.ts'
+import { leaseKey, type PublishedPort, taskName } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ClusterRecords, type Known } from '../../store/records/records.ts'
-import { type EndpointRow, ownerOf } from '../../store/records/shapes.ts'
+import { type EndpointRow, networkIdOf, ownerOf } from '../../store/records/shapes.ts'
 import { ServiceDefinitions } from './definitions.ts'
 import { drain, presence, watchRows } from './sources.ts'
 
@@ -26,6 +28,7 @@ export type ListedTask = DirectoryTask & Readonly<{
 const STATES_IN_SERVICE = ['running', 'draining']
 const STATES_STARTING = ['preparing', 'starting']
 const SLOT_TEMPLATE = /\{\{\s*\.Task\.Slot\s*\}\}/
+const INGRESS_ID = networkIdOf(INGRESS_NETWORK)
 const NO_RECORDS = new ClusterRecords()
 
 export class Directory {
@@ -60,13 +63,13 @@ export class Directory {
       if (key.includes('/vip/')) this.#staleServices.add(key.replace('/vip/', '/'))
     })
     watchRows(state, ({ networks }) => networks, id => {
-      for (const service of this.#definitions.attachedTo(id)) this.#staleServices.add(`${id}/${service}`)
+      for (const service of this.#definitions.attachedTo(id)) this.#touchService(id, service)
     })
     this.tasks.watch(presence((task, isPresent) => {
       const service = task.service ?? task.startingIn
       if (service === null) return
       this.#members.toggle(`${task.network}/${service}`, task, isPresent)
-      this.#staleServices.add(`${task.network}/${service}`)
+      this.#touchService(task.network, service)
     }))
   }
 
@@ -93,6 +96,18 @@ export class Directory {
       else this.services.set(key, service)
     }
     return this
+  }
+
+  /** Its entry in the ingress network may depend on the others: see `isDualStack`. */
+  #touchService(network: string, service: string): void {
+    this.#staleServices.add(`${network}/${service}`)
+    if (this.#definitions.get(service)?.ports.some(preservesIpv6)) this.#staleServices.add(`${INGRESS_ID}/${service}`)
+  }
+
+  /** Older nodes give their tasks no IPv6 address. */
+  #isDualStack(records: ClusterRecords, { id, node }: ListedTask): boolean {
+    return can(records.nodes.get(node)?.labels ?? {}, 'ipv6') && this.#endpoints.get(`${node}/${id}`)
+      .some(key => records.networks.get(this.tasks.get(key)?.network ?? '')?.subnet6 !== undefined)
   }
 
   #touchEndpoints(containerOrTaskKey: string): void {
@@ -135,6 +150,8 @@ export class Directory {
     const starting = SLOT_TEMPLATE.test(template.hostname ?? '') ? [] : members.filter(task => task.service === null)
     return { id, network, name, aliases: attachment.aliases, endpointMode, scheduler, weights, ports, starting,
       isRemoved, vip: endpointMode === 'vip' && isHeld(lease) ? lease.address : null,
+      ...network === INGRESS_ID && ports.some(preservesIpv6)
+        && { isDualStack: tasks.every(task => !task.isTaking || this.#isDualStack(records, task)) },
       // Tasks that are removed together may need each other in order to stop cleanly, so they take connections from
       // other tasks to the end. Published ports only keep their open connections.
       tasks: isRemoved ? tasks.map(task => ({ ...task, isTaking: networkName !== INGRESS_NETWORK })) : tasks }
@@ -144,6 +161,10 @@ export class Directory {
 /** The row of a task names its container only once it is in service, but the container's name ends in the task's id. */
 function namedTaskKey({ key, task }: Known<EndpointRow>): string {
   return `${ownerOf(key)}/${task.slice(task.lastIndexOf('.') + 1)}`
+}
+
+function preservesIpv6(port: PublishedPort): boolean {
+  return port.source === 'preserve' && accepts(port, 6)
 }
 
 function bySlot(a: ListedTask, b: ListedTask): number {

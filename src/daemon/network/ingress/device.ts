@@ -1,6 +1,7 @@
 // What the kernel of the host needs so that published ports come to us: a device, a routing table
 // that leads every address of the host there, and for each port a rule that asks this table first.
 // Each step looks first and changes only what differs, so all of it can be done again at any time.
+import { KernelError } from '../../../base/errors.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
@@ -9,16 +10,13 @@ import { addresses, setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
 import { deleteRoute, routes, setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
-import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
-import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { HostEndpoint, NetworkRecord } from '../../store/state.ts'
 import { GSO_DEVICE_ADDRESS } from '../underlay/gso-device.ts'
-import { type RuleChanges, rulesForPorts, rulesWithoutPorts } from './port-rules.ts'
-import { type Steered, steeredRanges } from './steered-ports.ts'
+import { steerIpv6, unsteerIpv6 } from './ipv6.ts'
+import { INGRESS_TABLE, setRules } from './rules.ts'
+import type { Steered } from './steered-ports.ts'
 
 export const INGRESS_DEVICE = 'tm-ingress'
-/** Its number is that of the network's VNI; so it is on the host, and in tasks. */
-export const INGRESS_TABLE = 4096
 /**
  * Where a host asks whence packets come (rp_filter), fragments and errors from tasks pass only by a
  * device with an address: fib_validate_source() of the kernel. This one is of no use to anybody.
@@ -34,6 +32,8 @@ export async function openIngress(host: Rtnetlink, kind: TapKind): Promise<Tap> 
   const tap = makeTap({ ...kind, name: INGRESS_DEVICE, offload })
   try {
     const link = await linkByName(host, INGRESS_DEVICE)
+    // Otherwise a new device would give itself a link-local address when it comes up.
+    if (link?.up === false) switchIpv6Off(INGRESS_DEVICE)
     if (link !== null) await setNoArp(host, link)
     return tap
   } catch (error) {
@@ -44,7 +44,6 @@ export async function openIngress(host: Rtnetlink, kind: TapKind): Promise<Tap> 
 
 /** Others may set them, too: udev(7) applies the files of sysctl.d(5) to each new device. */
 function configureIngress(): void {
-  switchIpv6Off(INGRESS_DEVICE)
   for (const [knob, value] of Object.entries(SETTINGS)) {
     const path = ['ipv4', 'conf', INGRESS_DEVICE, knob as keyof typeof SETTINGS] as const
     if (readSysctl(path) !== value) writeSysctl(path, value)
@@ -60,34 +59,23 @@ export function beginForwarding(): void {
   writeSysctl(['ipv4', 'conf', 'all', 'forwarding'], 1)
 }
 
-/** Lead these ports to the device. @param keepsOthers rules for other ports are not removed */
+/**
+ * Lead these ports to the device.
+ * @param keepsOthers rules for other ports are not removed
+ * @returns why some IPv6 clients are not served; null if all are
+ */
 export async function steer(host: Rtnetlink, { mac }: HostEndpoint, { mtu }: NetworkRecord,
-  ports: readonly Steered[], keepsOthers = false): Promise<void> {
+  ports: readonly Steered[], keepsOthers = false): Promise<string | null> {
   await setLink(host, INGRESS_DEVICE, { mac, mtu, up: true })
   configureIngress()
-  await routeAddresses(host)
-  const changes = await changesFor(host, ports)
-  if (keepsOthers) {
-    // Without ports, `changes` would move the rule for the host's own addresses back ahead of the others.
-    if (ports.length === 0) return
-    return changeRules(host, { ...changes, remove: changes.remove.filter(({ table }) => table !== INGRESS_TABLE) })
-  }
-  await changeRules(host, changes)
-  // The kernel takes a rule for all addresses for a duplicate of the rule for one address that it replaces.
-  if (changes.remove.some(rule => rule.destination != null)) await changeRules(host, await changesFor(host, ports))
-}
-
-/** Rules that these ports need, and that are not there. */
-export async function missingRules(host: Rtnetlink, ports: readonly Steered[]): Promise<readonly RuleSpec[]> {
-  return ports.length === 0 ? [] : (await changesFor(host, ports)).add
-}
-
-async function changesFor(host: Rtnetlink, ports: readonly Steered[]): Promise<RuleChanges> {
-  const wanted = steeredRanges(ports).map(({ protocol, first, last, hostIp }) => ({
-    table: INGRESS_TABLE, destination: hostIp ?? null, port: first, lastPort: last === first ? null : last,
-    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP,
-  }))
-  return rulesForPorts(await rules(host), wanted, INGRESS_TABLE)
+  const link = await linkByName(host, INGRESS_DEVICE)
+  if (link === null) return null // taken away this moment; it is made again
+  await routeAddresses(host, link.index)
+  await setRules(host, 4, ports, keepsOthers)
+  return steerIpv6(host, link, ports, keepsOthers).catch((error: unknown) => {
+    if (error instanceof KernelError) return error.message
+    throw error
+  })
 }
 
 /**
@@ -95,21 +83,14 @@ async function changesFor(host: Rtnetlink, ports: readonly Steered[]): Promise<R
  * @param tap the device, if it is open: it then disappears when it is closed
  */
 export async function unsteer(host: Rtnetlink, tap: Tap | undefined): Promise<void> {
-  await changeRules(host, rulesWithoutPorts(await rules(host), INGRESS_TABLE))
+  await setRules(host, 4, [])
+  await unsteerIpv6(host)
   if (tap === undefined) await deleteLink(host, INGRESS_DEVICE)
   else endPersistence(tap)
 }
 
-async function changeRules(host: Rtnetlink, { add, remove }: RuleChanges): Promise<void> {
-  for (const rule of add) await addRule(host, rule)
-  for (const rule of remove) await deleteRule(host, rule)
-}
-
 /** A route to the device for each address of the host; whoever asks from here has it as source. */
-async function routeAddresses(host: Rtnetlink): Promise<void> {
-  const link = await linkByName(host, INGRESS_DEVICE)
-  if (link === null) return // taken away this moment; it is made again
-  const device = link.index
+async function routeAddresses(host: Rtnetlink, device: number): Promise<void> {
   await setAddress(host, device, OWN_ADDRESS)
   const wanted = new Map((await addresses(host))
     .filter(one => !one.address.includes(':') && one.index !== device && one.address !== GSO_DEVICE_ADDRESS)

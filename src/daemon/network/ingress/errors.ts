@@ -1,10 +1,13 @@
 // A router on the way to a client of a published port says that an answer is too long for it. The
 // kernel gets that, for the answer has an address of the host, and knows of no such connection: so
 // it is handed to the packet path, which tells the task.
+import type { Family } from '../../../base/ip.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
+import { portsOfFamily } from '../../../cluster/services/port-claims.ts'
 import { hearNarrowPaths } from '../../../kernel/socket/pmtu-errors.ts'
 import { ICMP_HEADER_OCTETS } from '../../../wire/icmp.ts'
-import { ipv4HeaderOctets, PROTOCOL_TCP } from '../../../wire/ipv4.ts'
+import { ipv4HeaderOctets, PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
+import { IPV6_HEADER_OCTETS, IPV6_MTU_MIN_OCTETS, ipv6Upper, PROTOCOL_ICMPV6 } from '../../../wire/ipv6.ts'
 import { quotedIsWhole, quotedPortsAt, quotedProtocol } from '../../../wire/rewrite.ts'
 import type { Needs } from '../parts.ts'
 import { portKey, type Steered } from './steered-ports.ts'
@@ -18,6 +21,7 @@ const TELL_EVERY_MS = 60_000
 
 export class IngressErrors {
   readonly #parts: Parts
+  readonly #family: Family
   #ports: ReadonlySet<string> = new Set()
   #close: (() => void) | null = null
   #hasTried = false
@@ -25,12 +29,14 @@ export class IngressErrors {
   #leftOut = 0
   #toldMs = -Infinity
 
-  constructor(parts: Parts) {
+  constructor(parts: Parts, family: Family) {
     this.#parts = parts
+    this.#family = family
   }
 
   /** Listen for these, while there are any. */
-  take(ports: readonly Steered[]): void {
+  take(published: readonly Steered[]): void {
+    const ports = portsOfFamily(published, this.#family)
     this.#ports = new Set(ports.map(portKey))
     if (ports.length === 0) {
       this.#close?.()
@@ -42,18 +48,18 @@ export class IngressErrors {
   #open(): void {
     this.#hasTried = true
     try {
-      this.#close = hearNarrowPaths(packet => this.#hear(packet))
+      this.#close = hearNarrowPaths(this.#family, packet => this.#hear(packet))
     } catch (error) {
-      this.#parts.log.warn({ err: error },
+      this.#parts.log.warn({ err: error, family: this.#family },
         'cannot receive ICMP errors; path MTU discovery will not work on published ports')
     }
   }
 
   #hear(packet: Uint8Array): void {
-    if (!this.#ports.has(quotedPort(packet))) return
+    if (!this.#ports.has(this.#family === 4 ? quotedPort(packet) : quotedPort6(packet))) return
     const nowMs = performance.now()
     if (!this.#allowance.take(nowMs)) return this.#leaveOut(nowMs)
-    this.#parts.plane.datapath.tellError(packet)
+    this.#parts.plane.datapath.tellError(this.#family === 4 ? packet : withIpv6Header(packet))
   }
 
   #leaveOut(nowMs: number): void {
@@ -73,4 +79,23 @@ export function quotedPort(packet: Uint8Array): string {
     || !quotedIsWhole(view, header, packet.length - header)) return ''
   const protocol = quotedProtocol(view, header) === PROTOCOL_TCP ? 'tcp' : 'udp'
   return `${view.getUint16(quotedPortsAt(view, header))}/${protocol}`
+}
+
+/** As quotedPort(), for an ICMPv6 message without its IPv6 header. */
+export function quotedPort6(message: Uint8Array): string {
+  const view = new DataView(message.buffer, message.byteOffset, message.length)
+  const payloadBytes = message.length - ICMP_HEADER_OCTETS - IPV6_HEADER_OCTETS
+  const upper = payloadBytes < 0 ? -1 : ipv6Upper(view, ICMP_HEADER_OCTETS, payloadBytes)
+  const [protocol, portAt] = [upper & 0xff, ICMP_HEADER_OCTETS + (upper >> 8)]
+  if ((protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) || portAt + 2 > message.length) return ''
+  return `${view.getUint16(portAt)}/${protocol === PROTOCOL_TCP ? 'tcp' : 'udp'}`
+}
+
+/** A raw socket omits the header. The data plane does not read its addresses. */
+export function withIpv6Header(message: Uint8Array): Uint8Array {
+  const body = message.subarray(0, IPV6_MTU_MIN_OCTETS - IPV6_HEADER_OCTETS)
+  const packet = new Uint8Array(IPV6_HEADER_OCTETS + body.length)
+  packet.set([0x60, 0, 0, 0, body.length >> 8, body.length & 0xff, PROTOCOL_ICMPV6, 0xff])
+  packet.set(body, IPV6_HEADER_OCTETS)
+  return packet
 }

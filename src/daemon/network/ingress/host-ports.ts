@@ -2,8 +2,8 @@
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
-import { ConflictError } from '../../../base/errors.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { can, type Capability } from '../../../cluster/services/capabilities.ts'
+import { accepts, perFamily, portFamily } from '../../../cluster/services/port-claims.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { localAddressesOf } from '../../store/records/addresses.ts'
@@ -12,7 +12,8 @@ import {
   encodeRow, nodeKey, PORTS_TOLD_MAX, type PortsRow, PROGRAM_LETTERS_MAX, TABLE_PORTS,
 } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
-import { isLoopback, portKey, type Steered } from './steered-ports.ts'
+import { portInUse } from './ports.ts'
+import { isLoopback, type Steered } from './steered-ports.ts'
 
 type Parts = Needs<'config' | 'clock' | 'state' | 'plane'>
 
@@ -21,32 +22,34 @@ const PORT_OF_THE_MOMENT = 32_768
 
 /** @throws ConflictError when a program of another node that is here has the port */
 export function checkElsewhere(records: ClusterRecords, self: string, wanted: Steered): void {
-  for (const [id, { hidden, ports }] of records.ports) {
-    const isThere = wanted.hostIp === undefined || isLoopback(wanted)
-      || localAddressesOf(records.nodes.get(id)).includes(wanted.hostIp)
-    if (hidden || id === self || !isThere) continue
-    const found = ports.find(({ port, protocol }) =>
-      port === wanted.published && protocol === wanted.protocol)
-    if (found === undefined) continue
-    const node = records.nodes.get(id)?.name ?? 'another node'
-    const key = portKey(wanted)
-    throw new ConflictError(`port ${key} is in use on ${node} by ${found.program}; stop that `
-      + 'program, or publish another port', { port: key, node })
+  for (const part of perFamily([wanted])) {
+    for (const [id, { hidden, ports }] of records.ports) {
+      const isThere = part.hostIp === undefined || isLoopback(part)
+        || localAddressesOf(records.nodes.get(id)).includes(part.hostIp)
+      if (hidden || id === self || !isThere) continue
+      const found = ports.find(({ family, port, protocol }) =>
+        port === part.published && protocol === part.protocol && (family === undefined || accepts(part, family)))
+      if (found !== undefined) throw portInUse(part, records.nodes.get(id)?.name ?? 'another node', found.program, [wanted])
+    }
   }
 }
 
-/** Warnings about host addresses that may be mistyped, and about nodes that do not support them. */
+/** Warnings about host addresses that may be mistyped, and about nodes that do not support addresses or IPv6. */
 export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
   const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
   const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
-  const old = [...records.nodes.values()].filter(({ labels }) => !can(labels, 'standby')).map(({ name }) => name)
+  const lacking = (capability: Capability): string[] =>
+    [...records.nodes.values()].filter(({ labels }) => !can(labels, capability)).map(({ name }) => name)
+  const [old, ipv4Only] = [lacking('standby'), lacking('ipv6')]
   return [
     ...[...named].filter(address => !known.has(address)).map(address =>
       translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
         : `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
     ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
       : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
+    ...ipv4Only.length === 0 || ports.every(port => portFamily(port) !== 'ipv6') ? []
+      : [`IPv6 ports are not served by nodes running an older release (${ipv4Only.join(', ')}); upgrade them`],
   ]
 }
 
@@ -90,11 +93,11 @@ export class HostPorts {
 /** Those of others than this process, each once. */
 function ownPorts(held: ReturnType<typeof heldPorts>): PortsRow['ports'] {
   const programs = programsOf(new Set(held.map(({ inode }) => inode)))
-  const rows = new Map(held.flatMap(({ inode, port, protocol }) => {
+  const rows = new Map(held.flatMap(({ family, inode, port, protocol }) => {
     const program = programs.get(inode) ?? 'another program'
     return program.endsWith(`(pid ${process.pid})`) ? []
-      : [[`${port}/${protocol}`,
-        { protocol, port, program: program.slice(0, PROGRAM_LETTERS_MAX) }] as const]
+      : [[`${port}/${protocol} ${family}`,
+        { protocol, port, program: program.slice(0, PROGRAM_LETTERS_MAX), ...family && { family } }] as const]
   }))
   return [...rows.values()].sort((a, b) => a.port - b.port).slice(0, PORTS_TOLD_MAX)
 }

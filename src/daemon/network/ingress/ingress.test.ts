@@ -11,6 +11,8 @@ import { ClusterRecords } from '../../store/records/records.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { Ingress } from './ingress.ts'
 
+const ipv6Forwarding = { set: async () => {} }
+
 /** Without sockets or devices. Each request to the kernel lasts until finish() is called. */
 function bench() {
   const records = new ClusterRecords()
@@ -22,7 +24,7 @@ function bench() {
   state.taps.set(1, {})
   let request = Promise.withResolvers()
   const device = { isForwarding: () => true, steer: () => (request = Promise.withResolvers()).promise }
-  const ingress = new Ingress({ plane, state, changes: new Exclusive(), log: pino({ level: 'silent' }) }, device)
+  const ingress = new Ingress({ plane, ipv6Forwarding, state, changes: new Exclusive(), log: pino({ level: 'silent' }) }, device)
   const applied = []
   ingress.ports.take = ports => {
     applied.push(ports[0].hostIp)
@@ -62,7 +64,7 @@ function resumed() {
     publisher: { isHeld: true, released: released.promise }, datapath: { caughtUp: async () => {}, flows: [shard] } }
   const [changes, clock] = [new Exclusive(), new FakeClock()]
   let removals = 0
-  const ingress = new Ingress({ plane, state: memoryState({}), changes, clock, log: pino({ level: 'silent' }),
+  const ingress = new Ingress({ plane, ipv6Forwarding, state: memoryState({}), changes, clock, log: pino({ level: 'silent' }),
     config: { timers: { reconcileSeconds: 1 } } }, { unsteer: async () => void removals++ })
   ingress.start()
   const removalsAfter = async ms => {
@@ -114,7 +116,7 @@ test('a port can be published again before the workers have closed the previous 
     unsteer: async (_, tap) => { exists &&= tap !== undefined },
   }
   const changes = new Exclusive()
-  const ingress = new Ingress({ plane, changes, state: memoryState({ link: { nodeId: 'n1', records } }),
+  const ingress = new Ingress({ plane, ipv6Forwarding, changes, state: memoryState({ link: { nodeId: 'n1', records } }),
     clock: new FakeClock(), config: { timers: { reconcileSeconds: 1 } }, log: pino({ level: 'silent' }) }, device)
   ingress.ports.take = () => []
   ingress.start()

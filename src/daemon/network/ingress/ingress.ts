@@ -3,28 +3,32 @@
 // there are none any more, all of that goes. What an earlier daemon has set up stays while this one's rows may
 // be incomplete.
 import type { Cancel } from '../../../base/clock.ts'
+import { messageOf } from '../../../base/errors.ts'
 import { macOf } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
-import { portLabel } from '../../../cluster/services/port-claims.ts'
+import { accepts, hostLabel, portLabel, portsOfFamily } from '../../../cluster/services/port-claims.ts'
 import { leaseKey, type PublishedPort } from '../../../cluster/services/rows.ts'
 import { ORPHAN_SECONDS } from '../../../path/conntrack/memory.ts'
 import { isHolding } from '../../../path/conntrack/table.ts'
 import { portConflictsOf } from '../../store/records/facts.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { NetworkRecord } from '../../store/state.ts'
+import type { Ipv6Forwarding } from '../host/ipv6-forwarding.ts'
 import type { Needs } from '../parts.ts'
 import * as hostDevice from './device.ts'
 import { IngressErrors } from './errors.ts'
+import { hasOutsideIpv6, ipv6Obstacle, isLinkLocal6 } from './ipv6.ts'
 import { IngressPorts } from './ports.ts'
-import { type Steered, steeredRanges } from './steered-ports.ts'
+import { isLoopback, type Steered, steeredRanges } from './steered-ports.ts'
 
 /** After a failure: a device that workers have not let go of yet, most times. */
 const RETRY_MS = 300
 const CONFLICTS_LOGGED_MAX = 16
 
 export type IngressParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'host' | 'changes'>
+  & Readonly<{ ipv6Forwarding: Pick<Ipv6Forwarding, 'set'> }>
 
 /** What is to be; null: nothing. */
 type Plan = Readonly<{
@@ -37,7 +41,7 @@ export class Ingress {
   readonly ports: IngressPorts
   readonly #parts: IngressParts
   readonly #device: typeof hostDevice
-  readonly #errors: IngressErrors
+  readonly #errors: readonly IngressErrors[]
   #cancel: Cancel | undefined
   #cancelRetry: Cancel | undefined
   #cancelWait: Cancel | undefined
@@ -54,12 +58,13 @@ export class Ingress {
   #done = ''
   readonly #once = new LogOnce()
   #published: readonly Steered[] = []
+  #ipv6Problem: string | null = null
 
   constructor(parts: IngressParts, device: typeof hostDevice = hostDevice) {
     this.#parts = parts
     this.#device = device
     this.ports = new IngressPorts(parts.plane.tunnel.held)
-    this.#errors = new IngressErrors(parts)
+    this.#errors = [new IngressErrors(parts, 4), new IngressErrors(parts, 6)]
   }
 
   start(): void {
@@ -69,7 +74,7 @@ export class Ingress {
     state.taps.watch((portId, tap) => { if (tap === undefined && portId === state.host?.portId) this.look() })
     // Whoever moves an address here, as keepalived does, wants to be answered at once.
     this.#unwatch = plane.addressWatch.listen(({ address }) => {
-      if (!address.includes(':')) this.look()
+      if (!isLinkLocal6(address)) this.look()
     })
     this.follow()
     void this.#awaitResumption()
@@ -78,6 +83,11 @@ export class Ingress {
   /** Ports that are led to tasks now. */
   get published(): readonly Steered[] {
     return this.#published
+  }
+
+  /** Why ports are not reachable over IPv6 on this node. A host without IPv6 counts only if a port is IPv6-only. */
+  get ipv6Problem(): string | null {
+    return this.#ipv6Problem
   }
 
   /** Rows have changed. */
@@ -110,7 +120,7 @@ export class Ingress {
     this.#cancelRetry?.()
     this.#cancelWait?.()
     await this.#parts.changes.runSurely(async () => {
-      this.#errors.take([])
+      for (const errors of this.#errors) errors.take([])
       if (!this.#parts.plane.isRestarting) await this.#withdraw()
     })
   }
@@ -133,6 +143,16 @@ export class Ingress {
     const { host, state } = this.#parts
     await this.#device.unsteer(host, state.host === null ? undefined : state.taps.get(state.host.portId))
     this.ports.take([])
+    await this.#parts.ipv6Forwarding.set('ingress', false)
+  }
+
+  /** @returns why forwarding could not be enabled; IPv4 does not depend on it */
+  async #forwardIpv6(ports: readonly Steered[]): Promise<string | null> {
+    const { host, ipv6Forwarding } = this.#parts
+    const isWanted = ports.some(port => accepts(port, 6) && !isLoopback(port)) && await hasOutsideIpv6(host)
+    if (!isWanted && this.#isResuming) return null
+    return ipv6Forwarding.set('ingress', isWanted)
+      .then(() => null, (error: unknown) => `cannot set up IPv6 forwarding: ${messageOf(error)}`)
   }
 
   #plan(): Plan | null {
@@ -172,9 +192,16 @@ export class Ingress {
       this.#device.beginForwarding()
       log.warn('enabled net.ipv4.ip_forward, which published ports require')
     }
-    const taken = this.ports.take(ports, this.#isResuming)
-    await this.#device.steer(host, state.host!, network, taken, this.#isResuming)
-    this.#errors.take(taken)
+    const obstacle = ports.some(port => accepts(port, 6)) ? await ipv6Obstacle(host, network.mtu) : null
+    const taken = this.ports.take(obstacle === null ? ports : portsOfFamily(ports, 4), this.#isResuming)
+    const problem = await this.#device.steer(host, state.host!, network, taken, this.#isResuming)
+    const forwardingProblem = await this.#forwardIpv6(taken)
+    const cause = obstacle ?? problem ?? forwardingProblem
+    if (this.#once.isNew('ipv6', cause ?? '') && cause !== null) {
+      log.warn(`published ports are not reachable over IPv6: ${cause}`)
+    }
+    this.#ipv6Problem = obstacle !== null && ports.every(port => accepts(port, 4)) ? null : cause
+    for (const errors of this.#errors) errors.take(taken)
     this.#published = taken
     this.#tell(ports)
   }
@@ -182,8 +209,9 @@ export class Ingress {
   async #clear(): Promise<void> {
     const { host, state } = this.#parts
     await this.#withdraw()
-    this.#errors.take([])
+    for (const errors of this.#errors) errors.take([])
     this.#published = []
+    this.#ipv6Problem = null
     this.#done = 'null'
     this.#isClear = true
     if (state.host === null) return
@@ -198,8 +226,8 @@ export class Ingress {
   #tell(ports: Plan['ports']): void {
     const { log } = this.#parts
     const refused = Object.fromEntries(this.ports.refused)
-    const names = steeredRanges(ports).map(({ first, hostIp, last, protocol }) =>
-      `${hostIp === undefined ? '' : `${hostIp}:`}${first === last ? first : `${first}-${last}`}/${protocol}`)
+    const names = steeredRanges(ports).map(({ first, last, protocol, ...binding }) =>
+      `${hostLabel(binding)}:${first === last ? first : `${first}-${last}`}/${protocol}`)
     if (!this.#once.isNew('ports', JSON.stringify([names, refused]))) return
     log.info({ ports: names.join(' ') }, 'published ports')
     if (this.ports.refused.size > 0) {

@@ -28,18 +28,19 @@ export type RuleChanges = Readonly<{ add: readonly RuleSpec[]; remove: readonly 
  * @param seen  in the order in which they are asked
  * @param ports without their priority
  * @param table to which they lead
+ * @param earlierTable to which the others lead; those stand one step before
  */
 export function rulesForPorts(seen: readonly Rule[], ports: readonly Omit<RuleSpec, 'priority'>[],
-  table: number): RuleChanges {
-  const ours = ownRules(seen, table)
-  if (ports.length === 0) return rulesWithoutPorts(seen, table)
+  table: number, earlierTable?: number): RuleChanges {
+  const ours = ownRules(seen, table, earlierTable)
+  if (ports.length === 0) return rulesWithoutPorts(seen, table, earlierTable)
   const others = seen.filter(rule => !ours.includes(rule) && !isSameRule(rule, LOCAL_FIRST))
   const moved = others.find(isLocal)
   const first = moved === undefined
     ? Math.min(PORT_PRIORITY, (others[0]?.priority ?? Infinity) - MOVED_BY - 1)
     : moved.priority - BEFORE_FOREIGN
   const priority = Math.max(0, first)
-  const wanted = ports.map((port): RuleSpec => ({ ...port, priority }))
+  const wanted = ports.map((port): RuleSpec => ({ ...port, priority: Math.max(0, port.table === table ? first : first - 1) }))
   // The ports first: by them it is known who has moved the other one.
   if (moved === undefined) wanted.push({ priority: priority + MOVED_BY, table: LOCAL_TABLE })
   return {
@@ -50,8 +51,8 @@ export function rulesForPorts(seen: readonly Rule[], ports: readonly Omit<RuleSp
 }
 
 /** What was there before is put back, and only that. */
-export function rulesWithoutPorts(seen: readonly Rule[], table: number): RuleChanges {
-  const ours = ownRules(seen, table)
+export function rulesWithoutPorts(seen: readonly Rule[], table: number, earlierTable?: number): RuleChanges {
+  const ours = ownRules(seen, table, earlierTable)
   const isLost = ours.some(isLocal) && !seen.some(rule => isLocal(rule) && !ours.includes(rule))
   return {
     add: isLost ? [LOCAL_FIRST] : [],
@@ -59,12 +60,12 @@ export function rulesWithoutPorts(seen: readonly Rule[], table: number): RuleCha
   }
 }
 
-function ownRules(seen: readonly Rule[], table: number): Rule[] {
+function ownRules(seen: readonly Rule[], table: number, earlierTable: number | undefined): Rule[] {
   const ports = seen.filter(rule => rule.table === table).map(({ priority }) => priority)
   const moved = [...ports, PORT_PRIORITY] // also when somebody has taken the ports away
     .map(priority => priority + MOVED_BY)
   const movedBefore = ports.map(priority => priority + MOVED_BEFORE.by)
-  return seen.filter(rule => rule.table === table || (isLocal(rule)
+  return seen.filter(rule => rule.table === table || (rule.table === earlierTable && rule.port !== null) || (isLocal(rule)
     && (moved.includes(rule.priority)
       || (rule.origin === MOVED_BEFORE.origin && movedBefore.includes(rule.priority)))))
 }

@@ -1,12 +1,12 @@
 // Published ports as the host's kernel has to know them: many neighbours are one range, so that a
 // thousand ports of a media server need one rule and no socket.
 import { compareText } from '../../../base/text.ts'
-import { portLabel } from '../../../cluster/services/port-claims.ts'
+import { type Binding, hostLabel, portLabel } from '../../../cluster/services/port-claims.ts'
 
-export type Steered = Readonly<{ protocol: 'tcp' | 'udp'; published: number; hostIp?: string | undefined }>
+export type Steered = Binding & Readonly<{ protocol: 'tcp' | 'udp'; published: number }>
 
 /** From `first` to `last`, both in it. */
-export type SteeredRange = Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number; hostIp: string | undefined }>
+export type SteeredRange = Binding & Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number }>
 
 /** Neighbours up to this number are steered, and held by a socket, one by one. */
 export const SINGLE_PORTS_MAX = 32
@@ -17,21 +17,21 @@ export function portKey({ protocol, published }: Steered): string {
 }
 
 export function isLoopback({ hostIp }: Steered): boolean {
-  return hostIp?.startsWith('127.') === true
+  return hostIp === '::1' || hostIp?.startsWith('127.') === true
 }
 
 /** Ports, in any order, as ranges of more than SINGLE_PORTS_MAX, and others one by one. */
 export function steeredRanges(ports: readonly Steered[]): SteeredRange[] {
-  return [...Map.groupBy(ports, port => port.hostIp)].flatMap(([hostIp, own]) => rangesAt(hostIp, own))
+  return [...Map.groupBy(ports, hostLabel).values()].flatMap(own => rangesAt(own[0]!, own))
 }
 
-function rangesAt(hostIp: string | undefined, ports: readonly Steered[]): SteeredRange[] {
+function rangesAt({ family, hostIp }: Binding, ports: readonly Steered[]): SteeredRange[] {
   const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
   const runs: (Omit<SteeredRange, 'last'> & { last: number })[] = []
   for (const { protocol, published } of sorted) {
     const run = runs.at(-1)
     if (run?.protocol === protocol && published === run.last + 1) run.last = published
-    else runs.push({ protocol, first: published, last: published, hostIp })
+    else runs.push({ protocol, first: published, last: published, hostIp, family })
   }
   return runs.flatMap(run => isWide(run) ? [run]
     : Array.from({ length: run.last - run.first + 1 }, (_, n) =>
@@ -40,8 +40,8 @@ function rangesAt(hostIp: string | undefined, ports: readonly Steered[]): Steere
 
 /** Those that are part of a range, by portLabel(). */
 export function widePorts(ports: readonly Steered[]): ReadonlySet<string> {
-  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, hostIp, last, protocol }) =>
-    Array.from({ length: last - first + 1 }, (_, n) => portLabel({ hostIp, protocol, published: first + n }))))
+  return new Set(steeredRanges(ports).filter(isWide).flatMap(({ first, last, ...range }) =>
+    Array.from({ length: last - first + 1 }, (_, n) => portLabel({ ...range, published: first + n }))))
 }
 
 function isWide({ first, last }: SteeredRange): boolean {

@@ -1,6 +1,9 @@
 // How a task of a published port answers: what it sends from its address in the ingress network
 // leaves there, whoever the client is and whatever other ways out the task has.
-import { parsePrefix } from '../../../base/ip.ts'
+import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
+import { INGRESS_SUBNET6, ipv4Of, ipv6CidrOf, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
+import { linkByName } from '../../../kernel/netlink/link.ts'
 import { setRoute } from '../../../kernel/netlink/route.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import {
@@ -9,29 +12,49 @@ import {
 import { PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
-import { INGRESS_TABLE } from './device.ts'
+import { INGRESS_TABLE } from './rules.ts'
 
 const SOURCE_PRIORITY = 99
-const DEFAULT_ROUTE = '0.0.0.0/0'
+const DEFAULT_ROUTES = { 4: '0.0.0.0/0', 6: '::/0' } as const
 const MAIN_TABLE = 254
 /** Where the main table knows a way that is not the default route, it is taken. */
 const KNOWN_WAYS: RuleSpec = { priority: 100, table: MAIN_TABLE, suppressedPrefix: 0 }
 const DATAGRAM_PRIORITY = 101
 
 /** @param device index of the endpoint's device, in the namespace of `rt` */
-export async function routeAnswers(rt: Rtnetlink, device: number, endpoint: EndpointRecord,
-  { gateway, subnet }: NetworkRecord): Promise<void> {
-  const { address } = endpoint
-  const way = { device, table: INGRESS_TABLE, source: address }
-  const prefix = parsePrefix(subnet).length
-  await setRoute(rt, { destination: `${address}/${prefix}`, ...way })
-  await setRoute(rt, { destination: DEFAULT_ROUTE, gateway, ...way })
-  const wanted = { priority: SOURCE_PRIORITY, table: INGRESS_TABLE, source: address }
+export async function routeAnswers(rt: Rtnetlink, device: number, { address }: Pick<EndpointRecord, 'address'>,
+  { gateway, subnet }: Pick<NetworkRecord, 'gateway' | 'subnet'>): Promise<void> {
+  const family = familyOf(address)
+  // A new IPv6 address is tentative for a moment, even without DAD, and cannot be the source of a route then.
+  const way = { device, table: INGRESS_TABLE, source: family === 4 ? address : null }
+  await setRoute(rt, { destination: subnet, ...way })
+  await setRoute(rt, { destination: DEFAULT_ROUTES[family], gateway, ...way })
+  const wanted = { family, priority: SOURCE_PRIORITY, table: INGRESS_TABLE, source: address }
   await addRule(rt, wanted)
-  for (const rule of await rules(rt)) {
+  for (const rule of await rules(rt, family)) {
     if (rule.table !== INGRESS_TABLE || rule.priority !== SOURCE_PRIORITY) continue
     if (!isSameRule(rule, wanted)) await deleteRule(rt, rule)
   }
+}
+
+/**
+ * The same for IPv6, with the address. A dual-stack task always gets it, because a port can begin to preserve the
+ * client's address without a restart.
+ * @returns false: the interface is missing or has no IPv6
+ */
+export async function routeAnswers6(rt: Rtnetlink, endpoint: EndpointRecord, network: NetworkRecord): Promise<boolean> {
+  const link = await linkByName(rt, endpoint.interface)
+  const present = (await addresses(rt)).filter(one => one.index === link?.index && familyOf(one.address) === 6)
+  if (link === null || present.length === 0) return false
+  const subnets = { subnet: network.subnet, subnet6: INGRESS_SUBNET6 }
+  const address = ipv6Of(subnets, endpoint.address)!
+  for (const other of present) {
+    const isOld = other.address !== address && ipv4Of(subnets, IpAddress.tryParse(other.address)!) !== null
+    if (isOld) await deleteAddress(rt, link.index, `${other.address}/${other.prefix}`)
+  }
+  await setAddress(rt, link.index, ipv6CidrOf(subnets, endpoint.address)!, { noDad: true })
+  await routeAnswers(rt, link.index, { address }, { gateway: ipv6Of(subnets, network.gateway)!, subnet: INGRESS_SUBNET6 })
+  return true
 }
 
 /**
@@ -39,13 +62,13 @@ export async function routeAnswers(rt: Rtnetlink, device: number, endpoint: Endp
  * that it is an answer: to clients whose own address the task sees.
  * @param ports on which the task is asked so
  */
-export async function routeDatagrams(rt: Rtnetlink, ports: readonly number[]): Promise<void> {
+export async function routeDatagrams(rt: Rtnetlink, ports: readonly number[], family: Family = 4): Promise<void> {
   const wanted = ports.length === 0 ? [] : [KNOWN_WAYS, ...ports.map((sourcePort): RuleSpec =>
     ({ priority: DATAGRAM_PRIORITY, table: INGRESS_TABLE, protocol: PROTOCOL_UDP, sourcePort }))]
-  const seen = (await rules(rt)).filter(rule => isSameRule(rule, KNOWN_WAYS)
+  const seen = (await rules(rt, family)).filter(rule => isSameRule(rule, KNOWN_WAYS)
     || (rule.table === INGRESS_TABLE && rule.priority === DATAGRAM_PRIORITY))
   for (const spec of wanted) {
-    if (!seen.some(rule => isSameRule(rule, spec))) await addRule(rt, spec)
+    if (!seen.some(rule => isSameRule(rule, spec))) await addRule(rt, { ...spec, family })
   }
   for (const rule of seen) {
     if (!wanted.some(spec => isSameRule(rule, spec))) await deleteRule(rt, rule)

@@ -6,7 +6,9 @@ import { isAddress } from '../../../base/ip.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { DirectoryService } from '../../../cluster/services/directory.ts'
+import { familiesOf } from '../../../cluster/services/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import { octetsOfIp } from '../../../kernel/netlink/ip-octets.ts'
 import { BACKENDS_MAX } from '../../../path/conntrack/memory.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { ANY_ADDRESS, PUBLISHED_MAX } from '../../../path/fib/published.ts'
@@ -106,7 +108,8 @@ export class Balancing {
     // Those of mode "host" only where a task is: elsewhere the port may lead to another service.
     const open = vip === null && backends.size === 0 ? [] : ports
     this.#publishedCount -= before?.row.published.length ?? 0
-    const published = open.slice(0, PUBLISHED_MAX - this.#publishedCount).map(publishedRow)
+    const published = open.slice(0, PUBLISHED_MAX - this.#publishedCount)
+      .map(port => publishedRow(port, service))
     this.#publishedCount += published.length
     this.#leaveOut(key, open.length - published.length)
     const row = { mark: before?.row.mark ?? this.#takeRowMark(key), network, scheduler: service.scheduler, published,
@@ -169,10 +172,16 @@ export class Balancing {
   }
 }
 
-function publishedRow({ hostIp, mode, protocol, published, source, target }: PublishedPort): PublishedRow {
+function publishedRow(port: PublishedPort, { isDualStack = false }: DirectoryService): PublishedRow {
+  const { hostIp, mode, protocol, published, source, target } = port
+  const bound = hostIp === undefined ? undefined : octetsOfIp(hostIp)
   return {
-    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP, port: published, target,
-    address: hostIp === undefined ? ANY_ADDRESS : parseIpv4(hostIp),
+    protocol: protocol === 'tcp' ? PROTOCOL_TCP : PROTOCOL_UDP, port: published, target, families: familiesOf(port),
+    address: bound?.length === 4 ? bound.readUInt32BE() : ANY_ADDRESS,
+    ...bound?.length === 16
+      && { address6: [bound.readInt32BE(0), bound.readInt32BE(4), bound.readInt32BE(8), bound.readInt32BE(12)] },
     isPreserving: mode === 'host' || source === 'preserve',
+    // Host mode alone does not keep IPv6: the task may listen only on IPv4.
+    keepsIpv6: source === 'preserve' && isDualStack,
   }
 }

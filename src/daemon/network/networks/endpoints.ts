@@ -14,7 +14,7 @@ import { deleteLink, linkByName, links, setLink } from '../../../kernel/netlink/
 import { openRtnetlink, type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import { datagramPorts, routeAnswers, routeDatagrams } from '../ingress/task.ts'
+import { datagramPorts, routeAnswers, routeAnswers6, routeDatagrams } from '../ingress/task.ts'
 import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
 import type { EndpointView } from './views.ts'
 
@@ -120,12 +120,19 @@ export async function setEndpointMtu(netns: string, endpoint: EndpointRecord,
   if (wasNarrow && hasIpv6(network)) await configureEndpoint(netns, endpoint, network)
 }
 
-/** See routeDatagrams(); a task without an endpoint in the network of published ports needs none. */
-export async function answerDatagrams(parts: Readonly<{ state: NodeState }>, task: TaskRecord): Promise<void> {
-  const ingress = parts.state.networks.list().find(({ vni }) => vni === VNI_INGRESS)?.id
-  const ports = task.endpoints.some(({ network }) => network === ingress)
-    ? datagramPorts(parts.state, task) : null
-  if (ports !== null) await withRtnetlink(netnsOf(task), rt => routeDatagrams(rt, ports))
+/** See routeDatagrams() and routeAnswers6(); a task without an endpoint in the ingress network needs neither. */
+export async function answerDatagrams({ state }: Readonly<{ state: NodeState }>, task: TaskRecord): Promise<void> {
+  const ingress = state.networks.list().find(({ vni }) => vni === VNI_INGRESS)
+  const endpoint = task.endpoints.find(({ network }) => network === ingress?.id)
+  if (ingress === undefined || endpoint === undefined) return
+  const isDualStack = task.endpoints.some(({ network }) => state.networks.get(network)?.subnet6 !== undefined)
+  const ports = datagramPorts(state, task)
+  await withRtnetlink(netnsOf(task), async rt => {
+    const hasAddress6 = isDualStack && await routeAnswers6(rt, endpoint, ingress)
+    if (ports === null) return
+    await routeDatagrams(rt, ports)
+    if (hasAddress6) await routeDatagrams(rt, ports, 6)
+  })
 }
 
 /** Take an address from the endpoint's device; one that is not there is no error. */

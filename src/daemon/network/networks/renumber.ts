@@ -4,7 +4,7 @@ import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 import { configureRouted } from '../routed/devices.ts'
-import { configureEndpoint, dropAddress, netnsOf } from './endpoints.ts'
+import { answerDatagrams, configureEndpoint, dropAddress, netnsOf } from './endpoints.ts'
 import { routeMulticast } from './multicast.ts'
 import type { Networks } from './networks.ts'
 
@@ -24,6 +24,7 @@ export async function renumber(parts: Parts, networks: Networks, task: TaskRecor
     const before6 = ipv6CidrOf(network, before)
     if (before6 !== null) await dropAddress(netnsOf(task), endpoint.interface, before6)
     await configureEndpoint(netnsOf(task), endpoint, network)
+    await answerDatagrams(parts, parts.state.tasks.list().find(({ id }) => id === task.id) ?? task)
     await routeMulticast(parts, task) // the kernel removed the routes with the old address
   }
   parts.log.warn({ task: task.name, network: network.name, before, address },

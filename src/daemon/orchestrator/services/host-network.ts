@@ -27,11 +27,12 @@ export function hostNetworkEdits({ name, task }: ServiceSpec, change: NetworkEdi
 /** A port without a published number gets that of its target. @throws UsageError if it would have to be forwarded */
 export function hostNetworkPorts(ports: readonly PortInput[]): PortInput[] {
   return ports.map(port => {
-    const { hostIp, mode, protocol, target, published = target } = port
+    const { family = 'both', hostIp = '0.0.0.0', mode, protocol, target, published = target } = port
     const problem = mode === 'ingress' ? 'the routing mesh cannot reach its tasks'
       : published !== target ? `port ${published} cannot be forwarded to it`
-        : hostIp === undefined ? null : `it cannot be restricted to ${hostIp}`
-    if (problem === null) return { ...port, published }
+        : hostIp !== '0.0.0.0' ? `it cannot be restricted to ${hostIp}`
+          : family === 'both' ? null : `it cannot be restricted to family=${family}`
+    if (problem === null) return { ...port, published, hostIp: undefined }
     throw new UsageError(`cannot publish port ${target}/${protocol} of a service on the host network: ${problem}. The `
       + `program listens on the node itself, so remove the port, or declare it as mode=host,target=${target}`,
     { port: `${target}/${protocol}` })

@@ -24,7 +24,9 @@ import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
   serviceIdOf, type ServiceSpec, type ServiceTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
-import { ownConstraints, serviceSpec, storedSpec, withIdentity } from '../../../cluster/services/service-codec.ts'
+import {
+  isStoredApart, ownConstraints, serviceSpec, storedSpec, withIdentity,
+} from '../../../cluster/services/service-codec.ts'
 import { serviceOptions } from '../../../cluster/services/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
 import { sampleContext } from '../../../cluster/services/template-context.ts'
@@ -39,6 +41,7 @@ import {
 } from '../../../cluster/services/requests.ts'
 import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
+import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'
 import { checkLength } from './size.ts'
 
 /** Of a task: the kernel's devices are eth0 to eth7. */
@@ -208,23 +211,20 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
   }
 }
 
-/** One that is added takes the place of another of the same target. */
 function changedPorts({ name, ports }: ServiceSpec, change: WithImage<ServiceChange>): PortInput[] {
-  const removed = (change.portsRemove ?? []).flatMap(({ hostIp, protocol, target }) => {
-    const found = ports.filter(one => one.target === target && one.protocol === protocol
-      && (hostIp === undefined || (one.hostIp ?? '0.0.0.0') === hostIp))
-    if (found.length > 0) return found
+  let kept = ports
+  for (const { hostIp, protocol, target } of change.portsRemove ?? []) {
+    const remainder = (port: PublishedPort) =>
+      port.target === target && port.protocol === protocol ? afterRemoval(port, hostIp) : undefined
+    kept = kept.flatMap(port => remainder(port) ?? port)
+    if (ports.some(remainder)) continue
     const meant = ports.find(one => one.published === target && one.protocol === protocol && one.target !== target)
     throw new ConflictError(`service "${name}" has no published port with target ${target}/${protocol}`
       + (hostIp === undefined ? '' : ` on ${hostIp}`)
       + (meant === undefined ? '' : `; to remove ${target}:${meant.target}, specify its target port, ${meant.target}`),
     { target, protocol })
-  })
-  const kept = ports.filter(port => !removed.includes(port))
-  const added = (change.portsAdd ?? []).filter(port => !kept.some(one =>
-    one.published === port.published && one.protocol === port.protocol
-      && one.target === port.target && one.mode === port.mode && one.hostIp === port.hostIp))
-  return [...kept, ...added]
+  }
+  return withAddedPorts(kept, change.portsAdd ?? [])
 }
 
 type Draft = Omit<ServiceSpec, 'ports'> & { ports: PortInput[] }
@@ -259,7 +259,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
     || hasTemplatedFiles(task, facts.contents)
   const isOnHost = task.hostNetwork === true
-  const ports = isOnHost ? hostNetworkPorts(draft.ports) : draft.ports
+  const ports = withFamilies(isOnHost ? hostNetworkPorts(draft.ports) : draft.ports, before?.ports)
   const networks = withIngress(task, isOnHost ? [] : ports)
   if (isOnHost) checkHostNetwork({ ...task, networks })
   checkNetworks(name, networks)
@@ -399,11 +399,11 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     numbers.add(key)
   }
   // The order in which the row stores them.
-  return wanted.toSorted((a, b) => Number(a.hostIp !== undefined) - Number(b.hostIp !== undefined)).map(port => {
+  return wanted.toSorted((a, b) => Number(isStoredApart(a)) - Number(isStoredApart(b))).map(port => {
     const published = port.published ?? choose(name, port, numbers)
     numbers.add(keyOf({ ...port, published }))
-    const { hostIp, protocol, mode, target, source = 'node' } = port
-    return { protocol, mode, published, target, source, ...hostIp === undefined ? {} : { hostIp } }
+    const { family, hostIp, protocol, mode, target, source = 'node' } = port
+    return { protocol, mode, published, target, source, ...present({ hostIp, family }) }
   })
 }
 

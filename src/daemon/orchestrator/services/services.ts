@@ -14,7 +14,7 @@ import {
   firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
-import { portLabel } from '../../../cluster/services/port-claims.ts'
+import { perFamily, portLabel } from '../../../cluster/services/port-claims.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
@@ -396,8 +396,12 @@ function provisional(name: string | undefined): ServiceImage | undefined {
 }
 
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
-  const known = new Set(before?.ports.map(portLabel))
-  return ports.filter(port => !known.has(portLabel(port)))
+  const known = new Set(perFamily(before?.ports ?? []).map(portLabel))
+  return ports.flatMap(port => {
+    const parts = perFamily([port])
+    const added = parts.filter(part => !known.has(portLabel(part)))
+    return added.length === parts.length ? port : added
+  })
 }
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {

@@ -1,12 +1,14 @@
 // An entry of "ports" in a stack file -> the long form, one per port.
-import { isIPv4 } from 'node:net'
 import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
+import { canonicalIp } from '../../../../base/ip.ts'
+import { hostIpProblem, PORT_FAMILIES } from '../../../../cluster/services/port-claims.ts'
 import { portsOf } from '../../service/options.ts'
 import { int, object, parsedBy, text } from './words.ts'
 
 const longPort = object({
   target: int, published: int.optional(), protocol: z.string().toLowerCase().optional(), mode: z.string().optional(),
+  family: z.enum(PORT_FAMILIES, 'must be "ipv4", "ipv6" or "both"').optional(),
   host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional(),
 })
 type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
@@ -23,19 +25,18 @@ function shortPorts(entry: string): Port[] {
     // As in Docker, every port of a published range leads to a single target.
     const all = range === undefined ? portsOf(words)
       : portsOf(range).map(({ target }) => ({ ...portsOf(single!)[0]!, published: target }))
-    return all.map(({ hostIp = address, mode, protocol, published, source, target }) =>
-      ({ mode, host_ip: hostIp, target, published, protocol, ...source === undefined ? {} : { source } }))
+    return all.map(({ family, hostIp = address, mode, protocol, published, source, target }) =>
+      ({ mode, host_ip: hostIp, target, published, protocol, ...source && { source }, ...family && { family } }))
   } catch (error) {
     throw error instanceof UsageError ? new UsageError(error.message.replace(/^--publish "[^"]*"/, () => `"${entry}"`))
       : error
   }
 }
 
-/** Port 0 means that one is chosen, and a wildcard address means all addresses: both are the default. */
-function normalPort({ host_ip: address = '0.0.0.0', published = 0, ...port }: Port): Port {
-  const isWildcard = ['0.0.0.0', '::', '[::]'].includes(address)
-  if (!isWildcard && !isIPv4(address)) {
-    throw new UsageError(`the host address "${address}" is not an IPv4 address; specify one, such as 127.0.0.1`)
-  }
-  return { ...port, ...isWildcard ? {} : { host_ip: address }, ...published === 0 ? {} : { published } }
+/** Port 0 means that one is chosen, which is the default. */
+function normalPort({ host_ip: address, published = 0, ...port }: Port): Port {
+  const host = address?.replace(/^\[(.*)\]$/, '$1')
+  const problem = host === undefined ? null : hostIpProblem(host)
+  if (problem !== null) throw new UsageError(`invalid host address "${address}": ${problem}`)
+  return { ...port, ...host && { host_ip: canonicalIp(host) }, ...published === 0 ? {} : { published } }
 }

@@ -12,14 +12,21 @@ export const ports: Check = {
     const { refused } = parts.ingress.ports
     // They are looked at every 10 seconds: a program may have ended since.
     const held = new Set(refused.size === 0 ? [] : heldPorts().map(({ port, protocol }) => `${port}/${protocol}`))
-    const inUse = [...refused].filter(([label]) => held.has(label.slice(label.indexOf(':') + 1)))
+    const inUse = [...refused].filter(([label]) => held.has(label.slice(label.lastIndexOf(':') + 1)))
       .map(([label, holder]) => ({
-        text: `published port ${label} is in use by ${holder}: the service is unreachable on this node`,
+        text: `published port ${label} is in use by ${holder}: the service is unreachable on this node`
+          + (label.startsWith('[') ? ' over IPv6' : ''),
         mend: stopText(holder),
       }))
     const { link } = parts.state
-    return findingsOf(NAME, parts, [...inUse, ...conflictProblems(link === null ? [] : portConflictsOf(link.records))])
+    return findingsOf(NAME, parts, [...inUse, ...ipv6Problems(parts.ingress.ipv6Problem),
+      ...conflictProblems(link === null ? [] : portConflictsOf(link.records))])
   },
+}
+
+function ipv6Problems(problem: string | null): Problem[] {
+  return problem === null ? [] : [{ text: `published ports are not reachable over IPv6: ${problem}`,
+    mend: 'fix the cause, or publish the ports with family=ipv4' }]
 }
 
 /** One for each pair of services, however many ports overlap. */
