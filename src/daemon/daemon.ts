@@ -113,7 +113,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const wayOut = new WayOut({ ...base, ipv6Forwarding }, host)
   const leases = new Leases(base, networks, changes)
   const exposures = new Exposures({ ...base, host, changes, networks, dns, ipv6Forwarding, addresses: leases.client })
-  const ingress = new Ingress({ ...base, host, changes })
+  const ingress = new Ingress({ ...base, host, changes, ipv6Forwarding })
   const obstacles = new Obstacles({ ...base, host, published: () => ingress.published })
   const subnets = new HostSubnets(base, host)
   const ports = new HostPorts(base)
