@@ -2,6 +2,7 @@
 // a secret, a config, a volume and an encrypted network.
 import type { Test } from 'tap'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
+import { WHOAMI } from '../harness/deploy.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { SECOND_RELEASE, useRelease } from '../harness/release.ts'
 import { liveTasksOf, placeOf, serviceOutput, untilRunning, untilUpdate } from '../harness/services.ts'
@@ -23,8 +24,8 @@ const WITH_SOCKET = { mode: 'global' as const, update: { monitorMs: 0 },
   command: ['sh', '-c', 'test -S /run/docker.sock && echo tapmesh || echo engine; exec sleep 100000'] }
 
 const lab = useLab({
-  nodes: 3, daemons: false, timers: { failureDetectionMultiplier },
-  needs: { tools: ['ping', 'git', 'tar'], commit: SECOND_RELEASE },
+  nodes: 3, daemons: false, ipv6: true, timers: { failureDetectionMultiplier },
+  needs: { tools: ['ping', 'git', 'tar', 'curl'], commit: SECOND_RELEASE },
 })
 /** The same hosts, with the daemon and the commands of the release. */
 const old = new Lab({ nodes: 3, tree: useRelease(lab.lacks === false, failureDetectionMultiplier, SECOND_RELEASE) })
@@ -109,6 +110,8 @@ lab.test('a cluster of the release runs a service on each node', async t => {
   await lab.out('node2', 'touch', '/run/docker.sock')
   await manager().createService({ ...WITH_SOCKET, name: 'proxy', constraints: ['node.hostname==node2'] })
   await untilRunning(lab, MANAGER, 'proxy', 1)
+  await manager().createService({ name: 'site', command: WHOAMI, constraints: ['node.hostname==node3'],
+    ports: [{ published: 8080, target: 80 }] })
   await untilPrinted('web', 'a a site a')
   await untilConnected()
   t.has(await stateOf('node2'), { volumes: ['data'], isEncrypted: true })
@@ -134,6 +137,24 @@ lab.test('an upgraded manager keeps its tasks and secrets, and leads an old work
   await upgrade(t, MANAGER)
   await untilPrinted('web', 'b a b site a')
   await update('c', 'a b c')
+})
+
+lab.test('a port of the release stays closed to IPv6 until the user asks, and then reaches a task on the old node', async t => {
+  const CURL_REFUSED = 7
+  const request = async (host: string): Promise<number | null> =>
+    (await lab.run('client', 'curl', '-sf', '--max-time', '5', `http://${host}:8080/`)).code
+  const untilServed = (host: string) => until(`${host} serves the port`, async () => await request(host) === 0)
+  const [task] = await untilRunning(lab, MANAGER, 'site', 1)
+  await manager().updateService('site', { labelsAdd: { a: 'b' }, portsAdd: [{ published: 8080, target: 80 }] })
+  await untilEqual(lab)
+  await untilServed('192.168.56.12')
+  t.same([await request('[fd00:56::11]'), await request('[fd00:56::12]')], [CURL_REFUSED, CURL_REFUSED])
+  await lab.tapmesh(MANAGER, 'service', 'update', '-d', '--publish-add', 'published=8080,target=80,family=both', 'site')
+  for (const host of ['[fd00:56::11]', '[fd00:56::12]', '192.168.56.13']) await untilServed(host)
+  await lab.tapmesh(MANAGER, 'service', 'rollback', '-d', 'site')
+  await until('the rollback has closed the port', async () => await request('[fd00:56::12]') === CURL_REFUSED)
+  t.same((await liveTasksOf(lab, MANAGER, 'site')).map(({ id }) => id), [task!.id], 'the task was not replaced')
+  await manager().removeService('site')
 })
 
 lab.test('a service with a new option is not placed on the old node', async t => {

@@ -68,10 +68,10 @@ export async function placeOf(lab: Lab, { id, node }: ServiceTaskView): Promise<
 
 /** Waits until this node leads the port to the packet path. */
 export async function untilSteered(lab: Lab, node: string, port: number,
-  protocol = 'tcp'): Promise<void> {
+  protocol = 'tcp', flag: '-4' | '-6' = '-4'): Promise<void> {
   await until(`${node} leads ${port}/${protocol} to us`, async () => {
     // The rule for the port takes effect only when the rule for local addresses has been moved behind it.
-    const [effective = ''] = (await lab.out(node, 'ip', 'rule')).split('lookup local')
+    const [effective = ''] = (await lab.out(node, 'ip', flag, 'rule')).split('lookup local')
     return effective.includes(`ipproto ${protocol} dport ${port} lookup 4096`)
   })
 }

@@ -4,6 +4,7 @@ import { untilEqual } from '../harness/cluster.ts'
 import { type Deployment, WHOAMI } from '../harness/deploy.ts'
 import type { Lab } from '../harness/lab.ts'
 import { untilLed, untilSteered } from '../harness/services.ts'
+import { until } from '../harness/wait.ts'
 import { deployStable } from './converged.ts'
 
 export type Link = {
@@ -21,8 +22,8 @@ export const UDP_SERVER: string[] = ['perl', '-e', `use Socket; use Sys::Hostnam
   while (defined(my $from = recv(S, my $word, 2000, 0))) {
     send(S, $word > 0 ? "x" x $word : hostname(), 0, $from) }`]
 
-const UDP_CLIENT = `use IO::Socket::INET;
-  my $s = IO::Socket::INET->new(Proto => "udp", PeerAddr => $ARGV[0], LocalPort => $ARGV[2]) or die "$@";
+const UDP_CLIENT = `use IO::Socket::IP;
+  my $s = IO::Socket::IP->new(Proto => "udp", PeerAddr => $ARGV[0], LocalPort => $ARGV[2]) or die "$@";
   $s->send($ARGV[1]); alarm 60; my $name; defined $s->recv($name, 65535) or $name = $!; print $name`
 
 /** A Perl program that holds the TCP port in its argument, and prints "open" or why it cannot. */
@@ -58,6 +59,15 @@ export async function untilPublished(lab: Lab, name: string, tasks: number,
   // before it responds to the next request.
   await untilEqual(lab)
   await untilLed(lab, name, tasks)
+}
+
+/** Waits until every node accepts IPv6 clients on the port, also from other hosts. */
+export async function untilPublished6(lab: Lab, port: number, protocol = 'tcp', nodes = lab.nodes): Promise<void> {
+  for (const node of nodes) {
+    await untilSteered(lab, node, port, protocol, '-6')
+    await until(`${node} forwards IPv6`, async () =>
+      (await lab.sh(node, 'cat /proc/sys/net/ipv6/conf/eth1/*forwarding')).includes('1'))
+  }
 }
 
 /** The address that the node has in the ingress network. */

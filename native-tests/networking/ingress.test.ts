@@ -3,16 +3,19 @@
 import type { ServiceTaskView } from '../../src/daemon/orchestrator/services/views.ts'
 import { rowsOf } from '../harness/cluster.ts'
 import { deployNetwork, undeploy, WHOAMI } from '../harness/deploy.ts'
+import { FAMILIES } from '../harness/families.ts'
 import { useLab } from '../harness/lab.ts'
 import { placeOf, untilLed, untilRunning } from '../harness/services.ts'
 import { curl } from '../harness/traffic.ts'
 import { checkEven, fieldsOf, TASKS } from './balancing.ts'
 import { untilStable } from './converged.ts'
-import { addressOf, ask, ingressAddressOf, linksOf, publish, UDP_SERVER, untilPublished } from './ingress-lab.ts'
+import {
+  ask, ingressAddressOf, linksOf, publish, UDP_SERVER, untilPublished, untilPublished6,
+} from './ingress-lab.ts'
 
 const CONNECTIONS = 300
 
-const lab = useLab({ nodes: 3, peers: 'cluster',
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
   needs: { rawSocket: true, tools: ['curl', 'perl', 'ip', 'ss', 'nft', 'hostname'] } })
 
 const inTask = async ({ id, node }: ServiceTaskView, ...command: string[]): Promise<string> => {
@@ -27,13 +30,14 @@ lab.test('E1, E2, E3, E18: every node answers, and a task sees which one was ask
     '--network', 'mynet', '--', ...WHOAMI)
   await untilStable(lab, 'web', 2, 80)
   await untilPublished(lab, 'web', 2, [{ published: 8080 }])
-  for (const node of lab.nodes) {
-    const text = await curl(lab, 'client', `http://${addressOf(node)}:8080/`)
+  await untilPublished6(lab, 8080)
+  for (const node of lab.nodes) for (const { host, ofNode } of FAMILIES) {
+    const text = await curl(lab, 'client', `http://${host(ofNode(node))}:8080/`)
     const own = await ingressAddressOf(lab, node)
     t.match(own, /^10\.0\.0\.[234]$/, `${node} has one of the first addresses`)
     const [remote] = fieldsOf(text, 'RemoteAddr')
     t.equal(remote?.split(':')[0], own, `${node}: ${remote}`)
-    t.match(text, new RegExp(`^Host: ${addressOf(node).replaceAll('.', '\\.')}:8080$`, 'm'))
+    t.same(fieldsOf(text, 'Host'), [`${host(ofNode(node))}:8080`])
     const addresses = fieldsOf(text, 'IP')
     t.ok(addresses.some(one => /^10\.0\.0\.[67]$/.test(one)), addresses.join(', '))
     t.ok(addresses.some(one => one.startsWith('10.0.1.')), addresses.join(', '))
@@ -88,6 +92,7 @@ lab.test('E5, E6: a rule of routing for each port, and no chain of a packet filt
     const rules = await lab.out(node, 'ip', 'rule')
     t.match(rules, /^99:\s+from all ipproto tcp dport 8080 lookup 4096$/m)
     t.match(rules, /^101:\s+from all lookup local\s*$/m, 'the host\'s own addresses come after')
+    t.match(await lab.out(node, 'ip', '-6', 'rule'), /^99:\s+from all ipproto tcp dport 8080 lookup 4096\n101:.* local/m)
     const routes = await lab.out(node, 'ip', 'route', 'show', 'table', '4096')
     const led = [...routes.matchAll(/^(\S+) dev tm-ingress .*src (\S+)/gm)].map(([, to]) => to)
     const own = (await linksOf(lab, node)).filter(({ ifname }) => !['lo', 'tm-ingress', 'tm-gso'].includes(ifname))
@@ -98,7 +103,7 @@ lab.test('E5, E6: a rule of routing for each port, and no chain of a packet filt
     const hasTask = (await lab.client(node).tasks()).length > 0
     if (hasTask) t.match(filter, /ip saddr 172\.18\.0\.0\/16 .*masquerade/)
     const others = [...filter.matchAll(/^table (.+) \{$/gm)].filter(([, name]) =>
-      name !== 'ip tapmesh')
+      name !== 'ip tapmesh' && name !== 'ip6 tapmesh_forward')
     t.same(others, [])
   }
 })
@@ -145,35 +150,36 @@ lab.test('D11: three calls to one node reach three tasks, and many are even', as
   await lab.client('node1').updateService('web', { replicas: TASKS })
   await untilStable(lab, 'web', TASKS, 80)
   await untilLed(lab, 'web', TASKS)
-  const url = `http://${addressOf('node2')}:8080/`
-  const three = fieldsOf(await curl(lab, 'client', '--http1.0', `${url}?[1-3]`), 'Hostname')
-  t.equal(new Set(three).size, 3, three.join(', '))
-  const many = await curl(lab, 'client', '--http1.0', `${url}?[1-${CONNECTIONS}]`)
-  checkEven(t, fieldsOf(many, 'Hostname'), 'from outside')
+  for (const { host, name, ofNode } of FAMILIES) {
+    const url = `http://${host(ofNode('node2'))}:8080/`
+    const three = fieldsOf(await curl(lab, 'client', '--http1.0', `${url}?[1-3]`), 'Hostname')
+    t.equal(new Set(three).size, 3, three.join(', '))
+    const many = await curl(lab, 'client', '--http1.0', `${url}?[1-${CONNECTIONS}]`)
+    checkEven(t, fieldsOf(many, 'Hostname'), `from outside, over ${name}`)
+  }
 })
 
 lab.test('the host itself is answered, by each of its addresses', async t => {
-  for (const node of lab.nodes) {
-    for (const address of ['127.0.0.1', addressOf(node), '10.0.2.15']) {
-      const text = await curl(lab, node, '--http1.0', `http://${address}:8080/?[1-3]`)
+  for (const node of lab.nodes) for (const { host, loopback, ofNode, version } of FAMILIES) {
+    for (const address of [loopback, ofNode(node), version === 4 ? '10.0.2.15' : 'fd00:2::15']) {
+      const text = await curl(lab, node, '--http1.0', `http://${host(address)}:8080/?[1-3]`)
       t.equal(new Set(fieldsOf(text, 'Hostname')).size, TASKS, `${node} by ${address}`)
     }
-    t.match(await curl(lab, node, `http://${addressOf('node1')}:8080/`), /^RemoteAddr: 10\.0\.0\./m)
+    t.match(await curl(lab, node, `http://${host(ofNode('node1'))}:8080/`), /^RemoteAddr: 10\.0\.0\./m)
   }
 })
 
 lab.test('datagrams are answered, too, from everywhere', async t => {
-  await publish(lab,
-    { name: 'names', replicas: 2, ports: [{ published: 5353, target: 53, protocol: 'udp' }], command: UDP_SERVER })
-  for (const node of lab.nodes) {
-    const names = [await ask(lab, 'client', `${addressOf(node)}:5353`),
-      await ask(lab, 'client', `${addressOf(node)}:5353`), await ask(lab, node, '127.0.0.1:5353')]
-    t.ok(names.every(name => /^[0-9a-f]{12}$/.test(name)), `${node}: ${names.join(', ')}`)
+  await publish(lab, { name: 'names', replicas: 2, command: UDP_SERVER, ports: [
+    { published: 5353, target: 53, protocol: 'udp' }, { published: 5354, target: 53, protocol: 'udp', family: 'ipv4' }] })
+  await untilPublished6(lab, 5353, 'udp')
+  for (const node of lab.nodes) for (const { host, loopback, ofNode } of FAMILIES) {
+    const target = `${host(ofNode(node))}:5353`
+    const names = [await ask(lab, 'client', target), await ask(lab, 'client', target),
+      await ask(lab, node, `${host(loopback)}:5353`)]
+    t.ok(names.every(name => /^[0-9a-f]{12}$/.test(name)), `${target}: ${names.join(', ')}`)
     t.not(names[0], names[1])
   }
-  const overIpv6 = await lab.run('node1', 'perl', '-MSocket=:all', '-e', `alarm 60;
-    socket(S, AF_INET6, SOCK_DGRAM, 0) && connect(S, pack_sockaddr_in6(5353, IN6ADDR_LOOPBACK)) or die "connect: $!";
-    send(S, "?", 0); recv(S, my $reply, 100, 0); print $!{ECONNREFUSED} ? "refused" : "other: $!"`)
-  t.equal(overIpv6.stdout, 'refused', 'an IPv6 client is refused, so it can try IPv4 at once')
+  t.equal(await ask(lab, 'node1', '[::1]:5354'), 'Connection refused', 'a client of an IPv4-only port can try IPv4 at once')
   await undeploy(lab, 'names')
 })

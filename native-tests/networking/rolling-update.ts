@@ -7,8 +7,9 @@ import { TASKS } from './balancing.ts'
 import { untilStable } from './converged.ts'
 import { addressOf } from './ingress-lab.ts'
 
-export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3]): Promise<Load> {
-  return underLoad(lab, lab.nodes.map(node => `http://${addressOf(node)}:8080/`), async untilServers => {
+export function updateUnderLoad(lab: Lab, options?: Parameters<typeof underLoad>[3], hostOf = addressOf,
+): Promise<Load> {
+  return underLoad(lab, lab.nodes.map(node => `http://${hostOf(node)}:8080/`), async untilServers => {
     await untilServers(TASKS)
     await lab.client('node1').updateService('web', { force: true })
     await until('the update is done', async () =>

@@ -15,12 +15,19 @@ command, environment, user, working directory and health check.`,
 8080:80/udp        UDP instead of TCP
 8000-8002:80-82    a range of ports
 127.0.0.1:8080:80  only on this address, on the nodes that have it
+[::1]:8080:80      the same with an IPv6 address
+0.0.0.0:8080:80    only for IPv4 clients; [::]:8080:80 only for IPv6 clients
 host,8080:80       only on nodes that run a task, bypassing the routing mesh
 
 The long form takes published, target, protocol, mode (ingress or host),
-host_ip and source, as in published=8080,target=80,source=preserve. Tasks see
-the client's address with source=preserve or in host mode; otherwise they see
-the node's address in the ingress network.`,
+host_ip, family (ipv4, ipv6 or both) and source, as in
+published=8080,target=80,source=preserve. Tasks see the client's address with
+source=preserve or in host mode; otherwise they see the node's address in the
+ingress network. IPv6 clients are translated to IPv4, unless the port has
+source=preserve and the service is on a dual-stack network.
+
+A service that an older release published accepts only IPv4 clients until you
+use --publish-add published=8080,target=80,family=both.`,
 
   'Jobs': `
 A replicated job runs --replicas tasks, and a global job one on each eligible

@@ -23,6 +23,11 @@ export function hostIpProblem(text: string): string | null {
   return ipv6Problem(text) ?? (isIp(text) ? null : 'expected an IP address, such as 127.0.0.1 or ::1')
 }
 
+/** Replaces "0.0.0.0" and "::" with their family. */
+export function withoutWildcard(port: Binding): Binding {
+  return port.hostIp === '0.0.0.0' || port.hostIp === '::' ? { family: portFamily(port) } : port
+}
+
 export function familiesOf(port: Binding): readonly Family[] {
   return FAMILIES[portFamily(port)]
 }

@@ -2,7 +2,7 @@
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { parsePrefix } from '../../../base/ip.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
-import { type HostPort, PortClaims, portLabel } from '../../../cluster/services/port-claims.ts'
+import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { withoutBridgeNetwork } from './bridge-network.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'
@@ -135,8 +135,8 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
 /** A service that gives up a published port comes before the one that takes it over. */
 function inPortOrder(services: Changes['services'], before: Changes['before']): Planned<NamedService>[] {
   const portsOf = ({ ports = [] }: Pick<NamedService, 'ports'>): HostPort[] =>
-    ports.flatMap(({ hostIp, protocol = 'tcp', published }) =>
-      published === undefined ? [] : { hostIp, protocol, published })
+    perFamily(ports.flatMap(({ family = 'both', hostIp, protocol = 'tcp', published }) =>
+      published === undefined ? [] : { ...withoutWildcard({ family, hostIp }), protocol, published }))
   const released = new PortClaims(services.flatMap(holder => {
     const kept = new Set(portsOf(holder.body).map(portLabel))
     return portsOf(before.get(holder.body.name)?.spec ?? {}).filter(port => !kept.has(portLabel(port)))

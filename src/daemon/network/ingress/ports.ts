@@ -2,7 +2,9 @@
 // is named. A socket holds each of them. For those of a wide range it is only looked who has one,
 // again and again; but where the kernel chooses ports for outgoing connections a socket has to stay.
 import { ConflictError, KernelError } from '../../../base/errors.ts'
-import { accepts, perFamily, PortClaims, portFamily, portLabel } from '../../../cluster/services/port-claims.ts'
+import {
+  accepts, perFamily, PortClaims, portFamily, portLabel, withoutWildcard,
+} from '../../../cluster/services/port-claims.ts'
 import { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT } from '../../../kernel/constants.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { openReserved } from '../../../kernel/socket/listening.ts'
@@ -28,7 +30,7 @@ export class IngressPorts {
     for (const [name, fd] of passed) {
       const [, hostIp, published, protocol] = NAME.exec(name) ?? []
       if (protocol !== 'tcp' && protocol !== 'udp') continue
-      const port = { ...hostIp === '::' ? { family: 'ipv6' } as const : { hostIp }, protocol, published: Number(published) } as const
+      const port = { ...withoutWildcard({ hostIp }), protocol, published: Number(published) } as const
       this.#inherited.add(portLabel(port))
       this.#held.set(portLabel(port), { fd, port })
     }

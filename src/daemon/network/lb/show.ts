@@ -37,8 +37,9 @@ function rulesOf(parts: Parts, { mark, row, networkId, service, ports }: Balance
   const rest = { network: networkName(parts, networkId), mark, service: service.name }
   const vips = [addressText(row.address), ipv6Text(parts, networkId, row.address)]
   return [
-    ...steeredRanges(ports).map(({ protocol, first, last, hostIp }): LbRuleView => ({ kind: 'published',
-      address: hostIp ?? '*', protocols: protocol, ports: first === last ? String(first) : `${first}-${last}`,
+    ...steeredRanges(ports).map(({ protocol, first, last, hostIp, family }): LbRuleView => ({ kind: 'published',
+      address: hostIp ?? (family === 'ipv6' ? '::' : '*'), protocols: protocol,
+      ports: first === last ? String(first) : `${first}-${last}`,
       ...rest })),
     ...vips.flatMap((address): LbRuleView[] =>
       address ? [{ kind: 'vip', address, protocols: 'tcp,udp', ports: 'all', ...rest }] : []),

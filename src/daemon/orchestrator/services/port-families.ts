@@ -1,6 +1,6 @@
 // Which address families the published ports of a service accept.
 import { UsageError } from '../../../base/errors.ts'
-import { type PortFamily, portFamily } from '../../../cluster/services/port-claims.ts'
+import { type PortFamily, portFamily, withoutWildcard } from '../../../cluster/services/port-claims.ts'
 import type { PortInput } from '../../../cluster/services/requests.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 
@@ -12,7 +12,7 @@ function normalBinding({ family, hostIp, ...port }: PortInput): PortInput {
     throw new UsageError(`cannot publish port ${port.target}/${port.protocol} on ${hostIp} with family=${family}: that `
       + `address accepts only ${own === 'ipv4' ? 'IPv4' : 'IPv6'} clients; remove the address or the family`)
   }
-  return hostIp === '0.0.0.0' || hostIp === '::' ? { ...port, family: own } : { ...port, hostIp }
+  return { ...port, ...withoutWildcard({ hostIp }) }
 }
 
 /**
@@ -50,7 +50,7 @@ export function withAddedPorts(kept: readonly PublishedPort[], added: readonly P
 /** What remains of a port after --publish-rm; a wildcard address removes only its family. Undefined: it does not match. */
 export function afterRemoval(port: PublishedPort, hostIp: string | undefined): PublishedPort[] | undefined {
   if (hostIp === undefined || hostIp === port.hostIp) return []
-  if (port.hostIp !== undefined || (hostIp !== '0.0.0.0' && hostIp !== '::')) return undefined
+  if (port.hostIp !== undefined || withoutWildcard({ hostIp }).hostIp !== undefined) return undefined
   const [own, removed] = [portFamily(port), portFamily({ hostIp })]
   if (own === 'both') return [{ ...port, family: removed === 'ipv4' ? 'ipv6' : 'ipv4' }]
   return own === removed ? [] : undefined
