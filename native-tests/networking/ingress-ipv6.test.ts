@@ -93,7 +93,7 @@ lab.test('with source=preserve, a dual-stack task sees the address of an IPv6 cl
 
 lab.test('a host that disables IPv6 logs it once, and keeps serving IPv4', async t => {
   await lab.out('node1', 'sysctl', '-w', 'net.ipv6.conf.all.disable_ipv6=1')
-  const warnings = async (): Promise<number> => (await lab.logOf('node1')).split('over IPv6: IPv6 is disabled on this host').length - 1
+  const warnings = async (): Promise<number> => (await lab.log('node1')).split('over IPv6: IPv6 is disabled on this host').length - 1
   await until('node1 has logged the cause', async () => await warnings() > 0)
   await lab.tapmesh('node1', 'service', 'update', '-d', '--publish-add', '8092:80', 'seen')
   await untilCode('client', '192.168.56.11:8092', 0)
