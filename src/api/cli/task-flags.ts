@@ -35,7 +35,8 @@ export const TASK_FLAGS: readonly Flag[] = [
   { flags: '--replicas <n>', field: 'replicas', only: SERVICE, help: 'number of tasks, or of completions of a job (default: 1)',
     parse: option => text => /^-?\d{1,9}$/.test(text) ? Number(text) : wholeNumber(option, 0, 1024)(text) },
   { flags: '--network <network[,ip=address]>', field: 'networks', only: RUN, list: each(networkOf),
-    help: "attach to a network; the interfaces are eth0, eth2, …; host shares the node's network instead" },
+    help: 'attach to a network; ip6= chooses the address by its IPv6 form; the interfaces are eth0, eth2, …; host '
+      + "shares the node's network instead" },
   { flags: '--network <network>', field: 'networks', only: SERVICE, list: each(attachmentOf),
     help: 'attach to a network: NETWORK or name=NETWORK,alias=NAME; the interfaces are eth0, eth2, …; host shares '
       + "the node's network instead",

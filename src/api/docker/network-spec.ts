@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
-import { encryptedOf } from '../cli/network/options.ts'
+import { encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
 import { networkCreate } from '../schema/schema.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
@@ -25,7 +25,7 @@ const request = z.object({
   Internal: z.boolean().default(false),
   Ingress: z.boolean().default(false),
   EnableIPv4: z.literal(true, 'IPv4 cannot be disabled').optional(),
-  EnableIPv6: z.literal(false, 'IPv6 subnets are not supported').optional(),
+  EnableIPv6: z.boolean().default(false),
   ConfigOnly: z.literal(false, NO_CONFIG_NETWORKS).optional(),
   ConfigFrom: z.object({ Network: z.literal('', NO_CONFIG_NETWORKS).optional() }).optional(),
   IPAM: z.object({
@@ -36,7 +36,7 @@ const request = z.object({
       Gateway: z.string().optional(),
       IPRange: z.literal('', 'address ranges are not supported; use a smaller subnet').optional(),
       AuxiliaryAddresses: strings.refine(isEmpty, 'auxiliary addresses are not supported'),
-    })).max(1, 'a network has only one subnet').default([]),
+    })).default([]),
   }).optional(),
 })
 
@@ -51,10 +51,12 @@ export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: str
     throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '
       + `yourself, name it "${INGRESS_NETWORK}" and specify --opt encrypted`)
   }
-  const pool = given.IPAM?.Config[0]
+  const pools = poolsOf((given.IPAM?.Config ?? [])
+    .map(({ Gateway, Subnet }) => ({ subnet: Subnet || undefined, gateway: Gateway || undefined })))
+  if (pools === null) throw new UsageError(`IPAM.Config: ${ONE_POOL}`)
   const { driver: _, ...spec } = check(networkCreate, {
     name: given.Name, labels: given.Labels, attachable: given.Attachable, internal: given.Internal,
-    subnet: pool?.Subnet || undefined, gateway: pool?.Gateway || undefined,
+    ...pools, ...given.EnableIPv6 && { ipv6: true },
     mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
   })
   return { spec, warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }

@@ -31,7 +31,7 @@ const connection = z.object({
     DriverOpts: z.strictObject({}, 'driver options are not supported').optional(),
     IPAMConfig: z.object({
       IPv4Address: z.string().optional(),
-      IPv6Address: z.literal('', 'IPv6 addresses are not supported').optional(),
+      IPv6Address: z.string().optional(),
       LinkLocalIPs: unsupported('link-local addresses'),
     }).optional(),
   }).optional(),
@@ -94,8 +94,8 @@ function inspect({ control, params, query }: Context): object {
 
 async function create({ body, control }: Context): Promise<object> {
   const { spec, warnings } = networkSpecOf(body)
-  const { id } = await control.applied(control.createNetwork(spec))
-  return { Id: id, Warning: warnings.join('; ') }
+  const { id, warnings: more = [] } = await control.applied(control.createNetwork(spec))
+  return { Id: id, Warning: [...warnings, ...more].join('; ') }
 }
 
 /**
@@ -140,7 +140,8 @@ async function prune({ control, query }: Context): Promise<object> {
 
 async function connect({ body, control, params }: Context): Promise<void> {
   const { Container: which, EndpointConfig: endpoint } = decode(connection, body)
-  const spec = check(networkConnect, { task: taskOf(control, which), address: endpoint?.IPAMConfig?.IPv4Address || undefined })
+  const spec = check(networkConnect, { task: taskOf(control, which),
+    address: endpoint?.IPAMConfig?.IPv4Address || undefined, address6: endpoint?.IPAMConfig?.IPv6Address || undefined })
   await control.applied(control.connectTask(params['id']!, spec))
 }
 

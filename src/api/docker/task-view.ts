@@ -1,6 +1,7 @@
 // The tasks of services as the Docker Engine API shows them.
 import { createHash } from 'node:crypto'
 import { present } from '../../base/present.ts'
+import { ipv6Of } from '../../cluster/networks/dual-stack.ts'
 import { ENDED_STATES } from '../../cluster/services/rows.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
 import type { ServiceSpec } from '../client.ts'
@@ -65,16 +66,19 @@ export function dockerTasks(tasks: readonly ListedTask[], access: Access): objec
   })
 }
 
-function dockerAttachment({ address, network }: ListedTask['attachments'][number]): object {
-  const { attachable, createdAt, gateway, id, internal, labels, name, subnet } = network
+function dockerAttachment({ address, address6, network }: ListedTask['attachments'][number]): object {
+  const { attachable, createdAt, gateway, id, internal, labels, name, subnet, subnet6 } = network
   return {
     Network: {
       ID: id, CreatedAt: createdAt, UpdatedAt: createdAt,
       Spec: { Name: name, Labels: labels, DriverConfiguration: { Name: 'overlay' }, Scope: 'swarm',
-        ...withoutEmpty({ Attachable: attachable, Ingress: id === INGRESS_ID, Internal: internal }) },
+        ...withoutEmpty({ Attachable: attachable, Ingress: id === INGRESS_ID, Internal: internal,
+          IPv6Enabled: subnet6 !== undefined }) },
       DriverState: { Name: 'overlay' },
-      IPAMOptions: { Driver: { Name: 'default' }, Configs: [{ Subnet: subnet, Gateway: gateway }] },
+      IPAMOptions: { Driver: { Name: 'default' }, Configs: [{ Subnet: subnet, Gateway: gateway },
+        ...subnet6 === undefined ? [] : [{ Subnet: subnet6, Gateway: ipv6Of(network, gateway) }]] },
     },
-    Addresses: [address],
+    // Proxies such as Traefik use the last address of a network, and many tasks listen on IPv4 only.
+    Addresses: [...address6 === undefined ? [] : [address6], address],
   }
 }

@@ -329,7 +329,7 @@ const DNS_NAME = 'must be a DNS name of up to 253 characters, with labels of 1 t
 export const dnsWhy = z.strictObject({
   name: z.string(DNS_NAME).max(254, DNS_NAME)
     .regex(/^[^\s.]{1,63}(\.[^\s.]{1,63})*\.?$/, DNS_NAME)
-    .describe('DNS name, or an IPv4 address for a reverse lookup'),
+    .describe('DNS name, or an IP address for a reverse lookup'),
   type: z.enum(DNS_TYPES, `must be one of ${DNS_TYPES.join(', ')}`).optional()
     .describe('Default: A, or PTR for an address'),
   task: listener,

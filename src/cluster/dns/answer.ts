@@ -1,13 +1,18 @@
 // What a task hears when it asks for a name. Names of the networks that it is on are answered here,
 // and so is that there is none; every other name is left to the name servers of the host. Whatever
 // could be a name of ours does not go there, so that nobody outside learns it.
-import { tryAddress } from '../../base/ip.ts'
+import { isLinkLocal } from '../../base/ip.ts'
 import { pick, type Random32 } from '../../base/prng.ts'
+import { ipv4Of } from '../networks/dual-stack.ts'
 import {
-  type NameRecord, TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_DNSKEY, TYPE_DS, TYPE_NS, TYPE_PTR, TYPE_SOA,
+  type Additional, type NameRecord, TYPE_A, TYPE_AAAA, TYPE_ANY, TYPE_DNSKEY, TYPE_DS, TYPE_NS, TYPE_PTR, TYPE_SOA,
   TYPE_SRV,
 } from './message.ts'
-import { lookUp, nameOfTask, type NetworkNames, taskAt, TASKS_PREFIX, tasksBehind } from './names.ts'
+import {
+  address6Of, addresses6Of, type Found, hasIpv6, lookUp, nameOfTask, type NetworkNames, taskAt, TASKS_PREFIX,
+  tasksBehind,
+} from './names.ts'
+import { reversedPrefix } from './reverse.ts'
 
 /** In small letters, without the dot at the end; `type` as RFC 1035 numbers them. */
 export type Question = Readonly<{ name: string; type: number }>
@@ -17,6 +22,8 @@ export type Verdict =
     kind: 'ours'
     rcode: 'NOERROR' | 'NXDOMAIN'
     records: readonly NameRecord[]
+    /** The addresses of SRV targets. */
+    additionals?: readonly Additional[]
     /** Something of ours is called so, whether or not it has such a record. */
     isKnown: boolean
   }>
@@ -40,7 +47,7 @@ export type Asker = Readonly<{
 
 /** Types by which resolvers find their way through the tree of zones. */
 const INFRASTRUCTURE_TYPES = [TYPE_NS, TYPE_SOA, TYPE_DS, TYPE_DNSKEY]
-const REVERSE = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.in-addr\.arpa$/
+const TASKS_NAMED_MAX = 3
 /** "web.1.<25 digits>": no top-level domain looks so. */
 const TASK_NAME = /\.[0-9a-z]{25}$/
 const SERVICE_PORT = /^_([1-9]\d{0,4})\._(?:tcp|udp)\.(.+)$/
@@ -63,7 +70,7 @@ export function answerName(asker: Asker, question: Question, random: Random32,
     }
     note?.(`network ${network.name}: "${part}" matches ${found.because}`)
     isOurs = true
-    if (found.addresses.length > 0) return addresses(found.addresses, type, random, note)
+    if (found.addresses.length > 0) return addresses(network, found, type, random, note)
   }
   return isOurs ? nobody('the name exists but has no address', note, true)
     : unknown(asker, question, note)
@@ -102,19 +109,31 @@ function unknown({ networks, others }: Asker, { name, type }: Question, note?: N
   return { kind: 'forward', below }
 }
 
-function addresses(found: readonly string[], type: number, random: Random32,
-  note?: Note): Verdict {
-  // There is one family: that a name has no IPv6 address is an answer, and no reason to go on.
-  if (type !== TYPE_A && type !== TYPE_ANY) {
-    note?.('the name has A records, but no record of the requested type')
-    return yes([])
-  }
-  note?.(found.length === 1 ? `resolved to ${found[0]}`
-    : `resolved to ${found.length} addresses, returned in random order`)
-  return yes(shuffled(found, random).map((data): NameRecord => ({ type: 'A', data })))
+/** A name without an address of the requested family is still answered here, so both families name the same tasks. */
+function addresses(network: NetworkNames, found: Found, type: number, random: Random32, note?: Note): Verdict {
+  const records = [
+    ...shuffled(type === TYPE_A || type === TYPE_ANY ? found.addresses : [], random)
+      .map((data): NameRecord => ({ type: 'A', data })),
+    ...shuffled(type === TYPE_AAAA || type === TYPE_ANY ? addresses6Of(network, found) : [], random)
+      .map((data): NameRecord => ({ type: 'AAAA', data })),
+  ]
+  if (type === TYPE_AAAA && note !== undefined) noteMissingIpv6(network, found, note)
+  note?.(records.length === 0 ? 'the name has A records, but no record of the requested type'
+    : records.length === 1 ? `resolved to ${records[0]!.data}`
+    : `resolved to ${records.length} addresses, returned in random order`)
+  return yes(records)
 }
 
-function yes(records: readonly NameRecord[]): Verdict {
+function noteMissingIpv6(network: NetworkNames, { tasks }: Found, note: Note): void {
+  if (network.subnets.subnet6 === undefined) return note(`network ${network.name} was created without --ipv6`)
+  const without = tasks.filter(task => !hasIpv6(network, task))
+  for (const { name, node } of without.slice(0, TASKS_NAMED_MAX)) {
+    note(`task ${name} has no IPv6 address: ${network.supportsIpv6(node)
+      ? `see \`tapmesh network inspect ${network.name}\` on its node` : 'its node runs an older release'}`)
+  }
+}
+
+function yes(records: readonly NameRecord[]): Verdict & { kind: 'ours' } {
   return { kind: 'ours', rcode: 'NOERROR', records, isKnown: true }
 }
 
@@ -135,18 +154,29 @@ function loopback(name: string, type: number, note?: Note): Verdict | null {
 /** PTR: whose address it is. Those of our networks, and of the task itself, are ours to tell. */
 function reverse({ networks, others }: Asker, name: string, type: number,
   note?: Note): Verdict | null {
-  const address = tryAddress(REVERSE.exec(name)?.slice(1).reverse().join('.') ?? '')
-  if (address === null) return null
+  const asked = reversedPrefix(name)
+  if (asked === null) return null
+  const { address } = asked
+  const covers = ({ prefixes }: NetworkNames): boolean =>
+    prefixes.some(prefix => prefix.length <= asked.length && prefix.contains(address))
+  const network = networks.find(covers)
+  if (asked.size > 1n) {
+    if (network === undefined && !others().some(covers)) return null
+    // NXDOMAIN would deny every name below it: RFC 8020.
+    note?.(`${asked} is part of a network, and not a whole address`)
+    return yes([])
+  }
   const text = address.toString()
-  const network = networks.find(({ subnet }) => subnet.contains(address))
-  const task = network && taskAt(network, text)
-  if (network !== undefined && task !== undefined) {
+  const ipv4 = address.family === 4 ? text : network && ipv4Of(network.subnets, address)
+  const task = network && taskAt(network, ipv4 ?? '')
+  if (network !== undefined && task !== undefined && (address.family === 4 || hasIpv6(network, task))) {
     note?.(`${text} is task ${task.name} in network ${network.name}`)
     return yes(type === TYPE_PTR || type === TYPE_ANY
       ? [{ type: 'PTR', data: `${nameOfTask(network, task)}.${network.name}` }] : [])
   }
-  const isOurs = text.startsWith('127.') || [...networks, ...others()].some(({ subnet }) => subnet.contains(address))
-  if (!isOurs) return null
+  // The link-local address of a task contains its IPv4 address.
+  if (address.family === 6 && isLinkLocal(address)) return nobody(`${text} is a link-local address`, note)
+  if (network === undefined && !text.startsWith('127.') && text !== '::1' && !others().some(covers)) return null
   const why = network === undefined ? 'is a loopback address or belongs to a network that the task is not connected to'
     : `is not assigned to a task in network ${network.name}`
   return nobody(`${text} ${why}`, note)
@@ -162,8 +192,13 @@ function servicePorts({ networks, service: own }: Asker, name: string, random: R
     const tasks = tasksBehind(network, part, own)
     if (tasks.length === 0) continue
     note?.(`network ${network.name}: port ${port} of each task of service ${part}`)
-    return yes(shuffled(tasks, random).map((task): NameRecord =>
-      ({ type: 'SRV', data: { port, target: `${task.name}.${network.name}` } })))
+    const targets = shuffled(tasks, random).map(task => ({ task, target: `${task.name}.${network.name}` }))
+    const additionals = targets.flatMap(({ target, task }): Additional[] => {
+      const address6 = address6Of(network, task)
+      return [{ name: target, type: 'A', data: task.address },
+        ...address6 === null ? [] : [{ name: target, type: 'AAAA', data: address6 } as const]]
+    })
+    return { ...yes(targets.map(({ target }) => ({ type: 'SRV', data: { port, target } }))), additionals }
   }
   return null
 }

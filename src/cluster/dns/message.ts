@@ -76,6 +76,8 @@ export type NameRecord =
   | Readonly<{ type: 'PTR'; data: string }>
   | Readonly<{ type: 'SRV'; data: Readonly<{ port: number; target: string }> }>
 
+export type Additional = Readonly<{ name: string; type: 'A' | 'AAAA'; data: string }>
+
 /** Understand what came in; whatever its octets are, nothing is thrown. */
 export function readQuery(octets: Buffer): Reading {
   if (octets.length < HEADER_OCTETS || octets.length > QUERY_OCTETS_MAX) return { kind: 'ignored' }
@@ -141,9 +143,12 @@ export function datagramLimit({ edns }: Pick<Query, 'edns'>): number {
   return edns?.datagramOctets ?? DATAGRAM_OCTETS
 }
 
-/** The answer to `query`: as many of `records` as fit, and the flag TC when they are not all. */
+/**
+ * The answer to `query`: as many of `records` as fit, and the flag TC when they are not all.
+ * @param additionals are left out unless all of them fit, which is no truncation: RFC 2181 section 9
+ */
 export function writeReply(query: Query, rcode: Rcode, records: readonly NameRecord[],
-  limitOctets: number): Buffer {
+  limitOctets: number, additionals: readonly Additional[] = []): Buffer {
   const opt = query.edns === null ? [] : [optOctets(query.edns.datagramOctets, 0, rcode)]
   const fixed = HEADER_OCTETS + query.question.length + (opt[0]?.length ?? 0)
   const fitting: Buffer[] = []
@@ -154,14 +159,17 @@ export function writeReply(query: Query, rcode: Rcode, records: readonly NameRec
     octets += next.length
     fitting.push(next)
   }
+  const extra = additionals.length === 0 || fitting.length < records.length ? null
+    : dnsPacket.encode({ answers: additionals.map(one => ({ ttl: TTL_SECONDS, ...one })) }).subarray(HEADER_OCTETS)
+  const hasExtra = extra !== null && octets + extra.length <= limitOctets
   const flags = FLAG_RESPONSE | FLAG_RECURSION_AVAILABLE
     | (rcode === 'NOERROR' || rcode === 'NXDOMAIN' ? FLAG_AUTHORITATIVE : 0)
     | (query.isRecursionDesired ? FLAG_RECURSION_DESIRED : 0)
     | (query.isCheckingDisabled ? FLAG_CHECKING_DISABLED : 0)
     | (fitting.length < records.length ? FLAG_TRUNCATED : 0)
   return Buffer.concat([
-    header(query.id, flags | RCODES[rcode] & 0xf, 1, fitting.length, opt.length),
-    query.question, ...fitting, ...opt,
+    header(query.id, flags | RCODES[rcode] & 0xf, 1, fitting.length, (hasExtra ? additionals.length : 0) + opt.length),
+    query.question, ...fitting, ...hasExtra ? [extra] : [], ...opt,
   ])
 }
 

@@ -1,7 +1,8 @@
 // The names of the networks, indexed so that a question costs one lookup: services with their aliases, tasks, their
 // host names, and who has which address.
-import { parsePrefix, type Prefix } from '../../base/ip.ts'
+import { parsePrefix, Prefix } from '../../base/ip.ts'
 import { MultiMap } from '../../base/multi-map.ts'
+import { ipv6Of, type Subnets } from '../networks/dual-stack.ts'
 import type { DirectoryService, DirectoryTask } from '../services/directory.ts'
 
 /** Under it a service shows the addresses of its tasks: tasks.web */
@@ -12,8 +13,12 @@ export type NetworkNames = Readonly<{
   name: string
   /** The name as it is asked for. */
   label: string
-  subnet: Prefix
+  subnets: Subnets
+  /** Its subnets, parsed. */
+  prefixes: readonly Prefix[]
   index: NameIndex
+  /** Whether the node of this ID gives its tasks IPv6 addresses. */
+  supportsIpv6: (node: string) => boolean
 }>
 
 /** Each key is the id of a network, a space, and a name in lower case or an address. */
@@ -44,9 +49,29 @@ export class NameIndex {
   }
 }
 
-export function networkNames(id: string, { name, subnet }: Readonly<{ name: string; subnet: string }>, index: NameIndex,
-): NetworkNames {
-  return { id, name, label: name.toLowerCase(), subnet: parsePrefix(subnet), index }
+export function networkNames(id: string, { name, subnet, subnet6 }: Subnets & Readonly<{ name: string }>,
+  index: NameIndex, supportsIpv6: NetworkNames['supportsIpv6'] = () => true): NetworkNames {
+  const prefix6 = subnet6 === undefined ? null : Prefix.tryParse(subnet6)
+  return { id, name, label: name.toLowerCase(), subnets: { subnet, subnet6 },
+    prefixes: [parsePrefix(subnet), ...prefix6 === null ? [] : [prefix6]], index, supportsIpv6 }
+}
+
+/** Null if the task has no IPv6 address. */
+export function address6Of(network: NetworkNames, task: DirectoryTask): string | null {
+  return hasIpv6(network, task) ? ipv6Of(network.subnets, task.address) : null
+}
+
+/** The IPv6 addresses of a name. A VIP has one only if it works for every task behind it. */
+export function addresses6Of(network: NetworkNames, { addresses, tasks }: Found): string[] {
+  if (network.subnets.subnet6 === undefined) return []
+  const without = new Set(addressesOf(tasks.filter(task => !hasIpv6(network, task))))
+  const ofTasks = new Set(addressesOf(tasks))
+  return addresses.filter(address => ofTasks.has(address) ? !without.has(address) : without.size === 0)
+    .map(address => ipv6Of(network.subnets, address)!)
+}
+
+export function hasIpv6({ subnets, supportsIpv6 }: NetworkNames, { node, noIpv6 }: DirectoryTask): boolean {
+  return subnets.subnet6 !== undefined && noIpv6 !== true && supportsIpv6(node)
 }
 
 /** A removed service keeps only the names that no other service has. */
@@ -79,8 +104,11 @@ function tasksIn(tasks: MultiMap<string, DirectoryTask>, network: string, name: 
   return tasks.get(keyOf(network, name)).sort((a, b) => Number(a.stamp - b.stamp) || (rest(a) < rest(b) ? -1 : 1))
 }
 
-type Found = Readonly<{
+export type Found = Readonly<{
+  /** IPv4. */
   addresses: readonly string[]
+  /** Those that the addresses lead to. */
+  tasks: readonly DirectoryTask[]
   /** For people: what the name is, and why it has these addresses. */
   because: string
 }>
@@ -96,13 +124,13 @@ export function lookUp(network: NetworkNames, name: string, own?: string): Found
   const whole = name.startsWith(TASKS_PREFIX) ? servicesCalled(network, name.slice(TASKS_PREFIX.length)) : []
   if (whole.length > 0) return foundTasks(whole, own)
   const ones = tasksIn(network.index.tasks, network.id, name)
-  if (ones.length > 0) return { addresses: addressesOf(ones), because: `task ${namesText(ones)}` }
+  if (ones.length > 0) return { addresses: addressesOf(ones), tasks: ones, because: `task ${namesText(ones)}` }
   const all = tasksIn(network.index.hosts, network.id, name)
   if (all.length === 0) return null
   // While an update replaces a task, the new one has the name already.
   const taking = all.filter(task => task.isTaking)
   const called = taking.length === 0 ? all : taking
-  return { addresses: addressesOf(called), because: `the hostname of task ${namesText(called)}` }
+  return { addresses: addressesOf(called), tasks: called, because: `the hostname of task ${namesText(called)}` }
 }
 
 /** What a task is called backwards: by its host name, if that leads to it and to nobody else. */
@@ -128,14 +156,14 @@ function foundServices(services: readonly DirectoryService[], own: string | unde
       : `(task addresses: ${vip === null ? 'no VIP allocated yet' : 'all tasks are still starting'})`
     return { addresses: addressesOf(taking), because: `service ${name} ${why}` }
   })
-  return { addresses: [...new Set(parts.flatMap(part => part.addresses))],
+  return { addresses: [...new Set(parts.flatMap(part => part.addresses))], tasks: takingOf(services, own),
     because: parts.map(part => part.because).join('; ') }
 }
 
 function foundTasks(services: readonly DirectoryService[], own: string | undefined): Found {
   const taking = takingOf(services, own)
   const named = services.map(({ name }) => name).join(', ')
-  return { addresses: addressesOf(taking), because: taking.length === 0
+  return { addresses: addressesOf(taking), tasks: taking, because: taking.length === 0
     ? `service ${named}, which has no tasks` : `the tasks of service ${named}` }
 }
 

@@ -13,7 +13,9 @@ export function isHostNetwork(which: string, networks: readonly Named[]): boolea
   return which === HOST_NETWORK_ID || (which === HOST_NETWORK && !networks.some(({ name }) => name === HOST_NETWORK))
 }
 
-type Attachment = Readonly<{ network: string; aliases?: readonly string[]; address?: unknown; interface?: unknown }>
+type Attachment = Readonly<{
+  network: string; aliases?: readonly string[]; address?: unknown; address6?: unknown; interface?: unknown
+}>
 
 /**
  * Separates the host network from the other networks of a request.
@@ -26,7 +28,7 @@ export function splitHostNetwork<A extends Attachment>(wanted: readonly A[], net
   if (host.some(({ aliases = [] }) => aliases.length > 0)) {
     throw new UsageError('the host network has no DNS names, so it cannot have aliases; remove them')
   }
-  if (host.some(one => (one.address ?? one.interface) !== undefined)) {
+  if (host.some(one => (one.address ?? one.address6 ?? one.interface) !== undefined)) {
     throw new UsageError("a task on the host network uses its node's addresses and interfaces; specify only "
       + '--network host')
   }

@@ -15,6 +15,8 @@ export type DirectoryTask = Readonly<{
   node: string
   slot: string
   address: string
+  /** Its node reports that it has no IPv6 address in its dual-stack network. */
+  noIpv6?: true
   /** Of its endpoint row. If several tasks have an address, the lowest gets it. */
   stamp: bigint
   /** Takes new connections; a task that is about to stop has only those that it has. */
@@ -50,13 +52,14 @@ type Endpoint = Readonly<{
   task: string
   taskId: string
   hostname?: string | null | undefined
+  noIpv6?: boolean | string | undefined
 }>
 
 const HOSTNAME_DIGITS = 12
 
 /** The entry of a task that belongs to no service. */
-export function endpointTask({ address, hostname, network, task, taskId }: Endpoint, node: string, stamp: bigint,
-): DirectoryTask {
+export function endpointTask({ address, hostname, network, noIpv6, task, taskId }: Endpoint, node: string,
+  stamp: bigint): DirectoryTask {
   return { network, name: task, shortId: taskId.slice(0, HOSTNAME_DIGITS), hostname: hostname ?? null, node, slot: '',
-    address, stamp, isTaking: true }
+    address, stamp, isTaking: true, ...Boolean(noIpv6) && { noIpv6: true } }
 }

@@ -1,7 +1,7 @@
 // Task options that release 3c06d54 does not have. A field added here is part of requests, service specs, task records
 // and inspection, and nodes advertise a capability for it. An absent field means the default.
-import { isIP, isIPv4 } from 'node:net'
 import { z } from 'zod'
+import { isIp } from '../../base/ip.ts'
 import { oneOf, text, whole } from '../../base/schemas.ts'
 import { parseSignal } from '../../base/signals.ts'
 import { DURATION_MS_MAX } from './limits.ts'
@@ -24,6 +24,7 @@ export const LINUX_CAPABILITIES: readonly string[] = [
 /** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
 const SYSCTL =
   /^(?:(?:net|fs\.mqueue)(?:\.[\w-]+)+|kernel\.(?:msg(?:max|mnb|mni)|sem|shm(?:all|max|mni|_rmid_forced)))$/
+const NO_ZONE = 'an IPv6 address cannot have a zone here; remove it'
 const TOO_MANY = `at most ${OPTION_ENTRIES_MAX} entries are allowed`
 
 const listOf = (entry: z.ZodString) => z.array(entry).max(OPTION_ENTRIES_MAX, TOO_MANY)
@@ -43,11 +44,12 @@ export const storedHost = (entry: string): string => entry.replace(/^([^:=]*)[:=
 const host = text.overwrite(storedHost)
   .refine(entry => !entry.endsWith(':host-gateway'),
     { error: '"host-gateway" is not supported; specify an IP address of the node instead', abort: true })
-  .refine(entry => isIP(/^[\w.-]{1,253}:(.*)$/.exec(entry)?.[1] ?? '') !== 0,
-    'must have the form NAME:ADDRESS, such as db:10.0.0.5')
+  .refine(entry => isIp(/^[\w.-]{1,253}:(.*)$/.exec(entry)?.[1] ?? ''), { error: ({ input }) =>
+    String(input).includes('%') ? NO_ZONE : 'must have the form NAME:ADDRESS, such as db:10.0.0.5' })
 
 /** A task always asks 127.0.0.11 first. As a server to forward to, it would send each query back to itself. */
-const nameServers = listOf(text.refine(isIPv4, 'must be an IPv4 address'))
+const nameServers = listOf(text.refine(isIp,
+  { error: ({ input }) => String(input).includes('%') ? NO_ZONE : 'must be an IP address' }))
   .overwrite(all => all.filter(address => address !== '127.0.0.11'))
 
 const sysctls = mappingOf(text.regex(/^\P{Cc}+$/u, 'must be one line that is not empty'))

@@ -20,6 +20,8 @@ const endpoint = z.object({
   lease: z.string().nullable().default(null),
   /** By which a container engine asks for it; absent: no engine does. */
   engineId: z.string().optional(),
+  /** Why it has no IPv6 address although its network is dual-stack. */
+  noIpv6: z.string().optional(),
 })
 
 /** The end of a task in the gateway network. */

@@ -32,10 +32,10 @@ export function openReserved(kind: 'udp' | 'tcp', port: number, address: string)
   return checkResult('bind', fault ?? fd, { kind, port })
 }
 
-/** An IPv4 socket that is neither bound nor connected. @returns a descriptor; the caller gives it to Node */
-export function openUnbound(kind: 'udp' | 'tcp'): number {
+/** A socket that is neither bound nor connected. @returns a descriptor; the caller gives it to Node */
+export function openUnbound(kind: 'udp' | 'tcp', version: 4 | 6 = 4): number {
   const type = kind === 'udp' ? SOCK_DGRAM : SOCK_STREAM
-  return checkResult('socket', socket(AF_INET, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
+  return checkResult('socket', socket(version === 4 ? AF_INET : AF_INET6, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), { kind })
 }
 
 /**

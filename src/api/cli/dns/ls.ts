@@ -12,7 +12,7 @@ const LISTING: Listing<DnsNameView> = {
     Network: { heading: 'NETWORK', of: ({ network }) => network },
     Name: { heading: 'NAME', of: ({ name }) => name },
     Kind: { heading: 'KIND', of: ({ kind }) => kind },
-    Addresses: { heading: 'ADDRESSES', of: ({ addresses }) => addresses.join(' ') || '-' },
+    Addresses: { heading: 'ADDRESSES', of: ({ addresses, addresses6 = [] }) => [...addresses, ...addresses6].join(' ') || '-' },
   },
   table: ['Network', 'Name', 'Kind', 'Addresses'],
   filters: {

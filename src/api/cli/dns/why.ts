@@ -10,7 +10,7 @@ type Options = ViewOptions & { task?: string; type?: typeof DNS_TYPES[number] }
 
 export function define(command: Command): void {
   command
-    .argument('<name>', 'name to resolve, or IPv4 address for a reverse lookup')
+    .argument('<name>', 'name to resolve, or IP address for a reverse lookup')
     .option('--task <task>', 'resolve as this local task (default: a task attached to all networks)')
     .addOption(new Option('--type <type>', 'record type (default: A, or PTR for an address)')
       .choices(DNS_TYPES))
@@ -20,7 +20,7 @@ export function define(command: Command): void {
     })
   addViewOptions(command, '{{.rcode}}')
   addExample(command, 'tapmesh dns why web', 'tapmesh dns why --task db tasks.web',
-    'tapmesh dns why 10.0.1.3')
+    'tapmesh dns why --type AAAA web', 'tapmesh dns why 10.0.1.3')
 }
 
 function whyText(view: DnsWhyView): string {

@@ -10,8 +10,9 @@ export function define(command: Command): void {
     .argument('<network>', 'network name or ID')
     .argument('<task>', 'name or ID of a task on this node')
     .option('--ip <address>', 'IPv4 address (default: the next free address)')
-    .action(async (network: string, task: string, { ip: address }: { ip?: string }) => {
-      await clientOf(command).connectTask(network, { task, address })
+    .option('--ip6 <address>', 'IPv6 address; it also selects the IPv4 address with the same host number')
+    .action(async (network: string, task: string, { ip: address, ip6: address6 }: { ip?: string; ip6?: string }) => {
+      await clientOf(command).connectTask(network, { task, address, address6 })
     })
   addExample(command, 'tapmesh network connect mynet web',
     'tapmesh network connect --ip 10.0.1.8 mynet web')

@@ -1,6 +1,7 @@
 // tapmesh network create: prints the id of the new network, as Docker does.
 import type { Command } from 'commander'
 import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
 import { asksForSealing, byFamily } from './options.ts'
@@ -54,7 +55,9 @@ export function define(command: Command): void {
       const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
         ...options.expose === true && { expose: true },
         ...asksForSealing(options.opt ?? []) && { encrypted: true } }
-      print((await clientOf(command).createNetwork(body)).id)
+      const { id, warnings = [] } = await clientOf(command).createNetwork(body)
+      for (const warning of warnings) complain(warning)
+      print(id)
     })
   addExample(command, 'tapmesh network create mynet', 'tapmesh network create --opt encrypted private',
     'tapmesh network create --ipv6 --subnet fd00:9::/64 dual',

@@ -1,5 +1,6 @@
 // Options of the overlay driver, as `network create --opt` and `driver_opts` of stack files have them.
 import { UsageError } from '../../../base/errors.ts'
+import { familyOf } from '../../../base/ip.ts'
 
 const YES = ['', 'true', '1']
 const NO = ['false', '0']
@@ -24,7 +25,20 @@ export function asksForSealing(words: readonly string[]): boolean {
  * @throws UsageError for several IPv6 values
  */
 export function byFamily(flag: string, values: readonly string[] = []): [string | undefined, string | undefined] {
-  const ipv6 = values.filter(value => value.includes(':'))
+  const ipv6 = values.filter(value => familyOf(value) === 6)
   if (ipv6.length > 1) throw new UsageError(`${flag} has ${ipv6.length} IPv6 values; a network can have only one`)
-  return [values.findLast(value => !value.includes(':')), ipv6[0]]
+  return [values.findLast(value => familyOf(value) === 4), ipv6[0]]
+}
+
+type Pool = Readonly<{ subnet?: string | undefined; gateway?: string | undefined }>
+
+export const ONE_POOL = 'a network has only one subnet per address family'
+
+/** The IPAM configuration of the Docker API or a stack file as fields of a request; null: see ONE_POOL. */
+export function poolsOf(pools: readonly Pool[],
+): Pool & Readonly<{ subnet6?: string | undefined; gateway6?: string | undefined }> | null {
+  const { 4: [ipv4, ...more] = [], 6: [ipv6, ...more6] = [] } =
+    Object.groupBy(pools, ({ gateway, subnet }) => familyOf(subnet ?? gateway ?? ''))
+  return more.length + more6.length > 0 ? null
+    : { subnet: ipv4?.subnet, gateway: ipv4?.gateway, ...ipv6 && { subnet6: ipv6.subnet, gateway6: ipv6.gateway } }
 }

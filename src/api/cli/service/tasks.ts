@@ -26,6 +26,8 @@ export const SERVICE_TASKS: Listing<TaskRow> = {
     Ports: { heading: 'PORTS', of: ({ ports }) => portsText(ports) },
     Addresses: { heading: 'ADDRESSES', of: ({ addresses = [] }: Partial<TaskRow>) =>
       addresses.map(({ address }) => address).join(', ') },
+    Addresses6: { heading: 'IPV6 ADDRESSES', of: ({ addresses = [] }: Partial<TaskRow>) =>
+      addresses.flatMap(({ address6 }) => address6 ?? []).join(', ') },
   },
   table: COLUMNS,
   terminal: { columns: [...COLUMNS, 'Addresses'], spare: ['Addresses'], elastic: 'Name' },

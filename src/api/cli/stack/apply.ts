@@ -35,7 +35,8 @@ export async function apply(client: Client, { before, contents, networks, remove
   try {
     for (const { body, place } of networks) {
       print(`Creating network ${body.name}`)
-      const { id } = await located(place, client.createNetwork(body))
+      const { id, warnings = [] } = await located(place, client.createNetwork(body))
+      for (const warning of warnings) complain(`${place}: ${warning}`)
       undo.unshift(() => client.removeNetwork(id).then(() => removedNetworks.push(id)))
     }
     for (const { body, planned: { kind, place } } of contents.filter(({ existing }) => existing === null)) {

@@ -1,6 +1,6 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { canonicalIp, Prefix } from '../../../base/ip.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
@@ -89,17 +89,21 @@ function checkNames(stack: string, plan: StackPlan, before: Changes['before'], r
 }
 
 function checkSubnets(created: Changes['networks'], existing: readonly NetworkView[], refuse: Refuse): void {
-  const taken = existing.map(({ name, subnet }) => ({ name, prefix: parsePrefix(subnet) }))
-  for (const { body: { name, subnet }, place } of created) {
-    if (subnet === undefined) continue
-    const prefix = parsePrefix(subnet)
+  const taken = existing.flatMap(subnetsOf)
+  for (const { name, place, prefix, subnet } of created.flatMap(({ body, place }) =>
+    subnetsOf(body).map(one => ({ ...one, place })))) {
     const other = taken.find(one => one.prefix.overlaps(prefix))
-    if (other === undefined) taken.push({ name, prefix })
+    if (other === undefined) taken.push({ name, prefix, subnet })
     else {
       refuse(new ConflictError(`${place}: subnet ${subnet} overlaps with ${other.prefix} of network "${other.name}"; `
         + 'choose another subnet, or omit it'))
     }
   }
+}
+
+function subnetsOf({ name, subnet, subnet6 }: Pick<NetworkCreate, 'name' | 'subnet' | 'subnet6'>,
+): { name: string; subnet: string; prefix: Prefix }[] {
+  return [subnet, subnet6].flatMap(one => one === undefined ? [] : { name, subnet: one, prefix: Prefix.tryParse(one)! })
 }
 
 const isPredefined = ({ kind, name }: StackPlan['external'][number]): boolean =>
@@ -123,6 +127,9 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
   const isOwn = existing.labels[STACK_LABEL] === body.labels?.[STACK_LABEL]
   const keys = [
     ...(['subnet', 'gateway'] as const).filter(key => body[key] !== undefined && body[key] !== existing[key]),
+    ...(body.ipv6 === true) !== (existing.subnet6 !== undefined) && (isOwn || body.ipv6 === true) ? ['enable_ipv6'] : [],
+    ...body.subnet6 !== undefined && String(Prefix.tryParse(body.subnet6)) !== existing.subnet6 ? ['IPv6 subnet'] : [],
+    ...body.gateway6 !== undefined && canonicalIp(body.gateway6) !== existing.gateway6 ? ['IPv6 gateway'] : [],
     ...(['internal', 'attachable', 'encrypted'] as const)
       .filter(key => (body[key] === true) !== (existing[key] === true) && (isOwn || body[key] === true)),
     ...Object.entries(body.labels ?? {}).some(([key, value]) => key !== STACK_LABEL && existing.labels[key] !== value)

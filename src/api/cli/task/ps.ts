@@ -37,6 +37,8 @@ const LISTING: Listing<TaskView> = {
     Networks: { heading: 'NETWORKS', of: task => networksOf(task).join(',') },
     Addresses: { heading: 'ADDRESSES', of: ({ endpoints }) =>
       endpoints.map(({ address, prefix }) => `${address}/${prefix}`).join(', ') },
+    Addresses6: { heading: 'IPV6 ADDRESSES', of: ({ endpoints }) =>
+      endpoints.flatMap(({ address6, prefix6 }) => address6 === undefined ? [] : `${address6}/${prefix6}`).join(', ') },
   },
   aliases: { Name: 'Names' }, // as all other lists have it; Docker has Names here
   table: ['ID', 'Names', 'Command', 'Status', 'Netns', 'Addresses'],

@@ -36,8 +36,10 @@ export function containerNetworks({ endpoints, hostNetwork }: TaskView,
     return { [HOST_NETWORK]: { NetworkID: HOST_NETWORK_ID, IPAMConfig: null, Gateway: '', IPAddress: '', IPPrefixLen: 0,
       GlobalIPv6Address: '', MacAddress: '' } }
   }
-  return Object.fromEntries(endpoints.map(({ address, interface: device, mac, network, prefix }) => [network, {
-    NetworkID: idOf(device) ?? '', IPAMConfig: { IPv4Address: address }, Gateway: '', IPAddress: address,
-    IPPrefixLen: prefix, GlobalIPv6Address: '', MacAddress: mac,
+  return Object.fromEntries(endpoints.map(({ address, address6, interface: device, mac, network, prefix, prefix6 }) => [network, {
+    NetworkID: idOf(device) ?? '',
+    IPAMConfig: { IPv4Address: address, ...address6 !== undefined && { IPv6Address: address6 } },
+    Gateway: '', IPAddress: address, IPPrefixLen: prefix, GlobalIPv6Address: address6 ?? '',
+    ...prefix6 !== undefined && { GlobalIPv6PrefixLen: prefix6 }, MacAddress: mac,
   }]))
 }

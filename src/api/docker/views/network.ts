@@ -12,18 +12,21 @@ const GATEWAY_OPTIONS = {
 }
 
 /**
- * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks, Sealing and Exposure.
- * Containers are tasks of this node.
+ * A network as `docker network inspect` shows it, and our own Vni, Mtu, Skipped, Lacks, Warnings, Sealing and
+ * Exposure. Containers are tasks of this node.
  */
 export function networkInspection(network: NetworkView): Record<string, unknown> {
-  const { name, id, createdAt, scope, driver, subnet, gateway, vni, mtu, labels } = network
+  const { name, id, createdAt, scope, driver, subnet, gateway, subnet6, gateway6, vni, mtu, labels } = network
   return {
-    Name: name, Id: id, Created: createdAt, Scope: scope, Driver: driver, EnableIPv6: false,
-    IPAM: { Driver: 'default', Options: null, Config: [{ Subnet: subnet, Gateway: gateway }] },
+    Name: name, Id: id, Created: createdAt, Scope: scope, Driver: driver, EnableIPv6: subnet6 !== undefined,
+    IPAM: { Driver: 'default', Options: null, Config: [{ Subnet: subnet, Gateway: gateway },
+      ...subnet6 === undefined ? [] : [{ Subnet: subnet6, Gateway: gateway6 }]] },
     Internal: network.internal, Attachable: network.attachable, Ingress: network.ingress,
     Containers: Object.fromEntries(network.endpoints.map(endpoint => [endpoint.taskId, {
       Name: endpoint.task, MacAddress: endpoint.mac,
-      IPv4Address: `${endpoint.address}/${endpoint.prefix}`, IPv6Address: '',
+      IPv4Address: `${endpoint.address}/${endpoint.prefix}`,
+      IPv6Address: endpoint.address6 === undefined ? '' : `${endpoint.address6}/${endpoint.prefix6}`,
+      ...endpoint.ipv6Error !== undefined && { IPv6Error: endpoint.ipv6Error },
     }])),
     Options: driver === 'bridge' ? GATEWAY_OPTIONS
       : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' } },
@@ -32,6 +35,7 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,
     Skipped: network.skipped.map(skip => ({ Subnet: skip.subnet, Reason: skip.reason })),
     Lacks: (network.lacks ?? []).map(lack => ({ Name: lack.holder, Reason: lack.reason })),
+    ...network.warnings !== undefined && { Warnings: network.warnings },
     ...network.expose === true && { ExposeOnAllNodes: true },
     ...network.exposure !== undefined && { Exposure: exposureInspection(network.exposure) },
     ...network.sealing !== undefined && { Sealing: sealingInspection(network.sealing) },
@@ -53,12 +57,13 @@ function sealingInspection({ faults, key, peers, state }: NonNullable<NetworkVie
 
 /** What -v adds: services with their tasks on all nodes; "" has tasks that belong to none. */
 export function servicesInspection(services: readonly NetworkServiceView[]): object {
-  return Object.fromEntries(services.map(({ name, vip, ports, tasks }) => [name, {
-    VIP: vip ?? '',
+  return Object.fromEntries(services.map(({ name, vip, vip6, ports, tasks }) => [name, {
+    VIP: vip ?? '', ...vip6 !== undefined && { VIP6: vip6 },
     Ports: ports.map(({ published, target, protocol }) =>
       `Target: ${target}, Publish: ${published}${protocol === 'tcp' ? '' : `/${protocol}`}`),
     Tasks: tasks.map(task => ({
       Name: task.name, EndpointID: task.endpoint, EndpointIP: task.address,
+      ...task.address6 !== undefined && { EndpointIPv6: task.address6 },
       Info: { 'Host IP': task.host },
     })),
   }]))
@@ -69,6 +74,6 @@ function peersOf({ peers, vteps }: NetworkView): { Name: string; IP: string }[] 
   return [
     ...peers.map(({ node, id, address }) =>
       ({ Name: `${node}-${id.slice(0, PEER_ID_DIGITS)}`, IP: address })),
-    ...vteps.map(vtep => ({ Name: vtep, IP: vtep.replace(/:\d+$/, '') })),
+    ...vteps.map(vtep => ({ Name: vtep, IP: vtep.replace(/^\[(.*)\](?::\d+)?$|^([^:]*):\d+$/, '$1$2') })),
   ]
 }

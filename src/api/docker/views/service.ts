@@ -24,7 +24,8 @@ export function serviceInspection(service: ServiceView) {
     Endpoint: {
       Spec: endpointInspection(spec),
       Ports: spec.ports.map(portInspection),
-      VirtualIPs: vips.map(({ network, address }) => ({ NetworkID: network, Addr: address })),
+      VirtualIPs: vips.map(({ network, address, address6 }) =>
+        ({ NetworkID: network, Addr: address, ...address6 !== undefined && { Addr6: address6 } })),
     },
     ...update === null ? {} : { UpdateStatus: {
       State: update.state, StartedAt: update.startedAt, CompletedAt: update.finishedAt,

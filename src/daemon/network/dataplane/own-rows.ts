@@ -112,6 +112,7 @@ export class OwnRows {
     return { network: endpoint.network, address: endpoint.address, mac: endpoint.mac,
       task: task?.name ?? 'ingress-endpoint', taskId: task?.id ?? INGRESS_TASK,
       interface: endpoint.interface ?? INGRESS_DEVICE, promiscuous: task?.promiscuous ?? false,
+      ...endpoint.noIpv6 !== undefined && { noIpv6: true },
       // A default host name follows from the id, and one that is no DNS name is not announced.
       ...hostname.length <= HOSTNAME_MAX && /^[\w.-]+$/.test(hostname) && { hostname } }
   }

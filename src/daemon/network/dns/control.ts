@@ -1,11 +1,12 @@
 // Names as people see them: why a name is answered as it is, and which names there are.
 import dnsPacket, { type Answer } from 'dns-packet'
 import { ConflictError, UsageError } from '../../../base/errors.ts'
-import { isAddress } from '../../../base/ip.ts'
+import { IpAddress } from '../../../base/ip.ts'
 import {
   MESSAGE_OCTETS_MAX, type Query, rcodeText, readQuery,
 } from '../../../cluster/dns/message.ts'
-import { lookUp, namesIn, type NetworkNames, servicesCalled } from '../../../cluster/dns/names.ts'
+import { addresses6Of, lookUp, namesIn, type NetworkNames, servicesCalled } from '../../../cluster/dns/names.ts'
+import { reverseName } from '../../../cluster/dns/reverse.ts'
 import type { NamedTask } from './directory.ts'
 import type { DnsServers } from './servers.ts'
 import type { DnsControl, DnsNameView, DnsWhySpec, DnsWhyView } from './views.ts'
@@ -37,8 +38,9 @@ export function makeDnsControl(dns: DnsServers, tasks: Tasks): DnsControl {
 
 async function why(dns: DnsServers, spec: DnsWhySpec, task: NamedTask, networks: string[],
 ): Promise<DnsWhyView> {
-  const name = isAddress(spec.name) ? `${spec.name.split('.').reverse().join('.')}.in-addr.arpa` : spec.name
-  const type = spec.type ?? (isAddress(spec.name) ? 'PTR' : 'A')
+  const address = IpAddress.tryParse(spec.name)
+  const name = address === null ? spec.name : reverseName(address)
+  const type = spec.type ?? (address === null ? 'A' : 'PTR')
   const steps: string[] = []
   const beganMs = performance.now()
   const reply = await dns.namesFor(task).reply(queryOf(name, type), WAY, step => steps.push(step))
@@ -77,6 +79,8 @@ function nameViews(network: NetworkNames): DnsNameView[] {
     const services = servicesCalled(network, name)
     const kind = services.length === 0 ? 'task'
       : services.some(one => one.name.toLowerCase() === name) ? 'service' : 'alias'
-    return { network: network.name, name, kind, addresses: [...lookUp(network, name)?.addresses ?? []] }
+    const found = lookUp(network, name)
+    return { network: network.name, name, kind, addresses: [...found?.addresses ?? []],
+      ...network.subnets.subnet6 !== undefined && { addresses6: found === null ? [] : addresses6Of(network, found) } }
   })
 }

@@ -71,7 +71,7 @@ export class TaskNames {
     if (verdict.kind === 'forward') return this.#forward(query, verdict.below, way, note)
     counts.own += 1
     if (verdict.rcode === 'NXDOMAIN') counts.own_nxdomain += 1
-    const reply = writeReply(query, verdict.rcode, verdict.records, way.limitOctets)
+    const reply = writeReply(query, verdict.rcode, verdict.records, way.limitOctets, verdict.additionals)
     if ((reply[2]! & 0x02) !== 0) {
       counts.truncated += 1
       note?.(`the response exceeds ${way.limitOctets} bytes: truncated, so that the client retries over TCP`)

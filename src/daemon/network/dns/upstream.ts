@@ -2,7 +2,8 @@
 // so that its port is a random one, and connected, so that nobody but that server is heard and a
 // refusal of its host is known at once.
 import { createSocket } from 'node:dgram'
-import { isIP, Socket } from 'node:net'
+import { Socket } from 'node:net'
+import { familyOf } from '../../../base/ip.ts'
 import { readUpstream, type UpstreamReply } from '../../../cluster/dns/upstream.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { openUnbound } from '../../../kernel/socket/listening.ts'
@@ -10,7 +11,7 @@ import { openUnbound } from '../../../kernel/socket/listening.ts'
 /** A datagram may be lost: the question is sent again, before another server is asked instead. */
 export const RESEND_MS = 400
 
-/** `netns`: the network namespace from which an IPv4 server is asked; absent: the host's. */
+/** `netns`: the network namespace from which the server is asked; absent: the host's. */
 export type NameServer = Readonly<{ address: string; port: number; netns?: string }>
 
 export type UpstreamQuestion = Readonly<{
@@ -26,10 +27,10 @@ export type UpstreamQuestion = Readonly<{
 export type Asked = Readonly<{ reply: Promise<UpstreamReply>; cancel: () => void }>
 
 export function askByUdp({ address, netns, port }: NameServer, asking: UpstreamQuestion): Asked {
-  const fd = descriptorIn(netns, 'udp')
+  const fd = descriptorIn(netns, 'udp', address)
   if (fd instanceof Error) return { reply: Promise.reject(fd), cancel: () => {} }
   const { promise: reply, resolve, reject } = Promise.withResolvers<UpstreamReply>()
-  const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4')
+  const socket = createSocket(familyOf(address) === 6 ? 'udp6' : 'udp4')
   let resend: NodeJS.Timeout | undefined
   let isOpen = true
   const cancel = (): void => {
@@ -61,7 +62,7 @@ export function askByUdp({ address, netns, port }: NameServer, asking: UpstreamQ
 }
 
 export function askByTcp({ address, netns, port }: NameServer, asking: UpstreamQuestion): Asked {
-  const fd = descriptorIn(netns, 'tcp')
+  const fd = descriptorIn(netns, 'tcp', address)
   if (fd instanceof Error) return { reply: Promise.reject(fd), cancel: () => {} }
   const { promise: reply, resolve, reject } = Promise.withResolvers<UpstreamReply>()
   const socket = new Socket(fd === undefined ? {} : { fd }).connect({ host: address, port })
@@ -90,9 +91,9 @@ export function askByTcp({ address, netns, port }: NameServer, asking: UpstreamQ
   return { reply, cancel }
 }
 
-function descriptorIn(netns: string | undefined, kind: 'udp' | 'tcp'): number | undefined | Error {
+function descriptorIn(netns: string | undefined, kind: 'udp' | 'tcp', server: string): number | undefined | Error {
   try {
-    return netns === undefined ? undefined : withNetns(netns, () => openUnbound(kind))
+    return netns === undefined ? undefined : withNetns(netns, () => openUnbound(kind, familyOf(server)))
   } catch (error) {
     return error as Error
   }

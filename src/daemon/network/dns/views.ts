@@ -5,7 +5,7 @@ type DnsType =
   'A' | 'AAAA' | 'ANY' | 'CNAME' | 'MX' | 'NS' | 'PTR' | 'SOA' | 'SRV' | 'TXT'
 
 export type DnsWhySpec = {
-  /** A name, or an IPv4 address to ask whose it is. */
+  /** A name, or an IP address to ask whose it is. */
   name: string
   type?: DnsType | undefined
   /** As this task hears it; absent: as a task on all networks would. */
@@ -31,6 +31,7 @@ export const nameShape = z.strictObject({
   name: z.string(),
   kind: z.enum(['service', 'alias', 'task']),
   addresses: z.array(z.string()),
+  addresses6: z.array(z.string()).optional().describe('AAAA records; absent in an IPv4-only network'),
 }).meta({ id: 'Name' })
 export interface DnsNameView extends z.output<typeof nameShape> {}
 

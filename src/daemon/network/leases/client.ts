@@ -7,6 +7,7 @@ import { macOf } from '../../../base/ip.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import type { Index } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
+import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Networks } from '../networks/networks.ts'
@@ -108,9 +109,11 @@ export class AddressClient {
     })
   }
 
-  async #grant(one: Attachment, keys: string[]): Promise<Attachment> {
+  async #grant({ address6, ...asked }: Attachment, keys: string[]): Promise<Attachment> {
     const link = this.#parts.state.link
-    const network = this.#parts.networks.find(one.network)
+    const network = this.#parts.networks.find(asked.network)
+    const one = address6 === undefined ? asked
+      : { ...asked, address: requestedAddress(network, { address: asked.address, address6 }) }
     if (network.scope === 'local' || one.lease !== undefined) return one
     if (link === null) throw new ConflictError(`this node is leaving network "${network.name}"`)
     const key = leaseKey(network.id,

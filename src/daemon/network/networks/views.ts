@@ -11,8 +11,9 @@ export const endpointShape = z.strictObject({
   address: z.string().describe('IPv4 address without the prefix length, such as "10.0.1.8"'),
   prefix: z.int(),
   address6: z.string().optional()
-    .describe('IPv6 address in a dual-stack network, such as "fd00:1::8"; absent while the MTU is below 1280'),
+    .describe('IPv6 address in a dual-stack network, such as "fd00:1::8"; absent if it has none'),
   prefix6: z.int().optional(),
+  ipv6Error: z.string().optional().describe('Why it has no IPv6 address although its network is dual-stack'),
   mac: z.string(),
   ipv6: z.string().describe('Link-local address; empty if the MTU is below 1280'),
   mtu: z.int(),
@@ -56,6 +57,7 @@ export const networkShape = z.strictObject({
     node: z.string(), id: z.string(), address: z.string().describe('VTEP address'),
   })).describe('Cluster nodes with endpoints in the network'),
   vteps: z.array(z.string()),
+  warnings: z.array(z.string()).optional().describe('Why IPv6 does not work everywhere in a dual-stack network'),
   lacks: z.array(z.strictObject({
     holder: z.string().describe('"web.3", "a task of node2"'), reason: z.string(),
   })).optional().describe('Tasks and services still waiting for an address; omitted in lists'),
@@ -97,6 +99,7 @@ export type NetworkSpec = {
 export const networkServiceShape = z.strictObject({
   name: z.string().describe('Service name; empty for standalone tasks'),
   vip: z.string().nullable(),
+  vip6: z.string().optional(),
   ports: z.array(z.strictObject({
     published: z.int(), target: z.int(), protocol: z.string(),
   })),
@@ -104,13 +107,14 @@ export const networkServiceShape = z.strictObject({
     name: z.string(),
     endpoint: z.string().describe("NODE/PORT, the key of the endpoint's table row"),
     address: z.string(),
+    address6: z.string().optional(),
     host: z.string().describe('Underlay address of its node'),
   })).describe('Tasks on all nodes'),
 }).meta({ id: 'NetworkService' })
 /** What a network knows of a service; name "": tasks that belong to none. */
 export interface NetworkServiceView extends z.output<typeof networkServiceShape> {}
 
-export type ConnectSpec = { task: string; address?: string | undefined; interface?: string | undefined }
+export type ConnectSpec = { task: string } & Pick<Attachment, 'address' | 'address6' | 'interface'>
 export type PruneSpec = {
   /** Only those created before, milliseconds since 1970. */
   untilMs?: number | undefined
@@ -129,6 +133,8 @@ export type VtepSpec = {
 export type Attachment = Readonly<{
   network: string
   address?: string | undefined
+  /** Only in requests: it selects `address`. */
+  address6?: string | undefined
   lease?: string | undefined
   /** What the task calls its device; absent: the next of eth0, eth1, … */
   interface?: string | undefined

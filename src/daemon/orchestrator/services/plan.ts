@@ -50,7 +50,9 @@ export const SERVICE_NETWORKS_MAX = 8
 const SERVICE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_-]*[a-zA-Z0-9])?$/
 
 export type PlanFacts = Readonly<{
-  networks: readonly Readonly<{ id: string; name: string; encrypted?: boolean | undefined }>[]
+  networks: readonly Readonly<{
+    id: string; name: string; encrypted?: boolean | undefined; subnet6?: string | undefined
+  }>[]
   services: readonly Readonly<{ id: string; spec: ServiceSpec }>[]
   contents: KnownContents
   /** Ports of every node that belong to the cluster itself: "7946/tcp". */
@@ -273,8 +275,10 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   if (task.runtime === 'process' && task.rootfs !== undefined) {
     throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
   }
-  const isSealed = facts.networks.some(({ encrypted, id }) => encrypted === true && networks.some(one => one.id === id))
-  const needs = [...isSealed ? ['sealing'] as const : [], ...hasTemplates ? ['templates'] as const : []]
+  const attached = facts.networks.filter(({ id }) => networks.some(one => one.id === id))
+  const needs = [...attached.some(({ encrypted }) => encrypted === true) ? ['sealing'] as const : [],
+    ...hasTemplates ? ['templates'] as const : [],
+    ...attached.some(({ subnet6 }) => subnet6 !== undefined) ? ['ipv6'] as const : []]
   const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env),
     restart: restartOf(task) }, draft.labels, before, needs)
   return specOf({ ...draft, task: withIdentity(template, before?.task, needs),

@@ -345,7 +345,7 @@ export class Services {
   #facts({ records }: ClusterLink): PlanFacts {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
-    const networks = [...records.networks].map(([id, { encrypted, name }]) => ({ id, name, encrypted }))
+    const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
     return { networks, services: namedServices(records), reserved, nodes: nodeFacts(records),
       contents: contentFacts(records), portConflicts: portConflictsOf(records) }
   }

@@ -1,6 +1,7 @@
 // How services and their tasks are shown: rows of the tables, joined at this moment.
 import { parsePrefix } from '../../../base/ip.ts'
 import { compareText } from '../../../base/text.ts'
+import { ipv6CidrOf, type Subnets } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { meetsAll } from '../../../cluster/services/constraints.ts'
 import { withDigest } from '../../../cluster/services/image-names.ts'
@@ -167,7 +168,7 @@ function addressesOf({ id, spec }: NamedService, { side, slot }: TaskFact, { lea
     const lease = leases.get(leaseKey(network, { kind: 'slot', service: id, slot: leaseSlot(slot, side) }))
     const row = networks.get(network)
     if (lease === undefined || row === undefined) return []
-    return [{ network: row.name, address: `${lease.address}/${parsePrefix(row.subnet).length}` }]
+    return [{ network: row.name, ...cidrsOf(row, lease.address) }]
   })
 }
 
@@ -204,11 +205,16 @@ function isIngress({ networks }: ClusterRecords, id: string): boolean {
 
 /** Also the one on the ingress network. */
 function vipsOf(records: ClusterRecords, service: string): ServiceView['vips'] {
-  return [...records.networks].flatMap(([network, { subnet }]) => {
+  return [...records.networks].flatMap(([network, row]) => {
     const lease = records.leases.get(leaseKey(network, { kind: 'vip', service }))
     if (lease === undefined) return []
-    return [{ network, address: `${lease.address}/${parsePrefix(subnet).length}` }]
+    return [{ network, ...cidrsOf(row, lease.address) }]
   })
+}
+
+function cidrsOf(network: Subnets, address: string): { address: string; address6?: string } {
+  const address6 = ipv6CidrOf(network, address)
+  return { address: `${address}/${parsePrefix(network.subnet).length}`, ...address6 !== null && { address6 } }
 }
 
 function updateView(rollout: RolloutRow): ServiceUpdateView {

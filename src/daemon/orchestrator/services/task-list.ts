@@ -15,7 +15,7 @@ export type ListedTask = ServiceTaskView & Readonly<{
   /** Only the current and the previous spec are stored: an older task has the current one. Tasks share these objects. */
   spec: ServiceSpec
   /** `addresses`, each with its network. */
-  attachments: readonly Readonly<{ network: NetworkRow & { id: string }; address: string }>[]
+  attachments: readonly Readonly<{ network: NetworkRow & { id: string }; address: string; address6?: string | undefined }>[]
 }>
 
 /** @param names of services, or their IDs or ID prefixes; default: all @throws NotFoundError */
@@ -36,8 +36,8 @@ export function listTasks(records: ClusterRecords, names?: readonly string[]): L
       const fact = facts.get(task.id)
       const isUpToDate = fact === undefined || isCurrent(fact, service)
       return { ...task, isUpToDate, spec: !isUpToDate && previous && isCurrent(fact, previous) ? previousSpec! : spec,
-        attachments: task.addresses.map(({ address, network }) =>
-          ({ address, network: networks.find(({ name }) => name === network)! })) }
+        attachments: task.addresses.map(({ network, ...addresses }) =>
+          ({ ...addresses, network: networks.find(({ name }) => name === network)! })) }
     })
   })
 }

@@ -8,6 +8,8 @@ import { shownShape, type ShownSpec } from '../../../cluster/services/service-co
 import { count, portShape, time } from '../../common/view-parts.ts'
 import { pinnedShape, type ServiceChange, type ServiceInput } from '../../../cluster/services/requests.ts'
 
+const address6 = z.string().optional().describe('In a dual-stack network, such as "fd00:1::2/64"')
+
 export type { HealthCheck, PublishedPort, ServiceChange, ServiceInput, UpdatePolicy }
 export type ServiceSpec = ShownSpec
 
@@ -33,7 +35,7 @@ export const serviceShape = z.strictObject({
   previous: specShape.nullable().describe('The previous spec, which `rollback` restores'),
   networks: z.array(z.strictObject({ id: z.string(), name: z.string() }))
     .describe('Attached networks, in the order of the task interfaces'),
-  vips: z.array(z.strictObject({ network: z.string(), address: z.string() }))
+  vips: z.array(z.strictObject({ network: z.string(), address: z.string(), address6 }))
     .describe('Virtual IPs: the network ID and an address such as "10.0.1.2/24"'),
   running: count,
   wanted: count,
@@ -74,7 +76,7 @@ export const serviceTaskShape = z.strictObject({
   createdAt: time,
   stateAt: time.describe('When the task entered `state`'),
   ports: z.array(portShape).describe('Ports published in host mode for this task'),
-  addresses: z.array(z.strictObject({ network: z.string(), address: z.string() }))
+  addresses: z.array(z.strictObject({ network: z.string(), address: z.string(), address6 }))
     .describe('Addresses of a live task: the network name and an address such as "10.0.1.8/24"'),
   isAway: z.boolean().describe('Whether the node of the task is down; if so, `state` is the last known state'),
   flows: z.number().nullable()

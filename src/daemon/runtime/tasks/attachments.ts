@@ -33,9 +33,9 @@ export class Attachments {
     this.#tasks = tasks
     this.#wayOut = wayOut
     parts.state.endpoints.watch((_, after, before) => {
-      if (after !== undefined && before !== undefined && after.endpoint.address !== before.endpoint.address) {
-        this.#renumbered(after.task)
-      }
+      if (after === undefined || before === undefined) return
+      const fields = ['address', 'noIpv6'] as const
+      if (fields.some(field => after.endpoint[field] !== before.endpoint[field])) this.#renumbered(after.task)
     })
   }
 

@@ -3,6 +3,7 @@
 // mount namespace only. So they are written in place: a new file would not be seen.
 import { existsSync, writeFileSync } from 'node:fs'
 import { readOrEmpty } from '../../../base/read-file.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { makeDirectory } from '../../../kernel/directory.ts'
 import { HOST_RESOLV_CONF, renderResolvConf } from '../../network/dns/resolv-conf.ts'
 import { chosenOf } from '../../network/egress/outside.ts'
@@ -76,10 +77,12 @@ export function prepareContainer(rootfs: string, directory: string, layer: strin
  * tell the address in the network of published ports, which only nodes reach.
  */
 export function namedAddresses({ endpoints }: Pick<TaskRecord, 'endpoints'>,
-  networks: readonly Pick<NetworkRecord, 'id' | 'vni'>[]): string[] {
-  const found = endpoints.map(({ address, network }) =>
-    ({ address, vni: networks.find(({ id }) => id === network)?.vni ?? 0 }))
-  return chosenOf(found).map(({ address }) => address)
+  networks: readonly Pick<NetworkRecord, 'id' | 'vni' | 'subnet' | 'subnet6'>[]): string[] {
+  const chosen = chosenOf(endpoints.map(({ address, network: which, noIpv6 }) => {
+    const network = networks.find(({ id }) => id === which)
+    return { address, address6: network && noIpv6 === undefined ? ipv6Of(network, address) : null, vni: network?.vni ?? 0 }
+  }))
+  return [...chosen.map(({ address }) => address), ...chosen.flatMap(({ address6 }) => address6 ?? [])]
 }
 
 /**

@@ -23,6 +23,7 @@ import type { Needs } from '../../network/parts.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
+import { checkTaskIpv6 } from '../../network/networks/task-ipv6.ts'
 import { routeMulticast } from '../../network/networks/multicast.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import { openRouted, removeRouted } from '../../network/routed/devices.ts'
@@ -267,6 +268,7 @@ export class Tasks {
         await this.#parts.wayOut.attach(task)
       }
       if (isNew) setNetworkSysctls(netns, task)
+      if (!isKept) checkTaskIpv6(this.#parts, task)
       this.#parts.dns.look(task, isKept)
     } catch (error) {
       for (const tap of opened.values()) closeTap(tap)

@@ -2,7 +2,7 @@
 // read it (`tapmesh cluster tables`). What does not have its shape is not used.
 import { z } from 'zod'
 import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
-import { isAddress, tryPrefix } from '../../../base/ip.ts'
+import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
@@ -118,6 +118,8 @@ export const endpointRow = z.object({
   interface: z.string().max(15),
   /** Machines with addresses of their own may live behind it. */
   promiscuous: z.boolean(),
+  /** It has no IPv6 address although its network is dual-stack. Older releases do not write this. */
+  noIpv6: z.boolean().optional(),
 })
 
 /** Key "NODE/self". */
@@ -126,6 +128,11 @@ export const subnetsRow = z.object({
     cidr: z.string().refine(text => tryPrefix(text) !== null, 'invalid subnet'),
     reason: z.string().max(REASON_LETTERS_MAX),
   })).max(SUBNETS_TOLD_MAX),
+  /** Separate, because older releases drop a row with an IPv6 subnet in `subnets`. */
+  subnets6: z.array(z.object({
+    cidr: z.string().refine(text => Prefix.tryParse(text) !== null, 'invalid subnet'),
+    reason: z.string().max(REASON_LETTERS_MAX),
+  })).max(SUBNETS_TOLD_MAX).optional(),
 })
 
 /** Ports of its own that a node tells to the others: as many as its row holds. */

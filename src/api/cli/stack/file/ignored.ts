@@ -49,7 +49,7 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
     [`deploy.resources.reservations.${key}`,
     ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),
   ['networks.ipv4_address', inAttachment('ipv4_address'), 'tasks get the next free address; use the service name'],
-  ['networks.ipv6_address', inAttachment('ipv6_address'), 'networks are IPv4 only'],
+  ['networks.ipv6_address', inAttachment('ipv6_address'), 'tasks get the next free address; use the service name'],
   ['networks.driver_opts', inAttachment('driver_opts'), 'network attachments have no driver options'],
   ...(['name', 'app_protocol'] as const).map((key): Rule<StackService> =>
     [`ports.${key}`, ({ ports = [] }) => ports.some(port => has(port[key])), 'not supported']),
@@ -60,7 +60,6 @@ const SERVICE_RULES: readonly Rule<StackService>[] = [
 ]
 
 const NETWORK_RULES: readonly Rule<Definition<'networks'>>[] = [
-  ['enable_ipv6', network => network.enable_ipv6 === true, 'networks are IPv4 only'],
   ['ipam.driver', ({ ipam }) => (ipam?.driver ?? 'default') !== 'default', 'addresses are assigned by tapmesh'],
   ['ipam.options', ({ ipam }) => has(ipam?.options), 'addresses are assigned by tapmesh'],
   ['ipam.config.ip_range', ({ ipam }) => ipam?.config?.some(one => has(one.ip_range)) === true,

@@ -14,7 +14,7 @@ import { contentCreate, networkCreate } from '../../../schema/schema.ts'
 import { serviceCreate } from '../../../schema/service.ts'
 import { readInput } from '../../input-file.ts'
 import { tmpfsOf } from '../../mounts.ts'
-import { encryptedOf } from '../../network/options.ts'
+import { encryptedOf, ONE_POOL, poolsOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
 import { withValidEntries } from './entry-checks.ts'
 import { type Ignored, ignoredKeys, spreadsOverLabel } from './ignored.ts'
@@ -184,21 +184,23 @@ function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): s
 
 function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCreate>[] {
   const where = ['networks', key]
-  const { attachable = false, driver = 'overlay', driver_opts: options = {}, internal = false, ipam, labels = {} }
-    = stack.networks?.[key] ?? {}
+  const { attachable = false, driver = 'overlay', driver_opts: options = {}, enable_ipv6: ipv6, internal = false, ipam,
+    labels = {} } = stack.networks?.[key] ?? {}
   if (driver !== 'overlay') {
     names.reject([...where, 'driver'], `network driver "${driver}" is not supported; use ${driver === 'host'
       ? '"external: true" and "name: host" for the host network' : '"overlay"'}`)
   }
-  const [first, second] = ipam?.config ?? []
-  if (second !== undefined) names.reject([...where, 'ipam', 'config'], 'only one subnet is supported')
+  const pools = poolsOf(ipam?.config ?? [])
+  if (pools === null) names.reject([...where, 'ipam', 'config'], ONE_POOL)
+  const needsIpv6 = ipv6 !== true && (pools?.subnet6 ?? pools?.gateway6) !== undefined
+  if (needsIpv6) names.reject([...where, 'ipam', 'config'], 'an IPv6 subnet requires "enable_ipv6: true"')
   const word = options['encrypted'] ?? ''
   const encrypted = 'encrypted' in options && (encryptedOf(word) ?? flag.safeParse(word).data)
   if (encrypted === undefined) {
     names.reject([...where, 'driver_opts', 'encrypted'], 'must be "", "true" or "false"')
   }
   const body: NetworkCreate = { name: names.of('networks', key), driver: 'overlay', attachable, internal,
-    subnet: first?.subnet, gateway: first?.gateway, labels: { ...labels, [STACK_LABEL]: names.stack },
+    ...pools, ...ipv6 === true && { ipv6 }, labels: { ...labels, [STACK_LABEL]: names.stack },
     ...encrypted && { encrypted } }
   if (checkRequest(networkCreate, body, where, names)) return [{ body, place: names.locate(where) }]
   names.refused.network.push(body.name)

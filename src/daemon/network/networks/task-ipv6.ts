@@ -1,0 +1,34 @@
+// Records which interfaces in dual-stack networks have no IPv6, and why, so that no AAAA record names them.
+import { existsSync } from 'node:fs'
+import { KernelError } from '../../../base/errors.ts'
+import { readSysctl } from '../../../kernel/device/sysctl.ts'
+import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
+import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import type { Needs } from '../parts.ts'
+import { hasIpv6, netnsOf } from './endpoints.ts'
+
+/** Call it after the task's interfaces or sysctls were set. */
+export function checkTaskIpv6({ log, plane, state }: Needs<'log' | 'state' | 'plane'>, task: TaskRecord): void {
+  for (const endpoint of task.endpoints) {
+    const network = state.networks.get(endpoint.network)
+    const noIpv6 = network?.subnet6 === undefined ? undefined
+      : withNetns(netnsOf(task), () => causeOf(plane.inUse(network), endpoint.interface))
+    if (noIpv6 === endpoint.noIpv6) continue
+    state.updateEndpoint({ task, endpoint }, { noIpv6 })
+    if (noIpv6 !== undefined) log.warn({ task: task.name, network: network!.name }, `task has no IPv6 address: ${noIpv6}`)
+  }
+}
+
+/** Undefined if the device has IPv6. */
+function causeOf(network: NetworkRecord, device: string): string | undefined {
+  if (!hasIpv6(network)) return `the MTU is ${network.mtu}, and IPv6 requires ${IPV6_MTU_MIN_OCTETS}`
+  try {
+    return readSysctl(['ipv6', 'conf', device, 'disable_ipv6']) === 0 ? undefined
+      : `net.ipv6.conf.${device}.disable_ipv6 is set in the task's network namespace`
+  } catch (error) {
+    if (!(error instanceof KernelError)) throw error
+    // Otherwise the device is missing or too narrow, which the reconciler repairs.
+    return existsSync('/proc/sys/net/ipv6') ? undefined : "the node's kernel has no IPv6"
+  }
+}
