@@ -47,6 +47,7 @@ type NetworkClaim = Readonly<{
   name: string
   vni: number
   subnet: string
+  subnet6?: string | undefined
   /** ISO 8601 */
   createdAt: string
 }>
@@ -65,13 +66,13 @@ export function settleNetworks<T extends NetworkClaim>(
 ): SettledNetwork<T>[] {
   const vnis = new Set<number>()
   const settled: SettledNetwork<T>[] = []
-  const cidrs: Prefix[] = []
+  const cidrs: Prefix[][] = []
   for (const claim of [...claims].sort(byAge)) {
     const vni = vnis.has(claim.vni) ? deriveVni(claim.name, one => vnis.has(one)) : claim.vni
     vnis.add(vni)
-    const cidr = parsePrefix(claim.subnet)
-    const other = settled[cidrs.findIndex(one => one.overlaps(cidr))]
-    cidrs.push(cidr)
+    const own = [parsePrefix(claim.subnet), Prefix.tryParse(claim.subnet6 ?? '') ?? []].flat()
+    const other = settled[cidrs.findIndex(all => all.some(one => own.some(cidr => one.overlaps(cidr))))]
+    cidrs.push(own)
     settled.push({ ...claim, vni, overlaps: other?.name ?? null })
   }
   return settled

@@ -1,11 +1,13 @@
 // Subnets that the machines of the cluster use themselves. Each node tells the others its own, so
 // that no network is given addresses which mean something else on one of them.
+import { isDeepStrictEqual } from 'node:util'
 import type { Cancel } from '../../../base/clock.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { familyOf, Prefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import {
   obstaclesOf, SUBNETS_TOLD_MAX, type Taken, takenByAddress, takenByRoute, widestSubnets,
 } from '../../../cluster/networks/subnets.ts'
+import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import { addresses } from '../../../kernel/netlink/address.ts'
 import { linkByIndex } from '../../../kernel/netlink/link.ts'
 import { routes } from '../../../kernel/netlink/route.ts'
@@ -18,11 +20,14 @@ import { isRoutedTable } from '../routed/routing.ts'
 import { GSO_DEVICE } from '../underlay/gso-device.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { encodeRow, nodeKey, TABLE_SUBNETS } from '../../store/records/shapes.ts'
+import { encodeRow, nodeKey, type SubnetsRow, TABLE_SUBNETS } from '../../store/records/shapes.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import type { Needs } from '../parts.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
+
+/** Every interface has these IPv6 addresses and routes, and no network can: link-local, multicast and loopback. */
+const OF_EVERY_LINK = /^(?:fe[89ab][0-9a-f]:|ff[0-9a-f]{2}:|::1(?:\/|$))/
 
 /**
  * What this machine uses: its addresses and routes, each with the reason. A route to a single task
@@ -34,7 +39,7 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
   const lookUp = async (indexes: readonly (number | null)[]): Promise<void> => {
     for (const index of indexes) if (!names.has(index)) names.set(index, (await linkByIndex(host, index!))?.name)
   }
-  const all = (await addresses(host)).filter(one => !one.address.includes(':'))
+  const all = (await addresses(host)).filter(one => !OF_EVERY_LINK.test(one.address))
   await lookUp(all.map(({ index }) => index))
   const inOverlay = all.filter(({ index }) => isOverlayDevice(names.get(index) ?? ''))
   const hostAddresses = all
@@ -42,23 +47,28 @@ export async function hostSubnets(host: Rtnetlink, exceptDevice?: string): Promi
       && ![exceptDevice, INGRESS_DEVICE, GSO_DEVICE].includes(names.get(one.index)))
     .map(one => takenByAddress(`${one.address}/${one.prefix}`, names.get(one.index) ?? 'a device'))
   // Those to tasks are known without the names of their hundreds of devices.
-  const gateway = all.find(({ index }) => names.get(index) === GATEWAY_DEVICE)?.address
-  const others = (await routes(host)).filter(({ destination, source, table }) => !isRoutedTable(table)
-    && (source !== gateway || !destination.endsWith('/32')))
+  const gateways = all.filter(({ index }) => names.get(index) === GATEWAY_DEVICE)
+    .map(({ address, prefix }) => Prefix.tryParse(`${address}/${prefix}`)!)
+  const leadsToTask = (destination: Prefix): boolean =>
+    destination.size === 1n && gateways.some(gateway => gateway.contains(destination.address))
+  const others = [...await routes(host), ...await routes(host, 6)].filter(({ destination, table }) =>
+    !isRoutedTable(table) && !OF_EVERY_LINK.test(destination) && !leadsToTask(Prefix.tryParse(destination)!))
   await lookUp(others.map(({ device }) => device))
   const hostRoutes = others
     .map(({ destination, device }) => ({ destination, device: names.get(device) ?? null }))
     .filter(({ device }) => device === null || !(device === exceptDevice
       || device === INGRESS_DEVICE || device.startsWith(HOST_END_PREFIX) || isOverlayDevice(device)))
+    // A host has an unreachable route for the IPv6 prefix that was delegated to it, which is meant to be subnetted.
+    .filter(({ destination, device }) => familyOf(destination) === 4 || device !== 'lo')
     .map(({ destination, device }) => takenByRoute(destination, device))
   return [...hostAddresses, ...hostRoutes]
 }
 
 /** What other nodes have told, those that are away among them: they may come back. */
 export function subnetsElsewhere(records: ClusterRecords, nodeId: string): Taken[] {
-  return [...records.subnets].filter(([id]) => id !== nodeId).flatMap(([id, { subnets }]) => {
+  return [...records.subnets].filter(([id]) => id !== nodeId).flatMap(([id, { subnets, subnets6 = [] }]) => {
     const name = records.nodes.get(id)?.name ?? 'another node'
-    return subnets.map(({ cidr, reason }) => ({ cidr, reason: `${reason} on ${name}` }))
+    return [...subnets, ...subnets6].map(({ cidr, reason }) => ({ cidr, reason: `${reason} on ${name}` }))
   })
 }
 
@@ -66,10 +76,19 @@ export function subnetsElsewhere(records: ClusterRecords, nodeId: string): Taken
 export function overlapsWith(taken: readonly Taken[], networks: readonly NetworkRecord[],
 ): { name: string; subnet: string; reason: string }[] {
   const obstacles = obstaclesOf(taken)
-  return networks.filter(({ scope }) => scope !== 'local').flatMap(({ name, subnet }) => {
-    const cidr = parsePrefix(subnet)
-    return obstacles.filter(one => one.cidr.overlaps(cidr)).map(({ reason }) => ({ name, subnet, reason }))
-  })
+  return networks.filter(({ scope }) => scope !== 'local').flatMap(({ name, subnet: subnet4, subnet6 }) =>
+    [subnet4, subnet6 ?? []].flat().flatMap(subnet => {
+      const cidr = Prefix.tryParse(subnet)!
+      return obstacles.filter(one => one.cidr.overlaps(cidr)).map(({ reason }) => ({ name, subnet, reason }))
+    }))
+}
+
+/** As many subnets as fit into a row; IPv4 has priority. */
+export function subnetsRowOf(own: readonly Taken[]): SubnetsRow {
+  const ofFamily = (family: number): Taken[] => own.filter(({ cidr }) => familyOf(cidr) === family).slice(0, SUBNETS_TOLD_MAX)
+  const [subnets, subnets6] = [ofFamily(4), ofFamily(6)]
+  while (subnets6.length > 0 && encodeRow({ subnets, subnets6 }).length > VALUE_OCTETS_MAX) subnets6.pop()
+  return subnets6.length === 0 ? { subnets } : { subnets, subnets6 }
 }
 
 export class HostSubnets {
@@ -114,12 +133,12 @@ export class HostSubnets {
   }
 
   #tell(link: ClusterLink): void {
-    const left = this.#own.length - SUBNETS_TOLD_MAX
+    const row = subnetsRowOf(this.#own)
+    const left = this.#own.length - row.subnets.length - (row.subnets6?.length ?? 0)
     if (left > 0) this.#say(`too many host routes: ${left} are not advertised to other nodes`)
-    const value = encodeRow({ subnets: this.#own.slice(0, SUBNETS_TOLD_MAX) })
     const known = link.records.subnets.get(link.nodeId)
-    if (known !== undefined && encodeRow({ subnets: known.subnets }).join() === value.join()) return
-    link.write([{ table: TABLE_SUBNETS, key: nodeKey(link.nodeId), value }])
+    if (known !== undefined && isDeepStrictEqual([known.subnets, known.subnets6], [row.subnets, row.subnets6])) return
+    link.write([{ table: TABLE_SUBNETS, key: nodeKey(link.nodeId), value: encodeRow(row) }])
   }
 
   /** A route may come after the network whose addresses it takes. */

@@ -1,4 +1,5 @@
 // Addresses of networks that mean something else on this host.
+import { familyOf } from '../../../../base/ip.ts'
 import { hostSubnets, overlapsWith } from '../../../network/networks/host-subnets.ts'
 import { type Check, described, findingsOf } from '../check.ts'
 
@@ -12,8 +13,8 @@ export const subnets: Check = {
     return findingsOf(NAME, parts, overlapsWith(await hostSubnets(host), networks.list()).map(({ name, reason, subnet }) => ({
       text: `network ${name} (${subnet}) overlaps ${reason}: its tasks cannot reach those addresses`,
       mend: reason.startsWith(ROUTE)
-        ? `ip route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
-        : `recreate ${name} with another subnet: tapmesh network create --subnet CIDR ${name}`,
+        ? `ip${familyOf(subnet) === 6 ? ' -6' : ''} route del ${reason.slice(ROUTE.length)}   # or recreate ${name} with another --subnet`
+        : `recreate ${name} with another subnet: tapmesh network create${familyOf(subnet) === 6 ? ' --ipv6' : ''} --subnet CIDR ${name}`,
     })))
   },
 }
