@@ -1,9 +1,10 @@
 // Reasons why a network cannot be exposed on this host.
 import { ConflictError, LimitError } from '../../../base/errors.ts'
-import { parsePrefix } from '../../../base/ip.ts'
+import { parseIpPrefix } from '../../../base/ip.ts'
 import { obstaclesOf, type Taken, takenByNetwork, VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
+import { hostPrefix } from '../routed/routing.ts'
 
 /** Their rules must fit one nftables transaction. */
 export const EXPOSURES_MAX = 16
@@ -30,15 +31,21 @@ export function checkNoOverlap(state: NodeState, network: NetworkRecord, ofHost:
   const taken = [
     ...ofHost,
     ...state.networks.list().filter(({ id }) => id !== network.id && state.exposures.get(id) !== undefined)
-      .map(({ name, subnet }) => takenByNetwork(subnet, name)),
+      .flatMap(other => subnetsOf(other).map(subnet => takenByNetwork(subnet, other.name))),
     ...[...state.link?.records.nodes.values() ?? [], ...state.vteps.list()]
-      .map(({ address }) => ({ cidr: `${address}/32`, reason: `underlay address ${address}` })),
+      .map(({ address }) => ({ cidr: hostPrefix(address), reason: `underlay address ${address}` })),
   ]
-  const { name, subnet } = network
-  const reason = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(parsePrefix(subnet)))?.reason
-  if (reason === undefined) return
-  throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
-    + 'remove that, or recreate the network with another --subnet', { network: name, reason })
+  const { name } = network
+  for (const subnet of subnetsOf(network)) {
+    const reason = obstaclesOf(taken).find(({ cidr }) => cidr.overlaps(parseIpPrefix(subnet)))?.reason
+    if (reason === undefined) continue
+    throw new ConflictError(`cannot expose network "${name}": its subnet ${subnet} overlaps ${reason} on this host; `
+      + 'remove that, or recreate the network with another --subnet', { network: name, reason })
+  }
+}
+
+function subnetsOf({ subnet, subnet6 }: NetworkRecord): string[] {
+  return subnet6 === undefined ? [subnet] : [subnet, subnet6]
 }
 
 /** @throws ConflictError if tasks on this node depend on the network's rules */
