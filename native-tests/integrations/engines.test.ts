@@ -197,7 +197,8 @@ lab.test('cni install: a routed pod has its name on all nodes, and uninstall lea
   const result = JSON.parse(await installed('ADD'))
   const { device, gateway, mac } = (await lab.task(NODE, 'web-0_shop_b0c5b0c5')).routed!
   t.same(result.interfaces.at(-1), { name: device, mac })
-  t.same(result.ips, [{ interface: 0, address: '10.0.1.96/24', gateway }])
+  t.same(result.ips, [{ interface: 0, address: '10.0.1.96/24', gateway },
+    { interface: 0, address: 'fd00:1::60/64', gateway: 'fd00:1::1' }])
   t.equal(await installed('CHECK'), '')
   await untilReached(lab, 'node2/far', '10.0.1.96')
   await until('node2 knows the name', async () => (await lab.client('node2').networkServices('mynet'))

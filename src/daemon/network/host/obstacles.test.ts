@@ -7,6 +7,24 @@ replacements.set('kernel/firewall/iptables.ts',
   { hasLegacyFilter: () => true, savedFilter: async () => '*filter\n:INPUT DROP [0:0]\nCOMMIT' })
 const { Obstacles } = await importCopy('daemon/network/host/obstacles.ts')
 
+async function blocked(address: string, peer: string, listenAddress?: string, stored?: string) {
+  const none = { list: () => [] }
+  return new Obstacles({
+    config: { underlay: { port: 4789 }, mesh: { port: 7946, listenAddress } }, log: { warn() {}, info() {} },
+    plane: { underlay: { device: 'eth2', address } }, host: { address: '192.0.2.1' }, published: none.list,
+    state: { link: { records: { nodes: [{ address: peer }] } }, tasks: none, exposures: none, vteps: none,
+      clusterAddresses: stored && { listen: { device: stored } } },
+  }).view()
+}
+
+test('the firewall of each address family that the nodes use is checked', async t => {
+  const programs = async (address: string, peer: string) =>
+    [...new Set((await blocked(address, peer)).map(({ help }) => help[0].split(' ')[0]))]
+  t.deepEqual(await programs('192.0.2.1', '192.0.2.2'), ['iptables-legacy'])
+  t.deepEqual(await programs('fd00::1', 'fd00::2'), ['ip6tables-legacy'])
+  t.deepEqual(await programs('192.0.2.1', 'fd00::2'), ['iptables-legacy', 'ip6tables-legacy'])
+})
+
 /** The data path is on eth2, and the fake kernel has 192.0.2.1 on eth1. */
 const ROWS: [name: string, listenAddress: string | undefined, stored: string | undefined, device: string][] = [
   ['gossip shares the interface of the data path by default', undefined, undefined, 'eth2'],
@@ -16,14 +34,8 @@ const ROWS: [name: string, listenAddress: string | undefined, stored: string | u
 ]
 for (const [name, listenAddress, stored, device] of ROWS) {
   test(name, async t => {
-    const none = { list: () => [] }
-    const obstacles = new Obstacles({
-      config: { underlay: { port: 4789 }, mesh: { port: 7946, listenAddress } }, log: { warn() {}, info() {} },
-      plane: { underlay: { device: 'eth2' } }, host: { address: '192.0.2.1' }, published: none.list,
-      state: { link: {}, tasks: none, exposures: none, clusterAddresses: stored && { listen: { device: stored } } },
-    })
-    await obstacles.look()
-    const rules = (await obstacles.view()).flatMap(({ help }) => help)
+    const found = await blocked('192.0.2.1', '192.0.2.2', listenAddress, stored)
+    const rules = found.flatMap(({ help }) => help)
     t.deepEqual(rules.map(rule => /-i (\S+)/.exec(rule)![1]), ['eth2', device, device])
   })
 }
