@@ -41,6 +41,8 @@ export type DirectoryService = Readonly<{
   tasks: readonly DirectoryTask[]
   /** Not in service yet. Only the service's own tasks find these under its names, so that they can form a cluster. */
   starting: readonly DirectoryTask[]
+  /** All tasks that take connections have IPv6. Only in the ingress network, for ports that preserve IPv6 clients. */
+  isDualStack?: boolean
   /** It was removed, and is listed until its tasks have ended. */
   isRemoved: boolean
 }>
