@@ -76,8 +76,10 @@ export const GSO_FRAME_BYTES_MAX = 65_535 - 36
 
 /** The TUN for tunnel GSO. */
 export interface GsoPort {
+  /** Whether it can send in the family of this IPv4 address or handle. */
+  reaches(address: number): boolean
   /**
-   * Sends the untagged TCP/IPv4 frame at `at`, whose virtio header is at `vnetAt`. Returns 0 or minus errno; the kernel
+   * Sends the untagged TCP frame at `at`, whose virtio header is at `vnetAt`. Returns 0 or minus errno; the kernel
    * does not report later drops, such as by a firewall.
    */
   send(address: number, port: number, flow: number, tos: number, vxlanAt: number, vnetAt: number, at: number,

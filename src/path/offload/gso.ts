@@ -131,7 +131,8 @@ export function tunnelAlone(plane: Plane, network: number, member: number, flow:
   tos: number): void {
   const { frame } = plane
   const view = plane.ring.view
-  if (plane.gso !== null && virtioGsoType(view, frame.vnetAt) === GSO_TCPV4
+  const type = virtioGsoType(view, frame.vnetAt)
+  if (plane.gso !== null && (type === GSO_TCPV4 || type === GSO_TCPV6)
     && sendWhole(plane, plane.gso, network, member, flow, tos)) return
   const start = virtioChecksumStart(view, frame.vnetAt)
   const headerAt = plane.mark === 0 ? headerOf(plane, network) : markedHeader(plane, network, member)

@@ -11,6 +11,7 @@ export const NO_REPLY = 2
 export const REFUSED = 3
 export const LOST = 4
 export const NO_GAIN = 5
+export const NO_FAMILY = 6
 
 // After the header, each member has its last verdict, then a row for each worker.
 const HEAD_MEMBERS = 0

@@ -13,7 +13,7 @@ import { specOf, superFrame } from './superpacket.test-kit.ts'
 import { FAILURES_MAX, LEASE_MS, PROBE_INTERVAL_MS, RETRY_MS } from './tunnel-gso.ts'
 import { PROBE_ROOM_BYTES } from './tunnel-gso-probe.ts'
 import {
-  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_GAIN, NO_REPLY, PASSED, REFUSED,
+  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
 } from './tunnel-gso-state.ts'
 
 const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
@@ -38,6 +38,7 @@ class Pair {
   /** false: the receiver is an older node. */
   replies = true
   writeResult = 0
+  hasFamily = true
   /** Everything with VNI 0 that the sender has sent. */
   readonly probes: Sent[] = []
   /** Of the packets written to the TUN. */
@@ -60,8 +61,8 @@ class Pair {
       }
       return this.writeResult
     }
-    plane.gso = { port: { send }, underlay: plane.underlay, isForced, words: this.#words, worker: 0, workers: 1,
-      probeAt: makeRoom(plane.ring, PROBE_ROOM_BYTES) }
+    plane.gso = { port: { send, reaches: () => this.hasFamily }, underlay: plane.underlay, isForced,
+      words: this.#words, worker: 0, workers: 1, probeAt: makeRoom(plane.ring, PROBE_ROOM_BYTES) }
   }
 
   get verdict(): number | undefined {
@@ -121,6 +122,7 @@ const CASES: [name: string, verdict: number, change: Partial<Pair>, options?: Op
   ['a firewall', LOST, { link: 'lost' }],
   ['a link that damages a segment', LOST, { link: 'damaged' }],
   ['a device that is down', LOST, { writeResult: -5 }],
+  ['a family that the device cannot forward', NO_FAMILY, { hasFamily: false }, { isForced: true }],
   ['an older node', NO_REPLY, { replies: false }],
   ['an older node with the setting on', NO_REPLY, { replies: false }, { isForced: true }],
   ['a peer with another MTU', REFUSED, {}, { receiver: { mtu: 1500 } }],
@@ -145,6 +147,16 @@ for (const [name, verdict, change, options] of CASES) {
       'octets.tap_out': frames * 1464, 'frames.underlay_out': undefined })
   })
 }
+
+test('TCP over IPv6 is sent whole too, unless it has extension headers', t => {
+  const pair = new Pair({ isForced: true })
+  for (const [options, size, isWhole] of [[0, 1378, true], [1, 1370, false]] as const) {
+    const packet = superFrame(specOf({ ...FULL, version: 6, options, size }))
+    const sent = pair.send(packet)
+    t.is(sent.isWhole, isWhole)
+    t.is(firstDifference(sent.got.flatMap(unpacked), segmentsOf(packet.octets, size)), '')
+  }
+})
 
 test('a path that breaks is left within the lease, then probed rarely, and used again when it works', t => {
   const pair = new Pair()
@@ -192,7 +204,7 @@ test('the setting on needs no probe for a static VTEP, and a failed write falls 
 
 test('what a receiver could not restore, traced packets and faults bypass the TUN', t => {
   const pair = new Pair({ isForced: true })
-  for (const change of [{ size: 1200 }, { segments: 1 }, { protocol: UDP, size: 1422 }, { version: 6, size: 1378 }]) {
+  for (const change of [{ size: 1200 }, { segments: 1 }, { protocol: UDP, size: 1422 }]) {
     const { got, isWhole } = pair.send(superFrame(specOf({ ...FULL, ...change } as never)))
     t.true(!isWhole && got.length > 0, JSON.stringify(change))
   }

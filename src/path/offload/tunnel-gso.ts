@@ -3,7 +3,8 @@
 // Such packets cross the host's forward chain, and nothing reports their loss. So a peer gets them only under a short
 // lease, which probes renew while bulk traffic flows. Without a lease, gso.ts segments them.
 import { GSO_FRAME_BYTES_MAX } from '../../kernel/io/port.ts'
-import { ETHER_HEADER_OCTETS } from '../../wire/ether.ts'
+import { ETHER_HEADER_OCTETS, ETHERTYPE_IPV6 } from '../../wire/ether.ts'
+import { IPV6_HEADER_OCTETS } from '../../wire/ipv6.ts'
 import { tcpHeaderOctets } from '../../wire/tcp.ts'
 import { virtioGsoSize } from '../../wire/virtio.ts'
 import { COUNT_SEGMENTED, COUNT_TUNNEL_GSO, COUNT_UNDERLAY_OUT } from '../counters.ts'
@@ -18,8 +19,8 @@ import { countTraffic, TRAFFIC_OUT_FRAMES } from '../traffic.ts'
 import { isLeftPartial } from './partial-checksum.ts'
 import { HELLOS, sendHellos, sendProbe } from './tunnel-gso-probe.ts'
 import {
-  FORCED, type GsoSender, LOST, NO_GAIN, NO_REPLY, PASSED, PEER_ADDRESS, PEER_BATCHED, PEER_BYTES, PEER_EXPECTED,
-  PEER_FAILURES, PEER_LEASED, PEER_LEASED_MS, PEER_NONCE, PEER_PHASE, PEER_RECEIVED, PEER_SENT_MS,
+  FORCED, type GsoSender, LOST, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, PEER_ADDRESS, PEER_BATCHED, PEER_BYTES,
+  PEER_EXPECTED, PEER_FAILURES, PEER_LEASED, PEER_LEASED_MS, PEER_NONCE, PEER_PHASE, PEER_RECEIVED, PEER_SENT_MS,
   PEER_SOCKETS_BATCH, PEER_WORDS, peerAt, PHASE_HELLO, PHASE_IDLE, PHASE_PROBE, PROBING, REFUSED, setVerdict,
 } from './tunnel-gso-state.ts'
 
@@ -34,7 +35,7 @@ export const RETRY_MS = 10_000
 /** Times wrap around. */
 const MS_MASK = 0x3fff_ffff
 
-/** Sends plane.frame, a TCP/IPv4 GSO packet that passed enforceMtu(). Returns false if the caller must segment it. */
+/** Sends plane.frame, a TCP GSO packet that passed enforceMtu(). Returns false if the caller must segment it. */
 export function sendWhole(plane: Plane, sender: GsoSender, network: number, member: number, flow: number,
   tos: number): boolean {
   const { counters, frame, tables } = plane
@@ -42,7 +43,8 @@ export function sendWhole(plane: Plane, sender: GsoSender, network: number, memb
   const bytes = frame.lengthOctets
   if (plane.underlay !== sender.underlay || plane.mark !== 0 || memberWord(tables, member, MEMBER_SEALED) !== 0
     || frame.l3At !== frame.at + ETHER_HEADER_OCTETS || frame.l4At + frame.l4Octets !== frame.at + bytes
-    || bytes > GSO_FRAME_BYTES_MAX) return false
+    || bytes > GSO_FRAME_BYTES_MAX
+    || (frame.etherType === ETHERTYPE_IPV6 && frame.l4At !== frame.l3At + IPV6_HEADER_OCTETS)) return false
   const headBytes = frame.l4At - frame.at + tcpHeaderOctets(view, frame.l4At, frame.l4Octets)
   const size = virtioGsoSize(view, frame.vnetAt)
   const fullBytes = networkWord(tables, network, NETWORK_MTU) + ETHER_HEADER_OCTETS
@@ -66,6 +68,10 @@ export function sendWhole(plane: Plane, sender: GsoSender, network: number, memb
 function isAllowed(plane: Plane, sender: GsoSender, member: number, flow: number): boolean {
   const { words } = sender
   const address = memberWord(plane.tables, member, MEMBER_ADDRESS)
+  if (!sender.port.reaches(address)) {
+    setVerdict(sender, member, address, NO_FAMILY)
+    return false
+  }
   // Cluster nodes are always probed, because older ones reject partial checksums.
   if (sender.isForced && memberWord(plane.tables, member, MEMBER_MARKS_PARTIAL) === 0) {
     setVerdict(sender, member, address, FORCED)

@@ -76,7 +76,7 @@ const plane = makePlane({
   trace: makeTrace(spec.trace, monotonicOffsetMs(), spec.seed + spec.worker),
 })
 const { underlay } = plane
-const gsoPort = new GsoTunPort(ring)
+const gsoPort = new GsoTunPort(ring, vteps)
 const probeAt = makeRoom(ring, PROBE_ROOM_BYTES)
 const faults = new PlaneFaults(plane, spec.worker, sharedClockOffsetMicros())
 const epoll = new Epoll(ring, spec.spinMicros)

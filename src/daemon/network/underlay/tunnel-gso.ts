@@ -2,15 +2,19 @@
 // without it, so no failure here is fatal.
 import type { Cancel } from '../../../base/clock.ts'
 import { AbsentError, messageOf } from '../../../base/errors.ts'
-import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
+import { type Family, familyOf, IpAddress } from '../../../base/ip.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { openGsoTun } from '../../../kernel/device/gso-tun.ts'
+import { hasForceForwarding, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
+import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { setAddress } from '../../../kernel/netlink/address.ts'
+import { octetsOfIp } from '../../../kernel/netlink/ip-octets.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import {
-  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_GAIN, NO_REPLY, PASSED, REFUSED,
+  FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,
 } from '../../../path/offload/tunnel-gso-state.ts'
+import { vtepNumber, vtepText } from '../../../path/vtep-numbers.ts'
 import type { Datapath } from '../dataplane/datapath.ts'
 import type { Needs } from '../parts.ts'
 import { GSO_DEVICE, GSO_DEVICE_ADDRESS } from './gso-device.ts'
@@ -30,13 +34,14 @@ const REASONS: Readonly<Record<number, string>> = {
   [REFUSED]: 'the peer has another MTU, or plane.tcpSegmentation is false there',
   [LOST]: `the probe was lost; check that the firewall forwards packets from ${GSO_DEVICE}`,
   [NO_GAIN]: 'slower on this link, where only the sockets keep packets batched',
+  [NO_FAMILY]: 'IPv4 requires underlay.udpChecksum, and IPv6 a kernel with force_forwarding',
 }
 
 export class TunnelGso {
   readonly #parts: Parts
   #fd = -1
   /** The workers that have the descriptor, and their state. */
-  #given: Readonly<{ datapath: Datapath; words: Int32Array }> | null = null
+  #given: Readonly<{ datapath: Datapath; words: Int32Array; hasIpv6: boolean }> | null = null
   #unavailable: string | null = 'not started'
   #timers: Cancel[] = []
   #work = Promise.resolve()
@@ -81,20 +86,22 @@ export class TunnelGso {
     const { config, plane, state } = this.#parts
     const verdicts = this.#given?.datapath === plane.datapath && this.#unavailable === null
       ? [...makeVerdictMap(this.#given.words, config.plane.workers)] : []
-    const known = new Set([...state.vteps.list(), ...state.link?.records.nodes.values() ?? []].map(one => one.address))
+    const known = new Set([...state.vteps.list().map(one => one.address),
+      ...Array.from(state.link?.records.dataAddresses.values() ?? [], one => one.advertised)])
     return {
       setting: config.plane.tunnelGso,
       unavailable: this.#unavailable,
       peers: verdicts.map(([address, verdict]) =>
-        ({ address: formatIpv4(address), inUse: verdict === PASSED || verdict === FORCED, reason: REASONS[verdict]! }))
-        .filter(({ address }) => known.has(address)).sort((a, b) => parseIpv4(a.address) - parseIpv4(b.address)),
+        ({ address: vtepText(address), inUse: verdict === PASSED || verdict === FORCED, reason: REASONS[verdict]! }))
+        .filter(({ address }) => known.has(address))
+        .sort((a, b) => IpAddress.tryParse(a.address)!.compare(IpAddress.tryParse(b.address)!)),
     }
   }
 
   #disabledBy(): string | null {
     const { config, plane } = this.#parts
     if (config.plane.tunnelGso === 'off') return 'plane.tunnelGso is off'
-    return plane.tapKind.offload.tcp && plane.tunnel.sockets.segmentMax > 0 ? null
+    return plane.tapKind.offload.tcp && (this.#socketsOf(4) ?? this.#socketsOf(6)) !== undefined ? null
       : 'requires plane.tcpSegmentation, plane.udpSegment and underlay.udpChecksum'
   }
 
@@ -102,7 +109,7 @@ export class TunnelGso {
     const { config, host, plane } = this.#parts
     if (this.#fd >= 0 && await linkByName(host, GSO_DEVICE) === null) await this.#close()
     if (this.#fd < 0) this.#fd = openGsoTun(GSO_DEVICE)
-    switchIpv6Off(GSO_DEVICE)
+    const hasIpv6 = this.#configureIpv6()
     for (const [knob, value] of Object.entries(SETTINGS)) {
       const path = ['ipv4', 'conf', GSO_DEVICE, knob as keyof typeof SETTINGS] as const
       if (readSysctl(path) !== value) writeSysctl(path, value)
@@ -110,12 +117,30 @@ export class TunnelGso {
     await setLink(host, GSO_DEVICE, { up: true })
     const link = await linkByName(host, GSO_DEVICE)
     if (link !== null) await setAddress(host, link.index, `${GSO_DEVICE_ADDRESS}/32`)
-    const { datapath, tunnel: { sockets: { ports } }, underlay } = plane
-    if (this.#given?.datapath === datapath) return
+    const { datapath } = plane
+    if (this.#given?.datapath === datapath && this.#given.hasIpv6 === hasIpv6) return
+    const [ipv4, ipv6] = [this.#socketsOf(4), hasIpv6 ? this.#socketsOf(6) : undefined]
     const words = makeGsoMemory(config.plane.workers)
-    this.#given = { datapath, words }
-    datapath.setGsoTun({ fd: this.#fd, source: parseIpv4(underlay.address) | 0, ports, ttl: config.underlay.ttl,
-      isForced: config.plane.tunnelGso === 'on', words })
+    this.#given = { datapath, words, hasIpv6 }
+    datapath.setGsoTun({ fd: this.#fd, ttl: config.underlay.ttl, isForced: config.plane.tunnelGso === 'on', words,
+      ipv4: ipv4 === undefined ? null : { address: vtepNumber(ipv4.address) | 0, ports: ipv4.ports },
+      ipv6: ipv6 === undefined ? null : { address: Uint8Array.from(octetsOfIp(ipv6.address)), ports: ipv6.ports } })
+  }
+
+  /** The underlay's sockets of this family, if they use UDP GSO and therefore checksums. */
+  #socketsOf(family: Family): UnderlaySockets | undefined {
+    const { sockets } = this.#parts.plane.tunnel
+    return [sockets, sockets.second].find(one => one !== undefined && one.segmentMax > 0 && familyOf(one.address) === family)
+  }
+
+  /** Returns whether the device forwards IPv6. It does only if the underlay has an IPv6 address. */
+  #configureIpv6(): boolean {
+    if (this.#socketsOf(6) !== undefined && hasForceForwarding()) {
+      switchIpv6On(GSO_DEVICE)
+      return true
+    }
+    switchIpv6Off(GSO_DEVICE)
+    return false
   }
 
   /** The workers must stop writing before the descriptor's number can be reused. */
