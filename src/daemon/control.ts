@@ -179,6 +179,7 @@ async function statusOf(parts: Parts): Promise<StatusView> {
     underlay: {
       device: underlay.device,
       address: underlay.address,
+      ...underlay.address6 !== undefined && { address6: underlay.address6 },
       port: config.underlay.port,
       mtu: underlay.mtu,
       fault: plane.underlayFault,

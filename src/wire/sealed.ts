@@ -1,6 +1,8 @@
 // hot: the header of a datagram of a sealed network: docs/reference/wire-formats.md
 //
 // A record is what is sealed at once: a frame in one datagram, or a super-frame in several pieces.
+import { IPV4_HEADER_OCTETS } from './ipv4.ts'
+import { IPV6_HEADER_OCTETS } from './ipv6.ts'
 import { VXLAN_HEADER_OCTETS, VXLAN_I_FLAG, VXLAN_OVERHEAD_OCTETS } from './vxlan.ts'
 
 /** The first octet on the wire. Without the I flag, so every other VTEP drops it. */
@@ -37,8 +39,9 @@ const PIECES = 24
 const PIECE = 25
 
 /** What a network takes from the MTU of the underlay. */
-export function tunnelOverheadOctets(isSealed = false): number {
-  return VXLAN_OVERHEAD_OCTETS + (isSealed ? SEALED_OVERHEAD_OCTETS : 0)
+export function tunnelOverheadOctets(isSealed = false, isIpv6 = false): number {
+  return VXLAN_OVERHEAD_OCTETS + (isIpv6 ? IPV6_HEADER_OCTETS - IPV4_HEADER_OCTETS : 0)
+    + (isSealed ? SEALED_OVERHEAD_OCTETS : 0)
 }
 
 export function sealedVni(dv: DataView, at: number): number {

@@ -18,7 +18,7 @@ const HARMLESS_CALLS = ['addressOf', 'clockGettime', 'close', 'fcntl', 'madvise'
   'memfdCreate', 'pipe2', 'read', 'write']
 
 /** IPv4 addresses, as numbers, that reply to no echo request. */
-export const silentAddresses = new Set<number>()
+export const silentAddresses = new Set<string>()
 
 const startingHost = new AsyncLocalStorage<string>()
 const nothing = (): void => {}
@@ -40,7 +40,7 @@ function netnsInode(path: string): number {
 
 function openEcho({ onAnswer }: EchoOptions) {
   let isClosed = false
-  const send = (destination: number, _size: number, sequence: number): void => void setImmediate(() => {
+  const send = (destination: string, _size: number, sequence: number): void => void setImmediate(() => {
     if (!isClosed && !silentAddresses.has(destination)) onAnswer({ type: 'reply', sequence, rttMs: 0.25 })
   })
   return { send, counts: () => ({}), close: () => void (isClosed = true) }
@@ -62,7 +62,7 @@ const KERNEL: Record<string, object> = {
     nftGeneration: async () => 1 },
   'io/eventfd': { makeWake: () => -1, wake: nothing },
   'io/underlay': {
-    openUnderlay: ({ address, port }: { address: number; port: number }) =>
+    openUnderlay: ({ address, port }: { address: string; port: number }) =>
       ({ address, port, receivers: [-1], senders: [-1], ports: [49_153], segmentMax: 0, gro: false }),
     closeUnderlay: nothing, takeOverPathMtu: nothing, receiveQueueDrops: () => 0,
   },

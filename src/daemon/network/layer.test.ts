@@ -26,7 +26,7 @@ test('a network, a VTEP and an endpoint reach the forwarding tables and DNS, and
   }
 
   const { id } = await networks.create({ name: 'mynet', subnet: '10.7.0.0/24', vni: 77, labels: {} })
-  new Vteps(parts).add({ address: '192.168.56.20' })
+  await new Vteps(parts).add({ address: '192.168.56.20' })
   const { address } = networks.takeAddress(networks.find('mynet'), {})
   const { portId, slot } = state.nextPort()
   node.run(portId, slot, id, address, { name: 'web' })

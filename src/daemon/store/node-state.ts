@@ -39,6 +39,7 @@ export class NodeState {
   // Single values, changed with set(). The stored ones are described in state.ts.
   declare readonly nextPortId: number
   declare readonly pathMtu: Settings['pathMtu']
+  declare readonly hasIpv6Nodes: boolean
   declare readonly advertise: Settings['advertise']
   declare readonly advertise6: Settings['advertise6']
   declare readonly advertiseDevice: Settings['advertiseDevice']

@@ -100,6 +100,8 @@ export const settings = z.object({
   nextPortId: z.int().default(1),
   /** Smallest path MTU of all members, octets, as it was measured last; null: not known. */
   pathMtu: z.int().nullable().default(null),
+  /** The cluster has an IPv6-only node. It is stored so that the MTU of tasks does not change during a restart. */
+  hasIpv6Nodes: z.boolean().default(false),
   /** Underlay address that `init` or `join` was told; null: as the configuration says. */
   advertise: z.string().nullable().default(null),
   /** The device that had it: when it gets another address, that one is advertised. */

@@ -9,6 +9,7 @@ import type { TableEditor } from '../../../path/fib/editor.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain } from '../directory/sources.ts'
 import { networkMtu } from '../networks/mtu.ts'
+import { hasIpv6Vteps } from './families.ts'
 
 /** What the other rows of a network depend on. */
 export type PlacedNetwork = Readonly<{
@@ -32,6 +33,7 @@ export class NetworkRows {
   /** By network ID. */
   readonly #portCounts = new Map<string, number>()
   #underlayMtu = 0
+  #underlayAddress = ''
 
   constructor(state: NodeState, editor: TableEditor) {
     this.#state = state
@@ -39,6 +41,8 @@ export class NetworkRows {
     state.networks.watch(id => this.#stale.add(id))
     state.watch('link', () => this.#touchAll())
     state.watch('pathMtu', () => this.#touchAll())
+    state.watch('hasIpv6Nodes', () => this.#touchAll())
+    state.vteps.watch(() => this.#touchAll())
   }
 
   /** Ports take room from the learned addresses of their network. */
@@ -49,8 +53,9 @@ export class NetworkRows {
     if (this.placed.has(id)) this.#place(id)
   }
 
-  update(underlayMtu: number): void {
-    if (underlayMtu !== this.#underlayMtu) this.#touchAll()
+  update(underlayMtu: number, underlayAddress = ''): void {
+    if (underlayMtu !== this.#underlayMtu || underlayAddress !== this.#underlayAddress) this.#touchAll()
+    this.#underlayAddress = underlayAddress
     this.#underlayMtu = underlayMtu
     for (const id of this.#stale) {
       const index = this.placed.get(id)?.index
@@ -76,7 +81,8 @@ export class NetworkRows {
       strict: link !== null && scope === 'swarm', isIngress: vni === VNI_INGRESS }
     this.#editor.setNetwork(placed.index, { ...placed, gateway: parseIpv4(gateway),
       ipv6: ipv6Words(placed.isIngress ? { ...network, subnet6: INGRESS_SUBNET6 } : network),
-      mtu: networkMtu(mtu, this.#underlayMtu, pathMtu, isSealed),
+      mtu: networkMtu(mtu, this.#underlayMtu, pathMtu, isSealed,
+        hasIpv6Vteps(this.#state, this.#underlayAddress, network)),
       learnedMax: FDB_NETWORK_MAX - (this.#portCounts.get(id) ?? 0) })
     if (!isDeepStrictEqual(placed, before)) this.placed.set(id, placed)
   }

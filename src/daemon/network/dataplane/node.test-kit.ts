@@ -10,6 +10,7 @@ import * as image from '../../../path/fib/image.ts'
 import { membersOf, slotsOf } from '../../../path/fib/rows.test-kit.ts'
 import * as services from '../../../path/fib/services.ts'
 import * as read from '../../../path/fib/tables.ts'
+import { vtepText } from '../../../path/vtep-numbers.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
@@ -135,7 +136,7 @@ export function memberText(tables, row) {
   const word = which => read.memberWord(tables, row, which)
   const flags = { p: image.MEMBER_PROMISCUOUS, c: image.MEMBER_REMOTE_CHECKSUM, m: image.MEMBER_MARKS_PARTIAL,
     e: image.MEMBER_SEALED }
-  return [`${formatIpv4(word(image.MEMBER_ADDRESS) >>> 0)}:${word(image.MEMBER_PORT)}`,
+  return [`${vtepText(word(image.MEMBER_ADDRESS))}:${word(image.MEMBER_PORT)}`,
     ...Object.keys(flags).filter(flag => word(flags[flag]) === 1)].join(' ')
 }
 

@@ -4,6 +4,7 @@ import type { TapKind } from '../../../kernel/device/features.ts'
 import type { AddressWatch } from '../../../kernel/netlink/address-watch.ts'
 import type { Config } from '../../common/config.ts'
 import type { Datapath } from './datapath.ts'
+import { hasIpv6Vteps, type NetworkKind } from './families.ts'
 import type { Forwarding } from './forwarding.ts'
 import { Publisher } from './publisher.ts'
 import { QueueDrops } from './queue-drops.ts'
@@ -59,7 +60,13 @@ export class DataPlane {
 
   /** The network as its tasks have it: with the MTU that fits the underlay and its paths now. */
   inUse(network: NetworkRecord): NetworkRecord {
-    return { ...network, mtu: networkMtu(network.mtu, this.underlay.mtu, this.#state.pathMtu, network.encrypted) }
+    const { encrypted, mtu } = network
+    return { ...network,
+      mtu: networkMtu(mtu, this.underlay.mtu, this.#state.pathMtu, encrypted, this.hasIpv6Vteps(network)) }
+  }
+
+  hasIpv6Vteps(network: NetworkKind): boolean {
+    return hasIpv6Vteps(this.#state, this.underlay.address, network)
   }
 
   networksInUse(): NetworkRecord[] {

@@ -2,7 +2,9 @@
 import test from 'ava'
 import { LimitError } from '../../../base/errors.ts'
 import { formatIpv4 } from '../../../base/text.ts'
-import { MEMBER_SEALED, MEMBERS_MAX, NETWORK_STRICT, PORT_ADDRESS, PORT_MAC_LOW } from '../../../path/fib/image.ts'
+import {
+  MEMBER_SEALED, MEMBERS_MAX, NETWORK_MTU, NETWORK_STRICT, PORT_ADDRESS, PORT_MAC_LOW,
+} from '../../../path/fib/image.ts'
 import { membersOf } from '../../../path/fib/rows.test-kit.ts'
 import { findMember, findNetwork, memberWord, networkWord, portWord } from '../../../path/fib/tables.ts'
 import { describeNetwork, fakeTap, FakeWorkers, TestNode } from './node.test-kit.ts'
@@ -54,6 +56,18 @@ test('a node is a VTEP of the networks that it has endpoints in', t => {
   t.deepEqual(members(node), [[`${TWO}:4789 m`], [`${THREE}:4790 p c m`]])
   for (const key of ['n2/1', 'n2/2', 'n3/1']) node.put('endpoint', key, null)
   t.deepEqual(members(node), [[], [`${THREE}:4790 c m`]])
+})
+
+test('an IPv6 VTEP takes 20 bytes from the networks that it serves, and an IPv6-only node from all of the cluster', t => {
+  const node = member('local')
+  const mtus = () => [RED, BLUE].map(vni => networkWord(node.tables, findNetwork(node.tables, vni), NETWORK_MTU))
+  addVtep(node, 'fd00::1', { network: 'blue' })
+  t.deepEqual([members(node), mtus()], [[[], ['fd00::1:4789 p']], [1450, 1430]])
+  node.state.vteps.delete(node.state.vteps.list()[0])
+  node.state.set({ hasIpv6Nodes: true })
+  t.deepEqual(mtus(), [1430, 1450])
+  node.state.set({ pathMtu: 1400 })
+  t.deepEqual(mtus(), [1330, 1350])
 })
 
 test('a local endpoint has an address before all others, and then the row that was written first', t => {

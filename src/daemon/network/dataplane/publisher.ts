@@ -29,7 +29,7 @@ export type PublisherParts = Readonly<{
   /** Its workers are replaced when the underlay address changes. */
   tunnel: Readonly<{
     datapath: Pick<Datapath, 'generation' | 'publish'> & Partial<Pick<Datapath, 'sealing'>>
-    underlay: Readonly<{ mtu: number }>
+    underlay: Readonly<{ mtu: number; address?: string }>
     traffic: TrafficTable
   }> & Partial<Pick<Tunnel, 'resumed' | 'save' | 'setPrivatePeers'>>
   /** This node completes inner checksums. */
@@ -92,6 +92,7 @@ export class Publisher {
     state.networks.watch(soon)
     state.vteps.watch(soon)
     state.watch('pathMtu', soon)
+    state.watch('hasIpv6Nodes', soon)
   }
 
   get generation(): number {
@@ -163,7 +164,7 @@ export class Publisher {
     const areNew = datapath !== this.#datapath
     this.#isDue = false
     this.#areKeysStale ||= areNew
-    this.#networks.update(underlay.mtu)
+    this.#networks.update(underlay.mtu, underlay.address)
     const writes = this.#own.endpointWrites(this.isHeld)
     const refusal = link && this.#own.write(link, writes, this.#areKeysStale && !this.#isFrozen)
     if (refusal === null) this.#once.forget('refused')

@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import fc from '../../../base/fast-check.test-kit.ts'
 import { applyPatch, wholePatch, WordHeap } from '../../../path/fib/heap.ts'
+import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { Journal } from './journal.ts'
 import { LOG_SLACK_BYTES, parseSnapshot, readSnapshot, snapshotPath } from './snapshot.ts'
 
@@ -40,6 +41,17 @@ test('it holds the tables, ports and node of the last update, and only root may 
   t.deepEqual(words.subarray(0, heap.copy().length), heap.copy())
   t.deepEqual(ports, [portIn(2), portIn(1, null)].map(port => ({ ...port, isMultiQueue: true })))
   t.deepEqual([node, origin.seed, statSync(path).mode & 0o777], ['me', 7, 0o600])
+})
+
+test('it holds the handles of IPv6 VTEPs, which are written only when they change', t => {
+  const { directory, file, save } = journalOf(t)
+  const handle = vtepNumber('fd00::1')
+  save()
+  save()
+  t.deepEqual(readSnapshot(directory).handles, { next: handle + 1, addresses: [[handle, 'fd00::1']] })
+  t.is(file().toString('latin1').split('fd00::1').length, 2)
+  save({ isWhole: true })
+  t.is(readSnapshot(directory).handles.addresses.length, 1)
 })
 
 test('an update costs the same in small and large tables, and the file stays bounded', t => {

@@ -1,14 +1,15 @@
 // VTEPs that were named by hand. What is learned from frames never stands here.
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
-import { parseAddressPort, parseIpPrefix } from '../../../base/ip.ts'
+import { familyOf, parseAddressPort, parseIpPrefix } from '../../../base/ip.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import { vtepKey, type VtepRecord } from '../../store/state.ts'
 import type { VtepSpec, VtepView } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
+import { applyMtus } from '../underlay/task-mtus.ts'
 import { sourceFor } from './families.ts'
 import { NO_UNDERLAY } from './no-underlay.ts'
 
-type Parts = Needs<'config' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'state' | 'plane'>
 
 const NOT_UNICAST = ['0.0.0.0/8', '127.0.0.0/8', '224.0.0.0/3', '::/127', 'ff00::/8'].map(parseIpPrefix)
 
@@ -26,7 +27,7 @@ export class Vteps {
   }
 
   /** Name a VTEP. The same once more is no error; another port replaces the old one. */
-  add(spec: VtepSpec): VtepView {
+  async add(spec: VtepSpec): Promise<VtepView> {
     const { config, plane: { underlay }, state } = this.#parts
     const { address, port } = parseAddressPort(spec.address, config.underlay.port)
     const text = address.toString()
@@ -61,10 +62,11 @@ export class Vteps {
       checkMembers(state.networks.size, [...state.vteps.list(), record])
     }
     state.vteps.add(record)
+    if (address.family === 6) await applyMtus(this.#parts)
     return this.#view(record)
   }
 
-  remove(spec: VtepSpec): void {
+  async remove(spec: VtepSpec): Promise<void> {
     const { config, state } = this.#parts
     const text = parseAddressPort(spec.address, config.underlay.port).address.toString()
     const network = spec.network === undefined ? null : state.networks.find(spec.network).id
@@ -75,6 +77,7 @@ export class Vteps {
         { address: text })
     }
     state.vteps.delete(vtep)
+    if (familyOf(text) === 6) await applyMtus(this.#parts)
   }
 
   #view(vtep: VtepRecord): VtepView {

@@ -64,6 +64,7 @@ export class Exposures {
     this.#stops.push(
       clock.every(config.timers.reconcileSeconds * 1000, retry),
       state.networks.watch(look), state.watch('pathMtu', look), state.watch('link', look),
+      state.watch('hasIpv6Nodes', look), state.vteps.watch(look),
       state.exposures.watch((_, after) => {
         this.#mayHaveLeftovers ||= after === undefined
         look()

@@ -30,7 +30,8 @@ function bench() {
   const link = { records, write, identity: { cluster: { insecure: false } }, sealing: { view() {} },
     checkManager() {}, checkDisk() {} } as unknown as ClusterLink
   const parts = { state: memoryState({ link }), clock: new FakeClock(0), log: pino({ level: 'silent' }),
-    config: { addresses: { restSeconds: 0 } }, plane: { underlay: { mtu: 1500 }, inUse: (network: unknown) => network } }
+    config: { addresses: { restSeconds: 0 } },
+    plane: { underlay: { mtu: 1500 }, hasIpv6Vteps: () => false, inUse: (network: unknown) => network } }
   const networks = new Networks(parts, { dump: async () => [] } as unknown as Rtnetlink)
   const shared = new SharedNetworks(parts, networks)
   const arrive = (name: string, isEncrypted = false): void => apply({ table: TABLE_NETWORK, key: networkIdOf(name),

@@ -13,20 +13,22 @@ export const MTU_MIN_OCTETS = 576
  * @param givenMtu     what the network was created with
  * @param underlayMtu  of the underlay's device
  * @param pathMtu      smallest path MTU of all members; null: not known
+ * @param isIpv6       some of its VTEPs are reached over IPv6
  */
-export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null, isSealed = false): number {
-  const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - tunnelOverheadOctets(isSealed)
+export function networkMtu(givenMtu: number, underlayMtu: number, pathMtu: number | null, isSealed = false,
+  isIpv6 = false): number {
+  const carried = Math.min(underlayMtu, pathMtu ?? underlayMtu) - tunnelOverheadOctets(isSealed, isIpv6)
   return Math.max(MTU_MIN_OCTETS, Math.min(givenMtu, carried))
 }
 
 /** @throws UsageError that names what keeps the MTU of a new dual-stack network below the minimum of IPv6 */
 export function checkIpv6Mtu({ mtu, encrypted }: Readonly<{ mtu?: number | undefined; encrypted?: boolean | undefined }>,
-  underlay: Readonly<{ device: string; mtu: number }>, pathMtu: number | null): void {
+  underlay: Readonly<{ device: string; mtu: number }>, pathMtu: number | null, isIpv6 = false): void {
   const needs = `IPv6 requires an MTU of at least ${IPV6_MTU_MIN_OCTETS}`
   if (mtu !== undefined && mtu < IPV6_MTU_MIN_OCTETS) {
     throw new UsageError(`invalid --mtu ${mtu}: ${needs}; raise it, or omit --ipv6`, { mtu })
   }
-  const carried = networkMtu(Infinity, underlay.mtu, pathMtu, encrypted)
+  const carried = networkMtu(Infinity, underlay.mtu, pathMtu, encrypted, isIpv6)
   if (carried >= IPV6_MTU_MIN_OCTETS) return
   const cause = pathMtu !== null && pathMtu < underlay.mtu ? `the narrowest path between nodes has MTU ${pathMtu}`
     : `underlay interface ${underlay.device} has MTU ${underlay.mtu}`

@@ -214,6 +214,11 @@ export class Networks {
     }
   }
 
+  #willUseIpv6({ encrypted }: NetworkSpec): boolean {
+    const { plane, state } = this.#parts
+    return plane.hasIpv6Vteps({ id: '', scope: state.link === null ? 'local' : 'swarm', encrypted })
+  }
+
   #plan(spec: NetworkSpec, ofHost: readonly Taken[]): NetworkRecord {
     const { plane: { underlay }, state } = this.#parts
     const isIngress = spec.name === INGRESS_NETWORK
@@ -222,13 +227,16 @@ export class Networks {
     const { link: cluster } = this.#parts.state
     // Halves of a split that create the same network are to agree: then both follow its name.
     const derived = cluster !== null && cluster.isSplit
-    const overheadOctets = tunnelOverheadOctets(spec.encrypted)
+    const isIpv6 = this.#willUseIpv6(spec)
+    const overheadOctets = tunnelOverheadOctets(spec.encrypted, isIpv6)
     const mtuMax = underlay.mtu - overheadOctets
-    const mtu = spec.mtu ?? mtuMax
-    if (mtu < MTU_MIN_OCTETS || mtu > mtuMax) {
+    // The default stays that of IPv4, so that it applies again when the last IPv6 VTEP is gone.
+    const mtu = spec.mtu ?? underlay.mtu - tunnelOverheadOctets(spec.encrypted)
+    if (mtu < MTU_MIN_OCTETS || (spec.mtu !== undefined && mtu > mtuMax)) {
       throw new UsageError(`invalid --mtu ${mtu}: must be from ${MTU_MIN_OCTETS} to ${mtuMax}, because underlay `
         + `interface ${underlay.device} has MTU ${underlay.mtu} and `
-        + `${spec.encrypted === true ? 'encrypted ' : ''}VXLAN adds ${overheadOctets} bytes`, { mtu })
+        + `${spec.encrypted === true ? 'encrypted ' : ''}VXLAN ${isIpv6 ? 'over IPv6 ' : ''}adds ${overheadOctets} bytes`,
+      { mtu })
     }
     if (spec.vni !== undefined) {
       checkVni(spec.vni, state.networks.list().map(({ vni, name }) => ({ vni, network: name })))
@@ -268,7 +276,7 @@ export class Networks {
       throw new UsageError('the ingress network cannot have an IPv6 subnet, and published ports accept IPv6 clients '
         + 'without one; omit --ipv6')
     }
-    checkIpv6Mtu(spec, this.#parts.plane.underlay, this.#parts.state.pathMtu)
+    checkIpv6Mtu(spec, this.#parts.plane.underlay, this.#parts.state.pathMtu, this.#willUseIpv6(spec))
     return { subnet6: subnet6 === undefined ? chooseSubnet6(this.#site(), { name, subnet }, taken)
       : checkSubnet6(subnet6, taken) }
   }

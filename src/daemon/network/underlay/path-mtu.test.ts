@@ -25,7 +25,7 @@ test('the same path MTU once more is neither published nor written down', async 
   const done: string[] = []
   const parts = {
     state: memoryState(),
-    plane: { tunnel: { sockets: { senders: [] } }, networksInUse: () => [] },
+    plane: { tunnel: { sockets: { address: '192.168.56.11', senders: [] } }, networksInUse: () => [] },
     log: { info: () => done.push('log') },
   }
   parts.state.watch('pathMtu', () => done.push('change'))

@@ -1,8 +1,7 @@
 // What the narrowest path to another member carries becomes the MTU of tasks.
 import { takeOverPathMtu } from '../../../kernel/io/underlay.ts'
-import { netnsOf, setEndpointMtu } from '../networks/endpoints.ts'
 import type { Needs } from '../parts.ts'
-import { configureRouted } from '../routed/devices.ts'
+import { applyMtus } from './task-mtus.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane'>
 
@@ -20,14 +19,5 @@ export async function setPathMtu(parts: Parts, octets: number | null): Promise<v
   parts.log.info({ pathMtu: octets, before: parts.state.pathMtu }, 'smallest path MTU changed')
   // The image first: what a device lets through for a moment more is answered with ICMP errors.
   parts.state.set({ pathMtu: octets })
-  const networks = new Map(parts.plane.networksInUse().map(network => [network.id, network]))
-  for (const task of parts.state.tasks.list().filter(one => one.complete && one.handedOver === undefined)) {
-    for (const endpoint of task.endpoints) {
-      const network = networks.get(endpoint.network)
-      if (network === undefined) continue
-      await (task.routed === true ? configureRouted(parts.state, { task, endpoint, network })
-        : setEndpointMtu(netnsOf(task), endpoint, network)).catch(error =>
-        parts.log.warn({ task: task.name, err: error }, 'failed to set the MTU of a task; will retry'))
-    }
-  }
+  await applyMtus(parts)
 }

@@ -4,10 +4,12 @@
 // - ICMP echoes measure the MTU of the underlay path.
 // - Tunnel probes on the VXLAN port find out whether frames get through.
 import { randomInt } from 'node:crypto'
+import { familyOf } from '../../../base/ip.ts'
 import { makeRandom } from '../../../base/prng.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
 import { setPathMtu } from '../../network/underlay/path-mtu.ts'
 import { PathProber } from '../../network/underlay/path-prober.ts'
+import { setIpv6Nodes } from '../../network/underlay/task-mtus.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { ClusterHost } from './host.ts'
@@ -25,6 +27,8 @@ export class PeerHealth {
   readonly #host: ClusterHost
   readonly #cluster: Cluster
   #paths: PathProber
+  /** The last value that was queued. */
+  #hasIpv6Nodes: boolean | undefined
   /** The second address of the underlay when #paths was made. */
   #address6: string | undefined
 
@@ -57,6 +61,17 @@ export class PeerHealth {
       .map(([id, { name }]) => ({ name, ...records.dataAddresses.get(id)! }))
     this.tunnels.follow(dataAddress, ends, peers)
     this.#followPaths()
+    this.#followFamilies()
+  }
+
+  /** Nodes that are down count too, so that a failure does not change the MTU of tasks. */
+  #followFamilies(): void {
+    const host = this.#host
+    const hasIpv6Nodes = [...this.#cluster.records.nodes.values()].some(({ address }) => familyOf(address) === 6)
+    if (hasIpv6Nodes === (this.#hasIpv6Nodes ?? host.state.hasIpv6Nodes)) return
+    this.#hasIpv6Nodes = hasIpv6Nodes
+    host.changes.runSurely(() => setIpv6Nodes(host, hasIpv6Nodes))
+      .catch(error => host.log.warn({ err: error }, 'failed to apply the MTU for IPv6 nodes'))
   }
 
   #present(): GossipMember[] {
