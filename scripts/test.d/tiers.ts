@@ -15,7 +15,8 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'networking/ingress networking/vip networking/dns observability/trace observability/traffic',
     'cluster/node-failure',
     'tasks/lifecycle tasks/image-load',
-    'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals',
+    'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
+      + 'kernel/udp-ipv6',
     'networking/egress',
     'tooling/test-runner',
   ],
@@ -41,6 +42,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'offloads/garbage-collection',
     'forwarding/encryption-operations',
     'forwarding/encryption-restart',
+    'forwarding/ipv6-underlay',
     'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
       + 'networking/ingress-recovery',
     'observability/doctor',
@@ -79,6 +81,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'networking/host-access networking/published-ports networking/routed observability/metrics',
     'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
     'networking/egress-recovery',
+    'networking/egress-ipv6',
     'daemon/timers',
     'daemon/full-disk',
     'daemon/downgrade',
@@ -86,9 +89,11 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'tooling/lab',
     'tooling/setup',
     'cluster/other-addresses',
+    'cluster/ipv6-underlay',
     'daemon/bad-input',
     'offloads/ack-coalescing',
     'forwarding/wire-format',
+    'forwarding/ipv6-checksums',
     'forwarding/foreign-vteps',
   ],
 }
