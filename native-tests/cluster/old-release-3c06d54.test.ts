@@ -157,6 +157,24 @@ lab.test('a port of the release stays closed to IPv6 until the user asks, and th
   await manager().removeService('site')
 })
 
+lab.test('the old node takes part in a dual-stack network with IPv4 only', async t => {
+  const { warnings } = await manager().createNetwork({ name: 'dual', ipv6: true })
+  t.match(warnings, [/no IPv6 on nodes with an older release: node3;/])
+  await manager().createService({ name: 'dual', mode: 'global', networks: [{ network: 'dual' }], command: ['sleep', '100000'] })
+  const tasks = await untilRunning(lab, MANAGER, 'dual', 2)
+  await untilEqual(lab)
+  await old.runTask('node3', 'guest', 'dual', 'sleep', '100000')
+  await untilReached(lab, await placeOf(lab, tasks[0]!), (await lab.task('node3', 'guest')).endpoints[0]!.address)
+  await untilEqual(lab)
+  t.notOk((await manager().serviceTasks('dual')).some(({ node }) => node?.name === 'node3'))
+  const names = await manager().dnsNames()
+  const countsOf = (name: string) => names.filter(one => one.name === name)
+    .map(({ addresses, addresses6 }) => [addresses.length, addresses6?.length])
+  t.same([countsOf('dual'), countsOf('guest')], [[[1, 1]], [[1, 0]]])
+  await lab.client('node3').removeTask('guest', true)
+  await manager().removeService('dual')
+})
+
 lab.test('a service with a new option is not placed on the old node', async t => {
   await lab.tapmesh(MANAGER, 'service', 'create', '-d', '--name', 'newer', '--mode', 'global',
     '--stop-signal', 'SIGINT', '--', 'sleep', '100000')

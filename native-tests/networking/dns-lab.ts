@@ -21,8 +21,8 @@ export class DnsLab {
     this.#lab = lab
   }
 
-  async setUp(): Promise<void> {
-    await deployNetwork(this.#lab, 'demo')
+  async setUp(options: { ipv6?: boolean } = {}): Promise<void> {
+    await deployNetwork(this.#lab, 'demo', options)
     await Promise.all(this.#lab.nodes.map(node => this.#lab.runTask(node, 'util', 'demo', ...SLEEP)))
     await untilEqual(this.#lab)
   }

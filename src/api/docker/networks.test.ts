@@ -5,12 +5,14 @@ test('a network is created with its options, and unknown options are reported', 
   const { docker } = await swarmLab(t)
   const { Id, Warning } = await docker.post('/networks/create', {
     Name: 'back', Driver: 'overlay', Labels: { a: 'b' }, Internal: true, ConfigFrom: null, CheckDuplicate: true,
-    IPAM: { Driver: '', Options: {}, Config: [{ Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }] },
+    IPAM: { Driver: '', Options: {}, Config: [{ Subnet: 'fd00:9::/64' }, { Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }] },
+    EnableIPv6: true,
     Options: { 'com.docker.network.driver.mtu': '1300', 'encrypted': 'yes', 'color': 'red' },
   })
   t.regex(Warning, /"color" is not supported/)
   t.like(await docker.get('/networks/back?scope=swarm'), { Id, Internal: true, Attachable: false, Mtu: 1300,
-    IPAM: { Config: [{ Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }] }, Options: { encrypted: '', color: undefined } })
+    IPAM: { Config: [{ Subnet: '10.9.0.0/24', Gateway: '10.9.0.9' }, { Subnet: 'fd00:9::/64', Gateway: 'fd00:9::9' }] },
+    EnableIPv6: true, Options: { encrypted: '', color: undefined } })
   t.is((await docker.call('GET', '/networks/back?scope=local')).status, 404)
   t.is((await docker.call('POST', '/networks/create', { Name: 'back' })).status, 409)
   t.is((await docker.call('DELETE', `/networks/${Id}`)).status, 204)
@@ -18,7 +20,7 @@ test('a network is created with its options, and unknown options are reported', 
 
 test('fields that would have no effect are refused by name', async t => {
   const { docker } = await swarmLab(t)
-  for (const field of [{ Driver: 'bridge' }, { Scope: 'local' }, { EnableIPv6: true }, { Ingress: true },
+  for (const field of [{ Driver: 'bridge' }, { Scope: 'local' }, { EnableIPv4: false }, { Ingress: true },
     { ConfigOnly: true }, { IPAM: { Config: [{ IPRange: '10.9.0.0/25' }] } }, { Options: { encrypted: 'maybe' } }]) {
     const { status, body } = await docker.call('POST', '/networks/create', { Name: 'back', ...field })
     t.is(status, 400)

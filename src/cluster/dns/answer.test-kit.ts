@@ -15,7 +15,7 @@ export function taskOf(name: string, address: string, isTaking = true,
   return { network: '', name, shortId, hostname, node: 'n1', slot: '1', address, stamp: lastStamp++, isTaking }
 }
 
-function serviceOf(name: string, vip: string | null, tasks: readonly DirectoryTask[],
+export function serviceOf(name: string, vip: string | null, tasks: readonly DirectoryTask[],
   parts: Partial<DirectoryService> = {}): DirectoryService {
   return { id: `id-${name}`, name, aliases: [], endpointMode: 'vip', vip, scheduler: 'rr',
     weights: {}, ports: [], network: '', starting: [], isRemoved: false, tasks, ...parts }

@@ -1,7 +1,7 @@
 // The few kernel settings that are ours to change, each of one device in a network namespace.
 // Synchronous: /proc/sys/net shows the network namespace of the thread that opens a file there, so
 // these work inside `withNetns`.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { KernelError, UsageError } from '../../base/errors.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 
@@ -52,6 +52,11 @@ export function writeSysctl(path: SysctlPath, value: number): void {
   } catch (error) {
     throw refusal(error, file)
   }
+}
+
+/** False after booting with ipv6.disable=1, or without the ipv6 module. */
+export function hasKernelIpv6(): boolean {
+  return existsSync('/proc/sys/net/ipv6')
 }
 
 /** For a device that is to have IPv4 only. Where there is no IPv6, or no right to it, that is so. */

@@ -13,6 +13,7 @@ import {
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
+import { lacksHostIpv6 } from '../networks/task-ipv6.ts'
 
 const INGRESS_TASK = 'ingress'
 
@@ -105,7 +106,7 @@ export class OwnRows {
     if (exposure !== undefined) {
       const { address, interface: device, mac, name, network } = exposure
       return { network, address, mac, task: name, taskId: hostTaskId(link?.nodeId ?? ''), interface: device,
-        promiscuous: false }
+        promiscuous: false, ...lacksHostIpv6(networks.get(network)) && { noIpv6: true } }
     }
     if (!taps.has(portId) && !awaited.has(task?.id ?? '')) return undefined
     const hostname = task?.hostname ?? ''

@@ -11,6 +11,7 @@ import { hostTaskId } from '../../store/records/shapes.ts'
 import type { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { leadOutside } from '../egress/outside.ts'
+import { lacksHostIpv6 } from '../networks/task-ipv6.ts'
 
 /** A task, as far as its names go: the networks of its interfaces, in their order. */
 export type NamedTask = Readonly<{
@@ -45,7 +46,8 @@ export class NameDirectory {
       const exposure = state.exposureAt(portId)
       if (exposure !== undefined) {
         return void localTasks.set(portId,
-          endpointTask({ ...exposure, task: exposure.name, taskId: hostTaskId('') }, '', 0n))
+          endpointTask({ ...exposure, task: exposure.name, taskId: hostTaskId(''),
+            noIpv6: lacksHostIpv6(state.networks.get(exposure.network)) }, '', 0n))
       }
       const { endpoint, task } = state.endpoints.get(portId) ?? {}
       if (endpoint === undefined || task === undefined) return void localTasks.delete(portId)

@@ -11,7 +11,7 @@ import { requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { leaseKey, parseLeaseKey, TABLE_REQUEST } from '../../../cluster/services/rows.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Networks } from '../networks/networks.ts'
-import { renumber } from '../networks/renumber.ts'
+import { followSubnets6, renumber } from '../networks/renumber.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { TaskEndpoint } from '../../store/node-state.ts'
@@ -48,6 +48,7 @@ export class AddressClient {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#usersOf = parts.state.endpoints.index(({ endpoint }) => endpoint.lease)
+    followSubnets6(parts)
     this.#exposuresOf = parts.state.exposures.index(({ lease }) => lease)
     parts.state.exposures.watch((_, after, before) => {
       for (const one of [after, before]) if (one?.lease) this.#changed.add(one.lease)

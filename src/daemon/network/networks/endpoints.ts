@@ -25,7 +25,8 @@ export const netnsOf = (task: Pick<TaskRecord, 'name'>): string => `${NETNS_PREF
 
 export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
   network: NetworkRecord): EndpointView {
-  const [address6, prefix6] = (hasIpv6(network) ? ipv6CidrOf(network, endpoint.address) : null)?.split('/') ?? []
+  const [address6, prefix6] =
+    (hasIpv6(network) && endpoint.noIpv6 === undefined ? ipv6CidrOf(network, endpoint.address) : null)?.split('/') ?? []
   return {
     task: task.name,
     taskId: task.id,
@@ -34,6 +35,7 @@ export function endpointView(task: TaskRecord, endpoint: EndpointRecord,
     address: endpoint.address,
     prefix: parsePrefix(network.subnet).length,
     ...address6 !== undefined && { address6, prefix6: Number(prefix6) },
+    ...endpoint.noIpv6 !== undefined && { ipv6Error: endpoint.noIpv6 },
     mac: endpoint.mac,
     ipv6: hasIpv6(network) && task.routed !== true ? linkLocalOfMac(endpoint.mac) : '',
     mtu: network.mtu,

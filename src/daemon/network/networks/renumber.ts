@@ -30,3 +30,21 @@ export async function renumber(parts: Parts, networks: Networks, task: TaskRecor
   parts.log.warn({ task: task.name, network: network.name, before, address },
     'duplicate address; the task was assigned a new one')
 }
+
+/**
+ * Two sides of a partition may have created one network with different IPv6 subnets, or only one side with any. When
+ * the other side's definition wins, tasks move to its subnet.
+ */
+export function followSubnets6({ changes, log, state }: Needs<'log' | 'state' | 'changes'>): void {
+  state.networks.watch((id, after, before) => {
+    if (before?.subnet6 === undefined || after === undefined || after.subnet6 === before.subnet6) return
+    const users = [...state.endpointsIn(id).values()]
+    void changes.runSurely(async () => {
+      for (const { endpoint, task } of users) {
+        if (!state.endpoints.has(endpoint.portId) || task.handedOver !== undefined) continue
+        // The reconciler adds the new address.
+        await dropAddress(netnsOf(task), endpoint.interface, ipv6CidrOf(before, endpoint.address)!)
+      }
+    }).catch(error => log.error({ err: error, network: after.name }, 'failed to remove outdated IPv6 addresses'))
+  })
+}

@@ -1,7 +1,6 @@
 // Records which interfaces in dual-stack networks have no IPv6, and why, so that no AAAA record names them.
-import { existsSync } from 'node:fs'
-import { KernelError } from '../../../base/errors.ts'
-import { readSysctl } from '../../../kernel/device/sysctl.ts'
+import { isIpv6Enabled } from '../../../kernel/device/ipv6-settings.ts'
+import { hasKernelIpv6 } from '../../../kernel/device/sysctl.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
@@ -20,15 +19,15 @@ export function checkTaskIpv6({ log, plane, state }: Needs<'log' | 'state' | 'pl
   }
 }
 
+/** Whether the host's own endpoint in an exposed dual-stack network has no IPv6 address. */
+export function lacksHostIpv6(network: NetworkRecord | undefined): boolean {
+  return network?.subnet6 !== undefined && !isIpv6Enabled()
+}
+
 /** Undefined if the device has IPv6. */
 function causeOf(network: NetworkRecord, device: string): string | undefined {
   if (!hasIpv6(network)) return `the MTU is ${network.mtu}, and IPv6 requires ${IPV6_MTU_MIN_OCTETS}`
-  try {
-    return readSysctl(['ipv6', 'conf', device, 'disable_ipv6']) === 0 ? undefined
-      : `net.ipv6.conf.${device}.disable_ipv6 is set in the task's network namespace`
-  } catch (error) {
-    if (!(error instanceof KernelError)) throw error
-    // Otherwise the device is missing or too narrow, which the reconciler repairs.
-    return existsSync('/proc/sys/net/ipv6') ? undefined : "the node's kernel has no IPv6"
-  }
+  if (isIpv6Enabled(device)) return undefined
+  return hasKernelIpv6() ? `IPv6 is disabled on ${device} in the task; check net.ipv6.conf.${device}.disable_ipv6`
+    : "the node's kernel has no IPv6"
 }

@@ -174,7 +174,6 @@ for (const [text, key] of [
   [service('volumes: ["/a:/b:nocopy"]'), 'volumes.volume of a'],
   [service('ports: !override ["1:1"]'), 'the YAML tag !override'],
   [`${service('user: a')}name: b`, 'name'],
-  [`${service('user: a')}networks: {default: {enable_ipv6: true}}`, 'networks.default.enable_ipv6'],
   [`${service('user: a')}networks: {default: {external: true, internal: true}}`, 'networks.default.internal'],
   [`${service('user: a')}networks: {other: }`, 'networks.other'],
   [`${service('user: a')}volumes: {other: }`, 'volumes.other'],
