@@ -10,7 +10,8 @@ import { OUTSIDE_ADDRESS, OUTSIDE_NAME } from './name-server.ts'
 
 const TASK_DIGITS = '[0-9a-z]{25}'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['dig', 'busybox', 'getent', 'ping', 'python3'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
+  needs: { tools: ['dig', 'busybox', 'getent', 'ping', 'python3'] } })
 const names = new DnsLab(lab)
 const { dig, digWhole, inTask, outOf, vipOf } = names
 

@@ -13,7 +13,8 @@ import { clientOn, deployVip, MYNET, setUpClients } from './vip-lab.ts'
 const CONNECTIONS = 60
 const DROPS = ['vip_no_flow', 'vip_no_backend', 'wrong_vtep', 'spoofed_address']
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'curl', 'ss'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
+  needs: { tools: ['ping', 'curl', 'ss'] } })
 let vip = ''
 const vipOf = (family: TestFamily): string => family.inNetwork(MYNET, vip)
 

@@ -2,7 +2,7 @@
 import { useLab } from '../harness/lab.ts'
 import { checkWays, setUpTasks, trace, vipOf, way } from './trace-lab.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster',
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
   needs: { tools: ['ping', 'curl', 'ip', 'ss', 'nft'], rawSocket: true } })
 
 lab.test('a ping, a request to a service, and one to a published port are told hop by hop', async t => {

@@ -4,7 +4,8 @@ import { useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 import { linkSums, setUpPair } from './link-counters.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', needs: { tools: ['ping', 'sysctl', 'ip'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true,
+  needs: { tools: ['ping', 'sysctl', 'ip'] } })
 const PINGS = 50
 /** Headers of Ethernet, IPv4 and ICMP, and 1,000 bytes of data. */
 const PING_BYTES = 14 + 20 + 8 + 1000

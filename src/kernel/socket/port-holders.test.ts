@@ -11,7 +11,7 @@ const TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when 
    2: broken`
 
 test('who listens has a port; a connection has none', t => {
-  t.deepEqual(portsIn(TCP, 'tcp'), [{ protocol: 'tcp', port: 8080, inode: '4711', isLocal: true }])
+  t.deepEqual(portsIn(TCP, 'tcp'), [{ protocol: 'tcp', port: 8080, inode: '4711', isLocal: true, family: 4 }])
   t.deepEqual(portsIn(TCP, 'udp'), [])
   t.deepEqual(portsIn('', 'tcp'), [])
 })

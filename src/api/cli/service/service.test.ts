@@ -195,7 +195,7 @@ test('inspect has the shape of Docker, and --pretty its lines', async t => {
     ' Monitoring Period: 5s', ' Max failure ratio: 0', ' Rollback order:    stop-first',
     'ContainerSpec:', ' Image:\t\tapp', ' Args:\t\t-p 80', ' Env:\t\tA=b', 'Resources:',
     `Networks: mynet (${mynet.id}) `, 'Endpoint Mode:\tvip', 'Ports:', ' PublishedPort = 8080',
-    '  Protocol = tcp', '  TargetPort = 80', '  PublishMode = ingress', '',
+    '  Protocol = tcp', '  TargetPort = 80', '  PublishMode = ingress', '  Family = both', '',
   ].join('\n'))
   t.is((await run('service', 'inspect', '-f', '{{.Spec.Name}}', 'web')).stdout, 'web\n')
   t.like(await run('service', 'inspect', 'none'), { code: 1, stdout: '[]\n' })

@@ -66,7 +66,7 @@ for (const [ms, text] of times) test(`${ms} ms is ${text}`, t => t.is(timeText(m
 
 test('neighbouring ports are one range, others are not', t => {
   const ports = [[80, 80], [81, 81], [82, 90], [84, 92]].map(([published, target]) =>
-    ({ ...tcp(published, target!), source: 'node' })) as Parameters<typeof portsText>[0]
+    ({ ...tcp(published, target!), source: 'node', family: 'both' })) as Parameters<typeof portsText>[0]
   t.is(portsText(ports), '*:80-81->80-81/tcp, *:82->90/tcp, *:84->92/tcp')
 })
 
@@ -179,12 +179,25 @@ test('too many tasks have no bars, and what waits says why', t => {
     waiting: 'web.1: no suitable node' })
 })
 
-test('--publish takes an IPv4 host address', t => {
+test('--publish takes a host address or a family', t => {
   const bound = { mode: 'ingress', published: 9001, target: 80, protocol: 'tcp', hostIp: '127.0.0.1' }
   t.deepEqual(portsOf('127.0.0.1:9001:80'), [bound])
   t.like(portsOf('host_ip=127.0.0.1,published=9001,target=80'), [bound])
   t.deepEqual(portsOf('host,127.0.0.1::80/udp'), [{ ...bound, mode: 'host', published: undefined, protocol: 'udp' }])
-  for (const words of ['[::1]:9001:80', 'localhost:9001:80']) {
-    t.throws(() => portsOf(words), { message: /is not an IPv4 address/ })
+  for (const words of ['[0::1]:9001:80', 'host_ip=::1,published=9001,target=80', 'host_ip=[::1],published=9001,target=80']) {
+    t.like(portsOf(words), [{ ...bound, hostIp: '::1' }])
   }
+  t.like(portsOf('target=80,family=ipv6'), [{ family: 'ipv6' }])
+  for (const [words, message] of [['localhost:9001:80', /expected an IP address/], ['::1:9001:80', /needs brackets/],
+    ['fd00:0:0:0:0:0:0:1:9001:80', /needs brackets/], ['[fe80::1%eth0]:9001:80', /zone is not supported/],
+    ['[fe80::1]:9001:80', /link-local/], ['target=80,family=6', /invalid family "6"/]] as const) {
+    t.throws(() => portsOf(words), { message })
+  }
+})
+
+test('a port of one family shows its address', t => {
+  const ports = [{ family: 'ipv4' }, { family: 'ipv6' }, { hostIp: '::1' }, {}]
+    .map((binding, n) => ({ ...tcp(n + 1, 80), source: 'node', ...binding })) as Parameters<typeof portsText>[0]
+  t.is(portsText(ports), '0.0.0.0:1->80/tcp, [::]:2->80/tcp, [::1]:3->80/tcp, *:4->80/tcp')
+  t.is(portsText(ports.slice(-1), '*:', true), '0.0.0.0:4->80/tcp')
 })

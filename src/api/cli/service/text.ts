@@ -24,11 +24,13 @@ export function imageText(command: readonly string[]): string {
  * "*:8080->80/tcp"; neighbours are one range: "*:80-81->80-81/tcp".
  * A port of one family shows its address: "0.0.0.0:80->80/tcp", "[::]:80->80/tcp".
  * @param host for a port on all addresses of both families: "*:", or nothing
+ * @param isTable elsewhere, scripts may rely on the text of a port that an older release published
  */
-export function portsText(ports: readonly PublishedPort[], host = '*:'): string {
+export function portsText(ports: readonly PublishedPort[], host = '*:', isTable = false): string {
   const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
   return portRanges(sorted).map(({ first: { published, target, protocol, ...binding }, count }) =>
-    `${hostLabel(binding)}:${span(published, count)}->${span(target, count)}/${protocol}`.replace('*:', host)).join(', ')
+    `${hostLabel(isTable ? binding : { family: 'both', ...binding })}:${span(published, count)}->${span(target, count)}/${protocol}`
+      .replace('*:', host)).join(', ')
 }
 
 export function stateWord(state: string): string {

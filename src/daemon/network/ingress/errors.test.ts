@@ -2,7 +2,7 @@
 import test from 'ava'
 import { station, viewOf } from '../../../path/frames.test-kit.ts'
 import { datagram, icmpFrame, SYN, tcpFrame } from '../../../path/lb/services.test-kit.ts'
-import { quotedPort } from './errors.ts'
+import { quotedPort, quotedPort6, withIpv6Header } from './errors.ts'
 
 const NODE = station('192.168.56.11')
 const CLIENT = station('198.51.100.9')
@@ -33,4 +33,13 @@ test('also of a part of a larger memory', t => {
   memory.set(TCP, 33)
   t.is(quotedPort(memory.subarray(33, 33 + TCP.length)), '8080/tcp')
   t.is(viewOf(memory).getUint8(33), 0x45)
+})
+
+test('an ICMPv6 error names its port, also behind an extension header, unless it is cut before that', t => {
+  const message = new Uint8Array(1500)
+  message.set([2, 0, 0, 0, 0, 0, 5, 20, 0x60, 0, 0, 0, 5, 200, 44])
+  message.set([17, 0, 0, 1, 0, 0, 0, 0, 0, 53], 48)
+  for (let length = 0; length < 70; length++) t.is(quotedPort6(message.subarray(0, length)), length < 58 ? '' : '53/udp')
+  const packet = withIpv6Header(message)
+  t.deepEqual([packet.length, viewOf(packet).getUint16(4), packet[6], packet[40]], [1280, 1240, 58, 2])
 })

@@ -1,6 +1,7 @@
 // Reserving one port on several addresses, with real sockets on loopback.
 import { once } from 'node:events'
 import { createServer } from 'node:net'
+import { networkInterfaces } from 'node:os'
 import test from 'ava'
 import { OWN_HOSTS, unusedPort } from '../../../base/own-address.test-kit.ts'
 import { IngressPorts } from './ports.ts'
@@ -34,4 +35,21 @@ test('the next daemon takes over the sockets that are passed on, and releases th
   t.deepEqual([next.take([kept]), [...passed.values()]], [[kept], [fds[0]]])
   next.take([])
   t.is(passed.size, 0)
+})
+
+const withIpv6 = Object.values(networkInterfaces()).flat().some(one => one?.address === '::1') ? test : test.skip
+
+withIpv6('a program blocks a port only in its own family', async t => {
+  // This binds all addresses, so it avoids the ports of unusedPort() in other processes.
+  const port = { protocol: 'tcp', published: 24_000 + process.pid % 5000, family: 'both' }
+  const server = createServer().listen({ port: port.published, host: '::1' })
+  await once(server, 'listening')
+  const ports = new IngressPorts()
+  t.teardown(() => {
+    server.close()
+    ports.take([])
+  })
+  t.throws(() => ports.check([port], 'node1'), { message: /^port \[::\]:\d+\/tcp is in use .* family=ipv4$/ })
+  t.deepEqual(ports.take([port]), [{ ...port, family: 'ipv4' }])
+  t.deepEqual([...ports.refused.keys()], [`[::]:${port.published}/tcp`])
 })

@@ -143,6 +143,8 @@ export const PROGRAM_LETTERS_MAX = 32
 export const portsRow = z.object({
   ports: z.array(z.object({
     protocol: z.enum(['tcp', 'udp']), port, program: z.string().max(PROGRAM_LETTERS_MAX),
+    /** Absent: the program may have the port in both families. */
+    family: z.literal([4, 6]).optional(),
   })).max(PORTS_TOLD_MAX),
 })
 
