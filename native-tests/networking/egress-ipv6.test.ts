@@ -61,7 +61,7 @@ lab.test('hosts and routed pods have IPv6 in an exposed network, with the limits
   const hosts: string[] = []
   for (const [node, address] of [[NODE, '10.70.0.17'], ['node2', '10.70.0.18']] as const) {
     const network = await lab.client(node).exposeNetwork('dual')
-    hosts.push(IPV6.inNetwork(network, network.exposure!.address!))
+    hosts.push(network.exposure!.address6!)
     await lab.out(node, 'ip', 'netns', 'add', 'pod')
     await lab.client(node).runTask({ name: 'pod', netns: '/run/netns/pod', routed: true, remove: true,
       networks: [{ network: 'dual', address }] })

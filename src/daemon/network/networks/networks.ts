@@ -313,11 +313,13 @@ function checkNotReserved(name: string): void {
   throw new ConflictError(`the network name "${name}" is reserved: ${reason}; choose another name`, { name })
 }
 
-function exposureView(state: Parts['state'], { expose, id, isHiddenHere }: NetworkRecord,
-): Pick<NetworkView, 'exposure'> {
+function exposureView(state: Parts['state'], network: NetworkRecord): Pick<NetworkView, 'exposure'> {
+  const { expose, id, isHiddenHere } = network
   const exposure = state.exposures.get(id)
   if (exposure === undefined && (expose !== true || isHiddenHere === true)) return {}
+  const address6 = exposure !== undefined && state.hasHostRules6 ? ipv6Of(network, exposure.address) : null
   return { exposure: { interface: exposureDevice(id), address: exposure?.address ?? null,
+    ...address6 !== null && { address6 },
     route: exposure?.route ?? false,
     resolver: exposure !== undefined && state.resolverError === null ? HOST_NAME_SERVER : null,
     error: state.exposureErrors.get(id) ?? state.resolverError } }

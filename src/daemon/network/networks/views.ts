@@ -25,6 +25,7 @@ export interface EndpointView extends z.output<typeof endpointShape> {}
 const exposureShape = z.strictObject({
   interface: z.string().describe('Interface name on the host'),
   address: z.string().nullable().describe('null until the host has an address'),
+  address6: z.string().optional().describe('Its IPv6 address in a dual-stack network'),
   route: z.boolean().describe('The host forwards traffic from other hosts into the network'),
   resolver: z.string().nullable().describe('Where the host resolves the names of the network; null: nowhere'),
   error: z.string().nullable().describe('Why the interface or the resolver does not work'),
