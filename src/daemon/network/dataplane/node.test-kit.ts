@@ -56,7 +56,7 @@ export function fakeTap() {
 
 export class TestNode {
   readonly state = memoryState()
-  readonly tunnel = { datapath: new FakeWorkers(), underlay: { mtu: 1500 }, traffic: new TrafficTable(1) }
+  readonly tunnel = { datapath: new FakeWorkers(), underlay: { address: '192.168.56.11', mtu: 1500 }, traffic: new TrafficTable(1) }
   readonly warnings = []
   readonly writes = []
   /** What the records were given, by table and key. */

@@ -1,8 +1,10 @@
 // Where frames of other nodes are lost that do not get in here: libpcap sees what a device receives before
 // any filter does.
 import { type Clock, sleep } from '../../../../base/clock.ts'
-import { formatIpv4 } from '../../../../base/text.ts'
+import { ipOfOctets } from '../../../../kernel/netlink/ip-octets.ts'
 import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
+import { ETHER_TYPE, ETHERTYPE_IPV6 } from '../../../../wire/ether.ts'
+import { sourceFor } from '../../../network/dataplane/families.ts'
 import { OWN_TABLE } from '../../../network/egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../../network/host/filters.ts'
 import { fromNodes } from '../../../network/host/needs.ts'
@@ -15,7 +17,9 @@ const WITNESS_MS = 4000
 const LOOK_MS = 50
 /** Time for the daemon to handle a probe that has arrived; the whole check stays within CHECK_MS_MAX. */
 const RECHECK_MS = 500
-const IP_SOURCE = 26
+/** Where the source address begins and ends in a frame. */
+const IPV4_SOURCE = [26, 30] as const
+const IPV6_SOURCE = [22, 38] as const
 
 export const arrival: Check = {
   ...described(NAME),
@@ -24,8 +28,8 @@ export const arrival: Check = {
     const { device } = plane.underlay
     if (state.link !== null) await cluster.lookAtTunnels()
     const closedNow = (): TunnelFault[] => state.link === null ? [] : cluster.tunnelFaults()
-      .filter(({ from, source, to }) => source === null && to.address === state.link?.dataAddress.advertised
-        && from !== to)
+      .filter(({ from, source, to }) => source === null && from !== to
+        && [state.link?.dataAddress.advertised, plane.underlay.address6].includes(to.address))
     const closed = closedNow()
     // Where nobody has probed it the rules tell, as far as they can be understood.
     if (closed.length === 0) {
@@ -45,7 +49,8 @@ export const arrival: Check = {
           + 'itself, change underlay.port on all nodes' }
       }
       const packet = { input: device, output: '', protocol: 'udp', port, sourcePort: null, state: 'new',
-        source: currentAddress(parts, from.address), destination: plane.underlay.address } as const
+        source: currentAddress(parts, from.address),
+        destination: sourceFor(plane.underlay, from.address) ?? plane.underlay.address } as const
       const drop = await whatDrops(filters, packet, fromNodes(device, 'udp', port))
         ?? await whatDrops(filters, { ...packet, state: 'untracked' }, fromNodes(device, 'udp', port))
       return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
@@ -71,10 +76,12 @@ async function sourcesSeen(parts: DoctorParts, addresses: readonly string[], sig
   const { clock, config, plane } = parts
   const advertised = new Map(addresses.map(address => [currentAddress(parts, address), address]))
   const seen = new Set<string>()
+  const hosts = [plane.underlay.address, plane.underlay.address6 ?? []].flat().map(address => `dst host ${address}`)
   const end = watchArrivals(plane.underlay.device,
-    `udp dst port ${config.underlay.port} and dst host ${plane.underlay.address}`,
+    `udp dst port ${config.underlay.port} and (${hosts.join(' or ')})`,
     frame => {
-      const source = formatIpv4(frame.getUint32(IP_SOURCE))
+      const [from, to] = frame.getUint16(ETHER_TYPE) === ETHERTYPE_IPV6 ? IPV6_SOURCE : IPV4_SOURCE
+      const source = ipOfOctets(Buffer.from(frame.buffer, frame.byteOffset + from, to - from))
       seen.add(advertised.get(source) ?? source)
     })
   try {

@@ -1,7 +1,7 @@
 // Frames that are lost for their length, or because they travel in trains, while short ones get through: what
 // pings well and then hangs.
-import { SEALED_OVERHEAD_OCTETS } from '../../../../wire/sealed.ts'
-import { VXLAN_OVERHEAD_OCTETS } from '../../../../wire/vxlan.ts'
+import { type Family, familyOf } from '../../../../base/ip.ts'
+import { SEALED_OVERHEAD_OCTETS, tunnelOverheadOctets } from '../../../../wire/sealed.ts'
 import {
   type Check, described, type DoctorParts, findingsOf, IN_NO_CLUSTER, type Problem, settingText,
 } from '../check.ts'
@@ -14,32 +14,37 @@ const SENT = 8
 const ARRIVED_LEAST = 6
 /** Sizes that are tried at once to find the longest one that passes, each twice. */
 const STEPS = 12
-/** IPv4 and UDP header. */
-const DATAGRAM_OVERHEAD_OCTETS = 28
+/** The IP and UDP headers. */
+const HEADER_BYTES = { 4: 28, 6: 48 } as const
 /** Shorter paths than this carry no IPv4 that works. */
 const PATH_LEAST_OCTETS = 600
 
 export const sizes: Check = {
   ...described(NAME),
   run: async parts => {
-    const { cluster, plane, state, status } = parts
+    const { cluster, state } = parts
     if (state.link === null) return IN_NO_CLUSTER
     await cluster.lookAtTunnels()
-    const open = cluster.peers().filter(({ tunnel }) => tunnel?.out === 'open').map(({ name }) => name)
+    const open = cluster.peers().filter(({ tunnel }) => tunnel?.out === 'open')
     // Which ones differs from node to node, and from time to time.
-    const tried = open.map(name => ({ name, order: Math.random() })).sort((a, b) => a.order - b.order)
+    const tried = open.map(({ id, name }) => ({ id, name, order: Math.random() })).sort((a, b) => a.order - b.order)
       .slice(0, NODES_TRIED_MAX)
-    const mtus = status.networks.map(network => network.mtu + (network.encrypted === true ? SEALED_OVERHEAD_OCTETS : 0))
-    const mtu = Math.max(...mtus, 0) || plane.underlay.mtu - VXLAN_OVERHEAD_OCTETS
-    const found = await Promise.all(tried.map(({ name }) => faultOf(parts, name, mtu)))
+    const found = await Promise.all(tried.map(({ id, name }) =>
+      faultOf(parts, name, familyOf(state.link?.records.dataAddresses.get(id ?? '')?.advertised ?? ''))))
     return findingsOf(NAME, parts, found.flatMap(one => one ?? []))
   },
 }
 
-/** @param mtu largest one of a network, with what sealing adds */
-async function faultOf({ cluster, config, plane, state }: DoctorParts, name: string, mtu: number,
+/** @param family of the tunnel to that node */
+async function faultOf({ cluster, config, plane, state, status }: DoctorParts, name: string, family: Family,
 ): Promise<Problem | null> {
-  const sizeOctets = mtu + VXLAN_OVERHEAD_OCTETS - DATAGRAM_OVERHEAD_OCTETS
+  const overhead = tunnelOverheadOctets(false, family === 6)
+  const headerBytes = HEADER_BYTES[family]
+  // A local network does not leave room for IPv6 because of a cluster node.
+  const mtus = status.networks.filter(({ scope }) => family === 4 || scope === 'swarm')
+    .map(network => network.mtu + (network.encrypted === true ? SEALED_OVERHEAD_OCTETS : 0))
+  const mtu = Math.max(...mtus, 0) || plane.underlay.mtu - overhead
+  const sizeOctets = mtu + overhead - headerBytes
   const [short = 0, long = 0, train = 0] = await cluster.tryTunnel(name, [
     { count: SENT, sizeOctets: 0, isTrain: false }, { count: SENT, sizeOctets, isTrain: false },
     { count: SENT, sizeOctets, isTrain: true },
@@ -49,11 +54,11 @@ async function faultOf({ cluster, config, plane, state }: DoctorParts, name: str
   if (short < ARRIVED_LEAST) return null // it loses whatever comes, or does not answer
   if (long === 0) {
     const isMeasured = (cluster.peers().find(one => one.name === name)?.pathMtuOctets ?? null) !== null
-    const path = await longest(cluster, name, sizeOctets + DATAGRAM_OVERHEAD_OCTETS)
-    return { node, text: `${sizeOctets + DATAGRAM_OVERHEAD_OCTETS}-byte packets (network MTU ${mtu}) are dropped `
+    const path = await longest(cluster, name, sizeOctets + headerBytes, headerBytes)
+    return { node, text: `${sizeOctets + headerBytes}-byte packets (network MTU ${mtu}) are dropped `
       + `because the path MTU is ${path}: large transfers hang`,
     mend: isMeasured ? 'recreate each network whose MTU is too large: '
-      + `tapmesh network create --mtu ${path - VXLAN_OVERHEAD_OCTETS} NAME`
+      + `tapmesh network create --mtu ${path - overhead} NAME`
       + (state.networks.list().some(({ encrypted }) => encrypted)
         ? `   # ${SEALED_OVERHEAD_OCTETS} less if it is encrypted` : '')
       : `allow ICMP echo between ${self} and ${name}, so that tapmesh can discover the path MTU and apply it to tasks` }
@@ -65,13 +70,14 @@ async function faultOf({ cluster, config, plane, state }: DoctorParts, name: str
 }
 
 /** The longest packet that gets there, found step by step; `beyond` does not. */
-async function longest(cluster: DoctorParts['cluster'], name: string, beyond: number): Promise<number> {
+async function longest(cluster: DoctorParts['cluster'], name: string, beyond: number, headerBytes: number,
+): Promise<number> {
   let [least, most] = [PATH_LEAST_OCTETS, beyond]
   while (most - least > 1) {
     const step = Math.ceil((most - least) / STEPS)
     const tried = Array.from({ length: STEPS }, (_, n) => least + n * step).filter(octets => octets < most)
     const arrived = await cluster.tryTunnel(name, tried.map(octets =>
-      ({ count: 2, sizeOctets: octets - DATAGRAM_OVERHEAD_OCTETS, isTrain: false })))
+      ({ count: 2, sizeOctets: octets - headerBytes, isTrain: false })))
     const last = (arrived ?? []).findLastIndex(count => count > 0)
     if (last < 0) return least
     least = tried[last]!

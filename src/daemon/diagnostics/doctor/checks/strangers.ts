@@ -1,7 +1,8 @@
 // Who sends frames of a network here and is no node of it: `unknown_vtep`. Of totals nothing is said, for
 // some are dropped while a node joins.
 import { sleep } from '../../../../base/clock.ts'
-import { type Check, currentAddress, described, findingsOf } from '../check.ts'
+import { UNKNOWN_VTEP } from '../../../../path/vtep-numbers.ts'
+import { type Check, described, findingsOf } from '../check.ts'
 
 const NAME = 'strangers'
 const WATCH_MS = 3000
@@ -27,11 +28,15 @@ export const strangers: Check = {
     }
     const port = config.underlay.port
     const nodes = new Set(state.link === null ? []
-      : cluster.nodes().flatMap(({ address }) => [address, currentAddress(parts, address)]))
+      : [...cluster.nodes().map(({ address }) => address),
+        ...[...state.link.records.dataAddresses.values()].flatMap(({ advertised, current }) => [advertised, current])])
     return findingsOf(NAME, parts, [...counts].filter(([address]) => address !== '' && !nodes.has(address))
       .map(([address, count]) => ({
-        text: `unknown VTEP ${address} sends packets to UDP port ${port}: ${count} dropped in ${WATCH_MS / 1000} s`,
-        mend: `block UDP port ${port} from that address, or add it as a static VTEP: tapmesh vtep add ${address}`,
+        text: `${address === UNKNOWN_VTEP ? address : `unknown VTEP ${address}`} sends packets to UDP port ${port}: `
+          + `${count} dropped in ${WATCH_MS / 1000} s`,
+        mend: address === UNKNOWN_VTEP
+          ? `tapmesh capture ip6 and udp dst port ${port}   # find the sender; block it, or run \`tapmesh vtep add\``
+          : `block UDP port ${port} from that address, or add it as a static VTEP: tapmesh vtep add ${address}`,
       })))
   },
 }
