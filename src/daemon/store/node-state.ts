@@ -45,6 +45,7 @@ export class NodeState {
   declare readonly advertiseDevice: Settings['advertiseDevice']
   declare readonly clusterAddresses: Settings['clusterAddresses']
   declare readonly wayOut: Settings['wayOut']
+  declare readonly siteId: Settings['siteId']
   declare readonly lastCluster: Settings['lastCluster']
   declare readonly hasHostRules: boolean
   declare readonly hasHostRules6: boolean

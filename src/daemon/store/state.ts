@@ -118,6 +118,8 @@ export const settings = z.object({
   /** The gateway network; null: no task had one yet. */
   wayOut: wayOut.nullable().default(null),
   lastCluster: lastCluster.nullable().default(null),
+  /** Random; the unique local IPv6 prefix of local networks follows from it. */
+  siteId: z.string().optional(),
   /** Devices or rules of exposed networks may be in the kernel. */
   hasHostRules: z.boolean().default(false),
   hasHostRules6: z.boolean().default(false),

@@ -36,6 +36,7 @@ import type { Needs } from '../parts.ts'
 import { endpointView } from './endpoints.ts'
 import type { Attachment, NetworkServiceView, NetworkSpec, NetworkView, PruneSpec } from './views.ts'
 import { hostSubnets, subnetsElsewhere } from './host-subnets.ts'
+import { ipv6Warnings } from './ipv6-warnings.ts'
 import { checkIpv6Mtu, MTU_MIN_OCTETS } from './mtu.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
@@ -204,6 +205,7 @@ export class Networks {
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
       driver: 'overlay',
       ...exposureView(state, network),
+      ...ipv6Warnings(state, network),
       ingress: network.vni === VNI_INGRESS,
       peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
       ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
@@ -285,7 +287,9 @@ export class Networks {
   #site(): Prefix {
     const { state } = this.#parts
     if (state.link !== null) return uniqueLocalPrefix(state.link.identity.cluster.id)
-    return uniqueLocalPrefix(makeObjectId())
+    const siteId = state.siteId ?? makeObjectId()
+    state.set({ siteId })
+    return uniqueLocalPrefix(siteId)
   }
 
   /** Subnets that cannot be used here or on another node, each with the reason. */
@@ -421,9 +425,11 @@ export function checkUnused(parts: Parts, network: NetworkRecord): void {
 /** Services and tasks of a network on all nodes, those that belong to no service at the end. */
 export function networkServices(parts: Parts, network: NetworkRecord): NetworkServiceView[] {
   const { plane: { underlay }, state: { link: cluster } } = parts
+  const addressesOf = (address: string, hasIpv6: boolean) =>
+    ({ address, ...hasIpv6 && network.subnet6 !== undefined && { address6: ipv6Of(network, address)! } })
   if (cluster === null || network.scope === 'local') {
-    const tasks = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint: { address, portId }, task }) =>
-      ({ name: task.name, endpoint: String(portId), address, host: underlay.address }))
+    const tasks = [...parts.state.endpointsIn(network.id).values()].map(({ endpoint: { address, noIpv6, portId }, task }) =>
+      ({ name: task.name, endpoint: String(portId), ...addressesOf(address, noIpv6 === undefined), host: underlay.address }))
     return tasks.length === 0 ? [] : [{ name: '', vip: null, ports: [], tasks }]
   }
   const { records } = cluster
@@ -431,14 +437,16 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
   const isHere = (one: { network: string }): boolean => one.network === network.id
   const keys = new Map(records.endpointsOf(network.id)
     .map(({ key, address }) => [`${ownerOf(key)} ${address}`, key]))
-  const viewOf = ({ name, node, address }: DirectoryTask) => ({
-    name, address, endpoint: keys.get(`${node} ${address}`) ?? '',
+  const viewOf = ({ name, node, address, noIpv6 }: DirectoryTask) => ({
+    name, ...addressesOf(address, noIpv6 !== true && can(records.nodes.get(node)?.labels ?? {}, 'ipv6')),
+    endpoint: keys.get(`${node} ${address}`) ?? '',
     host: records.nodes.get(node)?.address ?? '',
   })
   const others = [...directory.tasks.values()].filter(task => isHere(task) && task.slot === '')
   return [
     ...[...directory.services.values()].filter(isHere).map(({ id, name, vip, tasks }) => ({
-      name, vip, tasks: tasks.map(viewOf),
+      name, vip, ...vip !== null && network.subnet6 !== undefined && { vip6: ipv6Of(network, vip)! },
+      tasks: tasks.map(viewOf),
       ports: (records.services.get(id)?.spec.ports ?? [])
         .map(({ published, target, protocol }) => ({ published, target, protocol })),
     })),
