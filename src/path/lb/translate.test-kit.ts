@@ -4,7 +4,7 @@ import { concat, type Ends, type Header, ipPacket, TCP, transport, type Transpor
 import type { PublishedRow } from '../fib/rows.ts'
 import { ether, type Station, station, viewOf } from '../frames.test-kit.ts'
 import { bytes6, words6 } from '../ipv6.test-kit.ts'
-import { Lab, type LabEndpoint, type LabHost } from '../lab.test-kit.ts'
+import { Lab, type LabEndpoint, type LabHost, type LabOptions } from '../lab.test-kit.ts'
 import { type Passed, unpacked, virtioHeader } from '../offload/offload.test-kit.ts'
 
 export const CLIENT = '2001:db8::9'
@@ -29,8 +29,8 @@ export type Scene = Readonly<{
   drops: () => Record<string, number>
 }>
 
-export function scene(isRemote: boolean, port: Partial<PublishedRow> = {}): Scene {
-  const lab = new Lab({ hosts: 2, strict: true, vnis: [4096], ipv6: true })
+export function scene(isRemote: boolean, port: Partial<PublishedRow> = {}, options: LabOptions = {}): Scene {
+  const lab = new Lab({ hosts: 2, strict: true, vnis: [4096], ipv6: true, ...options })
   const entry = lab.host(0)
   const host = entry.addEndpoint('10.0.1.2', { role: 'host' })
   lab.host(1).addEndpoint('10.0.1.3', { role: 'host' })

@@ -45,7 +45,14 @@ export function sealSuperframe(plane: Plane, vxlanAt: number, member: number, fl
   const pieces = (octets + TAG_OCTETS + room - 1) / room | 0
   if (sealing === null || pieces < WHOLE_PIECES_MIN || pieces > RECORD_PIECES_MAX
     || octets + TAG_OCTETS > RECORD_OCTETS_MAX || virtioGsoType(plane.ring.view, frame.vnetAt) === GSO_UDP) return false
-  sendRecord(plane, sealing, member, flow, tos, vxlanAt, frame.vnetAt, reserve(plane, sealing, octets, pieces), octets, pieces)
+  const at = reserve(plane, sealing, octets, pieces)
+  // A frame that was translated to IPv4 no longer starts right after its virtio header.
+  const isApart = frame.vnetAt !== frame.at - VIRTIO_HEADER_OCTETS
+  if (isApart) {
+    plane.ring.octets.copyWithin(at, frame.vnetAt, frame.vnetAt + VIRTIO_HEADER_OCTETS)
+    plane.ring.octets.copyWithin(at + VIRTIO_HEADER_OCTETS, frame.at, frame.at + frame.lengthOctets)
+  }
+  sendRecord(plane, sealing, member, flow, tos, vxlanAt, isApart ? at : frame.vnetAt, at, octets, pieces)
   return true
 }
 

@@ -9,9 +9,11 @@ import { makeRing } from '../../cluster/identity/keyring.ts'
 import { KeyHolder } from '../../cluster/sealing/key-holder.ts'
 import { deriveNetworkKey, deriveTunnelKey } from '../../cluster/sealing/keys.ts'
 import { AesOcb } from '../../kernel/libcrypto.ts'
+import { reversed, TCP } from '../../wire/translate.test-kit.ts'
 import { breathe } from '../engine.ts'
 import { payloadOf, udpFrame } from '../frames.test-kit.ts'
 import { Lab, VNI } from '../lab.test-kit.ts'
+import { offloaded, packetOf, received, scene } from '../lb/translate.test-kit.ts'
 import { specOf, superFrame } from '../offload/superpacket.test-kit.ts'
 import { adoptPrivatePeers } from '../plane.ts'
 import { Sealing } from './associations.ts'
@@ -260,4 +262,19 @@ test('a switch to the private address keeps the sequence numbers and the replay 
   t.is(arrive(after, nearLocal).length, 1)
   t.is(arrive(before, nearLocal).length + arrive(after).length, 0)
   t.deepEqual(far.drops(), { unknown_vtep: 1, sealed_replayed: 2 })
+})
+
+test('GSO packets of a translated IPv6 client cross an encrypted ingress network in both directions', t => {
+  const { drops, host, inside, lab, outside, reply, request, task } = scene(true, {}, { mtu: MTU, isSealed: true, vnis: [VNI] })
+  lab.hosts.forEach((own, n) => {
+    startWorker(own)
+    own.plane.sealing.adopt(own.plane.tables, [{ vni: VNI, address: lab.hosts[1 - n].address,
+      outbound: association(ENDS[n], ENDS[1 - n]), inbound: [association(ENDS[1 - n], ENDS[n])] }])
+  })
+  const payload = payloadOf(40_000)
+  request(packetOf(outside, TCP, undefined, { flags: 0x02 }), offloaded(outside, TCP, payload, 1300))
+  t.true(received(task).map(packet => hex(packet.subarray(40))).join('') === hex(payload))
+  reply(offloaded(reversed(inside), TCP, payload, 1300))
+  t.true(received(host).map(packet => hex(packet.subarray(60))).join('') === hex(payload))
+  t.deepEqual(drops(), {})
 })
