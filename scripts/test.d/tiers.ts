@@ -75,6 +75,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'tasks/crun tasks/terminals tasks/logs',
     'observability/fault-partition networking/ingress-node-failure',
     'forwarding/path-mtu',
+    'networking/ingress-translation',
     'package/npm',
     'offloads/features-off',
     'tooling/demo',
