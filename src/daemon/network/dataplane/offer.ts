@@ -39,7 +39,7 @@ export function writeOffer(directory: string, role: Role, offer: Offer): void {
 /** @returns null unless its process is running */
 export function readOffer(directory: string, role: Role): Offer | null {
   try {
-    const { version, ...offer } = JSON.parse(readFileSync(pathOf(directory, role), 'utf8')) as Offer & { version: 1 }
+    const { version, ...offer } = JSON.parse(readFileSync(pathOf(directory, role), 'utf8')) as Offer & { version: number }
     if (!Number.isInteger(offer.pid) || offer.pid <= 1) return null
     if (typeof offer.start !== 'string' || !isProcess(offer.pid, offer.start)) return null
     return version === VERSION ? offer : { ...offer, descriptors: undefined }
