@@ -91,6 +91,8 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'tooling/setup',
     'cluster/other-addresses',
     'cluster/ipv6-underlay',
+    'networking/ingress-ipv6',
+    'observability/ipv6',
     'daemon/bad-input',
     'offloads/ack-coalescing',
     'forwarding/wire-format',

@@ -26,7 +26,8 @@ const OF_SERVICE = new RegExp(`^(.+)\\.(\\d+|${ID})\\.${ID}$`)
 
 export function layoutOf(answers: Answers): Layout {
   const nodes = nodesOf(answers)
-  const byAddress = new Map([...nodes].map(([name, { address }]) => [address, name]))
+  const byAddress = new Map([...nodes].flatMap(([name, { address, address6 = address }]) =>
+    [[address, name], [address6, name]] as const))
   const byId = new Map(answers.nodes.map(({ id, name }) => [id, name]))
   const networks = new Map(answers.networks.map(network => [network.name, network]))
   const placeOf: PlaceOf = (network, address) => {
@@ -63,8 +64,9 @@ export function shortName(task: string, nodes: ReadonlyMap<string, string>): str
 
 function nodesOf({ nodes, status }: Answers): Map<string, NodeItem> {
   if (nodes.length > 0) {
-    return new Map(nodes.map(({ address, availability, name, role, status: state, version }) =>
-      [name, { address, role, isReady: state === 'Ready', availability, version }]))
+    return new Map(nodes.map(({ address, address6, availability, name, role, status: state, version }) =>
+      [name, { address, ...address6 !== undefined && { address6 }, role, isReady: state === 'Ready',
+        availability, version }]))
   }
   const { node, underlay, version, vteps } = status
   const alone = { role: '', isReady: true, availability: 'Active' }

@@ -1,7 +1,7 @@
 // Who has which address, for the words of a trace: tasks, services, nodes and networks, as they are
 // at this moment.
 import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
-import { ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { accepts, type Binding } from '../../../cluster/services/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
@@ -78,6 +78,7 @@ export function namesOf(parts: Parts): Names {
         ({ ...own, id, name, fullName: name, service: null, address, vni: vnis.get(network) ?? 0 }))),
       services: [],
       nodes: new Map([[own.node, underlay.address]]),
+      nodes6: new Map(underlay.address6 === undefined ? [] : [[own.node, underlay.address6]]),
       networks: new Map(state.networks.list().map(({ name, vni }) => [name, vni])),
       subnets: new Map(state.networks.list().map(({ subnet, vni }) => [vni, subnet])),
       subnets6: subnets6Of(state.networks.list()),
@@ -99,6 +100,7 @@ export function namesOf(parts: Parts): Names {
       vips: new Map([...vips].map(([network, address]) => [vniOf(network), address])),
     })),
     nodes: new Map([...nodes.values()].map(({ address, name }) => [name, address])),
+    nodes6: new Map([...nodes.values()].flatMap(({ address6, name }) => address6 === undefined ? [] : [[name, address6]])),
     networks: new Map([...networks.values(), ...state.networks.list()].map(({ name, vni }) => [name, vni])),
     subnets: new Map([...networks.values(), ...state.networks.list()].map(({ subnet, vni }) => [vni, subnet])),
     subnets6: subnets6Of([...networks.values(), ...state.networks.list()]),
@@ -118,8 +120,8 @@ export function address6Of({ subnets, subnets6 }: Names, vni: number, address: s
 /** The IPv4 address under which the owner of an address of either family is listed. */
 export function listedAddress({ subnets, subnets6 }: Names, vni: number, address: string): string {
   const [subnet, parsed] = [subnets.get(vni), familyOf(address) === 6 ? IpAddress.tryParse(address) : null]
-  return subnet === undefined || parsed === null ? address
-    : ipv4Of({ subnet, subnet6: subnets6?.get(vni) }, parsed) ?? address
+  const subnet6 = vni === VNI_INGRESS ? INGRESS_SUBNET6 : subnets6?.get(vni)
+  return subnet === undefined || parsed === null ? address : ipv4Of({ subnet, subnet6 }, parsed) ?? address
 }
 
 /** The VNIs of the networks whose subnets contain the address. */

@@ -31,7 +31,8 @@ function linkTraffic(parts: Parts): LinkView[] {
   const networks = new Map(parts.state.networks.list().map(({ name, vni }) => [vni, name]))
   // Of two nodes that had an address it belongs to the one that is here.
   const nodes = new Map([...parts.state.link?.records.nodes.values() ?? []]
-    .toSorted((a, b) => Number(b.hidden) - Number(a.hidden)).map(({ address, name }) => [address, name]))
+    .toSorted((a, b) => Number(b.hidden) - Number(a.hidden))
+    .flatMap(({ address, address6 = address, name }) => [[address, name], [address6, name]] as const))
   return parts.plane.tunnel.traffic.rows().map(({ address, vni, ...sums }) =>
     ({ network: networks.get(vni) ?? `vni ${vni}`, peer: nodes.get(address) ?? address, ...sums }))
     .sort((a, b) => compareText(a.network, b.network) || compareText(a.peer, b.peer))
