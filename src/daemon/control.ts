@@ -52,7 +52,7 @@ import { withHostNetwork } from './runtime/tasks/host-network.ts'
 import { makeVolumeControl } from './runtime/volumes/volumes.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' | 'host' | 'changes'> & Readonly<{
-  ingress: Pick<Ingress, 'ports' | 'published'>
+  ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   history: History
   resumption: Pick<Resumption, 'forChanges'>
   cluster: Cluster

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto'
 import { ConflictError, LimitError, UsageError } from '../../base/errors.ts'
 import { IpAddress, parsePrefix, Prefix } from '../../base/ip.ts'
 import { stableHash } from '../../base/rendezvous.ts'
+import { INGRESS_SUBNET6 } from './dual-stack.ts'
 import { obstaclesOf, type Taken } from './subnets.ts'
 
 const LENGTH_MIN = 16
@@ -18,6 +19,7 @@ const UNUSABLE: readonly [cidr: string, what: string][] = [
   ['ff00::/8', 'multicast'],
   ['::ffff:0:0/96', 'IPv4-mapped'],
   ['64:ff9b::/32', 'IPv4/IPv6 translation'],
+  [INGRESS_SUBNET6, 'the ingress network'],
   ['::/8', 'loopback and other special addresses'],
 ]
 

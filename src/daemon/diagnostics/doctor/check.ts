@@ -17,7 +17,7 @@ export type DoctorParts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state
   status: StatusView
   cluster: Cluster
   services: Services
-  ingress: Pick<Ingress, 'ports' | 'published'>
+  ingress: Pick<Ingress, 'ipv6Problem' | 'ports' | 'published'>
   /** What grows, and what lasts. */
   history: History
   /** Of this release. */

@@ -123,10 +123,10 @@ function unheldPorts(ports: readonly Steered[]): ReadonlySet<string> {
 /** For each of these ports, the programs other than this one that have it in its family. */
 function holdersOf(ports: readonly Steered[]): (port: Steered) => string | undefined {
   const wanted = new Set(ports.map(portKey))
-  const held = (wanted.size === 0 ? [] : heldPorts()).map(one => ({ ...one, published: one.port }))
-    .filter(one => wanted.has(portKey(one)))
+  const held = (wanted.size === 0 ? [] : heldPorts()).map(one =>
+    ({ ...one, key: portKey({ protocol: one.protocol, published: one.port }) })).filter(({ key }) => wanted.has(key))
   const programs = held.length === 0 ? undefined : programsOf(new Set(held.map(({ inode }) => inode)))
-  const sockets = Map.groupBy(held, portKey)
+  const sockets = Map.groupBy(held, ({ key }) => key)
   return port => {
     const names = sockets.get(portKey(port))?.filter(({ family }) => family === undefined || accepts(port, family))
       .map(({ inode }) => programs?.get(inode) ?? UNKNOWN_HOLDER).filter(name => !name.endsWith(`(pid ${process.pid})`))

@@ -4,9 +4,11 @@ import { hostLabel } from '../../../cluster/services/port-claims.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import { storedSpec } from '../../../cluster/services/service-codec.ts'
+import { networkIdOf } from '../../store/records/shapes.ts'
 import { changeService, planService, restoreService } from './plan.ts'
 
-const FACTS = { services: [], reserved: [], networks: [], contents: { secret: [], config: [] } }
+const FACTS = { services: [], reserved: [], networks: [{ id: networkIdOf('ingress'), name: 'ingress' }],
+  contents: { secret: [], config: [] } }
 const WEB = { published: 8080, target: 80 }
 
 const plan = (ports: object[], before?: ServiceSpec, facts = FACTS): ServiceSpec =>
