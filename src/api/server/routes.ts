@@ -34,8 +34,10 @@ export function makeHandlers(control: Control): Handlers {
     removeFault: id => applied(faults.remove(id)),
 
     networks: () => control.networks(),
-    createNetwork: ({ driver: _, encrypted, ...spec }) =>
-      applied(control.createNetwork({ ...spec, ...encrypted === true && { encrypted } })),
+    createNetwork: body => {
+      const { driver: _, encrypted, ...spec } = body
+      return applied(control.createNetwork({ ...spec, ...encrypted === true && { encrypted } }))
+    },
     exposeNetwork: (which, { pods, route }) => applied(control.exposeNetwork(which, route, pods)),
     hideNetwork: which => applied(control.hideNetwork(which)),
     pruneNetworks: spec => control.pruneNetworks(spec),

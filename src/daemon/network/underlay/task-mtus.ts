@@ -1,5 +1,6 @@
 // Gives the devices of running tasks the MTU that their networks have now.
 import { netnsOf, setEndpointMtu } from '../networks/endpoints.ts'
+import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
 import type { Needs } from '../parts.ts'
 import { configureRouted } from '../routed/devices.ts'
 
@@ -13,7 +14,7 @@ export async function applyMtus(parts: Parts): Promise<void> {
       const network = networks.get(endpoint.network)
       if (network === undefined) continue
       await (task.routed === true ? configureRouted(parts.state, { task, endpoint, network })
-        : setEndpointMtu(netnsOf(task), endpoint, network)).catch(error =>
+        : setEndpointMtu(netnsOf(task), endpoint, network)).then(() => checkTaskIpv6(parts, task)).catch(error =>
         parts.log.warn({ task: task.name, err: error }, 'failed to set the MTU of a task; will retry'))
     }
   }
