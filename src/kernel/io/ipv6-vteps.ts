@@ -30,7 +30,8 @@ export class Ipv6Vteps {
   readonly #byHandle = new Map<number, Entry>()
   readonly #byKey = new Map<number, Entry>()
 
-  apply({ address, handle }: HandleChange): void {
+  apply(change: HandleChange): void {
+    const { address, handle } = change
     this.#remove(handle)
     if (address === null) return
     const entry = makeEntry(handle, address)
