@@ -13,7 +13,7 @@ const PUBLISHED = 'http://[fd00:56::11]:8080/'
 let vip6 = ''
 
 lab.test('tasks and a service in a dual-stack network', async () => {
-  await lab.client('node1').createNetwork({ name: 'mynet', subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' })
+  await lab.client('node1').createNetwork({ name: 'mynet', ipv6: true, subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' })
   await deploy(lab, { name: 'web', networks: [{ network: 'mynet' }], ports: [{ published: 8080, target: 80 }],
     constraints: ['node.hostname==node2'], command: WHOAMI }, 80)
   await untilLed(lab, 'web', 1)
