@@ -4,12 +4,12 @@
 // The main thread has one table of handles, and a snapshot passes it on to the next process. Handles are assigned in
 // order, so a number that is left in a learned entry or a trace record does not come to mean another VTEP. A handle
 // grants nothing: frames are accepted only from the VTEPs in the forwarding tables.
-import { isIPv6 } from 'node:net'
+import { addressBytes, readIpv6 } from '../base/ip-bytes.ts'
+import { familyOf, IpAddress } from '../base/ip.ts'
 import { formatIpv4, tryIpv4 } from '../base/text.ts'
 import {
   HANDLE_FIRST, HANDLE_INVALID, HANDLE_LAST, type HandleChange, isHandle,
-} from '../kernel/io/ipv6-vteps.ts'
-import { ipOfOctets, octetsOfIp } from '../kernel/netlink/ip-octets.ts'
+} from '../kernel/io/port.ts'
 
 /** Unused handles are kept until there are this many, or twice as many as were in use. */
 export const HANDLES_KEPT_MIN = 1024
@@ -101,12 +101,12 @@ export class VtepNumbers {
 }
 
 function canonicalOf(text: string): string | undefined {
-  return isIPv6(text) && !text.includes('%') ? ipOfOctets(octetsOfIp(text)) : undefined
+  return familyOf(text) === 6 ? IpAddress.tryParse(text)?.toString() : undefined
 }
 
 /** Not a slice of Node's pool, all of which a message to a worker would copy. */
 function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(octetsOfIp(text))
+  return new Uint8Array(addressBytes(text).buffer)
 }
 
 export const vtepNumbers = new VtepNumbers()
@@ -118,5 +118,5 @@ export function vtepNumber(text: string): number {
 
 /** @param vtep its number, signed or unsigned, or the bytes of an IPv6 address that has no handle */
 export function vtepText(vtep: number | Uint8Array): string {
-  return typeof vtep === 'number' ? vtepNumbers.textOf(vtep) : ipOfOctets(Buffer.from(vtep))
+  return typeof vtep === 'number' ? vtepNumbers.textOf(vtep) : readIpv6(new DataView(vtep.buffer, vtep.byteOffset), 0)
 }

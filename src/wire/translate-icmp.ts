@@ -29,11 +29,11 @@ const CHECKSUM = 2
 const PORTS_BYTES = 4
 
 /** The codes of "destination unreachable" in the other family; -1: none. */
-const CODES_TO_IPV4: readonly number[] = [1, 10, 1, 1, 3, 10, 10]
-const CODES_TO_IPV6: readonly number[] = [0, 0, -1, 4, -1, 0, 0, 0, 0, 1, 1, 0, 0, 1, -1, 1]
+const CODES_TO_IPV4 = Int8Array.of(1, 10, 1, 1, 3, 10, 10)
+const CODES_TO_IPV6 = Int8Array.of(0, 0, -1, 4, -1, 0, 0, 0, 0, 1, 1, 0, 0, 1, -1, 1)
 /** The pointers of "parameter problem" in the other family, up to the addresses: figures 3 and 6. */
-const POINTERS_TO_IPV4: readonly number[] = [0, 1, -1, -1, 2, 2, 9, 8]
-const POINTERS_TO_IPV6: readonly number[] = [0, 1, 4, 4, -1, -1, -1, -1, 7, 6, -1, -1]
+const POINTERS_TO_IPV4 = Int8Array.of(0, 1, -1, -1, 2, 2, 9, 8)
+const POINTERS_TO_IPV6 = Int8Array.of(0, 1, 4, 4, -1, -1, -1, -1, 7, 6, -1, -1)
 
 /** Fills `quoted`, and returns whether the ICMPv6 message is an error that shows the ports of a TCP or UDP packet. */
 export function parseQuoted6(dv: DataView, icmpAt: number, bytes: number, quoted: Packet6): boolean {

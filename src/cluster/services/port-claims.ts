@@ -4,8 +4,7 @@
 import { type Family, ipv6Problem, isIp } from '../../base/ip.ts'
 import type { PublishedPort } from './rows.ts'
 
-export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
-export type PortFamily = typeof PORT_FAMILIES[number]
+export type PortFamily = NonNullable<PublishedPort['family']>
 
 /** The host addresses on which a port is published. */
 export type Binding = Readonly<{ hostIp?: string | undefined; family?: PortFamily | undefined }>

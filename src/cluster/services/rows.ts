@@ -6,9 +6,10 @@ import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { isAddress, isIp } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
-import { PORT_FAMILIES } from './port-claims.ts'
 import type { ServiceOptions } from './task-options.ts'
 import type { TaskTemplate } from './task-template.ts'
+
+export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
 
 export const TABLE_SERVICE = 'service'
 export const TABLE_ROLLOUT = 'rollout'

@@ -1,6 +1,7 @@
 // What the packet path knows of the kernel: small interfaces over the ring. Rules of all of
 // them: nothing blocks but `wait`; answers below zero are minus errno; the VNET_HEADER_OCTETS in
 // front of a frame belong to the port.
+export { HANDLE_FIRST, HANDLE_INVALID, HANDLE_LAST, type HandleChange, isHandle } from './ipv6-vteps.ts'
 export {
   EAFNOSUPPORT, EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENODEV, ENOMEM,
 } from '../constants.ts'

@@ -73,7 +73,8 @@ function flowHash4(view: DataView, at: number): number {
   return hash3(protocol, view.getInt32(at + AT_SOURCE), view.getInt32(at + AT_DESTINATION), ports)
 }
 
-function flowHash6({ frame, ring }: Plane, at: number, length: number): number {
+function flowHash6(plane: Plane, at: number, length: number): number {
+  const { frame, ring } = plane
   parseFrame(ring.view, at, length, frame)
   return flowHash(ring.view, frame)
 }

@@ -1,6 +1,6 @@
 // Puts the stand-in for the underlay port into a plane while there are faults, and takes it out again
 // when there are none and nothing waits any more.
-import { isHandle } from '../../kernel/io/ipv6-vteps.ts'
+import { isHandle } from '../../kernel/io/port.ts'
 import { DESTINATIONS_MAX, type Underlay } from '../../kernel/io/port.ts'
 import {
   MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_PORT, NETWORK_VNI,

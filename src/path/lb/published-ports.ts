@@ -125,7 +125,8 @@ export function errorFromHost(plane: Plane, packet: Uint8Array): void {
 }
 
 /** Gives the error a hop limit, and a checksum that matches whatever addresses it has. */
-function completeError6(view: DataView, { l3At, l4At, l4Octets }: Frame): void {
+function completeError6(view: DataView, frame: Frame): void {
+  const { l3At, l4At, l4Octets } = frame
   writeIpv6Header(view, l3At, l4Octets, PROTOCOL_ICMPV6, HOP_LIMIT, 0, 0, l3At + IPV6_SOURCE, l3At + IPV6_DESTINATION)
   view.setUint16(l4At + ICMP_CHECKSUM, 0)
   view.setUint16(l4At + ICMP_CHECKSUM,

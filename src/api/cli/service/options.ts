@@ -1,7 +1,8 @@
 // Values of service options: published ports, network attachments and weights.
 import { UsageError } from '../../../base/errors.ts'
 import { canonicalIp } from '../../../base/ip.ts'
-import { hostIpProblem, PORT_FAMILIES } from '../../../cluster/services/port-claims.ts'
+import { hostIpProblem } from '../../../cluster/services/port-claims.ts'
+import { PORT_FAMILIES } from '../../../cluster/services/rows.ts'
 import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { pairsOf } from '../words.ts'
 

@@ -13,7 +13,7 @@ import {
 } from '../../store/records/shapes.ts'
 import { drain, localEndpoint, presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
-import { lacksHostIpv6 } from '../networks/task-ipv6.ts'
+import { lacksHostIpv6 } from '../networks/host-ipv6.ts'
 
 const INGRESS_TASK = 'ingress'
 

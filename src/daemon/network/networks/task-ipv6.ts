@@ -19,11 +19,6 @@ export function checkTaskIpv6({ log, plane, state }: Needs<'log' | 'state' | 'pl
   }
 }
 
-/** Whether the host's own endpoint in an exposed dual-stack network has no IPv6 address. */
-export function lacksHostIpv6(network: NetworkRecord | undefined): boolean {
-  return network?.subnet6 !== undefined && !isIpv6Enabled()
-}
-
 /** Undefined if the device has IPv6. */
 function causeOf(network: NetworkRecord, device: string): string | undefined {
   if (!hasIpv6(network)) return `the MTU is ${network.mtu}, and IPv6 requires ${IPV6_MTU_MIN_OCTETS}`

@@ -2,7 +2,8 @@
 import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
 import { canonicalIp } from '../../../../base/ip.ts'
-import { hostIpProblem, PORT_FAMILIES } from '../../../../cluster/services/port-claims.ts'
+import { hostIpProblem } from '../../../../cluster/services/port-claims.ts'
+import { PORT_FAMILIES } from '../../../../cluster/services/rows.ts'
 import { portsOf } from '../../service/options.ts'
 import { int, object, parsedBy, text } from './words.ts'
 
