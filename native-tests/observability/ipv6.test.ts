@@ -63,7 +63,7 @@ lab.test('capture shows IPv6 on the underlay and at hops', async t => {
 lab.test('ping, top, the metrics and doctor know both families', async t => {
   t.match(await lab.tapmesh('node1', 'ping', '-6', '-c1', '--from', 'a', 'b'), `From a to b (${B6}, network mynet)`)
   t.match(await lab.client('node3').ping(vip6, { count: 1 }), { kind: 'service', from: 'b' })
-  t.match(await lab.tapmesh('node1', 'top'), /^node3 +node1 +mynet /m)
+  t.match(await lab.tapmesh('node1', 'top'), /^node1 +node3 +mynet /m)
   t.match(await lab.sh('node3', 'curl -s --unix-socket /run/tapmesh/tapmesh.sock http://tapmesh/v1/metrics'),
     /^tapmesh_link_transmit_frames_total\{network="mynet",peer="node1"\} [1-9]/m)
   const { checks } = await lab.client('node1').doctor()
