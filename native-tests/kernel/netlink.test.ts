@@ -96,6 +96,7 @@ lab('addresses are set once and as ip sees them', async ({ rt, t, changes }) => 
 lab('an address is moved to another prefix, and deleted once', async ({ rt, t }) => {
   const index = await indexOf(rt, 'v0')
   const found = async () => (await addresses(rt)).filter(one => /^(10|fd)/.test(one.address))
+    .map(({ address, family, index, prefix }) => ({ index, family, address, prefix }))
   for (const cidr of ['10.0.1.8/16', '10.0.1.8/24', 'fd00::8/48', 'fd00::8/64']) {
     await setAddress(rt, index, cidr)
   }
