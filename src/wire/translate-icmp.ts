@@ -137,7 +137,7 @@ function writeHeader(dv: DataView, at: number, type: number, code: number, rest:
   return true
 }
 
-function lookUp(table: readonly number[], index: number): number {
+function lookUp(table: Int8Array, index: number): number {
   return index >= 0 && index < table.length ? table[index]! : -1
 }
 
