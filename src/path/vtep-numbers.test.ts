@@ -2,7 +2,7 @@
 import test from 'ava'
 import { parseIpv4 } from '../base/text.ts'
 import { HANDLE_FIRST, HANDLE_INVALID, HANDLE_LAST, HANDLE_UNKNOWN, Ipv6Vteps } from '../kernel/io/ipv6-vteps.ts'
-import { octetsOfIp } from '../kernel/netlink/ip-octets.ts'
+import { octetsOfIp } from '../kernel/ip-octets.ts'
 import { HANDLES_KEPT_MIN, UNKNOWN_VTEP, VtepNumbers } from './vtep-numbers.ts'
 
 function workerOf(numbers: VtepNumbers): (address: string) => number {

@@ -2,7 +2,7 @@
 import netlink from 'netlink'
 import { AF_INET, AF_INET6, EADDRNOTAVAIL } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
-import { type Family, familyOf, ipOfOctets, parseIpPrefix } from './ip-octets.ts'
+import { type Family, familyOf, ipOfOctets, parseIpPrefix } from '../ip-octets.ts'
 import { type Attribute, formatBody, parseAttributes } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 

@@ -2,7 +2,7 @@
 import netlink from 'netlink'
 import { KernelError } from '../../base/errors.ts'
 import { AF_INET, AF_INET6 } from '../constants.ts'
-import { familyOf, ipOfOctets, octetsOfIp } from './ip-octets.ts'
+import { familyOf, ipOfOctets, octetsOfIp } from '../ip-octets.ts'
 import { formatBody, macOctets, macOf, parseAttributes } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 

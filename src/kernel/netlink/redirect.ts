@@ -2,7 +2,7 @@
 import netlink from 'netlink'
 import { EEXIST } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
-import { octetsOfIp } from './ip-octets.ts'
+import { octetsOfIp } from '../ip-octets.ts'
 import { type Attribute, formatBody, text } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 

@@ -3,7 +3,7 @@ import netlink from 'netlink'
 import type { Family } from '../../base/ip.ts'
 import { AF_INET, AF_INET6, EHOSTUNREACH, ENETUNREACH, ESRCH } from '../constants.ts'
 import { ignoring } from '../node-error.ts'
-import { familyOf, ipOfOctets, octetsOfIp, parseIpPrefix } from './ip-octets.ts'
+import { familyOf, ipOfOctets, octetsOfIp, parseIpPrefix } from '../ip-octets.ts'
 import { type Attribute, type Attributes, formatBody, parseAttributes, u32, u32Of } from './message.ts'
 import type { Rtnetlink } from './rtnetlink.ts'
 

@@ -1,6 +1,6 @@
 // struct sockaddr_in, linux/in.h, and struct sockaddr_in6, linux/in6.h.
 import { AF_INET, AF_INET6 } from '../constants.ts'
-import { octetsOfIp } from '../netlink/ip-octets.ts'
+import { octetsOfIp } from '../ip-octets.ts'
 
 /** @param address host order */
 export function socketAddress(address: number, port: number): Uint8Array {

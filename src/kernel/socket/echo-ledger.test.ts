@@ -9,7 +9,7 @@ import {
   writeIcmpEcho,
 } from '../../wire/icmp.ts'
 import { IPV4_HEADER_OCTETS, PROTOCOL_ICMP, writeIpv4Header } from '../../wire/ipv4.ts'
-import { octetsOfIp } from '../netlink/ip-octets.ts'
+import { octetsOfIp } from '../ip-octets.ts'
 import {
   ECHO_OCTETS_MAX, ECHO_OCTETS_MIN, ECHO_OUTSTANDING_MAX, type EchoAnswer, EchoLedger,
   type EchoRefusal,

@@ -17,7 +17,7 @@ import {
 import {
   IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_MTU_MIN_OCTETS, IPV6_PAYLOAD, ipv6NextHeader, PROTOCOL_ICMPV6,
 } from '../../wire/ipv6.ts'
-import { octetsOfIp } from '../netlink/ip-octets.ts'
+import { octetsOfIp } from '../ip-octets.ts'
 
 const COOKIE_OCTETS = 16
 const IPV4_DESTINATION = 16

@@ -1,5 +1,6 @@
 // After every step of a random history, a node that has followed it agrees with one that starts from its result.
 import { isDeepStrictEqual } from 'node:util'
+import { inspect } from 'node:util'
 import test from 'ava'
 import { makeRandom, pick } from '../../../base/prng.ts'
 import { lookUp, namesIn, taskAt } from '../../../cluster/dns/names.ts'
@@ -37,7 +38,9 @@ function describe(node: TestNode) {
     slots: [...node.tunnel.datapath.ports.keys()].sort(),
     names: node.names.networks().map(network => [
       network.id, ADDRESSES.map(address => taskAt(network, address)?.name),
-      namesIn(network).map(name => [name, lookUp(network, name), lookUp(network, `tasks.${name}`, 'a')]),
+      namesIn(network).map(name => [name, ...[lookUp(network, name), lookUp(network, `tasks.${name}`, 'a')]
+        // The order of `tasks` has no meaning.
+        .map(found => found && { ...found, tasks: found.tasks.map(one => inspect(one)).sort() })]),
     ]),
   }
 }

@@ -9,7 +9,7 @@ import { hasForceForwarding, switchIpv6On } from '../../../kernel/device/ipv6-se
 import { readSysctl, switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
 import type { UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import { setAddress } from '../../../kernel/netlink/address.ts'
-import { octetsOfIp } from '../../../kernel/netlink/ip-octets.ts'
+import { octetsOfIp } from '../../../kernel/ip-octets.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import {
   FORCED, LOST, makeGsoMemory, makeVerdictMap, NO_FAMILY, NO_GAIN, NO_REPLY, PASSED, REFUSED,

@@ -45,7 +45,7 @@ test('scaling keeps the options and the tasks', async t => {
 
 for (const [fields, message] of [
   [{ capAdd: ['RESET'] }, /unknown capability/], [{ stopSignal: 'RTMIN+99' }, /signal name or number/],
-  [{ hosts: ['a\nb:10.0.0.1'] }, /NAME:ADDRESS/], [{ dns: ['example.org'] }, /IPv4/],
+  [{ hosts: ['a\nb:10.0.0.1'] }, /NAME:ADDRESS/], [{ dns: ['example.org'] }, /IP address/],
   [{ sysctls: { 'vm.swappiness': '1' } }, /not namespaced/], [{ sysctls: { 'net./../vm': '1' } }, /separate its parts/],
   [{ sysctls: { 'net/ipv4/ip_forward': '1' } }, /contains .*; separate its parts with dots/],
   [{ hosts: ['x:host-gateway'] }, /host-gateway.* is not supported; specify an IP address of the node/],

@@ -1,7 +1,7 @@
 // Where frames of other nodes are lost that do not get in here: libpcap sees what a device receives before
 // any filter does.
 import { type Clock, sleep } from '../../../../base/clock.ts'
-import { ipOfOctets } from '../../../../kernel/netlink/ip-octets.ts'
+import { ipOfOctets } from '../../../../kernel/ip-octets.ts'
 import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
 import { ETHER_TYPE, ETHERTYPE_IPV6 } from '../../../../wire/ether.ts'
 import { sourceFor } from '../../../network/dataplane/families.ts'

@@ -1,6 +1,6 @@
 // The octets of IP addresses, both ways.
 import test from 'ava'
-import fc from '../../base/fast-check.test-kit.ts'
+import fc from '../base/fast-check.test-kit.ts'
 import { ipOfOctets, octetsOfIp, parseIpPrefix } from './ip-octets.ts'
 
 const rows: [text: string, octets: string, canonical?: string][] = [

@@ -1,8 +1,8 @@
 // IP addresses of either family between text and the octets that rtnetlink carries.
 import { isIPv6, SocketAddress } from 'node:net'
-import { UsageError } from '../../base/errors.ts'
-import { formatIpv4, parseCidr, tryIpv4 } from '../../base/text.ts'
-import { AF_INET, AF_INET6 } from '../constants.ts'
+import { UsageError } from '../base/errors.ts'
+import { formatIpv4, parseCidr, tryIpv4 } from '../base/text.ts'
+import { AF_INET, AF_INET6 } from './constants.ts'
 
 export type Family = typeof AF_INET | typeof AF_INET6
 
