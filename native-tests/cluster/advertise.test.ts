@@ -26,7 +26,7 @@ lab.test('what this machine does not have is refused, and nothing is moved', asy
   for (const wanted of ['eth9', '224.0.0.1', 'lo0']) {
     const answer = await lab.run('node1', 'tapmesh', 'init', '--advertise-addr', wanted)
     t.equal(answer.code, 2, wanted)
-    t.match(answer.stderr, new RegExp(`^tapmesh: invalid --advertise-addr ${wanted}: must be an IPv4 address`))
+    t.match(answer.stderr, new RegExp(`^tapmesh: invalid --advertise-addr ${wanted}: must be an address of this host`))
   }
   t.equal(await underlayOf('node1'), NAT)
   t.equal(await clusterOf(lab, 'node1'), null)

@@ -1,7 +1,6 @@
 // A service as `docker service inspect --pretty` shows it.
 import { octetsText, printableLine } from '../../../base/text.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
-import { portFamily } from '../../../cluster/services/port-claims.ts'
 import type {
   ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
 } from '../../client.ts'
@@ -131,7 +130,7 @@ function mountLines({ readOnly = false, source = '', target, type }: MountInput,
 function portLines({ published, protocol, target, mode, hostIp, family }: PublishedPort): string[] {
   return [` PublishedPort = ${published}`, `  Protocol = ${protocol}`, `  TargetPort = ${target}`,
     `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`],
-    `  Family = ${portFamily({ family, hostIp })}`]
+    ...family === undefined ? [] : [`  Family = ${family}`]]
 }
 
 /** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */

@@ -15,7 +15,7 @@ export const SERVICES: Listing<ServiceView> = {
     Replicas: { heading: 'REPLICAS', of: replicasText },
     Image: { heading: 'IMAGE', of: ({ spec }) => imageText(spec.task.command) },
     Ports: { heading: 'PORTS',
-      of: ({ spec }, { isCell }) => portsText(spec.ports.filter(port => port.mode === 'ingress'), '*:', isCell) },
+      of: ({ spec }) => portsText(spec.ports.filter(port => port.mode === 'ingress')) },
     Labels: { heading: 'LABELS', of: ({ spec }) => labelsText(spec.labels) },
   },
   table: ['ID', 'Name', 'Mode', 'Replicas', 'Image', 'Ports'],

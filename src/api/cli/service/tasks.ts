@@ -23,7 +23,7 @@ export const SERVICE_TASKS: Listing<TaskRow> = {
     CurrentState: { heading: 'CURRENT STATE',
       of: (task, { nowMs }) => `${stateText(task)} ${agoText(task.stateAt, nowMs)}` },
     Error: { heading: 'ERROR', of: ({ error }, { isWhole }) => errorText(error, isWhole) },
-    Ports: { heading: 'PORTS', of: ({ ports }, { isCell }) => portsText(ports, '*:', isCell) },
+    Ports: { heading: 'PORTS', of: ({ ports }) => portsText(ports) },
     Addresses: { heading: 'ADDRESSES', of: ({ addresses = [] }: Partial<TaskRow>) =>
       addresses.map(({ address }) => address).join(', ') },
     Addresses6: { heading: 'IPV6 ADDRESSES', of: ({ addresses = [] }: Partial<TaskRow>) =>

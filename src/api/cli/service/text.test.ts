@@ -199,5 +199,4 @@ test('a port of one family shows its address', t => {
   const ports = [{ family: 'ipv4' }, { family: 'ipv6' }, { hostIp: '::1' }, {}]
     .map((binding, n) => ({ ...tcp(n + 1, 80), source: 'node', ...binding })) as Parameters<typeof portsText>[0]
   t.is(portsText(ports), '0.0.0.0:1->80/tcp, [::]:2->80/tcp, [::1]:3->80/tcp, *:4->80/tcp')
-  t.is(portsText(ports.slice(-1), '*:', true), '0.0.0.0:4->80/tcp')
 })

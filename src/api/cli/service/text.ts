@@ -23,13 +23,13 @@ export function imageText(command: readonly string[]): string {
 /**
  * "*:8080->80/tcp"; neighbours are one range: "*:80-81->80-81/tcp".
  * A port of one family shows its address: "0.0.0.0:80->80/tcp", "[::]:80->80/tcp".
- * @param host for a port on all addresses of both families: "*:", or nothing
- * @param isTable elsewhere, scripts may rely on the text of a port that an older release published
+ * A port that an older release published keeps its text, which scripts may rely on.
+ * @param host for a port on all addresses: "*:", or nothing
  */
-export function portsText(ports: readonly PublishedPort[], host = '*:', isTable = false): string {
+export function portsText(ports: readonly PublishedPort[], host = '*:'): string {
   const sorted = ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || a.published - b.published)
   return portRanges(sorted).map(({ first: { published, target, protocol, ...binding }, count }) =>
-    `${hostLabel(isTable ? binding : { family: 'both', ...binding })}:${span(published, count)}->${span(target, count)}/${protocol}`
+    `${hostLabel({ family: 'both', ...binding })}:${span(published, count)}->${span(target, count)}/${protocol}`
       .replace('*:', host)).join(', ')
 }
 

@@ -29,7 +29,7 @@ const LISTING: Listing<TaskView> = {
       of: ({ createdAt }, { nowMs }) => `${elapsedText(createdAt, nowMs)} ago` },
     Status: { heading: 'STATUS', of: (task, { isWhole, nowMs }) => taskStatus(task, nowMs, isWhole) },
     // A daemon from before an upgrade does not tell of any.
-    Ports: { heading: 'PORTS', of: ({ ports = [] }: Partial<TaskView>, { isCell }) => portsText(ports, '', isCell) },
+    Ports: { heading: 'PORTS', of: ({ ports = [] }: Partial<TaskView>) => portsText(ports, '') },
     Mounts: { heading: 'MOUNTS', of: task => mountsIn(task).map(({ name, source }) => name ?? source).join(',') },
     Labels: { heading: 'LABELS', of: ({ labels }) => labelsText(labels) },
     State: { heading: 'STATE', of: ({ state }) => state },
