@@ -1,0 +1,29 @@
+// Which tasks a selector matches.
+import { hasLabel } from '../../base/labels.ts'
+import { STACK_LABEL } from '../services/stack-label.ts'
+import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
+
+/** What selectors know about a task. */
+export type TaskIdentity = Readonly<{
+  /** null: a standalone task, or a container of another engine. */
+  service: string | null
+  /** Those of its service, overridden by its own. */
+  labels: Readonly<Record<string, string>>
+  /** The names of its networks, without the ingress network. */
+  networks: readonly string[]
+}>
+
+export function isAddressSelector(peer: PeerSelector): peer is AddressSelector {
+  return 'cidr' in peer
+}
+
+export function matchesTask({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {
+  return (service === undefined || service === task.service)
+    && (stack === undefined || stack === task.labels[STACK_LABEL])
+    && (network === undefined || task.networks.includes(network))
+    && labels.every(label => hasLabel(task.labels, label))
+}
+
+export function selects({ targets }: Pick<PolicySpec, 'targets'>, task: TaskIdentity): boolean {
+  return targets.some(target => matchesTask(target, task))
+}
