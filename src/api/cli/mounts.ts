@@ -1,4 +1,5 @@
 // Mounts of tasks in Docker's words: --mount, -v and --tmpfs become requests.
+import { csvFields, INVALID_CSV } from '../../base/csv.ts'
 import { resolve } from 'node:path'
 import { UsageError } from '../../base/errors.ts'
 import { withoutPasswords } from '../../base/redact.ts'
@@ -124,14 +125,10 @@ function modeOf(text: string, words: string): number {
   return Number.parseInt(text, 8)
 }
 
-/** A line of CSV: RFC 4180. */
 function fieldsOf(line: string): string[] {
-  if (!/^(?:"(?:[^"]|"")*"|[^",]*)(?:,(?:"(?:[^"]|"")*"|[^",]*))*$/.test(line)) {
-    throw wrong(line, 'invalid CSV; enclose a field that contains a comma or quote in double quotes, and double each '
-      + 'quote inside it')
-  }
-  return [...line.matchAll(/(?:^|,)(?:"((?:[^"]|"")*)"|([^",]*))/g)]
-    .map(([, quoted, plain = '']) => quoted?.replaceAll('""', '"') ?? plain)
+  const fields = csvFields(line)
+  if (fields === null) throw wrong(line, INVALID_CSV)
+  return fields
 }
 
 function wrong(words: string, why: string): UsageError {
