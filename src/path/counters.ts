@@ -10,7 +10,7 @@ export const DROP_NAMES = [
   'tap_queue_full', 'wrong_vtep', 'unknown_source', 'unknown_address', 'vip_no_backend',
   'vip_protocol', 'vip_fragment', 'vip_no_flow', 'vip_ports', 'ingress_apart', 'ingress_no_flow',
   'too_many_tags', 'fault_lost', 'fault_queue_full', 'not_sealed', 'sealed_no_key', 'sealed_unknown_key',
-  'sealed_bad_tag', 'sealed_replayed', 'sealed_incomplete', 'rogue_router', 'ipv6_mtu',
+  'sealed_bad_tag', 'sealed_replayed', 'sealed_incomplete', 'rogue_router', 'ipv6_mtu', 'client_not_allowed',
 ] as const
 export type DropName = (typeof DROP_NAMES)[number]
 
@@ -75,6 +75,8 @@ export const DROP_SEALED_INCOMPLETE = 40
 export const DROP_ROGUE_ROUTER = 41
 /** An IPv6 packet of at most 1,280 bytes that exceeds the MTU. */
 export const DROP_IPV6_MTU = 42
+/** The client is not in the allow list of the published port. */
+export const DROP_CLIENT_NOT_ALLOWED = 43
 
 /** What else is counted, behind the drops. */
 export const COUNT_NAMES = [

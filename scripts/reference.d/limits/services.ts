@@ -13,6 +13,7 @@ import {
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS } from '../../../src/cluster/services/drains.ts'
 import { MOVE_MS, SUCCESSOR_WAIT_MS } from '../../../src/cluster/services/orchestrator.ts'
 import { TIRED_FAILURES } from '../../../src/cluster/services/placement.ts'
+import { ALLOWED_CIDRS_MAX } from '../../../src/cluster/services/port-allow.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/port-ranges.ts'
 import { MOVING_TASKS_MAX } from '../../../src/cluster/services/rebalance.ts'
 import { JOB_LOGS_MAX } from '../../../src/cluster/services/jobs.ts'
@@ -39,6 +40,7 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Name of a service', `${count(SERVICE_NAME_MAX)} characters`, ERROR],
   ['Networks of a service', count(SERVICE_NETWORKS_MAX), ERROR],
   ['Published ports of a service', `${count(PUBLISHED_PORTS_MAX)}; fewer if they are not consecutive`, ERROR],
+  ['CIDRs in `allow` of a published port', count(ALLOWED_CIDRS_MAX), ERROR],
   ['Published ports of all services', count(PUBLISHED_MAX), OMITTED],
   ['Automatically assigned published ports', `${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX}`, 'Error; specify a port.'],
   ['Host ports in use that a node reports to the cluster', `the ${count(PORTS_TOLD_MAX)} lowest`,

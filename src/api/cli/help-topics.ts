@@ -26,6 +26,11 @@ source=preserve or in host mode; otherwise they see the node's address in the
 ingress network. IPv6 clients are translated to IPv4, unless the port has
 source=preserve and the service is on a dual-stack network.
 
+allow=CIDR accepts only those clients, and can be repeated, as in
+published=8080,target=80,allow=192.0.2.0/24,allow=2001:db8::/32. Packets from
+other addresses are dropped, including the node's own. --publish-add replaces
+the list; to remove it, use --publish-rm and --publish-add together.
+
 A service that an older release published accepts only IPv4 clients until you
 use --publish-add published=8080,target=80,family=both.`,
 

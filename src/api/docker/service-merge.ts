@@ -72,7 +72,7 @@ function familiarName(image: string): string {
 
 /**
  * A port keeps its `source`, its family, its host addresses and a number that tapmesh chose. So does a port that moves to another
- * number: it must not open on all addresses because of that.
+ * number: it must not open on all addresses because of that. `allow` also stays with a number that gets another target.
  */
 function withOwnPortFields(ports: readonly PortInput[], current: readonly PublishedPort[]): PortInput[] {
   const keyOf = ({ protocol, published, target }: PortInput): string => `${published}:${target}/${protocol}`
@@ -91,7 +91,13 @@ function withOwnPortFields(ports: readonly PortInput[], current: readonly Publis
     return before?.map(one => ({ ...one, mode: modes ? one.mode : port.mode, published: port.published ?? one.published,
       ...port.family && { family: port.family } }))
       ?? [port]
-  })
+  }).map(port => known.has(keyOf(port)) ? port : withAllowOfNumber(port, current))
+}
+
+function withAllowOfNumber(port: PortInput, current: readonly PublishedPort[]): PortInput {
+  const allow = port.allow ?? current.find(one =>
+    one.allow !== undefined && one.published === port.published && one.protocol === port.protocol)?.allow
+  return { ...port, ...allow && { allow } }
 }
 
 /** Older clients drop the options that they do not know. */

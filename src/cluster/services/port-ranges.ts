@@ -10,7 +10,9 @@ export const PUBLISHED_PORTS_MAX = 1024
  */
 export const PORTS_WRITTEN_SINGLY_MAX = 32
 
-type Published = Binding & Readonly<{ published: number; target: number; protocol: string; mode: string; source: string }>
+type Published = Binding & Readonly<{
+  published: number; target: number; protocol: string; mode: string; source: string; allow?: readonly string[] | undefined
+}>
 type PortRange<T> = Readonly<{ first: T; count: number }>
 
 /** Neighbours in `ports` that are alike, but that published port and target are one higher. */
@@ -34,5 +36,5 @@ export function portsOfRange<T extends Readonly<{ published: number; target: num
 function continues(first: Published, port: Published, after: number): boolean {
   return port.published === first.published + after && port.target === first.target + after
     && port.protocol === first.protocol && port.mode === first.mode && port.source === first.source
-    && port.hostIp === first.hostIp && port.family === first.family
+    && port.hostIp === first.hostIp && port.family === first.family && port.allow?.join() === first.allow?.join()
 }

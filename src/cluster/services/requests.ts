@@ -4,6 +4,7 @@ import { canonicalIp } from '../../base/ip.ts'
 import { labelsOf, name, oneOf, text, whole } from '../../base/schemas.ts'
 import { DURATION_MS_MAX } from './limits.ts'
 import { SERVICE_MODES } from './modes.ts'
+import { ALLOW_EXPECTED, ALLOWED_CIDRS_MAX, allowedCidr } from './port-allow.ts'
 import { hostIpProblem } from './port-claims.ts'
 import { resourcesChange } from './resources.ts'
 import { PORT_FAMILIES, REPLICAS_MAX } from './rows.ts'
@@ -24,6 +25,10 @@ const attachments = z.array(z.strictObject({ network: which, aliases: z.array(na
 const protocol = oneOf('tcp', 'udp').default('tcp')
 const hostIp = z.string().refine(address => hostIpProblem(address) === null,
   { error: ({ input }) => `is not a host address: ${hostIpProblem(String(input))}` }).overwrite(canonicalIp)
+const allow = z.array(z.string().refine(cidr => allowedCidr(cidr) !== null, `is invalid: ${ALLOW_EXPECTED}`))
+  .min(1, 'must not be empty; omit it to accept all clients')
+  .max(ALLOWED_CIDRS_MAX, `must have at most ${ALLOWED_CIDRS_MAX} entries`)
+  .overwrite(cidrs => [...new Set(cidrs.map(cidr => allowedCidr(cidr) ?? cidr))])
 
 const publish = z.strictObject({
   protocol,
@@ -35,6 +40,7 @@ const publish = z.strictObject({
     .describe('Publish only on this host address; "0.0.0.0" and "::" mean all of one family. Default: all addresses'),
   family: oneOf(...PORT_FAMILIES).optional().describe('The clients that the port accepts. Default: the family of '
     + '`hostIp`, or "both"; "ipv4" for a service that an older release published'),
+  allow: allow.optional().describe('Accept only clients in these CIDRs or with these addresses. Default: all clients'),
 })
 export type PortInput = z.output<typeof publish>
 

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import { isAddress, isIp } from '../../base/ip.ts'
+import { isAddress, isIp, Prefix } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
 import type { ServiceOptions } from './task-options.ts'
 import type { TaskTemplate } from './task-template.ts'
@@ -53,6 +53,8 @@ export const publishedPort = z.object({
   hostIp: z.string().refine(isIp, 'not an IP address').optional(),
   family: z.enum(PORT_FAMILIES).optional()
     .describe('The clients that it accepts; absent: those of the family of `hostIp`, or IPv4 clients'),
+  allow: z.array(z.string().refine(cidr => Prefix.tryParse(cidr) !== null, 'not a CIDR')).optional()
+    .describe('The CIDRs of the clients that it accepts; absent: all'),
 })
 
 const updatePolicy = z.object({

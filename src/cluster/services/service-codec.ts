@@ -15,7 +15,6 @@ import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
 import { shownConstraint } from './constraints.ts'
 import { SERVICE_MODES } from './modes.ts'
 import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
-import type { Binding } from './port-claims.ts'
 import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { taskResources } from './resources.ts'
 import {
@@ -83,12 +82,13 @@ const storedTask = hashedTask.transform((task): unknown => ({ ...task, ...option
 
 /** Decodes what storedSpec() returns. */
 export const serviceSpec = serviceSettings
-  .extend({ ...parts.shape, task: storedTask, ports: storedPorts, boundPorts: storedPorts.default([]) })
-  .transform(({ boundPorts, task, health, resources, secrets, configs, mounts, readOnly, tty = false, image,
+  .extend({ ...parts.shape, task: storedTask, ports: storedPorts, boundPorts: storedPorts.default([]),
+    restrictedPorts: storedPorts.default([]) })
+  .transform(({ boundPorts, restrictedPorts, task, health, resources, secrets, configs, mounts, readOnly, tty = false, image,
     ...settings }): ServiceSpec => {
     const [imageName, ...args] = task.command
     const { reference, ...imageOptions } = image ?? {}
-    return { ...settings, ports: [...settings.ports, ...boundPorts], task: present({
+    return { ...settings, ports: [...settings.ports, ...boundPorts, ...restrictedPorts], task: present({
       ...task, health, resources, secrets, configs, mounts: mounts && withVolumeOptions(mounts, task.constraints),
       readOnly, tty,
       ...image && { image: reference, imageName, command: args, ...imageOptions },
@@ -108,17 +108,21 @@ export function encodeService(row: ServiceRow): Uint8Array {
   return bare.length <= VALUE_OCTETS_MAX || value.length > LARGE_VALUE_OCTETS_MAX ? bare : value
 }
 
-/** An older node ignores the address and the family, and would publish such a port on all IPv4 addresses. */
-export function isStoredApart({ family, hostIp }: Binding): boolean {
-  return hostIp !== undefined || family === 'ipv6'
+/**
+ * Which list of the row holds a port: `ports`, `boundPorts` or `restrictedPorts`. An older node ignores the address,
+ * the family and `allow`, and would publish such a port to all IPv4 clients.
+ */
+export function portListOf({ allow, family, hostIp }: Pick<PublishedPort, 'allow' | 'family' | 'hostIp'>): 0 | 1 | 2 {
+  return allow !== undefined ? 2 : hostIp !== undefined || family === 'ipv6' ? 1 : 0
 }
 
 export function storedSpec(spec: ServiceSpec): Readonly<Record<string, unknown>> {
-  const { bound, open = [] } = Object.groupBy(spec.ports, port => isStoredApart(port) ? 'bound' : 'open')
-  const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports
-    : portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
+  const { 0: open = [], 1: bound, 2: restricted } = Object.groupBy(spec.ports, portListOf)
+  const ranges = (ports: readonly PublishedPort[]) =>
+    portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
+  const stored = (ports: readonly PublishedPort[]) => ports.length <= PORTS_WRITTEN_SINGLY_MAX ? ports : ranges(ports)
   return { ...spec, task: hashedTaskOf(spec.task), ...partsOf(spec.task), ports: stored(open),
-    ...bound && { boundPorts: stored(bound) } }
+    ...bound && { boundPorts: stored(bound) }, ...restricted && { restrictedPorts: ranges(restricted) } }
 }
 
 export function shownSpec({ task, ...settings }: ServiceSpec): ShownSpec {

@@ -112,4 +112,9 @@ export type PublishedRow = {
    * Otherwise IPv6 clients are translated to IPv4, and have the address of this node.
    */
   keepsIpv6?: boolean | undefined
+  /** The clients that it accepts, by family. Absent: all. */
+  allow?: Readonly<Record<4 | 6, readonly AddressRange[]>> | undefined
 }
+
+/** Includes both ends. */
+export type AddressRange = Readonly<{ first: bigint; last: bigint }>

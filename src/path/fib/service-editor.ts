@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.ts'
 import { BACKENDS_MAX } from '../conntrack/memory.ts'
 import { MAGLEV_ENTRIES, maglevTable } from '../lb/maglev.ts'
 import { turnsOf } from '../lb/round-robin.ts'
+import { AllowLists } from './allow-lists.ts'
 import type { HashIndex } from './hash-index.ts'
 import type { WordHeap } from './heap.ts'
 import {
@@ -35,6 +36,7 @@ export class ServiceEditor {
   /** A word for each station. 1: it is the backend of a service. */
   readonly #balanced: RowTable
   readonly #published: RowTable
+  readonly #allowLists: AllowLists
   /** Marks of the services whose turns are out of date. */
   readonly #stale = new Set<number>()
 
@@ -50,6 +52,7 @@ export class ServiceEditor {
       [backends.word(id, BACKEND_NETWORK), backends.word(id, BACKEND_ADDRESS), 2])
     this.#balanced = new RowTable(heap, HEAD_AT_BALANCED, 1)
     this.#published = published
+    this.#allowLists = new AllowLists(heap)
     published.index(HEAD_AT_PUBLISHED_INDEX, row =>
       [published.word(row, PUBLISHED_KEY), published.word(row, PUBLISHED_ADDRESS), 0])
   }
@@ -75,7 +78,7 @@ export class ServiceEditor {
       isStale ||= isChanged || before?.backends[n]?.id !== id
     })
     if (isStale || before?.backends.length !== backends.length) this.#stale.add(mark)
-    const ports = published.flatMap(port => publishedRows(port, row))
+    const ports = this.#allowLists.replace(mark, offsetOf => published.flatMap(port => publishedRows(port, row, offsetOf)))
     ports.forEach((words, n) => this.#published.set(`${mark} ${n}`, words, rank))
     for (let n = ports.length; this.#published.rowOf(`${mark} ${n}`) >= 0; n++) this.#published.delete(`${mark} ${n}`)
   }

@@ -28,7 +28,8 @@ import {
 } from '../conntrack/table.ts'
 import { STATE_IN_MIDDLE, touchFlow, trackForward } from '../conntrack/tracking.ts'
 import {
-  COUNT_MLD_SUPPRESSED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP, DROP_VIP_PROTOCOL,
+  COUNT_MLD_SUPPRESSED, DROP_CLIENT_NOT_ALLOWED, DROP_INGRESS_APART, DROP_INGRESS_NO_FLOW, DROP_MALFORMED, DROP_NO_VTEP,
+  DROP_VIP_PROTOCOL,
 } from '../counters.ts'
 import {
   NOWHERE, PLACE_GATEWAY, PLACE_HOST, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, STATION_ADDRESS,
@@ -48,6 +49,7 @@ import { switchArp } from '../neighbour-suppression.ts'
 import { deliverBundled } from '../offload/gro.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
+import { allowsReply, allowsRequest } from './allowed-clients.ts'
 import { destinationKey, hasPartialChecksum, isIpv6, kindOf, portedProtocol, sourceKey, transportAt } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
 import { deliverTranslated } from './translate-reply.ts'
@@ -74,7 +76,12 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return drop(plane, DROP_VIP_PROTOCOL)
   if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, network)
   if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
-  toService(plane, slot, network, FROM_HOST, protocol)
+  fromClient(plane, slot, network, protocol)
+}
+
+function fromClient(plane: Plane, slot: number, network: number, protocol: number): void {
+  if (allowsRequest(plane, protocol)) toService(plane, slot, network, FROM_HOST, protocol)
+  else drop(plane, DROP_CLIENT_NOT_ALLOWED)
 }
 
 function fromHost6(plane: Plane, slot: number, network: number): void {
@@ -86,7 +93,7 @@ function fromHost6(plane: Plane, slot: number, network: number): void {
   if (fault >= 0) return drop(plane, fault)
   if (isSyn(plane.ring.view, frame)) clampFromPort(plane, network)
   if (packet.offset !== 0) partToService(plane, network)
-  else toService(plane, slot, network, FROM_HOST, packet.protocol)
+  else fromClient(plane, slot, network, packet.protocol)
   plane.writes?.flush() // a translated frame is gathered, and such a write may wait
 }
 
@@ -159,8 +166,9 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
 /** A frame from the tunnel for the host: it answers a client that has asked this node. */
 export function tunnelToHost(plane: Plane, network: number): void {
   plane.isAnswer = findAnswerFromTunnel(plane, network)
-  if (plane.isAnswer) deliverBundled(plane, plane.tables.hostSlot)
-  else drop(plane, DROP_INGRESS_NO_FLOW)
+  if (!plane.isAnswer) drop(plane, DROP_INGRESS_NO_FLOW)
+  else if (allowsReply(plane, plane.answerFlow)) deliverBundled(plane, plane.tables.hostSlot)
+  else drop(plane, DROP_CLIENT_NOT_ALLOWED)
   plane.isAnswer = false
 }
 
@@ -172,6 +180,7 @@ function answerToHost(plane: Plane, network: number): void {
 /** plane.frame comes from a local task, and findAnswer() has found its flow. */
 function deliverToHost(plane: Plane): void {
   const { frame } = plane
+  if (!allowsReply(plane, plane.answerFlow)) return drop(plane, DROP_CLIENT_NOT_ALLOWED)
   if (isTranslated(plane.flows, plane.answerFlow)) {
     deliverTranslated(plane, frame, plane.answerFlow)
     return plane.writes?.flush()

@@ -127,10 +127,10 @@ function mountLines({ readOnly = false, source = '', target, type }: MountInput,
     `  ReadOnly:\t${readOnly}`, `  Type:\t\t${type}`]
 }
 
-function portLines({ published, protocol, target, mode, hostIp, family }: PublishedPort): string[] {
+function portLines({ published, protocol, target, mode, hostIp, family, allow }: PublishedPort): string[] {
   return [` PublishedPort = ${published}`, `  Protocol = ${protocol}`, `  TargetPort = ${target}`,
     `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`],
-    ...family === undefined ? [] : [`  Family = ${family}`]]
+    ...family === undefined ? [] : [`  Family = ${family}`], ...allow === undefined ? [] : [`  Allow = ${allow.join(' ')}`]]
 }
 
 /** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */

@@ -1,6 +1,7 @@
 // Values of service options: published ports, network attachments and weights.
 import { UsageError } from '../../../base/errors.ts'
 import { canonicalIp } from '../../../base/ip.ts'
+import { ALLOW_EXPECTED, allowedCidr } from '../../../cluster/services/port-allow.ts'
 import { hostIpProblem } from '../../../cluster/services/port-claims.ts'
 import { PORT_FAMILIES } from '../../../cluster/services/rows.ts'
 import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
@@ -67,9 +68,11 @@ export function weightsOf(words: string[]): Record<string, number> {
 }
 
 function longPort(words: string): Publish {
-  const keys = ['published', 'target', 'protocol', 'mode', 'source', 'host_ip', 'family']
+  const pairs = pairsOf('--publish', words,
+    ['published', 'target', 'protocol', 'mode', 'source', 'host_ip', 'family', 'allow'])
+  const allow = pairs.filter(([key]) => key === 'allow').map(([, text]) => cidrOf(words, text))
   const { target, published, protocol = 'tcp', mode = 'ingress', source, host_ip: address, family }
-    = Object.fromEntries(pairsOf('--publish', words, keys)) as Record<string, string | undefined>
+    = Object.fromEntries(pairs) as Record<string, string | undefined>
   if (target === undefined) {
     throw new UsageError(`--publish "${words}" has no target port; add target=PORT`)
   }
@@ -78,7 +81,14 @@ function longPort(words: string): Publish {
   }
   return { target: portOf(words, target), mode: modeOf(words, mode), source,
     published: published === undefined ? undefined : portOf(words, published),
-    protocol: protocolOf(words, protocol), ...hostIpOf(words, address), ...familyOf(words, family) }
+    protocol: protocolOf(words, protocol), ...hostIpOf(words, address), ...familyOf(words, family),
+    ...allow.length > 0 && { allow } }
+}
+
+function cidrOf(words: string, text: string): string {
+  const cidr = allowedCidr(text)
+  if (cidr !== null) return cidr
+  throw new UsageError(`--publish "${words}": invalid allow "${text}"; ${ALLOW_EXPECTED}`)
 }
 
 function hostIpOf(words: string, address: string | undefined): Pick<Publish, 'hostIp'> {

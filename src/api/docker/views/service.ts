@@ -140,9 +140,10 @@ function endpointInspection({ endpointMode, ports, scheduler, weights }: Service
     Weights: weights }
 }
 
-function portInspection({ protocol, target, published, mode, source, hostIp, family }: PublishedPort) {
+function portInspection({ protocol, target, published, mode, source, hostIp, family, allow }: PublishedPort) {
   return { Protocol: protocol, TargetPort: target, PublishedPort: published, PublishMode: mode,
-    Source: source, Family: portFamily({ family, hostIp }), ...hostIp === undefined ? {} : { HostIp: hostIp } }
+    Source: source, Family: portFamily({ family, hostIp }), ...hostIp === undefined ? {} : { HostIp: hostIp },
+    ...allow && { Allow: allow } }
 }
 
 function mountInspection(mount: MountInput) {

@@ -59,4 +59,5 @@ export const DROPS_ZH: DropTexts = {
   sealed_incomplete: drop('加密的 GSO 数据包缺少分片', '用 `tapmesh ping NODE` 检查底层网络是否丢包。'),
   rogue_router: drop('发送方无权发送 IPv6 路由器通告或重定向', '如果该任务是路由器，请用 `--promiscuous` 运行。'),
   ipv6_mtu: drop('网络的 MTU 低于 IPv6 要求的 1,280 字节', '用 `tapmesh doctor` 找出最窄的路径并提高其 MTU，或改用 IPv4。'),
+  client_not_allowed: drop('客户端不在发布端口的允许列表中', '如果该客户端需要访问，请在发布端口时把它的地址加入 `allow=`。'),
 }

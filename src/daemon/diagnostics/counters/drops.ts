@@ -227,6 +227,11 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     remedy: 'Find the narrowest path with `tapmesh doctor` and raise its MTU, or use IPv4.',
     lookAt: network,
   },
+  client_not_allowed: {
+    description: 'the client is not in the allow list of the published port',
+    remedy: 'If the client needs access, publish the port with its address in `allow=`.',
+    lookAt: () => 'tapmesh service inspect --pretty SERVICE',
+  },
 }
 
 /** Returns undefined for a reason that only a newer release has. */

@@ -4,6 +4,7 @@ import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
 import { can, type Capability } from '../../../cluster/services/capabilities.ts'
 import { accepts, perFamily, portFamily } from '../../../cluster/services/port-claims.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { localAddressesOf } from '../../store/records/addresses.ts'
@@ -34,14 +35,15 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
   }
 }
 
-/** Warnings about host addresses that may be mistyped, and about nodes that do not support addresses or IPv6. */
-export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
+/** Warnings about host addresses that may be mistyped, and about nodes that do not support a port. */
+export function unservedAddresses(records: ClusterRecords, ports: readonly (Steered & Pick<PublishedPort, 'allow'>)[],
+): string[] {
   const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
   const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
   const lacking = (capability: Capability): string[] =>
     [...records.nodes.values()].filter(({ labels }) => !can(labels, capability)).map(({ name }) => name)
-  const [old, ipv4Only] = [lacking('standby'), lacking('ipv6')]
+  const [old, ipv4Only, unfiltered] = [lacking('standby'), lacking('ipv6'), lacking('policy')]
   return [
     ...[...named].filter(address => !known.has(address)).map(address =>
       translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
@@ -50,6 +52,8 @@ export function unservedAddresses(records: ClusterRecords, ports: readonly Steer
       : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
     ...ipv4Only.length === 0 || ports.every(port => portFamily(port) !== 'ipv6') ? []
       : [`IPv6 ports are not served by nodes running an older release (${ipv4Only.join(', ')}); upgrade them`],
+    ...unfiltered.length === 0 || ports.every(({ allow }) => allow === undefined) ? []
+      : [`ports with allow= are not served by nodes running an older release (${unfiltered.join(', ')}); upgrade them`],
   ]
 }
 

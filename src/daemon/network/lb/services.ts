@@ -2,7 +2,7 @@
 // networks, and each backend a number, which they keep as long as they are there.
 import { hash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { isAddress } from '../../../base/ip.ts'
+import { isAddress, Prefix } from '../../../base/ip.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import type { DirectoryService } from '../../../cluster/services/directory.ts'
@@ -183,5 +183,19 @@ function publishedRow(port: PublishedPort, { isDualStack = false }: DirectorySer
     isPreserving: mode === 'host' || source === 'preserve',
     // Host mode alone does not keep IPv6: the task may listen only on IPv4.
     keepsIpv6: source === 'preserve' && isDualStack,
+    ...port.allow && { allow: allowedRanges(port.allow) },
   }
+}
+
+/** The ports of a range share one list, and their rows are rebuilt whenever a backend changes. */
+const ALLOWED_RANGES = new WeakMap<readonly string[], PublishedRow['allow']>()
+
+function allowedRanges(cidrs: readonly string[]): PublishedRow['allow'] {
+  if (!ALLOWED_RANGES.has(cidrs)) {
+    const prefixes = cidrs.map(cidr => Prefix.tryParse(cidr)!)
+    const ranges = (family: 4 | 6) => prefixes.filter(({ first }) => first.family === family)
+      .map(({ first, last }) => ({ first: first.value, last: last.value }))
+    ALLOWED_RANGES.set(cidrs, { 4: ranges(4), 6: ranges(6) })
+  }
+  return ALLOWED_RANGES.get(cidrs)
 }

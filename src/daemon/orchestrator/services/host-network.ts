@@ -31,7 +31,8 @@ export function hostNetworkPorts(ports: readonly PortInput[]): PortInput[] {
     const problem = mode === 'ingress' ? 'the routing mesh cannot reach its tasks'
       : published !== target ? `port ${published} cannot be forwarded to it`
         : hostIp !== '0.0.0.0' ? `it cannot be restricted to ${hostIp}`
-          : family === 'both' ? null : `it cannot be restricted to family=${family}`
+          : port.allow !== undefined ? 'it cannot be restricted with allow='
+            : family === 'both' ? null : `it cannot be restricted to family=${family}`
     if (problem === null) return { ...port, published, hostIp: undefined }
     throw new UsageError(`cannot publish port ${target}/${protocol} of a service on the host network: ${problem}. The `
       + `program listens on the node itself, so remove the port, or declare it as mode=host,target=${target}`,

@@ -25,7 +25,7 @@ import {
   serviceIdOf, type ServiceSpec, type ServiceTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
 import {
-  isStoredApart, ownConstraints, serviceSpec, storedSpec, withIdentity,
+  ownConstraints, portListOf, serviceSpec, storedSpec, withIdentity,
 } from '../../../cluster/services/service-codec.ts'
 import { serviceOptions } from '../../../cluster/services/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
@@ -403,11 +403,11 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     numbers.add(key)
   }
   // The order in which the row stores them.
-  return wanted.toSorted((a, b) => Number(isStoredApart(a)) - Number(isStoredApart(b))).map(port => {
+  return wanted.toSorted((a, b) => portListOf(a) - portListOf(b)).map(port => {
     const published = port.published ?? choose(name, port, numbers)
     numbers.add(keyOf({ ...port, published }))
-    const { family, hostIp, protocol, mode, target, source = 'node' } = port
-    return { protocol, mode, published, target, source, ...present({ hostIp, family }) }
+    const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port
+    return { protocol, mode, published, target, source, ...present({ hostIp, family, allow }) }
   })
 }
 

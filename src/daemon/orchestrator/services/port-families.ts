@@ -28,7 +28,8 @@ export function withFamilies(ports: readonly PortInput[], before: readonly Publi
 
 /**
  * The ports after --publish-add. An added port that differs from a kept one only in its family changes that one:
- * family=ipv4, ipv6 or both sets the family, and a wildcard address adds its family.
+ * family=ipv4, ipv6 or both sets the family, and a wildcard address adds its family. Its `allow` replaces that
+ * port's list; without one, a restricted port stays restricted.
  */
 export function withAddedPorts(kept: readonly PublishedPort[], added: readonly PortInput[]): PortInput[] {
   let ports: PortInput[] = [...kept]
@@ -38,10 +39,15 @@ export function withAddedPorts(kept: readonly PublishedPort[], added: readonly P
     const same = ports.filter(one => one.published === port.published && one.protocol === port.protocol
       && one.target === port.target && one.mode === port.mode && one.hostIp === port.hostIp)
     if (same.length === 0) others.push(given)
+    if (port.family === undefined && port.allow !== undefined) {
+      ports = ports.map(one => same.includes(one) ? { ...one, allow: port.allow, source: port.source ?? one.source } : one)
+    }
     if (same.length === 0 || port.family === undefined) continue
+    const allow = port.allow ?? [...new Set(same.flatMap(one => one.allow ?? []))]
     const isWidened = given.family === undefined && same.some(one => portFamily(one) !== port.family)
     const family: PortFamily = isWidened ? 'both' : port.family
-    ports = ports.flatMap(one => one === same[0] ? { ...one, family, source: port.source ?? one.source }
+    ports = ports.flatMap(one => one === same[0]
+      ? { ...one, family, source: port.source ?? one.source, ...allow.length > 0 && { allow } }
       : same.includes(one) ? [] : one)
   }
   return [...ports, ...others]

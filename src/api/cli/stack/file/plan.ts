@@ -264,9 +264,10 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     networks: networksOf(service).filter(network => names.isKnown('networks', network, where)).map(network => ({
       network: names.of('networks', network),
       aliases: [...new Set([key, ...service.networks?.[network]?.aliases ?? []])] })),
-    ports: (service.ports ?? []).map(({ family, host_ip: hostIp, mode: how, protocol, published, source, target }) =>
+    ports: (service.ports ?? []).map(({ allow, family, host_ip: hostIp, mode: how, protocol, published, source, target }) =>
       ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
-        ...hostIp === undefined ? {} : { hostIp }, ...source && { source }, ...family && { family } })),
+        ...hostIp === undefined ? {} : { hostIp }, ...source && { source }, ...family && { family },
+        ...allow && { allow } })),
     init: service.init, stopSignal: service.stop_signal || undefined, capAdd: service.cap_add,
     capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search, dnsOptions: service.dns_opt,
     hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),

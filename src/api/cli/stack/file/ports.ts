@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
 import { canonicalIp } from '../../../../base/ip.ts'
+import { ALLOW_EXPECTED, allowedCidr } from '../../../../cluster/services/port-allow.ts'
 import { hostIpProblem } from '../../../../cluster/services/port-claims.ts'
 import { PORT_FAMILIES } from '../../../../cluster/services/rows.ts'
 import { portsOf } from '../../service/options.ts'
@@ -10,6 +11,7 @@ import { int, object, parsedBy, text } from './words.ts'
 const longPort = object({
   target: int, published: int.optional(), protocol: z.string().toLowerCase().optional(), mode: z.string().optional(),
   family: z.enum(PORT_FAMILIES, 'must be "ipv4", "ipv6" or "both"').optional(),
+  allow: z.union([z.string().transform(cidr => [cidr]), z.array(z.string())], 'must be a CIDR or a list of CIDRs').optional(),
   host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional(),
 })
 type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
@@ -26,8 +28,9 @@ function shortPorts(entry: string): Port[] {
     // As in Docker, every port of a published range leads to a single target.
     const all = range === undefined ? portsOf(words)
       : portsOf(range).map(({ target }) => ({ ...portsOf(single!)[0]!, published: target }))
-    return all.map(({ family, hostIp = address, mode, protocol, published, source, target }) =>
-      ({ mode, host_ip: hostIp, target, published, protocol, ...source && { source }, ...family && { family } }))
+    return all.map(({ allow, family, hostIp = address, mode, protocol, published, source, target }) =>
+      ({ mode, host_ip: hostIp, target, published, protocol, ...source && { source }, ...family && { family },
+        ...allow && { allow } }))
   } catch (error) {
     throw error instanceof UsageError ? new UsageError(error.message.replace(/^--publish "[^"]*"/, () => `"${entry}"`))
       : error
@@ -39,5 +42,8 @@ function normalPort({ host_ip: address, published = 0, ...port }: Port): Port {
   const host = address?.replace(/^\[(.*)\]$/, '$1')
   const problem = host === undefined ? null : hostIpProblem(host)
   if (problem !== null) throw new UsageError(`invalid host address "${address}": ${problem}`)
+  if (port.allow?.length === 0) throw new UsageError('"allow" must not be empty; omit it to accept all clients')
+  const invalid = port.allow?.find(cidr => allowedCidr(cidr) === null)
+  if (invalid !== undefined) throw new UsageError(`invalid allow "${invalid}"; ${ALLOW_EXPECTED}`)
   return { ...port, ...host && { host_ip: canonicalIp(host) }, ...published === 0 ? {} : { published } }
 }
