@@ -114,6 +114,14 @@ test("tapmesh's own fields survive a change of their neighbors", t => {
   t.throws(() => submit(before, body({ Command: ['sh'] })), { message: /runs a program of the host/ })
 })
 
+test('a restricted port stays restricted when the client changes its number or its target', t => {
+  const before = plan(checkedInput({ command: ['app'], ports: [{ target: 80, published: 8080, allow: ['192.0.2.7'] }] }))
+  for (const [PublishedPort, TargetPort] of [[8080, 80], [9090, 80], [8080, 81]]) {
+    const body = { ...readByClient(before), EndpointSpec: { Ports: [{ PublishedPort, TargetPort }] } }
+    t.like(submit(before, body).ports, [{ published: PublishedPort, target: TargetPort, allow: ['192.0.2.7/32'] }])
+  }
+})
+
 test('a field that the client removes returns to its default', t => {
   fc.assert(fc.property(requests.filter(({ image, health }) => image === 'web:1' && health?.tcpPort == null
     && health?.startPeriodMs !== 0), request => {

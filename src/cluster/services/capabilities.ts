@@ -25,6 +25,8 @@ const CAPABILITIES = [
   'templates',
   /** Dual-stack networks, and IPv6 clients of published ports. */
   'ipv6',
+  /** Network policies, and published ports with `allow`. */
+  'policy',
   /** Replicated and global jobs. */
   'option.job',
   ...Object.keys(serviceOptions.shape).map(name => `option.${name as keyof ServiceOptions}` as const),

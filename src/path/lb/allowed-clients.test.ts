@@ -19,8 +19,8 @@ function from({ outside }: Scene, client: string): Ends {
     : { ...outside, source: address4(client), destination: address4('192.168.56.11') }
 }
 
-function reaches(one: Scene, client: string): boolean {
-  one.request(packetOf(from(one, client), UDP))
+function reaches(one: Scene, client: string, port = 5000): boolean {
+  one.request(packetOf({ ...from(one, client), ports: [port, 8080] }, UDP))
   return one.task.takeAll().length === 1
 }
 
@@ -67,9 +67,10 @@ test('the verdict equals a search of the CIDRs, also when they overlap or are re
   const prefix = fc.tuple(address, fc.integer({ min: 0, max: 9 }))
     .map(([one, bits]) => new Prefix(one, (one.family === 4 ? 12 : 68) - bits))
   const one = scene(false)
+  let port = 10_000
   fc.assert(fc.property(fc.array(prefix, { maxLength: 12 }), fc.array(address), (prefixes, clients) => {
     change(one, allow(...prefixes.map(String)))
-    return clients.every(client => reaches(one, String(client)) === prefixes.some(cidr => cidr.contains(client)))
+    return clients.every(client => reaches(one, String(client), port++) === prefixes.some(cidr => cidr.contains(client)))
   }), { seed: SEED, numRuns: 60 })
   t.pass()
 })
