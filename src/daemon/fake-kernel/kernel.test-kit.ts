@@ -58,6 +58,7 @@ const KERNEL: Record<string, object> = {
   'device/tap-device': { makeTap: () => ({ fds: [-1], isMultiQueue: false }), closeTap: nothing,
     endPersistence: nothing, openNetnsOfTap: () => null },
   'firewall/iptables': { savedFilter: async () => null, hasLegacyFilter: () => false },
+  'firewall/nflog': { openPacketLog: async () => ({ read: () => ({ packets: [], lost: 0 }), close: nothing }) },
   'firewall/nft': { changeNft: async () => {}, listNft: async () => [], openNftables: openNetlink,
     nftGeneration: async () => 1 },
   'io/eventfd': { makeWake: () => -1, wake: nothing },

@@ -1,10 +1,10 @@
 // The packet filter of the kernel, nftables: changed by the command nft(8), in JSON and one
 // transaction at a time; and asked by netlink whether anybody has changed it since.
 import { spawn } from 'node:child_process'
-import { closeSync, writeSync } from 'node:fs'
+import { closeSync } from 'node:fs'
 import netlink from 'netlink'
-import { AbsentError, LimitError, TapmeshError } from '../../base/errors.ts'
-import { openPipe } from '../descriptor.ts'
+import { AbsentError, TapmeshError } from '../../base/errors.ts'
+import { openMemory } from '../descriptor.ts'
 import { parseAttributes } from '../netlink/message.ts'
 import { openRtnetlink, type Rtnetlink } from '../netlink/rtnetlink.ts'
 import { isProgram, readProgram } from '../process/read-program.ts'
@@ -15,8 +15,6 @@ export type NftCommand = Readonly<Record<string, unknown>>
 /** Not by PATH: one of npm's programs has the same name. */
 const NFT_PATHS = ['/usr/sbin/nft', '/sbin/nft', '/usr/local/sbin/nft', '/usr/bin/nft']
 export const NFT_TIMEOUT_MS = 10_000
-/** What an empty pipe holds (pipe(7)), so that a transaction is written before anybody reads. */
-const NFT_OCTETS_MAX = 65_536
 /** A host of Kubernetes with ten thousand services has some megabytes. */
 export const NFT_LIST_OCTETS_MAX = 32 << 20
 const COMPLAINT_LETTERS_MAX = 200
@@ -42,7 +40,8 @@ function findNft(): string {
  */
 export async function changeNft(commands: readonly NftCommand[]): Promise<void> {
   const program = findNft()
-  const input = pipeWith(JSON.stringify({ nftables: commands }))
+  // nft opens /dev/stdin, which fails for the socket that Node would create.
+  const input = openMemory(Buffer.from(JSON.stringify({ nftables: commands })))
   let child
   try {
     child = spawn(program, ['-j', '-f', '-'], {
@@ -87,27 +86,6 @@ export async function nftRule(table: string, chain: string, handle: number): Pro
     { timeoutMs: NFT_TIMEOUT_MS, octetsMax: NFT_LIST_OCTETS_MAX })
   const line = text.split('\n').find(one => one.endsWith(` # handle ${handle}`) && !one.includes('{ #'))
   return line?.slice(0, line.lastIndexOf(' # handle')).trim() ?? null
-}
-
-/**
- * A pipe to read `text` from. What Node makes of stdin is a socket, and nft opens /dev/stdin, which
- * a socket does not allow.
- */
-function pipeWith(text: string): number {
-  const octets = Buffer.from(text)
-  if (octets.length > NFT_OCTETS_MAX) {
-    throw new LimitError(`the nftables transaction exceeds ${NFT_OCTETS_MAX} bytes`)
-  }
-  const { from: output, to: input } = openPipe()
-  try {
-    writeSync(input, octets)
-    return output
-  } catch (error) {
-    closeSync(output)
-    throw error
-  } finally {
-    closeSync(input)
-  }
 }
 
 /** A socket to the packet filter of the calling thread's network namespace. */

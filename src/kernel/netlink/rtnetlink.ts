@@ -119,12 +119,17 @@ export class Rtnetlink {
  * @throws KernelError as the kernel refuses
  */
 export function openRtnetlink(protocol = netlink.Protocol.ROUTE): Rtnetlink {
+  return new Rtnetlink(openRequestSocket(protocol))
+}
+
+export function openRequestSocket(protocol: number): RequestSocket & Readonly<{ fd: number }> {
   const fd = checkResult('socket', sys.socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol), {})
-  return new Rtnetlink({
+  return {
+    fd,
     send: request => sys.send(fd, request, 0),
     receive: () => receiveFromKernel(fd),
     close: () => void sys.close(fd),
-  })
+  }
 }
 
 function receiveFromKernel(fd: number): Buffer | number {

@@ -1,4 +1,5 @@
 // Writes the lists of clients that published ports accept. For their layout, see published.ts.
+import { mergeRanges } from '../../base/ranges.ts'
 import type { WordHeap } from './heap.ts'
 import { ALLOW_RANGE_WORDS } from './published.ts'
 import { powerOfTwoAbove } from './row-table.ts'
@@ -35,12 +36,7 @@ export class AllowLists {
   }
 
   #write(ranges: readonly AddressRange[]): List {
-    const merged: { first: bigint; last: bigint }[] = []
-    for (const { first, last } of ranges.toSorted((a, b) => Number(a.first - b.first))) {
-      const previous = merged.at(-1)
-      if (previous === undefined || first > previous.last) merged.push({ first, last })
-      else if (last > previous.last) previous.last = last
-    }
+    const merged = mergeRanges(ranges)
     const size = powerOfTwoAbove(merged.length * ALLOW_RANGE_WORDS)
     const at = this.#heap.allocate(size)
     const words = [merged.length, ...merged.flatMap(({ first, last }) => [...wordsOf(first), ...wordsOf(last)])]

@@ -17,11 +17,11 @@ export const IS_KNOWN = match('in', { ct: { key: 'state' } }, ['established', 'r
 export const IS_SPOOFED = match('==', { fib: { result: 'oif', flags: ['saddr', 'iif'] } }, false)
 
 export class NftTable {
-  readonly family: 'ip' | 'ip6'
+  readonly family: 'ip' | 'ip6' | 'inet'
   readonly name: string
 
-  constructor(family: Family, name: string) {
-    this.family = family === 4 ? 'ip' : 'ip6'
+  constructor(family: Family | 'inet', name: string) {
+    this.family = family === 4 ? 'ip' : family === 6 ? 'ip6' : family
     this.name = name
   }
 
@@ -34,6 +34,17 @@ export class NftTable {
   /** Replaces the table in one transaction. */
   replacement(contents: readonly NftCommand[]): NftCommand[] {
     return [...this.removal(), { add: { table: { family: this.family, name: this.name } } }, ...contents]
+  }
+
+  /** Creates the table, or removes all its rules. */
+  flush(): NftCommand[] {
+    const table = { family: this.family, name: this.name }
+    return [{ add: { table } }, { flush: { table } }]
+  }
+
+  /** A chain that only other chains lead to. */
+  regularChain(name: string): NftCommand {
+    return { add: { chain: { family: this.family, table: this.name, name } } }
   }
 
   chain(hook: string, type: 'filter' | 'nat', prio: number, name = hook): NftCommand {

@@ -1,0 +1,79 @@
+// Reads the new connections that the rules of gateway-rules.ts log.
+import type { Cancel } from '../../../base/clock.ts'
+import { messageOf } from '../../../base/errors.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { type LoggedPacket, openPacketLog, type PacketLog } from '../../../kernel/firewall/nflog.ts'
+import { ipOfOctets } from '../../../kernel/ip-octets.ts'
+import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper } from '../../../wire/ipv6.ts'
+import type { Needs } from '../parts.ts'
+import { LOG_GROUPS, type LogLabel, parseLogLabel } from './gateway-rules.ts'
+
+const READ_INTERVAL_MS = 250
+const IPV4_HEADER_BYTES = 20
+const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
+
+/** `task` and `peer` are addresses. */
+export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string; protocol: string; port: number | null }>
+
+type Listener = Readonly<{ record(connection: LoggedConnection, count: number): void; lose(count: number): void }>
+
+export class GatewayLog {
+  readonly #parts: Needs<'clock' | 'log'>
+  readonly #listener: Listener
+  readonly #logs = new Map<number, PacketLog>()
+  readonly #once = new LogOnce()
+  #cancel: Cancel | undefined
+
+  constructor(parts: Needs<'clock' | 'log'>, listener: Listener) {
+    this.#parts = parts
+    this.#listener = listener
+  }
+
+  /** Never rejects: the rules are enforced without a reader too. */
+  async open(): Promise<void> {
+    this.#cancel ??= this.#parts.clock.every(READ_INTERVAL_MS, () => this.#read())
+    try {
+      for (const group of Object.values(LOG_GROUPS)) {
+        if (!this.#logs.has(group)) this.#logs.set(group, await openPacketLog(group))
+      }
+    } catch (error) {
+      const reason = messageOf(error)
+      if (this.#once.isNew('open', reason)) this.#parts.log.warn({ reason }, 'cannot record connections on egress interfaces')
+    }
+  }
+
+  close(): void {
+    this.#cancel?.()
+    this.#cancel = undefined
+    for (const log of this.#logs.values()) log.close()
+    this.#logs.clear()
+  }
+
+  #read(): void {
+    for (const log of this.#logs.values()) {
+      const { lost, packets } = log.read()
+      if (lost > 0) this.#listener.lose(lost)
+      const connections = packets.flatMap(packet => connectionOf(packet) ?? [])
+      for (const equal of Map.groupBy(connections, connection => JSON.stringify(connection)).values()) {
+        this.#listener.record(equal[0]!, equal.length)
+      }
+    }
+  }
+}
+
+/** null: the packet is too short, or another program logged it. Conntrack has reassembled fragments. */
+export function connectionOf({ packet, prefix }: LoggedPacket): LoggedConnection | null {
+  const label = parseLogLabel(prefix)
+  const isIpv6 = packet[0]! >> 4 === 6
+  if (label === null || packet.length < (isIpv6 ? IPV6_HEADER_OCTETS : IPV4_HEADER_BYTES)) return null
+  const upper = !isIpv6 ? (packet[0]! & 0xf) << 10 | packet[9]!
+    : ipv6Upper(new DataView(packet.buffer, packet.byteOffset, packet.length), 0, packet.length - IPV6_HEADER_OCTETS)
+  if (upper < 0) return null
+  const [source, destination] = (isIpv6 ? [IPV6_SOURCE, IPV6_DESTINATION] : [12, 16])
+    .map(at => ipOfOctets(packet.subarray(at, at + (isIpv6 ? 16 : 4)))) as [string, string]
+  const protocol = PROTOCOLS[upper & 0xff] ?? String(upper & 0xff)
+  const portAt = (upper >> 8) + 2
+  const port = (protocol === 'tcp' || protocol === 'udp') && portAt + 2 <= packet.length ? packet.readUInt16BE(portAt) : null
+  const [task, peer] = label.direction === 'egress' ? [source, destination] : [destination, source]
+  return { ...label, task, peer, protocol, port }
+}

@@ -1,0 +1,183 @@
+// The nftables table that enforces network policies on the veth pairs between tasks and their host. Pure.
+//
+// Every packet is checked against the rules for the direction in which its connection began, so a connection ends, in
+// both directions, when its permission is removed. The hooks see a destination after DNAT and a source before SNAT.
+import { type Family, IpAddress, Prefix } from '../../../base/ip.ts'
+import { mergeRanges, type Range } from '../../../base/ranges.ts'
+import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import {
+  type AddressSelector, type Direction, DIRECTIONS, type PolicyRule, type PolicySpec, type TaskSelector,
+} from '../../../cluster/policy/spec.ts'
+import type { NftCommand } from '../../../kernel/firewall/nft.ts'
+import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, PRIORITY_FILTER } from '../host/nft-rules.ts'
+import type { Verdict } from './connections-views.ts'
+
+export const POLICY_TABLE = new NftTable('inet', 'tapmesh_policy')
+/** NFLOG groups. Denied packets have their own, so that a flood of them does not displace the others. */
+export const LOG_GROUPS = { passed: 0x746d, denied: 0x746e } as const
+
+export type GatewayPolicy = Pick<PolicySpec, 'name' | 'audit' | Direction>
+
+/** The host's end of the veth pair of a selected task. */
+export type GuardedDevice = Readonly<{
+  name: string
+  policies: readonly GatewayPolicy[]
+  /** Only of a routed pod: its TAP, whose traffic the data plane checks, and the ID of its network. */
+  pod?: Readonly<{ tap: string; network: string }> | undefined
+}>
+
+/** The CIDRs of the peers that a selector matches, among those that reach a pod of this network through the host. */
+export type LocalPeers = (selector: TaskSelector, network: string) => readonly string[]
+
+export type LogLabel = Readonly<{ direction: Direction; verdict: Verdict; allowedBy: string | null }>
+
+type Side = 'from' | 'to'
+
+const ICMP = ['icmp', 'ipv6-icmp']
+const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
+const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')
+/** Conntrack confirms a connection when its first packet has passed. */
+const IS_FIRST = match('==', { '&': [{ ct: { key: 'status' } }, 'confirmed'] }, 0)
+const LINK_MESSAGES = ['nd-neighbor-solicit', 'nd-neighbor-advert', 'mld-listener-query', 'mld-listener-report',
+  'mld-listener-done', 'mld2-listener-report']
+
+export function isEnforced(policies: readonly GatewayPolicy[]): boolean {
+  return policies.some(policy => !policy.audit && DIRECTIONS.some(direction => policy[direction] !== undefined))
+}
+
+export function parseLogLabel(prefix: string): LogLabel | null {
+  const [, direction, verdict, allowedBy = null] = /^(ingress|egress) (allowed|audited|denied)(?: (.+))?$/.exec(prefix) ?? []
+  return direction === undefined ? null : { direction: direction as Direction, verdict: verdict as Verdict, allowedBy }
+}
+
+/** Replaces the rules. The chains stay, because a packet could pass between a deleted hook and its successor. */
+export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers): NftCommand[] {
+  const table = POLICY_TABLE
+  const chains = new Chains(localPeers)
+  const hooks = (['from', 'to'] as const).flatMap(side => {
+    const targets = devices.map(one => [one.name, goto(chains.ofDevice(one, side))])
+    return [side === 'from' ? 'input' : 'output', 'forward'].flatMap(hook => [
+      table.chain(hook, 'filter', PRIORITY_FILTER, `${hook}-${side}-tasks`),
+      table.rule(`${hook}-${side}-tasks`, 'selected tasks',
+        { vmap: { key: meta(side === 'from' ? 'iifname' : 'oifname'), data: { set: targets } } }),
+    ])
+  })
+  return [...table.flush(), ...chains.commands, ...hooks]
+}
+
+/** Equal chains are created once, so the replicas of a service share theirs. */
+class Chains {
+  readonly commands: NftCommand[] = []
+  readonly #localPeers: LocalPeers
+  readonly #names = new Map<string, string>()
+
+  constructor(localPeers: LocalPeers) {
+    this.#localPeers = localPeers
+  }
+
+  ofDevice(guarded: GuardedDevice, side: Side): string {
+    const { name, pod } = guarded
+    const [begun, answered] = side === 'from' ? ['egress', 'ingress'] as const : ['ingress', 'egress'] as const
+    const other = side === 'from' ? 'oifname' : 'iifname'
+    const checks = this.#chain([side, pod?.network, guarded.policies.map(policy => policy.name)], () => [
+      ['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT],
+      ['allow related errors', match('in', { ct: { key: 'state' } }, 'related'), protocolIn(ICMP), ACCEPT],
+      ['replies', IS_REPLY, goto(this.#ofDirection(guarded, answered, true))],
+      // Once conntrack has forgotten a revoked connection, it would take it for one in the opposite direction.
+      ...isEnforced(guarded.policies) ? [['drop TCP segments without a connection', IS_NEW,
+        match('!=', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn'), COUNTED, DROP] as const] : [],
+      ['requests', goto(this.#ofDirection(guarded, begun, false))],
+    ])
+    return pod === undefined ? checks : this.#chain([side, name], () => [
+      ['checked by the data plane', device(other, pod.tap), ACCEPT],
+      ['allow a pod to reach itself', device(other, name), ACCEPT],
+      ['other traffic', goto(checks)],
+    ])
+  }
+
+  /** Audit policies matter only without an enforcing one: what that allows, all of them together allow too. */
+  #ofDirection({ pod, policies }: GuardedDevice, direction: Direction, isReply: boolean): string {
+    const { audit = [], enforcing } = Object.groupBy(policies.filter(policy => policy[direction] !== undefined),
+      policy => policy.audit ? 'audit' : 'enforcing')
+    const deciding = enforcing ?? (isReply ? [] : audit)
+    const isDenied = enforcing !== undefined
+    return this.#chain([direction, isReply, pod?.network, deciding.map(({ name }) => name)], () => [
+      ...deciding.map(policy => [`policy ${policy.name}`,
+        { jump: { target: this.#ofPolicy(policy, direction, isReply, pod?.network) } }] as const),
+      isDenied ? [`deny ${direction}`, COUNTED, ...isReply ? [] : [log(`${direction} denied`, 'denied')], DROP]
+        : deciding.length > 0 ? [`audit ${direction}`, IS_FIRST, COUNTED, log(`${direction} audited`, 'passed')]
+          : ['not restricted', ACCEPT],
+    ])
+  }
+
+  #ofPolicy(policy: GatewayPolicy, direction: Direction, isReply: boolean, network: string | undefined): string {
+    return this.#chain(['policy', policy.name, direction, isReply, network], () => {
+      const address = (direction === 'egress') === isReply ? 'saddr' : 'daddr'
+      const tests = policy[direction]!.flatMap(rule => this.#peerTests(rule, address, network)
+        .flatMap(peer => portTests(rule, isReply ? 'sport' : 'dport').map(port => [...peer, ...port])))
+      const allow = (): NftCommand => isReply ? ACCEPT : goto(this.#chain(['allowed', policy.name, direction], () =>
+        [['report', IS_FIRST, log(`${direction} allowed ${policy.name}`, 'passed')], ['allow', ACCEPT]]))
+      return tests.map(test => [`policy ${policy.name}`, ...test, allow()])
+    })
+  }
+
+  /** Alternatives. No task is a peer on an egress interface, so there only addresses can match. */
+  #peerTests({ peers }: PolicyRule, address: 'saddr' | 'daddr', network: string | undefined): NftCommand[][] {
+    if (peers.length === 0) return [[]]
+    const selectors = peers.flatMap(peer => isAddressSelector(peer) ? peer
+      : network === undefined ? [] : this.#localPeers(peer, network).map(cidr => ({ cidr })))
+    return ([4, 6] as const).flatMap(family => {
+      const set = mergeRanges(selectors.flatMap(selector => rangesOf(selector, family)))
+        .map(range => element(range, value => String(new IpAddress(family, value))))
+      return set.length === 0 ? [] : [[match('==', field(address, family === 4 ? 'ip' : 'ip6'), { set })]]
+    })
+  }
+
+  #chain(identity: readonly unknown[], rules: () => (readonly [comment: string, ...NftCommand[]])[]): string {
+    const key = JSON.stringify(identity)
+    if (this.#names.has(key)) return this.#names.get(key)!
+    const name = `check-${this.#names.size}`
+    this.#names.set(key, name)
+    this.commands.push(POLICY_TABLE.regularChain(name))
+    for (const [comment, ...expr] of rules()) this.commands.push(POLICY_TABLE.rule(name, comment, ...expr))
+    return name
+  }
+}
+
+/** Alternatives. */
+function portTests({ ports }: PolicyRule, name: 'sport' | 'dport'): NftCommand[][] {
+  if (ports.length === 0) return [[]]
+  return [...ports.some(({ protocol }) => protocol === 'icmp') ? [[protocolIn(ICMP)]] : [],
+    ...(['tcp', 'udp'] as const).flatMap(protocol => {
+      const set = mergeRanges(ports.flatMap(port => port.protocol !== 'icmp' && port.protocol === protocol
+        ? { first: BigInt(port.first), last: BigInt(port.last) } : [])).map(range => element(range, Number))
+      return set.length === 0 ? [] : [[match('==', field(name, protocol), { set })]]
+    })]
+}
+
+function rangesOf({ cidr, except = [] }: AddressSelector, family: Family): Range[] {
+  const ofFamily = (cidrs: readonly string[]): Range[] => cidrs.map(text => Prefix.tryParse(text)!)
+    .filter(({ first }) => first.family === family).map(({ first, last }) => ({ first: first.value, last: last.value }))
+  return ofFamily([cidr]).flatMap(({ first, last }) => {
+    const holes = mergeRanges(ofFamily(except)).filter(hole => hole.first <= last && hole.last >= first)
+    return [first, ...holes.map(hole => hole.last + 1n)]
+      .map((start, n) => ({ first: start, last: (holes[n]?.first ?? last + 1n) - 1n }))
+      .filter(range => range.first <= range.last)
+  })
+}
+
+function element({ first, last }: Range, format: (value: bigint) => unknown): unknown {
+  return first === last ? format(first) : { range: [format(first), format(last)] }
+}
+
+function protocolIn(set: readonly string[]): NftCommand {
+  return match('==', meta('l4proto'), { set })
+}
+
+function goto(target: string): NftCommand {
+  return { goto: { target } }
+}
+
+function log(prefix: string, group: keyof typeof LOG_GROUPS): NftCommand {
+  return { log: { prefix, group: LOG_GROUPS[group] } }
+}
