@@ -16,12 +16,12 @@ export const POLICY_TABLE = new NftTable('inet', 'tapmesh_policy')
 /** NFLOG groups. Denied packets have their own, so that a flood of them does not displace the others. */
 export const LOG_GROUPS = { passed: 0x746d, denied: 0x746e } as const
 
-export type GatewayPolicy = Pick<PolicySpec, 'name' | 'audit' | Direction>
+export type DevicePolicy = Pick<PolicySpec, 'name' | 'audit' | Direction>
 
 /** The host's end of the veth pair of a selected task. */
 export type GuardedDevice = Readonly<{
   name: string
-  policies: readonly GatewayPolicy[]
+  policies: readonly DevicePolicy[]
   /** Only of a routed pod: its TAP, whose traffic the data plane checks, and the ID of its network. */
   pod?: Readonly<{ tap: string; network: string }> | undefined
 }>
@@ -41,7 +41,7 @@ const IS_FIRST = match('==', { '&': [{ ct: { key: 'status' } }, 'confirmed'] }, 
 const LINK_MESSAGES = ['nd-neighbor-solicit', 'nd-neighbor-advert', 'mld-listener-query', 'mld-listener-report',
   'mld-listener-done', 'mld2-listener-report']
 
-export function isEnforced(policies: readonly GatewayPolicy[]): boolean {
+export function isEnforced(policies: readonly DevicePolicy[]): boolean {
   return policies.some(policy => !policy.audit && DIRECTIONS.some(direction => policy[direction] !== undefined))
 }
 
@@ -110,7 +110,7 @@ class Chains {
     ])
   }
 
-  #ofPolicy(policy: GatewayPolicy, direction: Direction, isReply: boolean, network: string | undefined): string {
+  #ofPolicy(policy: DevicePolicy, direction: Direction, isReply: boolean, network: string | undefined): string {
     return this.#chain(['policy', policy.name, direction, isReply, network], () => {
       const address = (direction === 'egress') === isReply ? 'saddr' : 'daddr'
       const tests = policy[direction]!.flatMap(rule => this.#peerTests(rule, address, network)

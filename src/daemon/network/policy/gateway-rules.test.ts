@@ -1,0 +1,67 @@
+// The nftables rules for the veth pairs of selected tasks, and what is read from their log.
+import test from 'ava'
+import fc from '../../../base/fast-check.test-kit.ts'
+import { fromUint32, parseIp, Prefix } from '../../../base/ip.ts'
+import { ipPacket, TCP, transport } from '../../../wire/translate.test-kit.ts'
+import { octetsOfIp } from '../../../kernel/ip-octets.ts'
+import { connectionOf } from './gateway-log.ts'
+import { type DevicePolicy, gatewayRules } from './gateway-rules.ts'
+
+const SEED = Number(process.env['TAPMESH_SEED'] ?? 4789)
+const WEB: DevicePolicy = { name: 'web', audit: false, egress: [{ peers: [{ service: 'db' }], ports: [] }] }
+
+const rulesOf = (...policies: DevicePolicy[]) => gatewayRules([{ name: 'tmg0', policies }], () => ['10.0.0.1/32'])
+const textOf = (...policies: DevicePolicy[]): string => JSON.stringify(rulesOf(...policies))
+
+test('a rule with only task selectors allows nothing on an egress interface', t => {
+  t.notRegex(textOf(WEB), /egress allowed/)
+  t.regex(JSON.stringify(gatewayRules([{ name: 'tmr0', policies: [WEB], pod: { tap: 'tmt0', network: 'n' } }],
+    () => ['10.0.0.1/32'])), /"set":\["10\.0\.0\.1"\]/)
+})
+
+test('an audit policy drops nothing, and allows nothing beside an enforcing one', t => {
+  const open: DevicePolicy = { name: 'open', audit: true, egress: [{ peers: [], ports: [] }] }
+  t.notRegex(textOf({ ...WEB, audit: true }), /"drop"/)
+  t.is(textOf(WEB, open), textOf(WEB))
+})
+
+test('replicas share their chains', t => {
+  const devices = Array.from({ length: 1000 }, (_, n) => ({ name: `tmg${n}`, policies: [WEB] }))
+  t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)
+})
+
+test('the address set of a rule is its CIDRs without their exceptions, in disjoint ranges', t => {
+  const cidr = fc.tuple(fc.nat(63), fc.integer({ min: 26, max: 32 })).map(([n, bits]) => new Prefix(fromUint32(n), bits))
+  fc.assert(fc.property(fc.array(fc.tuple(cidr, fc.array(cidr, { maxLength: 4 })), { minLength: 1 }), selectors => {
+    const peers = selectors.map(([one, except]) => ({ cidr: String(one), except: except.map(String) }))
+    const [, set = '[]'] = /"daddr"}},"right":{"set":(.*?)}}},/.exec(textOf({ ...WEB, egress: [{ peers, ports: [] }] })) ?? []
+    const ranges = (JSON.parse(set) as (string | { range: string[] })[])
+      .map(one => (typeof one === 'string' ? [one, one] : one.range).map(text => parseIp(text).value))
+    return Array.from({ length: 64 }, (_, n) => fromUint32(n)).every(address =>
+      ranges.filter(([first, last]) => first! <= address.value && address.value <= last!).length
+      === +selectors.some(([one, except]) => one.contains(address) && !except.some(hole => hole.contains(address))))
+  }), { seed: SEED })
+  t.pass()
+})
+
+test('a logged packet names the task, the peer and the port', t => {
+  for (const [from, to] of [['172.18.0.3', '192.0.2.1'], ['fd00::3', '2001:db8::1']] as const) {
+    const ends = { source: octetsOfIp(from), destination: octetsOfIp(to), ports: [5000, 443] as const }
+    const packet = Buffer.from(ipPacket(ends, TCP, transport(ends, TCP, new Uint8Array(500)))).subarray(0, 128)
+    t.deepEqual(connectionOf({ prefix: 'egress allowed web', packet }),
+      { direction: 'egress', verdict: 'allowed', allowedBy: 'web', task: from, peer: to, protocol: 'tcp', port: 443 })
+    t.like(connectionOf({ prefix: 'ingress denied', packet }), { task: to, peer: from, allowedBy: null })
+    t.is(connectionOf({ prefix: 'another program', packet }), null)
+  }
+})
+
+test('no logged packet makes the reader throw', t => {
+  fc.assert(fc.property(fc.constantFrom(0x45, 0x4f, 0x60), fc.constantFrom(0, 6, 43, 44, 60),
+    fc.uint8Array({ maxLength: 128, size: 'max' }), (first, next, bytes) => {
+      const packet = Buffer.from(bytes)
+      packet[0] = first
+      packet[6] = packet[9] = next
+      connectionOf({ prefix: 'egress denied', packet })
+    }), { seed: SEED, numRuns: 2000 })
+  t.pass()
+})
