@@ -11,6 +11,7 @@ export const DROP_NAMES = [
   'vip_protocol', 'vip_fragment', 'vip_no_flow', 'vip_ports', 'ingress_apart', 'ingress_no_flow',
   'too_many_tags', 'fault_lost', 'fault_queue_full', 'not_sealed', 'sealed_no_key', 'sealed_unknown_key',
   'sealed_bad_tag', 'sealed_replayed', 'sealed_incomplete', 'rogue_router', 'ipv6_mtu', 'client_not_allowed',
+  'policy_ingress', 'policy_egress', 'policy_fragment', 'policy_table_full',
 ] as const
 export type DropName = (typeof DROP_NAMES)[number]
 
@@ -77,6 +78,12 @@ export const DROP_ROGUE_ROUTER = 41
 export const DROP_IPV6_MTU = 42
 /** The client is not in the allow list of the published port. */
 export const DROP_CLIENT_NOT_ALLOWED = 43
+/** Network policy denies the connection, which is to or from the selected task. */
+export const DROP_POLICY_INGRESS = 44
+export const DROP_POLICY_EGRESS = 45
+/** A later fragment whose first one the guard has not seen. */
+export const DROP_POLICY_FRAGMENT = 46
+export const DROP_POLICY_TABLE_FULL = 47
 
 /** What else is counted, behind the drops. */
 export const COUNT_NAMES = [
@@ -89,6 +96,7 @@ export const COUNT_NAMES = [
   'vip.unreachable_sent', 'vip.unreachable_limited', 'tcp.mss_clamped', 'tcp.acks_folded',
   'tcp.fins_folded', 'trains.refused', 'underlay.late_errors', 'trace.limited', 'records.sealed', 'records.opened',
   'records.pieces_joined', 'mld.suppressed', 'frames.tunnel_gso', 'flow_cache.hits',
+  'policy.allowed', 'policy.audited', 'policy.untracked', 'policy.reports_lost',
 ] as const
 
 /** Reasons of drops, which are the first counters. */
@@ -147,10 +155,16 @@ export const COUNT_MLD_SUPPRESSED = FIRST + 39
 /** Frames of frames.underlay_out that left in a GSO packet through the TUN: see offload/tunnel-gso.ts. */
 export const COUNT_TUNNEL_GSO = FIRST + 40
 export const COUNT_CACHE_HITS = FIRST + 41
+/** Connections of guarded tasks, by verdict. */
+export const COUNT_POLICY_ALLOWED = FIRST + 42
+export const COUNT_POLICY_AUDITED = FIRST + 43
+/** Packets of tasks with only audit policies that passed although the connection table was full. */
+export const COUNT_POLICY_UNTRACKED = FIRST + 44
+export const COUNT_POLICY_REPORTS_LOST = FIRST + 45
 /** Not a counter: entries in the learned table now. */
-export const GAUGE_LEARNED = FIRST + 42
+export const GAUGE_LEARNED = FIRST + 46
 /** Not a counter: the table generation in use. */
-export const GAUGE_GENERATION = FIRST + 43
+export const GAUGE_GENERATION = FIRST + 47
 
 /**
  * One row of numbers. They are doubles, exact up to 2^53, because those need no object to add to.
@@ -158,7 +172,7 @@ export const GAUGE_GENERATION = FIRST + 43
  */
 export type Counters = Float64Array
 
-export const COUNTERS = FIRST + 44
+export const COUNTERS = FIRST + 48
 
 export function makeCounters(): Counters {
   return new Float64Array(new SharedArrayBuffer(COUNTERS * 8))

@@ -8,6 +8,7 @@ import { memberWord, networkWord, portWord } from './fib/tables.ts'
 import { flowHash, type Frame } from './frame.ts'
 import { tunnel } from './offload/gso.ts'
 import { deliver, outerTos, type Plane } from './plane.ts'
+import { mayReceive } from './policy/guard.ts'
 
 /**
  * Send plane.frame, whose receiver nobody knows, wherever that may be: behind a promiscuous port or
@@ -26,7 +27,7 @@ export function isListenerReport(frame: Frame): boolean {
   return frame.destinationHigh === 0x3333 && frame.destinationLow === 0x16
 }
 
-/** Copy plane.frame to the other local ports: all, or the promiscuous ones only. */
+/** Copy plane.frame to the other local ports: all, or the promiscuous ones only. The result includes denied copies. */
 export function floodPorts(plane: Plane, from: number, network: number,
   promiscuous: boolean): number {
   const { frame, tables } = plane
@@ -35,7 +36,7 @@ export function floodPorts(plane: Plane, from: number, network: number,
   for (let slot = first; slot >= 0; slot = portWord(tables, slot, PORT_NEXT) - 1) {
     if (slot === from) continue
     if (promiscuous && portWord(tables, slot, PORT_PROMISCUOUS) === 0) continue
-    deliver(plane, slot, frame)
+    if (mayReceive(plane, slot)) deliver(plane, slot, frame)
     sent += 1
   }
   return sent

@@ -23,6 +23,7 @@ import { enforceMtu } from './mtu.ts'
 import { switchArp, switchSolicitation } from './neighbour-suppression.ts'
 import { FOLDED, foldBatch } from './offload/ack-filter.ts'
 import { countFrame, drop, outerTos, type Plane } from './plane.ts'
+import { maySend } from './policy/guard.ts'
 import { isForRouter, route } from './router.ts'
 import { IS_UNKNOWN, portSourceFault } from './source-guard.ts'
 import { toPlace } from './to-place.ts'
@@ -106,6 +107,7 @@ function switchFromPort(plane: Plane, slot: number, at: number, lengthOctets: nu
 function switchGroup(plane: Plane, slot: number, network: number): void {
   const { frame } = plane
   if (frame.etherType === ETHERTYPE_ARP && switchArp(plane, slot, network)) return
+  if (!maySend(plane, slot)) return
   const isReport = isListenerReport(frame)
   const sent = floodPorts(plane, slot, network, isReport) + floodTunnel(plane, network, false)
   if (sent === 0) drop(plane, DROP_NO_VTEP)
@@ -124,7 +126,7 @@ function switchUnicast(plane: Plane, slot: number, network: number): void {
     const member = findMember(tables, network, plane.learned.address[entry]!)
     if (member >= 0) return toKnown(plane, slot, network, ~member)
   }
-  if (floodUnknown(plane, slot, network) === 0) drop(plane, DROP_NO_VTEP)
+  if (maySend(plane, slot) && floodUnknown(plane, slot, network) === 0) drop(plane, DROP_NO_VTEP)
 }
 
 function toKnown(plane: Plane, slot: number, network: number, place: number): void {

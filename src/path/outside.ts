@@ -30,6 +30,7 @@ import { prepareForPort } from './offload/partial-checksum.ts'
 import { isGsoProbe, takeGsoProbe } from './offload/tunnel-gso-probe.ts'
 import { countSegments, takeUnsegmented } from './offload/unsegmented.ts'
 import { countFrame, deliver, drop, innerTos, type Plane } from './plane.ts'
+import { mayReceive } from './policy/guard.ts'
 import { identifySender } from './private-peers.ts'
 import { fromNoNetwork } from './probes.ts'
 import { unseal } from './sealing/unseal.ts'
@@ -171,6 +172,7 @@ function toOne(plane: Plane, network: number, vni: number): void {
 
 /** Delivers plane.frame, with reverse NAT if it is the reply of a backend. */
 function toPort(plane: Plane, network: number, slot: number): void {
+  if (!mayReceive(plane, slot)) return
   if (networkWord(plane.tables, network, NETWORK_SERVICES) === 0 && !isHolding(plane.flows)) {
     return deliverBundled(plane, slot)
   }
@@ -185,7 +187,7 @@ function toGroup(plane: Plane, network: number): void {
   const asked = findAsked(plane, network)
   const place = asked < 0 ? -1 : stationWord(tables, asked, STATION_PLACE)
   // Only the endpoint that is asked for needs to see the question.
-  if (place >= 0) return deliver(plane, place, frame)
+  if (place >= 0) return mayReceive(plane, place) ? deliver(plane, place, frame) : undefined
   const isReport = isListenerReport(frame)
   if (floodPorts(plane, -1, network, isReport) > 0) return
   if (isReport) plane.counters[COUNT_MLD_SUPPRESSED]! += 1

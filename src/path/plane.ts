@@ -27,6 +27,7 @@ import { type Frame, makeFrame } from './frame.ts'
 import { makeTranslation, type Translation } from './lb/translation.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import type { GsoSender } from './offload/tunnel-gso-state.ts'
+import { makePolicyState, type PolicyState } from './policy/state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
 import type { Sealing } from './sealing/associations.ts'
@@ -63,6 +64,7 @@ export type Plane = CacheState & {
   readonly flows: Flows
   readonly fragments: Fragments
   readonly translation: Translation
+  readonly policy: PolicyState
   readonly news: News
   readonly counters: Counters
   readonly traffic: Traffic
@@ -175,6 +177,7 @@ export function makePlane(parts: PlaneParts): Plane {
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
     translation: makeTranslation(parts.ring, (flows?.mine ?? 0) * 0x10000 / workers),
+    policy: makePolicyState(),
     news,
     traffic,
     trace,
@@ -240,6 +243,7 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
       networkWord(tables, n, NETWORK_VNI))
   }
   plane.tables = tables
+  plane.policy.epoch = plane.policy.epoch + 1 & 0x3fffffff
   for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) aimAt(plane, changes?.members[i] ?? i)
   clearCache(plane, plane.ring.words)
   followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)

@@ -8,16 +8,18 @@ import { answerFromPort } from './lb/reverse-nat.ts'
 import { toVirtual } from './lb/vip.ts'
 import { tunnelAlone } from './offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from './plane.ts'
+import { mayPass } from './policy/guard.ts'
 
 /** Sends plane.frame, from the port in `slot`, to a port, a VIP or a VTEP. @param place as STATION_PLACE */
 export function toPlace(plane: Plane, slot: number, network: number, place: number): void {
   const { frame } = plane
   if (place === slot) return drop(plane, DROP_TO_ITSELF)
+  if (place < NOWHERE) return toVirtual(plane, slot, network, place)
+  if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
+  if (!mayPass(plane, slot, place)) return
   if (place >= 0) {
     if (portWord(plane.tables, slot, PORT_BALANCED) !== 0 || isHolding(plane.flows)) answerFromPort(plane, network)
     return deliver(plane, place, frame)
   }
-  if (place < NOWHERE) return toVirtual(plane, slot, network, place)
-  if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
   tunnelAlone(plane, network, ~place, flowHash(plane.ring.view, frame), outerTos(plane, frame))
 }

@@ -8,7 +8,7 @@ import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { VXLAN_HEADER_OCTETS, vxlanMark } from '../../wire/vxlan.ts'
 import {
   MEMBER_REMOTE_CHECKSUM, MEMBER_SEALED, MEMBER_TRAFFIC, NETWORK_INGRESS, NETWORK_MTU, NETWORK_SERVICES, NOWHERE,
-  PORT_PROMISCUOUS,
+  PORT_GUARDED, PORT_PROMISCUOUS,
 } from '../fib/image.ts'
 import { isBalanced, memberWord, networkWord, portWord } from '../fib/tables.ts'
 import type { Plane } from '../plane.ts'
@@ -32,7 +32,7 @@ export const ROW_FLAGS = 14
 /** When the FDB entry of the source was last refreshed. */
 export const ROW_SEEN_SECONDS = 15
 
-/** To the tunnel as it is: no encryption, no remote checksum offload, and an outer TOS of 0. */
+/** To the tunnel as it is: no network policy, no encryption, no remote checksum offload, and an outer TOS of 0. */
 export const IS_PLAIN = 1
 export const IS_SOURCE_LEARNED = 2
 export const IS_FROM_BACKEND = 4
@@ -135,7 +135,7 @@ export function cacheFromPort(plane: Plane, slot: number, network: number, place
   const { tables } = plane
   const { words } = plane.ring
   const row = portWord(tables, slot, PORT_PROMISCUOUS) === 0 ? writeRow(plane, slot, 0, 0, network, place) : -1
-  if (row < 0 || place >= 0 || place <= NOWHERE || tos !== 0) return
+  if (row < 0 || place >= 0 || place <= NOWHERE || tos !== 0 || portWord(tables, slot, PORT_GUARDED) !== 0) return
   const member = ~place
   if ((memberWord(tables, member, MEMBER_SEALED) | memberWord(tables, member, MEMBER_REMOTE_CHECKSUM)) !== 0) return
   words[row + ROW_FLAGS] = IS_PLAIN
@@ -147,7 +147,8 @@ export function cacheFromTunnel(plane: Plane, network: number, slot: number): vo
   const { sourceStation, tables } = plane
   const { view, words } = plane.ring
   const header = plane.frame.at - VXLAN_HEADER_OCTETS
-  if (networkWord(tables, network, NETWORK_INGRESS) !== 0 || vxlanMark(view, header) !== 0) return
+  if (networkWord(tables, network, NETWORK_INGRESS) !== 0 || vxlanMark(view, header) !== 0
+    || portWord(tables, slot, PORT_GUARDED) !== 0) return
   const row = writeRow(plane, plane.source, view.getInt32(header), view.getInt32(header + 4), network, slot)
   if (row < 0) return
   const isFromBackend = sourceStation >= 0 && networkWord(tables, network, NETWORK_SERVICES) !== 0

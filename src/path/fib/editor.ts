@@ -1,6 +1,7 @@
 // Edits the forwarding tables row by row on the main thread. The packet workers get the result of many edits as one
 // update, which they apply between two batches of packets, so they never see a partial change.
 import { assert } from '../../base/assert.ts'
+import { PolicyEditor } from '../policy/editor.ts'
 import type { HashIndex } from './hash-index.ts'
 import { type Patch, wholePatch, WordHeap } from './heap.ts'
 import {
@@ -35,6 +36,7 @@ const ROLES: readonly PortRow['role'][] = [undefined, 'published', 'host']
 
 /** Each method takes null to remove a row. Writing a row again changes nothing. */
 export class TableEditor {
+  readonly policy: PolicyEditor
   readonly #heap = new WordHeap()
   readonly #networks = new RowTable(this.#heap, HEAD_AT_NETWORKS, NETWORK_WORDS)
   readonly #ports = new RowTable(this.#heap, HEAD_AT_PORTS, PORT_WORDS)
@@ -56,6 +58,7 @@ export class TableEditor {
       [members.word(row, MEMBER_NETWORK), members.word(row, MEMBER_ADDRESS), 0])
     this.#stations = new Stations(heap)
     this.#services = new ServiceEditor(heap, this.#stations, this.#ports)
+    this.policy = new PolicyEditor(heap)
   }
 
   /** Whether there are edits since the last commit. */
@@ -89,8 +92,9 @@ export class TableEditor {
       ports.setWord(slot, PORT_NETWORK, -1)
       return this.#stations.delete('port', String(slot))
     }
-    const { address, id, linkLocal, macHigh, macLow, network, promiscuous, role } = row
-    ports.put(slot, [network, id, macHigh, macLow, address, +promiscuous, ROLES.indexOf(role), ...linkLocal])
+    const { address, guard, id, linkLocal, macHigh, macLow, network, promiscuous, role } = row
+    ports.put(slot, [network, id, macHigh, macLow, address, +promiscuous, ROLES.indexOf(role), ...linkLocal,
+      ...guard === undefined ? [0, 0, 0, 0] : [1, guard.task, guard.ingress, guard.egress]])
     if (role === 'host') ports.setWord(slot, PORT_BALANCED, 0)
     this.#stations.set('port', String(slot), row, role === 'host' ? PLACE_HOST : slot, String(slot).padStart(4, '0'))
   }

@@ -1,4 +1,5 @@
 // Whole forwarding tables from lists of rows.
+import type { PeerRow, RuleSetRow } from '../policy/rows.ts'
 import { TableEditor } from './editor.ts'
 import type { MemberRow, NetworkRow, PortRow, PublishedRow, RemoteRow, ServiceRow } from './rows.ts'
 import { makeTables, type Tables } from './tables.ts'
@@ -15,6 +16,9 @@ export type ImageRows = {
   services?: readonly ServiceRow[]
   /** `mark` is that of the service. */
   published?: readonly (PublishedRow & { mark: number })[]
+  /** Numbered from 1. */
+  ruleSets?: readonly RuleSetRow[]
+  peers?: readonly PeerRow[]
   firstTurn?: number
   seed?: number
 }
@@ -28,6 +32,8 @@ export function buildTables(rows: ImageRows): Tables {
   rows.remotes?.forEach((row, n) => editor.setRemote(String(n), { ...row, rank: rank(n) }))
   rows.services?.forEach((row, n) => editor.setService(row.mark,
     { ...row, rank: rank(n), published: rows.published?.filter(({ mark }) => mark === row.mark) ?? [] }))
+  rows.ruleSets?.forEach((row, n) => editor.policy.setRuleSet(n + 1, row))
+  rows.peers?.forEach((row, n) => editor.policy.setPeer(rank(n), row))
   editor.setFirstTurn(rows.firstTurn ?? 0)
   editor.commit(rows.generation)
   return makeTables(editor.copy())

@@ -32,7 +32,12 @@ export const HEAD_AT_PUBLISHED_INDEX = 19
 export const HEAD_HOST_SLOT = 20
 /** The turn with which each service starts. Otherwise all nodes would send their first flow to the same backend. */
 export const HEAD_FIRST_TURN = 21
-export const HEAD_WORDS = 22
+/** Network policy: policy/layout.ts. */
+export const HEAD_RULE_SETS = 22
+export const HEAD_AT_RULE_SETS = 23
+export const HEAD_AT_PEERS = 24
+export const HEAD_AT_PEER_INDEX = 25
+export const HEAD_WORDS = 26
 
 // In each row, the words that the editor derives from other rows come last.
 /** 0: the row is unused. */
@@ -63,10 +68,14 @@ export const PORT_ADDRESS = 4
 export const PORT_PROMISCUOUS = 5
 export const PORT_ROLE = 6
 export const PORT_LINK_LOCAL = 7
+/** 1: a network policy selects its task. Then follow the task, and the rule sets for ingress and egress: GuardRow. */
+export const PORT_GUARDED = 11
+export const PORT_TASK = 12
+export const PORT_RULE_SETS = 13
 /** 1: it is the backend of a service. */
-export const PORT_BALANCED = 11
-export const PORT_NEXT = 12
-export const PORT_WORDS = 13
+export const PORT_BALANCED = 15
+export const PORT_NEXT = 16
+export const PORT_WORDS = 17
 
 export const ROLE_TASK = 0
 /** A task in the ingress network. */

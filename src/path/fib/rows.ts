@@ -1,4 +1,5 @@
 // The rows of the forwarding tables, as the control plane gives them to editor.ts.
+import type { GuardRow } from '../policy/rows.ts'
 
 export type NetworkRow = {
   vni: number
@@ -32,6 +33,8 @@ export type PortRow = {
   promiscuous: boolean
   /** In the ingress network: that of a task, which answers nodes only, or the way to the host. */
   role?: 'published' | 'host'
+  /** Absent: no network policy selects its task. */
+  guard?: GuardRow | undefined
 }
 
 /** A VTEP of one network: flooded frames go to each of them. */

@@ -104,7 +104,7 @@ export function isLaterFragment(view: DataView, frame: Frame): boolean {
 }
 
 /** The identification of a fragment. */
-function fragmentId(view: DataView, frame: Frame): number {
+export function fragmentId(view: DataView, frame: Frame): number {
   return isIpv6(frame) ? view.getInt32(fragmentAt(view, frame) + FRAGMENT_ID) : ipv4Identification(view, frame.l3At)
 }
 

@@ -49,6 +49,7 @@ import { switchArp } from '../neighbour-suppression.ts'
 import { deliverBundled } from '../offload/gro.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
+import { maySend } from '../policy/guard.ts'
 import { allowsReply, allowsRequest } from './allowed-clients.ts'
 import { destinationKey, hasPartialChecksum, isIpv6, kindOf, portedProtocol, sourceKey, transportAt } from './packet.ts'
 import { applyAnswer, findAnswer, findAnswerFromTunnel } from './reverse-nat.ts'
@@ -74,7 +75,7 @@ export function fromHost(plane: Plane, slot: number, at: number, lengthOctets: n
   if (isSyn(view, frame)) clampFromPort(plane, network)
   const protocol = ipv4Protocol(view, frame.l3At)
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP) return drop(plane, DROP_VIP_PROTOCOL)
-  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, network)
+  if (ipv4FragmentOffset(view, frame.l3At) !== 0) return partToService(plane, slot, network)
   if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
   fromClient(plane, slot, network, protocol)
 }
@@ -92,7 +93,7 @@ function fromHost6(plane: Plane, slot: number, network: number): void {
   const fault = requestFault(plane)
   if (fault >= 0) return drop(plane, fault)
   if (isSyn(plane.ring.view, frame)) clampFromPort(plane, network)
-  if (packet.offset !== 0) partToService(plane, network)
+  if (packet.offset !== 0) partToService(plane, slot, network)
   else fromClient(plane, slot, network, packet.protocol)
   plane.writes?.flush() // a translated frame is gathered, and such a write may wait
 }
@@ -127,7 +128,7 @@ export function errorFromHost(plane: Plane, packet: Uint8Array): void {
   if (frame.protocol !== icmpProtocol(frame) || frame.l4Octets < ICMP_HEADER_OCTETS
     || !isIcmpError(view, frame, frame.l4At)) return drop(plane, DROP_MALFORMED)
   if (isV6) completeError6(view, frame)
-  errorToService(plane, portWord(tables, slot, PORT_NETWORK))
+  errorToService(plane, slot, portWord(tables, slot, PORT_NETWORK))
   flush(plane)
 }
 
@@ -155,11 +156,12 @@ export function fromPublished(plane: Plane, slot: number, network: number): void
   }
   const station = findStation(tables, network, frame.destinationHigh, frame.destinationLow)
   const place = station < 0 ? NOWHERE : stationWord(tables, station, STATION_PLACE)
-  if (place === PLACE_HOST) return answerToHost(plane, network)
-  if (place === PLACE_GATEWAY) return answerToClient(plane, network)
-  if (place >= 0 || place <= NOWHERE || isBalanced(tables, station)) {
+  if (place !== PLACE_HOST && place !== PLACE_GATEWAY && (place >= 0 || place <= NOWHERE || isBalanced(tables, station))) {
     return drop(plane, DROP_INGRESS_APART)
   }
+  if (!maySend(plane, slot)) return
+  if (place === PLACE_HOST) return answerToHost(plane, network)
+  if (place === PLACE_GATEWAY) return answerToClient(plane, network)
   tunnelAlone(plane, network, ~place, flowHash(plane.ring.view, frame), outerTos(plane, frame))
 }
 

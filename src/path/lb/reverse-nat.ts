@@ -25,6 +25,7 @@ import { findStationByAddress, isBalanced, networkWord, stationWord } from '../f
 import { flowHash, type Frame } from '../frame.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
+import { mayPass } from '../policy/guard.ts'
 import {
   addressKey, bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
   noteFirstFragment, portedProtocol, sourceKey, transportAt, upperProtocol,
@@ -45,14 +46,14 @@ export function findAnswerFromTunnel(plane: Plane, network: number): boolean {
 }
 
 /** A frame for the gateway: a backend answers a flow that was begun in the gateway's name. */
-export function answerToGateway(plane: Plane, network: number): void {
+export function answerToGateway(plane: Plane, slot: number, network: number): void {
   const { frame } = plane
   if (!findAnswer(plane, network)) return drop(plane, DROP_VIP_NO_FLOW)
   applyAnswer(plane, frame, hasPartialChecksum(plane.ring.view, frame))
-  sendToClient(plane, network)
+  sendToClient(plane, slot, network)
 }
 
-function sendToClient(plane: Plane, network: number): void {
+function sendToClient(plane: Plane, slot: number, network: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
   const station = findStationByAddress(tables, network, plane.answerDestination)
@@ -60,6 +61,7 @@ function sendToClient(plane: Plane, network: number): void {
   if (place <= NOWHERE) return drop(plane, DROP_VIP_NO_FLOW)
   writeMac(view, frame.at, stationWord(tables, station, STATION_KEY) & 0xffff,
     stationWord(tables, station, STATION_MAC_LOW))
+  if (!mayPass(plane, slot, place)) return
   if (place >= 0) return deliver(plane, place, frame)
   tunnelAlone(plane, network, ~place, flowHash(view, frame), outerTos(plane, frame))
 }

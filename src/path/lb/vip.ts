@@ -32,6 +32,7 @@ import { flowHash } from '../frame.ts'
 import { switchArp } from '../neighbour-suppression.ts'
 import { tunnelAlone } from '../offload/gso.ts'
 import { deliver, drop, outerTos, type Plane } from '../plane.ts'
+import { mayPass } from '../policy/guard.ts'
 import { beginFlow } from './new-flow.ts'
 import {
   bytesFrom, destinationKey, flowOfFragment, hasPartialChecksum, isFragment, isIpv6, isLaterFragment, kindOf,
@@ -64,8 +65,8 @@ export function toVirtual(plane: Plane, slot: number, network: number, place: nu
   if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP && !(isLater && isIpv6(frame))) {
     return drop(plane, DROP_VIP_PROTOCOL)
   }
-  if (service < 0) return answerToGateway(plane, network)
-  if (isLater) return partToService(plane, network)
+  if (service < 0) return answerToGateway(plane, slot, network)
+  if (isLater) return partToService(plane, slot, network)
   if (portedProtocol(view, frame) < 0) return drop(plane, DROP_MALFORMED)
   toService(plane, slot, network, service, protocol)
 }
@@ -98,24 +99,24 @@ export function toService(plane: Plane, slot: number, network: number, service: 
     backend = backendOf(flows, flow, plane.tables)
   }
   if (isFragment(view, frame)) noteFirstFragment(plane, network, flow)
-  forward(plane, network, flow, backend, protocol)
+  forward(plane, slot, network, flow, backend, protocol)
 }
 
 /** A later fragment goes where the first one went. */
-export function partToService(plane: Plane, network: number): void {
+export function partToService(plane: Plane, slot: number, network: number): void {
   const flow = flowOfFragment(plane, network)
   const backend = backendOf(plane.flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_FRAGMENT)
-  forward(plane, network, flow, backend, -1)
+  forward(plane, slot, network, flow, backend, -1)
 }
 
 /** Rewrite plane.frame for the flow's backend, and send it. @param protocol -1 for a later fragment */
-function forward(plane: Plane, network: number, flow: number, backend: number, protocol: number): void {
+function forward(plane: Plane, slot: number, network: number, flow: number, backend: number, protocol: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
   if (isIpv6(frame) && isTranslated(flows, flow)) {
     translateRequest(plane, flow)
-    return sendToBackend(plane, network, backend)
+    return sendToBackend(plane, slot, network, backend)
   }
   const { l3At } = frame
   const l4At = transportAt(view, frame)
@@ -131,7 +132,7 @@ function forward(plane: Plane, network: number, flow: number, backend: number, p
       isPartial)
   }
   if (source !== flowWord(flows, flow, FLOW_CLIENT)) writeMac(view, frame.at + ETHER_SOURCE, VIRTUAL_MAC_HIGH, source)
-  sendToBackend(plane, network, backend)
+  sendToBackend(plane, slot, network, backend)
 }
 
 /** Writes the two addresses of an IPv6 flow that its backend sees. */
@@ -145,13 +146,14 @@ function writeBackendSide(plane: Plane, network: number, flow: number, sourceAt:
 }
 
 /** Send plane.frame, which has been rewritten except for its destination MAC. */
-function sendToBackend(plane: Plane, network: number, backend: number): void {
+function sendToBackend(plane: Plane, slot: number, network: number, backend: number): void {
   const { frame, tables } = plane
   const view = plane.ring.view
   const place = backendWord(tables, backend, BACKEND_PLACE)
   if (place === NOWHERE) return drop(plane, DROP_NO_VTEP)
   writeMac(view, frame.at, backendWord(tables, backend, BACKEND_MAC_HIGH),
     backendWord(tables, backend, BACKEND_MAC_LOW))
+  if (!mayPass(plane, slot, place)) return
   if (place >= 0) return deliver(plane, place, frame)
   tunnelAlone(plane, network, ~place, flowHash(view, frame), outerTos(plane, frame))
 }
@@ -169,15 +171,15 @@ function icmpToVirtual(plane: Plane, slot: number, network: number, service: num
     return drop(plane, DROP_VIP_NO_BACKEND)
   }
   if (!isIcmpError(view, frame, at)) return drop(plane, DROP_VIP_PROTOCOL)
-  if (service < 0) return answerToGateway(plane, network)
-  errorToService(plane, network)
+  if (service < 0) return answerToGateway(plane, slot, network)
+  errorToService(plane, slot, network)
 }
 
 /**
  * An ICMP or ICMPv6 error of the client, or of somebody on the way to it, about an answer: what it quotes is
  * what the backend sent.
  */
-export function errorToService(plane: Plane, network: number): void {
+export function errorToService(plane: Plane, slot: number, network: number): void {
   const { flows, frame } = plane
   const view = plane.ring.view
   const at = transportAt(view, frame)
@@ -186,7 +188,7 @@ export function errorToService(plane: Plane, network: number): void {
   const backend = backendOf(flows, flow, plane.tables)
   if (backend < 0) return drop(plane, DROP_VIP_NO_FLOW)
   if (isTranslated(flows, flow)) {
-    return translateClientError(plane, flow) ? sendToBackend(plane, network, backend) : drop(plane, DROP_VIP_PROTOCOL)
+    return translateClientError(plane, flow) ? sendToBackend(plane, slot, network, backend) : drop(plane, DROP_VIP_PROTOCOL)
   }
   const ports = flowWord(flows, flow, FLOW_REPLY_PORTS)
   if (isIpv6(frame)) {
@@ -195,7 +197,7 @@ export function errorToService(plane: Plane, network: number): void {
     writeBackendSide(plane, network, flow, quotedAt + IPV6_DESTINATION, quotedAt + IPV6_SOURCE)
     rewriteQuoted6(view, at, bytes, quotedUpper6(view, at, bytes), before, ports)
   } else rewriteQuoted(view, at, bytes, flowWord(flows, flow, FLOW_BACKEND), flowWord(flows, flow, FLOW_SOURCE), ports)
-  forward(plane, network, flow, backend, icmpProtocol(frame))
+  forward(plane, slot, network, flow, backend, icmpProtocol(frame))
 }
 
 /** The flow whose reply the error at `at` quotes, or NO_FLOW. */

@@ -25,6 +25,7 @@ export type DropReason = Readonly<{
 const network = ({ network: name }: DropFacts): string => `tapmesh network inspect -v ${name}`
 const sender = (facts: DropFacts): string => facts.sender
 const service = ({ service: name, to }: DropFacts): string => `tapmesh service ps ${name ?? to}`
+const policies = (): string => 'tapmesh policy ls'
 const status = (): string => 'tapmesh status'
 const peers = (): string => 'tapmesh peers'
 const flows = (): string => 'tapmesh lb flows'
@@ -231,6 +232,26 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
     description: 'the client is not in the allow list of the published port',
     remedy: 'If the client needs access, publish the port with its address in `allow=`.',
     lookAt: () => 'tapmesh service inspect --pretty SERVICE',
+  },
+  policy_ingress: {
+    description: 'no network policy allows this connection to the selected task',
+    remedy: 'If it is wanted, allow it with `tapmesh policy create`.',
+    lookAt: policies,
+  },
+  policy_egress: {
+    description: 'no network policy allows this connection from the selected task',
+    remedy: 'If it is wanted, allow it with `tapmesh policy create --egress`.',
+    lookAt: policies,
+  },
+  policy_fragment: {
+    description: 'an IP fragment arrived before the first one, whose ports a network policy needs',
+    remedy: 'Send datagrams that fit the MTU.',
+    lookAt: network,
+  },
+  policy_table_full: {
+    description: 'the connection table of network policy is full',
+    remedy: 'Find the task that keeps too many connections open.',
+    lookAt: sender,
   },
 }
 

@@ -53,6 +53,10 @@ export const PATH_TEXTS: CounterTexts<(typeof COUNT_NAMES)[number]> = {
   'vip.unreachable_sent': 'ICMP host unreachable errors sent for a VIP.',
   'vip.unreachable_limited': 'ICMP host unreachable errors suppressed by the rate limit.',
   'flow_cache.hits': 'Frames that arrived singly and were handled by the flow cache.',
+  'policy.allowed': 'Connections of tasks selected by a network policy that were allowed.',
+  'policy.audited': 'Connections that passed, but that an audit policy would deny.',
+  'policy.untracked': 'Packets of tasks with only audit policies that passed while the connection table was full.',
+  'policy.reports_lost': 'Connections of selected tasks that were not recorded because too many distinct ones arrived at once.',
   'plane.breaths': 'Poll iterations of the packet workers.',
 }
 

@@ -1,0 +1,195 @@
+// hot: the connections of guarded tasks: one hash table that all packet workers share, because the two directions of a
+// connection may belong to different workers
+//
+// A connection can be in either of two buckets of eight slots. There are no pointers and no timers: a slot is free once
+// its lease has ended. So the memory can be a file that the next process uses as it is, even after kill -9.
+import { type SharedMemory, viewShared } from '../../kernel/io/shared-file.ts'
+import { hash3 } from '../hash.ts'
+
+/** Change it with the layout or the meaning of any word. */
+export const CONNECTION_FILE_VERSION = 1
+export const CONNECTIONS_DEFAULT = 262_144
+export const CONNECTIONS_MAX = 4_194_304
+const PRIVATE_CONNECTIONS = 1024
+
+export const NO_CONNECTION = -1
+
+// The key of a connection, with which its row starts.
+export const KEY_TASK = 0
+/** The VNI in the lower 24 bits, then the IP protocol. */
+export const KEY_KIND = 1
+/** The IP version, and for ICMP what tells a request from a reply: see packet.ts. */
+export const KEY_FLAGS = 2
+/** The task's port in the upper 16 bits, the peer's in the lower. */
+export const KEY_PORTS = 3
+/** Four words each. An IPv4 address is followed by zeros. */
+export const KEY_LOCAL = 4
+export const KEY_REMOTE = 8
+export const KEY_WORDS = 12
+/** See lifetime.ts. */
+export const ROW_PROGRESS = 12
+/** For each direction of packets, the verdict in the lowest two bits, and a hash of what it depends on. */
+export const ROW_VERDICTS = 13
+/** The verdict that was last reported in the lowest two bits, and the session that did it. */
+export const ROW_REPORTED = 15
+export const ROW_SHIFT = 4
+
+const HEAD_SEED = 0
+const HEAD_WORDS = 16
+/** A bucket is one cache line: a tag and a lease for each slot. */
+const BUCKET_SLOTS = 8
+/** A tag is 0, or a hash of the key with this bit set, and the direction of the connection in the lowest bit. */
+const TAG_USED = 2
+/** A lease is the second in which it ends, times two, plus this bit if the slot must not be taken before. */
+const LEASE_PROTECTED = 1
+/** While a row is written. */
+const CLAIM_SECONDS = 10
+const CLAIM_TRIES = 4
+
+export type ConnectionMemory = Readonly<{
+  /** connectionBytes(capacity) bytes: zeros, or what earlier workers have left. All of them must be reserved. */
+  memory: SharedMemory
+  capacity: number
+  /** CLOCK_MONOTONIC in seconds at time 0 of the workers' clock. */
+  clockBase: number
+  /** Differs from process to process. Each session reports the connections that it finds once more. */
+  session: number
+}>
+
+export type Connections = Readonly<{
+  seed: number
+  buckets: number
+  clockBase: number
+  session: number
+  /** A tag and a lease for each slot. */
+  slots: Int32Array
+  rows: Int32Array
+}>
+
+function bucketsFor(capacity: number): number {
+  return Math.ceil(capacity / BUCKET_SLOTS)
+}
+
+export function connectionBytes(capacity: number): number {
+  return 4 * (HEAD_WORDS + bucketsFor(capacity) * BUCKET_SLOTS * (2 + (1 << ROW_SHIFT)))
+}
+
+/** A view of the table, in any thread. */
+export function makeConnections(given?: ConnectionMemory): Connections {
+  const { capacity = PRIVATE_CONNECTIONS, clockBase = 0, session = 0 } = given ?? {}
+  const buffer = viewShared(given?.memory ?? new SharedArrayBuffer(connectionBytes(capacity)))
+  const head = new Int32Array(buffer, 0, HEAD_WORDS)
+  Atomics.compareExchange(head, HEAD_SEED, 0, Math.random() * 0x7fffffff | 1)
+  const buckets = bucketsFor(capacity)
+  const slots = new Int32Array(buffer, head.byteLength, 2 * buckets * BUCKET_SLOTS)
+  const rows = new Int32Array(buffer, head.byteLength + slots.byteLength, buckets * BUCKET_SLOTS << ROW_SHIFT)
+  return { seed: head[HEAD_SEED]!, buckets, clockBase, session, slots, rows }
+}
+
+export function hashKey(seed: number, key: Int32Array): number {
+  let hash = seed
+  for (let n = 0; n < KEY_WORDS; n += 3) hash = hash3(hash, key[n]!, key[n + 1]!, key[n + 2]!)
+  return hash
+}
+
+function firstSlot(t: Connections, hash: number, choice: number): number {
+  return (choice === 0 ? hash : hash3(t.seed, hash, 0, 0)) % t.buckets * BUCKET_SLOTS
+}
+
+/** The slot of the connection times two, plus its direction; or NO_CONNECTION. */
+export function findConnection(t: Connections, key: Int32Array, hash: number, nowSeconds: number): number {
+  const { rows, slots } = t
+  for (let choice = 0; choice < 2; choice++) {
+    const first = firstSlot(t, hash, choice)
+    for (let slot = first; slot < first + BUCKET_SLOTS; slot++) {
+      const tag = slots[2 * slot]!
+      if ((tag | 1) !== (hash | TAG_USED | 1) || slots[2 * slot + 1]! >> 1 <= nowSeconds) continue
+      let n = 0
+      while (n < KEY_WORDS && rows[(slot << ROW_SHIFT) + n] === key[n]) n += 1
+      if (n === KEY_WORDS) return slot << 1 | tag & 1
+    }
+  }
+  return NO_CONNECTION
+}
+
+/** The offset of a connection's row in `rows`. */
+export function rowOf(connection: number): number {
+  return connection >> 1 << ROW_SHIFT
+}
+
+export function directionOf(connection: number): number {
+  return connection & 1
+}
+
+/** As findConnection(), for a new row whose other words are zeros. Call renewConnection() next. */
+export function addConnection(t: Connections, key: Int32Array, hash: number, direction: number,
+  nowSeconds: number): number {
+  const { rows, slots } = t
+  const slot = claimSlot(t, hash, nowSeconds)
+  if (slot < 0) return NO_CONNECTION
+  const at = slot << ROW_SHIFT
+  Atomics.store(slots, 2 * slot, 0)
+  for (let n = 0; n < KEY_WORDS; n++) rows[at + n] = key[n]!
+  for (let n = KEY_WORDS; n < 1 << ROW_SHIFT; n++) rows[at + n] = 0
+  Atomics.store(slots, 2 * slot, (hash | TAG_USED) & ~1 | direction)
+  return slot << 1 | direction
+}
+
+/** Takes a slot, or returns -1. The bucket with fewer protected connections is preferred, which keeps them even. */
+function claimSlot(t: Connections, hash: number, nowSeconds: number): number {
+  const { slots } = t
+  for (let tries = 0; tries < CLAIM_TRIES; tries++) {
+    let best = -1
+    let bestLease = 0
+    let bestScore = 0
+    for (let choice = 0; choice < 2; choice++) {
+      const first = firstSlot(t, hash, choice)
+      let oldest = -1
+      let oldestLease = 0
+      let score = 0
+      for (let slot = first; slot < first + BUCKET_SLOTS; slot++) {
+        const lease = slots[2 * slot + 1]!
+        const isFree = lease >> 1 <= nowSeconds
+        if (!isFree && (lease & LEASE_PROTECTED) !== 0) continue
+        score += isFree ? BUCKET_SLOTS + 1 : 1
+        if (oldest >= 0 && lease >= oldestLease) continue
+        oldest = slot
+        oldestLease = lease
+      }
+      // Without a free slot, the connection that would end first is replaced.
+      const isBetter = score > BUCKET_SLOTS || bestScore > BUCKET_SLOTS || best < 0 ? score > bestScore
+        : oldest >= 0 && oldestLease < bestLease
+      if (!isBetter) continue
+      best = oldest
+      bestLease = oldestLease
+      bestScore = score
+    }
+    if (best < 0) return -1
+    const claim = nowSeconds + CLAIM_SECONDS << 1 | LEASE_PROTECTED
+    if (Atomics.compareExchange(slots, 2 * best + 1, bestLease, claim) === bestLease) return best
+  }
+  return -1
+}
+
+/** The current lease of a connection, for renewConnection(). */
+export function leaseOf(t: Connections, connection: number): number {
+  return t.slots[connection | 1]!
+}
+
+/** Does nothing if another worker has changed the lease, and so perhaps taken the slot, since leaseOf(). */
+export function renewConnection(t: Connections, connection: number, before: number, endSeconds: number,
+  isProtected: boolean): void {
+  const lease = endSeconds << 1 | (isProtected ? LEASE_PROTECTED : 0)
+  if (lease !== before) Atomics.compareExchange(t.slots, connection | 1, before, lease)
+}
+
+export function removeConnection(t: Connections, connection: number): void {
+  renewConnection(t, connection, leaseOf(t, connection), 0, false)
+}
+
+/** The connections that cannot be replaced by new ones. It reads 8 bytes of every slot. @param nowSeconds with clockBase */
+export function countConnections(t: Connections, nowSeconds: number): number {
+  let count = 0
+  for (let at = 1; at < t.slots.length; at += 2) if (t.slots[at]! >> 1 > nowSeconds) count += t.slots[at]! & LEASE_PROTECTED
+  return count
+}

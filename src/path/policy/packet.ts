@@ -1,0 +1,195 @@
+// hot: what network policy reads from a frame
+//
+// Addresses and ports are those between the two endpoints: after DNAT on the way to a backend, and before reverse NAT
+// on the way back. So the peer is always the real one.
+import { ETHERTYPE_ARP, ETHERTYPE_IPV4 } from '../../wire/ether.ts'
+import {
+  ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, ICMP_REDIRECT, icmpIsError, icmpType, ICMPV6_ECHO_REPLY,
+  ICMPV6_ECHO_REQUEST, ICMPV6_REDIRECT, icmpv6IsError,
+} from '../../wire/icmp.ts'
+import {
+  IPV4_DESTINATION, IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4FragmentOffset, ipv4Protocol, PROTOCOL_ICMP, PROTOCOL_TCP,
+  PROTOCOL_UDP,
+} from '../../wire/ipv4.ts'
+import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
+import { swapPorts } from '../../wire/rewrite.ts'
+import { TCP_HEADER_OCTETS, tcpFlags } from '../../wire/tcp.ts'
+import { UDP_HEADER_OCTETS } from '../../wire/udp.ts'
+import { virtioChecksumOffset, virtioChecksumStart, virtioNeedsChecksum } from '../../wire/virtio.ts'
+import { type Frame, tagOctets } from '../frame.ts'
+import { bytesFrom, fragmentId, isFragment, isIpv6, isLaterFragment, transportAt, upperProtocol } from '../lb/packet.ts'
+import { KEY_FLAGS, KEY_KIND, KEY_LOCAL, KEY_PORTS, KEY_REMOTE, KEY_TASK, KEY_WORDS } from './connections.ts'
+
+// Results of readPacket().
+/** It belongs to the connection with this key, or starts it. */
+export const PACKET_TRACKED = 0
+/** ARP, NDP, MLD or IGMP. */
+export const PACKET_EXEMPT = 1
+/** It has a VLAN tag, or is not IP. */
+export const PACKET_OPAQUE = 2
+export const PACKET_MALFORMED = 3
+export const PACKET_LATER_FRAGMENT = 4
+/** These two pass with the connection that they refer to. Otherwise each is checked as ICMP, and leaves no state. */
+export const PACKET_ECHO_REPLY = 5
+export const PACKET_ERROR = 6
+/** Any other ICMP message. */
+export const PACKET_UNTRACKED = 7
+
+// Bits of KEY_FLAGS.
+export const FLAG_IPV6 = 1
+/** Keeps echo requests to the task apart from those of the task, which may have the same identifier. */
+const FLAG_TASK_REQUESTS = 2
+const FLAG_INCOMING_FRAGMENT = 4
+
+const PROTOCOL_IGMP = 2
+const MLD_QUERY = 130
+const MLD2_REPORT = 143
+const ICMP_CHECKSUM = 2
+const ICMP_IDENTIFIER = 4
+const PORTS_BYTES = 4
+
+export type Packet = {
+  readonly key: Int32Array
+  /** The key of the connection that an ICMP error quotes. */
+  readonly quotedKey: Int32Array
+  /** What the fragments of a datagram have in common. */
+  readonly fragmentKey: Int32Array
+  isFragment: boolean
+  /** 0 for other protocols. */
+  tcpFlags: number
+  /** Of the peer's address in the IP header, and in the quoted one. */
+  remoteAt: number
+  quotedRemoteAt: number
+}
+
+export function makePacket(): Packet {
+  return {
+    key: new Int32Array(KEY_WORDS), quotedKey: new Int32Array(KEY_WORDS), fragmentKey: new Int32Array(KEY_WORDS),
+    isFragment: false, tcpFlags: 0, remoteAt: 0, quotedRemoteAt: 0,
+  }
+}
+
+export function protocolOfKey(key: Int32Array): number {
+  return key[KEY_KIND]! >>> 24
+}
+
+export function isIcmpKey(key: Int32Array): boolean {
+  return protocolOfKey(key) === ((key[KEY_FLAGS]! & FLAG_IPV6) === 0 ? PROTOCOL_ICMP : PROTOCOL_ICMPV6)
+}
+
+/** Fills `packet` as far as the frame allows, and returns a PACKET_ constant. */
+export function readPacket(packet: Packet, view: DataView, frame: Frame, task: number, vni: number,
+  isIncoming: boolean): number {
+  const { key } = packet
+  const isV6 = isIpv6(frame)
+  packet.isFragment = false
+  packet.tcpFlags = 0
+  if (tagOctets(frame) !== 0) return PACKET_OPAQUE
+  if (frame.ipHeaderOctets === 0) {
+    if (frame.etherType === ETHERTYPE_ARP) return PACKET_EXEMPT
+    return isV6 || frame.etherType === ETHERTYPE_IPV4 ? PACKET_MALFORMED : PACKET_OPAQUE
+  }
+  const protocol = upperProtocol(view, frame)
+  if (protocol < 0) return PACKET_MALFORMED
+  packet.remoteAt = readAddresses(key, view, frame.l3At, isV6, isIncoming)
+  key[KEY_TASK] = task
+  key[KEY_KIND] = protocol << 24 | vni
+  if (isFragment(view, frame)) {
+    readFragment(packet, view, frame, isIncoming)
+    if (isLaterFragment(view, frame)) return PACKET_LATER_FRAGMENT
+  }
+  const at = transportAt(view, frame)
+  const bytes = bytesFrom(frame, at)
+  if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP && !isIcmpKey(key)) {
+    return protocol === PROTOCOL_IGMP && !isV6 ? PACKET_EXEMPT : PACKET_TRACKED
+  }
+  if (bytes < (protocol === PROTOCOL_TCP ? TCP_HEADER_OCTETS : UDP_HEADER_OCTETS)) return PACKET_MALFORMED
+  if (!isIncoming && writesChecksumBefore(view, frame, at + (isIcmpKey(key) ? ICMP_CHECKSUM : PORTS_BYTES))) {
+    return PACKET_MALFORMED
+  }
+  if (protocol === PROTOCOL_TCP) packet.tcpFlags = tcpFlags(view, at)
+  return readTransport(key, view, at, isIncoming)
+}
+
+/** A task could have a partial checksum completed into the ports or the ICMP type, after they have been checked. */
+function writesChecksumBefore(view: DataView, frame: Frame, end: number): boolean {
+  return virtioNeedsChecksum(view, frame.vnetAt)
+    && frame.at + virtioChecksumStart(view, frame.vnetAt) + virtioChecksumOffset(view, frame.vnetAt) < end
+}
+
+/** Returns the offset of the peer's address. */
+function readAddresses(key: Int32Array, view: DataView, l3At: number, isV6: boolean, isIncoming: boolean): number {
+  const source = l3At + (isV6 ? IPV6_SOURCE : IPV4_SOURCE)
+  const destination = l3At + (isV6 ? IPV6_DESTINATION : IPV4_DESTINATION)
+  const local = isIncoming ? destination : source
+  const remote = isIncoming ? source : destination
+  key[KEY_FLAGS] = isV6 ? FLAG_IPV6 : 0
+  key[KEY_PORTS] = 0
+  key[KEY_LOCAL] = view.getInt32(local)
+  key[KEY_REMOTE] = view.getInt32(remote)
+  for (let n = 1; n < 4; n++) {
+    key[KEY_LOCAL + n] = isV6 ? view.getInt32(local + 4 * n) : 0
+    key[KEY_REMOTE + n] = isV6 ? view.getInt32(remote + 4 * n) : 0
+  }
+  return remote
+}
+
+function readFragment(packet: Packet, view: DataView, frame: Frame, isIncoming: boolean): void {
+  const { fragmentKey, key } = packet
+  packet.isFragment = true
+  for (let n = 0; n < KEY_WORDS; n++) fragmentKey[n] = key[n]!
+  // In IPv6 only the first fragment has to name the protocol.
+  if (isIpv6(frame)) fragmentKey[KEY_KIND]! &= 0xffffff
+  if (isIncoming) fragmentKey[KEY_FLAGS]! |= FLAG_INCOMING_FRAGMENT
+  fragmentKey[KEY_PORTS] = fragmentId(view, frame)
+}
+
+/** Completes the key from the transport header at `at`, of which it reads up to 8 bytes. */
+function readTransport(key: Int32Array, view: DataView, at: number, isIncoming: boolean): number {
+  const protocol = protocolOfKey(key)
+  if (protocol === PROTOCOL_TCP || protocol === PROTOCOL_UDP) {
+    key[KEY_PORTS] = isIncoming ? swapPorts(view.getInt32(at)) : view.getInt32(at)
+    return PACKET_TRACKED
+  }
+  if (!isIcmpKey(key)) return PACKET_TRACKED
+  const isV6 = protocol === PROTOCOL_ICMPV6
+  const type = icmpType(view, at)
+  const isRequest = type === (isV6 ? ICMPV6_ECHO_REQUEST : ICMP_ECHO_REQUEST)
+  if (isRequest || type === (isV6 ? ICMPV6_ECHO_REPLY : ICMP_ECHO_REPLY)) {
+    key[KEY_PORTS] = view.getUint16(at + ICMP_IDENTIFIER)
+    if (isRequest !== isIncoming) key[KEY_FLAGS]! |= FLAG_TASK_REQUESTS
+    return isRequest ? PACKET_TRACKED : PACKET_ECHO_REPLY
+  }
+  // A redirect would let any sender change the task's routes.
+  if (isV6 ? icmpv6IsError(type) : icmpIsError(type) && type !== ICMP_REDIRECT) return PACKET_ERROR
+  return isV6 && ((type >= MLD_QUERY && type <= ICMPV6_REDIRECT) || type === MLD2_REPORT) ? PACKET_EXEMPT
+    : PACKET_UNTRACKED
+}
+
+/** Fills packet.quotedKey for a PACKET_ERROR. False if the quote is incomplete or not from the error's destination. */
+export function readQuote(packet: Packet, view: DataView, frame: Frame, isIncoming: boolean): boolean {
+  const { key, quotedKey } = packet
+  const isV6 = isIpv6(frame)
+  const l3At = transportAt(view, frame) + ICMP_HEADER_OCTETS
+  const bytes = bytesFrom(frame, l3At)
+  const upper = isV6 ? quotedUpper6(view, l3At, bytes) : quotedUpper4(view, l3At, bytes)
+  if (upper < 0 || (upper >> 8) + UDP_HEADER_OCTETS > bytes) return false
+  packet.quotedRemoteAt = readAddresses(quotedKey, view, l3At, isV6, !isIncoming)
+  const sender = isIncoming ? KEY_LOCAL : KEY_REMOTE
+  for (let n = sender; n < sender + 4; n++) if (quotedKey[n] !== key[n]) return false
+  quotedKey[KEY_TASK] = key[KEY_TASK]!
+  quotedKey[KEY_KIND] = upper << 24 | key[KEY_KIND]! & 0xffffff
+  const kind = readTransport(quotedKey, view, l3At + (upper >> 8), !isIncoming)
+  return kind === PACKET_TRACKED || kind === PACKET_ECHO_REPLY
+}
+
+/** As ipv6Upper(): the offset of the transport header times 256, plus the protocol; or -1. */
+function quotedUpper4(view: DataView, l3At: number, bytes: number): number {
+  if (bytes < IPV4_HEADER_OCTETS || ipv4FragmentOffset(view, l3At) !== 0) return -1
+  const header = (view.getUint8(l3At) & 15) << 2
+  return header < IPV4_HEADER_OCTETS ? -1 : header << 8 | ipv4Protocol(view, l3At)
+}
+
+function quotedUpper6(view: DataView, l3At: number, bytes: number): number {
+  return bytes < IPV6_HEADER_OCTETS ? -1 : ipv6Upper(view, l3At, bytes - IPV6_HEADER_OCTETS)
+}

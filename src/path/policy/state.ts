@@ -1,0 +1,79 @@
+// hot: what a packet worker keeps for network policy
+import { type ConnectionMemory, type Connections, makeConnections } from './connections.ts'
+import { makeFragmentVerdicts } from './fragments.ts'
+import type { Query } from './match.ts'
+import { makePacket, type Packet } from './packet.ts'
+import { makeReportMemory, makeReportWriter, type ReportWriter } from './report-ring.ts'
+
+/** Directions of packets and connections, as the guarded task sees them. */
+export const INGRESS = 0
+export const EGRESS = 1
+
+/** In ascending order of severity. */
+export const VERDICT_NONE = 0
+export const VERDICT_ALLOWED = 1
+export const VERDICT_AUDITED = 2
+export const VERDICT_DENIED = 3
+export const VERDICT_NAMES = ['allowed', 'audited', 'denied'] as const
+
+// The outcome of the check of a packet. That of an incoming packet starts at word 0, that of an outgoing one at
+// OUTCOME_WORDS.
+export const OUTCOME_VERDICT = 0
+/** The policy that allows the connection, or else one that selects the task. 0: none restricts that direction. */
+export const OUTCOME_POLICY = 1
+/** The direction of the connection. It differs from that of the packet for a reply. */
+export const OUTCOME_DIRECTION = 2
+/** PORT_ID of the guarded port. */
+export const OUTCOME_PORT = 3
+export const OUTCOME_WORDS = 4
+
+export type PolicyMemory = Readonly<{
+  /** The same for all workers. */
+  connections: ConnectionMemory
+  /** Of this worker: see makeReportMemory(). */
+  reports: SharedArrayBuffer
+}>
+
+export type PolicyState = {
+  connections: Connections
+  reports: ReportWriter
+  /** Changes with the tables, which makes the verdicts in `connections` stale. */
+  epoch: number
+  /** Set it, and clear `outcomes`, to learn why a packet passes or not. Frames that are always allowed leave none. */
+  isExplaining: boolean
+  readonly outcomes: Int32Array
+  readonly fragments: Int32Array
+  readonly packet: Packet
+  readonly query: Query
+  /** Of the last evaluation: its policy, its direction, and whether the peer was a known endpoint. */
+  policy: number
+  direction: number
+  isEndpoint: boolean
+  /** The drop reason of the current packet if it is not the rules, or -1. */
+  fault: number
+}
+
+/** Its connection table is small and private, until adoptPolicyMemory() replaces it. */
+export function makePolicyState(): PolicyState {
+  return {
+    connections: makeConnections(),
+    reports: makeReportWriter(makeReportMemory()),
+    // Verdicts of earlier processes must be stale too.
+    epoch: Math.random() * 0x40000000 | 0,
+    isExplaining: false,
+    outcomes: new Int32Array(2 * OUTCOME_WORDS),
+    fragments: makeFragmentVerdicts(),
+    packet: makePacket(),
+    query: { network: 0, peer: 0, family: 0, address: new Int32Array(4), service: 0 },
+    policy: 0,
+    direction: INGRESS,
+    isEndpoint: false,
+    fault: -1,
+  }
+}
+
+/** Call it between two batches, before the first tables with a guard. */
+export function adoptPolicyMemory(state: PolicyState, memory: PolicyMemory): void {
+  state.connections = makeConnections(memory.connections)
+  state.reports = makeReportWriter(memory.reports)
+}
