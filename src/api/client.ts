@@ -9,6 +9,7 @@ import type {
   ClusterChangeView, ClusterView, JoinedView, NodeRole, NodeView, PeerView, PingView, TableRowView,
   TableView, TokenView,
 } from '../daemon/orchestrator/membership/views.ts'
+import type { PolicyChanged, PolicyView } from '../daemon/orchestrator/policies/views.ts'
 import type { EchoView } from '../daemon/diagnostics/ping/views.ts'
 import type { PacketsView } from '../daemon/diagnostics/packets/views.ts'
 import type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
@@ -27,6 +28,7 @@ import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, SETUP_MS_MAX, VOLUME_COPY_MS_MAX
 import { loggedOutput } from './log-frames.ts'
 import type { MountInput } from '../cluster/services/mounts.ts'
 import type { FaultAdd } from './schema/fault.ts'
+import type { PolicyCreate, PolicyReplace } from './schema/policy.ts'
 import type {
   ClusterInit, ClusterJoin, ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, RegistryLogin, TaskRun,
   VolumeCreate, VolumePrune,
@@ -54,6 +56,8 @@ export type { StatusView } from '../daemon/diagnostics/status/views.ts'
 export type {
   BackendView, BalancedView, FlowsView, FlowView, LbRuleView,
 } from '../daemon/network/lb/views.ts'
+export type { PolicySpec } from '../cluster/policy/spec.ts'
+export type { PolicyChanged, PolicyCreate, PolicyReplace, PolicyView }
 export type { ContentFile } from '../cluster/secrets/rows.ts'
 export type { EchoView } from '../daemon/diagnostics/ping/views.ts'
 export type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
@@ -221,6 +225,14 @@ export function makeClient(options: ClientOptions = {}) {
     /** Output of a service's tasks on all nodes, or of one task by its id. */
     serviceLogs: (which: string, { follow, tail, since, until, signal }: LogOptions = {},
     ): AsyncGenerator<ServiceLogLine> => call('serviceLogs', which, { follow, tail, since, until }, { signal }),
+
+    policies: (): Promise<PolicyView[]> => call('policies'),
+    policy: (which: string): Promise<PolicyView> => call('policy', which),
+    /** Like the next two, it returns once the reachable nodes enforce the change. */
+    createPolicy: (body: PolicyCreate): Promise<PolicyChanged> => call('createPolicy', body),
+    replacePolicy: (which: string, body: PolicyReplace): Promise<PolicyChanged> => call('replacePolicy', which, body),
+    removePolicy: (which: string, options: { version?: number } = {}) =>
+      call('removePolicy', which, { version: options.version }),
 
     secrets: (): Promise<SecretView[]> => call('secrets'),
     secret: (which: string): Promise<SecretView> => call('secret', which),

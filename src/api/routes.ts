@@ -206,6 +206,18 @@ export const ROUTES = {
     summary: 'Get the logs of a service or one of its tasks from all nodes',
     description: 'Managers only. Lines are in time order. With `follow`, streams until the client disconnects.' },
 
+  policies: { method: 'GET', path: '/v1/policies', list: 'policyShape', summary: 'List network policies' },
+  createPolicy: { method: 'POST', path: '/v1/policies', body: 'policyCreate', status: 201, json: 'policyChangedShape',
+    slow: true, summary: 'Create a network policy',
+    description: 'Only managers can change policies. Each change returns once the nodes enforce it, or after 6 '
+      + 'seconds; `pending` names the nodes that have not confirmed it.' },
+  policy: { method: 'GET', path: '/v1/policies/:policy', json: 'policyShape', summary: 'Inspect a network policy' },
+  replacePolicy: { method: 'POST', path: '/v1/policies/:policy/replace', body: 'policyReplace',
+    json: 'policyChangedShape', slow: true, summary: 'Replace the specification of a network policy',
+    description: 'The name cannot change. Connections that are no longer allowed end.' },
+  removePolicy: { method: 'DELETE', path: '/v1/policies/:policy', query: 'policyRemove', json: 'policyRemovedShape',
+    slow: true, summary: 'Remove a network policy' },
+
   secrets: { method: 'GET', path: '/v1/secrets', list: 'secretShape', summary: 'List secrets' },
   createSecret: { method: 'POST', path: '/v1/secrets', body: 'contentCreate', status: 201, json: 'secretShape',
     summary: 'Create a secret',

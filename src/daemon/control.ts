@@ -32,6 +32,7 @@ import { contentFacts } from './store/records/facts.ts'
 import { type ClusterLink, notInCluster } from './store/records/link.ts'
 import { checkFiles, plannedFiles } from './runtime/secrets/plan.ts'
 import type { Secrets } from './runtime/secrets/secrets.ts'
+import type { Policies } from './orchestrator/policies/policies.ts'
 import { hasProgram } from './orchestrator/services/programs.ts'
 import type { Services } from './orchestrator/services/services.ts'
 import { endpointView } from './network/networks/endpoints.ts'
@@ -57,6 +58,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   resumption: Pick<Resumption, 'forChanges'>
   cluster: Cluster
   services: Services
+  policies: Policies
   secrets: Secrets
   networks: Networks
   exposures: Exposures
@@ -133,6 +135,7 @@ export function makeControl(parts: Parts) {
     exec: async () => (await import('./runtime/tasks/exec.ts')).makeExec(parts),
     events: recordEvents(parts),
     tasks, cluster, services, secrets,
+    policies: parts.policies,
     lb: makeLb(parts),
     dns,
     faults: parts.faults,

@@ -1,5 +1,6 @@
 // Assembles the daemon's components, and lists the order in which they start.
 import { readFileSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
 import { type Clock, systemClock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
 import { RpcHandlers } from '../cluster/rpc/handlers.ts'
@@ -37,6 +38,7 @@ import { SecretKeeper } from './runtime/secrets/keeper.ts'
 import { Secrets } from './runtime/secrets/secrets.ts'
 import { SharedLogins } from './runtime/secrets/shared-logins.ts'
 import { daemonFollowers } from './orchestrator/membership/followers.ts'
+import { Policies } from './orchestrator/policies/policies.ts'
 import { ServiceAgent } from './orchestrator/services/agent.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
@@ -136,6 +138,11 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     flowsTo: task => flowsTo(base, task) })
   serveLogs(handlers, makeLogReader(tasks))
   serveProgramLookups(handlers)
+  const policies = new Policies({ ...base, async enforced() {
+    await setImmediate() // the followers of the rows run first
+    if (plane.publisher.isHeld) await plane.publisher.released
+    await plane.datapath.caughtUp()
+  } })
   const agent = new ServiceAgent({ ...base, tasks, contentsOf })
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
@@ -185,6 +192,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     exposures,
     { stop: () => tasks.health.close() },
     agent,
+    policies,
     new LogCutter(base, clock),
     obstacles,
     { start: () => mounts.start(), stop: () => mounts.close() },
@@ -205,7 +213,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     control: makeControl({
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, tunnelGso, addresses: leases.client,
-      exposures, tasks, attachments, secrets, contentsOf, cluster, services, history, faults, records, traffic,
+      exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

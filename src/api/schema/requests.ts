@@ -1,5 +1,6 @@
 // Every request schema, under the name by which the route table refers to it.
 export * from './fault.ts'
+export * from './policy.ts'
 export * from './schema.ts'
 export * from './service.ts'
 export * from './trace.ts'

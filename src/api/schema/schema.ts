@@ -59,6 +59,8 @@ export const networkCreate = z.strictObject({
   encrypted: z.boolean().optional()
     .describe('Encrypt traffic between nodes; also allows creating an encrypted "ingress" network'),
   expose: z.boolean().optional().describe('Expose the network on every node, including nodes that join later'),
+  defaultDeny: z.boolean().optional()
+    .describe('Tasks on this network accept only the connections that a policy allows; requires a cluster'),
 })
 export type NetworkCreate = z.input<typeof networkCreate>
 

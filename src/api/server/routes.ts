@@ -95,6 +95,12 @@ export function makeHandlers(control: Control): Handlers {
     rebalanceService: which => services.rebalance(which),
     serviceLogs: (which, spec, { signal }) => services.logs(which, spec, signal),
 
+    policies: () => control.policies.list(),
+    createPolicy: spec => control.policies.create(spec),
+    policy: which => control.policies.get(which),
+    replacePolicy: (which, { version, ...spec }) => control.policies.replace(which, spec, version),
+    removePolicy: (which, { version }) => control.policies.remove(which, version),
+
     secrets: () => secrets.list('secret'),
     createSecret: createContent('secret'),
     secret: which => secrets.get('secret', which),

@@ -1,7 +1,11 @@
 // Which tasks a selector matches.
 import { hasLabel } from '../../base/labels.ts'
+import { INGRESS_NETWORK } from '../networks/subnets.ts'
+import type { ServiceSpec } from '../services/rows.ts'
 import { STACK_LABEL } from '../services/stack-label.ts'
 import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
+
+const SERVICE_NAME_LABEL = 'com.docker.swarm.service.name'
 
 /** What selectors know about a task. */
 export type TaskIdentity = Readonly<{
@@ -26,4 +30,19 @@ export function matchesTask({ service, stack, labels = [], network }: TaskSelect
 
 export function selects({ targets }: Pick<PolicySpec, 'targets'>, task: TaskIdentity): boolean {
   return targets.some(target => matchesTask(target, task))
+}
+
+/** The policy that a default-deny network stands for. No stored policy can have its name. */
+export function defaultDenyPolicy(network: string): PolicySpec {
+  return { name: `default-deny:${network}`, labels: {}, targets: [{ network }], ingress: [], audit: false }
+}
+
+/** What the tasks of a service have in common. */
+export function serviceIdentity({ labels, name, task }: ServiceSpec,
+  networks: ReadonlyMap<string, Readonly<{ name: string }>>): TaskIdentity {
+  return {
+    service: name,
+    labels: { ...labels, ...task.containerLabels, [SERVICE_NAME_LABEL]: name },
+    networks: task.networks.flatMap(({ id }) => networks.get(id)?.name ?? []).filter(one => one !== INGRESS_NETWORK),
+  }
 }

@@ -25,6 +25,8 @@ const network = z.object({
   encrypted: z.boolean().optional(),
   /** Every node exposes it, unless it was hidden there. */
   expose: z.boolean().optional(),
+  /** Its tasks accept only what a policy allows. */
+  defaultDeny: z.boolean().optional(),
   isHiddenHere: z.boolean().optional(),
   skipped: z.array(z.object({ subnet: z.string(), reason: z.string() })),
   /** Address that was given last, for serial allocation; null before the first. */

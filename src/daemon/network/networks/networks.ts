@@ -28,6 +28,7 @@ import { exposureDevice } from '../exposure/names.ts'
 import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
+import { olderNodeWarnings } from '../../store/records/policies.ts'
 import {
   encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
 } from '../../store/records/shapes.ts'
@@ -79,6 +80,7 @@ export class Networks {
       throw new ConflictError(
         `the network name "${spec.name}" is reserved for the routing mesh; choose another name`, { name: spec.name })
     }
+    if (spec.defaultDeny === true) checkDefaultDeny(cluster, spec.name)
     if (state.networks.named(spec.name) !== undefined) {
       throw new ConflictError(`network with name "${spec.name}" already exists`, { name: spec.name })
     }
@@ -200,12 +202,14 @@ export class Networks {
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
     const { lastGiven: _, isHiddenHere: __, subnet6, ...shown } = network
+    const warnings = [...ipv6Warnings(state, network).warnings ?? [],
+      ...network.defaultDeny === true && cluster !== null ? olderNodeWarnings(cluster.records) : []]
     return {
       ...shown,
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
       driver: 'overlay',
       ...exposureView(state, network),
-      ...ipv6Warnings(state, network),
+      ...warnings.length > 0 && { warnings },
       ingress: network.vni === VNI_INGRESS,
       peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
       ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
@@ -354,8 +358,19 @@ function poolOf(parts: Parts, network: NetworkRecord): AddressPool {
 function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { sealed: NetworkRow } {
   const { name, subnet, subnet6, gateway, vni, labels, createdAt, attachable, internal } = network
   const row = { name, subnet, gateway, vni, labels, createdAt, attachable, internal, mtu: spec.mtu ?? null,
-    ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true } }
+    ...subnet6 !== undefined && { subnet6 }, ...spec.expose === true && { expose: true },
+    ...spec.defaultDeny === true && { defaultDeny: true } }
   return spec.encrypted === true ? { sealed: row } : row
+}
+
+function checkDefaultDeny(cluster: ClusterLink | null, name: string): void {
+  if (cluster === null) {
+    throw new ConflictError('default-deny networks require a cluster, as policies do, and this node is not part of '
+      + 'one; run `tapmesh init` first')
+  }
+  if (name === INGRESS_NETWORK) {
+    throw new UsageError('the ingress network cannot be default-deny; create a policy for the services that publish ports')
+  }
 }
 
 /** @throws ConflictError that says why there can be no sealed network here */

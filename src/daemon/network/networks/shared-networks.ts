@@ -69,11 +69,13 @@ export class SharedNetworks {
     const known = this.#parts.state.networks.get(id)
     // A plain network of its name may have been made behind a split: tasks that began sealed never speak in clear.
     const encrypted = claim.encrypted === true || (known?.encrypted === true && this.#hasTasks(id))
+    const isDenying = claim.defaultDeny === true
     const mtuMax = this.#parts.plane.underlay.mtu - tunnelOverheadOctets(encrypted)
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
       ...(subnet6 ?? known?.subnet6) !== undefined && { subnet6 },
       ...claim.expose === true || known?.expose === true ? { expose: claim.expose === true } : {},
+      ...isDenying || known?.defaultDeny === true ? { defaultDeny: isDenying } : {},
       skipped: known?.skipped ?? [], mtu: Math.min(claim.mtu ?? mtuMax, mtuMax),
       ...encrypted || known?.encrypted === true ? { encrypted } : {},
     }

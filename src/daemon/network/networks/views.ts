@@ -46,6 +46,7 @@ export const networkShape = z.strictObject({
   labels,
   attachable: z.boolean().describe('Standalone tasks (POST /v1/tasks) can attach, in addition to service tasks'),
   internal: z.boolean().describe('The network provides no egress'),
+  defaultDeny: z.boolean().optional().describe('Its tasks accept only what a policy allows; absent if false'),
   encrypted: z.boolean().optional().describe('Traffic between nodes is encrypted; absent if it is not'),
   sealing: sealingShape.optional().describe('Encryption state of an encrypted cluster network'),
   expose: z.boolean().optional().describe('The network is exposed on every node where it was not hidden'),
@@ -58,7 +59,7 @@ export const networkShape = z.strictObject({
     node: z.string(), id: z.string(), address: z.string().describe('VTEP address'),
   })).describe('Cluster nodes with endpoints in the network'),
   vteps: z.array(z.string()),
-  warnings: z.array(z.string()).optional().describe('Why IPv6 does not work everywhere in a dual-stack network'),
+  warnings: z.array(z.string()).optional().describe('Why IPv6 or default-deny does not work on every node'),
   lacks: z.array(z.strictObject({
     holder: z.string().describe('"web.3", "a task of node2"'), reason: z.string(),
   })).optional().describe('Tasks and services still waiting for an address; omitted in lists'),
@@ -95,6 +96,7 @@ export type NetworkSpec = {
   internal: boolean
   encrypted?: boolean | undefined
   expose?: boolean | undefined
+  defaultDeny?: boolean | undefined
 }
 
 export const networkServiceShape = z.strictObject({

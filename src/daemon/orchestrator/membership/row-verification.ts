@@ -1,6 +1,7 @@
 // Who may write which row: only managers write specifications, and every other row belongs to the node in its key.
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { checkOwner, signerOf, signRow, type Trust, verifyRow } from '../../../cluster/identity/signature.ts'
+import { TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { SIGNED_CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SIGNED_SERVICE_TABLES } from '../../../cluster/services/rows.ts'
@@ -10,7 +11,7 @@ import { ownerOfKey, type Row } from '../../../cluster/tables/rows.ts'
 import { decodeRow, nodeRow, TABLE_CLUSTER, TABLE_NETWORK, TABLE_NODE } from '../../store/records/shapes.ts'
 
 /** What only managers may say. */
-const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, ...SIGNED_SERVICE_TABLES, ...SIGNED_CONTENT_TABLES]
+const SIGNED = [TABLE_NETWORK, TABLE_CLUSTER, TABLE_POLICY, ...SIGNED_SERVICE_TABLES, ...SIGNED_CONTENT_TABLES]
 /** Tables in which nobody may speak for another node. */
 const PROVEN = [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]
 

@@ -6,6 +6,7 @@ import { WatchedMap } from '../../../base/watched-map.ts'
 import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
+import { type PolicyRow, policyRow, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { type SealingRow, sealingRow, TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_KINDS, type ContentKind } from '../../../cluster/secrets/limits.ts'
 import { contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
@@ -85,6 +86,10 @@ export class ClusterRecords {
   readonly tasks = new WatchedMap<Known<ServiceTaskRow>>()
   /** By "NODE/REQUEST". */
   readonly requests = new WatchedMap<Known<RequestRow>>()
+  /** By policy id. policiesOf() adds those of default-deny networks. */
+  readonly policies = new WatchedMap<Known<PolicyRow>>()
+  /** By policy id: the stamp of its last change, which may be its removal. Updated after `policies`. */
+  readonly policyStamps = new WatchedMap<bigint>()
   /** Secrets and configs by id, without their content. */
   readonly contents: Readonly<Record<ContentKind, WatchedMap<Known<ContentRow>>>> = {
     secret: new WatchedMap(), config: new WatchedMap(),
@@ -135,6 +140,10 @@ export class ClusterRecords {
       case TABLE_LEASE: return this.#put(this.leases, row.key, row, leaseRow)
       case TABLE_TASK: return this.#put(this.tasks, row.key, row, taskRow)
       case TABLE_REQUEST: return this.#put(this.requests, row.key, row, requestRow)
+      case TABLE_POLICY:
+        this.#put(this.policies, row.key, row, policyRow)
+        this.policyStamps.put(row.key, row.stamp === 0n ? undefined : row.stamp)
+        return true
       case TABLE_CLUSTER:
         if (row.key.startsWith(ROLE_PREFIX)) return this.#put(this.roles, row.key.slice(ROLE_PREFIX.length), row, roleRow)
         if (row.key === KEY_SETTINGS) return this.#put(this.settings, row.key, row, settingsRow)

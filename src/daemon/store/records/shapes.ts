@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { ip, ipv6 } from '../../../cluster/rpc/protocol.ts'
 import { isAddress, Prefix, tryPrefix } from '../../../base/ip.ts'
 import { REASON_LETTERS_MAX, SUBNETS_TOLD_MAX } from '../../../cluster/networks/subnets.ts'
+import { POLICY_TABLE } from '../../../cluster/policy/rows.ts'
 import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
 import { CONTENT_TABLES } from '../../../cluster/secrets/rows.ts'
 import { SERVICE_TABLES, TASK_NAME_MAX } from '../../../cluster/services/rows.ts'
@@ -40,6 +41,7 @@ export const SHARED_TABLES: readonly TableSpec[] = [
   { name: TABLE_CLUSTER, owned: false },
   ...SERVICE_TABLES,
   ...CONTENT_TABLES,
+  POLICY_TABLE,
   { name: TABLE_SEALING, owned: true },
   { name: RESTARTS_TABLE, owned: true },
 ]
@@ -95,6 +97,8 @@ const plainNetwork = z.object({
   internal: z.boolean().default(false),
   /** Every node exposes it. Older releases ignore this. */
   expose: z.boolean().optional(),
+  /** Its tasks accept only what a policy allows. Older releases ignore this, and never rewrite the row. */
+  defaultDeny: z.boolean().optional(),
   createdAt: z.string().max(32),
 })
 

@@ -1,0 +1,80 @@
+// Finds out which nodes enforce a change of a policy. Gossip delivers the row; a call only waits for its effect.
+import { setMaxListeners } from 'node:events'
+import { z } from 'zod'
+import { ConflictError, messageOf, UsageError } from '../../../base/errors.ts'
+import { settlesWithin } from '../../../base/promises.ts'
+import { compareText } from '../../../base/text.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
+import type { Needs } from '../../network/parts.ts'
+import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
+
+type Parts = Needs<'clock' | 'handlers' | 'state'> & Readonly<{ enforced: () => Promise<void> }>
+
+/** How long a node waits for the row and its enforcement. */
+export const APPLY_WAIT_MS = 5000
+const CALL_MS = APPLY_WAIT_MS + 1000
+const SUBJECT = 'policy-applied'
+const question = z.object({ id: z.string(), stamp: z.string().regex(/^\d{1,20}$/).transform(BigInt) })
+
+export class Acknowledgements {
+  readonly #parts: Parts
+  readonly #stopping = new AbortController()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    setMaxListeners(0, this.#stopping.signal)
+    parts.handlers.observe(SUBJECT, async body => {
+      const { link } = parts.state
+      if (link === null) throw notInCluster()
+      const { data } = question.safeParse(body)
+      if (data === undefined) throw new UsageError('invalid request')
+      await this.#applied(link, data.id, data.stamp)
+      return {}
+    })
+  }
+
+  /** Waits for the last change of a policy, and returns a message for each node that has not applied it. */
+  async collect(link: ClusterLink, id: string): Promise<string[]> {
+    const { nodes, policyStamps, restarting } = link.records
+    const stamp = policyStamps.get(id) ?? 0n
+    const able = [...nodes].filter(([, { labels }]) => can(labels, 'policy'))
+      .sort(([, a], [, b]) => compareText(a.name, b.name))
+    const messages = await Promise.all(able.map(async ([node, { hidden, name }]) => {
+      if (hidden || restarting.has(node)) {
+        return [`${name} is ${hidden ? 'down' : 'restarting'}: it will apply the change when it returns`]
+      }
+      try {
+        await (node === link.nodeId ? this.#applied(link, id, stamp) : this.#ask(link, node, id, stamp))
+        return []
+      } catch (error) {
+        return [`${name} has not confirmed the change: ${messageOf(error)}`]
+      }
+    }))
+    return messages.flat()
+  }
+
+  stop(): void {
+    this.#stopping.abort()
+  }
+
+  async #ask({ rpc }: ClusterLink, node: string, id: string, stamp: bigint): Promise<void> {
+    const answer = rpc.node(node, line => line.observe(SUBJECT, { id, stamp: String(stamp) }),
+      { signal: this.#stopping.signal })
+    if (await settlesWithin(answer, CALL_MS, this.#parts.clock)) return
+    throw new ConflictError(`no response within ${CALL_MS / 1000} s`)
+  }
+
+  /** Resolves when this node enforces that change of the policy, or a later one. */
+  async #applied({ records }: ClusterLink, id: string, stamp: bigint): Promise<void> {
+    const arrived = Promise.withResolvers<void>()
+    const unwatch = records.policyStamps.watch((key, known) => {
+      if (key === id && known !== undefined && known >= stamp) arrived.resolve()
+    })
+    try {
+      if (await settlesWithin(arrived.promise.then(this.#parts.enforced), APPLY_WAIT_MS, this.#parts.clock)) return
+      throw new ConflictError(`not applied within ${APPLY_WAIT_MS / 1000} s`)
+    } finally {
+      unwatch()
+    }
+  }
+}

@@ -1,0 +1,141 @@
+// The operations on network policies. Like services, they require a cluster, and only managers change them.
+import { isDeepStrictEqual } from 'node:util'
+import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { findNamed } from '../../../base/ids.ts'
+import { compareText } from '../../../base/text.ts'
+import {
+  encodePolicy, POLICIES_BYTES_MAX, POLICIES_MAX, policyBytes, policyIdOf, type PolicyRow, TABLE_POLICY,
+} from '../../../cluster/policy/rows.ts'
+import type { PolicySpec } from '../../../cluster/policy/spec.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
+import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
+import type { Needs } from '../../network/parts.ts'
+import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import { Acknowledgements } from './acknowledgements.ts'
+import { policyViewer } from './show.ts'
+import type { PolicyChanged, PolicyView } from './views.ts'
+
+type Parts = Needs<'clock' | 'handlers' | 'log' | 'state'> & Readonly<{
+  /** Resolves when this node enforces the policies that its records have now. */
+  enforced: () => Promise<void>
+}>
+
+type NamedPolicy = PolicyRow & Readonly<{ id: string; name: string }>
+
+export class Policies {
+  readonly #parts: Parts
+  readonly #acknowledgements: Acknowledgements
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#acknowledgements = new Acknowledgements(parts)
+  }
+
+  list(): PolicyView[] {
+    const { records } = this.#link()
+    return namedPolicies(records).sort((a, b) => compareText(a.name, b.name)).map(policyViewer(records))
+  }
+
+  get(which: string): PolicyView {
+    const { records } = this.#link()
+    return policyViewer(records)(findNamed('policy', namedPolicies(records), which))
+  }
+
+  /** @throws ConflictError if the name is taken, on a worker, or outside a cluster; LimitError */
+  async create(spec: PolicySpec): Promise<PolicyChanged> {
+    const link = this.#managing('create policies')
+    const { name } = spec
+    const id = policyIdOf(name)
+    if (link.records.policies.has(id)) {
+      throw new ConflictError(`policy "${name}" already exists; change it with \`tapmesh policy update\``, { name })
+    }
+    if (link.records.policies.size >= POLICIES_MAX) {
+      throw new LimitError(`limit of ${POLICIES_MAX} policies reached; run \`tapmesh policy rm\` to remove some`)
+    }
+    const now = this.#parts.clock.wallMs()
+    this.#write(link, id, { spec, version: 1, createdAt: now, updatedAt: now })
+    this.#parts.log.info({ policy: name, id }, 'policy created')
+    return this.#changed(link, id)
+  }
+
+  /** A policy that is the same already keeps its version. @param version compare-and-set */
+  async replace(which: string, spec: PolicySpec, version?: number): Promise<PolicyChanged> {
+    const link = this.#managing('update policies')
+    const before = findVersion(link.records, which, version)
+    const { createdAt, id, name } = before
+    if (spec.name !== name) {
+      throw new UsageError(`policy "${name}" cannot be renamed; create "${spec.name}", then remove "${name}"`, { name })
+    }
+    if (!isDeepStrictEqual(spec, before.spec)) {
+      this.#write(link, id, { spec, version: before.version + 1, createdAt, updatedAt: this.#parts.clock.wallMs() })
+      this.#parts.log.info({ policy: name, id, version: before.version + 1 }, 'policy updated')
+    }
+    return this.#changed(link, id)
+  }
+
+  async remove(which: string, version?: number): Promise<{ pending: string[] }> {
+    const link = this.#managing('remove policies')
+    const { id, name } = findVersion(link.records, which, version)
+    link.write([{ table: TABLE_POLICY, key: id, value: null }])
+    this.#parts.log.info({ policy: name, id }, 'policy removed')
+    return { pending: await this.#acknowledgements.collect(link, id) }
+  }
+
+  stop(): void {
+    this.#acknowledgements.stop()
+  }
+
+  #write(link: ClusterLink, id: string, row: PolicyRow): void {
+    const value = encodePolicy(row)
+    checkRoom(link.records, id, row.spec, value)
+    link.checkDisk()
+    link.write([{ table: TABLE_POLICY, key: id, value }])
+  }
+
+  async #changed(link: ClusterLink, id: string): Promise<PolicyChanged> {
+    const policy = this.get(id) // it may be removed during the wait
+    return { policy, pending: await this.#acknowledgements.collect(link, id) }
+  }
+
+  #link(): ClusterLink {
+    const { link } = this.#parts.state
+    if (link === null) throw notInCluster()
+    return link
+  }
+
+  #managing(what: string): ClusterLink {
+    const link = this.#link()
+    link.checkManager(what)
+    return link
+  }
+}
+
+function namedPolicies({ policies }: ClusterRecords): NamedPolicy[] {
+  return [...policies].map(([id, row]) => ({ ...row, id, name: row.spec.name }))
+}
+
+function findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {
+  const policy = findNamed('policy', namedPolicies(records), which)
+  if (version === undefined || version === policy.version) return policy
+  throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
+    + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })
+}
+
+/** @throws LimitError */
+function checkRoom({ nodes, policies }: ClusterRecords, id: string, spec: PolicySpec, value: Uint8Array): void {
+  const { name } = spec
+  const before = policies.get(id)
+  const growth = policyBytes(spec) - (before === undefined ? 0 : policyBytes(before.spec))
+  const total = policies.values().reduce((sum, row) => sum + policyBytes(row.spec), growth)
+  if (growth > 0 && total > POLICIES_BYTES_MAX) {
+    throw new LimitError(`policy "${name}" does not fit: all policies would take ${total} bytes (limit `
+      + `${POLICIES_BYTES_MAX}); remove or shorten some`, { name })
+  }
+  // An older node cannot read a message that contains a large row, even of a table that it ignores.
+  const older = [...nodes.values()].filter(({ labels }) => !can(labels, 'large-services')).map(node => node.name).sort()
+  if (value.length > VALUE_OCTETS_MAX && older.length > 0) {
+    throw new LimitError(`policy "${name}" is too large (${value.length} bytes compressed, limit ${VALUE_OCTETS_MAX}) `
+      + `for the older release on ${older.join(', ')}; upgrade first, or split it into several policies`, { name })
+  }
+}

@@ -1,0 +1,63 @@
+// The view of a policy: what it selects now, and what a user should know about it.
+import type { PolicyRow } from '../../../cluster/policy/rows.ts'
+import { isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
+import { targetText } from '../../../cluster/policy/syntax.ts'
+import { olderNodeWarnings } from '../../store/records/policies.ts'
+import type { ClusterRecords } from '../../store/records/records.ts'
+import { isHostRow } from '../../store/records/shapes.ts'
+import type { PolicyView } from './views.ts'
+
+const UNMATCHED_SHOWN_MAX = 10
+
+/** A service, or a task without one. */
+type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: boolean }>
+
+/** The result is valid until the records change. */
+export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
+  const workloads = workloadsOf(records)
+  const networks = new Set(records.networks.values().map(({ name }) => name))
+  const older = olderNodeWarnings(records)
+  const matchesAny = (selector: TaskSelector): boolean =>
+    workloads.some(({ identity }) => matchesTask(selector, identity))
+  const isKnownPeer = ({ network, ...rest }: TaskSelector): boolean =>
+    Object.keys(rest).length === 0 && network !== undefined ? networks.has(network) : matchesAny({ ...rest, network })
+  return ({ createdAt, id, spec, updatedAt, version }) => {
+    const matching = workloads.filter(({ identity }) => selects(spec, identity))
+    const selected = matching.filter(({ isOnHost }) => !isOnHost)
+    const unmatched = [...spec.targets.filter(target => !matchesAny(target)),
+      ...peersOf(spec).filter(peer => !isKnownPeer(peer))]
+    return {
+      id, name: spec.name, version, spec,
+      createdAt: new Date(createdAt).toISOString(), updatedAt: new Date(updatedAt).toISOString(),
+      services: selected.flatMap(({ identity }) => identity.service ?? []).sort(),
+      tasks: selected.reduce((sum, { tasks }) => sum + tasks, 0),
+      warnings: [...unmatchedWarnings(unmatched), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
+        `service ${identity.service} uses the host network, where policies do not apply`), ...older],
+    }
+  }
+}
+
+function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
+  const services = facts.services.values().map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
+    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true }))
+  const isOfService = (name: string): boolean => serviceTasks.has(name.slice(name.lastIndexOf('.') + 1))
+  const serviceTasks = new Set(facts.tasks.values().map(({ id }) => id))
+  const standalone = endpoints.values().filter(row => !row.hidden && !isHostRow(row) && !isOfService(row.task))
+  return [...services, ...Map.groupBy(standalone, ({ taskId }) => taskId).values().map(rows => ({
+    identity: { service: null, labels: {}, networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
+    tasks: 1, isOnHost: false,
+  }))]
+}
+
+function peersOf(spec: PolicySpec): TaskSelector[] {
+  return DIRECTIONS.flatMap(direction => spec[direction] ?? []).flatMap(({ peers }) => peers)
+    .filter(peer => !isAddressSelector(peer))
+}
+
+function unmatchedWarnings(selectors: readonly TaskSelector[]): string[] {
+  const texts = [...new Set(selectors.map(targetText))]
+  const more = texts.length - UNMATCHED_SHOWN_MAX
+  return [...texts.slice(0, UNMATCHED_SHOWN_MAX).map(text => `selector ${text} matches nothing`),
+    ...more > 0 ? [`more selectors match nothing: ${more}`] : []]
+}

@@ -1,0 +1,23 @@
+// The network policies of a cluster, and the nodes that cannot enforce them.
+import { defaultDenyPolicy } from '../../../cluster/policy/select.ts'
+import type { PolicySpec } from '../../../cluster/policy/spec.ts'
+import { can } from '../../../cluster/services/capabilities.ts'
+import type { ClusterRecords } from './records.ts'
+
+/** The stored policies, and one for each default-deny network. */
+export function policiesOf({ networks, policies }: ClusterRecords): PolicySpec[] {
+  return [...policies.values().map(({ spec }) => spec),
+    ...networks.values().filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => defaultDenyPolicy(name))]
+}
+
+export function olderNodeWarnings({ nodes }: ClusterRecords): string[] {
+  const older = [...nodes.values()].filter(({ labels }) => !can(labels, 'policy'))
+  const namesOf = (some: typeof older): string => some.map(({ name }) => name).sort().join(', ')
+  const managers = older.filter(({ role }) => role === 'manager')
+  return [
+    ...older.length === 0 ? [] : [`nodes with an older release cannot enforce policies: ${namesOf(older)}; until you `
+      + 'upgrade them, selected services do not run there, and their standalone tasks are not restricted'],
+    ...managers.length === 0 ? [] : [`managers with an older release ignore policies: ${namesOf(managers)}; a service `
+      + 'that is created there can start on an older node before an upgraded manager moves it'],
+  ]
+}
