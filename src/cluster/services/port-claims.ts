@@ -11,6 +11,7 @@ export type Binding = Readonly<{ hostIp?: string | undefined; family?: PortFamil
 export type HostPort = Binding & Readonly<{ protocol: string; published: number }>
 
 const FAMILIES = { ipv4: [4], ipv6: [6], both: [4, 6] } as const
+const MULTICAST6 = /^ff[\da-f]{2}:/i
 
 /** A host address determines the family. A port with neither was published by an older release, for IPv4. */
 export function portFamily({ family = 'ipv4', hostIp }: Binding): PortFamily {
@@ -19,6 +20,7 @@ export function portFamily({ family = 'ipv4', hostIp }: Binding): PortFamily {
 
 /** Why a port cannot be published on this host address; null if it can. */
 export function hostIpProblem(text: string): string | null {
+  if (isIp(text) && MULTICAST6.test(text)) return 'a multicast address is not supported; use an address of the host'
   return ipv6Problem(text) ?? (isIp(text) ? null : 'expected an IP address, such as 127.0.0.1 or ::1')
 }
 

@@ -20,6 +20,7 @@ import { withValidEntries } from './entry-checks.ts'
 import { type Ignored, ignoredKeys, spreadsOverLabel } from './ignored.ts'
 import { loggingIn } from './logging.ts'
 import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
+import { withDualStackWildcards } from './ports.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
 import { isHostGateway, type Stack, type StackService } from './shape.ts'
@@ -264,7 +265,8 @@ function planService(key: string, service: StackService, names: Names): NamedSer
     networks: networksOf(service).filter(network => names.isKnown('networks', network, where)).map(network => ({
       network: names.of('networks', network),
       aliases: [...new Set([key, ...service.networks?.[network]?.aliases ?? []])] })),
-    ports: (service.ports ?? []).map(({ allow, family, host_ip: hostIp, mode: how, protocol, published, source, target }) =>
+    ports: withDualStackWildcards(service.ports ?? []).map((
+      { allow, family, host_ip: hostIp, mode: how, protocol, published, source, target }) =>
       ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
         ...hostIp === undefined ? {} : { hostIp }, ...source && { source }, ...family && { family },
         ...allow && { allow } })),
