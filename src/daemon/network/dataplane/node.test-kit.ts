@@ -116,7 +116,8 @@ export class TestNode {
 
   /** A local task with one endpoint. */
   run(portId, slot, network, address, over = {}) {
-    this.state.tasks.add({ id: `local${portId}`, name: `local${portId}`, hostname: null, promiscuous: false, ...over,
+    this.state.tasks.add({ id: `local${portId}`, name: `local${portId}`, hostname: null, promiscuous: false,
+      labels: {}, service: null, ...over,
       endpoints: [{ portId, slot, network, address, mac: macOfAddress(parseIpv4(address)), interface: 'eth0' }] })
   }
 

@@ -15,6 +15,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { Balancing } from '../lb/services.ts'
+import { NodePolicies } from '../policy/policies.ts'
 import type { Datapath } from './datapath.ts'
 import { NetworkRows } from './networks.ts'
 import { OwnRows } from './own-rows.ts'
@@ -39,6 +40,7 @@ export type PublisherParts = Readonly<{
 export class Publisher {
   readonly directory: Directory
   readonly balancing: Balancing
+  readonly policies: NodePolicies
   readonly #parts: PublisherParts
   readonly #editor: TableEditor
   readonly #networks: NetworkRows
@@ -66,6 +68,8 @@ export class Publisher {
     this.#parts = parts
     this.#networks = new NetworkRows(state, editor)
     const networks = this.#networks.placed
+    const soon = (): void => this.#publishSoon()
+    this.policies = new NodePolicies(state, soon)
     this.#ports = new PortRows(state, editor, this.#networks)
     this.#remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
     this.#own = new OwnRows(state, touchKeys)
@@ -87,7 +91,6 @@ export class Publisher {
       else lower.delete(id)
       editor.setFirstTurn(lower.size)
     }))
-    const soon = (): void => this.#publishSoon()
     watchLocalEndpoints(state, soon)
     state.networks.watch(soon)
     state.vteps.watch(soon)
@@ -124,6 +127,7 @@ export class Publisher {
   /** The daemon is stopping. The workers and the snapshot keep their tables, whatever its components undo. */
   freeze(): void {
     this.#isFrozen = true
+    this.policies.freeze()
     this.#released.resolve()
   }
 
@@ -171,6 +175,7 @@ export class Publisher {
     else if (this.#once.isNew('refused')) {
       this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
     }
+    this.policies.update()
     const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
     this.#remotes.update()
     this.directory.update()

@@ -11,8 +11,8 @@ import { type DirectoryService, type DirectoryTask, endpointTask } from '../../.
 import { accepts } from '../../../cluster/services/port-claims.ts'
 import { leaseKey, type PublishedPort, taskName } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import { ClusterRecords, type Known } from '../../store/records/records.ts'
-import { type EndpointRow, networkIdOf, ownerOf } from '../../store/records/shapes.ts'
+import { ClusterRecords } from '../../store/records/records.ts'
+import { namedTaskKey, networkIdOf, ownerOf } from '../../store/records/shapes.ts'
 import { ServiceDefinitions } from './definitions.ts'
 import { drain, presence, watchRows } from './sources.ts'
 
@@ -156,11 +156,6 @@ export class Directory {
       // other tasks to the end. Published ports only keep their open connections.
       tasks: isRemoved ? tasks.map(task => ({ ...task, isTaking: networkName !== INGRESS_NETWORK })) : tasks }
   }
-}
-
-/** The row of a task names its container only once it is in service, but the container's name ends in the task's id. */
-function namedTaskKey({ key, task }: Known<EndpointRow>): string {
-  return `${ownerOf(key)}/${task.slice(task.lastIndexOf('.') + 1)}`
 }
 
 function preservesIpv6(port: PublishedPort): boolean {

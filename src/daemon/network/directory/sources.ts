@@ -66,7 +66,7 @@ export function watchLocalEndpoints(state: NodeState, changed: (portId: number) 
   state.awaited.watch(taskChanged)
   state.watch('host', hostChanged)
   state.tasks.watch((id, after, before) => {
-    const fields = ['name', 'hostname', 'promiscuous'] as const
+    const fields = ['name', 'hostname', 'promiscuous', 'labels'] as const
     if (fields.some(field => after?.[field] !== before?.[field])) taskChanged(id)
   })
   state.networks.watch((id, after, before) => {

@@ -124,6 +124,8 @@ export const endpointRow = z.object({
   promiscuous: z.boolean(),
   /** It has no IPv6 address although its network is dual-stack. Older releases do not write this. */
   noIpv6: z.boolean().optional(),
+  /** The task's own labels, for network policy. Older releases do not write this. */
+  labels: z.record(z.string(), z.string()).optional(),
 })
 
 /** Key "NODE/self". */
@@ -191,11 +193,18 @@ export type RemovedRow = z.output<typeof removedRow>
 
 export const nodeKey = (nodeId: string): string => `${nodeId}/self`
 export const endpointKey = (nodeId: string, portId: number): string => `${nodeId}/${portId}`
+/** The `taskId` of a node's endpoint in the ingress network. */
+export const INGRESS_TASK = 'ingress'
 /** The `taskId` of a host's endpoint in an exposed network. */
 export const hostTaskId = (nodeId: string): string => `host:${nodeId}`
 export const isHostRow = ({ taskId }: Pick<EndpointRow, 'taskId'>): boolean => taskId.startsWith(hostTaskId(''))
 /** Whose row it is: what stands before the slash. */
 export const ownerOf = (key: string): string => key.slice(0, Math.max(0, key.indexOf('/')))
+
+/** The row of a task names its container only once it is in service, but the container's name ends in the task's id. */
+export function namedTaskKey({ key, task }: Readonly<{ key: string; task: string }>): string {
+  return `${ownerOf(key)}/${task.slice(task.lastIndexOf('.') + 1)}`
+}
 
 /**
  * Two managers on both sides of a split that create "the same" network get the same id, so the

@@ -1,0 +1,25 @@
+// The labels of a local task that selectors see, and those of them that other nodes are told.
+import type { TaskRecord } from '../../store/state.ts'
+
+type Labels = TaskRecord['labels']
+
+/** Half of an endpoint row. */
+export const ANNOUNCED_LABELS_BYTES_MAX = 2048
+
+const GENERATED_PREFIX = 'com.docker.swarm.'
+export const SERVICE_NAME_LABEL = `${GENERATED_PREFIX}service.name`
+
+/** Without the labels that name the node, the service and the task itself. */
+export function ownLabels({ labels, service }: Pick<TaskRecord, 'labels' | 'service'>): Labels {
+  return service === null ? labels
+    : Object.fromEntries(Object.entries(labels).filter(([key]) => !key.startsWith(GENERATED_PREFIX)))
+}
+
+/** The labels for a task's endpoint rows; undefined if it has none. If they do not all fit, the longest are omitted. */
+export function announcedLabels(task: Pick<TaskRecord, 'labels' | 'service'>): Labels | undefined {
+  let room = ANNOUNCED_LABELS_BYTES_MAX
+  const entries = Object.entries(ownLabels(task))
+    .map(entry => ({ entry, bytes: Buffer.byteLength(JSON.stringify(entry)) }))
+    .sort((a, b) => a.bytes - b.bytes).filter(({ bytes }) => (room -= bytes) >= 0)
+  return entries.length === 0 ? undefined : Object.fromEntries(entries.map(({ entry }) => entry))
+}

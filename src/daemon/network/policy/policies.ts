@@ -1,0 +1,155 @@
+// The policies in force on this node, and the local tasks that they select. Watchers only note what is out of date;
+// update() recomputes that. Nothing is tracked until there is a policy.
+import { hash } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
+import type { IpAddress } from '../../../base/ip.ts'
+import { WatchedMap } from '../../../base/watched-map.ts'
+import { ipv4Of } from '../../../cluster/networks/dual-stack.ts'
+import { selects, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import type { Direction, PolicySpec } from '../../../cluster/policy/spec.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
+import { drain, watchRows } from '../directory/sources.ts'
+import { Identities, type IdentityWatcher, type LocalTask } from './identities.ts'
+
+export type ActivePolicy = Readonly<{
+  /** Identifies it in the packet path. Never 0, and the same after a restart. */
+  number: number
+  /** For the default deny of a network, the name is "network:NAME". */
+  spec: PolicySpec
+}>
+
+/** The policies that decide in one direction, by name. Audit policies decide only if no enforced one selects the task. */
+export type Restriction = Readonly<{ isAudit: boolean; policies: readonly ActivePolicy[] }>
+
+/** null: that direction is not restricted. */
+export type Selection = Readonly<{ identity: TaskIdentity } & Record<Direction, Restriction | null>>
+
+export type KnownPeer = Readonly<{ name: string; identity: TaskIdentity }>
+
+export class NodePolicies {
+  /** The local tasks that are restricted in some direction, by ID. It is updated before each update of the tables. */
+  readonly selected = new WatchedMap<Selection>()
+  readonly #state: NodeState
+  readonly #onChange: () => void
+  /** By the key of its row, or by "network:ID". */
+  readonly #policies = new Map<string, ActivePolicy>()
+  readonly #byNumber = new Map<number, ActivePolicy>()
+  readonly #staleTasks = new Set<string>()
+  /** Policies since the last update, in both their old and their new form. */
+  readonly #changed = new Set<PolicySpec>()
+  readonly #watchers = new Set<IdentityWatcher>()
+  #identities: Identities | null = null
+  #isFrozen = false
+
+  /** @param onChange called when update() has work to do */
+  constructor(state: NodeState, onChange: () => void) {
+    this.#state = state
+    this.#onChange = onChange
+    state.networks.watch((id, network) => this.#set(`network:${id}`, network?.defaultDeny !== true ? undefined
+      : { name: `network:${network.name}`, labels: {}, targets: [{ network: network.name }], ingress: [], audit: false }))
+    watchRows(state, ({ policies }) => policies, (key, row) => this.#set(key, row?.spec))
+  }
+
+  get identities(): Identities {
+    return this.#identities ??= new Identities(this.#state, {
+      task: id => {
+        for (const watcher of this.#watchers) watcher.task(id)
+        if (this.#policies.size === 0 && !this.selected.has(id)) return
+        this.#staleTasks.add(id)
+        this.#onChange()
+      },
+      endpoint: key => this.#watchers.forEach(watcher => watcher.endpoint(key)),
+    })
+  }
+
+  /** Reports the local tasks and the endpoint rows whose identity may have changed, once `identities` is in use. */
+  watchIdentities(watcher: IdentityWatcher): void {
+    this.#watchers.add(watcher)
+  }
+
+  /** By the current policies, also for a task that is not stored yet. null: it is not restricted. */
+  selectionOf(task: LocalTask): Selection | null {
+    if (this.#policies.size === 0) return null
+    const identity = this.identities.ofTask(task)
+    const policies = [...this.#policies.values()].filter(({ spec }) => selects(spec, identity))
+      .sort((a, b) => a.spec.name < b.spec.name ? -1 : 1)
+    const [ingress, egress] = [restrictionOf(policies, 'ingress'), restrictionOf(policies, 'egress')]
+    return ingress === null && egress === null ? null : { identity, ingress, egress }
+  }
+
+  /** The local or remote task that has an address in the network with this ID. */
+  peerAt(networkId: string, address: IpAddress): KnownPeer | null {
+    const { link, networks } = this.#state
+    const network = networks.get(networkId)
+    const address4 = network === undefined ? null : address.family === 4 ? String(address) : ipv4Of(network, address)
+    if (address4 === null) return null
+    for (const { endpoint, task } of this.#state.endpointsIn(networkId).values()) {
+      if (endpoint.address === address4) return { name: task.name, identity: this.identities.ofTask(task) }
+    }
+    const [row] = this.identities.endpointsIn(networkId, address4).flatMap(key => link?.records.endpoints.get(key) ?? [])
+      .filter(({ hidden, key }) => !hidden && ownerOf(key) !== link?.nodeId).sort((a, b) => Number(a.stamp - b.stamp))
+    const identity = row && this.identities.ofEndpoint(row)
+    return identity == null ? null : { name: row!.task, identity }
+  }
+
+  /** The policy that the packet path names with this number. */
+  policyAt(number: number): ActivePolicy | undefined {
+    return this.#byNumber.get(number)
+  }
+
+  /** The daemon is stopping. The rows disappear with its link to the cluster, but the policies still apply. */
+  freeze(): void {
+    this.#isFrozen = true
+  }
+
+  update(): void {
+    if (this.#isFrozen) return
+    const { tasks } = this.#state
+    const changed = drain(this.#changed)
+    for (const task of changed.length === 0 ? [] : tasks.list()) {
+      const identity = this.identities.ofTask(task)
+      if (changed.some(spec => selects(spec, identity))) this.#staleTasks.add(task.id)
+    }
+    for (const id of drain(this.#staleTasks)) {
+      const task = tasks.get(id)
+      const selection = (task && this.selectionOf(task)) ?? undefined
+      if (!isDeepStrictEqual(selection, this.selected.get(id))) this.selected.put(id, selection)
+    }
+  }
+
+  #set(key: string, spec: PolicySpec | undefined): void {
+    const before = this.#policies.get(key)
+    if (this.#isFrozen || isDeepStrictEqual(spec, before?.spec)) return
+    if (before !== undefined) {
+      this.#policies.delete(key)
+      this.#byNumber.delete(before.number)
+      this.#changed.add(before.spec)
+    }
+    if (spec !== undefined) {
+      let number = before?.number ?? hash32(key) >>> 2
+      while (number === 0 || this.#byNumber.has(number)) number += 1
+      const policy = { number, spec }
+      this.#policies.set(key, policy)
+      this.#byNumber.set(number, policy)
+      this.#changed.add(spec)
+    }
+    this.#onChange()
+  }
+}
+
+/** Identifies a task in the connection table and in reports. */
+export function taskNumber(id: string): number {
+  return hash32(id)
+}
+
+function hash32(text: string): number {
+  return hash('sha256', text, 'buffer').readInt32BE()
+}
+
+function restrictionOf(selecting: readonly ActivePolicy[], direction: Direction): Restriction | null {
+  const policies = selecting.filter(({ spec }) => spec[direction] !== undefined)
+  const enforced = policies.filter(({ spec }) => !spec.audit)
+  if (enforced.length > 0) return { isAudit: false, policies: enforced }
+  return policies.length === 0 ? null : { isAudit: true, policies }
+}
