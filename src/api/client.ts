@@ -18,6 +18,7 @@ import type {
 } from '../daemon/orchestrator/services/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
+import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/connections-views.ts'
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
 import type { TrafficView } from '../daemon/diagnostics/traffic/views.ts'
@@ -52,6 +53,7 @@ export type {
   EndpointView, LearnedView, NetworkServiceView, NetworkView, VtepView,
 } from '../daemon/network/networks/views.ts'
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
+export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/connections-views.ts'
 export type { StatusView } from '../daemon/diagnostics/status/views.ts'
 export type {
   BackendView, BalancedView, FlowsView, FlowView, LbRuleView,
@@ -121,6 +123,9 @@ export function makeClient(options: ClientOptions = {}) {
     status: (): Promise<StatusView> => call('status'),
     /** @param node "self"; on managers also "all", or a node by name or id */
     traffic: (node?: string, signal?: AbortSignal): Promise<TrafficView> => call('traffic', { node }, { signal }),
+    /** What the tasks that network policies select have connected to and accepted; on a manager, on all nodes. */
+    connections: (query: ConnectionsQuery = {}, signal?: AbortSignal): Promise<ConnectionsView> =>
+      call('connections', query, { signal }),
     /** Packets from now on, until the signal fires; with `past` those that flight recorders have. */
     packets: (body: PacketsWatch = {}, signal?: AbortSignal): AsyncGenerator<PacketsView> =>
       call('packets', body, { signal }),

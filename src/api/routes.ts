@@ -40,6 +40,9 @@ export const ROUTES = {
     summary: 'Show traffic counters for nodes and tasks',
     description: 'Counters are cumulative: subtract two readings to get a rate. Unreachable nodes are listed in '
       + '`notes`.' },
+  connections: { method: 'GET', path: '/v1/connections', query: 'connectionsOf', json: 'connectionsShape',
+    summary: 'List the observed connections of tasks that network policies select',
+    description: 'A manager collects from all nodes. Unreachable nodes and lost entries are listed in `notes`.' },
 
   faults: { method: 'GET', path: '/v1/faults', list: 'faultShape', summary: 'List injected faults and their counters' },
   addFault: { method: 'POST', path: '/v1/faults', body: 'faultAdd', status: 201, json: 'faultShape',

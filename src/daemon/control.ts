@@ -23,6 +23,7 @@ import type { Needs } from './network/parts.ts'
 import { makeImageControl } from './runtime/images/control.ts'
 import { makeLb } from './network/lb/show.ts'
 import type { AddressClient } from './network/leases/client.ts'
+import type { Connections } from './network/policy/connections.ts'
 import type { Cluster } from './orchestrator/membership/cluster.ts'
 import type { Attachments } from './runtime/tasks/attachments.ts'
 import { networkLacks, type Networks, networkServices, pruneNetworks } from './network/networks/networks.ts'
@@ -72,6 +73,7 @@ type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane' |
   attachments: Attachments
   addresses: AddressClient
   traffic: TrafficControl
+  connections: Connections
   /** Packets of all nodes. */
   records: ClusterRecordsParts
   /** What is in the secrets and configs of a task. */
@@ -140,6 +142,7 @@ export function makeControl(parts: Parts) {
     dns,
     faults: parts.faults,
     traffic: parts.traffic,
+    connections: parts.connections,
     ping: makeEcho({ ...parts, names: () => dns.names(undefined), findTask: which => tasks.find(which) }),
     packets: makePackets(parts, parts.records),
     doctor: makeDoctor({ ...parts, statusOf: () => statusOf(parts) }),

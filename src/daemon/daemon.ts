@@ -27,6 +27,7 @@ import { HostPorts } from './network/ingress/host-ports.ts'
 import { Ingress } from './network/ingress/ingress.ts'
 import { flowsTo } from './network/lb/show.ts'
 import { Leases } from './network/leases/leases.ts'
+import { Connections } from './network/policy/connections.ts'
 import { Cluster } from './orchestrator/membership/cluster.ts'
 import { Attachments } from './runtime/tasks/attachments.ts'
 import { HostSubnets } from './network/networks/host-subnets.ts'
@@ -111,6 +112,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const networks = new Networks(base, host)
   const dns = new DnsServers({ state, directory: plane.publisher.directory }, clock,
     log.child({ room: 'dns' }), tunnel.held)
+  const connections = new Connections(base)
   const ipv6Forwarding = new Ipv6Forwarding({ ...base, host })
   const wayOut = new WayOut({ ...base, ipv6Forwarding }, host)
   const leases = new Leases(base, networks, changes)
@@ -203,6 +205,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     history,
     records.own,
     traffic,
+    connections,
     faults,
     { stop: startMallocTrim() },
     resumption,
@@ -214,6 +217,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
       ...base, host, changes, resumption, version, startedAt: new Date(clock.wallMs()).toISOString(),
       networks, vteps: new Vteps(base), dns, wayOut, ingress, obstacles, tunnelGso, addresses: leases.client,
       exposures, tasks, attachments, secrets, contentsOf, cluster, services, policies, history, faults, records, traffic,
+      connections,
     }),
     engines,
     serveTaskSockets: serve => serveTaskSockets(base, serve),

@@ -1,0 +1,68 @@
+// The connections that this node has observed, aggregated by identity so that they outlive tasks and their addresses.
+import type { Direction } from '../../../cluster/policy/spec.ts'
+import type { ConnectionsQuery, ConnectionView, PartyView, Verdict } from './connections-views.ts'
+
+/** Per verdict, so that a flood of denied packets cannot evict what `policy suggest` needs. */
+export const CONNECTIONS_MAX = 4096
+/** Further peer addresses of one target and port share an entry. */
+export const PEER_ADDRESSES_MAX = 32
+
+export type Observation = Readonly<Omit<ConnectionView, 'firstSeen' | 'lastSeen'>>
+export type Entry = Observation & Readonly<{ firstMs: number; lastMs: number }>
+export type Total = Readonly<{ direction: Direction; service: string | null; verdict: Verdict; count: number }>
+
+export const SEVERAL_ADDRESSES: PartyView = { service: null, stack: null, task: null, labels: {}, address: null }
+
+function groupOf({ direction, network, port, protocol, target, verdict }: Observation): string {
+  return JSON.stringify([verdict, direction, target.service, target.task, network, protocol, port])
+}
+
+/** Equal for the observations that are summed. */
+export function keyOf(observation: Observation): string {
+  const { address, service, task } = observation.peer
+  return groupOf(observation) + JSON.stringify([service, task, address])
+}
+
+export class ConnectionLog {
+  /** The least recently seen first. */
+  readonly #entries: Record<Verdict, Map<string, Entry>> = { allowed: new Map(), audited: new Map(), denied: new Map() }
+  /** By group, the number of entries whose peer is an address. */
+  readonly #addresses = new Map<string, number>()
+  /** Connections that were evicted or never recorded. */
+  lost = 0
+
+  add(given: Observation, firstMs: number, lastMs: number = firstMs): void {
+    const entries = this.#entries[given.verdict]
+    const isCrowded = given.peer.address !== null && !entries.has(keyOf(given))
+      && (this.#addresses.get(groupOf(given)) ?? 0) >= PEER_ADDRESSES_MAX
+    const observation = isCrowded ? { ...given, peer: SEVERAL_ADDRESSES } : given
+    const key = keyOf(observation)
+    const before = entries.get(key)
+    if (before === undefined) this.#countAddress(observation, 1)
+    entries.delete(key)
+    entries.set(key, {
+      ...observation, count: observation.count + (before?.count ?? 0), firstMs: before?.firstMs ?? firstMs, lastMs,
+    })
+    if (entries.size <= CONNECTIONS_MAX) return
+    const [oldestKey, oldest] = entries.entries().next().value!
+    entries.delete(oldestKey)
+    this.#countAddress(oldest, -1)
+    this.lost += oldest.count
+  }
+
+  /** The most recently seen first. */
+  list({ denied = false, policy, withinMs = Infinity }: ConnectionsQuery, nowMs: number): Entry[] {
+    const { allowed, ...others } = this.#entries
+    return [...denied ? [] : allowed.values(), ...others.audited.values(), ...others.denied.values()]
+      .filter(({ lastMs, policies }) => nowMs - lastMs <= withinMs && (policy === undefined || policies.includes(policy)))
+      .sort((a, b) => b.lastMs - a.lastMs)
+  }
+
+  #countAddress(observation: Observation, change: number): void {
+    if (observation.peer.address === null) return
+    const group = groupOf(observation)
+    const count = (this.#addresses.get(group) ?? 0) + change
+    if (count === 0) this.#addresses.delete(group)
+    else this.#addresses.set(group, count)
+  }
+}

@@ -1,0 +1,97 @@
+// Records the connections of this node's selected tasks, and collects those of all nodes.
+import { z } from 'zod'
+import { UsageError } from '../../../base/errors.ts'
+import { compareText } from '../../../base/text.ts'
+import { OBSERVED_OCTETS_MAX } from '../../../cluster/rpc/calls.ts'
+import { NodeQueries } from '../node-queries.ts'
+import type { Needs } from '../parts.ts'
+import { ConnectionLog, keyOf, type Observation } from './connections-log.ts'
+import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './connections-views.ts'
+
+type Parts = Needs<'config' | 'clock' | 'handlers' | 'state'>
+
+const SUBJECT = 'connections'
+/** Leaves room for the rest of the response. */
+const RESPONSE_BYTES_MAX = OBSERVED_OCTETS_MAX - 4096
+
+const queryShape = z.object({
+  policy: z.string().optional(), denied: z.boolean().optional(), withinMs: z.number().optional(),
+})
+
+const iso = (ms: number): string => new Date(ms).toISOString()
+
+export class Connections {
+  readonly #parts: Parts
+  readonly #log = new ConnectionLog()
+  readonly #sinceMs: number
+  readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT,
+    async () => (await import('./connections-views.ts')).nodeConnectionsShape)
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#sinceMs = parts.clock.wallMs()
+    parts.handlers.observe(SUBJECT, async body => {
+      const { data, success } = queryShape.safeParse(body)
+      if (!success) throw new UsageError('invalid query for connections')
+      return fitted(this.#own(data))
+    })
+  }
+
+  record(observation: Observation): void {
+    this.#log.add(observation, this.#parts.clock.wallMs())
+  }
+
+  /** Counts connections that a source saw but could not report. */
+  lose(count: number): void {
+    this.#log.lost += count
+  }
+
+  /** Of all nodes on a manager; otherwise of this one. */
+  async read(query: ConnectionsQuery): Promise<ConnectionsView> {
+    const { nodes, notes } = await this.#queries.all(this.#parts.state.link, this.#own(query), query)
+    return {
+      connections: merged(nodes.flatMap(({ connections }) => connections)),
+      nodes: nodes.map(({ lost, node, since }) => ({ node, since, lost })),
+      notes: [...notes, ...nodes.filter(({ lost }) => lost > 0).map(({ lost, node }) =>
+        `${node} could not record ${lost} ${lost === 1 ? 'connection' : 'connections'}: too many, or too fast`)],
+    }
+  }
+
+  stop(): void {
+    this.#queries.stop()
+  }
+
+  #own(query: ConnectionsQuery): NodeConnectionsView {
+    const { clock, config } = this.#parts
+    return {
+      node: config.node.name, since: iso(this.#sinceMs), lost: this.#log.lost,
+      connections: this.#log.list(query, clock.wallMs())
+        .map(({ firstMs, lastMs, ...entry }) => ({ ...entry, firstSeen: iso(firstMs), lastSeen: iso(lastMs) })),
+    }
+  }
+}
+
+/** The oldest entries that do not fit into one response count as lost. */
+function fitted(view: NodeConnectionsView): NodeConnectionsView {
+  let bytes = 0
+  let { lost } = view
+  const connections = view.connections.filter(connection => {
+    bytes += Buffer.byteLength(JSON.stringify(connection)) + 1
+    if (bytes > RESPONSE_BYTES_MAX) lost += connection.count
+    return bytes <= RESPONSE_BYTES_MAX
+  })
+  return { ...view, connections, lost }
+}
+
+function merged(connections: readonly ConnectionView[]): ConnectionView[] {
+  const sums = new Map<string, ConnectionView>()
+  for (const connection of connections.toSorted((a, b) => compareText(b.lastSeen, a.lastSeen))) {
+    const key = keyOf(connection)
+    const sum = sums.get(key)
+    sums.set(key, sum === undefined ? connection : {
+      ...sum, count: sum.count + connection.count,
+      firstSeen: connection.firstSeen < sum.firstSeen ? connection.firstSeen : sum.firstSeen,
+    })
+  }
+  return [...sums.values()]
+}
