@@ -1,7 +1,8 @@
 import test from 'ava'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
-import { ANSWER_MS, makeTraffic } from './control.ts'
+import { ANSWER_MS } from '../../network/node-queries.ts'
+import { makeTraffic } from './control.ts'
 
 test('a silent node is given up on, and its connection is closed', async t => {
   const clock = new FakeClock()
