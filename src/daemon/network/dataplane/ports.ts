@@ -1,8 +1,10 @@
 // The local endpoints in the forwarding tables, and their TAPs. A TAP is closed once, after it has left `state.taps`:
 // by the packet workers if they were given it, otherwise here.
 import { linkLocalWords, parseIpv4, parseMac } from '../../../base/text.ts'
+import type { Watched } from '../../../base/watched-map.ts'
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
+import type { GuardRow } from '../../../path/policy/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
@@ -29,6 +31,7 @@ export class PortRows {
   readonly #state: NodeState
   readonly #editor: TableEditor
   readonly #networks: NetworkRows
+  readonly #guards: Watched<GuardRow>
   /** By port ID. */
   readonly #attached = new Map<number, Attached>()
   readonly #stale = new Set<number>()
@@ -36,10 +39,13 @@ export class PortRows {
   /** The workers that own each TAP. They close it when they stop. */
   readonly #owners = new Map<Tap, object>()
 
-  constructor(state: NodeState, editor: TableEditor, networks: NetworkRows) {
+  /** @param guards by task ID; they must be current when update() is called */
+  constructor(state: NodeState, editor: TableEditor, networks: NetworkRows, guards: Watched<GuardRow>) {
     this.#state = state
     this.#editor = editor
     this.#networks = networks
+    this.#guards = guards
+    guards.watch(id => state.tasks.get(id)?.endpoints.forEach(({ portId }) => this.#stale.add(portId)))
     watchLocalEndpoints(state, portId => this.#stale.add(portId))
     networks.placed.watch(id => {
       for (const portId of state.endpointsIn(id).keys()) this.#stale.add(portId)
@@ -101,7 +107,7 @@ export class PortRows {
     const { index, isIngress } = this.#networks.placed.get(network)!
     const [macHigh, macLow] = parseMac(mac)
     this.#editor.setPort(slot, { id, slot, network: index, macHigh, macLow, address: parseIpv4(address),
-      linkLocal: linkLocalWords(mac), promiscuous: task?.promiscuous ?? false,
+      linkLocal: linkLocalWords(mac), promiscuous: task?.promiscuous ?? false, guard: task && this.#guards.get(task.id),
       ...(task ?? exposure) === undefined ? { role: 'host' } : isIngress && { role: 'published' } })
   }
 }

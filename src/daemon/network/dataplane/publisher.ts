@@ -16,6 +16,7 @@ import { Directory } from '../directory/directory.ts'
 import { presence, watchLocalEndpoints, watchRows } from '../directory/sources.ts'
 import { Balancing } from '../lb/services.ts'
 import { NodePolicies } from '../policy/policies.ts'
+import { RuleSetRows } from '../policy/rule-sets.ts'
 import type { Datapath } from './datapath.ts'
 import { NetworkRows } from './networks.ts'
 import { OwnRows } from './own-rows.ts'
@@ -44,6 +45,7 @@ export class Publisher {
   readonly #parts: PublisherParts
   readonly #editor: TableEditor
   readonly #networks: NetworkRows
+  readonly #ruleSets: RuleSetRows
   readonly #ports: PortRows
   readonly #remotes: RemoteRows
   readonly #own: OwnRows
@@ -70,7 +72,8 @@ export class Publisher {
     const networks = this.#networks.placed
     const soon = (): void => this.#publishSoon()
     this.policies = new NodePolicies(state, soon)
-    this.#ports = new PortRows(state, editor, this.#networks)
+    this.#ruleSets = new RuleSetRows({ state, networks, policies: this.policies, editor: editor.policy })
+    this.#ports = new PortRows(state, editor, this.#networks, this.#ruleSets.guards)
     this.#remotes = new RemoteRows({ state, editor, networks, traffic, remoteChecksum })
     this.#own = new OwnRows(state, touchKeys)
     this.directory = new Directory(state)
@@ -176,6 +179,7 @@ export class Publisher {
       this.#parts.log.warn({ err: refusal }, 'failed to announce local endpoints to the cluster; will retry')
     }
     this.policies.update()
+    this.#ruleSets.update()
     const taps = this.isHeld || this.#isFrozen ? null : this.#ports.update(datapath, areNew)
     this.#remotes.update()
     this.directory.update()

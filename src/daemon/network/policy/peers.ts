@@ -1,0 +1,148 @@
+// The peer rows of the forwarding tables: for each endpoint, the groups that it is in. A group stands for a task
+// selector that a rule on this node uses. Without a group there are no rows.
+import { MultiMap } from '../../../base/multi-map.ts'
+import { parseIpv4 } from '../../../base/text.ts'
+import { matchesTask, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import type { TaskSelector } from '../../../cluster/policy/spec.ts'
+import type { PolicyEditor } from '../../../path/policy/editor.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { ownerOf } from '../../store/records/shapes.ts'
+import type { NetworkRows } from '../dataplane/networks.ts'
+import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
+import type { NodePolicies } from './policies.ts'
+
+export type PeerParts = Readonly<{
+  state: NodeState
+  policies: NodePolicies
+  networks: NetworkRows['placed']
+  editor: Pick<PolicyEditor, 'setPeer' | 'setRuleSet'>
+}>
+
+export type Group = { readonly key: string; readonly number: number; readonly selector: TaskSelector; users: number }
+
+/** A port ID, or the key of an endpoint row. */
+type Source = number | string
+/** Of endpoints that claim one address, the lowest `rank` gets it, as it gets the frames. */
+type Endpoint = Readonly<{ rank: string; network: number; address: number; identity: TaskIdentity | null }>
+/** The endpoints with equal identities share one. */
+type Kind = { readonly key: string; readonly identity: TaskIdentity | null; groups: Group[] }
+
+export class PeerRows {
+  readonly #parts: PeerParts
+  readonly #groups = new Map<string, Group>()
+  /** Groups that were added or lost their last user since the last update. */
+  readonly #added = new Set<Group>()
+  readonly #unused = new Set<Group>()
+  readonly #kinds = new Map<string, Kind>()
+  readonly #ofKind = new MultiMap<Kind, Source>()
+  readonly #written = new Map<Source, Readonly<{ rank: string; kind: Kind }>>()
+  readonly #stale = new Set<Source>()
+  #lastNumber = 0
+  #isActive = false
+
+  constructor(parts: PeerParts) {
+    const { networks, policies, state } = parts
+    const touch = (source: Source): void => { if (this.#isActive) this.#stale.add(source) }
+    this.#parts = parts
+    watchLocalEndpoints(state, touch)
+    policies.watchIdentities({
+      task: id => state.tasks.get(id)?.endpoints.forEach(({ portId }) => touch(portId)),
+      endpoint: touch,
+    })
+    networks.watch(id => { if (this.#isActive) this.#touchNetwork(id) })
+  }
+
+  /** The group of a selector. Release it when the rule is gone. */
+  take(selector: TaskSelector): Group {
+    const { labels = [], network, service, stack } = selector
+    const key = JSON.stringify([service, stack, network, labels.toSorted()])
+    let group = this.#groups.get(key)
+    if (group === undefined) {
+      group = { key, number: ++this.#lastNumber, selector, users: 0 }
+      this.#groups.set(key, group)
+      this.#added.add(group)
+    }
+    group.users += 1
+    return group
+  }
+
+  release(group: Group): void {
+    group.users -= 1
+    if (group.users === 0) this.#unused.add(group)
+  }
+
+  update(): void {
+    const removed = drain(this.#unused).filter(({ users }) => users === 0)
+    for (const { key } of removed) this.#groups.delete(key)
+    const added = drain(this.#added).filter(({ users }) => users > 0)
+    if (added.length + removed.length > 0) this.#regroup(added)
+    if (this.#isActive !== this.#groups.size > 0) {
+      this.#isActive = !this.#isActive
+      for (const source of this.#written.keys()) this.#stale.add(source)
+      if (this.#isActive) for (const id of this.#parts.networks.keys()) this.#touchNetwork(id)
+    }
+    for (const source of drain(this.#stale)) this.#write(source, this.#isActive ? this.#endpointOf(source) : null)
+  }
+
+  #regroup(added: readonly Group[]): void {
+    for (const kind of this.#kinds.values()) {
+      const kept = kind.groups.filter(({ users }) => users > 0)
+      const more = groupsOf(kind.identity, added)
+      if (more.length === 0 && kept.length === kind.groups.length) continue
+      kind.groups = [...kept, ...more]
+      for (const source of this.#ofKind.get(kind)) this.#stale.add(source)
+    }
+  }
+
+  #touchNetwork(id: string): void {
+    const { policies, state } = this.#parts
+    for (const portId of state.endpointsIn(id).keys()) this.#stale.add(portId)
+    for (const one of [state.host, state.exposures.get(id)]) if (one != null) this.#stale.add(one.portId)
+    for (const key of policies.identities.endpointsIn(id)) this.#stale.add(key)
+  }
+
+  #endpointOf(source: Source): Endpoint | null {
+    const { networks, policies: { identities }, state } = this.#parts
+    if (typeof source === 'number') {
+      const { endpoint, task } = localEndpoint(state, source) ?? {}
+      const network = networks.get(endpoint?.network ?? '')
+      if (endpoint === undefined || network === undefined || !state.taps.has(source)) return null
+      return { rank: `0 ${String(endpoint.slot).padStart(4, '0')} ${source}`, network: network.index,
+        address: parseIpv4(endpoint.address), identity: task === undefined ? null : identities.ofTask(task) }
+    }
+    const row = state.link?.records.endpoints.get(source)
+    const network = networks.get(row?.network ?? '')
+    if (row === undefined || row.hidden || network?.strict !== true || ownerOf(source) === state.link?.nodeId) return null
+    return { rank: `1 ${row.stamp.toString(16).padStart(20, '0')}${source}`, network: network.index,
+      address: parseIpv4(row.address), identity: identities.ofEndpoint(row) }
+  }
+
+  /** An endpoint without groups has a row too, so that it never gets those of another one with its address. */
+  #write(source: Source, endpoint: Endpoint | null): void {
+    const { editor } = this.#parts
+    const before = this.#written.get(source)
+    const kind = endpoint && this.#kindOf(endpoint.identity)
+    if (before !== undefined && before.rank !== endpoint?.rank) editor.setPeer(before.rank, null)
+    if (before !== undefined && before.kind !== kind) {
+      this.#ofKind.toggle(before.kind, source, false)
+      if (!this.#ofKind.has(before.kind)) this.#kinds.delete(before.kind.key)
+    }
+    if (endpoint === null || kind === null) return void this.#written.delete(source)
+    const { address, network, rank } = endpoint
+    this.#written.set(source, { rank, kind })
+    this.#ofKind.toggle(kind, source, true)
+    editor.setPeer(rank, { network, address, groups: kind.groups.map(({ number }) => number) })
+  }
+
+  #kindOf(identity: TaskIdentity | null): Kind {
+    const key = JSON.stringify(identity)
+    if (!this.#kinds.has(key)) {
+      this.#kinds.set(key, { key, identity, groups: groupsOf(identity, [...this.#groups.values()]) })
+    }
+    return this.#kinds.get(key)!
+  }
+}
+
+function groupsOf(identity: TaskIdentity | null, groups: readonly Group[]): Group[] {
+  return identity === null ? [] : groups.filter(({ selector }) => matchesTask(selector, identity))
+}
