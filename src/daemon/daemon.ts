@@ -28,6 +28,7 @@ import { Ingress } from './network/ingress/ingress.ts'
 import { flowsTo } from './network/lb/show.ts'
 import { Leases } from './network/leases/leases.ts'
 import { Connections } from './network/policy/connections.ts'
+import { GatewayPolicy } from './network/policy/gateway.ts'
 import { Cluster } from './orchestrator/membership/cluster.ts'
 import { Attachments } from './runtime/tasks/attachments.ts'
 import { HostSubnets } from './network/networks/host-subnets.ts'
@@ -114,7 +115,9 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     log.child({ room: 'dns' }), tunnel.held)
   const connections = new Connections(base)
   const ipv6Forwarding = new Ipv6Forwarding({ ...base, host })
-  const wayOut = new WayOut({ ...base, ipv6Forwarding }, host)
+  const gatewayPolicy = new GatewayPolicy({ ...base, host, connections, publisher: plane.publisher,
+    policies: plane.publisher.policies })
+  const wayOut = new WayOut({ ...base, ipv6Forwarding, policy: gatewayPolicy }, host)
   const leases = new Leases(base, networks, changes)
   const exposures = new Exposures({ ...base, host, changes, networks, dns, ipv6Forwarding, addresses: leases.client })
   const ingress = new Ingress({ ...base, host, changes, ipv6Forwarding })
@@ -143,7 +146,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const policies = new Policies({ ...base, async enforced() {
     await setImmediate() // the followers of the rows run first
     if (plane.publisher.isHeld) await plane.publisher.released
-    await plane.datapath.caughtUp()
+    await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
   } })
   const agent = new ServiceAgent({ ...base, tasks, contentsOf })
   const cluster = new Cluster({
@@ -188,6 +191,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
     // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
     { stop: () => dns.close(plane.isRestarting) },
+    gatewayPolicy,
     ingress,
     { stop: () => keeper.close() },
     { stop: () => leases.close() },

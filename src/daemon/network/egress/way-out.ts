@@ -24,7 +24,10 @@ import { EGRESS_TABLES, HOST_END_PREFIX, wayOutRules } from './rules.ts'
 import { chooseWayOutSubnet, gatewayOf } from './subnet.ts'
 import { areOpen, closedUplinks, closeUplinks, openUplinks } from './uplinks.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state'> & Readonly<{ ipv6Forwarding: Ipv6Forwarding }>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state'> & Readonly<{
+  ipv6Forwarding: Ipv6Forwarding
+  policy: Readonly<{ protect(task: TaskRecord): Promise<void> }>
+}>
 
 /** Of the task's id in the name of the host's end: with the prefix it is as long as may be. */
 const DEVICE_DIGITS = 12
@@ -69,6 +72,11 @@ export class WayOut {
     }
   }
 
+  /** Applies the task's network policies to its veth pair. @throws if the pair must stay down */
+  protect(task: TaskRecord): Promise<void> {
+    return this.#parts.policy.protect(task)
+  }
+
   /** Give the task its plug. A host that does not let us is told of, and the task does without. */
   async attach(task: TaskRecord): Promise<void> {
     const { wayOut } = this.#parts.state
@@ -79,6 +87,7 @@ export class WayOut {
       await this.#making
     }
     try {
+      await this.protect(task)
       // Whoever made the namespace may lead it outside, too.
       const isLed = task.givenNetns !== null && await leadsElsewhere(netnsOf(task), task.wayOut.interface)
       const reach = Promise.all([this.#opening!, this.ipv6.prepare(task)])

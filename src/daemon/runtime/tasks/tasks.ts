@@ -250,6 +250,7 @@ export class Tasks {
     const netns = netnsOf(task)
     if (!isKept) writeTaskFiles(this.#parts, task)
     if (task.hostNetwork === true) return
+    if (task.routed === true && !isKept) await this.#parts.wayOut.protect(task)
     const isNew = !isKept && await ensureNetns(this.#parts, task)
     const opened = new Map<number, Tap>()
     try {

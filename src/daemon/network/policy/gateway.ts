@@ -1,0 +1,203 @@
+// Enforces network policies where traffic bypasses the data plane: on the egress interfaces of tasks, and between routed
+// pods and their host. The rules stay in the kernel while no daemon runs.
+import type { Cancel } from '../../../base/clock.ts'
+import { ConflictError, messageOf } from '../../../base/errors.ts'
+import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
+import { LogOnce } from '../../../base/log-once.ts'
+import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { matchesTask } from '../../../cluster/policy/select.ts'
+import type { TaskSelector } from '../../../cluster/policy/spec.ts'
+import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
+import type { TaskRecord } from '../../store/state.ts'
+import { address6Of } from '../egress/subnet.ts'
+import { KeptTable } from '../host/kept-table.ts'
+import type { Needs } from '../parts.ts'
+import { tapOf, vethOf } from '../routed/names.ts'
+import { hostPrefix } from '../routed/routing.ts'
+import type { Connections } from './connections.ts'
+import type { PartyView } from './connections-views.ts'
+import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
+import { gatewayRules, type GuardedDevice, isEnforced, POLICY_TABLE } from './gateway-rules.ts'
+import type { KnownPeer, NodePolicies, Selection } from './policies.ts'
+
+export type GatewayParts = Needs<'config' | 'log' | 'clock' | 'state' | 'host'> & Readonly<{
+  policies: NodePolicies
+  /** While it holds the tables of the previous daemon, the policies may be incomplete. */
+  publisher: Readonly<{ isHeld: boolean; released: Promise<void> }>
+  connections: Pick<Connections, 'record' | 'lose'>
+}>
+
+export class GatewayPolicy {
+  readonly #parts: GatewayParts
+  readonly #table = new KeptTable(POLICY_TABLE)
+  readonly #log: GatewayLog
+  readonly #once = new LogOnce()
+  /** IDs of the selected tasks, by the addresses on their veth pairs. */
+  #taskAt = new Map<string, string>()
+  /** The last write, which may still run or wait. */
+  #written: Promise<void> = Promise.resolve()
+  #isWaiting = false
+  #isStale = true
+  /** The kernel is known not to have the table. */
+  #isAbsent = false
+  #phase: 'starting' | 'running' | 'stopped' = 'starting'
+  #cancel: Cancel | undefined
+
+  constructor(parts: GatewayParts) {
+    const { connections, policies, state } = this.#parts = parts
+    this.#log = new GatewayLog(parts, { record: (...args) => this.#record(...args), lose: n => connections.lose(n) })
+    policies.selected.watch(() => this.#touch())
+    state.tasks.watch((id, task, before) => {
+      if (policies.selected.has(id) || ((task ?? before)?.routed === true && !this.#isAbsent)) this.#touch()
+    })
+  }
+
+  /** Start it once the stored rows and the tasks are loaded. */
+  start(): void {
+    const { clock, config, publisher } = this.#parts
+    const begin = (): void => {
+      if (this.#phase === 'stopped') return
+      this.#phase = 'running'
+      // Another program may have removed the table.
+      this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#touch())
+      this.#touch()
+    }
+    if (publisher.isHeld) void publisher.released.then(begin)
+    else begin()
+  }
+
+  async stop(): Promise<void> {
+    this.#phase = 'stopped'
+    this.#cancel?.()
+    await this.#written.catch(() => {})
+    this.#log.close()
+    this.#table.close()
+  }
+
+  /** Resolves when the kernel has the current policies. @throws as changeNft() */
+  apply(): Promise<void> {
+    this.#parts.policies.update()
+    return this.#isStale ? this.#writeNext() : this.#written
+  }
+
+  /** Call it before the task's veth pair is up. @throws ConflictError if the pair must stay down */
+  async protect(task: TaskRecord): Promise<void> {
+    const { host, policies } = this.#parts
+    policies.update()
+    const selection = policies.selected.get(task.id)
+    const device = deviceOf(task)
+    // A pod that no policy selects may be the peer of one.
+    if (device === null || (selection === undefined && (task.routed !== true || this.#taskAt.size === 0))) return
+    if (this.#phase !== 'running' && (await linkByName(host, device))?.up === true) return // it has its earlier rules
+    const problem = this.#phase === 'stopped' ? 'the daemon is stopping' : await this.apply().then(() => null, messageOf)
+    if (problem === null || selection === undefined || !isEnforced(specsOf(selection))) return
+    throw new ConflictError(`cannot enforce the network policies of task "${task.name}" on its interface to the host: `
+      + problem, { task: task.name })
+  }
+
+  #touch(): void {
+    this.#isStale = true
+    if (this.#phase === 'running') this.#writeNext().catch(() => {})
+  }
+
+  /** Changes that arrive during a write share the next one. */
+  #writeNext(): Promise<void> {
+    if (this.#isWaiting) return this.#written
+    this.#isWaiting = true
+    return this.#written = this.#written.catch(() => {}).then(() => {
+      if (this.#phase !== 'stopped') this.#parts.policies.update()
+      this.#isWaiting = false
+      this.#isStale = false
+      return this.#phase === 'stopped' ? undefined : this.#write()
+    })
+  }
+
+  async #write(): Promise<void> {
+    const { host, log, policies, state } = this.#parts
+    const tasks = [...policies.selected.keys()].flatMap(id => state.tasks.get(id) ?? [])
+      .filter(task => deviceOf(task) !== null)
+    const devices = tasks.map((task): GuardedDevice => ({ name: deviceOf(task)!,
+      policies: specsOf(policies.selected.get(task.id)!),
+      pod: task.routed === true ? { tap: tapOf(task), network: task.endpoints[0]!.network } : undefined }))
+    this.#taskAt = new Map(tasks.flatMap(task => this.#addressesOf(task).map(address => [address, task.id])))
+    try {
+      await (devices.length === 0 ? this.#remove() : this.#set(devices))
+      this.#once.forget('write')
+    } catch (error) {
+      const reason = messageOf(error)
+      const closed = devices.filter(one => isEnforced(one.policies))
+      if (this.#once.isNew('write', reason)) {
+        log.error({ reason, closed: closed.length }, 'failed to apply network policies in nftables; the interfaces '
+          + 'between selected tasks and the host stay down until a retry succeeds')
+      }
+      for (const { name } of closed) if (await linkByName(host, name) !== null) await setLink(host, name, { up: false })
+      throw error
+    }
+  }
+
+  async #set(devices: readonly GuardedDevice[]): Promise<void> {
+    this.#isAbsent = false
+    const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
+    await this.#log.open()
+    await this.#table.set(commands)
+  }
+
+  async #remove(): Promise<void> {
+    this.#log.close()
+    if (!this.#isAbsent) await this.#table.remove()
+    this.#isAbsent = true
+  }
+
+  /** Other tasks reach a pod through its TAP. */
+  #localPeers(selector: TaskSelector, networkId: string): string[] {
+    const { policies, state } = this.#parts
+    const network = state.networks.get(networkId)
+    const { labels = [], service, stack } = selector
+    const isWhole = network !== undefined && selector.network === network.name
+      && service === undefined && stack === undefined && labels.length === 0
+    return [...isWhole ? [network.subnet, network.subnet6 ?? []].flat() : [], ...state.tasks.list()
+      .filter(task => task.routed === true && matchesTask(selector, policies.identities.ofTask(task)))
+      .flatMap(task => this.#addressesOf(task).map(hostPrefix))]
+  }
+
+  #addressesOf({ endpoints, routed, wayOut }: TaskRecord): string[] {
+    const { state } = this.#parts
+    if (routed !== true) return wayOut && state.wayOut ? [wayOut.address, address6Of(state.wayOut, wayOut.address)] : []
+    return endpoints.flatMap(({ address, network: id }) => {
+      const network = state.networks.get(id)
+      return [address, (network && ipv6Of(network, address)) ?? []].flat()
+    })
+  }
+
+  #record({ task: address, peer, ...connection }: LoggedConnection, count: number): void {
+    const { connections, policies, state } = this.#parts
+    const task = state.tasks.get(this.#taskAt.get(address) ?? '')
+    const selection = task && policies.selected.get(task.id)
+    if (task === undefined || selection === undefined) return
+    const peerAddress = IpAddress.tryParse(peer)!
+    const own = task.routed === true ? state.networks.get(task.endpoints[0]?.network ?? '') : undefined
+    const isInside = [own?.subnet, own?.subnet6].some(subnet => subnet && parseIpPrefix(subnet).contains(peerAddress))
+    const known = isInside ? policies.peerAt(own!.id, peerAddress) : null
+    connections.record({
+      ...connection, count, network: isInside ? own!.name : null,
+      target: partyOf({ name: task.name, identity: selection.identity }),
+      peer: known === null ? { service: null, stack: null, task: null, labels: {}, address: peer } : partyOf(known),
+      policies: selection[connection.direction]?.policies.map(({ spec }) => spec.name) ?? [],
+    })
+  }
+}
+
+/** The host's end of the task's veth pair. */
+function deviceOf(task: TaskRecord): string | null {
+  return task.routed === true && task.endpoints.length > 0 ? vethOf(task) : task.wayOut?.device ?? null
+}
+
+function specsOf({ egress, ingress }: Selection): GuardedDevice['policies'] {
+  return [...new Set([...ingress?.policies ?? [], ...egress?.policies ?? []].map(({ spec }) => spec))]
+}
+
+function partyOf({ identity: { labels, service }, name }: KnownPeer): PartyView {
+  return { service, stack: labels[STACK_LABEL] ?? null, task: service === null ? name : null,
+    labels: service === null ? labels : {}, address: null }
+}
