@@ -132,9 +132,9 @@ export const configSchema = z.strictObject({
     advertiseAddress: advertised.optional().meta({ defaultText: 'as chosen by `init` or `join`' })
       .describe('Address to which other nodes send VXLAN, like `--data-path-addr`.'),
     port: port.default(4789).describe('UDP port for VXLAN.'),
-    ttl: z.int().min(1).max(255).default(64).describe('TTL of outer packets.'),
+    ttl: z.int().min(1).max(255).default(64).describe('TTL or hop limit of outer packets.'),
     udpChecksum: yesNo.default(true).describe('Compute the outer UDP checksum. With `false` it is zero, as RFC 7348 '
-      + 'allows, and UDP GSO is not used.'),
+      + 'allows, and UDP GSO is not used. IPv6 tunnels always have checksums.'),
     dscp: z.enum(['zero', 'inherit']).default('inherit')
       .describe('Outer DSCP: zero, or copied from the inner packet. ECN is always propagated (RFC 6040).'),
     sourcePorts: z.literal(SOURCE_PORTS, `not one of ${SOURCE_PORTS.join(', ')}`).optional()
