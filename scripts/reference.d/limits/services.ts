@@ -7,6 +7,8 @@ import { YAML_DEPTH_MAX } from '../../../src/api/cli/stack/file/syntax.ts'
 import { EXPANDED_BYTES_MAX } from '../../../src/api/cli/stack/file/values.ts'
 import { FILLED_LENGTH_MAX, VARIABLE_DEPTH_MAX } from '../../../src/api/cli/stack/file/variables.ts'
 import { DURATION_MS_MAX } from '../../../src/api/limits.ts'
+import { POLICIES_BYTES_MAX, POLICIES_MAX, POLICY_BYTES_MAX } from '../../../src/cluster/policy/rows.ts'
+import { POLICY_LIST_MAX, POLICY_NAME_MAX } from '../../../src/cluster/policy/spec.ts'
 import {
   CONTENTS_MAX, CONTENTS_PER_TASK_MAX, CONTENT_NAME_MAX, CONTENT_OCTETS_MAX,
 } from '../../../src/cluster/secrets/limits.ts'
@@ -21,10 +23,12 @@ import { TOMBSTONE_KEEP_MS } from '../../../src/cluster/services/removals.ts'
 import { HISTORY_TASKS, REFUSED_DELAY_MAX_MS, RESTART_DELAY_MIN_MS } from '../../../src/cluster/services/restarts.ts'
 import { NAMED_SLOTS_BYTES_MAX } from '../../../src/cluster/services/rollout.ts'
 import { REPLICAS_MAX, SERVICE_NAME_MAX } from '../../../src/cluster/services/rows.ts'
+import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../src/cluster/tables/rows.ts'
 import { NARROW_PER_SECOND } from '../../../src/daemon/network/ingress/errors.ts'
 import { PORTS_TOLD_MAX } from '../../../src/daemon/store/records/shapes.ts'
 import { SURPLUS_MS } from '../../../src/daemon/runtime/secrets/keeper.ts'
 import { COPY_WAIT_MS } from '../../../src/daemon/runtime/secrets/secrets.ts'
+import { APPLY_WAIT_MS } from '../../../src/daemon/orchestrator/policies/acknowledgements.ts'
 import { LINE_BYTES_MAX } from '../../../src/daemon/orchestrator/services/log-lines.ts'
 import { LOG_ORDER_WAIT_MS } from '../../../src/daemon/orchestrator/services/logs.ts'
 import { PORT_CHOSEN_MAX, PORT_CHOSEN_MIN, SERVICE_NETWORKS_MAX } from '../../../src/daemon/orchestrator/services/plan.ts'
@@ -41,6 +45,12 @@ export const SERVICES_LIMITS: readonly Limit[] = [
   ['Networks of a service', count(SERVICE_NETWORKS_MAX), ERROR],
   ['Published ports of a service', `${count(PUBLISHED_PORTS_MAX)}; fewer if they are not consecutive`, ERROR],
   ['CIDRs in `allow` of a published port', count(ALLOWED_CIDRS_MAX), ERROR],
+  ['Network policies', `${count(POLICIES_MAX)}, with ${bytes(POLICIES_BYTES_MAX)} in total`, ERROR],
+  ['Name of a policy', `${count(POLICY_NAME_MAX)} characters`, ERROR],
+  ['Targets or rules of a policy; peers or ports of a rule', count(POLICY_LIST_MAX), ERROR],
+  ['Size of a policy', `${bytes(POLICY_BYTES_MAX)}; compressed, ${bytes(LARGE_VALUE_OCTETS_MAX)}, or `
+    + `${bytes(VALUE_OCTETS_MAX)} while a node runs an older release`, ERROR],
+  ['Wait for a node to apply a policy', duration(APPLY_WAIT_MS), 'The command succeeds and names the node.'],
   ['Published ports of all services', count(PUBLISHED_MAX), OMITTED],
   ['Automatically assigned published ports', `${PORT_CHOSEN_MIN} to ${PORT_CHOSEN_MAX}`, 'Error; specify a port.'],
   ['Host ports in use that a node reports to the cluster', `the ${count(PORTS_TOLD_MAX)} lowest`,

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Write } from '../tables/events.ts'
 import type { TaskFact } from './facts.ts'
 import { isJob } from './jobs.ts'
+import { requiresPolicy, specRequiringPolicy } from './policy-requirement.ts'
 import { deletions, tombstoneKey, tombstoneOf } from './removals.ts'
 import {
   firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
@@ -42,7 +43,7 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
   const current = tables.rows.get(id)!
   if (isJob(current)) return iteration(current, id, spec, wallMs)
   const previous = tables.rows.get(previousKey(id))
-  const next = nextVersion(current, spec, wallMs)
+  const next = successor(current, spec, wallMs)
   const isSameTasks = next.generation === current.generation
   const spreads = isForced || !isDeepStrictEqual(spec.task.placementPrefs, current.spec.task.placementPrefs)
   const row: ServiceRow = (isSameTasks ? current.spreads : spreads) ? { ...next, spreads: true } : next
@@ -54,7 +55,7 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
 /** A new version of the same spec. It keeps the previous row, so that a rollback still undoes the last real change. */
 export function renewal({ rows }: ServiceTables, id: string, wallMs: number): RowChange {
   const current = rows.get(id)!
-  const row = { ...current, ...nextVersion(current, current.spec, wallMs) }
+  const row = { ...current, ...successor(current, current.spec, wallMs) }
   return { row, writes: [serviceWrite(id, row)] }
 }
 
@@ -75,14 +76,21 @@ export function rollback(tables: ServiceTables, id: string, spec: ServiceSpec, w
  */
 export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number, message: string,
 ): RowChange {
-  const row = nextVersion(current, spec, wallMs)
+  const row = successor(current, spec, wallMs)
   return { row, writes: [rolloutWrite(id, { generation: row.generation, state: 'rollback_started', slots: [],
     startedAt: wallMs, finishedAt: null, message }), serviceWrite(id, row)] }
 }
 
+/** The next version keeps what the row records about policies. */
+function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
+  const { awaitedPolicies } = current
+  return { ...nextVersion(current, specRequiringPolicy(spec, requiresPolicy(current.spec.task)), wallMs),
+    ...awaitedPolicies && { awaitedPolicies } }
+}
+
 /** Any update or rollback of a job runs it again. */
 function iteration(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number): RowChange {
-  const row = nextVersion(current, withNextIteration(spec, current.spec, wallMs), wallMs)
+  const row = successor(current, withNextIteration(spec, current.spec, wallMs), wallMs)
   return { row, writes: [serviceWrite(id, row), previousWrite(id, current)] }
 }
 
@@ -100,7 +108,7 @@ function serviceWrite(key: string, row: ServiceRow): Write {
 }
 
 function previousWrite(id: string, row: ServiceRow): Write {
-  return serviceWrite(previousKey(id), { ...row, lineage: undefined })
+  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined })
 }
 
 /** Whether the current version of a service has run, so that a rollback may return to it. */

@@ -56,6 +56,8 @@ export class ClusterFacts {
   readonly rollouts = new WatchedMap<RolloutRow>()
   /** By taskKey(), including those of nodes that are away and of services that were removed. */
   readonly tasks = new WatchedMap<TaskFact>()
+  /** By policy id: the stamp of its last change, which may be its removal. */
+  readonly policyStamps = new WatchedMap<bigint>()
   /** By leaseKey(). */
   readonly leases: Watched<LeaseRow>
   readonly networks: Watched<Readonly<{ name: string }>>

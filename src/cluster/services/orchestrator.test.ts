@@ -86,3 +86,22 @@ test('a rebalance counts the task of a slot whose history is pruned in the same 
   t.deepEqual(forgets, ['shutdown'])
   t.deepEqual(writes.filter(({ table }) => table === TABLE_ROLLOUT), [])
 })
+
+test('a task starts only when the version of the policy that its service awaits has arrived', t => {
+  const facts = new ClusterFacts({ leases: new WatchedMap(), networks: new WatchedMap() })
+  const service = serviceOf('web', 1)
+  facts.nodes.set('n1', nodeOf('n1'))
+  facts.rows.set('web', { ...service, createdAt: 0, updatedAt: 0, awaitedPolicies: { db: '7' } })
+  facts.services.set('web', service)
+  const machine = new Orchestrator({ node: 'n1', facts, makeId: () => 'new', restored: [],
+    drainCounters: makeDrainCounters() }, { nowMs: 0, wallMs: 0 })
+  const step = (nowMs: number) =>
+    machine.step({ nowMs, wallMs: nowMs }, { isCaughtUp: true, isFollowed: true, contact: () => null }, [])
+  t.deepEqual(step(0).starts, [])
+  facts.policyStamps.set('db', 6n)
+  const { starts, writes } = step(60_000)
+  t.deepEqual(starts, [])
+  t.regex(new TextDecoder().decode(writes[0]!.value!), /waiting for network policy db/)
+  facts.policyStamps.set('db', 7n)
+  t.is(step(60_001).starts.length, 1)
+})

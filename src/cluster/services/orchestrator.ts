@@ -6,6 +6,7 @@ import { Agenda } from '../../base/agenda.ts'
 import { compareText } from '../../base/text.ts'
 import { WatchedMap } from '../../base/watched-map.ts'
 import { isHeld } from '../leases/allocator.ts'
+import { missingPolicies } from '../policy/service-marks.ts'
 import { filesOf } from '../secrets/rows.ts'
 import type { Write } from '../tables/events.ts'
 import { claimRow, SLOT_TAKEN } from './claims.ts'
@@ -148,6 +149,7 @@ export class Orchestrator {
       this.#own.facts.watch((_, after, before) => decider.setTask(after, before)),
       facts.leases.watch(key => this.#wakeWaiters(key)),
       facts.networks.watch(id => this.#wakeWaiters(id)),
+      facts.policyStamps.watch(id => this.#wakeWaiters(id)),
     ]
   }
 
@@ -247,7 +249,10 @@ export class Orchestrator {
       own.row.attempt = 0
     }
     // An update that was rolled back before it reached this task is none for it.
-    if (isCurrent(own.row, plan.service)) own.row.generation = plan.service.generation
+    if (isCurrent(own.row, plan.service)) {
+      own.row.generation = plan.service.generation
+      own.row.template = templateOf(plan.service) // for older nodes: policy-requirement.ts
+    }
     const hasLost = plan.losers.some(task => task.id === own.id)
       && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, nowMs))
     const why = this.#whyNot(step, plan, own, hasLost) ?? (this.#isReplacedNow(plan, own) ? '' : null)
@@ -368,7 +373,8 @@ export class Orchestrator {
     const isAlone = facts.nodes.size - facts.awayCount === Number(self.isAlive)
     if (!isAlone && this.#mustWait(own, nowMs, own.sinceMs + SETTLE_MS)) return null
     if (row.state === 'assigned') own.enter('preparing', wallMs)
-    const networks = row.state === 'preparing' ? this.#addresses(step, service, own) : null
+    const networks = row.state === 'preparing' && this.#hasPolicies(step, service, own)
+      ? this.#addresses(step, service, own) : null
     if (networks === null) return null
     own.isStarted = true
     own.batch.servedMs = nowMs
@@ -388,6 +394,18 @@ export class Orchestrator {
     if (own.orphanedMs !== null && this.#mustWait(own, nowMs, own.orphanedMs + VANISHED_MS)) return
     own.isReleased = true
     own.enter('starting', wallMs)
+  }
+
+  /** Whether the policies that restrict a service have arrived. */
+  #hasPolicies({ facts, now: { nowMs } }: Step, service: ServiceFact, own: OwnTask): boolean {
+    const [missing] = missingPolicies(facts.rows.get(service.id)?.awaitedPolicies, facts.policyStamps)
+    if (missing === undefined) return true
+    this.#waits.set(own.id, missing)
+    if (this.#mustWait(own, nowMs, own.sinceMs + LEASE_WAIT_MS)) return false
+    own.row.error = `waiting for network policy ${missing}; if \`tapmesh policy ls\` on a manager does not list it, `
+      + `run \`tapmesh service update --force ${service.spec.name}\``
+    this.#due.tasks.markAt(own.id, nowMs + LACK_LOOK_MS)
+    return false
   }
 
   /** Null while one of them has not been given. */

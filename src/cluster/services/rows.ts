@@ -151,6 +151,8 @@ export const serviceHistory = z.object({
   updatedAt: ms,
   /** markOf() of the versions before this one, the latest first. Older releases omit it. */
   lineage: z.array(z.int()).optional(),
+  /** Stamps by policy id. A node starts no task before it has these rows: policy/service-marks.ts. */
+  awaitedPolicies: z.record(id, z.string().regex(/^\d{1,20}$/)).optional(),
 })
 
 /** In hex, with slot 1 as the lowest bit. */

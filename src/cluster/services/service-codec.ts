@@ -15,6 +15,7 @@ import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
 import { shownConstraint } from './constraints.ts'
 import { SERVICE_MODES } from './modes.ts'
 import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
+import { requiresPolicy, withPolicyRequirement } from './policy-requirement.ts'
 import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { taskResources } from './resources.ts'
 import {
@@ -100,8 +101,8 @@ export const serviceRow = z.object({ spec: serviceSpec, ...serviceHistory.shape 
 
 /** The value of a service's row. The lineage is left out if it would take the row over a size limit. */
 export function encodeService(row: ServiceRow): Uint8Array {
-  const { spec, version, generation, spreads, createdAt, updatedAt, lineage } = row
-  const stored = { spec: storedSpec(spec), version, generation, spreads, createdAt, updatedAt }
+  const { spec, version, generation, spreads, createdAt, updatedAt, lineage, awaitedPolicies } = row
+  const stored = { spec: storedSpec(spec), version, generation, spreads, createdAt, updatedAt, awaitedPolicies }
   const value = new TextEncoder().encode(JSON.stringify({ ...stored, lineage }))
   if (value.length <= VALUE_OCTETS_MAX) return value
   const bare = new TextEncoder().encode(JSON.stringify(stored))
@@ -230,8 +231,9 @@ export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | un
   const constraints = [...own, ...hasPlatform ? [requirementOf('platform')] : [], ...optionConstraints(task),
     ...volumeConstraints(task), ...needs.map(requirementOf), ...hasParts ? [requirementOf('task-parts')] : []]
   if (before === undefined) return { ...task, constraints }
+  const wanted = withPolicyRequirement({ ...task, constraints }, requiresPolicy(before)).constraints
   // An older manager appends new constraints after the hidden ones that it does not know.
-  const isSame = isDeepStrictEqual(constraints.toSorted(), before.constraints.toSorted())
-  return { ...task, constraints: isSame ? before.constraints : constraints,
+  const isSame = isDeepStrictEqual(wanted.toSorted(), before.constraints.toSorted())
+  return { ...task, constraints: isSame ? before.constraints : wanted,
     force: task.force + (isDeepStrictEqual(ownParts, partsOf(before)) ? 0 : 1) }
 }

@@ -2,20 +2,28 @@
 // split, so two tasks of one generation may differ: what they were started with tells.
 import { createHash } from 'node:crypto'
 import type { ServiceFact, TaskFact } from './facts.ts'
+import { requiresPolicy, withPolicyRequirement } from './policy-requirement.ts'
 import { ENDED_STATES, type RolloutRow, type ServiceTemplate } from './rows.ts'
 import { hashedTaskOf } from './service-codec.ts'
 
 const DIGITS = 16
-const known = new WeakMap<ServiceTemplate, string>()
+const hashes = new WeakMap<ServiceTemplate, string>()
+/** The hash of a template with the opposite policy requirement. */
+const counterparts = new WeakMap<ServiceTemplate, string>()
 
 /** 16 hex digits that are the same for the same template. */
 export function templateOf({ spec }: Pick<ServiceFact, 'spec'>): string {
-  let digits = known.get(spec.task)
-  if (digits === undefined) {
-    digits = createHash('sha256').update(JSON.stringify(hashedTaskOf(spec.task))).digest('hex').slice(0, DIGITS)
-    known.set(spec.task, digits)
-  }
-  return digits
+  if (!hashes.has(spec.task)) hashes.set(spec.task, hashOf(spec.task))
+  return hashes.get(spec.task)!
+}
+
+function counterpartOf({ spec: { task } }: Pick<ServiceFact, 'spec'>): string {
+  if (!counterparts.has(task)) counterparts.set(task, hashOf(withPolicyRequirement(task, !requiresPolicy(task))))
+  return counterparts.get(task)!
+}
+
+function hashOf(task: ServiceTemplate): string {
+  return createHash('sha256').update(JSON.stringify(hashedTaskOf(task))).digest('hex').slice(0, DIGITS)
 }
 
 /**
@@ -33,7 +41,7 @@ export function listensBefore(service: Pick<ServiceFact, 'id' | 'spec'>, tasks: 
 
 export function isCurrent(task: Pick<TaskFact, 'template'>,
   service: Pick<ServiceFact, 'spec'>): boolean {
-  return task.template === templateOf(service)
+  return task.template === templateOf(service) || task.template === counterpartOf(service)
 }
 
 /** Whether a task belongs to the latest update: one that was rolled back may have had the same template. */

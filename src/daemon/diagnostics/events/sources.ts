@@ -99,6 +99,8 @@ function watchCluster(events: EventLog, link: ClusterLink, sinceMs: number): (()
       createdMs: ({ id }) => facts.rows.get(id)?.createdAt ?? 0 }),
     watch('node', facts.nodes, { nameOf: ({ name }) => name, differences: nodeDifferences,
       createdMs: ({ joinedAt = '' }) => Date.parse(joinedAt) }),
+    watch('policy', records.policies, { nameOf: ({ spec }) => spec.name, createdMs: ({ createdAt }) => createdAt,
+      differences: (after, before) => isDeepStrictEqual(after.spec, before.spec) ? null : {} }),
     ...CONTENT_KINDS.map(kind => watch(kind, records.contents[kind], {
       nameOf: ({ name }) => name, createdMs: ({ createdAt }) => createdAt,
       differences: (after, before) => isDeepStrictEqual([after.labels, after.digest], [before.labels, before.digest])

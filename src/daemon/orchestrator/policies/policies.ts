@@ -12,7 +12,9 @@ import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
+import { checkLength } from '../services/size.ts'
 import { Acknowledgements } from './acknowledgements.ts'
+import { markWrites, ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
 
@@ -26,10 +28,12 @@ type NamedPolicy = PolicyRow & Readonly<{ id: string; name: string }>
 export class Policies {
   readonly #parts: Parts
   readonly #acknowledgements: Acknowledgements
+  readonly #marker: ServiceMarker
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#acknowledgements = new Acknowledgements(parts)
+    this.#marker = new ServiceMarker(parts)
   }
 
   list(): PolicyView[] {
@@ -79,23 +83,33 @@ export class Policies {
     const { id, name } = findVersion(link.records, which, version)
     link.write([{ table: TABLE_POLICY, key: id, value: null }])
     this.#parts.log.info({ policy: name, id }, 'policy removed')
-    return { pending: await this.#acknowledgements.collect(link, id) }
+    return { pending: await this.#settle(link, id) }
+  }
+
+  start(): void {
+    this.#marker.start()
   }
 
   stop(): void {
+    this.#marker.stop()
     this.#acknowledgements.stop()
   }
 
   #write(link: ClusterLink, id: string, row: PolicyRow): void {
     const value = encodePolicy(row)
     checkRoom(link.records, id, row.spec, value)
+    checkServices(link.records, id, row.spec)
     link.checkDisk()
     link.write([{ table: TABLE_POLICY, key: id, value }])
   }
 
   async #changed(link: ClusterLink, id: string): Promise<PolicyChanged> {
     const policy = this.get(id) // it may be removed during the wait
-    return { policy, pending: await this.#acknowledgements.collect(link, id) }
+    return { policy, pending: await this.#settle(link, id) }
+  }
+
+  async #settle(link: ClusterLink, id: string): Promise<string[]> {
+    return [...this.#marker.mark(link), ...await this.#acknowledgements.collect(link, id)]
   }
 
   #link(): ClusterLink {
@@ -120,6 +134,16 @@ function findVersion(records: ClusterRecords, which: string, version: number | u
   if (version === undefined || version === policy.version) return policy
   throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
     + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })
+}
+
+/** @throws LimitError if the row of a service has no room for the mark that keeps it away from older nodes */
+function checkServices(records: ClusterRecords, id: string, spec: PolicySpec): void {
+  const { facts, networks, nodes, policies, policyStamps } = records
+  if (nodes.values().every(({ labels }) => can(labels, 'policy'))) return
+  const tables = { networks, policyStamps, policies: new Map([...policies, [id, { spec, stamp: 2n ** 64n }]]) }
+  for (const service of facts.services.values()) {
+    for (const { value } of markWrites(records, service.id, tables)) checkLength(service.spec.name, value!, nodes.values())
+  }
 }
 
 /** @throws LimitError */

@@ -1,7 +1,8 @@
 // When two managers change a service concurrently, the later row replaces the other. Only the manager whose change
 // lost sees both rows, so it logs the loss and records it for `service inspect` on every node.
 import type { Log } from '../../../base/log.ts'
-import { descendsFrom, type ServiceRow } from '../../../cluster/services/rows.ts'
+import { descendsFrom, type ServiceRow, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { encodeService } from '../../../cluster/services/service-codec.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, LOST_FIELDS_MAX, lostKey, type LostRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { changedFields } from './conflicts.ts'
@@ -32,7 +33,10 @@ export class LostChanges {
       const isKept = own !== undefined && row?.createdAt === own.createdAt ? descendsFrom(row, own) : null
       if (row?.writer === nodeId) this.#written.set(id, row)
       else if (isKept !== true) this.#written.delete(id)
-      if (isKept === false) this.#report(link, id, own!, row!)
+      if (isKept !== false) continue
+      // An earlier version wins only when it is written again to record policies, which is then repeated.
+      if (descendsFrom(own!, row!) === true) link.write([{ table: TABLE_SERVICE, key: id, value: encodeService(own!) }])
+      else this.#report(link, id, own!, row!)
     }
   }
 

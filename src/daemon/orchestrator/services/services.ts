@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
+import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import * as changes from '../../../cluster/services/changes.ts'
 import { isImageName, isSurelyImage, withTag } from '../../../cluster/services/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
@@ -11,7 +12,7 @@ import { noLogsError } from '../../../cluster/services/log-options.ts'
 import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rebalance.ts'
 import {
-  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, taskKey, taskName,
+  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { perFamily, portLabel } from '../../../cluster/services/port-claims.ts'
@@ -137,7 +138,7 @@ export class Services {
     const link = this.#managing('update services')
     link.checkDisk()
     return dryRun(check, this.#facts(link), async (spec, before) => {
-      this.#checkLength(spec.name, encodeService(firstVersion(spec, this.#clock.wallMs())))
+      this.#checkLength(spec.name, encodeService(withPolicyMarks(firstVersion(spec, this.#clock.wallMs()), link.records)))
       this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
       return warningsOf(link, spec)
@@ -196,7 +197,7 @@ export class Services {
     if (isJob(service) || !isDeepStrictEqual(spec, service.spec)) {
       const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
       link.checkDisk()
-      this.#write(link, next)
+      this.#write(link, next, isForced)
       this.#tell(service, next.row, 'service updated')
     } else if (renews === true) {
       link.checkDisk()
@@ -334,8 +335,15 @@ export class Services {
     checkLength(name, value, wasLarge ? [] : nodes.values())
   }
 
-  /** @throws LimitError when a row would be too long */
-  #write(link: ClusterLink, { row, writes }: changes.RowChange): void {
+  /**
+   * @param isForced the service no longer waits for policies that this manager does not have
+   * @throws LimitError when a row would be too long
+   */
+  #write(link: ClusterLink, { row, writes: unmarked }: changes.RowChange, isForced = false): void {
+    const marked = withPolicyMarks(isForced ? { ...row, awaitedPolicies: undefined } : row, link.records, true)
+    const id = serviceIdOf(row.spec.name)
+    const writes = unmarked.map(write => write.table === TABLE_SERVICE && write.key === id
+      ? { ...write, value: encodeService(marked) } : write)
     for (const { value } of writes) if (value !== null) this.#checkLength(row.spec.name, value)
     this.#lost.follow(link)
     link.write(writes)

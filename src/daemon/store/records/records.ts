@@ -88,8 +88,6 @@ export class ClusterRecords {
   readonly requests = new WatchedMap<Known<RequestRow>>()
   /** By policy id. policiesOf() adds those of default-deny networks. */
   readonly policies = new WatchedMap<Known<PolicyRow>>()
-  /** By policy id: the stamp of its last change, which may be its removal. Updated after `policies`. */
-  readonly policyStamps = new WatchedMap<bigint>()
   /** Secrets and configs by id, without their content. */
   readonly contents: Readonly<Record<ContentKind, WatchedMap<Known<ContentRow>>>> = {
     secret: new WatchedMap(), config: new WatchedMap(),
@@ -98,6 +96,8 @@ export class ClusterRecords {
   misshapen = 0
   /** The rows as the state machines of cluster/services/ take them. */
   readonly facts: ClusterFacts = new ClusterFacts(this)
+  /** Updated after `policies`. */
+  readonly policyStamps: WatchedMap<bigint> = this.facts.policyStamps
   readonly leaseBook: LeaseBook = new LeaseBook(this.facts, this)
   /** As the nodes wrote them, with the roles of their certificates. */
   readonly #nodeRows = new WatchedMap<Known<NodeRow>>()

@@ -1,0 +1,100 @@
+// Network policies through the API of real daemons.
+import { createHash } from 'node:crypto'
+import test, { type ExecutionContext } from 'ava'
+import { until } from '../../base/until.test-kit.ts'
+import type { PolicyCreate } from '../client.ts'
+import { addWorker, startTestDaemon } from './daemon.test-kit.ts'
+
+const DB: PolicyCreate = { name: 'db', targets: [{ service: 'db' }],
+  ingress: [{ peers: [{ service: 'api' }], ports: [{ protocol: 'tcp', first: 5432, last: 5432 }] }] }
+const SLEEP = ['sleep', '1000']
+
+async function startManager(t: ExecutionContext) {
+  const daemon = await startTestDaemon(t)
+  await daemon.client.initCluster({})
+  return daemon
+}
+
+test('policies and default-deny networks require a cluster', async t => {
+  const { client } = await startTestDaemon(t)
+  for (const call of [client.policies, () => client.createPolicy(DB),
+    () => client.createNetwork({ name: 'closed', defaultDeny: true })]) {
+    await t.throwsAsync(call(), { message: /run `tapmesh init`/ })
+  }
+})
+
+test('a worker has each change when the call returns, and cannot make one', async t => {
+  const manager = await startManager(t)
+  const { client } = manager
+  const worker = (await addWorker(t, manager)).client
+  t.deepEqual((await client.createPolicy(DB)).pending, [])
+  t.like(await worker.policy('db'), { version: 1, spec: { ...DB, audit: false } })
+  await t.throwsAsync(client.createPolicy(DB), { message: /already exists/ })
+  await t.throwsAsync(worker.removePolicy('db'), { message: /only managers can remove policies/ })
+  t.is((await client.replacePolicy('db', DB)).policy.version, 1)
+  await client.replacePolicy('db', { ...DB, audit: true, version: 1 })
+  t.like(await worker.policy('db'), { version: 2, spec: { audit: true } })
+  await t.throwsAsync(client.replacePolicy('db', { ...DB, version: 1 }), { message: /out of sequence/ })
+  await t.throwsAsync(client.removePolicy('db', { version: 1 }), { message: /out of sequence/ })
+  await t.throwsAsync(client.replacePolicy('db', { ...DB, name: 'other' }), { message: /cannot be renamed/ })
+  t.deepEqual(await client.removePolicy('db'), { pending: [] })
+  t.deepEqual(await worker.policies(), [])
+  await client.createNetwork({ name: 'closed', defaultDeny: true })
+  await until(async () => (await worker.networks()).some(({ defaultDeny }) => defaultDeny), 'the network')
+})
+
+test('a node that does not answer is named', async t => {
+  const manager = await startManager(t)
+  await (await addWorker(t, manager)).stop()
+  t.regex((await manager.client.createPolicy(DB)).pending.join('\n'), /^node2 (is down|has not confirmed)[^\n]*$/)
+})
+
+test('a policy shows what it selects, and replaces no task', async t => {
+  const { client, processOf } = await startManager(t)
+  await client.createService({ name: 'db', command: SLEEP })
+  await client.createService({ name: 'agent', command: SLEEP, hostNetwork: true })
+  await processOf('db.1')
+  const hashes = async () => (await client.table('task')).map(({ value }) => JSON.stringify(value).match(/template\W+(\w+)/)![1])
+  await processOf('agent.1')
+  const [before, tasks] = [await hashes(), await client.serviceTasks('db')]
+  const { policy } = await client.createPolicy({ ...DB, targets: [{ service: 'db' }, { service: 'agent' }, { stack: 'x' }] })
+  t.like(policy, { services: ['db'], tasks: 1 })
+  t.deepEqual(policy.warnings, ['selector stack=x matches nothing', 'selector service=api matches nothing',
+    'service agent uses the host network, where policies do not apply'])
+  await until(async () => (await hashes()).join() !== before.join(), 'the task to get the new hash')
+  await client.removePolicy('db')
+  await until(async () => (await hashes()).join() === before.join(), 'the task to get the first hash')
+  t.deepEqual((await client.serviceTasks('db')).map(({ id }) => id), tasks.map(({ id }) => id))
+  t.like(await client.service('db'), { version: 1, generation: 1 })
+})
+
+test('invalid policies are refused', async t => {
+  const { client } = await startManager(t)
+  const from = (peer: object) => ({ ingress: [{ peers: [peer], ports: [] }] })
+  const cases: [object, RegExp][] = [
+    [{ name: 'a:b' }, /name/], [{ targets: [] }, /targets/], [{ targets: [{ pod: 'a' }] }, /pod/],
+    [{ targets: [{ network: 'ingress' }] }, /cannot select tasks/], [{ ingress: undefined }, /requires ingress or egress/],
+    [from({ cidr: '10.0.0.0/33' }), /ingress/], [from({ cidr: '10.0.0.0/8', except: ['fd00::/64'] }), /not within/],
+    [{ ingress: [{ peers: [], ports: [{ protocol: 'tcp', first: 9, last: 8 }] }] }, /ports/],
+  ]
+  for (const [change, message] of cases) {
+    await t.throwsAsync(client.createPolicy({ ...DB, ...change }), { code: 'TM_USAGE', message })
+  }
+  await t.throwsAsync(client.createNetwork({ name: 'ingress', encrypted: true, defaultDeny: true }),
+    { message: /cannot be default-deny/ })
+})
+
+test('a policy with 1,000 rules reaches a worker, and a much larger one is refused', async t => {
+  const manager = await startManager(t)
+  const worker = (await addWorker(t, manager)).client
+  const nameOf = (n: number): string => createHash('sha256').update(String(n)).digest('hex').slice(1)
+  const rules = (peers: number) => Array.from({ length: 1000 }, (_, n) => ({
+    peers: Array.from({ length: peers }, (__, k) => ({ service: nameOf(n * peers + k) })),
+    ports: [{ protocol: 'tcp' as const, first: n + 1, last: n + 1 }],
+  }))
+  const { pending, policy } = await manager.client.createPolicy({ ...DB, ingress: rules(3) })
+  t.deepEqual([pending, policy.warnings.length], [[], 11])
+  t.deepEqual((await worker.policy('db')).spec.ingress, rules(3))
+  await t.throwsAsync(manager.client.replacePolicy('db', { ...DB, ingress: rules(10) }),
+    { code: 'TM_LIMIT', message: /too large.*split it/ })
+})
