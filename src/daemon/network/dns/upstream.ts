@@ -7,6 +7,7 @@ import { familyOf } from '../../../base/ip.ts'
 import { readUpstream, type UpstreamReply } from '../../../cluster/dns/upstream.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { openUnbound } from '../../../kernel/socket/listening.ts'
+import { withZoneName } from './zone.ts'
 
 /** A datagram may be lost: the question is sent again, before another server is asked instead. */
 export const RESEND_MS = 400
@@ -57,7 +58,7 @@ export function askByUdp({ address, netns, port }: NameServer, asking: UpstreamQ
     resend = setInterval(send, RESEND_MS)
   })
   if (fd !== undefined) socket.bind({ fd })
-  socket.connect(port, address)
+  socket.connect(port, withZoneName(address))
   return { reply, cancel }
 }
 
