@@ -2,6 +2,7 @@
 //
 // Handles lie in 224.0.0.0/4. No IPv4 VTEP has a multicast address, so the two kinds of number never collide.
 // path/vtep-numbers.ts assigns them, and the sockets substitute them.
+import { SOCKADDR6_ADDRESS, SOCKADDR6_BYTES } from './message-header.ts'
 
 /** The first ones stand for senders that have no handle: this one plus the index of the message in its batch. */
 export const HANDLE_UNKNOWN = 0xe000_0000 | 0
@@ -20,6 +21,11 @@ export function isHandle(vtep: number): boolean {
 
 export function isUnknownSender(vtep: number): boolean {
   return vtep >= HANDLE_UNKNOWN && vtep < HANDLE_INVALID
+}
+
+/** Where the address of an unknown sender is until the next receive. @param names where the batch's socket addresses are */
+export function unknownSenderAt(names: number, sender: number): number {
+  return names + (sender - HANDLE_UNKNOWN) * SOCKADDR6_BYTES + SOCKADDR6_ADDRESS
 }
 
 /** Entries with the same key form a list. */

@@ -1,7 +1,10 @@
 // What the packet path knows of the kernel: small interfaces over the ring. Rules of all of
 // them: nothing blocks but `wait`; answers below zero are minus errno; the VNET_HEADER_OCTETS in
 // front of a frame belong to the port.
-export { HANDLE_FIRST, HANDLE_INVALID, HANDLE_LAST, type HandleChange, isHandle } from './ipv6-vteps.ts'
+export {
+  HANDLE_FIRST, HANDLE_INVALID, HANDLE_LAST, type HandleChange, IPV6_ADDRESS_BYTES, isHandle, isUnknownSender,
+  unknownSenderAt,
+} from './ipv6-vteps.ts'
 export {
   EAFNOSUPPORT, EAGAIN, EHOSTUNREACH, EMSGSIZE, ENETDOWN, ENETUNREACH, ENOBUFS, ENODEV, ENOMEM,
 } from '../constants.ts'

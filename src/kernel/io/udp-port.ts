@@ -9,7 +9,7 @@ import {
   MSG_DONTWAIT, MSG_TRUNC, UDP_GRO, UDP_SEGMENT,
 } from '../constants.ts'
 import { recvmmsg, sendmmsg } from '../syscalls.ts'
-import { HANDLE_UNKNOWN, IPV6_ADDRESS_BYTES, type Ipv6Vteps, isHandle } from './ipv6-vteps.ts'
+import { HANDLE_UNKNOWN, IPV6_ADDRESS_BYTES, type Ipv6Vteps, isHandle, unknownSenderAt } from './ipv6-vteps.ts'
 import {
   CMSG_DATA, CMSG_LEVEL, CMSG_TYPE, CONTROL, CONTROL_OCTETS, FLAGS, IOV, IOV_COUNT, IOVEC_LENGTH,
   IOVEC_OCTETS, MESSAGE_OCTETS, NAME, NAME_OCTETS, RECEIVED_OCTETS, SOCKADDR_OCTETS, SOCKADDR6_ADDRESS,
@@ -95,7 +95,7 @@ export function makeUdpArea6(ring: Ring, ipv4: UdpArea, vteps: Ipv6Vteps): UdpAr
 
 /** The address of an unknown IPv6 sender. It is valid until the next receive. */
 export function makeSenderAddress(ring: Ring, { receive }: UdpArea, sender: number): Uint8Array {
-  const at = receive.names + (sender - HANDLE_UNKNOWN) * SOCKADDR6_BYTES + SOCKADDR6_ADDRESS
+  const at = unknownSenderAt(receive.names, sender)
   return ring.octets.slice(at, at + IPV6_ADDRESS_BYTES)
 }
 

@@ -33,6 +33,9 @@ export const RECORD_HEAD = 12
 /** Flags of a record: a flow began with it; its place was learned and not given. */
 export const FLAG_NEW_FLOW = 1
 export const FLAG_LEARNED = 2
+/** The sender is an IPv6 address without a handle. It replaces the bytes of the head from SENDER_AT on. */
+export const FLAG_SENDER_IN_HEAD = 4
+export const SENDER_AT = HEAD_OCTETS - 16
 
 /** Of a trace: this frame answers the one that was followed. */
 export const IS_ANSWER = 0x8000
@@ -128,6 +131,8 @@ export type Trace = Readonly<{
   chance: Int32Array
   /** A second, and how many frames were followed in it. */
   followed: Int32Array
+  /** Where the socket addresses of a batch of IPv6 datagrams are in the worker's buffer; 0: there is no IPv6 socket. */
+  senderNames: Int32Array
 }>
 
 export type TraceMemory = Readonly<{ control: SharedArrayBuffer; ring: SharedArrayBuffer }>
@@ -163,5 +168,6 @@ export function makeTrace({ control, ring }: TraceMemory, originMs: number, seed
     before: new Float64Array(COUNTERS),
     chance: Int32Array.of(seed | 1),
     followed: new Int32Array(2),
+    senderNames: new Int32Array(1),
   }
 }

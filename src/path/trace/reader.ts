@@ -9,7 +9,7 @@ import {
   HOP_FROM_TASK, HOP_FROM_TUNNEL, HOP_TO_TASK, HOP_TO_TUNNEL, HOPS, IS_ANSWER, KIND_CAPTURE, KIND_DROPPED,
   KIND_NONE, KIND_TRACE, ON_EACH, ON_PORTS, ON_TUNNEL, openTraceRing, RECORD_COPIES, RECORD_COUNTER,
   RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_HOP, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE,
-  RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, TRACE_MAX,
+  RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, FLAG_SENDER_IN_HEAD, SENDER_AT, TRACE_MAX,
 } from './memory.ts'
 
 export { FILTERS_MAX, HOPS } from './memory.ts'
@@ -160,6 +160,7 @@ export class TraceReader {
     const flags = words[RECORD_FLAGS]!
     const lengthOctets = words[RECORD_LENGTH]!
     const isAtPort = hop === HOP_FROM_TASK || hop === HOP_TO_TASK
+    const sender = (flags & FLAG_SENDER_IN_HEAD) === 0 ? null : head.subarray(SENDER_AT)
     const isAtTunnel = hop === HOP_FROM_TUNNEL || hop === HOP_TO_TUNNEL
     return {
       worker: this.#worker,
@@ -168,7 +169,7 @@ export class TraceReader {
       traceId: trace & TRACE_MAX,
       isAnswer: (trace & IS_ANSWER) !== 0,
       portId: isAtPort && place !== 0 ? place : -1,
-      vtep: isAtTunnel && place !== 0 ? vtepText(place) : '',
+      vtep: isAtTunnel && place !== 0 ? vtepText(sender ?? place) : '',
       reason: hop === HOP_DROPPED || hop === HOP_ANSWERED ? nameOf(words[RECORD_COUNTER]!) : '',
       lengthOctets,
       vni: words[RECORD_VNI]!,
@@ -177,7 +178,7 @@ export class TraceReader {
       isNewFlow: (flags & FLAG_NEW_FLOW) !== 0,
       isLearned: (flags & FLAG_LEARNED) !== 0,
       // Behind a shorter frame stands what the ring held before: that of others.
-      head: head.subarray(0, Math.min(lengthOctets, HEAD_OCTETS)),
+      head: head.subarray(0, Math.min(lengthOctets, sender === null ? HEAD_OCTETS : SENDER_AT)),
     }
   }
 }

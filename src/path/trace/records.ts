@@ -1,9 +1,11 @@
 // hot: writes records of frames into the worker's ring
+import { IPV6_ADDRESS_BYTES, isUnknownSender, unknownSenderAt } from '../../kernel/io/port.ts'
 import type { Frame } from '../frame.ts'
 import type { Plane } from '../plane.ts'
 import {
-  HEAD_OCTETS, RECORD_COPIES, RECORD_COUNTER, RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_HOP,
-  RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE, RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS,
+  FLAG_SENDER_IN_HEAD, HEAD_OCTETS, HOP_FROM_TUNNEL, RECORD_COPIES, RECORD_COUNTER, RECORD_FLAGS, RECORD_GENERATION,
+  RECORD_HEAD, RECORD_HOP, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE, RECORD_TIME, RECORD_TRACE, RECORD_VNI,
+  RECORD_WORDS, SENDER_AT,
 } from './memory.ts'
 
 /**
@@ -30,6 +32,10 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   const to = (row + RECORD_HEAD) * 4
   // What stands behind a shorter frame is left out by who reads the record: see reader.ts.
   for (let at = 0; at < HEAD_OCTETS; at += 4) view.setInt32(to + at, from.getInt32(frame.at + at))
+  if (hop !== HOP_FROM_TUNNEL || !isUnknownSender(place) || plane.trace.senderNames[0] === 0) return
+  const sender = unknownSenderAt(plane.trace.senderNames[0]!, place)
+  for (let at = 0; at < IPV6_ADDRESS_BYTES; at += 4) view.setInt32(to + SENDER_AT + at, from.getInt32(sender + at))
+  records[row + RECORD_FLAGS] = FLAG_SENDER_IN_HEAD
 }
 
 /** How it ended, for the record that was written last and is not shown yet. */

@@ -75,6 +75,7 @@ const plane = makePlane({
   traffic: spec.traffic,
   trace: makeTrace(spec.trace, monotonicOffsetMs(), spec.seed + spec.worker),
 })
+plane.trace.senderNames[0] = udpArea6?.receive.names ?? 0
 const { underlay } = plane
 const gsoPort = new GsoTunPort(ring, vteps)
 const probeAt = makeRoom(ring, PROBE_ROOM_BYTES)
