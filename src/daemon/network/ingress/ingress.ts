@@ -200,7 +200,8 @@ export class Ingress {
     if (this.#once.isNew('ipv6', cause ?? '') && cause !== null) {
       log.warn(`published ports are not reachable over IPv6: ${cause}`)
     }
-    this.#ipv6Problem = obstacle !== null && ports.every(port => accepts(port, 4)) ? null : cause
+    const isUnneeded = obstacle !== null && ports.every(port => accepts(port, 4)) && !await hasOutsideIpv6(host)
+    this.#ipv6Problem = isUnneeded ? null : cause
     for (const errors of this.#errors) errors.take(taken)
     this.#published = taken
     this.#tell(ports)
