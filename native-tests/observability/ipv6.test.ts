@@ -69,3 +69,24 @@ lab.test('ping, top, the metrics and doctor know both families', async t => {
   const { checks } = await lab.client('node1').doctor()
   t.same(checks.flatMap(({ findings }) => findings), [])
 })
+
+lab.test('lb rules shows the family of a published port', async t => {
+  await lab.tapmesh('node1', 'service', 'update', '-d', '--publish-add', 'published=8081,target=80,family=ipv4', 'web')
+  const rules = () => lab.tapmesh('node1', 'lb', 'rules', '--format', '{{.Address}} {{.Ports}} {{.Family}}')
+  await until('the new port', async () => (await rules()).includes('8081'))
+  t.match(await rules(), /^\* 8080 both$/m)
+  t.match(await rules(), /^0\.0\.0\.0 8081 ipv4$/m)
+})
+
+lab.test('doctor names an unknown IPv6 sender', async t => {
+  const { vni } = (await lab.status('node3')).networks.find(({ name }) => name === 'mynet')!
+  const packet = `08000000${vni.toString(16).padStart(6, '0')}00 ffffffffffff 020000000001 9000 ${'00'.repeat(46)}`
+  const sender = lab.start('client', 'python3', '-c', `import socket, time
+udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+while True:
+    udp.sendto(bytes.fromhex('${packet}'), ('fd00:56::13', 4789))
+    time.sleep(0.1)`)
+  t.teardown(() => sender.stop())
+  const { checks } = await lab.client('node3').doctor()
+  t.match(checks.flatMap(({ findings }) => findings), [{ text: /^unknown VTEP fd00:56::1 sends packets to UDP port 4789/ }])
+})

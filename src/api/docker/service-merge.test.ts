@@ -122,6 +122,16 @@ test('a restricted port stays restricted when the client changes its number or i
   }
 })
 
+test('a port keeps its Family until a client sets another', t => {
+  const before = plan(checkedInput({ command: ['app'], ports: [{ target: 80, published: 8080, family: 'ipv4' }] }))
+  const withPort = (fields: object) => submit(before,
+    { ...readByClient(before), EndpointSpec: { Ports: [{ PublishedPort: 8080, TargetPort: 80, ...fields }] } }).ports
+  t.like(withPort({}), [{ family: 'ipv4' }])
+  t.like(withPort({ Family: 'both' }), [{ family: 'both' }])
+  t.like(withPort({ Family: 'ipv6' }), [{ family: 'ipv6' }])
+  t.throws(() => withPort({ Family: 'ipv5' }), { message: /family/i })
+})
+
 test('a field that the client removes returns to its default', t => {
   fc.assert(fc.property(requests.filter(({ image, health }) => image === 'web:1' && health?.tcpPort == null
     && health?.startPeriodMs !== 0), request => {

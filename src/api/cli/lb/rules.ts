@@ -8,7 +8,10 @@ const LISTING: Listing<LbRuleView> = {
   columns: {
     Kind: { heading: 'KIND', of: ({ kind }) => kind },
     Network: { heading: 'NETWORK', of: ({ network }) => network },
-    Address: { heading: 'ADDRESS', of: ({ address }) => address },
+    // A port of an earlier release is IPv4-only. Programs still read "*" for it.
+    Address: { heading: 'ADDRESS', of: ({ address, family }, { isCell, room }) =>
+      isCell && room !== undefined && address === '*' && family === 'ipv4' ? '0.0.0.0' : address },
+    Family: { heading: 'FAMILY', of: ({ family }) => family ?? '' },
     Protocols: { heading: 'PROTOCOLS', of: ({ protocols }) => protocols },
     Ports: { heading: 'PORTS', of: ({ ports }) => ports },
     // For people as `lb ls` and ipvsadm count them; programs were promised the other way.

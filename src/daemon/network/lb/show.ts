@@ -4,6 +4,7 @@ import { NotFoundError } from '../../../base/errors.ts'
 import { IpAddress } from '../../../base/ip.ts'
 import { formatIpv4, parseIpv4 } from '../../../base/text.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
+import { portFamily } from '../../../cluster/services/port-claims.ts'
 import { PHASE_NAMES } from '../../../path/conntrack/memory.ts'
 import { type FlowRow, flowsInUse, flowsOfBackend, makeFlowRows } from '../../../path/conntrack/rows.ts'
 import { PROTOCOL_TCP } from '../../../wire/ipv4.ts'
@@ -13,6 +14,8 @@ import type { Balanced } from './services.ts'
 import type { BackendView, BalancedView, FlowsView, FlowView, LbRuleView } from './views.ts'
 
 type Parts = Needs<'state' | 'plane'>
+
+const WILDCARDS = { ipv4: '0.0.0.0', ipv6: '::', both: '*' } as const
 
 export function makeLb(parts: Parts) {
   return {
@@ -38,7 +41,7 @@ function rulesOf(parts: Parts, { mark, row, networkId, service, ports }: Balance
   const vips = [addressText(row.address), ipv6Text(parts, networkId, row.address)]
   return [
     ...steeredRanges(ports).map(({ protocol, first, last, hostIp, family }): LbRuleView => ({ kind: 'published',
-      address: hostIp ?? (family === 'ipv6' ? '::' : '*'), protocols: protocol,
+      address: hostIp ?? WILDCARDS[family ?? 'both'], family: portFamily({ family, hostIp }), protocols: protocol,
       ports: first === last ? String(first) : `${first}-${last}`,
       ...rest })),
     ...vips.flatMap((address): LbRuleView[] =>

@@ -29,6 +29,7 @@ export const ruleShape = z.strictObject({
   kind: z.enum(['vip', 'published']).describe('Whether the rule matches a VIP or a published port'),
   network: z.string(),
   address: z.string(),
+  family: z.enum(['ipv4', 'ipv6', 'both']).optional().describe('The clients that a published port accepts'),
   protocols: z.string().describe('"tcp", "udp" or "tcp,udp"'),
   ports: z.string().describe('"all", or a published port or range, such as "8080"'),
   mark: z.int(),
