@@ -19,6 +19,7 @@ import { buildTables, type ImageRows } from './fib/image.test-kit.ts'
 import type { Station, Words4 } from './frames.test-kit.ts'
 import { LAB_IPV6 } from './ipv6.test-kit.ts'
 import { adoptTables, makePlane, makeWritesWait, type Plane } from './plane.ts'
+import type { PolicyMemory } from './policy/state.ts'
 
 export const VNI = 4097
 export const MTU = 1450
@@ -47,6 +48,7 @@ export type LabOptions = {
   /** For a host that is one of several workers. */
   news?: News
   flows?: FlowShards
+  policy?: PolicyMemory
   workers?: number
 }
 
@@ -151,7 +153,7 @@ export class LabHost {
     this.#area = makeMemoryArea(ring)
     this.plane = makePlane({ ring, underlay: this.underlay, counters: makeCounters(),
       clock: lab.clock, inheritDscp, offload: { tcp: true, udp: true }, folds, seed: 7,
-      hasCache: options.hasCache ?? true,
+      hasCache: options.hasCache ?? true, policy: options.policy,
       flows: options.flows
         ?? { memories: [makeFlowMemory(LAB_FLOWS)], mine: 0, capacity: LAB_FLOWS },
       ...options.news && { news: options.news, workers: options.workers ?? 1 } })

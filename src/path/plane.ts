@@ -27,7 +27,7 @@ import { type Frame, makeFrame } from './frame.ts'
 import { makeTranslation, type Translation } from './lb/translation.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import type { GsoSender } from './offload/tunnel-gso-state.ts'
-import { makePolicyState, type PolicyState } from './policy/state.ts'
+import { makePolicyState, type PolicyMemory, type PolicyState } from './policy/state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
 import type { Sealing } from './sealing/associations.ts'
@@ -148,6 +148,7 @@ type PlaneParts = Pick<Plane,
   workers?: number
   /** The flows of all workers; absent: of this one only. */
   flows?: FlowShards
+  policy?: PolicyMemory
   traffic?: Traffic
   trace?: Trace
   /** Reads `clock` in a cheaper way. */
@@ -156,7 +157,7 @@ type PlaneParts = Pick<Plane,
 }
 
 export function makePlane(parts: PlaneParts): Plane {
-  const { seed, news = makeNews(), workers = 1, flows, traffic = makeTraffic(),
+  const { seed, news = makeNews(), workers = 1, flows, policy, traffic = makeTraffic(),
     trace = makeTrace({ control: makeTraceControl(), ring: makeTraceRing() }, 0, seed), ...kept } = parts
   const icmpPerSecond = Math.ceil(ICMP_PER_SECOND / workers)
   const plane: Plane = {
@@ -177,7 +178,7 @@ export function makePlane(parts: PlaneParts): Plane {
     flows: makeFlows(seed, parts.counters, flows),
     fragments: makeFragments(),
     translation: makeTranslation(parts.ring, (flows?.mine ?? 0) * 0x10000 / workers),
-    policy: makePolicyState(),
+    policy: makePolicyState(policy),
     news,
     traffic,
     trace,

@@ -12,6 +12,8 @@ import {
   BACKENDS_MAX, CLOSED_SECONDS, CLOSING_SECONDS, DATAGRAMS_SECONDS, ESTABLISHED_SECONDS, FLOWS_DEFAULT, FLOWS_MAX,
   OPENING_SECONDS, ORPHAN_SECONDS,
 } from '../../../src/path/conntrack/memory.ts'
+import { CONNECTIONS_DEFAULT, CONNECTIONS_MAX } from '../../../src/path/policy/connections.ts'
+import { REPORTS_MAX } from '../../../src/path/policy/report-ring.ts'
 import { QUEUE_MICROS } from '../../../src/path/faults/fault.ts'
 import { FAULTS_MAX } from '../../../src/path/faults/rules.ts'
 import { WAITING_OCTETS_MAX } from '../../../src/path/faults/waiting.ts'
@@ -44,6 +46,11 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
   ['Flow cache entries', `${count(CACHE_ROWS)} per packet worker`, 'A new entry replaces an old one.'],
   ['Flows through VIPs (`plane.flows`)', `${count(FLOWS_DEFAULT)}, at most ${count(FLOWS_MAX)}`,
     'A half-open flow is evicted, else a closed one, else the longest idle; counter `flows.evicted`.'],
+  ['Connections of tasks that a network policy selects (`plane.policyConnections`)',
+    `${count(CONNECTIONS_DEFAULT)} per node, at most ${count(CONNECTIONS_MAX)}`,
+    'Unanswered and closed connections are replaced. New ones are dropped from about 80% use; `policy_table_full`.'],
+  ['Distinct connections of selected tasks reported at once', `${count(REPORTS_MAX)} per packet worker`,
+    'More are enforced, but not recorded; counter `policy.reports_lost`.'],
   ['Idle time of a TCP flow',
     `opening ${seconds(OPENING_SECONDS)}, established ${seconds(ESTABLISHED_SECONDS)}, closing `
       + `${seconds(CLOSING_SECONDS)}, closed ${seconds(CLOSED_SECONDS)}`, 'The flow expires; counter `flows.aged`.'],

@@ -10,6 +10,7 @@ import { checkPoolSubnet, REST_MS } from '../../cluster/networks/ipam.ts'
 import { RESTART_MAX_MS } from '../../cluster/tables/restarts.ts'
 import { SENDERS_MAX } from '../../kernel/io/underlay.ts'
 import { FLOWS_DEFAULT, FLOWS_MAX } from '../../path/conntrack/memory.ts'
+import { CONNECTIONS_DEFAULT, CONNECTIONS_MAX } from '../../path/policy/connections.ts'
 import { WORKERS_MAX } from '../../path/steering.ts'
 
 /** A gateway, one address that is kept, and at least one for a task. */
@@ -176,6 +177,9 @@ export const configSchema = z.strictObject({
       .describe("Let all packet workers share each task's TAP device. With `false`, one worker reads each device."),
     flows: z.int().min(1024).max(FLOWS_MAX).default(FLOWS_DEFAULT)
       .describe('Size of the connection tracking table for VIPs, in flows of 64 bytes each.'),
+    policyConnections: z.int().min(1024).max(CONNECTIONS_MAX).default(CONNECTIONS_DEFAULT)
+      .describe('Size of the connection table for tasks that a network policy selects, in connections of 72 bytes each. '
+        + 'It takes memory only once a task on the node is selected.'),
     spinMicros: z.int().min(0).max(1000).default(SPIN_MICROS)
       .meta({ defaultText: `\`${MULTI_CPU_SPIN_MICROS}\`, or \`0\` with one CPU` })
       .describe('Microseconds that an idle packet worker busy-polls before it sleeps.'),

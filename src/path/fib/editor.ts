@@ -6,10 +6,10 @@ import type { HashIndex } from './hash-index.ts'
 import { type Patch, wholePatch, WordHeap } from './heap.ts'
 import {
   HEAD_AT_MEMBER_INDEX, HEAD_AT_MEMBERS, HEAD_AT_NETWORKS, HEAD_AT_PORTS, HEAD_AT_VNI_INDEX, HEAD_FIRST_TURN,
-  HEAD_GENERATION, HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, HEAD_WORDS, MEMBER_ADDRESS,
+  HEAD_GENERATION, HEAD_GUARDS, HEAD_HOST_SLOT, HEAD_MEMBERS, HEAD_NETWORKS, HEAD_SEED, HEAD_SLOTS, HEAD_WORDS, MEMBER_ADDRESS,
   MEMBER_NETWORK, MEMBER_NEXT, MEMBER_WORDS, MEMBERS_MAX, NETWORK_FIRST_MEMBER, NETWORK_FIRST_PORT, NETWORK_GATEWAY,
   NETWORK_SEALED, NETWORK_SERVICES, NETWORK_VNI, NETWORK_WORDS, NETWORKS_MAX, NOWHERE, PLACE_GATEWAY, PLACE_HOST,
-  PORT_BALANCED, PORT_NETWORK, PORT_NEXT, PORT_WORDS, PORTS_MAX,
+  PORT_BALANCED, PORT_GUARDED, PORT_NETWORK, PORT_NEXT, PORT_WORDS, PORTS_MAX,
 } from './image.ts'
 import { RowTable } from './row-table.ts'
 import type { MemberRow, NetworkRow, PortRow, RemoteRow, ServiceRow } from './rows.ts'
@@ -23,12 +23,15 @@ export type TableChanges = Readonly<{
   members: readonly number[]
   hasLostBackends: boolean
 }>
-export type TableUpdate = Patch & TableChanges
+export type TableUpdate = Patch & TableChanges & Readonly<{
+  /** Some port is guarded, so the connection table of network policy is in use. */
+  hasGuards: boolean
+}>
 
 /** The update that gives packet workers these tables. */
 export function wholeUpdate(words: Int32Array): TableUpdate {
   return { ...wholePatch(words), networks: [...Array(words[HEAD_NETWORKS]).keys()],
-    members: [...Array(words[HEAD_MEMBERS]).keys()], hasLostBackends: true }
+    members: [...Array(words[HEAD_MEMBERS]).keys()], hasLostBackends: true, hasGuards: words[HEAD_GUARDS] !== 0 }
 }
 
 /** By the ROLE_ numbers. */
@@ -85,6 +88,7 @@ export class TableEditor {
     for (let empty = ports.count; empty < slot; empty++) ports.setWord(empty, PORT_NETWORK, -1)
     const from = ports.has(slot) ? ports.word(slot, PORT_NETWORK) : -1
     this.#relink(ports, PORT_NEXT, NETWORK_FIRST_PORT, slot, from, row?.network ?? -1)
+    this.#heap.set(HEAD_GUARDS, this.#heap.get(HEAD_GUARDS) - ports.word(slot, PORT_GUARDED) + +(row?.guard !== undefined))
     if (row?.role === 'host') this.#heap.set(HEAD_HOST_SLOT, slot)
     else if (this.#heap.get(HEAD_HOST_SLOT) === slot) this.#heap.set(HEAD_HOST_SLOT, -1)
     if (row === null) {
@@ -151,6 +155,7 @@ export class TableEditor {
       networks: isWhole ? [...Array(this.#networks.count).keys()] : [...this.#changedNetworks],
       members: isWhole ? [...Array(this.#members.count).keys()] : [...this.#changedMembers],
       hasLostBackends: isWhole || this.#services.hasLostBackends,
+      hasGuards: this.#heap.get(HEAD_GUARDS) !== 0,
     }
     this.#changedNetworks.clear()
     this.#changedMembers.clear()

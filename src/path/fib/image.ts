@@ -37,7 +37,9 @@ export const HEAD_RULE_SETS = 22
 export const HEAD_AT_RULE_SETS = 23
 export const HEAD_AT_PEERS = 24
 export const HEAD_AT_PEER_INDEX = 25
-export const HEAD_WORDS = 26
+/** The number of guarded ports. */
+export const HEAD_GUARDS = 26
+export const HEAD_WORDS = 27
 
 // In each row, the words that the editor derives from other rows come last.
 /** 0: the row is unused. */

@@ -47,7 +47,7 @@ const CLAIM_SECONDS = 10
 const CLAIM_TRIES = 4
 
 export type ConnectionMemory = Readonly<{
-  /** connectionBytes(capacity) bytes: zeros, or what earlier workers have left. All of them must be reserved. */
+  /** connectionBytes(capacity) bytes: zeros, or what earlier workers have left. */
   memory: SharedMemory
   capacity: number
   /** CLOCK_MONOTONIC in seconds at time 0 of the workers' clock. */
@@ -185,11 +185,4 @@ export function renewConnection(t: Connections, connection: number, before: numb
 
 export function removeConnection(t: Connections, connection: number): void {
   renewConnection(t, connection, leaseOf(t, connection), 0, false)
-}
-
-/** The connections that cannot be replaced by new ones. It reads 8 bytes of every slot. @param nowSeconds with clockBase */
-export function countConnections(t: Connections, nowSeconds: number): number {
-  let count = 0
-  for (let at = 1; at < t.slots.length; at += 2) if (t.slots[at]! >> 1 > nowSeconds) count += t.slots[at]! & LEASE_PROTECTED
-  return count
 }

@@ -35,8 +35,8 @@ export type PolicyMemory = Readonly<{
 }>
 
 export type PolicyState = {
-  connections: Connections
-  reports: ReportWriter
+  readonly connections: Connections
+  readonly reports: ReportWriter
   /** Changes with the tables, which makes the verdicts in `connections` stale. */
   epoch: number
   /** Set it, and clear `outcomes`, to learn why a packet passes or not. Frames that are always allowed leave none. */
@@ -53,11 +53,11 @@ export type PolicyState = {
   fault: number
 }
 
-/** Its connection table is small and private, until adoptPolicyMemory() replaces it. */
-export function makePolicyState(): PolicyState {
+/** @param memory absent: a small private connection table */
+export function makePolicyState(memory?: PolicyMemory): PolicyState {
   return {
-    connections: makeConnections(),
-    reports: makeReportWriter(makeReportMemory()),
+    connections: makeConnections(memory?.connections),
+    reports: makeReportWriter(memory?.reports ?? makeReportMemory()),
     // Verdicts of earlier processes must be stale too.
     epoch: Math.random() * 0x40000000 | 0,
     isExplaining: false,
@@ -70,10 +70,4 @@ export function makePolicyState(): PolicyState {
     isEndpoint: false,
     fault: -1,
   }
-}
-
-/** Call it between two batches, before the first tables with a guard. */
-export function adoptPolicyMemory(state: PolicyState, memory: PolicyMemory): void {
-  state.connections = makeConnections(memory.connections)
-  state.reports = makeReportWriter(memory.reports)
 }

@@ -63,5 +63,5 @@ export const DROPS_ZH: DropTexts = {
   policy_ingress: drop('没有网络策略允许这个发往所选任务的连接', '如果需要该连接，用 `tapmesh policy create` 允许它。'),
   policy_egress: drop('没有网络策略允许所选任务发起这个连接', '如果需要该连接，用 `tapmesh policy create --egress` 允许它。'),
   policy_fragment: drop('IP 分片先于首个分片到达，而网络策略需要首个分片中的端口', '发送不超过 MTU 的数据报。'),
-  policy_table_full: drop('网络策略的连接表已满', '找出保持过多连接的任务。'),
+  policy_table_full: drop('网络策略的连接表已满', '调大 `plane.policyConnections`，或找出保持过多连接的任务。'),
 }

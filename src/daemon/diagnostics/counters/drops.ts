@@ -250,7 +250,7 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   policy_table_full: {
     description: 'the connection table of network policy is full',
-    remedy: 'Find the task that keeps too many connections open.',
+    remedy: 'Raise `plane.policyConnections`, or find the task that keeps too many connections open.',
     lookAt: sender,
   },
 }

@@ -10,6 +10,7 @@ import type { FaultRule } from '../../../path/faults/rules.ts'
 import { type LearnedRow, mergeLearnedRows } from '../../../path/fdb/rows.ts'
 import { makeNewsMemory } from '../../../path/fdb/updates.ts'
 import type { TableUpdate } from '../../../path/fib/editor.ts'
+import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
@@ -21,6 +22,7 @@ import type { OnWarning } from './journal.ts'
 import {
   type GsoTun, type HeardProbes, type OnPortDead, type PacketThread, PacketWorker, type PlaneSpec, type ProbesToSend,
 } from './packet-worker.ts'
+import { PolicyStore } from './policy-store.ts'
 import type { TapChanges } from './ports.ts'
 
 /** What the workers write for others to see, of each worker its own; it outlives them. */
@@ -34,6 +36,7 @@ export class Datapath {
   /** Sockets from an earlier process have counted its drops, too. */
   readonly #earlierDrops: number
   readonly #store: FlowStore
+  readonly #policy: PolicyStore
   readonly #stopWatching: () => void
   #stopped: Promise<void> | undefined
   /** The flows of each worker, which it goes on changing. */
@@ -41,11 +44,12 @@ export class Datapath {
   readonly sealing: SealingStore
 
   private constructor(workers: readonly PacketWorker[], sockets: UnderlaySockets, store: FlowStore,
-    sealing: SealingStore) {
+    policy: PolicyStore, sealing: SealingStore) {
     this.#workers = workers
     this.#sockets = sockets
     this.#earlierDrops = this.#socketDrops()
     this.#store = store
+    this.#policy = policy
     this.flows = store.shards
     this.sealing = sealing
     this.#stopWatching = vtepNumbers.watch(changes => {
@@ -58,29 +62,32 @@ export class Datapath {
   /**
    * Start a worker for each receiving socket and wait until all serve. The sockets and every TAP
    * are theirs from then on.
-   * @param flowsMax    flows that all of them together may keep
+   * @param sizes      of the tables that all of them share
    * @param onPortDead called once by each worker that read from it
    * @param threads    for the workers, if they have been started already
    */
   static async start({ clock, onWarning, ...spec }: PlaneSpec & { clock: Clock; onWarning: OnWarning },
-    flowsMax: number, { traces, traffics }: Observed, onPortDead: OnPortDead,
+    sizes: Readonly<{ flows: number; policyConnections: number }>, { traces, traffics }: Observed, onPortDead: OnPortDead,
     threads: readonly PacketThread[] = []): Promise<Datapath> {
     const workers = spec.sockets.receivers.length
     const news = workers === 1 ? [] : spec.sockets.receivers.map(makeNewsMemory)
     const store = openFlowStore({ directory: spec.directory, seed: spec.seed, senders: spec.sockets.senders.length,
-      workers, flowsMax, clock, onWarning, nowMs: systemClock.nowMs(), monotonicOffsetMs: monotonicOffsetMs() })
+      workers, flowsMax: sizes.flows, clock, onWarning, nowMs: systemClock.nowMs(), monotonicOffsetMs: monotonicOffsetMs() })
     const { capacity, memories } = store
+    const policy = new PolicyStore({ directory: spec.directory, workers, capacity: sizes.policyConnections, onWarning,
+      monotonicOffsetMs: monotonicOffsetMs() })
     const starts = await Promise.allSettled(spec.sockets.receivers.map((_, worker) =>
       PacketWorker.start({ ...spec, worker, workers, news, trace: traces[worker]!, traffic: traffics[worker]!,
-        flows: { memories, mine: worker, capacity } }, onPortDead, threads[worker])))
+        flows: { memories, mine: worker, capacity }, policy: policy.memories[worker]! }, onPortDead, threads[worker])))
     const started = starts.flatMap(start => start.status === 'fulfilled' ? [start.value] : [])
     const failure = starts.find(start => start.status === 'rejected')
     if (failure === undefined) {
-      return new Datapath(started, spec.sockets, store,
+      return new Datapath(started, spec.sockets, store, policy,
         new SealingStore({ ...spec, workers, sourcePorts: spec.sockets.senders.length, onWarning }))
     }
     await Promise.all(started.map(worker => worker.stop()))
     store.close()
+    policy.close()
     throw failure.reason
   }
 
@@ -100,6 +107,7 @@ export class Datapath {
 
   /** Sends an update of the tables to all workers. Each reads its own queue of a TAP; only one reads a single queue. */
   publish(update: TableUpdate, { attached, closed, detached }: TapChanges, tunnels: readonly SealedTunnel[]): void {
+    if (update.hasGuards) this.#policy.reserve()
     this.#workers.forEach((worker, n) => worker.publish(update, {
       detached,
       closed: closed.map(({ fds }) => fds[n]!),
@@ -162,6 +170,11 @@ export class Datapath {
     await Promise.all(this.#workers.map(worker => worker.caughtUp()))
   }
 
+  /** The connections of selected tasks since the last call. */
+  takePolicyReports(): ConnectionReport[] {
+    return this.#policy.takeReports()
+  }
+
   drops(): Record<string, number> {
     const named = DROP_NAMES.map((name, n) => [name, this.#sum(n)] as const)
     const kernel = Math.max(0, this.#socketDrops() - this.#earlierDrops)
@@ -187,6 +200,7 @@ export class Datapath {
     await Promise.all(this.#workers.map(worker => worker.stop()))
     closeUnderlay(this.#sockets)
     this.#store.close()
+    this.#policy.close()
     this.sealing.close()
   }
 

@@ -71,6 +71,7 @@ const plane = makePlane({
   seed: spec.seed,
   news: makeNews(spec.news, spec.worker),
   workers: spec.workers,
+  policy: spec.policy,
   flows: spec.flows,
   traffic: spec.traffic,
   trace: makeTrace(spec.trace, monotonicOffsetMs(), spec.seed + spec.worker),

@@ -11,6 +11,7 @@ import { type Counters, makeCounters } from '../../../path/counters.ts'
 import type { FaultRule } from '../../../path/faults/rules.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import type { TableUpdate } from '../../../path/fib/editor.ts'
+import type { PolicyMemory } from '../../../path/policy/state.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
@@ -51,6 +52,7 @@ export type WorkerSpec = PlaneSpec & {
   /** The lists by which the workers tell each other what they learned; none for one worker. */
   news: SharedArrayBuffer[]
   flows: FlowShards
+  policy?: PolicyMemory
   traffic: Traffic
   trace: TraceMemory
 }

@@ -11,6 +11,7 @@ import { applyPatch, type Patch } from '../../../path/fib/heap.ts'
 import * as image from '../../../path/fib/image.ts'
 import * as published from '../../../path/fib/published.ts'
 import * as services from '../../../path/fib/services.ts'
+import * as policy from '../../../path/policy/layout.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SavedHandles } from '../../../path/vtep-numbers.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
@@ -18,7 +19,7 @@ import type { TunnelSettings } from './tunnel-settings.ts'
 
 /** Increase it when a record, or the meaning of a word of the tables, changes. A changed layout is noticed anyway. */
 const FORMAT = 2
-const VERSION = crc32(JSON.stringify([FORMAT, ...[image, published, services].map(layout =>
+const VERSION = crc32(JSON.stringify([FORMAT, ...[image, policy, published, services].map(layout =>
   Object.entries(layout).filter(([, value]) => typeof value === 'number').sort())]))
 const MAGIC = 0x4e534d54 // "TMSN"
 const HEADER_BYTES = 16

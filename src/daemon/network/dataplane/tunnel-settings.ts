@@ -3,8 +3,8 @@ import type { TapFeatures } from '../../../kernel/device/features.ts'
 import type { Config } from '../../common/config.ts'
 import type { UringUse } from './packet-worker.ts'
 
-const PLANE = ['flowCache', 'flows', 'foldSegments', 'multiQueue', 'nice', 'recorderOctets', 'spinMicros', 'udpGro',
-  'udpSegment', 'workers'] as const
+const PLANE = ['flowCache', 'flows', 'foldSegments', 'multiQueue', 'nice', 'policyConnections', 'recorderOctets',
+  'spinMicros', 'udpGro', 'udpSegment', 'workers'] as const
 const UNDERLAY = ['dscp', 'port', 'sourcePorts', 'ttl', 'udpChecksum'] as const
 
 export type TunnelSettings = Readonly<{

@@ -171,7 +171,7 @@ export class Tunnel {
       hasCache: config.plane.flowCache,
       inheritDscp: config.underlay.dscp === 'inherit', folds: config.plane.foldSegments, seed,
       directory, isResumed: resumed !== undefined, onWarning, clock,
-    }, config.plane.flows, observed, dead => this.onPortDead(dead), threads).catch(error => {
+    }, config.plane, observed, dead => this.onPortDead(dead), threads).catch(error => {
       closeUnderlay(sockets)
       if (resumed !== undefined) stopSharingTaps()
       for (const { tap } of resumed?.ports ?? []) closeTap(tap)

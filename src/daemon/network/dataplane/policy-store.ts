@@ -1,0 +1,59 @@
+// The memory that the packet workers use for network policy: their connection table, in a file that the next process
+// uses as it is, and their reports.
+import { randomInt } from 'node:crypto'
+import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES, type SharedFile } from '../../../kernel/io/shared-file.ts'
+import { CONNECTION_FILE_VERSION, connectionBytes } from '../../../path/policy/connections.ts'
+import { makeReportMemory } from '../../../path/policy/report-ring.ts'
+import { type ConnectionReport, takeReports } from '../../../path/policy/reports.ts'
+import type { PolicyMemory } from '../../../path/policy/state.ts'
+import type { OnWarning } from './journal.ts'
+
+type PolicyStoreSpec = Readonly<{
+  /** null: private memory. */
+  directory: string | null
+  workers: number
+  capacity: number
+  /** How far CLOCK_MONOTONIC is ahead of the workers' clock. */
+  monotonicOffsetMs: number
+  onWarning: OnWarning
+}>
+
+const NOT_SAVED = 'cannot save the connection table of network policy; a restart may interrupt connections of selected tasks'
+
+/** File system errors are reported to `onWarning`, never thrown. */
+export class PolicyStore {
+  /** For each worker. */
+  readonly memories: readonly PolicyMemory[]
+  readonly #file: SharedFile
+  readonly #warn: (reason: string) => void
+  #isReserved = false
+
+  constructor({ capacity, directory, monotonicOffsetMs, onWarning, workers }: PolicyStoreSpec) {
+    const path = directory === null ? undefined : `${directory}/connections`
+    this.#file = openSharedFile(path,
+      { version: CONNECTION_FILE_VERSION, bytes: connectionBytes(capacity), reservedBytes: SHARED_CHUNK_BYTES })
+    this.#warn = reason => onWarning({ path, reason }, NOT_SAVED)
+    const connections = {
+      memory: this.#file.memory, capacity, clockBase: Math.round(monotonicOffsetMs / 1000), session: randomInt(1 << 28),
+    }
+    this.memories = Array.from({ length: workers }, () => ({ connections, reports: makeReportMemory() }))
+  }
+
+  /** Call it before the workers get their first guard. Until then the table takes no space. */
+  reserve(): void {
+    if (this.#isReserved) return
+    this.#isReserved = true
+    const { memory, origin, reason } = this.#file
+    if (origin === 'private' && reason !== undefined) this.#warn(reason)
+    if (!reserveShared(memory, SHARED_CHUNK_BYTES, memory.byteLength)) this.#warn('the file system is full')
+  }
+
+  takeReports(): ConnectionReport[] {
+    return this.memories.flatMap(({ reports }) => takeReports(reports))
+  }
+
+  /** Call it after the workers have stopped. The file stays. */
+  close(): void {
+    this.#file.close()
+  }
+}
