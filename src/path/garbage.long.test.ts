@@ -32,11 +32,14 @@ const ROWS: [name: string, traffic: Traffic, batch: number][] = [
   ['tunnel to TAP, by the flow cache', 'in-cached', 1],
   ['to a VIP, by the flow cache', 'out-vip-cached', 1],
   ['from a backend, by the flow cache', 'in-vip-cached', 1],
+  ['to a task with a network policy', 'in-guarded', 64],
+  ['from a task with a network policy, each frame a new connection', 'out-guarded-begin', 64],
 ]
 for (const row of ROWS) testNoGarbage(...row)
 
 const ALSO_IPV6: Traffic[] = ['out-folded', 'out-super', 'out-fragments', 'in-given', 'in-train-given', 'out-vip-begin',
-  'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached', 'out-host-vip', 'in-host-vip']
+  'in-train-vip', 'out-cached', 'in-cached', 'out-vip-cached', 'in-vip-cached', 'out-host-vip', 'in-host-vip',
+  'in-guarded']
 for (const row of ROWS) if (ALSO_IPV6.includes(row[1])) testNoGarbage(...row, 'IPv6')
 testNoGarbage('translated bundles', 'in-train-host-vip', 64, 'IPv6')
 testNoGarbage('neighbor solicitations', 'out-solicitations-given', 64, 'IPv6')

@@ -19,6 +19,8 @@ import {
 } from './frames.test-kit.ts'
 import { FAMILIES, fragments6, frame6, LAB_IPV6, solicitation } from './ipv6.test-kit.ts'
 import { adoptPrivatePeers, adoptTables, makePlane, type Plane } from './plane.ts'
+import { allow, cidr, enforce, groupOf, port } from './policy/policy.test-kit.ts'
+import type { RuleSetRow } from './policy/rows.ts'
 import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
 
 /**
@@ -27,14 +29,14 @@ import { CONTROL_ON, ON_RECORDER } from './trace/memory.ts'
  * `begin` every frame begins a flow, in a table that is always full; with `host` it goes to a
  * published port, and comes from there. Of `out-folded` every other frame goes with the next, and
  * `out-late` has faults that hold frames back, double them and have them pass each other.
- * `recorded` is with the flight recorder on, and `cached` with the flow cache.
+ * `recorded` is with the flight recorder on, and `cached` with the flow cache. `guarded` has 1,000 policy rules.
  * `wasteful` is `in` to a port that makes one object of each frame, to see that it would be seen.
  */
 export type Traffic = 'out' | 'out-super' | 'in' | 'in-train' | 'out-given' | 'in-given'
   | 'in-train-given' | 'wasteful' | 'out-vip' | 'out-vip-begin' | 'in-vip' | 'in-train-vip'
   | 'out-host-vip' | 'out-host-vip-begin' | 'in-host-vip' | 'out-folded' | 'out-recorded' | 'in-recorded'
   | 'out-late' | 'out-fragments' | 'out-cached' | 'in-cached' | 'out-vip-cached' | 'in-vip-cached'
-  | 'in-train-host-vip' | 'in-private' | 'out-solicitations-given'
+  | 'in-train-host-vip' | 'in-private' | 'out-solicitations-given' | 'out-guarded-begin' | 'in-guarded'
 
 export type GarbageReport = {
   forwarded: number
@@ -320,6 +322,13 @@ function published(traffic: string): PublishedRow[] {
     ({ protocol: 6, port, mark: 256, target: port, isPreserving: false, families: [4, 6] }))
 }
 
+/** Only the last of its rules allows THERE. */
+function ruleSet(): RuleSetRow {
+  const others = Array.from({ length: 999 }, (_, n) => allow(n % 2 === 0 ? groupOf(station(`10.7.${n >> 8}.${n & 255}`))
+    : cidr(n % 4 === 1 ? `172.16.${n >> 2}.0/24` : `2001:db8:${n}::/48`), port('tcp', n + 1)))
+  return enforce(...others, allow(groupOf(THERE), port('tcp', 80), port('tcp', 5000, 5007)))
+}
+
 function makeTarget(traffic: string, batch: number): Plane {
   const memory = new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES })
   const ring = makeRing(memory, 0)
@@ -336,7 +345,8 @@ function makeTarget(traffic: string, batch: number): Plane {
   if (traffic.endsWith('-recorded')) plane.trace.control[CONTROL_ON] = ON_RECORDER
   const Port = traffic === 'wasteful' ? WastefulPort : ReplayPort
   plane.ports[0] = new Port(ring, outgoing(traffic), batch, traffic)
-  const isGiven = traffic.endsWith('-given') || isVirtual
+  const isGuarded = traffic.includes('guarded')
+  const isGiven = traffic.endsWith('-given') || isVirtual || isGuarded
   const address = parseIpv4(HERE.address)
   const mac = macOfAddress(address)
   const [macHigh, macLow] = parseMac(mac)
@@ -349,7 +359,10 @@ function makeTarget(traffic: string, batch: number): Plane {
     services: isVirtual ? services(traffic) : [],
     published: isHost ? published(traffic) : [],
     ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,
-      linkLocal: linkLocalWords(mac), promiscuous: false, ...isHost && { role: 'host' } }],
+      linkLocal: linkLocalWords(mac), promiscuous: false, ...isHost && { role: 'host' },
+      guard: isGuarded ? { task: 1, ingress: 1, egress: 1 } : undefined }],
+    ruleSets: isGuarded ? [ruleSet()] : [],
+    peers: isGuarded ? [{ network: 0, address: parseIpv4(THERE.address), groups: [parseIpv4(THERE.address)] }] : [],
     members: [{ network: 0, address: advertised, port: 4789 }],
     remotes: isGiven ? given() : [],
   }))
