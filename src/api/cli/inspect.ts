@@ -1,4 +1,4 @@
-// tapmesh inspect: a JSON array of tasks, networks, volumes, services, nodes, secrets and configs,
+// tapmesh inspect: a JSON array of tasks, networks, volumes, services, nodes, secrets, configs and policies,
 // whatever has the names.
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../base/errors.ts'
@@ -16,8 +16,8 @@ import { FUNCTIONS } from './template/functions.ts'
 
 export function define(command: Command): void {
   command
-    .description('Display detailed information on tasks, networks, volumes, services, nodes, secrets or configs as '
-      + 'JSON. If objects of several types have the same name, the first type in this list is used.')
+    .description('Display detailed information on tasks, networks, volumes, services, nodes, secrets, configs or '
+      + 'policies as JSON. If objects of several types have the same name, the first type in this list is used.')
     .argument('<name...>', 'object names or IDs')
   defineInspect(command, '{{json .labels}}', anything)
   addHelpSection(command, 'Templates', `
@@ -66,6 +66,7 @@ async function anything(client: Client, name: string): Promise<unknown> {
     ...await client.cluster() === null ? [] : [
       () => found(client.service(name), serviceInspection), () => found(client.node(name), nodeInspection),
       () => found(client.secret(name), secretInspection), () => found(client.config(name), configInspection),
+      () => found(client.policy(name), policy => policy),
     ],
   ]
   let byId: Found | Error | undefined

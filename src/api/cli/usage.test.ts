@@ -108,6 +108,7 @@ test('each template that a help shows fits what the command prints', async t => 
   await client.createSecret({ name: 'db-password', data: 'YWJj' })
   await client.createConfig({ name: 'site.conf', data: 'YWJj' })
   await client.createVolume({ name: 'data' })
+  await client.createPolicy({ name: 'db', targets: [{ service: 'db' }], ingress: [] })
   const write = process.stdout.write
   t.teardown(() => (process.stdout.write = write))
   process.stdout.write = () => true

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { INGRESS_NETWORK } from '../../cluster/networks/subnets.ts'
 import type { NetworkSpec } from '../../daemon/network/networks/views.ts'
-import { encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
+import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../cli/network/options.ts'
 import { networkCreate } from '../schema/schema.ts'
 import { check } from '../server/http.ts'
 import { decode } from './body.ts'
@@ -43,10 +43,8 @@ const request = z.object({
 /** @throws UsageError */
 export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: string[] } {
   const given = decode(request, body)
-  const { encrypted: encryption, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
-  // Stack files, such as that of Docker's AtSea sample, also have YAML's "yes".
-  const encrypted = encryption === undefined ? false : encryptedOf(encryption.replace(/^(?:yes|on)$/i, 'true'))
-  if (encrypted === null) throw new UsageError('Options.encrypted: must be "", "true" or "false"')
+  const { encrypted: encryption, [DEFAULT_DENY]: denial, [MTU_OPTION]: mtu, [VNI_OPTION]: vni, ...ignored } = given.Options
+  const [encrypted, defaultDeny] = [isEnabled('encrypted', encryption), isEnabled(DEFAULT_DENY, denial)]
   if (given.Ingress && !(given.Name === INGRESS_NETWORK && encrypted)) {
     throw new UsageError('Ingress: tapmesh creates the ingress network with the first published port; to create it '
       + `yourself, name it "${INGRESS_NETWORK}" and specify --opt encrypted`)
@@ -58,8 +56,16 @@ export function networkSpecOf(body: unknown): { spec: NetworkSpec; warnings: str
     name: given.Name, labels: given.Labels, attachable: given.Attachable, internal: given.Internal,
     ...pools, ...given.EnableIPv6 && { ipv6: true },
     mtu: numberOf(MTU_OPTION, mtu), vni: numberOf(VNI_OPTION, vni), ...encrypted && { encrypted },
+    ...defaultDeny && { defaultDeny },
   })
   return { spec, warnings: Object.keys(ignored).map(name => `the driver option "${name}" is not supported and is ignored`) }
+}
+
+function isEnabled(option: string, text: string | undefined): boolean {
+  // Stack files, such as that of Docker's AtSea sample, also have YAML's "yes".
+  const value = text === undefined ? false : encryptedOf(text.replace(/^(?:yes|on)$/i, 'true'))
+  if (value === null) throw new UsageError(`Options.${option}: must be "", "true" or "false"`)
+  return value
 }
 
 function numberOf(option: string, text: string | undefined): number | undefined {

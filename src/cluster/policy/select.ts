@@ -5,7 +5,7 @@ import type { ServiceSpec } from '../services/rows.ts'
 import { STACK_LABEL } from '../services/stack-label.ts'
 import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
 
-const SERVICE_NAME_LABEL = 'com.docker.swarm.service.name'
+export const SERVICE_NAME_LABEL = 'com.docker.swarm.service.name'
 
 /** What selectors know about a task. */
 export type TaskIdentity = Readonly<{

@@ -128,7 +128,7 @@ export function peerText(peer: PeerSelector): string {
 
 export function targetText(target: TaskSelector): string {
   const text = peerText(target)
-  return text === peerText({}) ? ANY : text
+  return text === peerText({}) && target.stack === undefined ? ANY : text
 }
 
 export function portText(port: PolicyPort): string {

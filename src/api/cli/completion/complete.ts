@@ -1,5 +1,6 @@
 // tapmesh __complete: what may stand at the end of a command line; shells ask it, not people.
 import type { Argument, Command, Option } from 'commander'
+import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
 import { makeClient, type Client } from '../../client.ts'
 import { socketPathOf } from '../connect.ts'
 import { print } from '../output.ts'
@@ -34,17 +35,24 @@ const secrets: Source = async client => (await client.secrets()).map(({ name }) 
 const configs: Source = async client => (await client.configs()).map(({ name }) => name)
 const volumes: Source = async client => (await client.volumes()).map(({ name }) => name)
 const images: Source = async client => (await client.images()).flatMap(({ names }) => names)
+const policies: Source = async client => (await client.policies()).map(({ name }) => name)
+const stacks: Source = async client =>
+  [...new Set((await client.services()).flatMap(({ spec }) => spec.labels[STACK_LABEL] ?? []))]
+const selectors: Source = async client => ['any', ...(await Promise.all(
+  Object.entries({ service: services, stack: stacks, network: networks })
+    .map(async ([key, source]) => (await source(client)).map(name => `${key}=${name}`)))).flat()]
 const tables: Source = async client => (await client.tables()).map(({ table }) => table)
 
 /** Arguments by their name; "name" is one of what its group of commands is about. */
 const ARGUMENTS: Readonly<Record<string, Source | readonly string[]>> = {
-  network: networks, task: tasks, node: nodes, service: services, table: tables,
+  network: networks, task: tasks, node: nodes, service: services, table: tables, policy: policies,
   role: ['worker', 'manager'], shell: ['bash', 'zsh', 'fish'],
 }
 const GROUPS: Readonly<Record<string, Source>> = {
-  network: networks, node: nodes, service: services, secret: secrets, config: configs, volume: volumes, image: images, tapmesh: tasks,
+  network: networks, node: nodes, service: services, secret: secrets, config: configs, volume: volumes, image: images,
+  policy: policies, tapmesh: tasks,
 }
-/** Values of options by their long name. */
+/** Values of options by their long name, or by their group of commands and that name. */
 const OPTIONS: Readonly<Record<string, Source | readonly string[]>> = {
   '--network': networks, '--network-add': networks, '--network-rm': networks,
   '--secret': secrets, '--secret-add': secrets, '--secret-rm': secrets,
@@ -54,6 +62,7 @@ const OPTIONS: Readonly<Record<string, Source | readonly string[]>> = {
   '--endpoint-mode': ['vip', 'dnsrr'], '--runtime': ['process', 'crun'],
   '--node': nodesOrAll, '--hop': ['all', 'from-task', 'to-tunnel', 'from-tunnel', 'to-task', 'dropped', 'answered'],
   '--restart-condition': ['any', 'on-failure', 'none'],
+  'policy --to': selectors, 'policy --from': selectors, 'policy --stack': stacks,
 }
 
 /** Where the cursor is, after all words but the one that is being written. */
@@ -71,6 +80,13 @@ type Place = Readonly<{
 /** @param words what stands after "tapmesh", the last one being written and perhaps empty */
 export async function completionsOf(program: Command, words: readonly string[],
 ): Promise<Candidate[]> {
+  // bash passes "service=d" as three words, and replaces only what follows the "=".
+  const equals = words.findLastIndex((word, n) => word === '=' && n > 0 && n >= words.length - 2)
+  if (equals >= 0) {
+    const start = `${words[equals - 1]}=`
+    const found = await completionsOf(program, [...words.slice(0, equals - 1), start + (words[equals + 1] ?? '')])
+    return found.map(({ says, value }) => ({ says, value: value.slice(start.length) }))
+  }
   const last = words.at(-1) ?? ''
   const place = placeOf(program, words.slice(0, -1))
   const found = await candidatesAt(place, last)
@@ -84,7 +100,7 @@ function placeOf(program: Command, words: readonly string[]): Place {
   let count = 0
   let socketPath: string | null = null
   let isPast = false
-  for (const word of words) {
+  for (const word of words.filter((one, n) => one !== '=' && (words[n - 1] !== '=' || words[n - 2]?.startsWith('-')))) {
     if (option !== null) {
       if (option.long === '--socket') socketPath = word
       option = null
@@ -114,7 +130,10 @@ function passesOn(known: readonly Argument[], count: number): boolean {
 
 async function candidatesAt(place: Place, last: string): Promise<Candidate[]> {
   const { command, option, count, isPast } = place
-  if (option !== null) return namesFrom(place, OPTIONS[option.long ?? ''])
+  if (option !== null) {
+    return namesFrom(place,
+      option.argChoices ?? OPTIONS[`${command.parent?.name()} ${option.long}`] ?? OPTIONS[option.long ?? ''])
+  }
   if (isPast) return []
   if (last.startsWith('-')) {
     return optionsOf(command).map(({ long, short, description }) =>

@@ -4,7 +4,7 @@ import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import { addExample, collect, labelsOf, wholeNumber } from '../words.ts'
-import { asksForSealing, byFamily } from './options.ts'
+import { byFamily, driverOptionsOf } from './options.ts'
 
 type Options = {
   driver: 'overlay'
@@ -18,6 +18,7 @@ type Options = {
   attachable?: boolean
   internal?: boolean
   expose?: boolean
+  defaultDeny?: boolean
   /** Commander's name of the option --attachable=false. */
   'attachable=false'?: boolean
 }
@@ -39,12 +40,15 @@ export function define(command: Command): void {
       wholeNumber('--vni', 0, NUMBER_MAX))
     .option('--mtu <n>', 'MTU of task interfaces (default: the underlay MTU minus 50, or minus 84 if encrypted)',
       wholeNumber('--mtu', 0, NUMBER_MAX))
-    .option('-o, --opt <option>', 'driver option; "encrypted" encrypts traffic between nodes', collect)
+    .option('-o, --opt <option>', 'driver option; "encrypted" encrypts traffic between nodes, and "default-deny" is '
+      + '--default-deny', collect)
     .option('--label <key=value>', 'set a label (repeatable)', collect)
     .option('--attachable', 'allow tasks started by `tapmesh run` to attach (default)')
     // An option with a value that may be left out would take the name of the network for it.
     .option('--attachable=false', 'allow only service tasks to attach')
     .option('--internal', 'give tasks no egress through this network')
+    .option('--default-deny', 'its tasks accept only the connections that a policy allows, also on their other networks '
+      + 'and published ports: see `tapmesh policy create`')
     .option('--expose', 'give every node access, as `tapmesh network expose` does; older releases do not follow')
     .action(async (name: string, options: Options) => {
       const { driver, ipv6, vni, mtu, label, internal = false } = options
@@ -52,9 +56,10 @@ export function define(command: Command): void {
       const [gateway, gateway6] = byFamily('--gateway', options.gateway)
       const attachable = options['attachable=false'] !== true
       const labels = labelsOf(label ?? [])
+      const { defaultDeny, encrypted } = driverOptionsOf(options.opt ?? [])
       const body = { name, driver, subnet, gateway, ipv6, subnet6, gateway6, vni, mtu, labels, attachable, internal,
         ...options.expose === true && { expose: true },
-        ...asksForSealing(options.opt ?? []) && { encrypted: true } }
+        ...encrypted && { encrypted }, ...(defaultDeny || options.defaultDeny === true) && { defaultDeny: true } }
       const { id, warnings = [] } = await clientOf(command).createNetwork(body)
       for (const warning of warnings) complain(warning)
       print(id)

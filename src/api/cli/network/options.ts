@@ -2,22 +2,30 @@
 import { UsageError } from '../../../base/errors.ts'
 import { familyOf } from '../../../base/ip.ts'
 
+/** The driver option for `network create --default-deny`. */
+export const DEFAULT_DENY = 'default-deny'
+
 const YES = ['', 'true', '1']
 const NO = ['false', '0']
 
-/** Whether the value of "encrypted" asks for sealing; null: it is none that is allowed. */
+/** Whether the value of "encrypted" or "default-deny" enables it; null if the value is invalid. */
 export function encryptedOf(value: string): boolean | null {
   return YES.includes(value.toLowerCase()) ? true : NO.includes(value.toLowerCase()) ? false : null
 }
 
 /** @param words "KEY" or "KEY=VALUE" each @throws UsageError that says what is allowed */
-export function asksForSealing(words: readonly string[]): boolean {
-  return words.map(word => {
-    const match = /^encrypted(?:=(.*))?$/.exec(word)
-    const isWanted = match === null ? null : encryptedOf(match[1] ?? '')
-    if (isWanted !== null) return isWanted
-    throw new UsageError(`--opt ${JSON.stringify(word)}: expected encrypted, encrypted=true or encrypted=false`)
-  }).at(-1) ?? false
+export function driverOptionsOf(words: readonly string[]): Readonly<Record<'encrypted' | 'defaultDeny', boolean>> {
+  const options = { encrypted: false, defaultDeny: false }
+  for (const word of words) {
+    const [, key, value = ''] = /^(encrypted|default-deny)(?:=(.*))?$/.exec(word) ?? []
+    const isWanted = key === undefined ? null : encryptedOf(value)
+    if (isWanted === null) {
+      throw new UsageError(`--opt ${JSON.stringify(word)}: expected encrypted, encrypted=true or encrypted=false, `
+        + `or the same with ${DEFAULT_DENY}`)
+    }
+    options[key === DEFAULT_DENY ? 'defaultDeny' : 'encrypted'] = isWanted
+  }
+  return options
 }
 
 /**

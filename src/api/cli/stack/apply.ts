@@ -9,6 +9,7 @@ import { failedTasks } from '../service/wait.ts'
 import { createContent, obsoleteOf, removeContent } from './contents.ts'
 import type { NamedService } from './file/plan.ts'
 import { untilDropped } from './networks.ts'
+import { removePolicies, reportPolicyWarnings } from './policies.ts'
 import { type Changes, withReplicas } from './prepare.ts'
 
 /** Of an update that other changes of the same service overtake. */
@@ -21,10 +22,11 @@ export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<strin
 type Written = Deployed & Pick<ServiceChanged, 'pinned'>
 
 /**
- * Networks, secrets and configs come first, because the daemon may still refuse them. After a failure everything that
- * was created is removed, unless existing services were changed already and may depend on it.
+ * Networks, secrets and configs come first, because the daemon may still refuse them, and policies precede the tasks
+ * that they protect. After a failure everything that was created is removed, unless existing services or policies were
+ * changed already and may depend on it.
  */
-export async function apply(client: Client, { before, contents, networks, remove, services }: Changes,
+export async function apply(client: Client, { before, contents, networks, policies, remove, services }: Changes,
 ): Promise<Deployed[]> {
   const undo: (() => Promise<unknown>)[] = []
   const removedNetworks: string[] = []
@@ -43,6 +45,14 @@ export async function apply(client: Client, { before, contents, networks, remove
       print(`Creating ${kind} ${body.name}`)
       const { id } = await located(place, createContent(client, kind, body))
       undo.unshift(() => removeContent(client, kind, id))
+    }
+    for (const { action, body, place } of policies.write.filter(one => one.action !== 'keep')) {
+      print(`${action === 'create' ? 'Creating' : 'Updating'} policy ${body.name}`)
+      const { pending, policy } =
+        await located(place, action === 'create' ? client.createPolicy(body) : client.replacePolicy(body.name, body))
+      for (const line of pending) complain(line)
+      if (action === 'create') undo.unshift(() => client.removePolicy(policy.id))
+      else changed.push(body.name)
     }
     for (const name of remove) {
       print(`Removing service ${name}`)
@@ -64,6 +74,8 @@ export async function apply(client: Client, { before, contents, networks, remove
     } else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
     throw error
   }
+  await removePolicies(client, policies.remove)
+  await reportPolicyWarnings(client, policies)
   for (const version of contents) {
     const { kind } = version.planned
     for (const { id, name } of obsoleteOf(version, [...before.values()])) {

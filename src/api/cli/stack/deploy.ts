@@ -4,6 +4,7 @@ import { UsageError } from '../../../base/errors.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { REGISTRY_AUTH_HELP, shareRegistryAuth } from '../image/registry-auth.ts'
+import { addPolicyTopics } from '../policy/help.ts'
 import { waitConverged } from '../service/wait.ts'
 import { addExample, collect } from '../words.ts'
 import { apply } from './apply.ts'
@@ -24,7 +25,8 @@ type Options = {
 
 export function define(command: Command): void {
   command
-    .description('Deploy a new stack or update an existing one, with its services, networks, secrets and configs.')
+    .description('Deploy a new stack or update an existing one, with its services, networks, policies, secrets and '
+      + 'configs.')
     .argument('<stack>', 'name of the stack')
     .option('-c, --compose-file <file>', 'path to a Compose file, or "-" for stdin; later files override earlier ones',
       collect)
@@ -32,7 +34,7 @@ export function define(command: Command): void {
       isDetached)
     .option('--dry-run', 'change nothing; list what would be refused, ignored, created, updated or removed, and exit '
       + 'with 1 if anything would be refused. Images are not pulled, and paths on the nodes are not checked')
-    .option('--prune', 'remove services that are no longer referenced')
+    .option('--prune', 'remove services and policies that are no longer referenced')
     .option('-q, --quiet', 'suppress progress output')
     .option('--with-registry-auth', REGISTRY_AUTH_HELP)
     .action(async (name: string, options: Options) => {
@@ -54,6 +56,7 @@ export function define(command: Command): void {
       if (detach) return
       for (const { known, service } of deployed) await waitConverged(client, service, { quiet: quiet === true }, known)
     })
+  addPolicyTopics(command, 'Network policies')
   addExample(command, 'tapmesh stack deploy -c stack.yml shop', 'tapmesh stack deploy --dry-run -c stack.yml shop',
     'tapmesh stack deploy -c stack.yml -c production.yml --prune --detach=false shop')
 }

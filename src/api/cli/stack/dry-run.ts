@@ -47,15 +47,17 @@ function serviceWarnings({ accepted, services }: Changes): string[] {
 }
 
 /** In the order of apply.ts. */
-function stepsOf({ accepted, before, contents, networks, remove }: Changes): string[] {
+function stepsOf({ accepted, before, contents, networks, policies, remove }: Changes): string[] {
   return [
     ...networks.map(({ body }) => `Would create network ${body.name}`),
     ...contents.filter(({ existing }) => existing === null)
       .map(({ body, planned }) => `Would create ${planned.kind} ${body.name}`),
+    ...policies.write.map(({ action, body }) => `Would ${action} policy ${body.name}`),
     ...remove.map(name => `Would remove service ${name}`),
     ...accepted.map(({ isChanged, service }) => !before.has(service) ? `Would create service ${service}`
       : isChanged ? `Would update service ${service}`
       : `Would keep service ${service}${before.get(service)!.spec.image ? ', unless its image has a new digest' : ''}`),
+    ...policies.remove.map(({ name }) => `Would remove policy ${name}`),
     ...contents.flatMap(version => obsoleteOf(version, [...before.values()])
       .map(({ name }) => `Would remove ${version.planned.kind} ${name}`)),
   ]

@@ -9,6 +9,7 @@ import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVers
 import { attempt, type Refuse, stop } from './file/mistake.ts'
 import { type NamedService, type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
 import { withHostNetwork } from './host-network.ts'
+import { policiesOf, type PolicyChanges, policyChanges } from './policies.ts'
 
 /** Docker's predefined networks. */
 const PREDEFINED = [HOST_NETWORK, 'bridge', 'none']
@@ -20,6 +21,7 @@ export type Changes = Readonly<{
   /** Those that have to be created. */
   networks: readonly Planned<NetworkCreate>[]
   contents: readonly ContentVersion[]
+  policies: PolicyChanges
   remove: readonly string[]
   /** In the order in which they are to be written. */
   services: readonly Planned<NamedService>[]
@@ -33,8 +35,8 @@ export type Changes = Readonly<{
 /** @param refuse gets errors with file and line */
 export async function prepare(client: Client, stack: string, written: StackPlan, prune: boolean, refuse = stop,
 ): Promise<Changes> {
-  const [all, networks, secret, config] =
-    await Promise.all([client.services(), client.networks(), client.secrets(), client.configs()])
+  const [all, networks, secret, config, allPolicies] =
+    await Promise.all([client.services(), client.networks(), client.secrets(), client.configs(), policiesOf(client)])
   const bridgeless = withoutBridgeNetwork(written, networks)
   const { plan, warnings: hostWarnings } = withHostNetwork(bridgeless.plan, networks)
   const before = new Map(all.map(service => [service.name, service]))
@@ -56,12 +58,14 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
   for (const { planned: { kind, place } } of contents.filter(hasOtherLabels)) {
     warnings.push(`${place}: ignored: labels; the labels of an existing ${kind} cannot be changed`)
   }
+  const policies = policyChanges(stack, plan, allPolicies, prune, refuse)
+  warnings.push(...policies.warnings)
   const wanted = new Set([...plan.services.map(({ body }) => body.name), ...plan.refused.service])
   const services = plan.services.map(({ body, place }) => ({ body: withVersions(body, contents), place }))
   const changes = {
     networks: distinct(plan.networks, ({ body }) => body.name)
       .filter(({ body }) => !networks.some(({ name }) => name === body.name)),
-    contents, before, warnings,
+    contents, policies, before, warnings,
     remove: all.filter(({ name, spec }) => prune && spec.labels[STACK_LABEL] === stack && !wanted.has(name))
       .map(({ name }) => name),
     services: attempt(refuse, () => inPortOrder(services, before)) ?? services,
@@ -117,12 +121,16 @@ function checkExternal({ external }: StackPlan, existing: Contents & { network: 
     : `${one.kind} "${one.name}" is declared as external, but could not be found; create it first`}`).join('\n'))
 }
 
-/** A network cannot be changed. @throws ConflictError if it would not be encrypted although the file asks for it */
+/** A network cannot be changed. @throws ConflictError if it lacks a protection that the file asks for */
 function differencesOf({ body, place }: Planned<NetworkCreate>, existing: NetworkView | undefined): string[] {
   if (existing === undefined) return []
   if (body.encrypted === true && existing.encrypted !== true) {
     throw new ConflictError(`${place}: network "${body.name}" already exists unencrypted, and encryption cannot be `
       + 'enabled later; give the encrypted network another name, or remove the stack first')
+  }
+  if (body.defaultDeny === true && existing.defaultDeny !== true) {
+    throw new ConflictError(`${place}: network "${body.name}" already exists without default-deny, which cannot be enabled `
+      + `later; for the same effect, add a policy with "targets: network=${body.name},stack=*" and no rules`)
   }
   const isOwn = existing.labels[STACK_LABEL] === body.labels?.[STACK_LABEL]
   const keys = [
@@ -132,6 +140,7 @@ function differencesOf({ body, place }: Planned<NetworkCreate>, existing: Networ
     ...body.gateway6 !== undefined && canonicalIp(body.gateway6) !== existing.gateway6 ? ['IPv6 gateway'] : [],
     ...(['internal', 'attachable', 'encrypted'] as const)
       .filter(key => (body[key] === true) !== (existing[key] === true) && (isOwn || body[key] === true)),
+    ...isOwn && existing.defaultDeny === true && body.defaultDeny !== true ? ['the removal of default-deny'] : [],
     ...Object.entries(body.labels ?? {}).some(([key, value]) => key !== STACK_LABEL && existing.labels[key] !== value)
       ? ['labels'] : [],
   ]

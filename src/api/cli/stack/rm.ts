@@ -1,4 +1,4 @@
-// tapmesh stack rm: the services of a stack end, and its networks, secrets and configs go with them.
+// tapmesh stack rm: the services of a stack end, and its networks, policies, secrets and configs go with them.
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
@@ -9,6 +9,7 @@ import { forEachName, print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { STACK_LABEL } from './file/plan.ts'
 import { untilDropped } from './networks.ts'
+import { policiesOf, removePolicies } from './policies.ts'
 
 /** Tasks end within their grace period, and hold networks until then. */
 const FREE_MS = 120_000
@@ -16,7 +17,8 @@ const LOOK_MS = 200
 
 export function define(command: Command): void {
   command
-    .description('Remove one or more stacks, with their services, networks, secrets and configs. Volumes are kept.')
+    .description('Remove one or more stacks, with their services, networks, policies, secrets and configs. Volumes are '
+      + 'kept.')
     .argument('<stack...>', 'names of the stacks')
     .action(async (names: string[]) => {
       const client = clientOf(command)
@@ -31,13 +33,16 @@ export function define(command: Command): void {
 async function removeStack(client: Client, stack: string): Promise<void> {
   const isOurs = ({ labels }: { labels: Readonly<Record<string, string>> }): boolean => labels[STACK_LABEL] === stack
   const services = (await client.services()).filter(({ spec }) => isOurs(spec))
+  const policies = (await policiesOf(client)).filter(({ spec }) => isOurs(spec))
   const [networks, secrets, configs] = await Promise.all([client.networks(), client.secrets(), client.configs()])
   const rest = [
     ...secrets.filter(isOurs).map(({ id, name }) => ({ what: `secret ${name}`, remove: () => client.removeSecret(id) })),
     ...configs.filter(isOurs).map(({ id, name }) => ({ what: `config ${name}`, remove: () => client.removeConfig(id) })),
     ...networks.filter(isOurs).map(({ name }) => ({ what: `network ${name}`, remove: () => client.removeNetwork(name) })),
   ]
-  if (services.length + rest.length === 0) throw new NotFoundError(`nothing found in stack: ${stack}`, { stack })
+  if (services.length + rest.length + policies.length === 0) {
+    throw new NotFoundError(`nothing found in stack: ${stack}`, { stack })
+  }
   for (const { id, name } of services) {
     print(`Removing service ${name}`)
     const { pending } = await client.removeService(id)
@@ -48,6 +53,7 @@ async function removeStack(client: Client, stack: string): Promise<void> {
     await untilFree(remove)
   }
   await untilDropped(client, networks.filter(isOurs).map(({ id }) => id))
+  await removePolicies(client, policies)
 }
 
 async function untilFree(remove: () => Promise<unknown>): Promise<void> {

@@ -29,7 +29,8 @@ export function networkInspection(network: NetworkView): Record<string, unknown>
       ...endpoint.ipv6Error !== undefined && { IPv6Error: endpoint.ipv6Error },
     }])),
     Options: driver === 'bridge' ? GATEWAY_OPTIONS
-      : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' } },
+      : { 'com.docker.network.driver.overlay.vxlanid_list': String(vni), ...network.encrypted === true && { encrypted: '' },
+        ...network.defaultDeny === true && { 'default-deny': '' } },
     Labels: labels,
     Peers: peersOf(network),
     ...driver === 'bridge' ? {} : { Vni: vni }, Mtu: mtu,

@@ -1,6 +1,7 @@
 // The keys of a stack that have no effect, each with the reason.
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
 import { NO_QUOTA } from '../../../../cluster/services/volume-options.ts'
+import { DEFAULT_DENY } from '../../network/options.ts'
 import { loggingIn } from './logging.ts'
 import type { Path } from './mistake.ts'
 import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
@@ -103,8 +104,8 @@ export function ignoredKeys(stack: Stack,
     }
   }
   check('networks', stack.networks, used.networks, ({ driver_opts: options = {} }) => [...NETWORK_RULES,
-    ...Object.keys(options).filter(option => option !== 'encrypted').map((option): Rule<Definition<'networks'>> =>
-      [`driver_opts.${option}`, () => true, 'only "encrypted" is supported'])])
+    ...Object.keys(options).filter(option => option !== 'encrypted' && option !== DEFAULT_DENY).map((option): Rule<Definition<'networks'>> =>
+      [`driver_opts.${option}`, () => true, `only "encrypted" and "${DEFAULT_DENY}" are supported`])])
   check('volumes', stack.volumes, used.volumes, () => [['driver_opts.size',
     ({ driver, driver_opts: options }) => (driver || 'local') === 'local' && has(options?.['size']), NO_QUOTA]])
   check('secrets', stack.secrets, null, () => CONTENT_RULES)

@@ -1,4 +1,5 @@
 // Several files of a stack as one, each over those before it, by the rules of `docker stack deploy`.
+import { POLICY_KEY } from './policy-shape.ts'
 import type { Stack } from './shape.ts'
 
 type Value = Readonly<Record<string, unknown>>
@@ -28,6 +29,13 @@ function mergeValues(before: Value, next: Value): Value {
 }
 
 function mergeOne(key: string, before: unknown, value: unknown): unknown {
+  // The lists of a policy are taken whole, so that a later file can remove a permission.
+  if (key === POLICY_KEY && isMapping(before) && isMapping(value)) {
+    return { ...before, ...Object.fromEntries(Object.entries(value).map(([name, policy]) => {
+      const old = Object.hasOwn(before, name) ? before[name] : undefined
+      return [name, isMapping(old) && isMapping(policy) ? { ...old, ...policy } : policy]
+    })) }
+  }
   if (Array.isArray(before) && Array.isArray(value)) {
     if (WHOLE.includes(key)) return value
     const keyOf = Object.hasOwn(KEY_OF, key) ? KEY_OF[key] : undefined

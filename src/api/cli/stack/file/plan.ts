@@ -1,8 +1,10 @@
-// What a stack file asks of the daemon: networks, secrets, configs and services, all with the name of the
-// stack in front and as its label.
+// What a stack file asks of the daemon: networks, secrets, configs, policies and services, all with the name of
+// the stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
 import { DOCKER_API_LABEL, isDockerSocketMount, splitDockerApiLabel } from '../../../../cluster/services/docker-socket.ts'
 import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
+import { requestedPolicy } from '../../../../cluster/policy/requests.ts'
+import type { PolicySpec } from '../../../../cluster/policy/spec.ts'
 import { CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
 import { CONTENT_NAME } from '../../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../../cluster/secrets/templating.ts'
@@ -14,13 +16,15 @@ import { contentCreate, networkCreate } from '../../../schema/schema.ts'
 import { serviceCreate } from '../../../schema/service.ts'
 import { readInput } from '../../input-file.ts'
 import { tmpfsOf } from '../../mounts.ts'
-import { encryptedOf, ONE_POOL, poolsOf } from '../../network/options.ts'
+import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../../network/options.ts'
 import { nanoCpusOf } from '../../resource-words.ts'
 import { withValidEntries } from './entry-checks.ts'
 import { type Ignored, ignoredKeys, spreadsOverLabel } from './ignored.ts'
 import { loggingIn } from './logging.ts'
 import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
 import { withDualStackWildcards } from './ports.ts'
+import { policySpecOf, type Scope } from './policy-plan.ts'
+import { POLICY_KEY } from './policy-shape.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
 import { isHostGateway, type Stack, type StackService } from './shape.ts'
@@ -40,6 +44,7 @@ export type PlannedContent = Planned<ContentCreate> & Readonly<{
 export type StackPlan = Readonly<{
   networks: Planned<NetworkCreate>[]
   contents: PlannedContent[]
+  policies: Planned<PolicySpec>[]
   /** `replicas` is null where the file has none. */
   services: Planned<NamedService>[]
   /** What has to exist already. */
@@ -47,7 +52,7 @@ export type StackPlan = Readonly<{
   ignored: Ignored[]
   warnings: string[]
   /** In a dry run, the names of the definitions that are too wrong to be checked any further. */
-  refused: Readonly<Record<'service' | 'network' | ContentKind, string[]>>
+  refused: Readonly<Record<'service' | 'network' | 'policy' | ContentKind, string[]>>
 }>
 
 /** @param refuse gets a UsageError with file and line */
@@ -81,7 +86,7 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
   checkDistinct(networks, refuse)
   for (const kind of ['secret', 'config']) checkDistinct(contents.filter(one => one.kind === kind), refuse)
   return {
-    networks, contents, services: planned,
+    networks, contents, policies: planPolicies(stack, used.networks, names), services: planned,
     external: (['network', 'secret', 'config'] as const).flatMap(kind => keysOf(kind, true)
       .map(key => ({ kind, name: names.of(`${kind}s`, key), place: locate([`${kind}s`, key]) }))),
     ignored: ignoredKeys(stack, used), refused: names.refused,
@@ -114,7 +119,7 @@ class Names {
   readonly stack: string
   readonly locate: Locate
   readonly refuse: Refuse
-  readonly refused: StackPlan['refused'] = { service: [], network: [], secret: [], config: [] }
+  readonly refused: StackPlan['refused'] = { service: [], network: [], policy: [], secret: [], config: [] }
   readonly #file: Stack
 
   constructor(stack: string, file: Stack, locate: Locate, refuse: Refuse) {
@@ -195,17 +200,37 @@ function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCr
   if (pools === null) names.reject([...where, 'ipam', 'config'], ONE_POOL)
   const needsIpv6 = ipv6 !== true && (pools?.subnet6 ?? pools?.gateway6) !== undefined
   if (needsIpv6) names.reject([...where, 'ipam', 'config'], 'an IPv6 subnet requires "enable_ipv6: true"')
-  const word = options['encrypted'] ?? ''
-  const encrypted = 'encrypted' in options && (encryptedOf(word) ?? flag.safeParse(word).data)
-  if (encrypted === undefined) {
-    names.reject([...where, 'driver_opts', 'encrypted'], 'must be "", "true" or "false"')
-  }
+  const [encrypted, defaultDeny] = ['encrypted', DEFAULT_DENY].map(option => {
+    const word = options[option] ?? ''
+    const isSet = option in options && (encryptedOf(word) ?? flag.safeParse(word).data)
+    if (isSet === undefined) names.reject([...where, 'driver_opts', option], 'must be "", "true" or "false"')
+    return isSet
+  })
   const body: NetworkCreate = { name: names.of('networks', key), driver: 'overlay', attachable, internal,
     ...pools, ...ipv6 === true && { ipv6 }, labels: { ...labels, [STACK_LABEL]: names.stack },
-    ...encrypted && { encrypted } }
+    ...encrypted && { encrypted }, ...defaultDeny && { defaultDeny } }
   if (checkRequest(networkCreate, body, where, names)) return [{ body, place: names.locate(where) }]
   names.refused.network.push(body.name)
   return []
+}
+
+function planPolicies(stack: Stack, usedNetworks: ReadonlySet<string>, names: Names): Planned<PolicySpec>[] {
+  const defined = { service: new Set(Object.keys(stack.services ?? {}).map(key => names.ofService(key))),
+    network: new Set([...usedNetworks].map(key => names.of('networks', key))) }
+  const scope: Scope = { stack: names.stack, nameOf: (kind, key) => {
+    if (kind === 'network' && Object.hasOwn(stack.networks ?? {}, key)) return names.of('networks', key)
+    const name = kind === 'service' ? names.ofService(key) : `${names.stack}_${key}`
+    return defined[kind].has(name) ? name : undefined
+  } }
+  return Object.entries(stack[POLICY_KEY] ?? {}).flatMap(([key, policy]) => {
+    const where = [POLICY_KEY, key]
+    const body = names.read(where, () => policySpecOf(key, policy, scope))
+    if (body !== undefined && checkRequest(requestedPolicy, body, where, names)) {
+      return [{ body, place: names.locate(where) }]
+    }
+    names.refused.policy.push(`${names.stack}_${key}`)
+    return []
+  })
 }
 
 function planContent(kind: ContentKind, key: string, stack: Stack, names: Names): PlannedContent[] {

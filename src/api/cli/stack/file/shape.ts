@@ -1,5 +1,6 @@
 // What a stack file may say, in the words of the Compose file format 3, and its normal form.
 import { z } from 'zod'
+import { policies, POLICY_KEY } from './policy-shape.ts'
 import { ports } from './ports.ts'
 import {
   command, duration, flag, int, labels, list, mapping, memory, mount, number, object, pathIn, text, textOrList,
@@ -141,6 +142,7 @@ export function stackFile(folder: string) {
     volumes: z.record(z.string(), volume.nullable()).transform(named).optional(),
     secrets: z.record(z.string(), content.nullable()).transform(named).optional(),
     configs: z.record(z.string(), content.nullable()).transform(named).optional(),
+    [POLICY_KEY]: policies.optional(),
   })
 }
 

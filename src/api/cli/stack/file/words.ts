@@ -8,8 +8,11 @@ import { DURATION_MS_MAX } from '../../../limits.ts'
 import { memoryOf } from '../../resource-words.ts'
 import { commandOf, duration as durationOf } from '../../words.ts'
 
+/** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
+const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)
+
 /** Among the keys of the format, such a one is for other programs. Names that people give may begin so, too. */
-export const isExtension = (key: string): boolean => key.startsWith('x-')
+export const isExtension = (key: string): boolean => key.startsWith('x-') && !isPolicyKey(key)
 
 /** Drops extensions, and sections and lists without a value, such as "deploy:" with all its lines commented out. */
 function relevantKeys(value: unknown, shape: z.ZodRawShape): unknown {
@@ -40,7 +43,8 @@ export function parsedBy<I, O>(parse: (value: I) => O): (value: I, context: z.co
 export function object<S extends z.ZodRawShape>(shape: S, shown = Object.keys(shape)) {
   return z.preprocess(value => relevantKeys(value, shape), z.strictObject(shape, { error: issue =>
     issue.code === 'unrecognized_keys'
-    ? `unknown key ${issue.keys.map(key => `"${key}"`).join(', ')}; valid keys: ${shown.join(', ')}`
+    ? `unknown key ${issue.keys.map(key => `"${key}"`).join(', ')}; ${issue.keys.some(isPolicyKey)
+      ? 'policies belong under the top-level key "x-tapmesh-policy"' : `valid keys: ${shown.join(', ')}`}`
     : 'must be a mapping' }))
 }
 

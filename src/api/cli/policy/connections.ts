@@ -1,0 +1,59 @@
+// tapmesh policy connections: what the nodes have recorded for the tasks that policies select.
+import type { Command } from 'commander'
+import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
+import type { ConnectionView } from '../../client.ts'
+import { clientOf } from '../connect.ts'
+import { complain } from '../failure.ts'
+import { addListOptions, beginning, exactly, type Listing, type ListOptions, printList } from '../listing.ts'
+import { agoText } from '../text.ts'
+import { addExample, duration } from '../words.ts'
+
+const SINCE_MS_MAX = 365 * 24 * 3_600_000
+
+const partyText = ({ address, service, task }: ConnectionView['peer']): string => service ?? task ?? address ?? '*'
+const sourceOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? peer : target)
+const destinationOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? target : peer)
+
+const LISTING: Listing<ConnectionView> = {
+  columns: {
+    From: { heading: 'FROM', of: sourceOf },
+    To: { heading: 'TO', of: destinationOf },
+    Port: { heading: 'PORT', of: ({ port, protocol }) => port === null ? protocol : `${port}/${protocol}` },
+    Network: { heading: 'NETWORK', of: ({ network }) => network ?? '' },
+    Direction: { heading: 'DIRECTION', of: ({ direction }) => direction },
+    Verdict: { heading: 'VERDICT', of: ({ verdict }) => verdict },
+    Policy: { heading: 'POLICY', of: ({ allowedBy, policies }) => allowedBy ?? policies.join(',') },
+    Count: { heading: 'COUNT', of: ({ count }) => String(count) },
+    LastSeen: { heading: 'LAST SEEN', of: ({ lastSeen }, { nowMs }) => agoText(lastSeen, nowMs) },
+  },
+  table: ['From', 'To', 'Port', 'Network', 'Direction', 'Verdict', 'Policy', 'Count', 'LastSeen'],
+  filters: {
+    from: beginning(sourceOf),
+    to: beginning(destinationOf),
+    direction: exactly(({ direction }) => direction, DIRECTIONS),
+    verdict: exactly(({ verdict }) => verdict, ['allowed', 'audited', 'denied']),
+  },
+}
+
+export function addSinceOption(command: Command): void {
+  command.option('--since <duration>', 'only connections last seen within this time, such as 10m or 24h',
+    duration('--since', SINCE_MS_MAX))
+}
+
+export function define(command: Command): void {
+  command
+    .description('List the connections of the tasks that policies select, summed over all nodes. An "audited" connection '
+      + 'passed, but would be denied if the audit policies were enforced. For "denied", COUNT is in packets. POLICY is '
+      + 'the policy that allowed the connection, or else those that select the task. "*" is several addresses.')
+    .argument('[policy]', 'only for the tasks that this policy selects')
+  addSinceOption(command)
+  addListOptions(command, LISTING)
+  command.action(async (which: string | undefined, options: ListOptions & { since?: number }) => {
+    const client = clientOf(command)
+    const policy = which === undefined ? undefined : (await client.policy(which)).name
+    const { connections, notes } = await client.connections({ policy, withinMs: options.since })
+    printList(LISTING, connections, options)
+    for (const line of notes) complain(line)
+  })
+  addExample(command, 'tapmesh policy connections', 'tapmesh policy connections --filter verdict=denied --since 10m db')
+}

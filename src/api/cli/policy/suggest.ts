@@ -1,0 +1,129 @@
+// tapmesh policy suggest: prints the policies that allow the recorded connections, and how to enforce them.
+import { type Command, Option } from 'commander'
+import { NotFoundError, UsageError } from '../../../base/errors.ts'
+import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
+import type { PolicySpec } from '../../../cluster/policy/spec.ts'
+import { applies, type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, suggest } from '../../../cluster/policy/suggest.ts'
+import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { type ConnectionView, DEFAULT_SOCKET_PATH, type ServiceView } from '../../client.ts'
+import { clientOf, socketPathOf } from '../connect.ts'
+import { complain } from '../failure.ts'
+import { addHelpSection } from '../help.ts'
+import { print } from '../output.ts'
+import { addExample } from '../words.ts'
+import { addSinceOption } from './connections.ts'
+import { asCommands, asStackFile } from './suggestion-text.ts'
+
+type Options = {
+  audit?: boolean
+  denied?: boolean
+  force?: boolean
+  format: 'commands' | 'yaml'
+  since?: number
+  stack?: string
+}
+
+export function define(command: Command): void {
+  command
+    .description('Print the policies that allow the connections recorded so far and nothing else, one for each service '
+      + 'and direction. This changes nothing. Nodes record only the connections of tasks that a policy selects.')
+    .argument('[policy...]', 'only for the tasks that these policies select (default: all)')
+    .addOption(new Option('--format <format>', 'print shell commands, or the x-tapmesh-policy section of a stack file')
+      .choices(['commands', 'yaml']).default('commands'))
+    .option('--stack <name>', 'only for the tasks of this stack; yaml needs it if there are several')
+  addSinceOption(command)
+  command
+    .option('--denied', 'also allow the connections that were denied')
+    .option('--audit', 'enforce nothing yet, to test the rules in audit mode')
+    .addOption(new Option('--force', 'enforce even if records are missing or a connection gets no rule').conflicts('audit'))
+    .action((names: string[], options: Options) => run(command, names, options))
+  addHelpSection(command, 'From audit to enforcement', `
+1. tapmesh policy create shop --to stack=shop --audit
+   For outgoing connections, add a policy with --egress --from stack=shop.
+2. Use the application, including rare tasks such as backups.
+3. tapmesh policy suggest > rules.sh
+4. Review the file: it also allows any unwanted connection that was recorded.
+5. sh rules.sh
+
+The commands create the policies in audit mode. The last one enforces them,
+and then the audit policies, so that everything else is denied. Running them
+again changes nothing, and a later suggestion extends the same policies. If
+the records are incomplete, nothing is enforced without --force.
+
+The YAML has all policies of the stack. Pass it to \`tapmesh stack deploy\` as a
+second -c file, or replace the section in the stack file with it.
+
+Standalone tasks are selected by their labels, and other peers by address.
+More than ${PUBLIC_ADDRESSES_MAX} public addresses on one port become "every public address".`)
+  addExample(command, 'tapmesh policy suggest', 'tapmesh policy suggest --since 24h shop | sh',
+    'tapmesh policy suggest --stack shop --format yaml > policy.yml')
+}
+
+async function run(command: Command, names: readonly string[], options: Options): Promise<void> {
+  const client = clientOf(command)
+  const [views, named, serviceViews, networks, recorded] = await Promise.all([client.policies(),
+    Promise.all(names.map(name => client.policy(name))), client.services(), client.networks(),
+    client.connections({ withinMs: options.since })])
+  const policies = views.map(({ spec }) => spec)
+  const chosen = names.length === 0 ? policies : named.map(({ spec }) => spec)
+  const services = new Map(serviceViews.map(service => [service.name, identityOf(service)]))
+  const seen = recorded.connections.flatMap(connection => observedOf(connection, services) ?? [])
+    .filter(one => names.length === 0 || chosen.some(policy => applies(policy, one)))
+  const stack = options.stack ?? (options.format === 'yaml' ? onlyStack(seen) : undefined)
+  const isInStack = (task: ObservedTask | undefined): boolean => stack === undefined || task?.labels[STACK_LABEL] === stack
+  const members = [...services.values()].filter(isInStack)
+  if (stack !== undefined && members.length === 0) throw new NotFoundError(`nothing found in stack: ${stack}`, { stack })
+  const isConfined = ({ labels, targets }: PolicySpec): boolean => stack === undefined || labels[STACK_LABEL] === stack
+    || targets.every(target => target.stack === stack || isInStack(services.get(target.service ?? '')))
+  const connections = seen.filter(({ target }) => isInStack(target))
+  const { gaps, ...suggestion } = suggest({
+    connections, policies, services: members, allowDenied: options.denied === true,
+    candidates: chosen.filter(policy => policy.audit && isConfined(policy)),
+    closedNetworks: networks.filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => name),
+  })
+  const auditedSince = views.filter(({ name }) => suggestion.enforce.includes(name)).map(({ createdAt }) => createdAt).sort()[0]
+  for (const { node, since } of recorded.nodes.filter(one => auditedSince !== undefined && one.since > auditedSince)) {
+    suggestion.notes.push(`the daemon of ${node} started during the audit, and has records only since ${since}`)
+  }
+  const problems = [...recorded.notes, ...gaps]
+  const isHeld = problems.length > 0 && options.force !== true && options.audit !== true && suggestion.enforce.length > 0
+  const enforce = isHeld || options.audit === true ? [] : suggestion.enforce
+  for (const line of problems) complain(line)
+  if (isHeld) complain('the rules may be incomplete, so the output enforces nothing; to enforce them anyway, add --force')
+  if (connections.length === 0) {
+    complain('no connections were recorded; select the tasks with `tapmesh policy create NAME --to SELECTOR --audit`, '
+      + 'then use the application')
+  } else if (suggestion.policies.length + problems.length === 0) complain('no new rules are needed')
+  if (options.format === 'yaml') {
+    const owned = { stack: stack!, service: new Set(members.map(({ name }) => name)),
+      network: new Set(networks.filter(({ labels }) => labels[STACK_LABEL] === stack).map(({ name }) => name)) }
+    return print(asStackFile({ ...suggestion, enforce },
+      policies.filter(one => isConfined(one) && (one.labels[STACK_LABEL] ?? stack) === stack), owned))
+  }
+  const socket = socketPathOf(command)
+  const isImplied = socket === (process.env['TAPMESH_SOCKET'] || DEFAULT_SOCKET_PATH)
+  print(asCommands({ ...suggestion, enforce }, ['tapmesh', ...isImplied ? [] : ['--socket', socket]]))
+}
+
+function identityOf({ name, networks, spec }: ServiceView): ObservedTask {
+  return { name, service: name, labels: { ...spec.labels, ...spec.containerLabels, [SERVICE_NAME_LABEL]: name },
+    networks: networks.map(network => network.name) }
+}
+
+/** @returns null if the target is not a task */
+function observedOf(connection: ConnectionView, services: ReadonlyMap<string, ObservedTask>): Observed | null {
+  const { direction, network, peer, port, protocol, verdict } = connection
+  const taskOf = ({ labels, service, stack, task }: ConnectionView['peer']): ObservedTask | null => {
+    const name = service ?? task
+    return name === null ? null : services.get(service ?? '') ?? { name, service,
+      labels: { ...labels, ...stack !== null && { [STACK_LABEL]: stack } }, networks: network === null ? [] : [network] }
+  }
+  const target = taskOf(connection.target)
+  return target && { direction, network, port, protocol, verdict, target, peer: { task: taskOf(peer), address: peer.address } }
+}
+
+function onlyStack(connections: readonly Observed[]): string {
+  const stacks = [...new Set(connections.flatMap(({ target }) => target.labels[STACK_LABEL] ?? []))].sort()
+  if (stacks.length === 1) return stacks[0]!
+  throw new UsageError(`--format yaml needs --stack: connections were recorded for ${stacks.join(', ') || 'no stack'}`)
+}

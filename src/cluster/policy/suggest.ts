@@ -1,0 +1,239 @@
+// Derives policies from observed connections: one for each service and direction, which allows what was seen and no more.
+import { IpAddress, Prefix } from '../../base/ip.ts'
+import { compareText } from '../../base/text.ts'
+import { INGRESS_NETWORK } from '../networks/subnets.ts'
+import { STACK_LABEL } from '../services/stack-label.ts'
+import { hasSameTargets, ruleCount } from './rules.ts'
+import { defaultDenyPolicy, isAddressSelector, matchesTask, selects, type TaskIdentity } from './select.ts'
+import {
+  type Direction, DIRECTIONS, type PeerSelector, POLICY_LIST_MAX, POLICY_NAME_MAX, type PolicyPort, type PolicyRule,
+  type PolicySpec, type TaskSelector,
+} from './spec.ts'
+import { peerText, portText, prefixOf } from './syntax.ts'
+
+/** With more public addresses on one port, the rule allows every public address. */
+export const PUBLIC_ADDRESSES_MAX = 16
+
+const INTERNET: readonly PeerSelector[] = [
+  { cidr: '0.0.0.0/0',
+    except: ['10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16', '224.0.0.0/3'] },
+  { cidr: '2000::/3' },
+]
+
+/** `name`: of the service, or of the standalone task. */
+export type ObservedTask = TaskIdentity & Readonly<{ name: string }>
+
+export type Observed = Readonly<{
+  direction: Direction
+  target: ObservedTask
+  /** Both null: several unknown senders. */
+  peer: Readonly<{ task: ObservedTask | null; address: string | null }>
+  /** null: the egress interface */
+  network: string | null
+  protocol: string
+  port: number | null
+  verdict: 'allowed' | 'audited' | 'denied'
+}>
+
+export type Situation = Readonly<{
+  connections: readonly Observed[]
+  policies: readonly PolicySpec[]
+  /** The names of the networks that deny by default. */
+  closedNetworks: readonly string[]
+  /** The audit policies that are meant to be enforced. */
+  candidates: readonly PolicySpec[]
+  services: readonly ObservedTask[]
+  /** Whether connections that were denied are to be allowed too. */
+  allowDenied: boolean
+}>
+
+export type Suggested = Readonly<{
+  /** It may be the name of an existing policy with the same target, which then gets these rules too. */
+  name: string
+  target: TaskSelector
+  direction: Direction
+  rules: PolicyRule[]
+}>
+
+export type Suggestion = Readonly<{
+  policies: Suggested[]
+  /** Names of suggested and existing policies. Enforcing them in this order interrupts no observed connection. */
+  enforce: string[]
+  /** Observed connections that the rules do not allow, because no selector or port describes them. */
+  gaps: string[]
+  notes: string[]
+}>
+
+export function suggest(situation: Situation): Suggestion {
+  const { allowDenied, candidates, closedNetworks, connections, policies, services } = situation
+  const [gaps, notes] = [new Set<string>(), new Set<string>()]
+  const enforced = [...policies.filter(({ audit }) => !audit), ...closedNetworks.map(defaultDenyPolicy)]
+  const ready = candidates.filter(policy => {
+    if (ruleCount(policy) > 0 || connections.some(one => applies(policy, one))) return true
+    notes.add(`policy ${policy.name} stays in audit mode: no connection of its tasks was recorded`)
+    return false
+  }).sort((a, b) => ruleCount(b) - ruleCount(a) || compareText(a.name, b.name))
+  const names = new Names(policies)
+  const suggested: Suggested[] = []
+  const groups = Map.groupBy(connections, ({ direction, target }) =>
+    JSON.stringify([target.service === null, direction, selectorOf(target) ?? target.name]))
+  // Services come first: the labels of a standalone task may select them too.
+  for (const [, all] of [...groups].sort(([a], [b]) => compareText(a, b))) {
+    const [{ direction, target: task }] = all as [Observed]
+    const inForce = enforced.filter(policy => applies(policy, all[0]!))
+    const missing = all.filter(one => !inForce.some(policy => allows(policy, one))).filter(one => {
+      if (one.verdict === 'denied' && !allowDenied) notes.add('denied connections are left out; --denied allows them too')
+      // What an enforced policy allowed and no longer allows has been revoked.
+      return one.verdict === 'denied' ? allowDenied : one.verdict === 'audited' || inForce.length === 0
+    })
+    // A task is restricted from the moment that the first of its policies is enforced.
+    const first = ready.find(policy => applies(policy, all[0]!))
+    if (missing.every(one => first !== undefined && allows(first, one))) continue
+    const target = selectorOf(task)
+    if (target === null) {
+      gaps.add(`no selector describes task ${task.name}; run it with a --label, or as a service`)
+      continue
+    }
+    const rules = rulesFor(missing, gaps, notes)
+    if (rules.length > 0) suggested.push({ name: names.choose(task.name, target, direction), target, direction, rules })
+  }
+  for (const direction of DIRECTIONS) {
+    const seen = new Set(connections.filter(one => one.direction === direction).map(({ target }) => target.service))
+    const idle = services.filter(target => !seen.has(target.service)
+      && ready.some(policy => applies(policy, { direction, target }))).map(({ name }) => name)
+    if (idle.length > 0) notes.add(`no ${direction} connection was recorded for ${idle.join(', ')}, so no rule allows one`)
+  }
+  const isEnforced = new Set(policies.filter(({ audit }) => !audit).map(({ name }) => name))
+  const enforce = [...new Set([...suggested, ...ready].map(({ name }) => name))].filter(name => !isEnforced.has(name))
+  return { policies: suggested, enforce, gaps: [...gaps], notes: [...notes] }
+}
+
+type Rules = Pick<PolicySpec, 'targets' | 'ingress' | 'egress'>
+
+export function applies(policy: Rules, { direction, target }: Pick<Observed, 'direction' | 'target'>): boolean {
+  return policy[direction] !== undefined && selects(policy, target)
+}
+
+function allows(policy: Rules, connection: Observed): boolean {
+  const { direction, port, protocol } = connection
+  return policy[direction]!.some(({ peers, ports }) =>
+    (ports.length === 0 || ports.some(one => one.protocol === protocol
+      && (one.protocol === 'icmp' || (port !== null && one.first <= port && port <= one.last))))
+    && (peers.length === 0 || peers.some(peer => matchesPeer(peer, connection))))
+}
+
+function matchesPeer(selector: PeerSelector, { network, peer }: Pick<Observed, 'network' | 'peer'>): boolean {
+  if (isAddressSelector(selector)) {
+    const address = IpAddress.tryParse(peer.address ?? '')
+    const has = (cidr: string): boolean => address !== null && Prefix.tryParse(cidr)!.contains(address)
+    return has(selector.cidr) && selector.except?.some(has) !== true
+  }
+  return (network !== null && peerText(selector) === peerText({ network }))
+    || (peer.task !== null && matchesTask(selector, peer.task))
+}
+
+function selectorOf({ labels, service }: TaskIdentity): TaskSelector | null {
+  if (service !== null) return { service }
+  // Control characters would not survive being printed.
+  const terms = Object.entries(labels).filter(([key]) => !key.includes('=')).map(([key, value]) => `${key}=${value}`)
+    .filter(term => !/\p{Cc}/u.test(term)).sort(compareText)
+  return terms.length === 0 ? null : { labels: terms }
+}
+
+function peerOf({ network, peer: { address, task } }: Observed): PeerSelector | null {
+  if (network === INGRESS_NETWORK) return { network }
+  const prefix = prefixOf(address ?? '')
+  return (task && selectorOf(task)) ?? (prefix && { cidr: String(prefix) })
+}
+
+function portOf({ port, protocol }: Observed): PolicyPort | null {
+  if (protocol === 'icmp') return { protocol }
+  return (protocol === 'tcp' || protocol === 'udp') && port !== null && port > 0 ? { protocol, first: port, last: port } : null
+}
+
+/** Peers that use the same ports share a rule. */
+function rulesFor(connections: readonly Observed[], gaps: Set<string>, notes: Set<string>): PolicyRule[] {
+  const pairs: { peer: PeerSelector; port: PolicyPort }[] = []
+  for (const same of Map.groupBy(connections, ({ port, protocol }) => `${port}/${protocol}`).values()) {
+    const port = portOf(same[0]!)
+    const addresses = new Set(same.filter(isPublic).map(({ peer }) => peer.address))
+    for (const one of same) {
+      const { direction, peer: { address, task }, protocol, target } = one
+      const what = `${direction} of ${target.name} ${direction === 'ingress' ? 'from' : 'to'}`
+      const other = task?.name ?? address ?? 'unknown addresses'
+      const peer = peerOf(one)
+      if (port === null) gaps.add(`${what} ${other}: no port describes protocol ${protocol}; allow it with --port any`)
+      else if (peer === null) {
+        gaps.add(`${what} ${other} on ${portText(port)}: no selector describes the peer; `
+          + (task === null ? 'allow it by CIDR or network' : 'run it with a --label, or as a service'))
+      } else if (addresses.size > PUBLIC_ADDRESSES_MAX && isPublic(one)) {
+        notes.add(`${what} ${addresses.size} public addresses on ${portText(port)}: the rule allows every public address`)
+        pairs.push(...INTERNET.map(range => ({ peer: range, port })))
+      } else {
+        if (task !== null && isAddressSelector(peer)) {
+          notes.add(`task ${task.name} has no label, so it is allowed by its address, which another task may get later`)
+        }
+        pairs.push({ peer, port })
+      }
+    }
+  }
+  const peers = [...Map.groupBy(pairs, ({ peer }) => peerText(peer))].sort(([a], [b]) => compareText(a, b))
+    .map(([, all]) => ({ peer: all[0]!.peer, ports: asRanges(all.map(({ port }) => port)) }))
+  return [...Map.groupBy(peers, ({ ports }) => ports.map(portText).join()).values()].flatMap(all =>
+    chunks(all.map(({ peer }) => peer)).flatMap(some => chunks(all[0]!.ports).map(ports => ({ peers: some, ports }))))
+}
+
+function isPublic(connection: Observed): boolean {
+  return connection.peer.task === null && connection.network === null
+    && INTERNET.some(range => matchesPeer(range, connection))
+}
+
+/** Sorts single ports and joins adjacent ones. */
+function asRanges(ports: readonly PolicyPort[]): PolicyPort[] {
+  const firstOf = (port: PolicyPort): number => port.protocol === 'icmp' ? 0 : port.first
+  const ranges: PolicyPort[] = []
+  for (const port of ports.toSorted((a, b) => compareText(a.protocol, b.protocol) || firstOf(a) - firstOf(b))) {
+    const before = ranges.at(-1)
+    if (before?.protocol !== port.protocol) ranges.push({ ...port })
+    else if (before.protocol === 'icmp') continue
+    else if (firstOf(port) <= before.last + 1) before.last = firstOf(port)
+    else ranges.push({ ...port })
+  }
+  return ranges
+}
+
+function chunks<T>(all: readonly T[]): T[][] {
+  return Array.from({ length: Math.ceil(all.length / POLICY_LIST_MAX) },
+    (_, n) => all.slice(n * POLICY_LIST_MAX, (n + 1) * POLICY_LIST_MAX))
+}
+
+/** `base`, or `base` with a number, within `lengthMax`. */
+export function freeName(base: string, lengthMax: number, isFree: (name: string) => boolean): string {
+  for (let number = 1; ; number++) {
+    const suffix = number === 1 ? '' : `-${number}`
+    const name = base.slice(0, Math.max(1, lengthMax - suffix.length)) + suffix
+    if (isFree(name)) return name
+  }
+}
+
+class Names {
+  readonly #existing: ReadonlyMap<string, PolicySpec>
+  readonly #chosen = new Set<string>()
+
+  constructor(policies: readonly PolicySpec[]) {
+    this.#existing = new Map(policies.map(policy => [policy.name, policy]))
+  }
+
+  /** An earlier suggestion is extended, but not the policy of a stack: the next deploy would undo that. */
+  choose(task: string, target: TaskSelector, direction: Direction): string {
+    const base = `${direction === 'ingress' ? 'to' : 'from'}-${task.replaceAll(/[^\w.-]/g, '-')}`
+    const name = freeName(base, POLICY_NAME_MAX, one => {
+      const other = this.#existing.get(one)
+      return !this.#chosen.has(one) && (other === undefined || (other.labels[STACK_LABEL] === undefined
+        && hasSameTargets(other, { targets: [target] })
+        && DIRECTIONS.every(each => (other[each] !== undefined) === (each === direction))))
+    })
+    this.#chosen.add(name)
+    return name
+  }
+}
