@@ -1,7 +1,7 @@
 // What selectors know about the local tasks and about the endpoints of other nodes.
 import { MultiMap } from '../../../base/multi-map.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import type { TaskIdentity } from '../../../cluster/policy/select.ts'
+import { SERVICE_NAME_LABEL, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import { existingRow, serviceOfKey, tombstoneKey } from '../../../cluster/services/removals.ts'
 import { previousKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -9,7 +9,7 @@ import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import { type EndpointRow, INGRESS_TASK, isHostRow, namedTaskKey, ownerOf } from '../../store/records/shapes.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { presence, watchRows } from '../directory/sources.ts'
-import { ownLabels, SERVICE_NAME_LABEL } from './labels.ts'
+import { ownLabels } from './labels.ts'
 
 type Labels = TaskIdentity['labels']
 
@@ -69,11 +69,9 @@ export class Identities {
   }
 
   ofTask(task: LocalTask): TaskIdentity {
-    return {
-      service: task.service === null ? null : task.labels[SERVICE_NAME_LABEL] ?? null,
-      labels: { ...this.#serviceLabels.get(task.service?.service ?? ''), ...ownLabels(task) },
-      networks: networkNames(task.endpoints.map(({ network }) => this.#state.networks.get(network)?.name)),
-    }
+    const networks = networkNames(task.endpoints.map(({ network }) => this.#state.networks.get(network)?.name))
+    return task.service === null ? { service: null, labels: task.labels, networks }
+      : this.#ofService(task.service.service, task.labels[SERVICE_NAME_LABEL], ownLabels(task), networks)
   }
 
   /** null if it is the endpoint of a host. */
@@ -87,13 +85,17 @@ export class Identities {
       return { service: null, labels: row.labels ?? {}, networks }
     }
     const service = records.services.get(task.service) ?? records.services.get(tombstoneKey(task.service))
-    return { service: service?.spec.name ?? null, networks,
-      labels: { ...this.#serviceLabels.get(task.service), ...row.labels ?? templateLabels(records, task) } }
+    return this.#ofService(task.service, service?.spec.name, row.labels ?? templateLabels(records, task), networks)
   }
 
   /** Keys of the endpoint rows in a network, or of those that claim one IPv4 address of it. */
   endpointsIn(network: string, address?: string): string[] {
     return this.#endpoints.get(address === undefined ? network : `${network} ${address}`)
+  }
+
+  #ofService(id: string, name: string | undefined, own: Labels | undefined, networks: string[]): TaskIdentity {
+    return { service: name ?? null, networks,
+      labels: { ...this.#serviceLabels.get(id), ...own, ...name !== undefined && { [SERVICE_NAME_LABEL]: name } } }
   }
 }
 

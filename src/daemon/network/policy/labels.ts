@@ -7,7 +7,6 @@ type Labels = TaskRecord['labels']
 export const ANNOUNCED_LABELS_BYTES_MAX = 2048
 
 const GENERATED_PREFIX = 'com.docker.swarm.'
-export const SERVICE_NAME_LABEL = `${GENERATED_PREFIX}service.name`
 
 /** Without the labels that name the node, the service and the task itself. */
 export function ownLabels({ labels, service }: Pick<TaskRecord, 'labels' | 'service'>): Labels {

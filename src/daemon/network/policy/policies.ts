@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { IpAddress } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { ipv4Of } from '../../../cluster/networks/dual-stack.ts'
-import { selects, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import { defaultDenyPolicy, selects, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import type { Direction, PolicySpec } from '../../../cluster/policy/spec.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
@@ -15,7 +15,6 @@ import { Identities, type IdentityWatcher, type LocalTask } from './identities.t
 export type ActivePolicy = Readonly<{
   /** Identifies it in the packet path. Never 0, and the same after a restart. */
   number: number
-  /** For the default deny of a network, the name is "network:NAME". */
   spec: PolicySpec
 }>
 
@@ -46,8 +45,8 @@ export class NodePolicies {
   constructor(state: NodeState, onChange: () => void) {
     this.#state = state
     this.#onChange = onChange
-    state.networks.watch((id, network) => this.#set(`network:${id}`, network?.defaultDeny !== true ? undefined
-      : { name: `network:${network.name}`, labels: {}, targets: [{ network: network.name }], ingress: [], audit: false }))
+    state.networks.watch((id, network) =>
+      this.#set(`network:${id}`, network?.defaultDeny === true ? defaultDenyPolicy(network.name) : undefined))
     watchRows(state, ({ policies }) => policies, (key, row) => this.#set(key, row?.spec))
   }
 
