@@ -25,6 +25,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'package/debian',
     'daemon/restart-under-load',
     'daemon/handover',
+    'policy/matrix',
     'integrations/databases',
     'services/health services/readiness',
     'package/bare-debian',
