@@ -20,7 +20,7 @@ type Term = readonly [key: string, value: string]
 
 /** @returns null for "any" @throws UsageError */
 export function parsePeer(text: string, context: Context = {}): PeerSelector | null {
-  if (text === ANY) return null
+  if (text.toLowerCase() === ANY) return null
   const wrong = (why: string): UsageError => new UsageError(`invalid selector "${text}": ${why}`)
   const fields = csvFields(text)
   if (fields === null) throw wrong(INVALID_CSV)

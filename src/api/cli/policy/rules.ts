@@ -61,7 +61,7 @@ export function addRuleOptions(command: Command): () => RuleOptions {
 }
 
 function targetOf(text: string, direction: Direction): TaskSelector {
-  if (direction === 'ingress' && /^cidr=/.test(text)) {
+  if (direction === 'ingress' && text.startsWith('cidr=')) {
     throw new UsageError(`--to "${text}": a policy selects tasks, not addresses; to restrict what tasks connect to, add --egress`)
   }
   return parseTarget(text)
