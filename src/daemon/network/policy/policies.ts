@@ -106,9 +106,12 @@ export class NodePolicies {
     if (this.#isFrozen) return
     const { tasks } = this.#state
     const changed = drain(this.#changed)
-    for (const task of changed.length === 0 ? [] : tasks.list()) {
-      const identity = this.identities.ofTask(task)
-      if (changed.some(spec => selects(spec, identity))) this.#staleTasks.add(task.id)
+    if (changed.length > 0) {
+      const { identities } = this // also without tasks: it reports those that start later
+      for (const task of tasks.list()) {
+        const identity = identities.ofTask(task)
+        if (changed.some(spec => selects(spec, identity))) this.#staleTasks.add(task.id)
+      }
     }
     for (const id of drain(this.#staleTasks)) {
       const task = tasks.get(id)
