@@ -27,6 +27,7 @@ import { type Frame, makeFrame } from './frame.ts'
 import { makeTranslation, type Translation } from './lb/translation.ts'
 import { type Bundles, makeBundles } from './offload/gro-state.ts'
 import type { GsoSender } from './offload/tunnel-gso-state.ts'
+import { followSelections } from './policy/selection.ts'
 import { makePolicyState, type PolicyMemory, type PolicyState } from './policy/state.ts'
 import { makePrivatePeers, type PrivatePeer, type PrivatePeers, wireAddress } from './private-peers.ts'
 import { makeProbes, type Probes } from './probes-state.ts'
@@ -245,6 +246,7 @@ export function adoptTables(plane: Plane, tables: Tables, changes?: TableChanges
   }
   plane.tables = tables
   plane.policy.epoch = plane.policy.epoch + 1 & 0x3fffffff
+  followSelections(plane.policy.selections, tables, plane.nowSeconds)
   for (let i = 0; i < (changes?.members.length ?? tables.memberCount); i++) aimAt(plane, changes?.members[i] ?? i)
   clearCache(plane, plane.ring.words)
   followTables(plane.flows, tables, changes?.isWhole === true, changes?.hasLostBackends !== false)

@@ -18,7 +18,7 @@ type ServiceRange = readonly [first: number, end: number]
 export function compileRuleSet({ isAudit, policy, rules }: RuleSetRow, seed: number): number[] {
   const entries = entriesOf(rules)
   const mask = powerOfTwoAbove(2 * entries.length) - 1
-  const words = new Array<number>(SET_BUCKETS + mask + 1).fill(0)
+  const words = Array.from({ length: SET_BUCKETS + mask + 1 }, () => 0)
   const append = (more: readonly number[]): number => {
     for (const word of more) words.push(word)
     return words.length - more.length

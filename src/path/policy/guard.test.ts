@@ -65,6 +65,17 @@ for (const family of FAMILIES) {
     t.is(sent(there, client, tcp(there, client, [40_000, 22], SYN | ACK)), 0)
   })
 
+  test(`${name}: a UDP flow that predates the policy ends even if its server sends first`, t => {
+    const { client, lab, sent, there, two } = policyLab({ ipv6 })
+    const exchange = (server: number, ephemeral: number) => [sent(there, client, datagram(there, client, [server, ephemeral])),
+      sent(client, there, datagram(client, there, [ephemeral, server]))]
+    guard(two, there, { ingress: enforce(allow(ANY, port('udp', 53))) })
+    t.deepEqual([exchange(53, 40_000), exchange(54, 40_000)], [[1, 1], [0, 0]])
+    t.is(sent(client, there, datagram(client, there, [54, 40_000])), 0, 'a guess opens nothing')
+    lab.advance(60_000)
+    t.deepEqual([exchange(54, 40_000), exchange(54, 40_001)], [[0, 0], [1, 1]])
+  })
+
   test(`${name}: behind a VIP the backend counts, and a task always reaches itself`, t => {
     const { client, here, one, sent, serve, there } = policyLab({ ipv6 })
     guard(one, client, { ingress: enforce(), egress: enforce(allow(groupOf(there), port('tcp', 80))) })

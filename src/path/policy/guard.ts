@@ -4,7 +4,7 @@
 // rules are searched for its first packet, and again for the first one in each direction after the tables change. A
 // revoked connection stays in the table while either side sends, so it cannot return as one in the other direction.
 import { ETHER_SOURCE } from '../../wire/ether.ts'
-import { PROTOCOL_TCP } from '../../wire/ipv4.ts'
+import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../wire/ipv4.ts'
 import { TCP_ACK, TCP_RST, TCP_SYN } from '../../wire/tcp.ts'
 import {
   COUNT_POLICY_ALLOWED, COUNT_POLICY_AUDITED, COUNT_POLICY_REPORTS_LOST, COUNT_POLICY_UNTRACKED, DROP_POLICY_EGRESS,
@@ -29,6 +29,7 @@ import {
   REPORT_DESTINATION_PORT, REPORT_DIRECTION, REPORT_FLAGS, REPORT_IS_AMBIGUOUS, REPORT_IS_ENDPOINT, REPORT_IS_IPV6,
   REPORT_KIND, REPORT_PEER, REPORT_POLICY, REPORT_PORT_ID, REPORT_TASK, REPORT_VERDICT, writeReport,
 } from './report-ring.ts'
+import { isNewlySelected } from './selection.ts'
 import {
   EGRESS, INGRESS, OUTCOME_DIRECTION, OUTCOME_POLICY, OUTCOME_PORT, OUTCOME_VERDICT, OUTCOME_WORDS, VERDICT_ALLOWED,
   VERDICT_AUDITED, VERDICT_DENIED, VERDICT_NONE,
@@ -106,12 +107,16 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   // A server's port is usually below the ephemeral range, and its client's in it.
   const local = destinationPort(key, INGRESS)
   const remote = destinationPort(key, EGRESS)
-  const direction = !isMidStream ? way : local <= remote ? INGRESS : EGRESS
+  let direction = !isMidStream ? way : local <= remote ? INGRESS : EGRESS
   const isAmbiguous = isMidStream && local < FIRST_EPHEMERAL_PORT === remote < FIRST_EPHEMERAL_PORT
   identifyPeer(plane, slot, key, packet.remoteAt, peerMacAt(plane, way))
-  const verdict = isAmbiguous ? judgeBoth(plane, slot, key, direction) : judge(plane, slot, key, direction)
+  let verdict = isAmbiguous ? judgeBoth(plane, slot, key, direction) : judge(plane, slot, key, direction)
   if (isMidStream && (packet.tcpFlags & TCP_RST) !== 0) return verdict
   if (verdict === VERDICT_DENIED) return report(plane, slot, verdict, isAmbiguous)
+  if (isEarlierReply(plane, slot, way)) {
+    direction = way ^ 1
+    verdict = judge(plane, slot, key, direction)
+  }
   if (earlier !== NO_CONNECTION) removeConnection(connections, earlier)
   const connection = addConnection(connections, key, hash, direction, nowOf(plane))
   if (connection === NO_CONNECTION) {
@@ -125,6 +130,13 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   noteProgress(connections, connection, way, packet.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(key), nowOf(plane))
   return verdict
+}
+
+/** Whether it looks like a UDP server's reply in a flow from before the task was selected. Nothing else shows that. */
+function isEarlierReply(plane: Plane, slot: number, way: number): boolean {
+  const { packet, selections } = plane.policy
+  return protocolOfKey(packet.key) === PROTOCOL_UDP && isNewlySelected(selections, slot, plane.nowSeconds)
+    && destinationPort(packet.key, way ^ 1) < FIRST_EPHEMERAL_PORT && destinationPort(packet.key, way) >= FIRST_EPHEMERAL_PORT
 }
 
 function checkOther(plane: Plane, slot: number, way: number, kind: number): number {

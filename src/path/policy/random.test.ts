@@ -110,6 +110,7 @@ for (const seed of [1, 2, 3, 4]) {
         Object.assign(task, { groups: some(random, 3, () => oneOf(random, GROUPS)), ingress: randomSet(random), egress: randomSet(random) })
       }
       for (const update of updates) update()
+      if (round === 0) lab.advance(60_000) // no flow is older than the rules
       for (const { flow, frames } of open) {
         const passes = +!expectedVerdicts(flow).join().includes('denied')
         t.deepEqual([arrivals(lab, flow.to.end, flow.from.end, frames.reply), arrivals(lab, flow.from.end, flow.to.end, frames.next)],

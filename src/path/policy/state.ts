@@ -4,6 +4,7 @@ import { makeFragmentVerdicts } from './fragments.ts'
 import type { Query } from './match.ts'
 import { makePacket, type Packet } from './packet.ts'
 import { makeReportMemory, makeReportWriter, type ReportWriter } from './report-ring.ts'
+import { makeSelections } from './selection.ts'
 
 /** Directions of packets and connections, as the guarded task sees them. */
 export const INGRESS = 0
@@ -43,6 +44,7 @@ export type PolicyState = {
   isExplaining: boolean
   readonly outcomes: Int32Array
   readonly fragments: Int32Array
+  readonly selections: Int32Array
   readonly packet: Packet
   readonly query: Query
   /** Of the last evaluation: its policy, its direction, and whether the peer was a known endpoint. */
@@ -63,6 +65,7 @@ export function makePolicyState(memory?: PolicyMemory): PolicyState {
     isExplaining: false,
     outcomes: new Int32Array(2 * OUTCOME_WORDS),
     fragments: makeFragmentVerdicts(),
+    selections: makeSelections(),
     packet: makePacket(),
     query: { network: 0, peer: 0, family: 0, address: new Int32Array(4), service: 0 },
     policy: 0,
