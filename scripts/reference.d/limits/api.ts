@@ -33,6 +33,7 @@ import { GATHERED_MAX, GATHERED_PAST_MAX } from '../../../src/daemon/diagnostics
 import { SILENCE_MS } from '../../../src/daemon/diagnostics/trace/joiner.ts'
 import { RECORDS_PAST_MAX, RECORDS_WAITING_MAX, WATCHES_MAX } from '../../../src/daemon/diagnostics/trace/own-records.ts'
 import { TRACES_MAX } from '../../../src/daemon/diagnostics/trace/traces.ts'
+import { CONNECTIONS_MAX as OBSERVED_MAX, PEER_ADDRESSES_MAX } from '../../../src/daemon/network/policy/connections-log.ts'
 import { ANSWER_MS } from '../../../src/daemon/network/node-queries.ts'
 import { EXEC_DRAIN_BYTES_MAX, EXEC_DRAIN_MS } from '../../../src/daemon/runtime/tasks/exec.ts'
 import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
@@ -78,6 +79,9 @@ export const API_LIMITS: readonly Limit[] = [
     `${bytes(TAIL_OCTETS_MAX)} of the daemon's log, ${count(FILE_LETTERS_MAX)} characters of other files`,
     'Truncated.'],
   ["Wait for another node's traffic counters or observed connections", duration(ANSWER_MS), 'The node is reported as missing.'],
+  ['Kinds of connections that a node records for network policy', `${count(OBSERVED_MAX)} per verdict`,
+    'The least recently seen is removed and reported as lost.'],
+  ['Recorded peer addresses per selected service and port', count(PEER_ADDRESSES_MAX), 'The rest share one entry.'],
   ['Log messages caused by unauthenticated senders',
     `one per address in ${duration(SAY_EVERY_MS)}, for ${count(SOURCES_MAX)} addresses`,
     'Counted in the next message.'],

@@ -2,6 +2,7 @@
 // names that people chose, so each kind has a limit; what is above it is left out, and counted.
 import { findCounter } from '../../daemon/diagnostics/counters/descriptions.ts'
 import { DROP_REASONS } from '../../daemon/diagnostics/counters/drops.ts'
+import type { Total } from '../../daemon/network/policy/connections-log.ts'
 import type {
   FlowsView, LinkView, NodeView, PeerView, ServiceView, StatusView, TaskView,
 } from '../client.ts'
@@ -26,6 +27,7 @@ export type Observed = Readonly<{
   /** As managers tell of them; other nodes would only say the same. */
   nodes: readonly Pick<NodeView, 'name' | 'status'>[]
   services: readonly Pick<ServiceView, 'name' | 'running' | 'wanted' | 'completed'>[]
+  connections: readonly Total[]
   process: Readonly<{ startedSeconds: number; processorSeconds: number; memoryOctets: number }>
 }>
 
@@ -45,6 +47,10 @@ export function familiesOf(observed: Observed): Family[] {
     ...Object.entries({ ...status.counters, ...status.cluster?.counters }).map(([name, count]) =>
       counter(counterName(name), findCounter(name)?.description ?? `Counter ${name} of tapmesh status.`, [[{},
         count]])),
+    counter('tapmesh_policy_connections_total', 'Connections of tasks that network policies select, including those on '
+      + 'egress interfaces. For the verdict "denied", packets. The service is empty for standalone tasks.',
+    observed.connections.map(({ count, direction, service, verdict }) =>
+      [{ service: service ?? '', direction, verdict }, count])),
     gauge('tapmesh_members', 'Gossip peers of this node, by state.',
       status.cluster === null ? [] : byState(MEMBER_STATES, observed.peers)),
     gauge('tapmesh_node_ready', 'Whether a node is ready (1) or down (0); reported by managers.',

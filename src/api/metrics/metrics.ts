@@ -18,6 +18,7 @@ async function observe(control: Control): Promise<string> {
     status, links: traffic.nodes[0]!.links, tasks: control.tasks.list(), flows: control.lb.flows(undefined, 0),
     peers: cluster === null ? [] : control.cluster.peers(),
     nodes: isManager ? control.cluster.nodes() : [], services: isManager ? control.services.list() : [],
+    connections: control.connections.totals(),
     process: { startedSeconds: Date.parse(status.startedAt) / 1000, processorSeconds: (user + system) / 1e6,
       memoryOctets: process.memoryUsage.rss() },
   }))

@@ -12,6 +12,7 @@ export async function observeCluster(t: ExecutionContext): Promise<Observed> {
     status: await client.status(), links: (await client.traffic()).nodes[0]!.links, tasks: [{ state: 'running' }],
     flows: await client.flows(), peers: await client.peers(), nodes: await client.nodes(),
     services: [{ name: 'web', running: 1, wanted: 2, completed: 0 }],
+    connections: [{ service: 'web', direction: 'ingress', verdict: 'denied', count: 4 }],
     process: { startedSeconds: 1, processorSeconds: 2, memoryOctets: 3 },
   }
 }

@@ -10,4 +10,6 @@ export const connectionsOf = z.strictObject({
   denied: flag.optional().describe('Only connections that were denied or audited'),
   withinMs: z.string().regex(/^\d{1,15}$/, 'must be a number').transform(Number).optional()
     .describe('Only connections last seen within this many milliseconds'),
+  limit: z.string().regex(/^[1-9]\d{0,8}$/, 'must be a positive number').transform(Number).optional()
+    .describe('Only this many, the most recently seen. Their counts may omit nodes that saw them earlier'),
 })

@@ -6,6 +6,7 @@ import type { Client, StatusView } from '../client.ts'
 import { changesBetween, type News } from './changes.ts'
 import { type Answers, apart, layoutOf, overlays } from './layout.ts'
 import { type About, ALL_NODES, CARDS_MAX, emptyView, type Sample, SAMPLES_MAX, SELF, type View } from './model.ts'
+import { denialItems, DENIALS_MAX, DENIALS_WITHIN_MS, policyItems } from './policies.ts'
 import { canTrace } from './trace.ts'
 import { type Reading, TrafficMeter } from './traffic.ts'
 
@@ -124,10 +125,10 @@ export class Feed {
     const { clock } = this.#parts
     this.#isReadingTraffic = true
     try {
-      const { readings, ...more } = await this.#readTraffic(status)
+      const [{ readings, ...more }, denials] = await Promise.all([this.#readTraffic(status), this.#readDenials()])
       if (signal.aborted) return
       const rates = this.#meter.read(readings, clock.nowMs())
-      this.#publish(signal, { ...rates, about: new Map([[SELF, { ...this.#about, ...more }]]) })
+      this.#publish(signal, { ...rates, denials, about: new Map([[SELF, { ...this.#about, ...more }]]) })
     } catch {
       // The daemon is gone: the next look says so.
     } finally {
@@ -152,15 +153,23 @@ export class Feed {
   async #readLayout(status: StatusView) {
     const { client } = this.#parts
     const isMember = status.cluster !== null
-    const [nodes, networks, services] = await Promise.all(
-      [isMember ? client.nodes() : [], client.networks(), isMember ? client.services() : []])
+    const [nodes, networks, services, policies] = await Promise.all([isMember ? client.nodes() : [], client.networks(),
+      isMember ? client.services() : [], isMember ? orNone(client.policies()) : []])
     const contents: Answers['contents'] = new Map(await Promise.all(overlays(networks)
       .map(async ({ name }) => [name, await orNone(client.networkServices(name))] as const)))
     const lacking = services.filter(({ completed, running, wanted }) => running + completed < wanted)
       .slice(0, LACKING_MAX)
     const tasks = await Promise.all(lacking.map(async ({ name }) =>
       [name, await orNone(client.serviceTasks(name))] as const))
-    return layoutOf({ status, nodes, networks, services, contents, lacking: new Map(tasks) })
+    return { ...layoutOf({ status, nodes, networks, services, contents, lacking: new Map(tasks) }),
+      policies: policyItems(policies, networks) }
+  }
+
+  /** The notes of the traffic query name the same missing nodes. */
+  async #readDenials(): Promise<View['denials']> {
+    if (this.#view.policies.size === 0) return new Map()
+    const query = { denied: true, withinMs: DENIALS_WITHIN_MS, limit: DENIALS_MAX }
+    return denialItems((await this.#parts.client.connections(query)).connections)
   }
 
   /** Only managers may ask other nodes; a daemon of an older release counts no traffic by peer. */
@@ -225,7 +234,7 @@ function sampleOf({ flows, nodes }: View, atMs: number): Sample {
   return { atMs, out: { [ALL_NODES]: out.reduce((sum, [, bits]) => sum + bits, 0) } }
 }
 
-/** What was removed since it was listed. */
+/** What was removed since it was listed, or what an older daemon does not have. */
 async function orNone<T>(things: Promise<T[]>): Promise<T[]> {
   try {
     return await things

@@ -73,6 +73,33 @@ export type FlowItem = Readonly<{
 /** Frames that a node has dropped lately. The key is "NODE REASON". */
 export type DropItem = Readonly<{ node: string; reason: string; frames: number }>
 
+export type PolicyItem = Readonly<{
+  isAudit: boolean
+  /** The number of rules; null: that direction is not restricted. */
+  ingress: number | null
+  egress: number | null
+  /** Of the default deny of a network, which has no list of services and no number of tasks. */
+  network: string | null
+  services: readonly string[]
+  tasks: number | null
+  warnings: readonly string[]
+}>
+
+/** Connections that a policy denied lately, or that an audit policy would deny. */
+export type DenialItem = Readonly<{
+  /** A service, task or address; '': several addresses. */
+  from: string
+  to: string
+  /** "5432/tcp", "icmp" */
+  port: string
+  /** null: the egress interface. */
+  network: string | null
+  direction: 'ingress' | 'egress'
+  policies: readonly string[]
+  isAudited: boolean
+  count: number
+}>
+
 export type Items = {
   about: About
   nodes: NodeItem
@@ -82,11 +109,13 @@ export type Items = {
   links: LinkItem
   flows: FlowItem
   drops: DropItem
+  policies: PolicyItem
+  denials: DenialItem
 }
 export type View = { readonly [S in keyof Items]: ReadonlyMap<string, Items[S]> }
 
-export const SECTIONS = ['about', 'nodes', 'networks', 'services', 'tasks', 'links', 'flows', 'drops'] as const satisfies
-  readonly (keyof Items)[]
+export const SECTIONS = ['about', 'nodes', 'networks', 'services', 'tasks', 'links', 'flows', 'drops', 'policies',
+  'denials'] as const satisfies readonly (keyof Items)[]
 /** The only key of `about`. */
 export const SELF = 'self'
 

@@ -7,7 +7,7 @@ import { VXLAN_HEADER_OCTETS, vxlanMark, vxlanVni } from '../../wire/vxlan.ts'
 import {
   COUNT_ARP_ANSWERED, COUNT_FLOWS_MADE, COUNT_FLOWS_RESET, COUNT_NDP_ANSWERED, COUNT_TAP_OUT,
   COUNT_TOO_LARGE_SENT, COUNT_UNDERLAY_OUT, COUNT_VIP_ECHOED, COUNT_VIP_UNREACHABLE_SENT, DROP_MALFORMED,
-  DROPS,
+  DROP_POLICY_EGRESS, DROP_POLICY_INGRESS, DROPS,
 } from '../counters.ts'
 import { findLearned } from '../fdb/fdb.ts'
 import {
@@ -20,6 +20,7 @@ import { flush } from '../flush.ts'
 import { parseFrame } from '../frame.ts'
 import { flushBundles } from '../offload/gro.ts'
 import type { Plane } from '../plane.ts'
+import { EGRESS, INGRESS } from '../policy/state.ts'
 import { isProbe } from '../probes.ts'
 import { awaitAnswer, chooseFilter, drawTrace, endAnswers, mayFollow, takeAnswer } from './choose.ts'
 import {
@@ -27,7 +28,7 @@ import {
   HOP_TO_TUNNEL, IS_ANSWER, KIND_DROPPED, KIND_NONE, KIND_TRACE, ON_ANSWERS, ON_PORTS,
   ON_RECORDER, ON_TUNNEL, STAMP_BATCH, STAMP_FRAME,
 } from './memory.ts'
-import { publishRecord, setOutcome, writeRecord } from './records.ts'
+import { publishRecord, setCheck, setOutcome, writeRecord } from './records.ts'
 
 type FromPort = (plane: Plane, slot: number, at: number, lengthOctets: number) => void
 type FromTunnel = (plane: Plane, at: number, lengthOctets: number) => void
@@ -65,6 +66,7 @@ export function followFromPort(plane: Plane, slot: number, at: number, lengthOct
   plane.mark = kind === KIND_TRACE ? id : 0
   way(plane, slot, at, lengthOctets)
   plane.mark = 0
+  plane.policy.isExplaining = false
   // Before it is sent: the other node may be quicker than we.
   stamp(plane, STAMP_FRAME)
   if (kind === KIND_TRACE) flush(plane)
@@ -99,6 +101,7 @@ export function followFromTunnel(plane: Plane, at: number, lengthOctets: number,
   // Before the task gets it, because another worker may read the reply at once.
   if (id !== 0 && (id & IS_ANSWER) === 0) awaitAnswer(plane, id)
   way(plane, at, lengthOctets)
+  plane.policy.isExplaining = false
   stamp(plane, STAMP_FRAME)
   if (kind === KIND_DROPPED) {
     plane.writes?.flush()
@@ -122,6 +125,8 @@ export function recordFromTunnel(plane: Plane, at: number, lengthOctets: number)
 function rememberCounters(plane: Plane): void {
   const { before } = plane.trace
   plane.translation.at = -1
+  plane.policy.isExplaining = true
+  plane.policy.outcomes.fill(0)
   for (let n = 0; n < before.length; n++) before[n] = plane.counters[n]!
 }
 
@@ -203,5 +208,9 @@ function note(plane: Plane, hop: number, id: number, place: number, vni: number,
   copies: number, flags: number): void {
   writeRecord(plane, hop, STAMP_FRAME, id, place, vni, plane.frame)
   setOutcome(plane, counter, copies, flags)
+  const isDenied = counter === DROP_POLICY_INGRESS || counter === DROP_POLICY_EGRESS
+  if (isDenied || hop === HOP_TO_TASK || hop === HOP_TO_TUNNEL) setCheck(plane, EGRESS, isDenied)
+  // Of several receivers, only the check of the last one is known.
+  if ((isDenied || hop === HOP_TO_TASK) && copies === 1) setCheck(plane, INGRESS, isDenied)
   publishRecord(plane)
 }

@@ -13,20 +13,22 @@ export const HEAD_OCTETS = 80
 // Words of a record.
 /** Its number, so that a reader sees whether it was written over meanwhile; ~number while it is written. */
 export const RECORD_NUMBER = 0
-export const RECORD_HOP = 1
+/** The number of the policy that was named in the check of an incoming packet; valid only with a verdict. */
+export const RECORD_POLICY_IN = 1
 /** CLOCK_MONOTONIC of the machine in milliseconds: a double. */
 export const RECORD_TIME = 2
 /** The trace that follows it, IS_ANSWER added for an answer; 0: none. */
 export const RECORD_TRACE = 4
 /** Id of a port, or the address of a VTEP: which one, says the hop. */
 export const RECORD_PLACE = 5
-/** Index of the counter that grew; it is the reason of a drop. */
-export const RECORD_COUNTER = 6
+/** The same for an outgoing packet. */
+export const RECORD_POLICY_OUT = 6
 export const RECORD_LENGTH = 7
 export const RECORD_VNI = 8
 export const RECORD_GENERATION = 9
 /** Frames or datagrams that went out for it. */
 export const RECORD_COPIES = 10
+/** Flags, and the fields that start at the SHIFT_ bits. */
 export const RECORD_FLAGS = 11
 export const RECORD_HEAD = 12
 
@@ -36,6 +38,15 @@ export const FLAG_LEARNED = 2
 /** The sender is an IPv6 address without a handle. It replaces the bytes of the head from SENDER_AT on. */
 export const FLAG_SENDER_IN_HEAD = 4
 export const SENDER_AT = HEAD_OCTETS - 16
+/** The policy checks of the packet as an incoming and as an outgoing one: each a verdict, and CHECK_IS_REPLY. */
+export const SHIFT_CHECKS = 3
+export const CHECK_BITS = 3
+export const CHECK_VERDICT = 3
+export const CHECK_IS_REPLY = 4
+/** Four bits. */
+export const SHIFT_HOP = 12
+/** Index of the counter that grew; it is the reason of a drop. */
+export const SHIFT_COUNTER = 16
 
 /** Of a trace: this frame answers the one that was followed. */
 export const IS_ANSWER = 0x8000

@@ -1,18 +1,35 @@
 // The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
 import { addressBytes } from '../../base/ip-bytes.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
+import { EGRESS, INGRESS, VERDICT_ALLOWED, VERDICT_NAMES, VERDICT_NONE } from '../policy/state.ts'
 import { vtepText } from '../vtep-numbers.ts'
 import { ipv6Key } from './address-key.ts'
 import {
+  CHECK_BITS, CHECK_IS_REPLY, CHECK_VERDICT,
   CONTROL_ON, FILTER_FROM, FILTER_KIND, FILTER_LEFT, FILTER_PORT, FILTER_PROTOCOL, FILTER_TO, FILTER_VNI,
   FILTER_WORDS, FILTERS_AT, FILTERS_MAX, FLAG_LEARNED, FLAG_NEW_FLOW, HEAD_OCTETS, HOP_ANSWERED, HOP_DROPPED,
   HOP_FROM_TASK, HOP_FROM_TUNNEL, HOP_TO_TASK, HOP_TO_TUNNEL, HOPS, IS_ANSWER, KIND_CAPTURE, KIND_DROPPED,
-  KIND_NONE, KIND_TRACE, ON_EACH, ON_PORTS, ON_TUNNEL, openTraceRing, RECORD_COPIES, RECORD_COUNTER,
-  RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_HOP, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE,
-  RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, FLAG_SENDER_IN_HEAD, SENDER_AT, TRACE_MAX,
+  KIND_NONE, KIND_TRACE, ON_EACH, ON_PORTS, ON_TUNNEL, openTraceRing, RECORD_COPIES,
+  RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE,
+  RECORD_POLICY_IN, RECORD_POLICY_OUT, RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS, SHIFT_CHECKS,
+  SHIFT_COUNTER, SHIFT_HOP, FLAG_SENDER_IN_HEAD, SENDER_AT, TRACE_MAX,
 } from './memory.ts'
 
 export { FILTERS_MAX, HOPS } from './memory.ts'
+
+/** What network policy decided about a frame at the port of a selected task. */
+export type PolicyCheck = Readonly<{
+  /** Of the connection. */
+  direction: 'ingress' | 'egress'
+  verdict: typeof VERDICT_NAMES[number]
+  /** The policy that allows the connection, or else one that selects the task. */
+  policy: string
+  /** The frame travels against the direction of its connection. */
+  isReply: boolean
+}>
+
+/** The name of the policy with a number; undefined if it has been removed. */
+export type PolicyNames = (number: number) => string | undefined
 
 /** What a packet worker wrote down of a frame at one hop. */
 export type PacketRecord = Readonly<{
@@ -40,6 +57,8 @@ export type PacketRecord = Readonly<{
   isNewFlow: boolean
   /** Its place was learned, not given. */
   isLearned: boolean
+  /** The sender's first. Absent if no policy applied. */
+  checks?: PolicyCheck[] | undefined
   /** The first HEAD_OCTETS of the inner Ethernet frame, as it was at this hop. */
   head: Uint8Array
 }>
@@ -115,10 +134,12 @@ export class TraceFilters {
 export class TraceReader {
   readonly #worker: number
   readonly #ring: ReturnType<typeof openTraceRing>
+  readonly #policyNames: PolicyNames
   #next: number
 
   /** @param past records from before are read, too, as far as the ring reaches */
-  constructor(ring: SharedArrayBuffer, worker: number, past = false) {
+  constructor(ring: SharedArrayBuffer, worker: number, past = false, policyNames: PolicyNames = String) {
+    this.#policyNames = policyNames
     this.#worker = worker
     this.#ring = openTraceRing(ring)
     const written = Atomics.load(this.#ring.written, 0)
@@ -154,10 +175,11 @@ export class TraceReader {
     const head = new Uint8Array(HEAD_OCTETS)
     head.set(new Uint8Array(view.buffer, view.byteOffset + (row + RECORD_HEAD) * 4, HEAD_OCTETS))
     if (Atomics.load(records, row + RECORD_NUMBER) !== number) return null
-    const hop = words[RECORD_HOP]!
     const place = words[RECORD_PLACE]!
     const trace = words[RECORD_TRACE]!
     const flags = words[RECORD_FLAGS]!
+    const hop = flags >> SHIFT_HOP & 0xf
+    const checks = checksOf(words, this.#policyNames)
     const lengthOctets = words[RECORD_LENGTH]!
     const isAtPort = hop === HOP_FROM_TASK || hop === HOP_TO_TASK
     const sender = (flags & FLAG_SENDER_IN_HEAD) === 0 ? null : head.subarray(SENDER_AT)
@@ -170,17 +192,29 @@ export class TraceReader {
       isAnswer: (trace & IS_ANSWER) !== 0,
       portId: isAtPort && place !== 0 ? place : -1,
       vtep: isAtTunnel && place !== 0 ? vtepText(sender ?? place) : '',
-      reason: hop === HOP_DROPPED || hop === HOP_ANSWERED ? nameOf(words[RECORD_COUNTER]!) : '',
+      reason: hop === HOP_DROPPED || hop === HOP_ANSWERED ? nameOf(flags >>> SHIFT_COUNTER) : '',
       lengthOctets,
       vni: words[RECORD_VNI]!,
       generation: words[RECORD_GENERATION]!,
       copies: words[RECORD_COPIES]!,
       isNewFlow: (flags & FLAG_NEW_FLOW) !== 0,
       isLearned: (flags & FLAG_LEARNED) !== 0,
+      ...checks.length > 0 && { checks },
       // Behind a shorter frame stands what the ring held before: that of others.
       head: head.subarray(0, Math.min(lengthOctets, sender === null ? HEAD_OCTETS : SENDER_AT)),
     }
   }
+}
+
+function checksOf(words: Int32Array, policyNames: PolicyNames): PolicyCheck[] {
+  return [EGRESS, INGRESS].flatMap(way => {
+    const check = words[RECORD_FLAGS]! >> SHIFT_CHECKS + way * CHECK_BITS
+    if ((check & CHECK_VERDICT) === VERDICT_NONE) return []
+    const isReply = (check & CHECK_IS_REPLY) !== 0
+    const policy = policyNames(words[way === INGRESS ? RECORD_POLICY_IN : RECORD_POLICY_OUT]!)
+    return policy === undefined ? [] : [{ direction: (way === INGRESS) === isReply ? 'egress' : 'ingress',
+      verdict: VERDICT_NAMES[(check & CHECK_VERDICT) - VERDICT_ALLOWED]!, policy, isReply }]
+  })
 }
 
 function keyOf(address: string | undefined): number {

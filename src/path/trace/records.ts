@@ -3,9 +3,12 @@ import { IPV6_ADDRESS_BYTES, isUnknownSender, unknownSenderAt } from '../../kern
 import type { Frame } from '../frame.ts'
 import type { Plane } from '../plane.ts'
 import {
-  FLAG_SENDER_IN_HEAD, HEAD_OCTETS, HOP_FROM_TUNNEL, RECORD_COPIES, RECORD_COUNTER, RECORD_FLAGS, RECORD_GENERATION,
-  RECORD_HEAD, RECORD_HOP, RECORD_LENGTH, RECORD_NUMBER, RECORD_PLACE, RECORD_TIME, RECORD_TRACE, RECORD_VNI,
-  RECORD_WORDS, SENDER_AT,
+  INGRESS, OUTCOME_DIRECTION, OUTCOME_POLICY, OUTCOME_VERDICT, OUTCOME_WORDS, VERDICT_DENIED,
+} from '../policy/state.ts'
+import {
+  CHECK_BITS, CHECK_IS_REPLY, HEAD_OCTETS, RECORD_COPIES, RECORD_FLAGS, RECORD_GENERATION, RECORD_HEAD, RECORD_LENGTH,
+  RECORD_NUMBER, RECORD_PLACE, RECORD_POLICY_IN, RECORD_POLICY_OUT, RECORD_TIME, RECORD_TRACE, RECORD_VNI, RECORD_WORDS,
+  FLAG_SENDER_IN_HEAD, HOP_FROM_TUNNEL, SENDER_AT, SHIFT_CHECKS, SHIFT_COUNTER, SHIFT_HOP,
 } from './memory.ts'
 
 /**
@@ -18,16 +21,14 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   const number = written[0]!
   const row = (number & mask) * RECORD_WORDS
   Atomics.store(records, row + RECORD_NUMBER, ~number)
-  records[row + RECORD_HOP] = hop
   times[(row + RECORD_TIME) >> 1] = stampMs[stamp]!
   records[row + RECORD_TRACE] = trace
   records[row + RECORD_PLACE] = place
-  records[row + RECORD_COUNTER] = 0
   records[row + RECORD_LENGTH] = frame.lengthOctets
   records[row + RECORD_VNI] = vni
   records[row + RECORD_GENERATION] = plane.tables.generation
   records[row + RECORD_COPIES] = 0
-  records[row + RECORD_FLAGS] = 0
+  records[row + RECORD_FLAGS] = hop << SHIFT_HOP
   const from = plane.ring.view
   const to = (row + RECORD_HEAD) * 4
   // What stands behind a shorter frame is left out by who reads the record: see reader.ts.
@@ -35,16 +36,31 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   if (hop !== HOP_FROM_TUNNEL || !isUnknownSender(place) || plane.trace.senderNames[0] === 0) return
   const sender = unknownSenderAt(plane.trace.senderNames[0]!, place)
   for (let at = 0; at < IPV6_ADDRESS_BYTES; at += 4) view.setInt32(to + SENDER_AT + at, from.getInt32(sender + at))
-  records[row + RECORD_FLAGS] = FLAG_SENDER_IN_HEAD
+  records[row + RECORD_FLAGS]! |= FLAG_SENDER_IN_HEAD
 }
 
 /** How it ended, for the record that was written last and is not shown yet. */
 export function setOutcome(plane: Plane, counter: number, copies: number, flags: number): void {
   const { records, mask, written } = plane.trace
   const row = (written[0]! & mask) * RECORD_WORDS
-  records[row + RECORD_COUNTER] = counter
   records[row + RECORD_COPIES] = copies
-  records[row + RECORD_FLAGS] = flags
+  records[row + RECORD_FLAGS]! |= flags | counter << SHIFT_COUNTER
+}
+
+/**
+ * Adds the policy check of the packet in one direction to that record, if it explains the record: a flooded frame may
+ * be both delivered and denied.
+ */
+export function setCheck(plane: Plane, way: number, isDenied: boolean): void {
+  const { records, mask, written } = plane.trace
+  const { outcomes } = plane.policy
+  const at = way * OUTCOME_WORDS
+  const verdict = outcomes[at + OUTCOME_VERDICT]!
+  if (outcomes[at + OUTCOME_POLICY] === 0 || (verdict === VERDICT_DENIED) !== isDenied) return
+  const row = (written[0]! & mask) * RECORD_WORDS
+  const check = verdict | (outcomes[at + OUTCOME_DIRECTION] === way ? 0 : CHECK_IS_REPLY)
+  records[row + RECORD_FLAGS]! |= check << SHIFT_CHECKS + way * CHECK_BITS
+  records[row + (way === INGRESS ? RECORD_POLICY_IN : RECORD_POLICY_OUT)] = outcomes[at + OUTCOME_POLICY]!
 }
 
 export function publishRecord(plane: Plane): void {

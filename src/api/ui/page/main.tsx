@@ -8,6 +8,7 @@ import { Cards } from './cards.tsx'
 import { usePacket } from './following.ts'
 import { Health } from './health.tsx'
 import { Packet } from './packet.tsx'
+import { Policies } from './policies.tsx'
 import { Services } from './services.tsx'
 import { useTold, type Told } from './store.ts'
 import { Tiles } from './tiles.tsx'
@@ -103,6 +104,7 @@ function Body({ told, token, words }: { told: Told; token: string; words: Words 
       <Chart samples={samples} view={view} words={words} />
       {services}
     </div>
+    <Policies view={view} words={words} />
     <Packet packet={packet} view={view} words={words} />
     {about.hasTraffic && <Health token={token} words={words} />}
     {notes.length > 0 && <section class="wide quiet-box" aria-labelledby="notes">

@@ -29,6 +29,8 @@ function dropIn(texts: DropTexts, reason: string): DropTexts[DropName] {
 /** Texts of a trace are the daemon's own; another language has sentences of its own for them. */
 type StepFacts = Readonly<{ step: TraceStepView; from: string; to: string; peer: string; isTranslated: boolean }>
 
+type Check = NonNullable<TraceStepView['checks']>[number]
+
 const en = {
   language: 'English',
   asking: 'Connecting to the daemon…',
@@ -73,6 +75,19 @@ const en = {
   remedy: (reason: string) => dropIn(DROP_REASONS, reason).remedy,
   dropped: (frames: number) => `${frames} dropped`,
   commonDrop: 'normal when tasks start or stop',
+  policiesTitle: 'Network policies',
+  audit: 'audit',
+  direction: { ingress: 'ingress', egress: 'egress' },
+  rules: (direction: Check['direction'], count: number) => `${direction}: ${count === 0 ? 'no rules' : many(count, 'rule')}`,
+  wholeNetwork: (name: string) => `all tasks in network ${name}`,
+  denialsTitle: 'Recently denied connections',
+  noDenials: 'None in the last 10 minutes.',
+  denialColumns: ['Verdict', 'From', 'To', 'Port', 'Network', 'Policy', 'Total'],
+  denied: 'denied',
+  audited: 'would be denied',
+  severalAddresses: 'other addresses',
+  egressInterface: 'egress interface',
+  suggest: 'To get rules that allow the audited connections, run:',
   packet: 'Packet trace',
   pick: 'Click the source task and then the destination task, or enter them here.',
   from: 'From',
@@ -133,6 +148,14 @@ const en = {
     `${node} is a worker and reports only its own traffic. Open the web UI on a manager to see the whole cluster.`,
 }
 
+const DIRECTIONS_ZH = { ingress: '入站', egress: '出站' }
+
+function checkInChinese({ direction, isReply, policy, verdict }: Check): string {
+  if (verdict === 'denied') return `；${DIRECTIONS_ZH[direction]}受策略 ${policy} 限制`
+  if (verdict === 'audited') return `；审计策略 ${policy} 生效后将拒绝此${DIRECTIONS_ZH[direction]}连接`
+  return `；策略 ${policy} 允许${isReply ? '应答' : DIRECTIONS_ZH[direction]}`
+}
+
 const zh: Words = {
   language: '简体中文',
   asking: '正在连接守护进程…',
@@ -177,6 +200,19 @@ const zh: Words = {
   remedy: reason => dropIn(DROPS_ZH, reason).remedy,
   dropped: frames => `丢弃 ${frames} 帧`,
   commonDrop: '任务启动或停止时属正常现象',
+  policiesTitle: '网络策略',
+  audit: '审计',
+  direction: DIRECTIONS_ZH,
+  rules: (direction, count) => `${DIRECTIONS_ZH[direction]}：${count === 0 ? '无规则' : `${count} 条规则`}`,
+  wholeNetwork: name => `网络 ${name} 中的所有任务`,
+  denialsTitle: '最近被拒绝的连接',
+  noDenials: '最近 10 分钟内没有。',
+  denialColumns: ['结果', '源', '目标', '端口', '网络', '策略', '累计'],
+  denied: '已拒绝',
+  audited: '将被拒绝',
+  severalAddresses: '其他地址',
+  egressInterface: '出口接口',
+  suggest: '运行以下命令，生成允许这些被审计连接的规则：',
   packet: '数据包跟踪',
   pick: '依次点击源任务和目标任务，或在此输入。',
   from: '源',
@@ -204,12 +240,13 @@ const zh: Words = {
   },
   step: ({ from, isTranslated, peer, step, to }) => {
     const chosen = isTranslated && !step.isAnswer ? `${step.isNewFlow ? '新连接，选中' : '已有连接，'} ${to}，` : ''
+    const checks = step.checks?.map(checkInChinese).join('') ?? ''
     switch (step.what) {
       case 'from-task': return step.isAnswer ? `${from} 应答` : `${from} 发往 ${to}`
       case 'from-tunnel': return `收到来自 ${peer} 的数据包`
-      case 'to-task': return `${chosen}送达 ${to}`
-      case 'to-tunnel': return `${chosen}经隧道发往 ${peer}`
-      case 'dropped': return `被丢弃：${dropIn(DROPS_ZH, step.reason ?? '').description}`
+      case 'to-task': return `${chosen}送达 ${to}${checks}`
+      case 'to-tunnel': return `${chosen}经隧道发往 ${peer}${checks}`
+      case 'dropped': return `被丢弃：${dropIn(DROPS_ZH, step.reason ?? '').description}${checks}`
       case 'answered': return `${step.node} 代为应答`
       default: return '未到达'
     }

@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import { HOPS } from '../../../path/trace/reader.ts'
 import { count } from '../../common/view-parts.ts'
+import { checkShape } from '../trace/policy.ts'
 
 const recordShape = z.strictObject({
   node: z.string().describe('Name of the node that recorded the packet'),
@@ -20,6 +21,7 @@ const recordShape = z.strictObject({
   copies: count.describe('Number of frames sent'),
   isNewFlow: z.boolean().describe('Whether the packet opened a connection to a VIP or published port'),
   isLearned: z.boolean().describe('Whether the destination came from a learned FDB entry'),
+  checks: z.array(checkShape).optional().describe('The verdicts of network policies; absent if none applied'),
   generation: count.describe('Generation of the forwarding tables used'),
   worker: z.int(),
   head: z.string().describe('The first 80 bytes of the frame, base64-encoded'),

@@ -13,6 +13,7 @@ import type { Needs } from '../../network/parts.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { Gathering, type NodeClock, type NodeRecord } from './gathering.ts'
 import { isWanted, OwnRecords, type RecordAnswer, type RecordQuestion } from './own-records.ts'
+import { checkShape } from './policy.ts'
 
 export type { NodeClock, NodeRecord } from './gathering.ts'
 
@@ -354,6 +355,7 @@ function recordIn(value: unknown): PacketRecord[] {
     reason: textIn(record.reason), lengthOctets: numberIn(record.lengthOctets), vni: numberIn(record.vni),
     generation: numberIn(record.generation), copies: numberIn(record.copies), isNewFlow: record.isNewFlow === true,
     isLearned: record.isLearned === true, head: Buffer.from(record.head, 'base64'),
+    ...record.checks !== undefined && { checks: checkShape.array().max(2).safeParse(record.checks).data },
   }]
 }
 

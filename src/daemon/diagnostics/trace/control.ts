@@ -12,6 +12,8 @@ type TraceParts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'> & R
 
 export function makeTrace(parts: TraceParts) {
   const { clock, records } = parts
+  const { publisher, tunnel } = parts.plane
+  tunnel.watches.policyNames = number => publisher.policies.policyAt(number)?.spec.name
   const traces = new Traces({ clock, names: () => namesOf(parts),
     watch: (filters, signal) => watchCluster(records, { filters, nodes: 'all', heartbeat: true }, signal) })
   return { follow: (spec: TraceSpec, signal: AbortSignal) => traces.follow(spec, signal), whatIf: makeWhatIf(parts) }

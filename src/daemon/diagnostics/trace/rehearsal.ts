@@ -16,7 +16,7 @@ import { MEMBER_ADDRESS, NETWORK_LEARNED_MAX, NETWORK_VNI, PORT_NETWORK } from '
 import { memberWord, networkWord, portWord, type Tables } from '../../../path/fib/tables.ts'
 import { adoptTables, makePlane, type Plane } from '../../../path/plane.ts'
 import { makeTrace, makeTraceControl, makeTraceRing } from '../../../path/trace/memory.ts'
-import { type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
+import { type PacketRecord, type PolicyNames, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
 import { vtepText } from '../../../path/vtep-numbers.ts'
 import { answeredMac, type Mac } from './made-frame.ts'
 
@@ -32,6 +32,7 @@ export type WorkerCopy = Readonly<{
   learned: readonly LearnedRow[]
   /** Address of this node's tunnels. */
   underlay: number
+  policyNames?: PolicyNames
 }>
 
 export type Rehearsed = Readonly<{
@@ -54,7 +55,7 @@ export class Rehearsal {
   /** In the time of the worker's flows. */
   readonly #nowSeconds: number
 
-  constructor({ flows, learned, seed, tables, underlay }: WorkerCopy) {
+  constructor({ flows, learned, policyNames, seed, tables, underlay }: WorkerCopy) {
     const ring = lastRing?.deref()
       ?? makeRing(new WebAssembly.Memory({ initial: RING_PAGES, maximum: RING_PAGES }), 0)
     lastRing = new WeakRef(ring)
@@ -62,7 +63,7 @@ export class Rehearsal {
     ring.taken[0] = 0
     const memory = { control: makeTraceControl(), ring: makeTraceRing() }
     new TraceFilters(memory.control).add({ kind: 'capture' })
-    this.#reader = new TraceReader(memory.ring, flows.mine)
+    this.#reader = new TraceReader(memory.ring, flows.mine, false, policyNames)
     const port = new MemoryUnderlay(ring, underlay, this.#wires)
     this.#inbound = port.inbound
     this.#waiter.makeWatched(TOKEN_UNDERLAY, port.inbound)

@@ -7,6 +7,7 @@ import { dropReason, toldOf } from './drop-reasons.ts'
 import type { NameBook, NamedService } from './names.ts'
 import { inOrder, type Seen } from './order.ts'
 import { type Packet, packetOf } from './packet.ts'
+import { checkText, inspectCommand } from './policy.ts'
 import type { TraceView, TraceStepView } from './views.ts'
 
 /** What is known besides the records. */
@@ -91,13 +92,13 @@ function tellSteps(steps: readonly Step[], telling: Telling): TraceStepView[] {
       micros: telling.parts.isThought === true ? null : micros,
       node: seen.node, what: seen.hop, isAnswer: seen.isAnswer,
       text: textOf(step, steps[n - 1], steps.slice(0, n).find(({ seen: { hop } }) => hop === 'dropped'),
-        telling),
+        telling) + (seen.checks ?? []).map(check => `; ${checkText(check)}`).join(''),
       reason: seen.reason === '' ? null : seen.reason,
       from: withPort(packet.from, packet.fromPort), to: withPort(packet.to, packet.toPort),
       fromMac: packet.fromMac, toMac: packet.toMac,
       vtep: seen.vtep === '' ? null : seen.vtep,
       vni: seen.vni, octets: seen.lengthOctets, generation: seen.generation, copies: seen.copies,
-      isNewFlow: seen.isNewFlow, isLearned: seen.isLearned,
+      isNewFlow: seen.isNewFlow, isLearned: seen.isLearned, ...seen.checks && { checks: seen.checks },
     }
   })
 }
@@ -187,7 +188,8 @@ function withMissing(told: TraceStepView[], steps: readonly Step[], telling: Tel
 ): TraceStepView[] {
   const lost = lostAt(steps, telling)
   if (lost === undefined) return told
-  return [...told, { ...told.at(-1)!, micros: null, node: lost.to, what: 'missing', vtep: null,
+  const { checks: _, ...last } = told.at(-1)!
+  return [...told, { ...last, micros: null, node: lost.to, what: 'missing', vtep: null,
     copies: 0, isNewFlow: false, isLearned: false, text: `NEVER ARRIVED from ${lost.from}` }]
 }
 
@@ -198,7 +200,11 @@ function endOf(steps: readonly Step[], telling: Telling): End {
   const { first, parts: { book, isThought }, service, vni } = telling
   const drop = steps.find(({ seen }) => seen.hop === 'dropped')
   if (drop !== undefined) {
-    const { reason, isAnswer } = drop.seen
+    const { checks: [denial] = [], reason, isAnswer } = drop.seen
+    if (denial !== undefined) {
+      return { verdict: 'dropped', lookAt: inspectCommand(denial.policy),
+        outcome: `${isAnswer ? 'reply ' : ''}denied by policy ${denial.policy}` }
+    }
     const facts = { sender: book.command('inspect', vni, first.from) ?? 'tapmesh status',
       to: book.who(vni, first.to), service: service?.name ?? null, network: book.network(vni) }
     return { verdict: 'dropped', lookAt: dropReason(reason).lookAt(facts),

@@ -2,6 +2,7 @@
 // daemon, nothing here is live.
 import { z } from 'zod'
 import { count } from '../../common/view-parts.ts'
+import { checkShape } from './policy.ts'
 
 export const TRACE_VERDICTS = ['answered', 'refused', 'delivered', 'dropped', 'lost', 'left'] as const
 
@@ -24,6 +25,7 @@ const stepShape = z.strictObject({
   copies: count.describe('Number of frames sent'),
   isNewFlow: z.boolean().describe('Whether the packet opened a connection to a service'),
   isLearned: z.boolean().describe('Whether the destination came from a learned FDB entry'),
+  checks: z.array(checkShape).optional().describe('The verdicts of network policies; absent if none applied'),
 }).meta({ id: 'TraceStep' })
 
 export const traceShape = z.strictObject({

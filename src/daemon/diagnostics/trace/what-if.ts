@@ -3,25 +3,27 @@
 import { z } from 'zod'
 import { NotFoundError, TapmeshError, UsageError } from '../../../base/errors.ts'
 import { addressBytes } from '../../../base/ip-bytes.ts'
-import { familyOf, isIp } from '../../../base/ip.ts'
+import { familyOf, IpAddress, isIp } from '../../../base/ip.ts'
 import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../../base/text.ts'
 import { foldIpv6 } from '../../../path/conntrack/addresses.ts'
 import { copyFlows } from '../../../path/conntrack/copy.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
 import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
 import { workerOf } from '../../../path/steering.ts'
-import { HOPS, type PacketRecord } from '../../../path/trace/reader.ts'
+import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/reader.ts'
 import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
 import type { Needs } from '../../network/parts.ts'
+import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeQuestion, type Mac } from './made-frame.ts'
 import { isAt, listedAddress, NameBook, type Names, namesOf, nodeAddresses } from './names.ts'
 import type { Seen } from './order.ts'
 import { packetOf } from './packet.ts'
+import { checkShape, checkText, egressCheck, inspectCommand } from './policy.ts'
 import { Rehearsal, type Rehearsed } from './rehearsal.ts'
 import { tellStory } from './story.ts'
 import { type Thought, thoughtOf } from './thought.ts'
-import type { TraceView } from './views.ts'
+import type { TraceStepView, TraceView } from './views.ts'
 
 type Parts = Needs<'config' | 'handlers' | 'state' | 'plane'>
 
@@ -43,6 +45,8 @@ const port = z.int().min(0).max(65_535)
 const question = z.union([
   z.strictObject({
     vni: z.int(), isFromHost: z.boolean(),
+    /** Asks only for the policy check on the sender's egress interface. Released nodes refuse it. */
+    isOutside: z.literal(true).optional(),
     packet: z.strictObject({ protocol: z.enum(['icmp', 'tcp', 'udp']), from: address, to: address,
       fromPort: port, toPort: port }).refine(({ from, to }) => familyOf(from) === familyOf(to)),
   }),
@@ -56,8 +60,10 @@ const answer = z.object({
     worker: z.int(), hop: z.enum(HOPS), monotonicMs: z.number(), traceId: z.int(), isAnswer: z.boolean(),
     portId: z.int(), vtep: z.string(), reason: z.string(), lengthOctets: z.int(), vni: z.int(),
     generation: z.int(), copies: z.int(), isNewFlow: z.boolean(), isLearned: z.boolean(), head: z.base64(),
+    checks: z.array(checkShape).max(2).optional(),
   })).max(1000),
   onward: z.array(z.object({ vtep: ip, datagram: z.base64() })).max(10_000),
+  egress: checkShape.optional(),
 })
 type Answer = z.output<typeof answer>
 
@@ -76,7 +82,7 @@ async function whatIf(parts: Parts, text: string, network: string | undefined): 
   const { plane } = parts
   const book = new NameBook(namesOf(parts))
   const thought = thoughtOf(text, book, network)
-  const end = endOutside(parts, thought, book)
+  const end = await endOutside(parts, thought, book)
   if (end !== null) return end
   const { isFromHost, packet, vni } = thought
   const seen: Seen[] = []
@@ -114,8 +120,9 @@ async function answerOf(parts: Parts, name: string, asked: Question,
 }
 
 /** What does not go through the packet path at all; null: it does. */
-function endOutside({ plane: { balancing } }: Parts, { isFromHost, isOutside, node, packet, vni }: Thought,
-  book: NameBook): TraceView | null {
+async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, vni }: Thought,
+  book: NameBook): Promise<TraceView | null> {
+  const { balancing } = parts.plane
   const { protocol, to, toPort } = packet
   const isPublished = book.published(protocol, to, toPort) !== undefined || balancing.all.some(({ ports }) =>
     ports.some(one => one.protocol === protocol && one.published === toPort && isAt(one, to)))
@@ -124,13 +131,37 @@ function endOutside({ plane: { balancing } }: Parts, { isFromHost, isOutside, no
   const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
     reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
     head: frame }], { book, watched: new Set(), isThought: true })
-  const outcome = isOutside ? `would leave through egress on ${node}, bypassing the tunnel`
+  const given = isOutside ? await answerOf(parts, node, { isFromHost, isOutside, packet, vni }, true) : undefined
+  if (given?.egress !== undefined) return withEgressCheck(view, node, given.egress)
+  const isUnchecked = given === null && (parts.state.link?.records.policies.size ?? 0) > 0
+  const outcome = isOutside
+    ? `would leave through egress on ${node}, bypassing the tunnel${isUnchecked ? ', unless a policy there denies it' : ''}`
     : `would be handled by the host ${node}: no service publishes this port${familyOf(to) === 6 ? ' for IPv6' : ''}`
   return { ...view, title: `${view.about}: ${outcome}`, outcome,
     lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
 }
 
+function withEgressCheck(view: TraceView, node: string, check: PolicyCheck): TraceView {
+  const isDenied = check.verdict === 'denied'
+  const outcome = isDenied ? `denied by policy ${check.policy}`
+    : `would leave through egress on ${node}, bypassing the tunnel`
+  const [sent] = view.steps as [TraceStepView]
+  const text = (before: string): string => `${before}; ${checkText(check)}`
+  const steps: TraceStepView[] = !isDenied ? [{ ...sent, checks: [check], text: text(sent.text) }]
+    : [sent, { ...sent, what: 'dropped', reason: 'policy_egress', checks: [check],
+      text: text(`DROPPED on the egress interface: ${dropReason('policy_egress').text}`) }]
+  return { ...view, title: `${view.about}: ${outcome}`, outcome, steps, verdict: isDenied ? 'dropped' : view.verdict,
+    lookAt: check.verdict === 'allowed' ? 'tapmesh status' : inspectCommand(check.policy) }
+}
+
+function egressOf(parts: Parts, { packet, vni }: Exclude<Question, { datagram: string }>): PolicyCheck | undefined {
+  const sender = new NameBook(namesOf(parts)).task(vni, packet.from)
+  const restriction = parts.plane.publisher.policies.selected.get(sender?.id ?? '')?.egress
+  return restriction == null ? undefined : egressCheck(restriction, IpAddress.tryParse(packet.to)!, packet)
+}
+
 async function answerHere(parts: Parts, asked: Question): Promise<Answer> {
+  if (!('datagram' in asked) && asked.isOutside) return { records: [], onward: [], egress: egressOf(parts, asked) }
   const rehearsed = 'datagram' in asked
     ? await fromTunnel(parts, vtepNumber(asked.vtep), Buffer.from(asked.datagram, 'base64'))
     : await fromPort(parts, asked)
@@ -206,5 +237,6 @@ function rehearsalOf(parts: Parts, learned: readonly LearnedRow[], worker: numbe
   return new Rehearsal({
     tables: parts.plane.publisher.tablesOf(worker), learned, seed: SEED, underlay: vtepNumber(underlay.address),
     flows: copyFlows(datapath.flows, SEED, worker, addresses),
+    policyNames: parts.plane.tunnel.watches.policyNames,
   })
 }

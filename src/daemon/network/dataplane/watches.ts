@@ -3,7 +3,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { LimitError } from '../../../base/errors.ts'
 import { type TraceMemory, makeTraceControl, makeTraceRing, CONTROL_ON, ON_RECORDER, RECORD_WORDS, RECORDS_LEAST } from '../../../path/trace/memory.ts'
-import { FILTERS_MAX, type PacketFilter, type PacketRecord, TraceFilters, TraceReader } from '../../../path/trace/reader.ts'
+import {
+  FILTERS_MAX, type PacketFilter, type PacketRecord, type PolicyNames, TraceFilters, TraceReader,
+} from '../../../path/trace/reader.ts'
 import { RecordChoice } from './record-choice.ts'
 
 /** How often the rings are read while somebody looks. */
@@ -33,6 +35,8 @@ export class Watches {
   #timer: NodeJS.Timeout | undefined
   /** Called when the first one begins to look. */
   onFirst: () => void = () => {}
+  /** Set before the first watch. The workers start before the policies are known. */
+  policyNames: PolicyNames = () => undefined
 
   /** @param recorderOctets for the headers of the last frames of all workers; 0: none are kept */
   constructor(workers: number, recorderOctets: number) {
@@ -98,7 +102,7 @@ export class Watches {
 
   #begin(): void {
     this.onFirst()
-    this.#readers = this.memories.map(({ ring }, worker) => new TraceReader(ring, worker))
+    this.#readers = this.memories.map(({ ring }, worker) => new TraceReader(ring, worker, false, this.policyNames))
     this.#timer = setInterval(() => this.read(), READ_MS)
     this.#timer.unref()
   }

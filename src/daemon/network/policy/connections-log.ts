@@ -1,4 +1,5 @@
 // The connections that this node has observed, aggregated by identity so that they outlive tasks and their addresses.
+import { putLast } from '../../../base/lru.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
 import type { ConnectionsQuery, ConnectionView, PartyView, Verdict } from './connections-views.ts'
 
@@ -28,10 +29,12 @@ export class ConnectionLog {
   readonly #entries: Record<Verdict, Map<string, Entry>> = { allowed: new Map(), audited: new Map(), denied: new Map() }
   /** By group, the number of entries whose peer is an address. */
   readonly #addresses = new Map<string, number>()
+  readonly #totals = new Map<string, Total>()
   /** Connections that were evicted or never recorded. */
   lost = 0
 
-  add(given: Observation, firstMs: number, lastMs: number = firstMs): void {
+  add(given: Observation, nowMs: number): void {
+    this.#addToTotal(given)
     const entries = this.#entries[given.verdict]
     const isCrowded = given.peer.address !== null && !entries.has(keyOf(given))
       && (this.#addresses.get(groupOf(given)) ?? 0) >= PEER_ADDRESSES_MAX
@@ -41,7 +44,7 @@ export class ConnectionLog {
     if (before === undefined) this.#countAddress(observation, 1)
     entries.delete(key)
     entries.set(key, {
-      ...observation, count: observation.count + (before?.count ?? 0), firstMs: before?.firstMs ?? firstMs, lastMs,
+      ...observation, count: observation.count + (before?.count ?? 0), firstMs: before?.firstMs ?? nowMs, lastMs: nowMs,
     })
     if (entries.size <= CONNECTIONS_MAX) return
     const [oldestKey, oldest] = entries.entries().next().value!
@@ -51,11 +54,22 @@ export class ConnectionLog {
   }
 
   /** The most recently seen first. */
-  list({ denied = false, policy, withinMs = Infinity }: ConnectionsQuery, nowMs: number): Entry[] {
+  list({ denied = false, limit, policy, withinMs = Infinity }: ConnectionsQuery, nowMs: number): Entry[] {
     const { allowed, ...others } = this.#entries
     return [...denied ? [] : allowed.values(), ...others.audited.values(), ...others.denied.values()]
       .filter(({ lastMs, policies }) => nowMs - lastMs <= withinMs && (policy === undefined || policies.includes(policy)))
-      .sort((a, b) => b.lastMs - a.lastMs)
+      .sort((a, b) => b.lastMs - a.lastMs).slice(0, limit)
+  }
+
+  /** Sums that do not shrink when entries are evicted. */
+  totals(): Total[] {
+    return [...this.#totals.values()]
+  }
+
+  #addToTotal({ count, direction, target: { service }, verdict }: Observation): void {
+    const key = JSON.stringify([direction, service, verdict])
+    const total = { direction, service, verdict, count: count + (this.#totals.get(key)?.count ?? 0) }
+    putLast(this.#totals, key, total, CONNECTIONS_MAX)
   }
 
   #countAddress(observation: Observation, change: number): void {

@@ -1,7 +1,11 @@
 // The connections of tasks that network policies select, aggregated by who talked to whom.
 import { z } from 'zod'
 import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
-import { count, labels, time } from '../../common/view-parts.ts'
+
+// Unlike other views, this file is loaded at run time, and view-parts.ts is not packaged.
+const count = z.int().min(0)
+const labels = z.record(z.string(), z.string())
+const time = z.iso.datetime()
 
 export const VERDICTS = ['allowed', 'audited', 'denied'] as const
 export type Verdict = typeof VERDICTS[number]
@@ -12,7 +16,7 @@ const partyShape = z.object({
   stack: z.string().nullable(),
   task: z.string().nullable().describe('Name of a standalone task or container; otherwise null'),
   labels: labels.describe('Of a standalone task or container; otherwise empty'),
-  address: z.string().nullable().describe('IP address of a peer that is not a known task; otherwise null. '
+  address: z.string().nullable().describe('IP address of a peer that is not a known task, or has neither service nor labels. '
     + 'A party with only nulls stands for several addresses, such as the clients of published ports'),
 }).meta({ id: 'ConnectionParty' })
 export interface PartyView extends z.output<typeof partyShape> {}
@@ -57,4 +61,6 @@ export type ConnectionsQuery = Readonly<{
   denied?: boolean | undefined
   /** Only those last seen within this many milliseconds. */
   withinMs?: number | undefined
+  /** Only this many, the most recently seen. */
+  limit?: number | undefined
 }>

@@ -1,14 +1,15 @@
 // Records the connections of this node's selected tasks, and collects those of all nodes.
 import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
-import { compareText } from '../../../base/text.ts'
+import { compareText, plural } from '../../../base/text.ts'
 import { OBSERVED_OCTETS_MAX } from '../../../cluster/rpc/calls.ts'
 import { NodeQueries } from '../node-queries.ts'
 import type { Needs } from '../parts.ts'
-import { ConnectionLog, keyOf, type Observation } from './connections-log.ts'
+import { ConnectionLog, keyOf, type Observation, type Total } from './connections-log.ts'
+import { ReportReader } from './connections-reports.ts'
 import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './connections-views.ts'
 
-type Parts = Needs<'config' | 'clock' | 'handlers' | 'state'>
+type Parts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'>
 
 const SUBJECT = 'connections'
 /** Leaves room for the rest of the response. */
@@ -16,6 +17,7 @@ const RESPONSE_BYTES_MAX = OBSERVED_OCTETS_MAX - 4096
 
 const queryShape = z.object({
   policy: z.string().optional(), denied: z.boolean().optional(), withinMs: z.number().optional(),
+  limit: z.int().min(1).optional(),
 })
 
 const iso = (ms: number): string => new Date(ms).toISOString()
@@ -24,12 +26,18 @@ export class Connections {
   readonly #parts: Parts
   readonly #log = new ConnectionLog()
   readonly #sinceMs: number
+  readonly #reports: ReportReader
   readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT,
     async () => (await import('./connections-views.ts')).nodeConnectionsShape)
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#sinceMs = parts.clock.wallMs()
+    this.#reports = new ReportReader({
+      clock: parts.clock, state: parts.state, policies: parts.plane.publisher.policies,
+      takeReports: () => parts.plane.datapath.takePolicyReports(),
+      record: observation => this.record(observation), lose: count => this.lose(count),
+    })
     parts.handlers.observe(SUBJECT, async body => {
       const { data, success } = queryShape.safeParse(body)
       if (!success) throw new UsageError('invalid query for connections')
@@ -50,21 +58,30 @@ export class Connections {
   async read(query: ConnectionsQuery): Promise<ConnectionsView> {
     const { nodes, notes } = await this.#queries.all(this.#parts.state.link, this.#own(query), query)
     return {
-      connections: merged(nodes.flatMap(({ connections }) => connections)),
+      connections: merged(nodes.flatMap(({ connections }) => connections)).slice(0, query.limit),
       nodes: nodes.map(({ lost, node, since }) => ({ node, since, lost })),
       notes: [...notes, ...nodes.filter(({ lost }) => lost > 0).map(({ lost, node }) =>
-        `${node} could not record ${lost} ${lost === 1 ? 'connection' : 'connections'}: too many, or too fast`)],
+        `${node} did not record ${plural(lost, 'connection')}: there were too many, or they were already open and `
+        + 'their direction is unknown')],
     }
   }
 
+  /** Of this node. */
+  totals(): Total[] {
+    return this.#log.totals()
+  }
+
   stop(): void {
+    this.#reports.stop()
     this.#queries.stop()
   }
 
   #own(query: ConnectionsQuery): NodeConnectionsView {
-    const { clock, config } = this.#parts
+    const { clock, config, plane } = this.#parts
+    this.#reports.read()
     return {
-      node: config.node.name, since: iso(this.#sinceMs), lost: this.#log.lost,
+      node: config.node.name, since: iso(this.#sinceMs),
+      lost: this.#log.lost + (plane.datapath.counts()['policy.reports_lost'] ?? 0),
       connections: this.#log.list(query, clock.wallMs())
         .map(({ firstMs, lastMs, ...entry }) => ({ ...entry, firstSeen: iso(firstMs), lastSeen: iso(lastMs) })),
     }

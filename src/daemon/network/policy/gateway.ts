@@ -7,7 +7,6 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../egress/subnet.ts'
@@ -16,10 +15,10 @@ import type { Needs } from '../parts.ts'
 import { tapOf, vethOf } from '../routed/names.ts'
 import { hostPrefix } from '../routed/routing.ts'
 import type { Connections } from './connections.ts'
-import type { PartyView } from './connections-views.ts'
+import { partyOf } from './connections-reports.ts'
 import { GatewayLog, type LoggedConnection } from './gateway-log.ts'
 import { gatewayRules, type GuardedDevice, isEnforced, POLICY_TABLE } from './gateway-rules.ts'
-import type { KnownPeer, NodePolicies, Selection } from './policies.ts'
+import type { NodePolicies, Selection } from './policies.ts'
 
 export type GatewayParts = Needs<'config' | 'log' | 'clock' | 'state' | 'host'> & Readonly<{
   policies: NodePolicies
@@ -182,7 +181,7 @@ export class GatewayPolicy {
     connections.record({
       ...connection, count, network: isInside ? own!.name : null,
       target: partyOf({ name: task.name, identity: selection.identity }),
-      peer: known === null ? { service: null, stack: null, task: null, labels: {}, address: peer } : partyOf(known),
+      peer: partyOf(known, peer),
       policies: selection[connection.direction]?.policies.map(({ spec }) => spec.name) ?? [],
     })
   }
@@ -195,9 +194,4 @@ function deviceOf(task: TaskRecord): string | null {
 
 function specsOf({ egress, ingress }: Selection): GuardedDevice['policies'] {
   return [...new Set([...ingress?.policies ?? [], ...egress?.policies ?? []].map(({ spec }) => spec))]
-}
-
-function partyOf({ identity: { labels, service }, name }: KnownPeer): PartyView {
-  return { service, stack: labels[STACK_LABEL] ?? null, task: service === null ? name : null,
-    labels: service === null ? labels : {}, address: null }
 }

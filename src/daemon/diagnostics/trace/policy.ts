@@ -1,0 +1,42 @@
+// Network policy in a trace: the words for its checks, and the verdict of the rules on an egress interface.
+import { z } from 'zod'
+import { type IpAddress, Prefix } from '../../../base/ip.ts'
+import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import { DIRECTIONS, type PolicyRule } from '../../../cluster/policy/spec.ts'
+import { VERDICT_NAMES } from '../../../path/policy/state.ts'
+import type { PolicyCheck } from '../../../path/trace/reader.ts'
+import type { Restriction } from '../../network/policy/policies.ts'
+import type { ThoughtPacket } from './made-frame.ts'
+
+/** Not strict, because it is also parsed from nodes of later releases. */
+export const checkShape = z.object({
+  direction: z.enum(DIRECTIONS).describe('Of the connection, as the selected task sees it'),
+  verdict: z.enum(VERDICT_NAMES).describe('"audited": passed, but would be denied if the policy were enforced'),
+  policy: z.string().describe('The policy that allows the connection, or else the first that selects the task'),
+  isReply: z.boolean().describe('Whether the packet travels against the direction of the connection'),
+}).meta({ id: 'PolicyCheck' })
+
+export function checkText({ direction, isReply, policy, verdict }: PolicyCheck): string {
+  if (verdict === 'denied') return `${direction} restricted by policy ${policy}`
+  if (verdict === 'audited') return `${direction} would be denied by audit policy ${policy}`
+  return isReply ? `reply allowed by policy ${policy}` : `${direction} allowed by policy ${policy}`
+}
+
+/** The network of a default-deny policy, which is not stored and cannot be inspected. */
+export function inspectCommand(policy: string): string {
+  const [, network] = policy.split(':')
+  return network === undefined ? `tapmesh policy inspect ${policy}` : `tapmesh network inspect ${network}`
+}
+
+/** What the nftables rules decide on a new connection to an address outside the overlay networks. */
+export function egressCheck({ isAudit, policies }: Restriction, to: IpAddress,
+  packet: Pick<ThoughtPacket, 'protocol' | 'toPort'>): PolicyCheck {
+  const contains = (cidr: string): boolean => Prefix.tryParse(cidr)!.contains(to)
+  const allows = ({ peers, ports }: PolicyRule): boolean =>
+    (peers.length === 0 || peers.filter(isAddressSelector).some(one => contains(one.cidr) && !one.except?.some(contains)))
+    && (ports.length === 0 || ports.some(one => one.protocol === packet.protocol
+      && (one.protocol === 'icmp' || (one.first <= packet.toPort && packet.toPort <= one.last))))
+  const allowing = policies.find(({ spec }) => spec.egress!.some(allows))
+  return { direction: 'egress', isReply: false, policy: (allowing ?? policies[0]!).spec.name,
+    verdict: allowing !== undefined ? 'allowed' : isAudit ? 'audited' : 'denied' }
+}
