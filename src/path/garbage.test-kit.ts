@@ -3,7 +3,7 @@
 // did meanwhile. Arguments: traffic, frames of a batch, how many frames are to be forwarded, and the address family.
 import { GCProfiler } from 'node:v8'
 import type { Clock } from '../base/clock.ts'
-import { linkLocalWords, macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
+import { macOfAddress, parseIpv4, parseMac } from '../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay, type Waiter } from '../kernel/io/port.ts'
 import { makeRing, makeRoom, type Ring, VNET_HEADER_OCTETS } from '../kernel/io/ring.ts'
 import { GSO_TCPV4, GSO_TCPV6, writeVirtioChecksum, writeVirtioGso } from '../wire/virtio.ts'
@@ -359,7 +359,7 @@ function makeTarget(traffic: string, batch: number): Plane {
     services: isVirtual ? services(traffic) : [],
     published: isHost ? published(traffic) : [],
     ports: [{ id: 1, slot: 0, network: 0, macHigh, macLow, address,
-      linkLocal: linkLocalWords(mac), promiscuous: false, ...isHost && { role: 'host' },
+      promiscuous: false, ...isHost && { role: 'host' },
       guard: isGuarded ? { task: 1, ingress: 1, egress: 1 } : undefined }],
     ruleSets: isGuarded ? [ruleSet()] : [],
     peers: isGuarded ? [{ network: 0, address: parseIpv4(THERE.address), groups: [parseIpv4(THERE.address)] }] : [],

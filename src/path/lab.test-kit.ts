@@ -174,7 +174,7 @@ export class LabHost {
     this.waiter.makeWatched(TOKEN_FIRST_PORT + slot, port.inbound)
     const endpoint = new LabEndpoint(address, mac, slot, port)
     this.rows.ports.push({ id: slot + 1, slot, network, macHigh, macLow,
-      address: parseIpv4(address), linkLocal: endpoint.linkLocal, promiscuous,
+      address: parseIpv4(address), promiscuous,
       ...options.role && { role: options.role } })
     this.adopt()
     return endpoint

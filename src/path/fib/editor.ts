@@ -96,8 +96,8 @@ export class TableEditor {
       ports.setWord(slot, PORT_NETWORK, -1)
       return this.#stations.delete('port', String(slot))
     }
-    const { address, guard, id, linkLocal, macHigh, macLow, network, promiscuous, role } = row
-    ports.put(slot, [network, id, macHigh, macLow, address, +promiscuous, ROLES.indexOf(role), ...linkLocal,
+    const { address, guard, id, macHigh, macLow, network, promiscuous, role } = row
+    ports.put(slot, [network, id, macHigh, macLow, address, +promiscuous, ROLES.indexOf(role),
       ...guard === undefined ? [0, 0, 0, 0] : [1, guard.task, guard.ingress, guard.egress]])
     if (role === 'host') ports.setWord(slot, PORT_BALANCED, 0)
     this.#stations.set('port', String(slot), row, role === 'host' ? PLACE_HOST : slot, String(slot).padStart(4, '0'))

@@ -69,15 +69,14 @@ export const PORT_MAC_LOW = 3
 export const PORT_ADDRESS = 4
 export const PORT_PROMISCUOUS = 5
 export const PORT_ROLE = 6
-export const PORT_LINK_LOCAL = 7
 /** 1: a network policy selects its task. Then follow the task, and the rule sets for ingress and egress: GuardRow. */
-export const PORT_GUARDED = 11
-export const PORT_TASK = 12
-export const PORT_RULE_SETS = 13
+export const PORT_GUARDED = 7
+export const PORT_TASK = 8
+export const PORT_RULE_SETS = 9
 /** 1: it is the backend of a service. */
-export const PORT_BALANCED = 15
-export const PORT_NEXT = 16
-export const PORT_WORDS = 17
+export const PORT_BALANCED = 11
+export const PORT_NEXT = 12
+export const PORT_WORDS = 13
 
 export const ROLE_TASK = 0
 /** A task in the ingress network. */

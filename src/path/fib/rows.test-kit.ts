@@ -22,7 +22,7 @@ export function membersOf(tables: Tables, network: number): number[] {
 export function portRow(slot: number, over: Partial<PortRow> = {}): PortRow {
   return {
     id: slot + 100, slot, network: 0, macHigh: 0x0242, macLow: 0x0a000100 + slot,
-    address: 0x0a000100 + slot, linkLocal: [0xfe800000 | 0, 0, slot, -1], promiscuous: false,
+    address: 0x0a000100 + slot, promiscuous: false,
     ...over,
   }
 }

@@ -28,8 +28,6 @@ export type PortRow = {
   macHigh: number
   macLow: number
   address: number
-  /** The IPv6 link-local address as four 32-bit words. */
-  linkLocal: readonly [number, number, number, number]
   promiscuous: boolean
   /** In the ingress network: that of a task, which answers nodes only, or the way to the host. */
   role?: 'published' | 'host'

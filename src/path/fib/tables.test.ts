@@ -8,7 +8,7 @@ import { buildTables, type ImageRows, INDEX_SEED } from './image.test-kit.ts'
 import {
   MEMBERS_MAX, MEMBER_ADDRESS, MEMBER_NETWORK, MEMBER_PORT, MEMBER_MARKS_PARTIAL, MEMBER_PROMISCUOUS,
   NETWORK_LEARNED_MAX, NETWORK_MTU, NETWORK_STRICT, NETWORK_VNI, NETWORKS_MAX, NOWHERE, PORT_ADDRESS, PORT_ID,
-  PORT_LINK_LOCAL, PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, PORT_PROMISCUOUS, PORTS_MAX, STATION_ADDRESS,
+  PORT_MAC_HIGH, PORT_MAC_LOW, PORT_NETWORK, PORT_PROMISCUOUS, PORTS_MAX, STATION_ADDRESS,
   STATION_KEY, STATION_MAC_LOW, STATION_PLACE,
 } from './image.ts'
 import { largestRows, membersOf, portRow, remoteRow, slotsOf } from './rows.test-kit.ts'
@@ -153,7 +153,6 @@ function differentPort(tables: Tables, port: PortRow,
   is('macLow', word(PORT_MAC_LOW), port.macLow)
   is('address', word(PORT_ADDRESS), port.address)
   is('promiscuous', word(PORT_PROMISCUOUS), port.promiscuous ? 1 : 0)
-  port.linkLocal.forEach((part, i) => is('link-local', word(PORT_LINK_LOCAL + i), part))
 }
 
 test('random rows are found again, and what is not there is not', t => {

@@ -1,7 +1,7 @@
 // One host for the tests of super-frames: a packet worker without its thread. Its ports pass virtio
 // headers, and its underlay brings datagrams as a real one does: many at once, end to end.
 import { FakeClock } from '../../base/fake-clock.test-kit.ts'
-import { linkLocalWords, parseIpv4, parseMac } from '../../base/text.ts'
+import { parseIpv4, parseMac } from '../../base/text.ts'
 import { ERRNO_MAX, type FramePort, type Underlay } from '../../kernel/io/port.ts'
 import { FRAME_OCTETS_MAX, makeRing, makeRoom, type Ring } from '../../kernel/io/ring.ts'
 import { COUNT_NAMES, DROP_NAMES, makeCounters } from '../counters.ts'
@@ -166,7 +166,7 @@ export class OffloadHost {
       ports: endpoints.map(({ address, mac, promiscuous = false }, slot) => {
         const [macHigh, macLow] = parseMac(mac)
         return { id: slot + 1, slot, network: 0, macHigh, macLow, promiscuous,
-          address: parseIpv4(address), linkLocal: linkLocalWords(mac) }
+          address: parseIpv4(address) }
       }),
       members: vteps.map(vtep => ({
         network: 0, address: parseIpv4(vtep), port: 4789, remoteChecksum,

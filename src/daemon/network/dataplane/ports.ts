@@ -1,6 +1,6 @@
 // The local endpoints in the forwarding tables, and their TAPs. A TAP is closed once, after it has left `state.taps`:
 // by the packet workers if they were given it, otherwise here.
-import { linkLocalWords, parseIpv4, parseMac } from '../../../base/text.ts'
+import { parseIpv4, parseMac } from '../../../base/text.ts'
 import type { Watched } from '../../../base/watched-map.ts'
 import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
@@ -107,7 +107,7 @@ export class PortRows {
     const { index, isIngress } = this.#networks.placed.get(network)!
     const [macHigh, macLow] = parseMac(mac)
     this.#editor.setPort(slot, { id, slot, network: index, macHigh, macLow, address: parseIpv4(address),
-      linkLocal: linkLocalWords(mac), promiscuous: task?.promiscuous ?? false, guard: task && this.#guards.get(task.id),
+      promiscuous: task?.promiscuous ?? false, guard: task && this.#guards.get(task.id),
       ...(task ?? exposure) === undefined ? { role: 'host' } : isIngress && { role: 'published' } })
   }
 }
