@@ -48,7 +48,7 @@ export const DATA_PLANE_LIMITS: readonly Limit[] = [
     'A half-open flow is evicted, else a closed one, else the longest idle; counter `flows.evicted`.'],
   ['Connections of tasks that a network policy selects (`plane.policyConnections`)',
     `${count(CONNECTIONS_DEFAULT)} per node, at most ${count(CONNECTIONS_MAX)}`,
-    'Unanswered and closed connections are replaced. New ones are dropped from about 75% use; `policy_table_full`.'],
+    'Half-open and closed connections are replaced. New ones are dropped from about 75% use; `policy_table_full`.'],
   ['Distinct connections of selected tasks reported at once', `${count(REPORTS_MAX)} per packet worker`,
     'More are enforced, but not recorded; counter `policy.reports_lost`.'],
   ['Idle time of a TCP flow',

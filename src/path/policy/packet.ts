@@ -19,6 +19,7 @@ import { virtioChecksumOffset, virtioChecksumStart, virtioNeedsChecksum } from '
 import { type Frame, tagOctets } from '../frame.ts'
 import { bytesFrom, fragmentId, isFragment, isIpv6, isLaterFragment, transportAt, upperProtocol } from '../lb/packet.ts'
 import { KEY_FLAGS, KEY_KIND, KEY_LOCAL, KEY_PORTS, KEY_REMOTE, KEY_TASK, KEY_WORDS } from './connections.ts'
+import type { Packet } from './state.ts'
 
 // Results of readPacket().
 /** It belongs to the connection with this key, or starts it. */
@@ -47,27 +48,6 @@ const MLD2_REPORT = 143
 const ICMP_CHECKSUM = 2
 const ICMP_IDENTIFIER = 4
 const PORTS_BYTES = 4
-
-export type Packet = {
-  readonly key: Int32Array
-  /** The key of the connection that an ICMP error quotes. */
-  readonly quotedKey: Int32Array
-  /** What the fragments of a datagram have in common. */
-  readonly fragmentKey: Int32Array
-  isFragment: boolean
-  /** 0 for other protocols. */
-  tcpFlags: number
-  /** Of the peer's address in the IP header, and in the quoted one. */
-  remoteAt: number
-  quotedRemoteAt: number
-}
-
-export function makePacket(): Packet {
-  return {
-    key: new Int32Array(KEY_WORDS), quotedKey: new Int32Array(KEY_WORDS), fragmentKey: new Int32Array(KEY_WORDS),
-    isFragment: false, tcpFlags: 0, remoteAt: 0, quotedRemoteAt: 0,
-  }
-}
 
 export function protocolOfKey(key: Int32Array): number {
   return key[KEY_KIND]! >>> 24

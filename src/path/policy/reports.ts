@@ -5,7 +5,10 @@ import {
   REPORT_IS_ENDPOINT, REPORT_IS_IPV6, REPORT_KIND, REPORT_PEER, REPORT_POLICY, REPORT_PORT_ID, REPORT_TASK,
   REPORT_VERDICT, RING_READ, RING_WRITTEN,
 } from './report-ring.ts'
-import { INGRESS, VERDICT_ALLOWED, VERDICT_NAMES } from './state.ts'
+import { INGRESS, VERDICT_ALLOWED } from './state.ts'
+
+/** From VERDICT_ALLOWED on. */
+export const VERDICT_NAMES = ['allowed', 'audited', 'denied'] as const
 
 /** A connection is reported when it starts, when its verdict changes, and again after a restart. */
 export type ConnectionReport = Readonly<{

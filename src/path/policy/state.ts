@@ -1,8 +1,7 @@
 // hot: what a packet worker keeps for network policy
-import { type ConnectionMemory, type Connections, makeConnections } from './connections.ts'
+import { type ConnectionMemory, type Connections, KEY_WORDS, makeConnections } from './connections.ts'
 import { makeFragmentVerdicts } from './fragments.ts'
 import type { Query } from './match.ts'
-import { makePacket, type Packet } from './packet.ts'
 import { makeReportMemory, makeReportWriter, type ReportWriter } from './report-ring.ts'
 import { makeSelections } from './selection.ts'
 
@@ -15,7 +14,6 @@ export const VERDICT_NONE = 0
 export const VERDICT_ALLOWED = 1
 export const VERDICT_AUDITED = 2
 export const VERDICT_DENIED = 3
-export const VERDICT_NAMES = ['allowed', 'audited', 'denied'] as const
 
 // The outcome of the check of a packet. That of an incoming packet starts at word 0, that of an outgoing one at
 // OUTCOME_WORDS.
@@ -27,6 +25,28 @@ export const OUTCOME_DIRECTION = 2
 /** PORT_ID of the guarded port. */
 export const OUTCOME_PORT = 3
 export const OUTCOME_WORDS = 4
+
+/** Filled by packet.ts. */
+export type Packet = {
+  readonly key: Int32Array
+  /** The key of the connection that an ICMP error quotes. */
+  readonly quotedKey: Int32Array
+  /** What the fragments of a datagram have in common. */
+  readonly fragmentKey: Int32Array
+  isFragment: boolean
+  /** 0 for other protocols. */
+  tcpFlags: number
+  /** Of the peer's address in the IP header, and in the quoted one. */
+  remoteAt: number
+  quotedRemoteAt: number
+}
+
+function makePacket(): Packet {
+  return {
+    key: new Int32Array(KEY_WORDS), quotedKey: new Int32Array(KEY_WORDS), fragmentKey: new Int32Array(KEY_WORDS),
+    isFragment: false, tcpFlags: 0, remoteAt: 0, quotedRemoteAt: 0,
+  }
+}
 
 export type PolicyMemory = Readonly<{
   /** The same for all workers. */

@@ -1,7 +1,8 @@
 // The main thread's side of tracing: writes filters into the control block, and reads what the workers wrote down.
 import { addressBytes } from '../../base/ip-bytes.ts'
 import { COUNT_NAMES, DROP_NAMES, DROPS } from '../counters.ts'
-import { EGRESS, INGRESS, VERDICT_ALLOWED, VERDICT_NAMES, VERDICT_NONE } from '../policy/state.ts'
+import { VERDICT_NAMES } from '../policy/reports.ts'
+import { EGRESS, INGRESS, VERDICT_ALLOWED, VERDICT_NONE } from '../policy/state.ts'
 import { vtepText } from '../vtep-numbers.ts'
 import { ipv6Key } from './address-key.ts'
 import {
