@@ -1,12 +1,13 @@
 // A cluster of release 3c06d54 is upgraded node by node: a worker, the manager, and the other worker. Its service uses
 // a secret, a config, a volume and an encrypted network.
+import { randomUUID } from 'node:crypto'
 import type { Test } from 'tap'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { SECOND_RELEASE, useRelease } from '../harness/release.ts'
 import { liveTasksOf, placeOf, serviceOutput, untilRunning, untilUpdate } from '../harness/services.ts'
-import { untilReached } from '../harness/traffic.ts'
+import { ping, untilReached } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
 /** No daemon takes a node for dead while its daemon is replaced, however slow the machine is. */
@@ -22,6 +23,8 @@ const LARGE = { name: 'large', mode: 'global', env: [`A=${'x'.repeat(100_000)}`]
 const WITH_SOCKET = { mode: 'global' as const, update: { monitorMs: 0 },
   mounts: [{ type: 'bind' as const, source: '/run/docker.sock', target: '/run/docker.sock' }],
   command: ['sh', '-c', 'test -S /run/docker.sock && echo tapmesh || echo engine; exec sleep 100000'] }
+const SLEEPER = { command: ['sleep', '100000'], update: { parallelism: 0, monitorMs: 0 } }
+const DENY_DB = { name: 'db', targets: [{ service: 'db' }], ingress: [] }
 
 const lab = useLab({
   nodes: 3, daemons: false, ipv6: true, timers: { failureDetectionMultiplier },
@@ -61,6 +64,23 @@ async function update(round: string, secrets: string): Promise<void> {
   await untilPrinted('web', `${round} ${secrets} site a`)
   await untilUpdate(lab, MANAGER, 'web', 'completed')
   await untilConnected()
+}
+
+/** Waits until the tasks of a service are on these nodes, and returns their IDs. */
+async function untilPlaced(service: string, ...nodes: string[]): Promise<string[]> {
+  const running = async (): Promise<string[][]> => Promise.all(lab.nodes.map(async node => (await lab.client(node).tasks())
+    .filter(({ name, state }) => name.startsWith(`${service}.`) && state === 'running').map(({ id }) => id)))
+  await until(`${service} runs on ${nodes.join(', ')}`, async () =>
+    (await running()).flatMap((ids, n) => ids.map(() => lab.nodes[n])).join() === nodes.join())
+  await untilEqual(lab)
+  return (await running()).flat()
+}
+
+/** Whether the task of a service on node2 answers the standalone task on the old node. */
+async function isReached(service: string, ...options: string[]): Promise<boolean> {
+  const task = (await lab.client('node2').tasks())
+    .find(({ name, state }) => name.startsWith(`${service}.`) && state === 'running')!
+  return (await ping(lab, 'node3/visitor', task.endpoints[0]!.address, ...options)).received === 1
 }
 
 async function stateOf(node: string) {
@@ -198,7 +218,31 @@ lab.test("a task keeps the engine's socket until its service changes, and then a
   await manager().removeService('proxy')
 })
 
-lab.test('a downgraded manager gives up tasks with new options, and keeps the options in an update', async t => {
+lab.test('a policy moves selected tasks off the old node, and replaces no other task', async t => {
+  await manager().createNetwork({ name: 'plain' })
+  const { warnings } = await manager().createNetwork({ name: 'closed', defaultDeny: true })
+  t.match(warnings, [/older release cannot enforce policies: node3;/])
+  await manager().createService({ ...SLEEPER, name: 'db', replicas: 3, networks: [{ network: 'plain' }] })
+  await manager().createService({ ...SLEEPER, name: 'inner', mode: 'global', networks: [{ network: 'closed' }] })
+  const before = await untilPlaced('db', ...lab.nodes)
+  await old.runTask('node3', 'visitor', 'plain', 'sleep', '100000')
+  await until('the visitor reaches db', () => isReached('db', '-c1', '-W1'))
+  const { pending, policy } = await manager().createPolicy(DENY_DB)
+  t.same(pending, [])
+  t.match(policy.warnings, [/older release cannot enforce policies: node3;/])
+  t.notOk(await isReached('db', '-c1', '-W1'))
+  await until('the old node has no task of db', async () =>
+    !(await lab.client('node3').tasks()).some(({ name, state }) => name.startsWith('db.') && state === 'running'))
+  await untilRunning(lab, MANAGER, 'db', 3)
+  for (const [n, node] of ['node1', 'node2'].entries()) t.equal((await lab.client(node).task(before[n]!)).state, 'running')
+  t.has(await manager().service('db'), { version: 1, generation: 1 })
+  await untilPlaced('inner', 'node1', 'node2')
+  const peers = Array.from({ length: 300 }, () => ({ service: randomUUID() }))
+  await t.rejects(manager().replacePolicy('db', { ...DENY_DB, ingress: [{ peers, ports: [] }] }),
+    /too large.*for the older release on node3/)
+})
+
+lab.test('a downgraded manager gives up tasks with new options or policies, and keeps both in an update', async t => {
   await lab.daemon(MANAGER, 'stop')
   await lab.tapmesh(MANAGER, 'daemon', '--export-state')
   await old.daemon(MANAGER, 'start')
@@ -208,12 +252,32 @@ lab.test('a downgraded manager gives up tasks with new options, and keeps the op
   await untilUpdate(lab, MANAGER, 'newer', 'completed')
   await until('only node2 has a task', async () =>
     (await liveTasksOf(lab, MANAGER, 'newer')).map(({ node }) => node?.name).join() === 'node2')
+  await untilPlaced('db', 'node2', 'node2', 'node2')
+  await manager().updateService('db', { envAdd: ['A=1'] })
+  await untilUpdate(lab, MANAGER, 'db', 'completed')
+  await untilPlaced('db', 'node2', 'node2', 'node2')
+  t.notOk(await isReached('db', '-c1', '-W1'))
+  await untilPlaced('inner', 'node2')
+  await manager().createService({ ...SLEEPER, name: 'late', mode: 'global', networks: [{ network: 'closed' }] })
   await lab.daemon(MANAGER, 'stop')
   await lab.daemon(MANAGER, 'start')
   await untilWhole(lab)
   await untilRunning(lab, MANAGER, 'newer', 2)
   await untilEqual(lab)
   t.hasStrict((await manager().service('newer')).spec.task, { env: ['A=1'], stopSignal: 'SIGINT' })
+})
+
+lab.test('policies have outlasted the old manager, and their removal frees the old node', async t => {
+  t.has(await manager().policies(), [{ version: 1, spec: DENY_DB }])
+  t.ok((await manager().network('closed')).defaultDeny)
+  await untilPlaced('late', 'node1', 'node2')
+  const before = await untilPlaced('db', 'node2', 'node2', 'node2')
+  await manager().removePolicy('db')
+  t.ok(await isReached('db'))
+  await manager().updateService('db', { replicas: 5 })
+  t.same((await untilPlaced('db', 'node1', 'node2', 'node2', 'node2', 'node3')).slice(1, 4), before)
+  for (const service of ['db', 'inner', 'late']) await manager().removeService(service)
+  await lab.client('node3').removeTask('visitor', true)
 })
 
 lab.test('an old node follows a promoted manager, and prevents a demotion', async t => {

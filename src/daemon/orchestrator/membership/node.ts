@@ -368,7 +368,7 @@ const NOTICES: Readonly<Record<Notice['what'], string>> = {
   stale: 'this node was offline too long; resynchronizing the cluster tables',
   removed: 'a manager has removed this node from the cluster',
   twin: "another node is running with this node's ID",
-  excluded: 'ignoring nodes of an older release, which cannot read services over 4 KiB; upgrade them',
+  excluded: 'ignoring nodes of an older release, which cannot read services or policies over 4 KiB; upgrade them',
   'epoch-raised': 'system clock moved backwards; boot epoch raised past the previous one',
 }
 

@@ -118,7 +118,7 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
 /** What a node of release 3c06d54 would get wrong in this cluster. */
 function lackOfOldRelease({ role }: Candidate, cluster: TrustParts['cluster']): string | null {
   const { node, records } = cluster
-  if (node.tables.hasLargeRows) return 'read the services over 4 KiB in this cluster'
+  if (node.tables.hasLargeRows) return 'read the services or policies over 4 KiB in this cluster'
   if (cluster.steppingDown(true).length > 0) return 'follow the demotion that is in progress'
   if (role === 'manager' && records.settings.get(KEY_SETTINGS)?.pool !== undefined) {
     return 'use the default address pool of this cluster'

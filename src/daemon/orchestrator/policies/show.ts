@@ -5,7 +5,7 @@ import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster
 import { targetText } from '../../../cluster/policy/syntax.ts'
 import { olderNodeWarnings } from '../../store/records/policies.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { isHostRow } from '../../store/records/shapes.ts'
+import { INGRESS_TASK, isHostRow, namedTaskKey } from '../../store/records/shapes.ts'
 import type { PolicyView } from './views.ts'
 
 const UNMATCHED_SHOWN_MAX = 10
@@ -41,11 +41,11 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
 function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
   const services = facts.services.values().map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
     tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true }))
-  const isOfService = (name: string): boolean => serviceTasks.has(name.slice(name.lastIndexOf('.') + 1))
-  const serviceTasks = new Set(facts.tasks.values().map(({ id }) => id))
-  const standalone = endpoints.values().filter(row => !row.hidden && !isHostRow(row) && !isOfService(row.task))
+  const standalone = endpoints.values()
+    .filter(row => !row.hidden && !isHostRow(row) && row.taskId !== INGRESS_TASK && !facts.tasks.has(namedTaskKey(row)))
   return [...services, ...Map.groupBy(standalone, ({ taskId }) => taskId).values().map(rows => ({
-    identity: { service: null, labels: {}, networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
+    identity: { service: null, labels: rows[0]!.labels ?? {},
+      networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
     tasks: 1, isOnHost: false,
   }))]
 }
