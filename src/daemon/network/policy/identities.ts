@@ -85,7 +85,7 @@ export class Identities {
       return { service: null, labels: row.labels ?? {}, networks }
     }
     const service = records.services.get(task.service) ?? records.services.get(tombstoneKey(task.service))
-    return this.#ofService(task.service, service?.spec.name, row.labels ?? templateLabels(records, task), networks)
+    return this.#ofService(task.service, service?.spec.name, { ...templateLabels(records, task), ...row.labels }, networks)
   }
 
   /** Keys of the endpoint rows in a network, or of those that claim one IPv4 address of it. */
@@ -93,7 +93,7 @@ export class Identities {
     return this.#endpoints.get(address === undefined ? network : `${network} ${address}`)
   }
 
-  #ofService(id: string, name: string | undefined, own: Labels | undefined, networks: string[]): TaskIdentity {
+  #ofService(id: string, name: string | undefined, own: Labels, networks: string[]): TaskIdentity {
     return { service: name ?? null, networks,
       labels: { ...this.#serviceLabels.get(id), ...own, ...name !== undefined && { [SERVICE_NAME_LABEL]: name } } }
   }
@@ -108,7 +108,7 @@ function networkNames(names: readonly (string | undefined)[]): string[] {
   return [...new Set(names)].filter(name => name !== undefined).filter(name => name !== INGRESS_NETWORK).sort()
 }
 
-/** Older releases do not announce the labels of their tasks. */
+/** Endpoint rows omit long labels, and those of older releases have none. */
 function templateLabels({ services }: ClusterRecords, { generation, service }: ServiceTaskRow): Labels | undefined {
   return [services.get(service), services.get(previousKey(service))].find(row => row?.generation === generation)
     ?.spec.task.containerLabels

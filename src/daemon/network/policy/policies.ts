@@ -6,7 +6,8 @@ import type { IpAddress } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { ipv4Of } from '../../../cluster/networks/dual-stack.ts'
 import { defaultDenyPolicy, selects, type TaskIdentity } from '../../../cluster/policy/select.ts'
-import type { Direction, PolicySpec } from '../../../cluster/policy/spec.ts'
+import { type Direction, DIRECTIONS, type PolicySpec } from '../../../cluster/policy/spec.ts'
+import { existingRow } from '../../../cluster/services/removals.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import { drain, watchRows } from '../directory/sources.ts'
@@ -15,6 +16,8 @@ import { Identities, type IdentityWatcher, type LocalTask } from './identities.t
 export type ActivePolicy = Readonly<{
   /** Identifies it in the packet path. Never 0, and the same after a restart. */
   number: number
+  /** Differs for every version of every policy. */
+  serial: number
   spec: PolicySpec
 }>
 
@@ -39,6 +42,7 @@ export class NodePolicies {
   readonly #changed = new Set<PolicySpec>()
   readonly #watchers = new Set<IdentityWatcher>()
   #identities: Identities | null = null
+  #lastSerial = 0
   #isFrozen = false
 
   /** @param onChange called when update() has work to do */
@@ -68,12 +72,17 @@ export class NodePolicies {
   }
 
   /** By the current policies, also for a task that is not stored yet. null: it is not restricted. */
-  selectionOf(task: LocalTask): Selection | null {
-    if (this.#policies.size === 0) return null
+  selectionOf(task: LocalTask & Readonly<{ id: string }>): Selection | null {
+    // `stack rm` removes the policies while the tasks are still stopping.
+    const kept = this.#isRemoved(task) ? this.selected.get(task.id) : undefined
+    if (this.#policies.size === 0) return kept ?? null
     const identity = this.identities.ofTask(task)
     const policies = [...this.#policies.values()].filter(({ spec }) => selects(spec, identity))
       .sort((a, b) => a.spec.name < b.spec.name ? -1 : 1)
-    const [ingress, egress] = [restrictionOf(policies, 'ingress'), restrictionOf(policies, 'egress')]
+    const [ingress = null, egress = null] = DIRECTIONS.map(direction => {
+      const restriction = restrictionOf(policies, direction)
+      return restriction?.isAudit === false ? restriction : kept?.[direction] ?? restriction
+    })
     return ingress === null && egress === null ? null : { identity, ingress, egress }
   }
 
@@ -120,6 +129,12 @@ export class NodePolicies {
     }
   }
 
+  /** Its service has been removed, or this node has left the cluster. */
+  #isRemoved({ service }: LocalTask): boolean {
+    const services = this.#state.link?.records.services
+    return service !== null && (services === undefined || existingRow(services, service.service) === undefined)
+  }
+
   #set(key: string, spec: PolicySpec | undefined): void {
     const before = this.#policies.get(key)
     if (this.#isFrozen || isDeepStrictEqual(spec, before?.spec)) return
@@ -131,7 +146,7 @@ export class NodePolicies {
     if (spec !== undefined) {
       let number = before?.number ?? hash32(key) >>> 2
       while (number === 0 || this.#byNumber.has(number)) number += 1
-      const policy = { number, spec }
+      const policy = { number, serial: ++this.#lastSerial, spec }
       this.#policies.set(key, policy)
       this.#byNumber.set(number, policy)
       this.#changed.add(spec)

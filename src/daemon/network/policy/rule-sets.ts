@@ -13,11 +13,11 @@ type RuleSet = {
   readonly key: string
   readonly number: number
   readonly direction: Direction
-  restriction: Restriction
+  readonly restriction: Restriction
   users: number
   groups: Group[]
-  /** The names of the networks that it allows as a whole. */
-  networks: Set<string>
+  /** It allows some network as a whole, so it depends on the row numbers of networks. */
+  namesNetwork: boolean
 }
 
 export class RuleSetRows {
@@ -50,7 +50,7 @@ export class RuleSetRows {
 
   /** Call it after the policies and the networks have been updated. */
   update(): void {
-    if (this.#areNetworksStale) for (const set of this.#sets.values()) if (set.networks.size > 0) this.#stale.add(set)
+    if (this.#areNetworksStale) for (const set of this.#sets.values()) if (set.namesNetwork) this.#stale.add(set)
     this.#areNetworksStale = false
     for (const set of drain(this.#stale)) {
       for (const group of set.groups.splice(0)) this.#peers.release(group)
@@ -66,20 +66,20 @@ export class RuleSetRows {
 
   #take(direction: Direction, restriction: Restriction | null): RuleSet | null {
     if (restriction === null) return null
-    const key = [direction, ...restriction.policies.map(({ number }) => number)].join()
-    const known = this.#sets.get(key)
-    const set = known ?? { key, number: this.#free.pop() ?? this.#sets.size + 1, direction, restriction, users: 0,
-      groups: [], networks: new Set<string>() }
-    if (known?.restriction.policies.every((policy, n) => policy === restriction.policies[n]) !== true) this.#stale.add(set)
-    this.#sets.set(key, set)
-    set.restriction = restriction
+    const key = [direction, ...restriction.policies.map(({ serial }) => serial)].join()
+    let set = this.#sets.get(key)
+    if (set === undefined) {
+      const number = this.#free.pop() ?? this.#sets.size + 1
+      set = { key, number, direction, restriction, users: 0, groups: [], namesNetwork: false }
+      this.#sets.set(key, set)
+      this.#stale.add(set)
+    }
     set.users += 1
     return set
   }
 
   #write(set: RuleSet): void {
     const { isAudit, policies } = set.restriction
-    set.networks.clear()
     const rules = policies.flatMap(({ number, spec }) => spec[set.direction]!.map(({ peers, ports }) => ({
       policy: number,
       peers: peers.length === 0 ? [{ kind: 'any' } as const] : peers.flatMap(peer => this.#peersOf(peer, set)),
@@ -98,7 +98,7 @@ export class RuleSetRows {
     set.groups.push(group)
     const { labels = [], network, service, stack } = peer
     if (network === undefined || service !== undefined || stack !== undefined || labels.length > 0) return peers
-    set.networks.add(network)
+    set.namesNetwork = true
     for (const [id, { index }] of this.#parts.networks) {
       if (this.#parts.state.networks.get(id)?.name === network) peers.push({ kind: 'network', network: index })
     }
