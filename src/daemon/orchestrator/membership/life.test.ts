@@ -56,6 +56,16 @@ test('a node row must have the name and role of its signer\'s certificate', t =>
   t.is(trust.faultOf(nodeRowOf(worker, { address: '192.168.56.99' })), null, 'a node moves before it renews')
 })
 
+test('only a manager can write or remove a policy', t => {
+  const { trust } = lifeOf(t)
+  const faultOf = (signer: Identity, value: Uint8Array | null) => {
+    const row = { ...nodeRowOf(signer, null), table: 'policy', key: `${signer.certificate.nodeId}/a`, value }
+    return trust.faultOf({ ...row, proof: signRow(signer, row) })
+  }
+  t.deepEqual([faultOf(worker, encodeRow({})), faultOf(worker, null), faultOf(manager, encodeRow({}))],
+    ['not-a-manager', 'not-a-manager', null])
+})
+
 test('counters are listed before their first event', t => {
   t.like(clusterView(lifeOf(t)).counters, { 'joins.not-entitled': 0, 'tables.refusedByCheck': 0, 'tunnels.refused': 0 })
 })

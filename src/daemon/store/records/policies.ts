@@ -1,14 +1,6 @@
-// The network policies of a cluster, and the nodes that cannot enforce them.
-import { defaultDenyPolicy } from '../../../cluster/policy/select.ts'
-import type { PolicySpec } from '../../../cluster/policy/spec.ts'
+// The nodes that cannot enforce network policies.
 import { can } from '../../../cluster/services/capabilities.ts'
 import type { ClusterRecords } from './records.ts'
-
-/** The stored policies, and one for each default-deny network. */
-export function policiesOf({ networks, policies }: ClusterRecords): PolicySpec[] {
-  return [...policies.values().map(({ spec }) => spec),
-    ...networks.values().filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => defaultDenyPolicy(name))]
-}
 
 export function olderNodeWarnings({ nodes }: ClusterRecords): string[] {
   const older = [...nodes.values()].filter(({ labels }) => !can(labels, 'policy'))

@@ -86,7 +86,7 @@ export class ClusterRecords {
   readonly tasks = new WatchedMap<Known<ServiceTaskRow>>()
   /** By "NODE/REQUEST". */
   readonly requests = new WatchedMap<Known<RequestRow>>()
-  /** By policy id. policiesOf() adds those of default-deny networks. */
+  /** By policy id. */
   readonly policies = new WatchedMap<Known<PolicyRow>>()
   /** Secrets and configs by id, without their content. */
   readonly contents: Readonly<Record<ContentKind, WatchedMap<Known<ContentRow>>>> = {
