@@ -7,6 +7,7 @@ import { NETWORKS_PER_TASK_MAX } from '../../../src/api/schema/schema.ts'
 import { CLIENT_REST_MS } from '../../../src/api/server/attach.ts'
 import { PLUGIN_BODY_OCTETS_MAX } from '../../../src/api/server/plugin-server.ts'
 import { LABELS_MAX } from '../../../src/base/schemas.ts'
+import { ANNOUNCED_LABELS_BYTES_MAX } from '../../../src/daemon/network/policy/labels.ts'
 import { IMAGE_NAME_MAX } from '../../../src/cluster/services/image-names.ts'
 import { LOG_FILE_BYTES_MAX, LOG_FILE_BYTES_MIN, LOG_FILES_MAX } from '../../../src/cluster/services/log-options.ts'
 import { MOUNTS_MAX, VOLUME_NAME_MAX } from '../../../src/cluster/services/mounts.ts'
@@ -41,6 +42,8 @@ export const TASKS_LIMITS: readonly Limit[] = [
   ['Environment variables', count(ENV_ENTRIES_MAX), ERROR],
   ['`--env-file` and `env_file`', bytes(ENV_FILE_BYTES_MAX), ERROR],
   ['Labels', `${count(LABELS_MAX)}; ${count(SERVICE_LABELS_MAX)} on a service`, ERROR],
+  ['Labels of a task that network policies on other nodes can match', bytes(ANNOUNCED_LABELS_BYTES_MAX),
+    'The longest are omitted. Labels of services are not limited.'],
   ['Entries of `--host`, `--sysctl` and other repeatable task options', count(OPTION_ENTRIES_MAX), ERROR],
   ['`--log-opt`', `\`max-size\` from ${count(LOG_FILE_BYTES_MIN)} to ${count(LOG_FILE_BYTES_MAX)} bytes, \`max-file\` up to `
     + `${count(LOG_FILES_MAX)}; with one file, the rotated one stays for ${duration(ROTATED_KEPT_MS)}`, ERROR],

@@ -6,6 +6,8 @@ import { makeRandom, pick } from '../../../base/prng.ts'
 import { macOfAddress, parseIpv4 } from '../../../base/text.ts'
 import { matchesTask, selects, SERVICE_NAME_LABEL, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
+import { withIdentity } from '../../../cluster/services/service-codec.ts'
+import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import { HEAD_RULE_SETS, PORT_RULE_SETS } from '../../../path/fib/image.ts'
 import { findNetwork, portWord } from '../../../path/fib/tables.ts'
 import { KEY_IPV4, SERVICE_TCP, SET_IS_AUDIT } from '../../../path/policy/layout.ts'
@@ -63,7 +65,8 @@ test('a task of an older release has the labels of its generation of the service
   const node = member()
   runLocal(node, 1, 'db')
   setPolicy(node, 'db', allowing({ service: 'db' }, { service: 'api', labels: ['tier=web', 'team'] }))
-  node.service('api', { containerLabels: { tier: 'web' } }, { labels: { team: 'a' } })
+  const { task } = specOf('api', 1, { containerLabels: { tier: 'web' } })
+  node.service('api', withIdentity(task, undefined), { labels: { team: 'a' } })
   node.endpoint('n2/1', 'red', PEER, { task: 'api.1.t1', taskId: 'c1' })
   t.is(verdict(node, 1), 'denied')
   node.task('n2/t1', 'api', '1', 'starting', null)
