@@ -81,9 +81,9 @@ export class Probes {
   async missing(set: PolicySet, nodes?: readonly string[]): Promise<string[]> {
     this.#begin(host => this.#targetsOf(host))
     const tasks = this.#tasks.filter(({ node }) => nodes?.includes(node) ?? true)
-    const senders = [...tasks, ...nodes === undefined ? [{ name: CLIENT, node: CLIENT }] : []]
-    const expected = senders.flatMap(({ name, node }) => this.#targetsOf(node)
-      .filter(({ at }) => nodes === undefined || tasks.some(({ address }) => address === at))
+    const senders = [...tasks, ...nodes === undefined ? [{ name: CLIENT, node: CLIENT, address: '' }] : []]
+    const expected = senders.flatMap(({ address: own, name, node }) => this.#targetsOf(node)
+      .filter(({ at }) => at !== own && (nodes === undefined || tasks.some(({ address }) => address === at)))
       .filter(target => this.#verdict(set, name, target))
       .map(({ text }) => `reached ${this.#round} ${name} ${text}`))
     let missing = expected
@@ -125,8 +125,8 @@ export class Probes {
     if (service !== undefined) return flow({ from: 'ingress', to }) && (from === CLIENT || flow({ from, to: 'node' }))
     // The sender's own node answers a ping to a VIP.
     if (this.vips.has(at) && kind === 'icmp') return receiver === undefined
-    if (receiver === sender || this.#tasks.some(({ address, name }) => name === sender && address === at)) return true
-    if (receiver === undefined && from === to && this.vips.has(at)) return true
+    // A task can always reach itself through its VIP.
+    if (this.vips.has(at) && (receiver === undefined ? from === to : receiver === sender)) return true
     return flow({ from, to })
   }
 

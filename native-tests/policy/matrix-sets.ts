@@ -3,7 +3,7 @@ import type { PolicyCreate, ServiceCreate } from '../../src/api/client.ts'
 import { STACK_LABEL } from '../../src/cluster/services/stack-label.ts'
 
 export const APP = { name: 'app', subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
-export const BACK = { name: 'back', subnet: '10.0.2.0/24' }
+export const BACK = { name: 'back', subnet: '10.0.3.0/24' }
 
 const SHOP = { [STACK_LABEL]: 'shop' }
 const on = (node: string): string[] => [`node.hostname==${node}`]

@@ -6,7 +6,7 @@
 #   held ROUND SENDER TARGET         the same, on a held connection
 #   arrived ROUND SENDER TARGET NAME this process has got a request
 #   swept ROUND SENDER               it has sent every probe of the round at least twice
-import json, os, selectors, socket, struct, sys, time
+import functools, json, os, resource, selectors, socket, struct, sys, time
 
 DIRECTORY, NAME = sys.argv[1:]
 SWEEP_SECONDS = 0.1
@@ -87,6 +87,16 @@ def echo_request(family, payload):
     return struct.pack('!BBH', ECHO[family][0], 0, ~(total % 0xffff) & 0xffff) + body
 
 
+@functools.cache
+def is_own(address):
+    with socket.socket(socket.AF_INET6 if ':' in address else socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        try:
+            sock.bind((address, 0))
+            return True
+        except OSError:
+            return False
+
+
 def send(target, line, is_held=False):
     protocol, address, port = target.split()
     family = socket.AF_INET6 if ':' in address else socket.AF_INET
@@ -114,7 +124,7 @@ def sweep(plan):
         for target in targets:
             line = f'{kind} {plan["round"]} {NAME} {target}'
             try:
-                if line not in logged:
+                if line not in logged and not is_own(target.split()[1]):
                     send(target, line, kind == 'held')
             except OSError:
                 pass
@@ -133,6 +143,7 @@ def serve(seconds):
             return
 
 
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 for port in TCP_PORTS:
     watch(socket.create_server(('::', port), family=socket.AF_INET6, backlog=1024, dualstack_ipv6=True), accept)
 watch(socket.socket(socket.AF_INET6, socket.SOCK_DGRAM), echo_datagram).bind(('::', UDP_PORT))
