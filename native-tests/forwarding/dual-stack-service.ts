@@ -21,7 +21,7 @@ export async function createService(lab: Lab, port: number, command: readonly st
   const [direct, VIP] = [
     await lab.out(backend, 'ip', '-4', '-br', 'address', 'show', 'eth0'),
     await lab.tapmesh('node1', 'service', 'inspect', '--format', '{{json .Endpoint.VirtualIPs}}', 'web'),
-  ].map(text => /10\.77\.0\.\d+/.exec(text)[0])
+  ].map(text => /10\.77\.0\.\d+/.exec(text)![0])
   await untilReached(lab, CLIENT, VIP)
   return { backend, direct, VIP }
 }
