@@ -55,8 +55,8 @@ export class Probes {
     for (const host of this.#hosts) {
       rmSync(lab.path(host, DIRECTORY), { recursive: true, force: true })
       mkdirSync(lab.path(host, DIRECTORY))
-      writeFileSync(lab.path(host, `${DIRECTORY}/log`), '')
     }
+    this.#clearLogs()
     this.#begin(() => [])
   }
 
@@ -70,6 +70,7 @@ export class Probes {
     this.#begin(() => [])
     await this.#untilSwept([...this.#tasks.map(({ name }) => name), CLIENT])
     this.#firstRound = this.#round + 1
+    this.#clearLogs()
   }
 
   /**
@@ -156,6 +157,10 @@ export class Probes {
       const lines = new Set(this.#lines())
       return senders.every(name => lines.has(`swept ${this.#round} ${name}`))
     })
+  }
+
+  #clearLogs(): void {
+    for (const host of this.#hosts) writeFileSync(this.#lab.path(host, `${DIRECTORY}/log`), '')
   }
 
   #lines(): string[] {

@@ -30,6 +30,14 @@ const udp = (first: number, last = first) => ({ protocol: 'udp', first, last }) 
 const ICMP = { protocol: 'icmp' } as const
 const among = (name: string, names: string): boolean => names.split(' ').includes(name)
 
+export const NO_POLICY: PolicySet = { name: 'no policy', policies: [], allows: () => true }
+
+export const ALL_DENIED: PolicySet = {
+  name: 'all ingress denied',
+  policies: [{ name: 'all', targets: [{}], ingress: [] }],
+  allows: ({ to }) => to === 'node',
+}
+
 export const THREE_TIERS: PolicySet = {
   name: 'three tiers, with everything else denied',
   policies: [
@@ -48,13 +56,13 @@ export const THREE_TIERS: PolicySet = {
 
 /** @param batch the IPv4 address of the task of "batch" in APP */
 export const policySets = (batch: string): PolicySet[] => [
-  { name: 'no policy', policies: [], allows: () => true },
+  NO_POLICY,
   {
     name: 'one service and one port',
     policies: [{ name: 'db', targets: [{ service: 'db' }], ingress: [{ peers: [{ service: 'api' }], ports: [tcp(5432)] }] }],
     allows: ({ from, kind, to }) => to !== 'db' || (from === 'api' && kind === 'tcp/5432'),
   },
-  { name: 'all ingress denied', policies: [{ name: 'all', targets: [{}], ingress: [] }], allows: ({ to }) => to === 'node' },
+  ALL_DENIED,
   {
     name: 'an isolated stack, and a second policy that adds a permission',
     policies: [

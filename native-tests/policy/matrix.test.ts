@@ -1,12 +1,12 @@
 // The reachability matrix of six services on three nodes: TCP, UDP and ICMP in both families, directly, by VIP and by
-// published port. Forbidden probes are sent ten times a second all the time, and both ends log what gets through.
+// published port. Forbidden probes are sent four times a second all the time, and both ends log what gets through.
 import type { Test } from 'tap'
-import { cut, untilEqual } from '../harness/cluster.ts'
+import { cut } from '../harness/cluster.ts'
 import { useLab } from '../harness/lab.ts'
 import { untilConverged, untilRunning, untilUpdate } from '../harness/services.ts'
 import { until } from '../harness/wait.ts'
 import { CLIENT, PROBE, Probes, publishedPort, type Task } from './matrix-probes.ts'
-import { APP, BACK, type PolicySet, policySets, SERVICES, THREE_TIERS } from './matrix-sets.ts'
+import { ALL_DENIED, APP, BACK, NO_POLICY, type PolicySet, policySets, SERVICES, THREE_TIERS } from './matrix-sets.ts'
 
 const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, needs: { tools: ['python3', 'nft'] } })
 const manager = () => lab.client('node1')
@@ -24,7 +24,8 @@ async function findTasks(isWhole = true): Promise<void> {
   probes.setTasks(tasks)
 }
 
-const addressOf = (service: string): string => tasks.find(({ name }) => name.startsWith(`${service}.`))!.address
+const taskOf = (service: string): Task => tasks.find(({ name }) => name.startsWith(`${service}.`))!
+const untilHeld = () => until('api uses its connection to db', () => probes.holders().includes('api'))
 
 async function scale(name: string, count: number): Promise<void> {
   replicas.set(name, count)
@@ -50,7 +51,8 @@ lab.test('the matrix is the expected one without a policy and for ten policy set
     const published = publishedPort(name)
     await manager().createService({ ...service, name, networks: [{ network: APP.name }, ...service.networks ?? []],
       command: ['sh', '-c', 'exec "$@" "$TASK"', 'sh', ...PROBE], env: ['TASK={{.Task.Name}}'],
-      ports: [{ published, target: 80 }, { published, target: 5000, protocol: 'udp' }], update: { monitorMs: 200 } })
+      ports: [{ published, target: 80 }, { published, target: 5000, protocol: 'udp' }], update: { monitorMs: 200 },
+      restart: { delayMs: 0 } })
   }
   lab.start(CLIENT, ...PROBE, CLIENT)
   await findTasks()
@@ -58,7 +60,7 @@ lab.test('the matrix is the expected one without a policy and for ten policy set
     probes.vips.set(withoutPrefix(vips.find(({ network }) => network === app)!.address), name)
   }
   const before = tasks
-  for (const set of policySets(addressOf('batch'))) {
+  for (const set of policySets(taskOf('batch').address)) {
     await apply(set)
     await check(t, set, set.name)
   }
@@ -87,9 +89,7 @@ lab.test('it stays correct during a rolling update', async t => {
 })
 
 lab.test('it stays correct during daemon restarts, and a connection survives them', async t => {
-  const untilHeld = () => until('api uses its connection to db', () => probes.holders().includes('api'))
-  probes.hold('node2', addressOf('db'))
-  await untilEqual(lab)
+  probes.hold('node2', taskOf('db').address)
   await check(t, THREE_TIERS, 'before')
   await untilHeld()
   for (const restart of ['planned-restart', 'crash-restart', 'restart'] as const) {
@@ -99,18 +99,25 @@ lab.test('it stays correct during daemon restarts, and a connection survives the
   }
 })
 
-lab.test('it stays correct during a partition, in which a task is added', async t => {
-  // The new task may get the address of a removed one, so earlier probes must not be judged again.
-  await probes.pause()
-  await check(t, THREE_TIERS, 'before')
+lab.test('it stays correct during a partition, in which a task is replaced', async t => {
+  const { name: cache } = taskOf('cache')
   await cut(lab, 'node3', true)
-  await scale('cache', 2)
-  await findTasks(false)
+  await manager().killTask(cache)
+  await until('cache has a new task', async () => {
+    await findTasks(false)
+    return taskOf('cache').name !== cache
+  })
   await check(t, THREE_TIERS, 'on the larger side', ['node1', 'node2'])
   await check(t, THREE_TIERS, 'on the smaller side', ['node3'])
   await cut(lab, 'node3', false)
   await findTasks()
   await check(t, THREE_TIERS, 'after the partition')
-  await probes.pause()
-  await Promise.all((await manager().policies()).map(({ id }) => manager().removePolicy(id)))
+})
+
+lab.test('removing a permission ends the connection that it allowed', async t => {
+  await untilHeld()
+  await apply(ALL_DENIED)
+  await check(t, ALL_DENIED, 'new connections')
+  t.same(probes.holders(), [])
+  await apply(NO_POLICY)
 })

@@ -5,11 +5,12 @@
 #   reached ROUND SENDER TARGET      the sender has got a reply
 #   held ROUND SENDER TARGET         the same, on a held connection
 #   arrived ROUND SENDER TARGET NAME this process has got a request
-#   swept ROUND SENDER               it has sent every probe of the round at least twice
+#   swept ROUND SENDER               it has sent every probe of the round
 import functools, json, os, resource, selectors, socket, struct, sys, time
 
 DIRECTORY, NAME = sys.argv[1:]
-SWEEP_SECONDS = 0.1
+POLL_SECONDS = 0.05
+POLLS_PER_SWEEP = 5
 # Before the first retransmission of a SYN.
 CONNECT_SECONDS = 0.9
 TCP_PORTS, UDP_PORT = (80, 5432), 5000
@@ -150,16 +151,17 @@ watch(socket.socket(socket.AF_INET6, socket.SOCK_DGRAM), echo_datagram).bind((':
 icmp = {family: watch(socket.socket(family, socket.SOCK_RAW, protocol), read_icmp)
         for family, protocol in ((socket.AF_INET, socket.IPPROTO_ICMP), (socket.AF_INET6, socket.IPPROTO_ICMPV6))}
 
-current, sweeps = None, 0
+current, polls = None, 0
 while True:
     with open(f'{DIRECTORY}/plan') as file:
         plan = json.load(file)
     if plan['round'] != current:
-        current, sweeps = plan['round'], 0
-    for sock in [sock for sock, end in deadlines.items() if sweeps == 0 or end < time.monotonic()]:
-        close(sock)
-    sweep(plan)
-    serve(SWEEP_SECONDS)
-    sweeps += 1
-    if sweeps == 2 or not plan['targets']:
+        current, polls = plan['round'], 0
+    if polls % POLLS_PER_SWEEP == 0:
+        for sock in [sock for sock, end in deadlines.items() if polls == 0 or end < time.monotonic()]:
+            close(sock)
+        sweep(plan)
+    serve(POLL_SECONDS)
+    polls += 1
+    if polls == 2:
         note(f'swept {current} {NAME}')
