@@ -40,6 +40,7 @@ export class GatewayPolicy {
   #isStale = true
   /** The kernel is known not to have the table. */
   #isAbsent = false
+  #wasUsed = false
   #phase: 'starting' | 'running' | 'stopped' = 'starting'
   #cancel: Cancel | undefined
 
@@ -84,13 +85,16 @@ export class GatewayPolicy {
   async protect(task: TaskRecord): Promise<void> {
     const { host, policies } = this.#parts
     policies.update()
-    const selection = policies.selected.get(task.id)
+    const selection = policies.selected.get(task.id) ?? policies.selectionOf(task)
     const device = deviceOf(task)
     // A pod that no policy selects may be the peer of one.
-    if (device === null || (selection === undefined && (task.routed !== true || this.#taskAt.size === 0))) return
+    if (device === null || (selection === null && (task.routed !== true || this.#taskAt.size === 0))) return
     if (this.#phase !== 'running' && (await linkByName(host, device))?.up === true) return // it has its earlier rules
-    const problem = this.#phase === 'stopped' ? 'the daemon is stopping' : await this.apply().then(() => null, messageOf)
-    if (problem === null || selection === undefined || !isEnforced(specsOf(selection))) return
+    const failure = await this.apply().then(() => null, messageOf)
+    // While the daemon stops, `selected` is frozen and nothing is written.
+    const isMissed = !policies.selected.has(task.id) && policies.selectionOf(task) !== null
+    const problem = this.#phase === 'stopped' || isMissed ? 'the daemon is stopping' : failure
+    if (problem === null || selection === null || !isEnforced(specsOf(selection))) return
     throw new ConflictError(`cannot enforce the network policies of task "${task.name}" on its interface to the host: `
       + problem, { task: task.name })
   }
@@ -140,11 +144,13 @@ export class GatewayPolicy {
     const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
     await this.#log.open()
     await this.#table.set(commands)
+    this.#wasUsed = true
   }
 
   async #remove(): Promise<void> {
     this.#log.close()
-    if (!this.#isAbsent) await this.#table.remove()
+    // A host whose nftables do not work has no table from an earlier daemon either.
+    if (!this.#isAbsent) await this.#table.remove().catch(error => { if (this.#wasUsed) throw error })
     this.#isAbsent = true
   }
 
