@@ -6,7 +6,8 @@ import { untilConverged } from '../harness/services.ts'
 import { untilListens } from '../harness/traffic.ts'
 import { until } from '../harness/wait.ts'
 
-const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, needs: { tools: ['ip', 'mount', 'nft', 'python3', 'ss'] } })
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: true, timers: { reconcileSeconds: 1 },
+  needs: { tools: ['ip', 'mount', 'nft', 'python3', 'ss'] } })
 const [IPV4, IPV6] = FAMILIES
 const APP = 'node1/app'
 /** Echoes on TCP ports 7001 and 7002, in both families. */

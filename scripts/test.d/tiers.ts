@@ -55,6 +55,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'cluster/old-release-3c06d54',
     'services/jobs',
     'policy/suggest policy/visibility',
+    'policy/gateway',
     'package/vagrant',
     'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
     'package/git-address',

@@ -9,11 +9,8 @@ import { flowWord } from '../conntrack/table.ts'
 import { ALLOW_RANGE_WORDS, PUBLISHED_AT_ALLOW } from '../fib/published.ts'
 import { findPublished, findPublished6, publishedWord, type Tables } from '../fib/tables.ts'
 import type { Plane } from '../plane.ts'
+import { ADDRESS_BYTES, ADDRESSES } from './allowed-clients-state.ts'
 import { isIpv6, transportAt } from './packet.ts'
-
-const ADDRESS_BYTES = 16
-/** The client of a flow, then the address that it called. */
-const ADDRESSES = new DataView(new ArrayBuffer(2 * ADDRESS_BYTES))
 
 /** plane.frame comes from a client, and has its ports. */
 export function allowsRequest(plane: Plane, protocol: number): boolean {

@@ -11,7 +11,8 @@ import { int, object, parsedBy, text } from './words.ts'
 const longPort = object({
   target: int, published: int.optional(), protocol: z.string().toLowerCase().optional(), mode: z.string().optional(),
   family: z.enum(PORT_FAMILIES, 'must be "ipv4", "ipv6" or "both"').optional(),
-  allow: z.union([z.string().transform(cidr => [cidr]), z.array(z.string())], 'must be a CIDR or a list of CIDRs').optional(),
+  allow: z.union([z.string().transform(cidr => [cidr]), z.array(z.string())], 'must be a CIDR or a list of CIDRs')
+    .refine(cidrs => cidrs.length > 0, 'must not be empty; omit it to accept all clients').optional(),
   host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional(),
 })
 type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
@@ -42,7 +43,6 @@ function normalPort({ host_ip: address, published = 0, ...port }: Port): Port {
   const host = address?.replace(/^\[(.*)\]$/, '$1')
   const problem = host === undefined ? null : hostIpProblem(host)
   if (problem !== null) throw new UsageError(`invalid host address "${address}": ${problem}`)
-  if (port.allow?.length === 0) throw new UsageError('"allow" must not be empty; omit it to accept all clients')
   const invalid = port.allow?.find(cidr => allowedCidr(cidr) === null)
   if (invalid !== undefined) throw new UsageError(`invalid allow "${invalid}"; ${ALLOW_EXPECTED}`)
   return { ...port, ...host && { host_ip: canonicalIp(host) }, ...published === 0 ? {} : { published } }
