@@ -70,6 +70,9 @@ function ask(socketPath: string, method: string, path: string, body = ''): Promi
 const NETWORK = { name: 'mynet', labels: { a: 'b' } }
 const SERVICE = { name: 'web', command: ['app'], networks: [{ network: 'mynet' }],
   ports: [{ target: 80 }], constraints: ['node.role==manager'] }
+const POLICY = { name: 'web', targets: [{ service: 'web' }], ingress: [{
+  peers: [{ stack: 'shop' }, { cidr: '10.0.0.0/8' }], ports: [{ protocol: 'tcp', first: 80, last: 80 }, { protocol: 'icmp' }],
+}] }
 
 /** In an order in which each finds what it needs: route, its words, and a body. */
 const walk: [route: string, words: string[], body?: Json][] = [
@@ -145,6 +148,11 @@ const walk: [route: string, words: string[], body?: Json][] = [
   ['POST /v1/services/:service/update', ['web'], { replicas: 3, update: { order: 'start-first' } }],
   ['POST /v1/services/:service/replace', ['web'], { command: ['app'] }],
   ['POST /v1/services/:service/rollback', ['web'], {}],
+  ['POST /v1/policies', [], POLICY],
+  ['GET /v1/policies', []],
+  ['GET /v1/policies/:policy', ['web']],
+  ['POST /v1/policies/:policy/replace', ['web'], { ...POLICY, audit: true, version: 1 }],
+  ['DELETE /v1/policies/:policy', ['web', '?version=2']],
   ['POST /v1/secrets', [], { name: 'key', data: 'YWJj' }],
   ['GET /v1/secrets', []],
   ['GET /v1/secrets/:secret', ['key']],

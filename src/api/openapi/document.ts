@@ -15,6 +15,7 @@ const PARAMS: Record<string, string> = {
   address: 'VTEP address, with the port unless it is 4789',
   node: 'Node name, ID or unique ID prefix, or "self"',
   service: 'Service name, ID or unique ID prefix',
+  policy: 'Policy name, ID or unique ID prefix',
   secret: 'Secret name, ID or unique ID prefix',
   config: 'Config name, ID or unique ID prefix',
   fault: 'ID of an injected fault',
@@ -25,10 +26,10 @@ const PARAMS: Record<string, string> = {
 
 /** The groups of routes, each with the first path segments of its members. */
 export const TAGS: Readonly<Record<string, readonly string[]>> = {
-  daemon: ['status', 'ping', 'traffic', 'connections', 'packets', 'metrics', 'doctor', 'report'], trace: ['trace'],
+  daemon: ['status', 'ping', 'traffic', 'packets', 'metrics', 'doctor', 'report'], trace: ['trace'],
   networks: ['networks', 'vteps', 'fdb'], tasks: ['tasks'], faults: ['faults'], volumes: ['volumes'],
   images: ['images', 'registries'], cluster: ['cluster', 'nodes', 'peers'], services: ['services'],
-  secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
+  policies: ['policies', 'connections'], secrets: ['secrets', 'configs'], balancing: ['lb'], names: ['dns'],
 }
 
 export function tagOf({ path }: Route): string {

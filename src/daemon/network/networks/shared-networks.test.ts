@@ -8,7 +8,7 @@ import { SharedNetworks } from './shared-networks.ts'
 
 const ROW = { name: 'private', subnet: '10.0.1.0/24', gateway: '10.0.1.1', vni: 4097, mtu: null, labels: {}, createdAt: '' }
 
-test('tasks that began sealed never speak in clear', t => {
+test('tasks that began sealed never speak in clear, and keep their default deny', t => {
   const parts = { state: memoryState(), plane: { underlay: { mtu: 1500 } } }
   const shared = new SharedNetworks(parts, new Networks(parts))
   const records = new ClusterRecords()
@@ -17,11 +17,11 @@ test('tasks that began sealed never speak in clear', t => {
     shared.follow({ records })
     return parts.state.networks.get('id')
   }
-  t.like(after({ sealed: ROW }), { encrypted: true, mtu: 1416 })
+  t.like(after({ sealed: { ...ROW, defaultDeny: true } }), { encrypted: true, defaultDeny: true, mtu: 1416 })
   parts.state.tasks.add({ id: 'a', endpoints: [{ network: 'id' }] })
-  t.like(after(ROW), { encrypted: true, mtu: 1416 })
+  t.like(after(ROW), { encrypted: true, defaultDeny: true, mtu: 1416 })
   parts.state.tasks.delete(parts.state.tasks.get('a'))
-  t.like(after(ROW), { encrypted: false, mtu: 1450 })
+  t.like(after(ROW), { encrypted: false, defaultDeny: false, mtu: 1450 })
 })
 
 test('none is made while a manager could not serve it', async t => {

@@ -69,7 +69,8 @@ export class SharedNetworks {
     const known = this.#parts.state.networks.get(id)
     // A plain network of its name may have been made behind a split: tasks that began sealed never speak in clear.
     const encrypted = claim.encrypted === true || (known?.encrypted === true && this.#hasTasks(id))
-    const isDenying = claim.defaultDeny === true
+    // Likewise, tasks that began closed stay closed.
+    const isDenying = claim.defaultDeny === true || (known?.defaultDeny === true && this.#hasTasks(id))
     const mtuMax = this.#parts.plane.underlay.mtu - tunnelOverheadOctets(encrypted)
     return {
       id, name, subnet, gateway, vni, labels, createdAt, attachable, internal, scope: 'swarm',
