@@ -50,6 +50,6 @@ export function withPolicyMarks(row: ServiceRow, tables: PolicyTables, renew = f
 function policiesSelecting(service: ServiceSpec, { networks, policies }: PolicyTables) {
   if (service.task.hostNetwork === true || policies.size === 0) return []
   const identity = serviceIdentity(service, networks)
-  return policies.entries().filter(([, { spec }]) => selects(spec, identity))
-    .map(([id, { spec, stamp }]) => ({ id, spec, stamp })).toArray().sort((a, b) => Number(b.stamp - a.stamp))
+  return [...policies].filter(([, { spec }]) => selects(spec, identity))
+    .map(([id, { spec, stamp }]) => ({ id, spec, stamp })).sort((a, b) => Number(b.stamp - a.stamp))
 }

@@ -94,7 +94,7 @@ export function markWrites(records: ClusterRecords, id: string, tables: PolicyTa
     return marked === undefined || marked === row ? [] : [{ table: TABLE_SERVICE, key, value: encodeService(marked) }]
   }
   const writes = changed(id, row => withPolicyMarks(row, tables))
-  if (nodes.values().every(({ labels, role }) => role !== 'manager' || can(labels, 'policy'))) return writes
+  if ([...nodes.values()].every(({ labels, role }) => role !== 'manager' || can(labels, 'policy'))) return writes
   // An older manager rolls back to the previous row as it is.
   return [...writes, ...changed(previousKey(id), row => {
     const spec = specRequiringPolicy(row.spec, requiresPolicy(withPolicyMarks(row, tables).spec.task))

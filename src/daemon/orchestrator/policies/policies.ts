@@ -139,8 +139,9 @@ function findVersion(records: ClusterRecords, which: string, version: number | u
 /** @throws LimitError if the row of a service has no room for the mark that keeps it away from older nodes */
 function checkServices(records: ClusterRecords, id: string, spec: PolicySpec): void {
   const { facts, networks, nodes, policies, policyStamps } = records
-  if (nodes.values().every(({ labels }) => can(labels, 'policy'))) return
-  const tables = { networks, policyStamps, policies: new Map([...policies, [id, { spec, stamp: 2n ** 64n }]]) }
+  if ([...nodes.values()].every(({ labels }) => can(labels, 'policy'))) return
+  const planned = new Map<string, { spec: PolicySpec; stamp: bigint }>(policies).set(id, { spec, stamp: 2n ** 64n })
+  const tables = { networks, policyStamps, policies: planned }
   for (const service of facts.services.values()) {
     for (const { value } of markWrites(records, service.id, tables)) checkLength(service.spec.name, value!, nodes.values())
   }
@@ -151,7 +152,7 @@ function checkRoom({ nodes, policies }: ClusterRecords, id: string, spec: Policy
   const { name } = spec
   const before = policies.get(id)
   const growth = policyBytes(spec) - (before === undefined ? 0 : policyBytes(before.spec))
-  const total = policies.values().reduce((sum, row) => sum + policyBytes(row.spec), growth)
+  const total = [...policies.values()].reduce((sum, row) => sum + policyBytes(row.spec), growth)
   if (growth > 0 && total > POLICIES_BYTES_MAX) {
     throw new LimitError(`policy "${name}" does not fit: all policies would take ${total} bytes (limit `
       + `${POLICIES_BYTES_MAX}); remove or shorten some`, { name })
