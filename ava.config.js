@@ -4,8 +4,12 @@ import { spawnSync } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { pathToFileURL } from 'node:url'
 
-// Each file has a process. With a larger young generation it starts without collecting garbage.
-const NODE_ARGUMENTS = ['--min-semi-space-size=16']
+// Each file has a process. With a larger young generation it starts without collecting garbage. The other files keep
+// the CPUs busy, so helper threads of the collector would only add work.
+const NODE_ARGUMENTS = ['--min-semi-space-size=16', '--single-threaded-gc']
+// Property tests create thousands of large tables and touch little of them. With a fixed threshold glibc maps such
+// memory on demand; by default it raises the threshold and then has to clear every byte.
+const MALLOC = { MALLOC_MMAP_THRESHOLD_: String(128 * 1024) }
 const RECORD_TIME = './scripts/test.d/record-time.ts'
 const SLOW = [/simulation\.long\.test\.ts$/, /\.long\.test\.ts$/, /\b(?:simulation|fuzz|garbage)\.test\.ts$/, /./]
 const rank = file => SLOW.findIndex(pattern => pattern.test(file))
@@ -28,6 +32,7 @@ export default {
   files: ['{src,scripts,bench}/**/*.test.ts'],
   workerThreads: false,
   nodeArguments: NODE_ARGUMENTS,
+  environmentVariables: MALLOC,
   // One more than there are CPUs, because some tests wait for sockets and timers.
   concurrency: availableParallelism() + 1,
   require: [RECORD_TIME],
