@@ -209,11 +209,10 @@ function* inside(
     }
     return
   }
-  for (const [i, child] of branch.branches.entries()) {
-    const from = partOf(depth, start, i)
-    if (child === null || from > last || lastOf(depth + 1, from) < first) {
-      continue
-    }
-    yield* inside(child, depth + 1, from, first, last)
+  const partAt = (place: number): number => Math.floor((place - start) / SPANS[depth + 1]!)
+  const lastPart = Math.min(partAt(last), BRANCHES - 1)
+  for (let i = Math.max(partAt(first), 0); i <= lastPart; i += 1) {
+    const child = branch.branches[i] ?? null
+    if (child !== null) yield* inside(child, depth + 1, partOf(depth, start, i), first, last)
   }
 }
