@@ -20,7 +20,7 @@ const BACK_AFTER_MS = 500
 const WALL_START_MS = 1_700_000_000_000
 
 type Value = Readonly<{ lease?: LeaseRow; replicas?: number; node?: string; createdAt?: number }>
-type Row = Readonly<{ key: string; value: Value | null; stamp: bigint; writer: string }>
+type Row = Readonly<{ key: string; value: Value | null; stamp: bigint; writer: string; lease: Lease | undefined }>
 type Packet = Readonly<{ to: SimulatedNode; row: Row; atMs: number }>
 
 export type WorldOptions = Readonly<{
@@ -61,8 +61,7 @@ class SimulatedNode {
   }
 
   get leases(): Lease[] {
-    return [...this.rows.values()].flatMap(({ key, stamp, value, writer }) =>
-      value?.lease === undefined ? [] : [{ ...value.lease, key, stamp, writer }])
+    return [...this.rows.values()].map(({ lease }) => lease).filter(lease => lease !== undefined)
   }
 }
 
@@ -130,7 +129,8 @@ export class LeaseWorld {
   write(node: SimulatedNode, key: string, value: Value | null): void {
     const now = BigInt(this.nowMs) << 16n
     node.clock = node.clock >= now ? node.clock + 1n : now
-    const row = { key, value, stamp: node.clock, writer: node.id }
+    const version = { key, stamp: node.clock, writer: node.id }
+    const row = { ...version, value, lease: value?.lease && { ...value.lease, ...version } }
     node.rows.set(key, row)
     node.isChanged = true
     const delayMaxMs = this.#options.delayMaxMs ?? 300
@@ -196,9 +196,10 @@ export class LeaseWorld {
   #step(node: SimulatedNode): void {
     node.isChanged = false
     const { restMs } = this.#options
-    const step = this.#load(node, node.known).step(node.id, this.nowMs, restMs)
+    const loadInto = this.#snapshot(node)
+    const step = loadInto(node.known).step(node.id, this.nowMs, restMs)
     node.nextMs = step.nextMs
-    const fresh = this.#load(node, makeBook())
+    const fresh = loadInto(makeBook())
     if (fresh.allocatorOf(NETWORK) !== node.id) {
       node.unwanted = new Map()
       return deepStrictEqual(step.writes, [])
@@ -218,18 +219,26 @@ export class LeaseWorld {
     this.moves.push(...step.moved.map(({ key }) => key))
   }
 
-  #load({ failed, leases, rows }: SimulatedNode, to: ReturnType<typeof makeBook>): LeaseBook {
+  /** @returns a function that loads what the node knows now into a book */
+  #snapshot({ failed, leases, rows }: SimulatedNode): (to: ReturnType<typeof makeBook>) => LeaseBook {
     const { subnet } = this.#options
-    const under = (prefix: string) => [...rows.values()].flatMap(({ key, value }) =>
-      value !== null && key.startsWith(prefix) ? [{ ...value, key: key.slice(prefix.length) }] : [])
-    load(to.networks, [[NETWORK, { name: NETWORK, subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097 }]])
-    load(to.facts.nodes, this.nodes.map(({ id, role }) => [id, nodeOf(id, { role, isAlive: !failed.has(id) })]))
-    load(to.facts.rows, under('service/').map(({ createdAt, key, replicas }) =>
-      [key, { spec: { ...SPEC, replicas }, createdAt, generation: 1 }]))
-    load(to.requests, under('request/').map(({ createdAt, key, node }) =>
-      [key, { network: NETWORK, wanted: null, stamp: BigInt(createdAt!) << 16n, hidden: failed.has(node!) }]))
-    load(to.leases, leases.map(lease => [lease.key, lease]))
-    return to.book
+    const live = [...rows.values()].filter(({ lease, value }) => value !== null && lease === undefined)
+    const under = <V>(prefix: string, convert: (value: Value) => V) => live.filter(({ key }) => key.startsWith(prefix))
+      .map(({ key, value }) => [key.slice(prefix.length), convert(value!)] as const)
+    const network = { name: NETWORK, subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097 }
+    const nodes = this.nodes.map(({ id, role }) => [id, nodeOf(id, { role, isAlive: !failed.has(id) })] as const)
+    const services = under('service/', ({ createdAt, replicas }) =>
+      ({ spec: { ...SPEC, replicas }, createdAt, generation: 1 }))
+    const requests = under('request/', ({ createdAt, node }) =>
+      ({ network: NETWORK, wanted: null, stamp: BigInt(createdAt!) << 16n, hidden: failed.has(node!) }))
+    return to => {
+      load(to.networks, [[NETWORK, network]])
+      load(to.facts.nodes, nodes)
+      load(to.facts.rows, services)
+      load(to.requests, requests)
+      load(to.leases, leases.map(lease => [lease.key, lease]))
+      return to.book
+    }
   }
 }
 
