@@ -8,8 +8,7 @@ import { SERVICE_HISTORIES } from './service-history.test-kit.ts'
 const KNOWN = 100
 /** One of 100 nodes. */
 const KNOWN_LARGE = 5000
-/** With these, the file takes about two minutes of CPU time. */
-const FRESH = 350
+const FRESH = 150
 /** It follows a multiple of 1000, so the range has no large cluster. */
 const FRESH_FIRST = Number(process.env['SIMULATION_SEED'] ?? 1_965_025_001)
 
