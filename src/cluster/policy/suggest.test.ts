@@ -46,15 +46,15 @@ test('an audit policy that allows everything seen is only enforced, before those
 
 test('denied and revoked connections are not allowed, and allowed ones need no rule', t => {
   const policies = [policy('db', { ingress: FROM_API, audit: false })]
-  const connections = [seen('api', 'db', 1), seen('thief', 'db', 2, { verdict: 'denied' }), seen('old', 'db', 3, { verdict: 'allowed' })]
+  const connections = [seen('api', 'db', 1), seen('thief', 'db', 2, { verdict: 'denied' }), seen('old', 'db', 3)]
   t.like(suggested(connections, policies), { lines: [], enforce: [] })
-  t.deepEqual(suggested(connections, policies, { allowDenied: true }).lines, ['to-db: service=thief 2/tcp'])
+  t.deepEqual(suggested(connections, policies, { allowDenied: true }).lines, ['to-db: service=old 3/tcp', 'to-db: service=thief 2/tcp'])
   t.deepEqual(suggested(connections.slice(2), [], { closedNetworks: ['net'] }).lines, [])
 })
 
 test('a name is reused only for the same target and direction, and never that of a stack', t => {
   const same = { targets: [{ service: 'db' }], audit: false }
-  const result = (other: Partial<PolicySpec>) => suggested([seen('api', 'db', 1)], [policy('to-db', other)])
+  const result = (other: Partial<PolicySpec>) => suggested([seen('api', 'db', 1)], [policy('to-db', other)], { allowDenied: true })
   t.like(result(same), { lines: ['to-db: service=api 1/tcp'], enforce: [] })
   for (const other of [{ audit: false }, { ...same, egress: [] }, { ...same, labels: { [STACK_LABEL]: 's' } }]) {
     t.deepEqual(result(other).enforce, ['to-db-2'])

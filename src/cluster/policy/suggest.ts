@@ -43,7 +43,7 @@ export type Situation = Readonly<{
   /** The audit policies that are meant to be enforced. */
   candidates: readonly PolicySpec[]
   services: readonly ObservedTask[]
-  /** Whether connections that were denied are to be allowed too. */
+  /** Whether connections that enforced policies deny are to be allowed too. */
   allowDenied: boolean
 }>
 
@@ -82,9 +82,10 @@ export function suggest(situation: Situation): Suggestion {
     const [{ direction, target: task }] = all as [Observed]
     const inForce = enforced.filter(policy => applies(policy, all[0]!))
     const missing = all.filter(one => !inForce.some(policy => allows(policy, one))).filter(one => {
-      if (one.verdict === 'denied' && !allowDenied) notes.add('denied connections are left out; --denied allows them too')
-      // What an enforced policy allowed and no longer allows has been revoked.
-      return one.verdict === 'denied' ? allowDenied : one.verdict === 'audited' || inForce.length === 0
+      // Whatever its verdict was at the time: the permission may have been revoked since.
+      const isDenied = one.verdict === 'denied' || inForce.length > 0
+      if (isDenied && !allowDenied) notes.add('connections that enforced policies deny are left out; --denied allows them too')
+      return allowDenied || !isDenied
     })
     // A task is restricted from the moment that the first of its policies is enforced.
     const first = ready.find(policy => applies(policy, all[0]!))

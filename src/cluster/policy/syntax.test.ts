@@ -1,5 +1,6 @@
 import test from 'ava'
 import { UsageError } from '../../base/errors.ts'
+import fc from '../../base/fast-check.test-kit.ts'
 import { parsePeer, parsePort, parseTarget, peerText, portText, targetText } from './syntax.ts'
 
 test('selectors are parsed, and printed as they were written', t => {
@@ -35,6 +36,24 @@ test('an invalid selector is refused with its cause', t => {
     t.throws(() => parsePeer(text), { instanceOf: UsageError, message }, text)
   }
   t.throws(() => parseTarget('cidr=10.0.0.0/8'), { message: /only a peer can be a CIDR/ })
+})
+
+test('any text is refused, or parsed to a value that survives being printed', t => {
+  const words = fc.constantFrom('service=', 'stack=', 'label=', 'cidr=', 'except=', ',', '"', '*', 'a', '=', ' ', '10.0.0.0', '::',
+    '/8', '/0', '80', '-', '/udp', 'any')
+  const check = <T>(text: string, parse: (text: string) => T | null, print: (value: T) => string): void => {
+    let value: T | null
+    try {
+      value = parse(text)
+    } catch (error) {
+      return void t.true(error instanceof UsageError, text)
+    }
+    if (value !== null) t.deepEqual(parse(print(value)), value, text)
+  }
+  for (const parts of fc.sample(fc.array(words, { maxLength: 6 }), 3000)) {
+    check(parts.join(''), parsePeer, peerText)
+    check(parts.join(''), parsePort, portText)
+  }
 })
 
 test('ports', t => {

@@ -26,8 +26,8 @@ except=CIDR        after cidr=, a subnet to leave out
 any                every task; as a peer, everything
 
 Terms joined by commas must all hold: stack=shop,label=tier=web. Repeated
-options are alternatives. Quote a term with a comma as in CSV: '"label=a=b,c"'.
-The names need not exist yet. Behind a VIP, the peer is the backend task.`,
+options are alternatives. Quote a term that has a comma: '"label=a=b,c"'. The
+names need not exist yet. Behind a VIP, the peer is the backend task.`,
 
   'Ports': `
 80, 80/tcp     a port of the task, not the published port

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { networkSpecOf } from '../../docker/network-spec.ts'
 import type { ConnectionView, PartyView } from '../../client.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 import { commandOf } from '../words.ts'
@@ -85,6 +86,17 @@ test('network create --default-deny', async t => {
   await run('network', 'create', '--default-deny', 'a')
   await run('network', 'create', '--opt', 'default-deny', 'b')
   t.deepEqual((await client.networks()).filter(one => one.defaultDeny).map(({ name }) => name).sort(), ['a', 'b'])
+  t.is((await run('network', 'inspect', '-f', '{{json (index .Options "default-deny")}}', 'a')).stdout, '""\n')
+  t.like(networkSpecOf({ Name: 'c', Options: { 'default-deny': 'true' } }), { spec: { defaultDeny: true }, warnings: [] })
+})
+
+test('completion of policies and selectors, also as bash splits them', async t => {
+  const { policy, run, socketPath } = await bench(t)
+  await policy('create db --to any')
+  const complete = async (line: string) => (await run('__complete', '--', '--socket', socketPath, ...line.split(' '))).stdout
+  t.is(await complete('policy rm d'), 'db\t\n')
+  t.is(await complete('policy create p --to network=m'), 'network=mynet\t\n')
+  t.is(await complete('policy create p --to stack = a --from network = m'), 'mynet\t\n')
 })
 
 const party = (more: Partial<PartyView>): PartyView => ({ service: null, stack: null, task: null, labels: {}, address: null, ...more })

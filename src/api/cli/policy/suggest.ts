@@ -1,7 +1,7 @@
 // tapmesh policy suggest: prints the policies that allow the recorded connections, and how to enforce them.
 import { type Command, Option } from 'commander'
 import { NotFoundError, UsageError } from '../../../base/errors.ts'
-import { SERVICE_NAME_LABEL } from '../../../cluster/policy/select.ts'
+import { serviceIdentity } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { applies, type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, suggest } from '../../../cluster/policy/suggest.ts'
 import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
@@ -33,7 +33,7 @@ export function define(command: Command): void {
     .option('--stack <name>', 'only for the tasks of this stack; yaml needs it if there are several')
   addSinceOption(command)
   command
-    .option('--denied', 'also allow the connections that were denied')
+    .option('--denied', 'also allow the connections that enforced policies deny')
     .option('--audit', 'enforce nothing yet, to test the rules in audit mode')
     .addOption(new Option('--force', 'enforce even if records are missing or a connection gets no rule').conflicts('audit'))
     .action((names: string[], options: Options) => run(command, names, options))
@@ -106,8 +106,7 @@ async function run(command: Command, names: readonly string[], options: Options)
 }
 
 function identityOf({ name, networks, spec }: ServiceView): ObservedTask {
-  return { name, service: name, labels: { ...spec.labels, ...spec.containerLabels, [SERVICE_NAME_LABEL]: name },
-    networks: networks.map(network => network.name) }
+  return { name, ...serviceIdentity(spec, new Map(networks.map(network => [network.id, network]))) }
 }
 
 /** @returns null if the target is not a task */
