@@ -61,7 +61,6 @@ lab.test('a manager lists the connections of all nodes, and metrics count them',
     return view.connections.some(({ network }) => network === null) && view
   })
   t.same([connections.map(lineOf).sort(), nodes.length, notes], [expected, 3, []])
-  t.match((await lab.client('node3').connections()).notes, [/only this worker node/])
   t.match(await lab.client('node3').metrics(),
     /^tapmesh_policy_connections_total\{service="db",direction="ingress",verdict="denied"\} [1-9]/m)
 })
@@ -78,6 +77,17 @@ lab.test('the web UI shows policies and denials in both languages', async t => {
   t.same(await barriersOf(page), [])
   await page.getByRole('button', { name: '简体中文' }).click()
   await page.getByRole('row', { name: '已拒绝 client db 81/tcp' }).waitFor()
+})
+
+lab.test('a stopped node is named, and has its records again after the restart', async t => {
+  const read = () => lab.client('node1').connections({ policy: 'db', denied: true })
+  const before = await read()
+  await lab.daemon('node3', 'stop')
+  t.match((await read()).notes, [/^no data from node3: /])
+  await lab.daemon('node3', 'start')
+  const after = await until('node3 to respond', () => read().then(view => view.notes.length === 0 && view))
+  t.same(after, before)
+  await untilEqual(lab)
 })
 
 lab.test('what-if shows a denial on the egress interface', async t => {

@@ -27,5 +27,9 @@ export function compareNames(a: string, b: string): number {
 }
 
 export function addressesText({ address, address6 }: Readonly<{ address: string; address6?: string }>): string {
-  return address6 === undefined ? address : `${address} ${address6}`
+  return address6 === undefined ? address : `${address}, ${address6}`
+}
+
+export function withPort(address: string, port: number): string {
+  return address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`
 }

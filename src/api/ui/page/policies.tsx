@@ -33,7 +33,7 @@ function Policy({ name, policy, words }: { name: string; policy: PolicyItem; wor
   const rules = [...ingress === null ? [] : [words.rules('ingress', ingress)],
     ...egress === null ? [] : [words.rules('egress', egress)]]
   const selected = network !== null ? [words.wholeNetwork(network)]
-    : [words.tasks(tasks ?? 0), ...services.length === 0 ? [] : [services.join(', ')]]
+    : [words.tasks(tasks ?? 0), ...services.length === 0 ? [] : [words.ofServices(services)]]
   return <>
     <b>{name}</b>{isAudit && <b class="tag warn">{words.audit}</b>}
     <p class="soft">{[...selected, ...rules].join(' · ')}</p>

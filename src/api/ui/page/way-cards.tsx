@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { SELF, type View } from '../model.ts'
 import type { Form, PacketState } from './following.ts'
+import { withPort } from './format.ts'
 import { Command } from './marks.tsx'
 import { type Ways, waysOf } from './ways.ts'
 import type { Words } from './words.ts'
@@ -67,7 +68,7 @@ function PublishedWay({ hasTrace, packet, way, words }: WayParts<'published'>) {
   const { address, backend, isAway, name, node, port, target } = way
   return <WayCard title={words.way3} packet={packet} words={words} hasTrace={hasTrace} text={words.way3Text(name, port, node, isAway)}
     form={{ from: '', to: address, protocol: 'tcp', port: String(port) }}>
-    <Header name={words.asked} from={words.client} to={`${address}:${port}`} />
+    <Header name={words.asked} from={words.client} to={withPort(address, port)} />
     {backend !== null && <Header name={words.chosen} from={node} to={`${backend.place.address}:${target} (${backend.task.label})`} />}
   </WayCard>
 }

@@ -4,6 +4,7 @@ import type { DropName } from '../../../path/counters.ts'
 import type { DropItem, Port } from '../model.ts'
 import type { TraceStepView, TraceView } from '../../client.ts'
 import { DROPS_ZH, type DropTexts } from './drops-zh.ts'
+import { withPort } from './format.ts'
 
 export type Language = 'en' | 'zh'
 export type Words = typeof en
@@ -79,6 +80,7 @@ const en = {
   audit: 'audit',
   direction: { ingress: 'ingress', egress: 'egress' },
   rules: (direction: Check['direction'], count: number) => `${direction}: ${count === 0 ? 'no rules' : many(count, 'rule')}`,
+  ofServices: (names: readonly string[]) => `${names.length === 1 ? 'service' : 'services'} ${names.join(', ')}`,
   wholeNetwork: (name: string) => `all tasks in network ${name}`,
   denialsTitle: 'Recently denied connections',
   noDenials: 'None in the last 10 minutes.',
@@ -204,6 +206,7 @@ const zh: Words = {
   audit: '审计',
   direction: DIRECTIONS_ZH,
   rules: (direction, count) => `${DIRECTIONS_ZH[direction]}：${count === 0 ? '无规则' : `${count} 条规则`}`,
+  ofServices: names => `服务 ${names.join('、')}`,
   wholeNetwork: name => `网络 ${name} 中的所有任务`,
   denialsTitle: '最近被拒绝的连接',
   noDenials: '最近 10 分钟内没有。',
@@ -296,6 +299,5 @@ export function languageOf(languages: readonly string[]): Language {
 
 /** "8080 → 80", "127.0.0.1:53 → 5353/udp" */
 function mappingOf({ hostIp, protocol, published, target }: Port): string {
-  const host = hostIp === undefined ? '' : hostIp.includes(':') ? `[${hostIp}]:` : `${hostIp}:`
-  return `${host}${published} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`
+  return `${hostIp === undefined ? published : withPort(hostIp, published)} → ${target}${protocol === 'tcp' ? '' : `/${protocol}`}`
 }

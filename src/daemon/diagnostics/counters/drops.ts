@@ -235,12 +235,12 @@ export const DROP_REASONS: Readonly<Record<DropName, DropReason>> = {
   },
   policy_ingress: {
     description: 'no network policy allows this connection to the selected task',
-    remedy: 'If it is wanted, allow it with `tapmesh policy create`.',
+    remedy: 'List such connections with `tapmesh policy connections`, and allow one with `tapmesh policy create`.',
     lookAt: policies,
   },
   policy_egress: {
     description: 'no network policy allows this connection from the selected task',
-    remedy: 'If it is wanted, allow it with `tapmesh policy create --egress`.',
+    remedy: 'List such connections with `tapmesh policy connections`, and allow one with `tapmesh policy create --egress`.',
     lookAt: policies,
   },
   policy_fragment: {

@@ -33,8 +33,13 @@ export class ConnectionLog {
   /** Connections that were evicted or never recorded. */
   lost = 0
 
-  add(given: Observation, nowMs: number): void {
-    this.#addToTotal(given)
+  add(observation: Observation, nowMs: number): void {
+    this.#addToTotal(observation)
+    this.restore(observation, nowMs, nowMs)
+  }
+
+  /** Adds to the entries but not to the totals. Call it in the order of `lastMs`. */
+  restore(given: Observation, firstMs: number, lastMs: number): void {
     const entries = this.#entries[given.verdict]
     const isCrowded = given.peer.address !== null && !entries.has(keyOf(given))
       && (this.#addresses.get(groupOf(given)) ?? 0) >= PEER_ADDRESSES_MAX
@@ -44,7 +49,7 @@ export class ConnectionLog {
     if (before === undefined) this.#countAddress(observation, 1)
     entries.delete(key)
     entries.set(key, {
-      ...observation, count: observation.count + (before?.count ?? 0), firstMs: before?.firstMs ?? nowMs, lastMs: nowMs,
+      ...observation, count: observation.count + (before?.count ?? 0), firstMs: before?.firstMs ?? firstMs, lastMs,
     })
     if (entries.size <= CONNECTIONS_MAX) return
     const [oldestKey, oldest] = entries.entries().next().value!

@@ -1,6 +1,9 @@
 // Records the connections of this node's selected tasks, and collects those of all nodes.
+import { rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
+import { readOrEmpty } from '../../../base/read-file.ts'
 import { compareText, plural } from '../../../base/text.ts'
 import { OBSERVED_OCTETS_MAX } from '../../../cluster/rpc/calls.ts'
 import { NodeQueries } from '../node-queries.ts'
@@ -9,9 +12,11 @@ import { ConnectionLog, keyOf, type Observation, type Total } from './connection
 import { ReportReader } from './connections-reports.ts'
 import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './connections-views.ts'
 
-type Parts = Needs<'config' | 'clock' | 'handlers' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane'>
 
 const SUBJECT = 'connections'
+/** In the run directory, between a daemon that stops and the next one. */
+const SAVED_FILE = 'connections.json'
 /** Leaves room for the rest of the response. */
 const RESPONSE_BYTES_MAX = OBSERVED_OCTETS_MAX - 4096
 
@@ -20,15 +25,15 @@ const queryShape = z.object({
   limit: z.int().min(1).optional(),
 })
 
+const loadShape = async () => (await import('./connections-views.ts')).nodeConnectionsShape
 const iso = (ms: number): string => new Date(ms).toISOString()
 
 export class Connections {
   readonly #parts: Parts
   readonly #log = new ConnectionLog()
-  readonly #sinceMs: number
+  #sinceMs: number
   readonly #reports: ReportReader
-  readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT,
-    async () => (await import('./connections-views.ts')).nodeConnectionsShape)
+  readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT, loadShape)
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -43,6 +48,25 @@ export class Connections {
       if (!success) throw new UsageError('invalid query for connections')
       return fitted(this.#own(data))
     })
+  }
+
+  /** Continues the previous daemon's records. Their file is removed, so that `since` shows the gap after a crash. */
+  async start(): Promise<void> {
+    const { config, log } = this.#parts
+    const path = join(config.paths.run, SAVED_FILE)
+    try {
+      const text = readOrEmpty(path)
+      rmSync(path, { force: true })
+      if (text === '') return
+      const { connections, lost, since } = (await loadShape()).parse(JSON.parse(text))
+      for (const { firstSeen, lastSeen, ...observation } of connections.toReversed()) {
+        this.#log.restore(observation, Date.parse(firstSeen), Date.parse(lastSeen))
+      }
+      this.#log.lost += lost
+      this.#sinceMs = Date.parse(since)
+    } catch (err) {
+      log.warn({ err, path }, 'failed to load the observed connections of the previous daemon')
+    }
   }
 
   record(observation: Observation): void {
@@ -74,6 +98,15 @@ export class Connections {
   stop(): void {
     this.#reports.stop()
     this.#queries.stop()
+    const { config, log, plane } = this.#parts
+    const path = join(config.paths.run, SAVED_FILE)
+    try {
+      const own = this.#own({})
+      if (own.connections.length + plane.publisher.policies.selected.size === 0) return
+      writeFileSync(path, JSON.stringify(own), { mode: 0o600 })
+    } catch (err) {
+      log.warn({ err, path }, 'failed to save the observed connections')
+    }
   }
 
   #own(query: ConnectionsQuery): NodeConnectionsView {
