@@ -68,6 +68,31 @@ test('a policy shows what it selects, and replaces no task', async t => {
   t.like(await client.service('db'), { version: 1, generation: 1 })
 })
 
+test('a policy warns about a published port that no client can reach', async t => {
+  const { client } = await startManager(t)
+  await client.createService({ name: 'db', command: SLEEP, replicas: 0, ports: [{ published: 8080, target: 80 }] })
+  await client.createService({ name: 'raw', command: SLEEP, replicas: 0,
+    ports: [{ published: 8081, target: 80, source: 'preserve' }] })
+  await client.createPolicy(DB)
+  const from = (peer: object, port = 80) =>
+    ({ ingress: [{ peers: [peer], ports: [{ protocol: 'tcp' as const, first: port, last: port }] }] })
+  const warnings = async (change: Partial<PolicyCreate>) =>
+    (await client.replacePolicy('db', { ...DB, ...change })).policy.warnings
+  const closed = 'no policy allows the clients of published port 8080/tcp of service db; allow network=ingress on port 80/tcp'
+  for (const change of [{ ingress: [] }, from({ service: 'raw' }), from({ network: 'ingress' }, 8080)]) {
+    t.deepEqual(await warnings(change), [closed])
+  }
+  t.deepEqual(await warnings(from({ cidr: '192.0.2.0/24' })),
+    [`${closed}; cidr= matches clients only with source=preserve, so restrict them with allow= in --publish`])
+  for (const change of [from({ network: 'ingress' }), from({}), from({ cidr: '0.0.0.0/0' }),
+    { ingress: [{ peers: [], ports: [] }] }, { ingress: [], audit: true }, { ingress: undefined, egress: [] },
+    { ...from({ cidr: '192.0.2.0/24' }), targets: [{ service: 'raw' }] }]) {
+    t.deepEqual(await warnings(change), [])
+  }
+  await client.createPolicy({ ...DB, ...from({ network: 'ingress' }), name: 'clients' })
+  t.deepEqual(await warnings({ ingress: [] }), [])
+})
+
 test('invalid policies are refused', async t => {
   const { client } = await startManager(t)
   const from = (peer: object) => ({ ingress: [{ peers: [peer], ports: [] }] })

@@ -1,17 +1,20 @@
 // The view of a policy: what it selects now, and what a user should know about it.
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import type { PolicyRow } from '../../../cluster/policy/rows.ts'
 import { isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
 import { targetText } from '../../../cluster/policy/syntax.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { olderNodeWarnings } from '../../store/records/policies.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { INGRESS_TASK, isHostRow, namedTaskKey } from '../../store/records/shapes.ts'
+import { closedPortWarning } from './closed-ports.ts'
 import type { PolicyView } from './views.ts'
 
 const UNMATCHED_SHOWN_MAX = 10
 
 /** A service, or a task without one. */
-type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: boolean }>
+type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: boolean; ports: readonly PublishedPort[] }>
 
 /** The result is valid until the records change. */
 export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
@@ -22,6 +25,18 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
     workloads.some(({ identity }) => matchesTask(selector, identity))
   const isKnownPeer = ({ network, ...rest }: TaskSelector): boolean =>
     Object.keys(rest).length === 0 && network !== undefined ? networks.has(network) : matchesAny({ ...rest, network })
+  const enforcing = [...records.policies.values()].map(({ spec }) => spec).filter(enforcesIngress)
+  const ingressSubnet = [...records.networks.values()].find(({ name }) => name === INGRESS_NETWORK)?.subnet
+  const closedPorts = new Map<Workload, string | null>()
+  const closedPortsOf = (workload: Workload): string | null => {
+    const { identity, ports } = workload
+    if (identity.service === null || ports.length === 0) return null
+    if (!closedPorts.has(workload)) {
+      const rules = enforcing.filter(spec => selects(spec, identity)).flatMap(({ ingress = [] }) => ingress)
+      closedPorts.set(workload, closedPortWarning(identity.service, ports, rules, ingressSubnet))
+    }
+    return closedPorts.get(workload) ?? null
+  }
   return ({ createdAt, id, spec, updatedAt, version }) => {
     const matching = workloads.filter(({ identity }) => selects(spec, identity))
     const selected = matching.filter(({ isOnHost }) => !isOnHost)
@@ -33,20 +48,25 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
       services: selected.flatMap(({ identity }) => identity.service ?? []).sort(),
       tasks: selected.reduce((sum, { tasks }) => sum + tasks, 0),
       warnings: [...unmatchedWarnings(unmatched), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
-        `service ${identity.service} uses the host network, where policies do not apply`), ...older],
+        `service ${identity.service} uses the host network, where policies do not apply`),
+      ...enforcesIngress(spec) ? selected.flatMap(workload => closedPortsOf(workload) ?? []) : [], ...older],
     }
   }
 }
 
+function enforcesIngress({ audit, ingress }: PolicySpec): boolean {
+  return !audit && ingress !== undefined
+}
+
 function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
   const services = facts.services.values().map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
-    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true }))
+    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, ports: spec.ports }))
   const standalone = endpoints.values()
     .filter(row => !row.hidden && !isHostRow(row) && row.taskId !== INGRESS_TASK && !facts.tasks.has(namedTaskKey(row)))
   return [...services, ...Map.groupBy(standalone, ({ taskId }) => taskId).values().map(rows => ({
     identity: { service: null, labels: rows[0]!.labels ?? {},
       networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
-    tasks: 1, isOnHost: false,
+    tasks: 1, isOnHost: false, ports: [],
   }))]
 }
 

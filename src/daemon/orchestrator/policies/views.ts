@@ -12,7 +12,8 @@ export const policyShape = z.strictObject({
   spec: policySpec,
   services: z.array(z.string()).describe('Names of the services that it selects'),
   tasks: count.describe('Selected tasks on the nodes that are up, including those that are starting or stopping'),
-  warnings: z.array(z.string()).describe('Selectors that match nothing, and nodes and tasks that cannot enforce it'),
+  warnings: z.array(z.string())
+    .describe('Selectors that match nothing, published ports that no client can reach, and nodes and tasks that cannot enforce it'),
 }).meta({ id: 'Policy' })
 export interface PolicyView extends z.output<typeof policyShape> {}
 

@@ -1,0 +1,36 @@
+// Published ports whose clients the policies of their service shut out.
+import { parseIpPrefix } from '../../../base/ip.ts'
+import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
+import { isAddressSelector } from '../../../cluster/policy/select.ts'
+import type { PeerSelector, PolicyRule } from '../../../cluster/policy/spec.ts'
+import type { PublishedPort } from '../../../cluster/services/rows.ts'
+
+/**
+ * @param rules the ingress rules of all enforcing policies that select the service
+ * @param ingressSubnet that of the ingress network, where the nodes have the addresses that replace those of clients
+ */
+export function closedPortWarning(service: string, ports: readonly PublishedPort[], rules: readonly PolicyRule[],
+  ingressSubnet: string | undefined): string | null {
+  const isClient = (peer: PeerSelector, { mode, source }: PublishedPort): boolean => {
+    if (!isAddressSelector(peer)) {
+      const { labels = [], network = INGRESS_NETWORK, service: name, stack } = peer
+      return network === INGRESS_NETWORK && name === undefined && stack === undefined && labels.length === 0
+    }
+    return mode === 'host' || source === 'preserve'
+      || (ingressSubnet !== undefined && parseIpPrefix(peer.cidr).overlaps(parseIpPrefix(ingressSubnet)))
+  }
+  const peersFor = ({ protocol, target }: PublishedPort): (readonly PeerSelector[])[] => rules
+    .filter(rule => rule.ports.length === 0 || rule.ports.some(one =>
+      one.protocol !== 'icmp' && one.protocol === protocol && one.first <= target && target <= one.last))
+    .map(({ peers }) => peers)
+  const closed = ports.filter(port =>
+    !peersFor(port).some(peers => peers.length === 0 || peers.some(peer => isClient(peer, port))))
+  const [first] = closed
+  if (first === undefined) return null
+  const { protocol, published, target } = first
+  return `no policy allows the clients of published port ${published}/${protocol} of service ${service}`
+    + `${closed.length > 1 ? ` (and ${closed.length - 1} more)` : ''}; `
+    + `allow network=${INGRESS_NETWORK} on port ${target}/${protocol}`
+    + (peersFor(first).flat().some(isAddressSelector)
+      ? '; cidr= matches clients only with source=preserve, so restrict them with allow= in --publish' : '')
+}
