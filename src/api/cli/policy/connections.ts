@@ -10,7 +10,8 @@ import { addExample, duration } from '../words.ts'
 
 const SINCE_MS_MAX = 365 * 24 * 3_600_000
 
-const partyText = ({ address, service, task }: ConnectionView['peer']): string => service ?? task ?? address ?? '*'
+const partyText = ({ address, service, task }: ConnectionView['peer']): string =>
+  service ?? (task !== null && address !== null ? `${task} (${address})` : task ?? address ?? '*')
 const sourceOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? peer : target)
 const destinationOf = ({ direction, peer, target }: ConnectionView): string => partyText(direction === 'ingress' ? target : peer)
 
@@ -44,7 +45,8 @@ export function define(command: Command): void {
   command
     .description('List the connections of the tasks that policies select, summed over all nodes. An "audited" connection '
       + 'passed, but would be denied if the audit policies were enforced. For "denied", COUNT is in packets. POLICY is '
-      + 'the policy that allowed the connection, or else those that select the task. "*" is several addresses.')
+      + 'the policy that allowed the connection, or else those that select the task. "*" is several addresses. On the '
+      + 'ingress network, FROM is usually the node that a client connected to.')
     .argument('[policy]', 'only for the tasks that this policy selects')
   addSinceOption(command)
   addListOptions(command, LISTING)

@@ -132,6 +132,12 @@ test('the commands of suggest lead from audit to enforcement, and can run twice'
   t.is((await policy('connections -f to=s_db --format "{{.From}} {{.Port}}"')).stdout, 's_api 5432/tcp\njob 22/tcp\n')
 })
 
+test('connections tells apart the addresses of a task without labels', async t => {
+  const { policy, record } = await bench(t)
+  record(['10.0.3.2', 'fd00::2'].map(address => seen({ task: 'job', address }, 's_db', 80)))
+  t.is((await policy('connections -f from=job --format {{.From}}')).stdout, 'job (10.0.3.2)\njob (fd00::2)\n')
+})
+
 test('the YAML of suggest does the same as a second stack file, and keeps earlier rules', async t => {
   const { deploy, policy, record, table } = await bench(t)
   const stack = `${STACK}\nx-tapmesh-policy: {closed: {targets: any, audit: true}}`
