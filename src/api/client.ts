@@ -18,7 +18,7 @@ import type {
 } from '../daemon/orchestrator/services/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
-import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/connections-views.ts'
+import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
 import type { StatusView } from '../daemon/diagnostics/status/views.ts'
 import type { TraceLineView, TraceView } from '../daemon/diagnostics/trace/views.ts'
 import type { TrafficView } from '../daemon/diagnostics/traffic/views.ts'
@@ -53,7 +53,7 @@ export type {
   EndpointView, LearnedView, NetworkServiceView, NetworkView, VtepView,
 } from '../daemon/network/networks/views.ts'
 export type { ExecPlaceView, TaskState, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
-export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/connections-views.ts'
+export type { ConnectionsView, ConnectionView, PartyView } from '../daemon/network/policy/views.ts'
 export type { StatusView } from '../daemon/diagnostics/status/views.ts'
 export type {
   BackendView, BalancedView, FlowsView, FlowView, LbRuleView,

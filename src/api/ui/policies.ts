@@ -1,13 +1,13 @@
 // Network policies and the connections that they denied, as the page shows them.
 import type { ConnectionView, NetworkView, PartyView, PolicyView } from '../client.ts'
-import type { DenialItem, View } from './model.ts'
+import type { DenialItem, PolicyItem, View } from './model.ts'
 
 /** The page lists the latest denials of this period. */
 export const DENIALS_WITHIN_MS = 10 * 60_000
 export const DENIALS_MAX = 50
 
 export function policyItems(policies: readonly PolicyView[], networks: readonly NetworkView[]): View['policies'] {
-  return new Map([
+  return new Map<string, PolicyItem>([
     ...policies.map(({ name, services, spec: { audit, egress, ingress }, tasks, warnings }) => [name, {
       isAudit: audit, ingress: ingress?.length ?? null, egress: egress?.length ?? null, network: null, services, tasks,
       warnings,

@@ -1,7 +1,7 @@
 // The connections that this node has observed, aggregated by identity so that they outlive tasks and their addresses.
 import { putLast } from '../../../base/lru.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
-import type { ConnectionsQuery, ConnectionView, PartyView, Verdict } from './connections-views.ts'
+import type { ConnectionsQuery, ConnectionView, PartyView, Verdict } from './views.ts'
 
 /** Per verdict, so that a flood of denied packets cannot evict what `policy suggest` needs. */
 export const CONNECTIONS_MAX = 4096

@@ -4,7 +4,7 @@ import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'
-import type { PartyView } from './connections-views.ts'
+import type { PartyView } from './views.ts'
 import { type KnownPeer, type NodePolicies, type Selection, taskNumber } from './policies.ts'
 
 export const READ_INTERVAL_MS = 250

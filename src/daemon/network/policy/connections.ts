@@ -10,7 +10,7 @@ import { NodeQueries } from '../node-queries.ts'
 import type { Needs } from '../parts.ts'
 import { ConnectionLog, keyOf, type Observation, type Total } from './connections-log.ts'
 import { ReportReader } from './connections-reports.ts'
-import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './connections-views.ts'
+import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane'>
 
@@ -25,7 +25,7 @@ const queryShape = z.object({
   limit: z.int().min(1).optional(),
 })
 
-const loadShape = async () => (await import('./connections-views.ts')).nodeConnectionsShape
+const loadShape = async () => (await import('./connections-shapes.ts')).nodeConnectionsShape
 const iso = (ms: number): string => new Date(ms).toISOString()
 
 export class Connections {

@@ -10,7 +10,7 @@ import {
 } from '../../../cluster/policy/spec.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { ACCEPT, COUNTED, device, DROP, field, match, meta, NftTable, PRIORITY_FILTER } from '../host/nft-rules.ts'
-import type { Verdict } from './connections-views.ts'
+import type { Verdict } from './views.ts'
 
 export const POLICY_TABLE = new NftTable('inet', 'tapmesh_policy')
 /** NFLOG groups. Denied packets have their own, so that a flood of them does not displace the others. */

@@ -1,17 +1,15 @@
-// The connections of tasks that network policies select, aggregated by who talked to whom.
+// The connections of tasks that network policies select, aggregated by who talked to whom. Managers parse these
+// shapes from other nodes, which may run a later release with more fields.
 import { z } from 'zod'
 import { DIRECTIONS } from '../../../cluster/policy/spec.ts'
 
-// Unlike other views, this file is loaded at run time, and view-parts.ts is not packaged.
 const count = z.int().min(0)
 const labels = z.record(z.string(), z.string())
 const time = z.iso.datetime()
 
 export const VERDICTS = ['allowed', 'audited', 'denied'] as const
-export type Verdict = typeof VERDICTS[number]
 
-// Managers parse these shapes from other nodes, which may run a later release with more fields.
-const partyShape = z.object({
+export const partyShape = z.object({
   service: z.string().nullable().describe('Service name; null for anything but a task of a service'),
   stack: z.string().nullable(),
   task: z.string().nullable().describe('Name of a standalone task or container; otherwise null'),
@@ -19,7 +17,6 @@ const partyShape = z.object({
   address: z.string().nullable().describe('IP address of a peer that is not a known task, or has neither service nor labels. '
     + 'A party with only nulls stands for several addresses, such as the clients of published ports'),
 }).meta({ id: 'ConnectionParty' })
-export interface PartyView extends z.output<typeof partyShape> {}
 
 export const connectionShape = z.object({
   direction: z.enum(DIRECTIONS).describe('"ingress": `peer` connected to `target`; "egress": `target` to `peer`'),
@@ -35,32 +32,11 @@ export const connectionShape = z.object({
   firstSeen: time,
   lastSeen: time,
 }).meta({ id: 'PolicyConnection' })
-export interface ConnectionView extends z.output<typeof connectionShape> {}
 
 export const observerShape = z.object({
   node: z.string(),
   since: time.describe('When the node began to record'),
   lost: count.describe('Connections that the node counted but could not record'),
 }).meta({ id: 'ConnectionObserver' })
-export interface ObserverView extends z.output<typeof observerShape> {}
 
 export const nodeConnectionsShape = z.object({ ...observerShape.shape, connections: z.array(connectionShape) })
-export interface NodeConnectionsView extends z.output<typeof nodeConnectionsShape> {}
-
-export const connectionsShape = z.strictObject({
-  connections: z.array(connectionShape).describe('Summed over the nodes; the most recently seen first'),
-  nodes: z.array(observerShape).describe('The nodes that responded'),
-  notes: z.array(z.string()).describe('Why the list may be incomplete, such as missing nodes or lost entries'),
-}).meta({ id: 'PolicyConnections' })
-export interface ConnectionsView extends z.output<typeof connectionsShape> {}
-
-export type ConnectionsQuery = Readonly<{
-  /** Only those of tasks that the policy with this name selected. */
-  policy?: string | undefined
-  /** Only those that were denied or audited. */
-  denied?: boolean | undefined
-  /** Only those last seen within this many milliseconds. */
-  withinMs?: number | undefined
-  /** Only this many, the most recently seen. */
-  limit?: number | undefined
-}>
