@@ -35,7 +35,7 @@ export const connectionShape = z.object({
 
 export const observerShape = z.object({
   node: z.string(),
-  since: time.describe('When the node began to record'),
+  since: time.describe('When the node started recording'),
   lost: count.describe('Connections that the node counted but could not record'),
 }).meta({ id: 'ConnectionObserver' })
 
