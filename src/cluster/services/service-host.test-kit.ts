@@ -41,10 +41,13 @@ export type LocalTask = {
   exitCode?: number
 }
 
-type Shown<T> = Readonly<{ value: T; isShown: boolean }>
+type Shown<T> = Readonly<{ value: T; isShown: boolean }> & { taskFact?: TaskFact }
+
+/** By zone. Every step compares the labels of every node, which is free when they are the same object. */
+const OLD_LABELS = [{ zone: 'a' }, { zone: 'b' }] as const
+const LABELS = OLD_LABELS.map(labels => ({ ...labels, ...OWN_LABELS }))
 
 const decoded = new WeakMap<Uint8Array, unknown>()
-const taskFacts = new WeakMap<Shown<unknown>, TaskFact>()
 
 export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
@@ -64,12 +67,9 @@ export function rowWrite(table: string, key: string, value: object | null): Writ
 
 /** The same object as long as the row is the same, as the daemon does it. */
 function taskFactOf(key: string, row: Shown<unknown>): TaskFact {
-  const known = taskFacts.get(row)
-  if (known !== undefined) return known
+  if (row.taskFact !== undefined) return row.taskFact
   const [node = '', id = ''] = key.split('/')
-  const fact = { ...row.value as ServiceTaskRow, id, node, isHidden: !row.isShown }
-  taskFacts.set(row, fact)
-  return fact
+  return row.taskFact = { ...row.value as ServiceTaskRow, id, node, isHidden: !row.isShown }
 }
 
 export class ServiceHost {
@@ -236,7 +236,7 @@ export class ServiceHost {
         || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
       ...restarts.has(node.id) && { isRestarting: true },
       availability: specs.get(node.id)?.availability ?? 'active',
-      labels: { zone: node.index % 2 === 0 ? 'a' : 'b', ...isOld || isStoppingFirst ? {} : OWN_LABELS },
+      labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
       ...this.#contact(node),
     }))
   }
