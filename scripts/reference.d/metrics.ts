@@ -8,7 +8,8 @@ const OBSERVED = {
     counters: {}, drops: { malformed: 0 }, obstacles: [], unsaved: [], plane: {}, underlay: {},
     cluster: { counters: {}, certificate: {} },
   },
-  links: [{}], tasks: [], flows: {}, peers: [{ tunnel: {} }], nodes: [{}], services: [{}], process: {},
+  links: [{}], tasks: [], flows: {}, peers: [{ tunnel: {} }], nodes: [{}], services: [{}], connections: [{}],
+  process: {},
 } as unknown as Observed
 
 /** The help of this family goes on to list every reason. */

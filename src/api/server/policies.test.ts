@@ -93,6 +93,17 @@ test('a policy warns about a published port that no client can reach', async t =
   t.deepEqual(await warnings({ ingress: [] }), [])
 })
 
+test('a default-deny network explains its name, and warns about closed ports of new services', async t => {
+  const { client } = await startManager(t)
+  await client.createNetwork({ name: 'closed', defaultDeny: true })
+  await t.throwsAsync(client.policy('default-deny:closed'), { message: /created with --default-deny/ })
+  const create = async (name: string, published: number) => (await client.createService({ name, command: SLEEP,
+    replicas: 0, networks: [{ network: 'closed' }], ports: [{ published, target: 80 }] })).warnings ?? []
+  t.regex((await create('one', 8080)).join(), /no policy allows the clients of published port 8080\/tcp of service one/)
+  await client.createPolicy({ name: 'clients', targets: [{}], ingress: [{ peers: [{ network: 'ingress' }], ports: [] }] })
+  t.deepEqual(await create('two', 8081), [])
+})
+
 test('invalid policies are refused', async t => {
   const { client } = await startManager(t)
   const from = (peer: object) => ({ ingress: [{ peers: [peer], ports: [] }] })

@@ -32,13 +32,16 @@ export function selects({ targets }: Pick<PolicySpec, 'targets'>, task: TaskIden
   return targets.some(target => matchesTask(target, task))
 }
 
+export const DEFAULT_DENY_PREFIX = 'default-deny:'
+
 /** The policy that a default-deny network stands for. No stored policy can have its name. */
 export function defaultDenyPolicy(network: string): PolicySpec {
-  return { name: `default-deny:${network}`, labels: {}, targets: [{ network }], ingress: [], audit: false }
+  return { name: DEFAULT_DENY_PREFIX + network, labels: {}, targets: [{ network }], ingress: [], audit: false }
 }
 
 /** What the tasks of a service have in common. */
-export function serviceIdentity({ labels, name, task }: ServiceSpec,
+export function serviceIdentity({ labels, name, task }: Pick<ServiceSpec, 'labels' | 'name'>
+  & Readonly<{ task: Pick<ServiceSpec['task'], 'containerLabels' | 'networks'> }>,
   networks: ReadonlyMap<string, Readonly<{ name: string }>>): TaskIdentity {
   return {
     service: name,

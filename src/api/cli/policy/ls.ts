@@ -42,7 +42,7 @@ const LISTING: Listing<PolicyView> = {
 
 export function define(command: Command): void {
   command.description('List network policies. INGRESS and EGRESS show what a policy allows, and are empty for a direction '
-    + 'that it does not restrict.')
+    + 'that it does not restrict. Networks created with --default-deny restrict their tasks without a policy.')
   defineList(command, LISTING, client => client.policies())
   addExample(command, 'tapmesh policy ls', 'tapmesh policy ls -q --filter mode=audit')
 }

@@ -1,11 +1,12 @@
 // The operations on network policies. Like services, they require a cluster, and only managers change them.
 import { isDeepStrictEqual } from 'node:util'
-import { ConflictError, LimitError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { compareText } from '../../../base/text.ts'
 import {
   encodePolicy, POLICIES_BYTES_MAX, POLICIES_MAX, policyBytes, policyIdOf, type PolicyRow, TABLE_POLICY,
 } from '../../../cluster/policy/rows.ts'
+import { DEFAULT_DENY_PREFIX } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { can } from '../../../cluster/services/capabilities.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
@@ -43,7 +44,7 @@ export class Policies {
 
   get(which: string): PolicyView {
     const { records } = this.#link()
-    return policyViewer(records)(findNamed('policy', namedPolicies(records), which))
+    return policyViewer(records)(findPolicy(records, which))
   }
 
   /** @throws ConflictError if the name is taken, on a worker, or outside a cluster; LimitError */
@@ -129,8 +130,14 @@ function namedPolicies({ policies }: ClusterRecords): NamedPolicy[] {
   return [...policies].map(([id, row]) => ({ ...row, id, name: row.spec.name }))
 }
 
+function findPolicy(records: ClusterRecords, which: string): NamedPolicy {
+  if (!which.startsWith(DEFAULT_DENY_PREFIX)) return findNamed('policy', namedPolicies(records), which)
+  throw new NotFoundError(`"${which}" is not a stored policy, but stands for a network that was created with `
+    + '--default-deny; see `tapmesh network inspect`, and allow traffic with `tapmesh policy create`', { which })
+}
+
 function findVersion(records: ClusterRecords, which: string, version: number | undefined): NamedPolicy {
-  const policy = findNamed('policy', namedPolicies(records), which)
+  const policy = findPolicy(records, which)
   if (version === undefined || version === policy.version) return policy
   throw new ConflictError(`update out of sequence: policy "${policy.name}" is at version ${policy.version}, not `
     + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })

@@ -1,10 +1,12 @@
 // The view of a policy: what it selects now, and what a user should know about it.
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import type { PolicyRow } from '../../../cluster/policy/rows.ts'
-import { isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity } from '../../../cluster/policy/select.ts'
+import {
+  defaultDenyPolicy, isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
+} from '../../../cluster/policy/select.ts'
 import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
 import { targetText } from '../../../cluster/policy/syntax.ts'
-import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import type { PublishedPort, ServiceSpec } from '../../../cluster/services/rows.ts'
 import { olderNodeWarnings } from '../../store/records/policies.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { INGRESS_TASK, isHostRow, namedTaskKey } from '../../store/records/shapes.ts'
@@ -19,7 +21,7 @@ type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: bool
 /** The result is valid until the records change. */
 export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
   const workloads = workloadsOf(records)
-  const networks = new Set(records.networks.values().map(({ name }) => name))
+  const networks = new Set([...records.networks.values()].map(({ name }) => name))
   const older = olderNodeWarnings(records)
   const matchesAny = (selector: TaskSelector): boolean =>
     workloads.some(({ identity }) => matchesTask(selector, identity))
@@ -54,16 +56,29 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
   }
 }
 
+/** A warning if the policies or default-deny networks of a service shut out the clients of its published ports. */
+export function closedPortWarnings({ networks, policies }: ClusterRecords, spec: ServiceSpec): string[] {
+  if (spec.ports.length === 0 || spec.task.hostNetwork === true) return []
+  const identity = serviceIdentity(spec, networks)
+  const all = [...networks.values()]
+  const enforcing = [...Array.from(policies.values(), row => row.spec),
+    ...all.filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => defaultDenyPolicy(name)),
+  ].filter(policy => enforcesIngress(policy) && selects(policy, identity))
+  const warning = enforcing.length === 0 ? null : closedPortWarning(spec.name, spec.ports,
+    enforcing.flatMap(({ ingress = [] }) => ingress), all.find(({ name }) => name === INGRESS_NETWORK)?.subnet)
+  return warning === null ? [] : [warning]
+}
+
 function enforcesIngress({ audit, ingress }: PolicySpec): boolean {
   return !audit && ingress !== undefined
 }
 
 function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
-  const services = facts.services.values().map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
+  const services = [...facts.services.values()].map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
     tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, ports: spec.ports }))
-  const standalone = endpoints.values()
+  const standalone = [...endpoints.values()]
     .filter(row => !row.hidden && !isHostRow(row) && row.taskId !== INGRESS_TASK && !facts.tasks.has(namedTaskKey(row)))
-  return [...services, ...Map.groupBy(standalone, ({ taskId }) => taskId).values().map(rows => ({
+  return [...services, ...Array.from(Map.groupBy(standalone, ({ taskId }) => taskId).values(), rows => ({
     identity: { service: null, labels: rows[0]!.labels ?? {},
       networks: rows.flatMap(({ network }) => networks.get(network)?.name ?? []) },
     tasks: 1, isOnHost: false, ports: [],
@@ -72,7 +87,7 @@ function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[]
 
 function peersOf(spec: PolicySpec): TaskSelector[] {
   return DIRECTIONS.flatMap(direction => spec[direction] ?? []).flatMap(({ peers }) => peers)
-    .filter(peer => !isAddressSelector(peer))
+    .flatMap(peer => isAddressSelector(peer) ? [] : peer)
 }
 
 function unmatchedWarnings(selectors: readonly TaskSelector[]): string[] {

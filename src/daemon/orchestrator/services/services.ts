@@ -24,6 +24,7 @@ import type { IngressPorts } from '../../network/ingress/ports.ts'
 import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
+import { closedPortWarnings } from '../policies/show.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { olderNodeWarnings } from './job-plan.ts'
@@ -414,7 +415,8 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
-    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec)]
+    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec),
+    ...closedPortWarnings(records, spec)]
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
