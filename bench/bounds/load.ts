@@ -8,6 +8,8 @@ import { checkBound, median } from './bound.ts'
 
 const PROGRAM = programOf('connect')
 const ROUNDS = Number(process.env['ROUNDS'] ?? 7)
+/** V8 optimizes a code path for seconds after its first use. */
+const WARM_UP_ROUNDS = 3
 const SECONDS = '1'
 const AT_ONCE = '64'
 
@@ -32,7 +34,7 @@ type Measure = () => Promise<number>
 export async function compare(t: Test, what: string, { min, unit }: Readonly<{ min: number; unit: string }>,
   subject: Measure, baseline: Measure): Promise<void> {
   const sides = [baseline, subject].map(measure => ({ measure, values: [] as number[] }))
-  for (const { measure } of sides) await measure() // warm-up
+  for (const { measure } of sides) for (let round = 0; round < WARM_UP_ROUNDS; round++) await measure()
   for (let round = 0; round < ROUNDS; round++) {
     for (const { measure, values } of round % 2 === 0 ? sides : sides.toReversed()) values.push(await measure())
   }
