@@ -21,7 +21,6 @@ const rules = Array.from({ length: RULES }, (_, n): PolicyRule => {
 })
 
 async function enforce(isWanted: boolean): Promise<void> {
-  if (isWanted === isEnforced) return
   const client = lab.client('node1')
   if (isWanted) await client.createPolicy({ name: 'bench', targets: [EVERY_TASK], ingress: rules, egress: rules })
   else await client.removePolicy('bench')
@@ -39,7 +38,11 @@ lab.test('the rules are enforced', async t => {
 
 for (const way of ['direct', 'VIP'] as const) {
   for (const { measure, name, unit } of LOADS) {
-    const under = (isWanted: boolean) => () => enforce(isWanted).then(() => measure(lab, targets[way]))
+    const under = (isWanted: boolean) => async () => {
+      // The second after a change includes its gossip and garbage collection, so it is discarded.
+      if (isWanted !== isEnforced) await enforce(isWanted).then(() => measure(lab, targets[way]))
+      return measure(lab, targets[way])
+    }
     lab.test(`${name}, ${way}`, t =>
       compare(t, `${name}, ${way}, ${RULES} rules / no policy`, { min: RATIOS_MIN[name], unit }, under(true), under(false)))
   }

@@ -126,7 +126,10 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
     return verdict
   }
   if (isAmbiguous) Atomics.or(connections.rows, rowOf(connection) + ROW_PROGRESS, AMBIGUOUS)
-  save(plane, slot, way, connection, stampOf(plane, way, hash, connection), verdict)
+  const stamp = stampOf(plane, way, hash, connection)
+  // The first reply has the same stamp, unless it comes from another MAC or the tables have changed.
+  connections.rows[rowOf(connection) + ROW_VERDICTS + (way ^ 1)] = stamp | verdict
+  save(plane, slot, way, connection, stamp, verdict)
   noteProgress(connections, connection, way, packet.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(key), nowOf(plane))
   return verdict
