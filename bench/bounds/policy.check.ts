@@ -1,5 +1,5 @@
-// The same tasks with and without network policy, in alternating rounds. The client's egress and the server's ingress
-// each have 1,000 rules, of which only the last matches.
+// The same tasks with and without network policy, in alternating rounds. The server has 1,000 ingress rules, of which
+// only the last matches. With BOTH_ENDS=1, the client is selected too, and has as many egress rules.
 import type { PolicyRule, TaskSelector } from '../../src/cluster/policy/spec.ts'
 import { useLab } from '../../native-tests/harness/lab.ts'
 import { PORT } from '../balancer/connect.ts'
@@ -9,6 +9,7 @@ const lab = useLab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: 
 const RULES = 1000
 const RATIOS_MIN = { 'TCP throughput': 0.95, 'new connections': 0.85 }
 const EVERY_TASK: TaskSelector = { network: 'dual' }
+const SELECTION = process.env['BOTH_ENDS'] === '1' ? 'both' : 'server'
 let targets = { direct: '', VIP: '' }
 let isEnforced = false
 
@@ -20,9 +21,14 @@ const rules = Array.from({ length: RULES }, (_, n): PolicyRule => {
   return { peers: [n % 2 === 0 ? other : EVERY_TASK], ports: [{ protocol: 'tcp', first: port, last: port }] }
 })
 
+const POLICIES = {
+  server: { name: 'bench', targets: [{ service: 'web' }], ingress: rules },
+  both: { name: 'bench', targets: [EVERY_TASK], ingress: rules, egress: rules },
+}
+
 async function enforce(isWanted: boolean): Promise<void> {
   const client = lab.client('node1')
-  if (isWanted) await client.createPolicy({ name: 'bench', targets: [EVERY_TASK], ingress: rules, egress: rules })
+  if (isWanted) await client.createPolicy(POLICIES[SELECTION])
   else await client.removePolicy('bench')
   isEnforced = isWanted
 }
