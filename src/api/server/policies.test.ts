@@ -98,7 +98,7 @@ test('a default-deny network explains its name, and warns about closed ports of 
   await client.createNetwork({ name: 'closed', defaultDeny: true })
   await t.throwsAsync(client.policy('default-deny:closed'), { message: /created with --default-deny/ })
   const create = async (name: string, published: number) => (await client.createService({ name, command: SLEEP,
-    replicas: 0, networks: [{ network: 'closed' }], ports: [{ published, target: 80 }] })).warnings ?? []
+    replicas: 0, networks: [{ network: 'closed' }], ports: [{ published, target: 80 }] })).pending
   t.regex((await create('one', 8080)).join(), /no policy allows the clients of published port 8080\/tcp of service one/)
   await client.createPolicy({ name: 'clients', targets: [{}], ingress: [{ peers: [{ network: 'ingress' }], ports: [] }] })
   t.deepEqual(await create('two', 8081), [])
