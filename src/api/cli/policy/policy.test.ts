@@ -170,3 +170,10 @@ test('a stack writes its policies before its services, and removes them last', a
   t.regex((await run('stack', 'rm', 's')).stdout, /Removing network s_default\nRemoving policy s_db\n$/)
   t.deepEqual(await table(), ['s_other|enforce|any|none|'])
 })
+
+test('stack deploy reports a closed port once', async t => {
+  const { deploy } = await bench(t)
+  const { stderr } = await deploy(`services: {db: {command: [sleep, "1000"], ports: ["8080:80"], deploy: {replicas: 0}}}
+x-tapmesh-policy: {closed: {targets: any}, db: {targets: service=db}}`)
+  t.is(stderr.match(/no policy allows the clients of published port 8080/g)?.length, 1, stderr)
+})

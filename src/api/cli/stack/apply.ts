@@ -19,7 +19,7 @@ const LOOK_MS = 200
 
 /** `known`: its tasks that had failed before. */
 export type Deployed = Readonly<{ service: ServiceView; known: ReadonlySet<string> }>
-type Written = Deployed & Pick<ServiceChanged, 'pinned'>
+type Written = Deployed & Pick<ServiceChanged, 'pending' | 'pinned'>
 
 /**
  * Networks, secrets and configs come first, because the daemon may still refuse them, and policies precede the tasks
@@ -31,7 +31,7 @@ export async function apply(client: Client, { before, contents, networks, polici
   const undo: (() => Promise<unknown>)[] = []
   const removedNetworks: string[] = []
   const changed: string[] = []
-  const deployed: Deployed[] = []
+  const deployed: Written[] = []
   // Each image is resolved once, so all services of this deploy get the same digest.
   const images = new Map<string | undefined, ServiceChanged['pinned']>()
   try {
@@ -75,7 +75,7 @@ export async function apply(client: Client, { before, contents, networks, polici
     throw error
   }
   await removePolicies(client, policies.remove)
-  await reportPolicyWarnings(client, policies)
+  await reportPolicyWarnings(client, policies, deployed.flatMap(({ pending }) => pending))
   for (const version of contents) {
     const { kind } = version.planned
     for (const { id, name } of obsoleteOf(version, [...before.values()])) {
@@ -101,7 +101,7 @@ async function create(client: Client, body: NamedService): Promise<Written> {
   print(`Creating service ${body.name}`)
   const { pending, pinned, service } = await showingPulls(client, client.createService(withReplicas(body, undefined)))
   for (const line of pending) complain(line)
-  return { service, pinned, known: new Set() }
+  return { service, pending, pinned, known: new Set() }
 }
 
 /** The number of replicas may come from the service itself, so the write must not undo a concurrent `scale`. */
@@ -114,7 +114,7 @@ async function update(client: Client, body: NamedService, old: ServiceView): Pro
       const { pending, pinned, service } =
         await showingPulls(client, client.replaceService(old.id, { ...spec, version: current.version }))
       for (const line of pending) complain(line)
-      return { service, pinned, known }
+      return { service, pending, pinned, known }
     } catch (error) {
       if (!(error instanceof ConflictError) || attempt === ATTEMPTS_MAX) throw error
       const now = await client.service(old.id)

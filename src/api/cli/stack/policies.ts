@@ -51,11 +51,17 @@ export async function removePolicies(client: Client, policies: readonly PolicyVi
   }
 }
 
-/** Whether a selector matches anything is known only once the services exist. */
-export async function reportPolicyWarnings(client: Client, { write }: PolicyChanges): Promise<void> {
+/**
+ * Whether a selector matches anything is known only once the services exist.
+ * @param printed the warnings of the services, which are not repeated
+ */
+export async function reportPolicyWarnings(client: Client, { write }: PolicyChanges, printed: readonly string[],
+): Promise<void> {
   if (write.length === 0) return
   const places = new Map(write.map(({ body, place }) => [body.name, place]))
-  for (const { name, warnings } of await client.policies()) {
-    if (places.has(name)) for (const line of warnings) complain(`${places.get(name)}: ${line}`)
+  const seen = new Set(printed)
+  for (const { name, warnings } of (await client.policies()).filter(policy => places.has(policy.name))) {
+    for (const line of warnings.filter(one => !seen.has(one))) complain(`${places.get(name)}: ${line}`)
+    for (const line of warnings) seen.add(line)
   }
 }
