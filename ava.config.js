@@ -11,7 +11,8 @@ const NODE_ARGUMENTS = ['--min-semi-space-size=16', '--single-threaded-gc']
 // memory on demand; by default it raises the threshold and then has to clear every byte.
 const MALLOC = { MALLOC_MMAP_THRESHOLD_: String(128 * 1024) }
 const RECORD_TIME = './scripts/test.d/record-time.ts'
-const SLOW = [/simulation\.long\.test\.ts$/, /\.long\.test\.ts$/, /\b(?:simulation|fuzz|garbage)\.test\.ts$/, /./]
+const SLOW = [/garbage\.long\.test\.ts$/, /simulation\.long\.test\.ts$/, /\.long\.test\.ts$/,
+  /\b(?:simulation|fuzz|garbage)\.test\.ts$/, /./]
 const rank = file => SLOW.findIndex(pattern => pattern.test(file))
 
 /**
