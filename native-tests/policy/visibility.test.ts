@@ -43,7 +43,8 @@ lab.test('trace and what-if name the policies', async t => {
   const { views: [allowed] } = await trace(lab, 'node1', ['--to', 'db'], () => request(lab, CLIENT, url))
   t.same(allowed!.steps.flatMap(({ checks = [] }) => checks.map(({ isReply, policy, verdict }) => [policy, verdict, isReply])),
     [['out', 'allowed', false], ['db', 'allowed', false], ['db', 'allowed', true], ['out', 'allowed', true]])
-  const { views: [denied] } = await trace(lab, 'node1', ['--dropped', '--dport', '81'], () => fail(`${url}:81`))
+  const { views: [denied] } = await trace(lab, 'node1', ['--dropped', '--dport', '81'], () =>
+    lab.run(CLIENT, 'curl', '-sm', '2', `${url}:81`))
   for (const view of [denied, await whatIf('tcp client > db:81'), await whatIf('tcp6 client > db:81')]) {
     t.match(view, { verdict: 'dropped', outcome: 'denied by policy db', lookAt: 'tapmesh policy inspect db' })
   }
@@ -53,10 +54,10 @@ lab.test('trace and what-if name the policies', async t => {
 
 lab.test('a manager lists the connections of all nodes, and metrics count them', async t => {
   await curl(lab, CLIENT, url)
-  await fail(`http://${OUTSIDE}:81`)
   const expected = ['allowed egress client db 80 seen out', 'allowed egress client db 81 seen out',
     'allowed ingress db client 80 seen db', `audited egress client ${OUTSIDE} 81 null out`, 'denied ingress db client 81 seen db']
   const { connections, nodes, notes } = await until('the connections', async () => {
+    await fail(`http://${OUTSIDE}:81`) // on a busy machine, curl may give up before it has sent anything
     const view = await lab.client('node1').connections()
     return view.connections.some(({ network }) => network === null) && view
   })
