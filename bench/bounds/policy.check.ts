@@ -1,5 +1,5 @@
 // The same tasks with and without network policy, in alternating rounds. The server has 1,000 ingress rules, of which
-// only the last matches. With BOTH_ENDS=1, the client is selected too, and has as many egress rules.
+// only the last matches. The client has as many egress rules, unless SERVER_ONLY=1.
 import type { PolicyRule, TaskSelector } from '../../src/cluster/policy/spec.ts'
 import { useLab } from '../../native-tests/harness/lab.ts'
 import { PORT } from '../balancer/connect.ts'
@@ -9,7 +9,7 @@ const lab = useLab({ nodes: 2, peers: 'cluster', timers: false, needs: { tools: 
 const RULES = 1000
 const RATIOS_MIN = { 'TCP throughput': 0.95, 'new connections': 0.85 }
 const EVERY_TASK: TaskSelector = { network: 'dual' }
-const SELECTION = process.env['BOTH_ENDS'] === '1' ? 'both' : 'server'
+const SELECTION = process.env['SERVER_ONLY'] === '1' ? 'server' : 'both'
 let targets = { direct: '', VIP: '' }
 let isEnforced = false
 
