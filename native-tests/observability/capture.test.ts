@@ -118,12 +118,17 @@ lab.test('a full disk: the file stays well formed, and is named', async t => {
 })
 
 lab.test('of the underlay: times are those of tcpdump', async t => {
+  // Each capture reads the clock itself, unless some socket has SO_TIMESTAMP, as that of ping has. The kernel applies
+  // the option asynchronously, so the short pings below are not enough.
+  const stamping = lab.start('node1', 'ping', '127.0.0.1')
+  await until('ping has its second reply', () => stamping.stdout.includes('icmp_seq=2'))
   const beside = await tcpdump(lab, 'node1', 'eth1', `${TUNNELLED} and greater 290`)
   const running = await capture('node1', '-c', '8', '-w', '/run/times.pcap', `${TUNNELLED} and greater 290`)
   const lines = await capture('node1', '-c', '8', `${TUNNELLED} and greater 290`)
   t.equal((await pings(4)).received, 4)
   t.same([await running.exited(), await lines.exited()], [0, 0])
   await beside.atLeast(8)
+  await stamping.stop()
   const times = await beside.decode(['frame.time_epoch'])
   t.equal(times.length, 8)
   t.same(await fieldsOf('/run/times.pcap', ['frame.time_epoch']), times)
