@@ -1,12 +1,19 @@
 // hot: hashes of table keys and of flows, once or more for every frame
 
-// Odd numbers that spread their factor's bits; steering.ts computes the same in the kernel.
-export const HASH_A = 0x9e3779b1
-export const HASH_B = 0x85ebca77
-export const HASH_C = 0xc2b2ae3d
-export const HASH_MIX = 0x2c1b3c6d
-export const HASH_SHIFT_FIRST = 15
-export const HASH_SHIFT_LAST = 13
+// Odd multipliers. V8 compiles a constant into the code only if the module does not export it.
+const HASH_A = 0x9e3779b1
+const HASH_B = 0x85ebca77
+const HASH_C = 0xc2b2ae3d
+const HASH_MIX = 0x2c1b3c6d
+const HASH_SHIFT_FIRST = 15
+const HASH_SHIFT_LAST = 13
+
+type HashConstants = Readonly<Record<`HASH_${'A' | 'B' | 'C' | 'MIX' | 'SHIFT_FIRST' | 'SHIFT_LAST'}`, number>>
+
+/** For steering.ts, which computes the same hash in the kernel. */
+export function makeHashConstants(): HashConstants {
+  return { HASH_A, HASH_B, HASH_C, HASH_MIX, HASH_SHIFT_FIRST, HASH_SHIFT_LAST }
+}
 
 /** Mix three 32-bit words into one; a `seed` that nobody knows keeps table buckets even. */
 export function hash3(seed: number, a: number, b: number, c: number): number {

@@ -10,7 +10,9 @@ import {
   assemble, compute, exit, jump, jumpIf, type Line, load, loadFrom, takePacket,
 } from '../wire/ebpf.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../wire/ipv4.ts'
-import { HASH_A, HASH_B, HASH_C, HASH_MIX, HASH_SHIFT_FIRST, HASH_SHIFT_LAST } from './hash.ts'
+import { makeHashConstants } from './hash.ts'
+
+const { HASH_A, HASH_B, HASH_C, HASH_MIX, HASH_SHIFT_FIRST, HASH_SHIFT_LAST } = makeHashConstants()
 
 /** Workers that one daemon may have. */
 export const WORKERS_MAX = 16

@@ -32,7 +32,7 @@ export const ROW_PROGRESS = 12
 export const ROW_VERDICTS = 13
 /** The verdict that was last reported in the lowest two bits, and the session that did it. */
 export const ROW_REPORTED = 15
-export const ROW_SHIFT = 4
+const ROW_SHIFT = 4
 
 const HEAD_SEED = 0
 const HEAD_WORDS = 16
@@ -86,10 +86,10 @@ export function makeConnections(given?: ConnectionMemory): Connections {
   return { seed: head[HEAD_SEED]!, buckets, clockBase, session, slots, rows }
 }
 
+/** A hash of all KEY_WORDS. */
 export function hashKey(seed: number, key: Int32Array): number {
-  let hash = seed
-  for (let n = 0; n < KEY_WORDS; n += 3) hash = hash3(hash, key[n]!, key[n + 1]!, key[n + 2]!)
-  return hash
+  const hash = hash3(hash3(seed, key[0]!, key[1]!, key[2]!), key[3]!, key[4]!, key[5]!)
+  return hash3(hash3(hash, key[6]!, key[7]!, key[8]!), key[9]!, key[10]!, key[11]!)
 }
 
 function firstSlot(t: Connections, hash: number, choice: number): number {

@@ -79,16 +79,15 @@ export function readPacket(packet: Packet, view: DataView, frame: Frame, task: n
     if (isLaterFragment(view, frame)) return PACKET_LATER_FRAGMENT
   }
   const at = transportAt(view, frame)
-  const bytes = bytesFrom(frame, at)
-  if (protocol !== PROTOCOL_TCP && protocol !== PROTOCOL_UDP && !isIcmpKey(key)) {
-    return protocol === PROTOCOL_IGMP && !isV6 ? PACKET_EXEMPT : PACKET_TRACKED
-  }
-  if (bytes < (protocol === PROTOCOL_TCP ? TCP_HEADER_OCTETS : UDP_HEADER_OCTETS)) return PACKET_MALFORMED
-  if (!isIncoming && writesChecksumBefore(view, frame, at + (isIcmpKey(key) ? ICMP_CHECKSUM : PORTS_BYTES))) {
+  const isTcp = protocol === PROTOCOL_TCP
+  const hasPorts = isTcp || protocol === PROTOCOL_UDP
+  if (!hasPorts && !isIcmpKey(key)) return protocol === PROTOCOL_IGMP && !isV6 ? PACKET_EXEMPT : PACKET_TRACKED
+  if (bytesFrom(frame, at) < (isTcp ? TCP_HEADER_OCTETS : UDP_HEADER_OCTETS)) return PACKET_MALFORMED
+  if (!isIncoming && writesChecksumBefore(view, frame, at + (hasPorts ? PORTS_BYTES : ICMP_CHECKSUM))) {
     return PACKET_MALFORMED
   }
-  if (protocol === PROTOCOL_TCP) packet.tcpFlags = tcpFlags(view, at)
-  return readTransport(key, view, at, isIncoming)
+  if (isTcp) packet.tcpFlags = tcpFlags(view, at)
+  return hasPorts ? readPorts(key, view, at, isIncoming) : readIcmp(key, view, at, isIncoming)
 }
 
 /** A task could have a partial checksum completed into the ports or the ICMP type, after they have been checked. */
@@ -103,11 +102,13 @@ function readAddresses(key: Int32Array, view: DataView, l3At: number, isV6: bool
   const destination = l3At + (isV6 ? IPV6_DESTINATION : IPV4_DESTINATION)
   const local = isIncoming ? destination : source
   const remote = isIncoming ? source : destination
+  // Between two IPv4 packets, the last three words of the addresses stay zero.
+  const words = isV6 || (key[KEY_FLAGS]! & FLAG_IPV6) !== 0 ? 4 : 1
   key[KEY_FLAGS] = isV6 ? FLAG_IPV6 : 0
   key[KEY_PORTS] = 0
   key[KEY_LOCAL] = view.getInt32(local)
   key[KEY_REMOTE] = view.getInt32(remote)
-  for (let n = 1; n < 4; n++) {
+  for (let n = 1; n < words; n++) {
     key[KEY_LOCAL + n] = isV6 ? view.getInt32(local + 4 * n) : 0
     key[KEY_REMOTE + n] = isV6 ? view.getInt32(remote + 4 * n) : 0
   }
@@ -127,12 +128,18 @@ function readFragment(packet: Packet, view: DataView, frame: Frame, isIncoming: 
 /** Completes the key from the transport header at `at`, of which it reads up to 8 bytes. */
 function readTransport(key: Int32Array, view: DataView, at: number, isIncoming: boolean): number {
   const protocol = protocolOfKey(key)
-  if (protocol === PROTOCOL_TCP || protocol === PROTOCOL_UDP) {
-    key[KEY_PORTS] = isIncoming ? swapPorts(view.getInt32(at)) : view.getInt32(at)
-    return PACKET_TRACKED
-  }
-  if (!isIcmpKey(key)) return PACKET_TRACKED
-  const isV6 = protocol === PROTOCOL_ICMPV6
+  if (protocol === PROTOCOL_TCP || protocol === PROTOCOL_UDP) return readPorts(key, view, at, isIncoming)
+  return isIcmpKey(key) ? readIcmp(key, view, at, isIncoming) : PACKET_TRACKED
+}
+
+function readPorts(key: Int32Array, view: DataView, at: number, isIncoming: boolean): number {
+  const ports = view.getInt32(at)
+  key[KEY_PORTS] = isIncoming ? swapPorts(ports) : ports
+  return PACKET_TRACKED
+}
+
+function readIcmp(key: Int32Array, view: DataView, at: number, isIncoming: boolean): number {
+  const isV6 = protocolOfKey(key) === PROTOCOL_ICMPV6
   const type = icmpType(view, at)
   const isRequest = type === (isV6 ? ICMPV6_ECHO_REQUEST : ICMP_ECHO_REQUEST)
   if (isRequest || type === (isV6 ? ICMPV6_ECHO_REPLY : ICMP_ECHO_REPLY)) {
