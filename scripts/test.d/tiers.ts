@@ -98,6 +98,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'networking/ingress-ipv6',
     'observability/ipv6',
     'daemon/bad-input',
+    'policy/flush',
     'offloads/ack-coalescing',
     'forwarding/wire-format',
     'forwarding/ipv6-checksums',

@@ -7,6 +7,7 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
+import { watchTableRemoval } from '../../../kernel/firewall/nft-watch.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../egress/subnet.ts'
@@ -43,6 +44,7 @@ export class GatewayPolicy {
   #wasUsed = false
   #phase: 'starting' | 'running' | 'stopped' = 'starting'
   #cancel: Cancel | undefined
+  #unwatch: Cancel | undefined
 
   constructor(parts: GatewayParts) {
     const { connections, policies, state } = this.#parts = parts
@@ -59,7 +61,7 @@ export class GatewayPolicy {
     const begin = (): void => {
       if (this.#phase === 'stopped') return
       this.#phase = 'running'
-      // Another program may have removed the table.
+      // Another program may have changed the table.
       this.#cancel = clock.every(config.timers.reconcileSeconds * 1000, () => this.#touch())
       this.#touch()
     }
@@ -71,7 +73,7 @@ export class GatewayPolicy {
     this.#phase = 'stopped'
     this.#cancel?.()
     await this.#written.catch(() => {})
-    this.#log.close()
+    this.#stopListening()
     this.#table.close()
   }
 
@@ -142,13 +144,20 @@ export class GatewayPolicy {
   async #set(devices: readonly GuardedDevice[]): Promise<void> {
     this.#isAbsent = false
     const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
+    this.#unwatch ??= watchTableRemoval(POLICY_TABLE.name, () => this.#touch())
     await this.#log.open()
     await this.#table.set(commands)
     this.#wasUsed = true
   }
 
-  async #remove(): Promise<void> {
+  #stopListening(): void {
     this.#log.close()
+    this.#unwatch?.()
+    this.#unwatch = undefined
+  }
+
+  async #remove(): Promise<void> {
+    this.#stopListening()
     // A host whose nftables do not work has no table from an earlier daemon either.
     if (!this.#isAbsent) await this.#table.remove().catch(error => { if (this.#wasUsed) throw error })
     this.#isAbsent = true
