@@ -60,6 +60,16 @@ test('a path that is narrower than the narrowest is told as that', t => {
   t.is(narrowDevice.foundOctets, PATH_MTU_MIN_OCTETS)
 })
 
+test('a size that was lost by chance is tried again before it becomes the limit', t => {
+  for (const mtu of [1500, 1400]) {
+    const search = new MtuSearch(1500)
+    while (search.sizeOctets > mtu) search.failed()
+    search.failed()
+    run(search, mtu, 'silent')
+    t.is(search.foundOctets, mtu)
+  }
+})
+
 test('a limit that still holds is confirmed in two sizes', t => {
   const search = new MtuSearch(1500)
   t.false(search.mayRise, 'there is nothing to rise from yet')

@@ -78,7 +78,10 @@ export class MtuSearch {
     this.#tries = 0
     if (!this.#searching) return
     this.#low = this.#size
-    this.#goOn(0)
+    if (this.#low === this.#high) this.#high = this.#deviceMtu + 1
+    // Random loss of one size makes every later size pass, so the limit must fail again before the search ends.
+    if (this.#silent && this.#low + 1 === this.#high && this.#high <= this.#deviceMtu) this.#size = this.#high
+    else this.#goOn(0)
   }
 
   /** Three packets of it were not answered, while a small one was. */

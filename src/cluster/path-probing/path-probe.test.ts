@@ -96,6 +96,38 @@ test('a member that was away is known at once when it is back, with its new widt
   t.true((world.runUntil(() => world.mtuOf(1) === 1400, 4000) ?? 9999) < 3000)
 })
 
+test('a short outage during the search does not narrow the path', t => {
+  for (let startMs = 10; startMs <= 3000; startMs += 130) {
+    for (const outageMs of [300, 500, 1000, 1900, 4000]) {
+      const wire = fakePath({ mtuOctets: 1400, router: 'silent' })
+      const world = worldOf(wire)
+      world.run(startMs)
+      wire.state = 'silent'
+      world.run(outageMs)
+      wire.state = 'up'
+      world.run(20_000)
+      t.deepEqual([...world.results], [null, 1400], `${outageMs} ms at ${startMs} ms`)
+    }
+  }
+})
+
+test('a busy daemon that reads replies late does not narrow the path', t => {
+  for (const turnMs of [50, 200, 400, 600, 1000]) {
+    const { probe } = new World(SEED)
+    const members = ['a', 'b', 'c'].map(name => ({ name, address: name }))
+    const queue = probe.step(0, { type: 'members', members })
+    const found = new Set<number | null>()
+    // The raw socket passes one packet per turn of the event loop.
+    for (let nowMs = 1000; nowMs < 2 * MINUTE_MS; nowMs += nowMs < 20_000 ? turnMs : 10) {
+      const request = queue.shift()
+      queue.push(...probe.step(nowMs, request === undefined ? { type: 'tick' }
+        : { type: 'answer', answer: { type: 'reply', sequence: request.sequence, rttMs: 1 } }))
+      found.add(probe.smallestMtuOctets())
+    }
+    t.deepEqual([...found], [null, 1500], `${turnMs} ms per turn`)
+  }
+})
+
 test('members come, go, and change their address', t => {
   const world = worldOf(fakePath({ mtuOctets: 1400 }), fakePath({ mtuOctets: 1300 }))
   world.run(5000)

@@ -38,7 +38,7 @@ type PathTimes = Readonly<{
   riseEveryMs: number
 }>
 
-type Probe = Readonly<{ sequence: number; sentMs: number; deadlineMs: number }>
+type Probe = Readonly<{ sequence: number; deadlineMs: number }>
 
 /**
  * waiting: until a small probe is answered, because nothing can be said of a path that is dead;
@@ -63,10 +63,11 @@ export class ProbedPath {
   #smallMs: number
   #largeMs = NEVER
   #riseMs = NEVER
-  /** When the first try of the present size was sent. */
-  #firstTryMs = 0
-  /** When the latest small probe was sent that was answered. */
-  #witnessMs = Number.NEGATIVE_INFINITY
+  /**
+   * The small probe that was sent after the latest large one. Only its reply shows that the large one was lost:
+   * an earlier reply may be ahead of it in a queue, for example while this daemon is busy.
+   */
+  #witness: 'unsent' | 'sent' | 'answered' = 'unsent'
   /** The last small probe was answered. */
   #isReplying = false
 
@@ -111,11 +112,10 @@ export class ProbedPath {
 
   answer(answer: PathAnswer, nowMs: number): void {
     if (answer.sequence === this.#small?.sequence) {
-      const { sentMs } = this.#small
       this.#small = null
       this.#isReplying = answer.type === 'reply'
-      if (answer.type === 'reply') this.#smallAnswered(answer.rttMs, sentMs, nowMs)
-      else this.#smallLost(sentMs, nowMs)
+      if (answer.type === 'reply') this.#smallAnswered(answer.rttMs, nowMs)
+      else this.#smallLost()
       return
     }
     const isLate = this.#late.includes(answer.sequence)
@@ -136,11 +136,10 @@ export class ProbedPath {
   /** Take probes for lost that are overdue. */
   expire(nowMs: number): void {
     if (this.#small !== null && this.#small.deadlineMs <= nowMs) {
-      const { sentMs, sequence } = this.#small
-      this.#gone.push(sequence)
+      this.#gone.push(this.#small.sequence)
       this.#small = null
       this.#isReplying = false
-      this.#smallLost(sentMs, nowMs)
+      this.#smallLost()
     }
     if (this.#large !== null && this.#large.deadlineMs <= nowMs) {
       this.#late.push(this.#large.sequence)
@@ -155,7 +154,8 @@ export class ProbedPath {
   }
 
   #sendSmall(sequence: number, nowMs: number): number {
-    this.#small = { sequence, sentMs: nowMs, deadlineMs: nowMs + SMALL_TIMEOUT_MS }
+    this.#small = { sequence, deadlineMs: nowMs + SMALL_TIMEOUT_MS }
+    this.#witness = 'sent'
     this.#smallMs = nowMs + this.#spread(this.#times.roundTripEveryMs)
     return SMALL_PROBE_OCTETS
   }
@@ -166,34 +166,28 @@ export class ProbedPath {
       this.#riseMs = nowMs + this.#times.riseEveryMs
       if (search.mayRise) search.rise()
     }
-    if (search.tries === 0) {
-      this.#gone.push(...this.#late.splice(0))
-      this.#firstTryMs = nowMs
-    }
+    if (search.tries === 0) this.#gone.push(...this.#late.splice(0))
     search.tried()
+    this.#witness = 'unsent'
     // With the last try goes a small one, which shows whether the path lives.
-    if (search.tries === TRIES_MAX && this.#witnessMs < this.#firstTryMs) this.#smallMs = nowMs
+    if (search.tries === TRIES_MAX) this.#smallMs = nowMs
     const timeoutMs = this.#trips.timeoutMs(LARGE_TIMEOUT_MIN_MS, LARGE_TIMEOUT_MAX_MS)
-    this.#large = { sequence, sentMs: nowMs, deadlineMs: nowMs + timeoutMs }
+    this.#large = { sequence, deadlineMs: nowMs + timeoutMs }
     return search.sizeOctets
   }
 
-  #smallAnswered(rttMs: number, sentMs: number, nowMs: number): void {
+  #smallAnswered(rttMs: number, nowMs: number): void {
     this.#trips.add(rttMs)
-    this.#witnessMs = sentMs
+    if (this.#witness === 'sent') this.#witness = 'answered'
     if (this.#phase === 'waiting') {
       this.#phase = 'trying'
       this.#largeMs = nowMs
     } else if (this.#phase === 'judging') this.#judge(nowMs)
   }
 
-  #smallLost(sentMs: number, nowMs: number): void {
+  #smallLost(): void {
     this.#trips.addLost()
     if (this.#phase !== 'judging') return
-    if (sentMs < this.#firstTryMs) {
-      this.#smallMs = nowMs
-      return
-    }
     // The path is dead or very lossy: that says nothing about sizes.
     this.#search.forgetTries()
     this.#phase = 'waiting'
@@ -210,8 +204,8 @@ export class ProbedPath {
   }
 
   #judge(nowMs: number): void {
-    if (this.#witnessMs < this.#firstTryMs) {
-      this.#smallMs = Math.min(this.#smallMs, nowMs)
+    if (this.#witness !== 'answered') {
+      if (this.#witness === 'unsent') this.#smallMs = Math.min(this.#smallMs, nowMs)
       return
     }
     this.#search.failed()
