@@ -21,7 +21,7 @@ async function main(): Promise<number> {
   const unlock = await takeLock()
   const results: Result[] = []
   for (const file of all.filter(one => filters.length === 0 || filters.some(filter => one.includes(filter)))) {
-    await runNative([file], report => {
+    await runNative({ files: [file], tier: 'full' }, report => {
       for (const result of report.results) {
         console.log(resultLine(result))
         for (const [line] of result.text.matchAll(MEASURED)) console.log(`             ${line}`)

@@ -16,8 +16,6 @@ const TIMEOUT_MS = 20 * 60_000
 const NOT_FOR_THE_DEMO = ['usr/bin/chromium', 'usr/bin/go', 'usr/bin/podman', 'usr/bin/g++', 'usr/bin/jq',
   'usr/bin/git', 'src/.git', 'src/node_modules/.databases', 'src/node_modules/tap']
 
-t.setTimeout(2 * TIMEOUT_MS)
-
 async function output(...command: string[]): Promise<string> {
   const { code, stdout, stderr } = await exec(command, TIMEOUT_MS)
   if (code !== 0) throw new Error(`${command.join(' ')}: exit ${code}: ${stdout.slice(-2000)}${stderr}`)
@@ -25,7 +23,7 @@ async function output(...command: string[]): Promise<string> {
 }
 
 t.test('the demo runs on a minimal Debian, adds under 600 MB and starts no service', {
-  skip: lacking({ tools: ['debootstrap', 'npm', 'pivot_root'] }), timeout: 2 * TIMEOUT_MS,
+  skip: lacking({ tools: ['debootstrap', 'npm', 'pivot_root'] }),
 }, async t => {
   const root = mkdtempSync(join(tmpdir(), 'tapmesh-bare-'))
   t.teardown(() => rmSync(root, { recursive: true, force: true }))

@@ -88,7 +88,7 @@ async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
   }
   await Promise.all(Array.from({ length: NATIVE_PROCESSES }, async () => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
-      await runNative(job.files, ({ name, results: ofFile, seconds }) => {
+      await runNative(job, ({ name, results: ofFile, seconds }) => {
         const judged = ofFile.map(judgeSkip)
         console.log(judged.map(resultLine).join('\n'))
         found.push(...judged)
