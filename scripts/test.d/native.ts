@@ -5,7 +5,7 @@ import { type Result, TapReader } from './tap.ts'
 import type { Tier } from './tiers.ts'
 
 const RUN_FILES = `${ROOT}/native-tests/harness/run-files.ts`
-/** Only detects hangs. Beside other jobs, a package test takes five times as long as alone: up to 30 minutes. */
+/** Only detects hangs. On a slow machine, beside other jobs, a package test takes up to 40 minutes. */
 const JOB_SECONDS: Readonly<Record<Tier, number>> = { default: 1200, full: 3000 }
 const FILE_START = /^# file: (\d+) (.*)$/
 
