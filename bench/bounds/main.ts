@@ -8,6 +8,7 @@ import { AbsentError, UsageError } from '../../src/base/errors.ts'
 import { enter } from '../common/entry.ts'
 import { takeLock } from '../common/lock.ts'
 
+const CHECK_TIMEOUT_SECONDS = 1500
 const MEASURED = /(?<=^# measured ).*/gm
 
 async function main(): Promise<number> {
@@ -21,7 +22,7 @@ async function main(): Promise<number> {
   const unlock = await takeLock()
   const results: Result[] = []
   for (const file of all.filter(one => filters.length === 0 || filters.some(filter => one.includes(filter)))) {
-    await runNative({ files: [file], tier: 'full' }, report => {
+    await runNative([file], CHECK_TIMEOUT_SECONDS, report => {
       for (const result of report.results) {
         console.log(resultLine(result))
         for (const [line] of result.text.matchAll(MEASURED)) console.log(`             ${line}`)

@@ -1,12 +1,8 @@
 // Runs node-tap files in one process, and reports the results and the time of each file.
 import { ROOT, runProgram } from './program.ts'
-import type { Job } from './selection.ts'
 import { type Result, TapReader } from './tap.ts'
-import type { Tier } from './tiers.ts'
 
 const RUN_FILES = `${ROOT}/native-tests/harness/run-files.ts`
-/** Only detects hangs. On a slow machine, beside other jobs, a package test takes up to 40 minutes. */
-const JOB_SECONDS: Readonly<Record<Tier, number>> = { default: 1200, full: 3000 }
 const FILE_START = /^# file: (\d+) (.*)$/
 
 export type FileReport = Readonly<{ name: string; seconds: number; results: readonly Result[] }>
@@ -43,15 +39,15 @@ class FileOutput {
   }
 }
 
-export async function runNative({ files, tier }: Omit<Job, 'stage'>, onFile: (report: FileReport) => void,
+export async function runNative(files: readonly string[], timeoutSeconds: number, onFile: (report: FileReport) => void,
   env: Readonly<Record<string, string>> = {}): Promise<void> {
   let current = files[0]!
   let output = new FileOutput(current, Date.now())
   let sawFailure = false
   const { problem, stderr } = await runProgram([process.execPath, RUN_FILES, ...files], {
     // tap's own timeout comes first, because it names the test.
-    timeoutMs: (JOB_SECONDS[tier] + 60) * 1000,
-    env: { ...env, TAP_TIMEOUT: String(JOB_SECONDS[tier]) },
+    timeoutMs: (timeoutSeconds + 60) * 1000,
+    env: { ...env, TAP_TIMEOUT: String(timeoutSeconds) },
     onLine: line => {
       const [, startMs, next = current] = FILE_START.exec(line) ?? []
       sawFailure ||= line.startsWith('not ok')

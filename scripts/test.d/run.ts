@@ -8,7 +8,7 @@ import { npmProgram, ROOT, runProgram } from './program.ts'
 import { failuresText, judgeSkip, resultLine, slowestFiles, totals } from './report.ts'
 import { type Choice, chooseJobs, type Job, type Stage, tierProblems } from './selection.ts'
 import type { Result } from './tap.ts'
-import { NATIVE_JOBS, type Tier } from './tiers.ts'
+import { JOB_TIMEOUT_SECONDS, NATIVE_JOBS, type Tier } from './tiers.ts'
 import { type FileTime, runUnit } from './unit.ts'
 
 const STAGES: readonly Stage[] = ['types', 'unit', 'native', 'package']
@@ -88,7 +88,7 @@ async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
   }
   await Promise.all(Array.from({ length: NATIVE_PROCESSES }, async () => {
     for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
-      await runNative(job, ({ name, results: ofFile, seconds }) => {
+      await runNative(job.files, JOB_TIMEOUT_SECONDS[job.tier], ({ name, results: ofFile, seconds }) => {
         const judged = ofFile.map(judgeSkip)
         console.log(judged.map(resultLine).join('\n'))
         found.push(...judged)

@@ -6,6 +6,9 @@
 
 export type Tier = 'default' | 'full'
 
+/** Only detects hangs. On a slow machine, beside other jobs, a package test takes up to 40 minutes. */
+export const JOB_TIMEOUT_SECONDS: Readonly<Record<Tier, number>> = { default: 1200, full: 3000 }
+
 export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
   default: [
     'forwarding/three-nodes forwarding/isolation forwarding/kernel-vxlan forwarding/mtu '
