@@ -19,7 +19,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'cluster/node-failure',
     'tasks/lifecycle tasks/image-load',
     'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
-      + 'kernel/udp-ipv6',
+      + 'kernel/udp-ipv6 kernel/tap',
     'networking/egress',
     'tooling/test-runner',
   ],
@@ -43,7 +43,7 @@ export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
     'docker-api/task-socket docker-api/discovery',
     'docker-api/containers',
     'services/many-services',
-    'offloads/garbage-collection',
+    'offloads/allocation',
     'forwarding/encryption-operations',
     'forwarding/encryption-restart',
     'forwarding/ipv6-underlay',

@@ -1,7 +1,7 @@
 // hot: the way of a frame between an endpoint's TAP device and the ring
 import { EAGAIN } from '../constants.ts'
 import { close, read, write, writev } from '../syscalls.ts'
-import { IOVEC_OCTETS, writeGather, writePointer } from './message-header.ts'
+import { IOVEC_LENGTH, IOVEC_OCTETS, writeGather, writePointer, writePointerLow } from './message-header.ts'
 import { type FramePort, PIECES_MAX } from './port.ts'
 import {
   ADDRESS_STEP_OCTETS, makeAddressedRoom, type Ring, TAP_SLOT_OCTETS, VNET_HEADER_OCTETS,
@@ -82,10 +82,19 @@ export class TapPort implements FramePort {
   send(at: number, lengthOctets: number): number {
     this.#area.writes?.drain()
     const start = at - VNET_HEADER_OCTETS
-    const ready = this.#ring.addresses[start / ADDRESS_STEP_OCTETS]
-    const address = typeof ready === 'number' ? ready : this.#ring.base + start
-    const result = write(this.fd, address, lengthOctets + VNET_HEADER_OCTETS)
+    const bytes = lengthOctets + VNET_HEADER_OCTETS
+    const address = start % ADDRESS_STEP_OCTETS === 0 ? this.#ring.addresses[start / ADDRESS_STEP_OCTETS] : undefined
+    const result = typeof address === 'number' ? write(this.fd, address, bytes) : this.#writeVector(start, bytes)
     return result < 0 ? result : 0
+  }
+
+  /** For an offset that has no entry in ring.addresses: computing its address would allocate a number. */
+  #writeVector(start: number, bytes: number): number {
+    const { addresses, view } = this.#ring
+    const { vectors } = this.#area
+    writePointerLow(view, vectors, this.#low + start)
+    view.setInt32(vectors + IOVEC_LENGTH, bytes, true)
+    return writev(this.fd, addresses[vectors / ADDRESS_STEP_OCTETS] as number, 1)
   }
 
   gather(headAt: number, headOctets: number, pieceAt: Int32Array, pieceOctets: Int32Array,

@@ -1,0 +1,103 @@
+// The packet workers of a real daemon allocate nothing. src/path/garbage.test.ts covers more kinds of traffic, but
+// without sockets, TAP devices and system calls.
+import { join } from 'node:path'
+import { untilEqual } from '../harness/cluster.ts'
+import { useLab } from '../harness/lab.ts'
+import { iperf, iperfServer, ping, untilReached } from '../harness/traffic.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 3, peers: 'cluster', ipv6: '3', needs: { tools: ['ping', 'iperf3'] } })
+/** The addresses of the task on node1. */
+const PLAIN = ['10.0.1.11', 'fd00:1::b']
+const ENCRYPTED = ['10.9.0.11', 'fd00:9::b']
+const CONFIG = '/etc/tapmesh/tapmesh.yaml'
+/** The young generation is so large that V8 collects nothing, and so a heap grows by what its thread allocates. */
+const DAEMON = [process.execPath, '--min-semi-space-size=64', '--max-semi-space-size=64', '--no-incremental-marking',
+  '--no-memory-reducer', '--import', join(import.meta.dirname, 'heap-probe.ts'),
+  join(import.meta.dirname, '..', '..', 'src', 'api', 'cli', 'main.ts'), 'daemon', '--config', CONFIG]
+
+/** A measurement lasts at least this many iterations of the workers' loops, however slow the machine is. */
+const BATCHES_MIN = 2000
+/** The smallest object has 16 bytes. This leaves room for rarely run code, which V8 does not compile. */
+const BYTES_PER_BATCH_MAX = 4
+/** Interpreted code allocates its numbers, so a measurement is repeated until V8 has compiled the code it runs. */
+const ATTEMPTS_MAX = 60
+
+function kindsOfTraffic(client, [ipv4, ipv6]) {
+  const stream = (...words) => () => iperf(lab, client, ...words, '-t', '1')
+  const echoes = address => () => ping(lab, client, address, '-q', '-f', '-c', '5000')
+  // Paced bursts give more batches for less CPU than a flood does.
+  const tcp = ['--parallel', '2', '--bitrate', '500M']
+  const udp = ['--udp', '--length', '64', '--bitrate', '20M', '--pacing-timer', '250']
+  return {
+    'single frames, IPv4': echoes(ipv4),
+    'single frames, IPv6': echoes(ipv6),
+    'TCP from the tunnel, IPv4': stream(ipv4, ...tcp),
+    'TCP from the tunnel, IPv6': stream(ipv6, ...tcp),
+    'TCP to the tunnel, IPv4': stream(ipv4, ...tcp, '-R'),
+    'TCP to the tunnel, IPv6': stream(ipv6, ...tcp, '-R'),
+    'small datagrams from the tunnel': stream(ipv4, ...udp),
+    'small datagrams to the tunnel': stream(ipv6, ...udp, '-R'),
+  }
+}
+
+async function heapSizes(daemon) {
+  const from = daemon.stdout.length
+  daemon.write('\n')
+  const [, sizes] = await until('the heap sizes', () => /^heaps (.*)\n/m.exec(daemon.stdout.slice(from)))
+  return JSON.parse(sizes)
+}
+
+async function batchCount() {
+  return (await lab.status('node1')).counters['plane.breaths']
+}
+
+/** Bytes that the workers allocate per batch; Infinity if a collection or a new thread hides it. */
+async function measure(daemon, send) {
+  const before = await heapSizes(daemon)
+  const first = await batchCount()
+  let batches = 0
+  for (; batches < BATCHES_MIN; batches = await batchCount() - first) await send()
+  const growth = (await heapSizes(daemon)).map((size, n) => size - before[n])
+  return growth.every(bytes => bytes >= 0) ? growth.reduce((sum, bytes) => sum + bytes) / batches : Infinity
+}
+
+/** Starts the daemon of node1, which must be stopped, and checks it with every kind of traffic. */
+async function check(t, workers, client, addresses) {
+  await lab.sh('node1', `sed -i '/^plane:/,$d' ${CONFIG}
+    printf 'plane:\\n  workers: ${workers}\\n' >>${CONFIG}`)
+  const daemon = lab.start('node1', ...DAEMON)
+  try {
+    await until('the daemon answers', () => lab.status('node1').catch(() => false))
+    for (const address of addresses) await untilReached(lab, client, address)
+    for (const [kind, send] of Object.entries(kindsOfTraffic(client, addresses))) {
+      const attempts = []
+      do attempts.push(await measure(daemon, send))
+      while (attempts.at(-1) > BYTES_PER_BATCH_MAX && attempts.length < ATTEMPTS_MAX)
+      t.ok(attempts.at(-1) <= BYTES_PER_BATCH_MAX,
+        `${kind}: ${attempts.map(bytes => bytes.toFixed(1)).join(', ')} bytes per batch`)
+    }
+  } finally {
+    await daemon.stop()
+  }
+}
+
+lab.test('two networks, and a task on each node', async () => {
+  await lab.createNetwork('plain', ['node1'], { subnet: '10.0.1.0/24', ipv6: true, subnet6: 'fd00:1::/64' })
+  await lab.createNetwork('private', ['node1'], { subnet: '10.9.0.0/24', ipv6: true, subnet6: 'fd00:9::/64',
+    encrypted: true })
+  await untilEqual(lab)
+  await lab.bareTask('node1', 'a', `plain,ip=${PLAIN[0]}`)
+  await lab.bareTask('node2', 'b', 'plain,ip=10.0.1.12')
+  await lab.bareTask('node3', 'c', 'plain,ip=10.0.1.13')
+  await lab.client('node1').connectTask('private', { task: 'a', address: ENCRYPTED[0] })
+  await lab.client('node2').connectTask('private', { task: 'b' })
+  await iperfServer(lab, 'node1/a')
+  await lab.daemon('node1', 'stop')
+})
+
+lab.test('one worker, over an IPv4 underlay', t => check(t, 1, 'node2/b', PLAIN))
+
+lab.test('two workers, over an IPv6 underlay', t => check(t, 2, 'node3/c', PLAIN))
+
+lab.test('an encrypted network', t => check(t, 1, 'node2/b', ENCRYPTED))
