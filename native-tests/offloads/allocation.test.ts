@@ -16,10 +16,12 @@ const DAEMON = [process.execPath, '--min-semi-space-size=64', '--max-semi-space-
   '--no-memory-reducer', '--import', join(import.meta.dirname, 'heap-probe.ts'),
   join(import.meta.dirname, '..', '..', 'src', 'api', 'cli', 'main.ts'), 'daemon', '--config', CONFIG]
 
-/** A measurement lasts at least this many iterations of the workers' loops, however slow the machine is. */
-const BATCHES_MIN = 2000
-/** The smallest object has 16 bytes. This leaves room for rarely run code, which V8 does not compile. */
-const BYTES_PER_BATCH_MAX = 4
+// A measurement lasts until the sum of `counters` has grown by `count`, however slow the machine is. The smallest
+// object has 16 bytes; `bytesMax` leaves room for rarely run code, which V8 does not compile.
+const PER_BATCH = { name: 'batch', counters: ['plane.breaths'], count: 2000, bytesMax: 4 }
+/** For a longer run, set PACKETS and raise TAP_TIMEOUT. */
+const PER_FRAME = { name: 'frame', counters: ['frames.underlay_in', 'frames.underlay_out'],
+  count: Number(process.env['PACKETS'] ?? 1_000_000), bytesMax: 0.25 }
 /** Interpreted code allocates its numbers, so a measurement is repeated until V8 has compiled the code it runs. */
 const ATTEMPTS_MAX = 60
 
@@ -29,16 +31,23 @@ function kindsOfTraffic(client, [ipv4, ipv6]) {
   // Paced bursts give more batches for less CPU than a flood does.
   const tcp = ['--parallel', '2', '--bitrate', '500M']
   const udp = ['--udp', '--length', '64', '--bitrate', '20M', '--pacing-timer', '250']
-  return {
-    'single frames, IPv4': echoes(ipv4),
-    'single frames, IPv6': echoes(ipv6),
-    'TCP from the tunnel, IPv4': stream(ipv4, ...tcp),
-    'TCP from the tunnel, IPv6': stream(ipv6, ...tcp),
-    'TCP to the tunnel, IPv4': stream(ipv4, ...tcp, '-R'),
-    'TCP to the tunnel, IPv6': stream(ipv6, ...tcp, '-R'),
-    'small datagrams from the tunnel': stream(ipv4, ...udp),
-    'small datagrams to the tunnel': stream(ipv6, ...udp, '-R'),
+  const fullLoad = async () => {
+    for (const direction of [[], ['-R']]) {
+      for (const address of [ipv4, ipv6]) await stream(address, '--parallel', '2', ...direction)()
+      await stream(direction.length === 0 ? ipv4 : ipv6, '--udp', '--length', '64', '--bitrate', '0', ...direction)()
+    }
   }
+  return [
+    ['single frames, IPv4', echoes(ipv4)],
+    ['single frames, IPv6', echoes(ipv6)],
+    ['TCP from the tunnel, IPv4', stream(ipv4, ...tcp)],
+    ['TCP from the tunnel, IPv6', stream(ipv6, ...tcp)],
+    ['TCP to the tunnel, IPv4', stream(ipv4, ...tcp, '-R')],
+    ['TCP to the tunnel, IPv6', stream(ipv6, ...tcp, '-R')],
+    ['small datagrams from the tunnel', stream(ipv4, ...udp)],
+    ['small datagrams to the tunnel', stream(ipv6, ...udp, '-R')],
+    ['full load', fullLoad, PER_FRAME],
+  ]
 }
 
 async function heapSizes(daemon) {
@@ -48,18 +57,19 @@ async function heapSizes(daemon) {
   return JSON.parse(sizes)
 }
 
-async function batchCount() {
-  return (await lab.status('node1')).counters['plane.breaths']
+async function countOf(unit) {
+  const { counters } = await lab.status('node1')
+  return unit.counters.reduce((sum, name) => sum + counters[name], 0)
 }
 
-/** Bytes that the workers allocate per batch; Infinity if a collection or a new thread hides it. */
-async function measure(daemon, send) {
+/** Bytes that the workers allocate per unit; Infinity if a collection or a new thread hides it. */
+async function measure(daemon, send, unit) {
   const before = await heapSizes(daemon)
-  const first = await batchCount()
-  let batches = 0
-  for (; batches < BATCHES_MIN; batches = await batchCount() - first) await send()
+  const first = await countOf(unit)
+  let count = 0
+  for (; count < unit.count; count = await countOf(unit) - first) await send()
   const growth = (await heapSizes(daemon)).map((size, n) => size - before[n])
-  return growth.every(bytes => bytes >= 0) ? growth.reduce((sum, bytes) => sum + bytes) / batches : Infinity
+  return growth.every(bytes => bytes >= 0) ? growth.reduce((sum, bytes) => sum + bytes) / count : Infinity
 }
 
 /** Starts the daemon of node1, which must be stopped, and checks it with every kind of traffic. */
@@ -70,12 +80,12 @@ async function check(t, workers, client, addresses) {
   try {
     await until('the daemon answers', () => lab.status('node1').catch(() => false))
     for (const address of addresses) await untilReached(lab, client, address)
-    for (const [kind, send] of Object.entries(kindsOfTraffic(client, addresses))) {
+    for (const [kind, send, unit = PER_BATCH] of kindsOfTraffic(client, addresses)) {
       const attempts = []
-      do attempts.push(await measure(daemon, send))
-      while (attempts.at(-1) > BYTES_PER_BATCH_MAX && attempts.length < ATTEMPTS_MAX)
-      t.ok(attempts.at(-1) <= BYTES_PER_BATCH_MAX,
-        `${kind}: ${attempts.map(bytes => bytes.toFixed(1)).join(', ')} bytes per batch`)
+      do attempts.push(await measure(daemon, send, unit))
+      while (attempts.at(-1) > unit.bytesMax && attempts.length < ATTEMPTS_MAX)
+      t.ok(attempts.at(-1) <= unit.bytesMax,
+        `${kind}: ${attempts.map(bytes => bytes.toFixed(2)).join(', ')} bytes per ${unit.name}`)
     }
   } finally {
     await daemon.stop()
