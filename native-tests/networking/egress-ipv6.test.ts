@@ -96,6 +96,8 @@ lab.test('before Linux 6.17, the host still follows router advertisements and is
     return hasRoute()
   })
   await lab.out(NODE, 'sysctl', '-qw', 'net.ipv6.conf.eth1.accept_ra=1')
+  // The kernel deletes the route when a neighbour advertisement of the client lacks the router flag.
+  await lab.out('client', 'sysctl', '-qw', 'net.ipv6.conf.eth1.forwarding=1')
   await advertise()
   const settings = () => lab.out(NODE, 'bash', '-c', SETTINGS)
   const before = await settings()
