@@ -19,6 +19,8 @@ exec unshare --pid --mount --net --uts --ipc --cgroup --propagation private --fo
     done
     mount -t devpts -o newinstance,ptmxmode=666 devpts "$root/dev/pts"
     ln -s pts/ptmx "$root/dev/ptmx"
+    # Timers such as apt-daily create files and take the lock of dpkg, depending on the time of day.
+    ln -sf /dev/null "$root/etc/systemd/system/timers.target"
     ip link set lo up
     ip link add eth1 type veth peer name wire1
     ip link set wire1 up

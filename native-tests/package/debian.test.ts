@@ -120,6 +120,7 @@ t.test('it holds JavaScript, Node, a manual and the unit, for root', { skip }, a
 t.test('installed, it is there and does not run', { skip }, async t => {
   host = await making!.bookworm
   await host.boot()
+  t.equal(await host.out('systemctl', 'list-timers', '--no-legend'), '', 'no timer changes the host during the tests')
   pathsBefore = await host.paths()
   cpSync(packagePath('1.0.0'), join(host.root, inHost('1.0.0')))
   await host.out('dpkg', '-i', inHost('1.0.0'))
