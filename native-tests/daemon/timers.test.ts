@@ -9,7 +9,7 @@ import { rowsOf, stateOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { until } from '../harness/wait.ts'
 
-/** By default a daemon reconciles every 10 s, and a silent node is dead within 8 s. */
+/** By default a daemon reconciles every 10 s, a silent node is dead within 8 s, and a start waits 10 s for it. */
 const BEYOND_DEFAULTS_MS = 12_000
 const ROUTE = '10.99.0.0/24'
 const failureDetectionMultiplier = 60
@@ -44,4 +44,10 @@ lab.test('timers.failureDetectionMultiplier delays the death of a silent node', 
   await pause(BEYOND_DEFAULTS_MS)
   // It is alive for a minute, and then suspect for four more.
   t.match(await stateOf(lab, 'node1', 'node2'), /^(alive|suspect)$/)
+})
+
+lab.test('it also lengthens the time for which a starting daemon waits for a silent node', async t => {
+  await lab.daemon('node1', 'crash-restart')
+  await pause(BEYOND_DEFAULTS_MS)
+  t.has((await rowsOf(lab, 'node1', 'node')).find(({ node }) => node === 'node2'), { hidden: false })
 })

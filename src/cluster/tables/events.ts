@@ -126,4 +126,6 @@ export type TablesOptions = Readonly<{
    * those that are outdated, and the rows of nodes that were present are shown from the start.
    */
   keepsRows?: boolean
+  /** Multiplies the waits after which the rows of a silent node are hidden, as it does in the membership. Default: 1. */
+  failureDetectionMultiplier?: number | undefined
 }>

@@ -23,6 +23,24 @@ export class Membership {
     this.restarts = new Restarts(parts)
   }
 
+  /** Drops the void rows from the disk, except those that this node was still showing when it stopped. */
+  start(): void {
+    const { nowMs, replica } = this.#parts
+    for (const owner of [...replica.owners.all()]) {
+      if (owner.isPresent && owner.lacksRows) {
+        this.#grace(owner)
+        replica.reshow(owner, nowMs)
+      }
+      this.dropVoid(owner)
+    }
+  }
+
+  /** This node did not run for so long, so it could not hear the nodes that it waits for. */
+  stalled(forMs: number): void {
+    this.restarts.extend(forMs)
+    for (const owner of this.#waiting) if (owner.graceUntilMs > this.#parts.nowMs) owner.graceUntilMs += forMs
+  }
+
   peer(name: string): Peer | undefined {
     return this.#peers.get(name)
   }
@@ -193,7 +211,7 @@ export class Membership {
 
   #grace(owner: Owner): void {
     const { nowMs } = this.#parts
-    owner.graceUntilMs = nowMs + (mayKeepRows(owner) ? KEPT_GRACE_MS : EPOCH_GRACE_MS)
+    owner.graceUntilMs = mayKeepRows(owner) ? this.#parts.deadlineIn(KEPT_GRACE_MS) : nowMs + EPOCH_GRACE_MS
     this.#wait(owner, mayKeepRows(owner) ? nowMs + GRACE_LOOK_MS : owner.graceUntilMs)
   }
 

@@ -75,6 +75,11 @@ export class Parts {
     return this.peerClocks.agreedMs(this.nowMs, this.wallMs)
   }
 
+  /** The end of a wait for another node that begins now. @param waitMs at the default speed of failure detection */
+  deadlineIn(waitMs: number): number {
+    return this.nowMs + Math.round(waitMs * (this.options.failureDetectionMultiplier ?? 1))
+  }
+
   /** How long a tombstone has been known here; 0 for a row that lives. */
   ageMs = (row: Row): number => {
     const entry = this.replica.get(row.table, row.key)

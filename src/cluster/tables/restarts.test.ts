@@ -1,27 +1,34 @@
 import test from 'ava'
-import type { Restored } from './events.ts'
+import type { Restored, TablesOptions } from './events.ts'
 import { EPOCH_GRACE_MS, KEPT_GRACE_MS } from './owners.ts'
 import { acquainted, Bench, epochRow, peer, rowOf } from './pair.test-kit.ts'
 import { encodeRoots } from './item-codec.ts'
-import { RESTART_MAX_MS, RESTARTS_TABLE } from './restarts.ts'
+import { ASSUMED_MS, RESTART_MAX_MS, RESTARTS_TABLE } from './restarts.ts'
 import { ENDPOINTS, TABLE_SPECS } from './simulation.test-kit.ts'
 
 const OPTIONS = { tables: [...TABLE_SPECS, { name: RESTARTS_TABLE, owned: true }], keepsRows: true }
 const keeping = (epoch: number) => ({ ...peer('b', 'alive', epoch), keepsRows: true })
 
 /** The machine `a`, which has two endpoints of `b`. */
-function withEndpoints(): Bench {
-  const a = acquainted(OPTIONS)
+function withEndpoints(options: Partial<TablesOptions> = {}): Bench {
+  const a = acquainted({ ...OPTIONS, ...options })
   a.peers(keeping(100), peer('c'))
   a.get(peer('b'), [rowOf('b', ENDPOINTS, 'b-id/1', 'one'), rowOf('b', ENDPOINTS, 'b-id/2', 'two')])
   return a
 }
 
+/** The next boot of `a`, which has not heard from anybody yet. */
+function restarted(before: Bench, options: Partial<TablesOptions> = {}): Bench {
+  before.step({ type: 'stop' })
+  const rows = new Map(before.persisted.flatMap(change => change.rows).map(one => [one.row.table + one.row.key, one]))
+  const restored: Restored = { meta: before.persisted.at(-1)!.meta, rows: rows.values() }
+  return new Bench('a', { ...OPTIONS, ...options, epoch: 200, restored })
+}
+
 test('a start keeps the own rows, in the transaction that makes the old ones void', t => {
   const before = new Bench('a', OPTIONS)
   before.write(ENDPOINTS, 'a-id/1', 'one')
-  const restored: Restored = { meta: before.persisted.at(-1)!.meta, rows: before.persisted.flatMap(({ rows }) => rows) }
-  const after = new Bench('a', { ...OPTIONS, epoch: 200, restored })
+  const after = restarted(before)
   t.is(after.tables.get(ENDPOINTS, 'a-id/1')?.stamp.epoch, 200)
   t.deepEqual(after.persisted.map(({ removed, rows }) => [rows.map(({ row }) => row.key).sort(), removed]),
     [[['a-id/', 'a-id/1'], []]])
@@ -68,4 +75,48 @@ test('the wait is limited, counts the age of the announcement, and needs a well-
   t.is(leftAfter(`b-id/${'9'.repeat(200)}`, null), RESTART_MAX_MS)
   for (const key of ['b-id/', 'b-id/-5', 'b-id/1e9', 'c-id/60000']) t.is(leftAfter(key, null), undefined, key)
   t.is(leftAfter('b-id/60000', 'value'), undefined)
+})
+
+for (const failureDetectionMultiplier of [1, 20]) {
+  const options = { failureDetectionMultiplier }
+
+  test(`a start waits for the other nodes, with a multiplier of ${failureDetectionMultiplier}`, t => {
+    const a = restarted(withEndpoints(), options)
+    a.pass(ASSUMED_MS * failureDetectionMultiplier - 1)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+    a.pass(1)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+  })
+
+  test(`the rows of a new boot are waited for, with a multiplier of ${failureDetectionMultiplier}`, t => {
+    const a = withEndpoints(options)
+    a.peers(keeping(200), peer('c'))
+    a.pass(KEPT_GRACE_MS * failureDetectionMultiplier - 1)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+    a.pass(1)
+    t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+  })
+}
+
+test('the time in which a starting node is stalled does not count against the others', t => {
+  const a = restarted(withEndpoints())
+  a.leap(3 * ASSUMED_MS)
+  a.pass(ASSUMED_MS / 2)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+  a.pass(ASSUMED_MS)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+})
+
+test('a node that is killed while the rows of a new boot arrive keeps the old ones', t => {
+  const before = withEndpoints()
+  before.peers(keeping(200), peer('c'))
+  before.get(keeping(200), [epochRow('b', 200), rowOf('b', ENDPOINTS, 'b-id/1', 'again', 1, 200)])
+  const a = restarted(before)
+  a.pass(1000)
+  t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', 'two'])
+  a.peers(keeping(200), peer('c'))
+  a.pass(1000)
+  t.is(a.text(ENDPOINTS, 'b-id/2'), 'two')
+  a.pass(KEPT_GRACE_MS)
+  t.deepEqual([a.text(ENDPOINTS, 'b-id/1'), a.text(ENDPOINTS, 'b-id/2')], ['again', null])
 })

@@ -30,11 +30,11 @@ export class Restarts {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    const { downMs, node, nowMs, options: { keepsRows, restored }, replica, runMs } = parts
+    const { downMs, node, options: { keepsRows, restored }, replica, runMs } = parts
     const entries = [...replica.table(RESTARTS_TABLE)?.tree.entries() ?? []]
     for (const entry of entries) replica.renew(entry, entry.bornRunMs - downMs, runMs)
     const own = entries.filter(({ row }) => ownerOfKey(row.key) === node)
-    const untilMs = Math.max(nowMs + ASSUMED_MS, ...own.map(entry => this.#deadlineOf(entry)))
+    const untilMs = Math.max(parts.deadlineIn(ASSUMED_MS), ...own.map(entry => this.#deadlineOf(entry)))
     for (const id of keepsRows === true ? restored?.meta.present ?? [] : []) {
       const owner = replica.owners.get(id)
       if (owner?.current?.isActive !== true) continue
@@ -93,6 +93,14 @@ export class Restarts {
       isPresent && restart === null && !this.#informed.has(peer!.name) ? [peer!.name] : [])
   }
 
+  /** Extends the assumed waits. An announced deadline is the same on all nodes, so it stays. */
+  extend(byMs: number): void {
+    for (const owner of this.#awaited) {
+      const restart = owner.restart!
+      if (restart.isAssumed) owner.restart = { ...restart, untilMs: restart.untilMs + byMs }
+    }
+  }
+
   /** Ends the waits whose time has passed. */
   expire(): void {
     const { nowMs, timers } = this.#parts
@@ -110,7 +118,7 @@ export class Restarts {
 
   #endSoon(owner: Owner): void {
     const restart = owner.restart!
-    owner.restart = { ...restart, untilMs: Math.min(restart.untilMs, this.#parts.nowMs + MEMBERSHIP_LAG_MS) }
+    owner.restart = { ...restart, untilMs: Math.min(restart.untilMs, this.#parts.deadlineIn(MEMBERSHIP_LAG_MS)) }
     this.#parts.timers.soon('restart', owner.restart.untilMs)
   }
 

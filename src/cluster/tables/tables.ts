@@ -29,6 +29,8 @@ const TOMBSTONES_MAX = 65_536
 
 /** How often peers are asked whether they have this node's announcement of a restart. */
 const INFORM_MS = 100
+/** A step that is later than this means that the process was stalled. */
+const STALL_MS = 250
 
 /** How a peer looks from here. */
 type PeerView = Readonly<{
@@ -99,6 +101,8 @@ export class Tables {
    */
   step(nowMs: number, event: TablesEvent): TablesEffect[] {
     const parts = this.#parts
+    const lateMs = nowMs - parts.timers.nextMs()
+    if (lateMs > STALL_MS) this.#membership.stalled(lateMs)
     parts.setNow(nowMs)
     this.#handle(event)
     this.#runTimers()
@@ -221,7 +225,7 @@ export class Tables {
 
   #start(): void {
     this.#own.start()
-    for (const owner of [...this.#parts.replica.owners.all()]) this.#membership.dropVoid(owner)
+    this.#membership.start()
   }
 
   #setPeers(peers: readonly Peer[]): void {

@@ -137,6 +137,7 @@ export class ClusterNode {
     this.tables = new Tables({
       name, node: parts.nodeId, epoch, tables: SHARED_TABLES, random, wallMs: () => clock.wallMs(),
       check: parts.check, prove: parts.prove, keepsRows: true,
+      failureDetectionMultiplier: parts.failureDetectionMultiplier,
       ...restored === null ? {} : { restored },
     }, clock.nowMs())
   }
