@@ -46,7 +46,7 @@ lab.test('timers.failureDetectionMultiplier delays the death of a silent node', 
   t.match(await stateOf(lab, 'node1', 'node2'), /^(alive|suspect)$/)
 })
 
-lab.test('it also lengthens the time for which a starting daemon waits for a silent node', async t => {
+lab.test('timers.failureDetectionMultiplier lengthens the time for which a starting daemon waits for a silent node', async t => {
   await lab.daemon('node1', 'crash-restart')
   await pause(BEYOND_DEFAULTS_MS)
   t.has((await rowsOf(lab, 'node1', 'node')).find(({ node }) => node === 'node2'), { hidden: false })

@@ -107,6 +107,18 @@ test('the time in which a starting node is stalled does not count against the ot
   t.is(a.text(ENDPOINTS, 'b-id/1'), null)
 })
 
+test('a stall extends the wait for the rows of a new boot, but not an announced deadline', t => {
+  const a = withEndpoints()
+  a.get(peer('c'), [rowOf('c', RESTARTS_TABLE, `c-id/${3 * KEPT_GRACE_MS}`, null)])
+  a.peers(keeping(200), peer('c'))
+  a.leap(2 * KEPT_GRACE_MS)
+  t.is(a.tables.restarts(a.nowMs).get('c-id')?.leftMs, KEPT_GRACE_MS)
+  a.pass(KEPT_GRACE_MS / 2)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), 'one')
+  a.pass(KEPT_GRACE_MS)
+  t.is(a.text(ENDPOINTS, 'b-id/1'), null)
+})
+
 test('a node that is killed while the rows of a new boot arrive keeps the old ones', t => {
   const before = withEndpoints()
   before.peers(keeping(200), peer('c'))
