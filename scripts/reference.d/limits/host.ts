@@ -2,7 +2,8 @@
 import { name } from '../../../src/base/schemas.ts'
 import { RESTART_EXTRA_MS, STOP_TIMEOUT_MS } from '../../../src/api/server/serve.ts'
 import { SOCKET_PATH_OCTETS_MAX } from '../../../src/api/server/server.ts'
-import { START_PROCESSOR_MS_MAX, START_SILENCE_MS, WATCHDOG_MS_MAX } from '../../../src/api/server/service-life.ts'
+import { START_PROCESSOR_MS_MAX, START_SILENCE_MS } from '../../../src/api/server/service-life.ts'
+import { DELAY_FACTOR, HALF_LIFE_MS, STARTUP_FACTOR, WATCHDOG_MS_MAX } from '../../../src/api/server/watchdog-timeout.ts'
 import { POOL_PREFIX_MAX, POOL_PREFIX_MIN, POOL_TAKEN_MAX, REST_MS } from '../../../src/cluster/networks/ipam.ts'
 import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cluster/networks/subnets.ts'
 import { VTEPS_MAX } from '../../../src/daemon/network/dataplane/vteps.ts'
@@ -50,6 +51,9 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Unresponsive daemon under systemd',
     `${unitSetting('tapmesh', 'WatchdogSec')} s, up to ${duration(WATCHDOG_MS_MAX)} on a slow host`,
     'systemd restarts it; tasks keep running.'],
+  ['Watchdog timeout on a slow host',
+    `at least ${STARTUP_FACTOR} times the startup time, and ${DELAY_FACTOR} times the delay of a keep-alive`,
+    `The increase has a half-life of ${duration(HALF_LIFE_MS)}, down to ${STARTUP_FACTOR} times the CPU time of the startup.`],
   ['Daemon startup under systemd',
     `${duration(START_SILENCE_MS)} without progress, or ${duration(START_PROCESSOR_MS_MAX)} of CPU time`,
     'systemd restarts it.'],

@@ -1,139 +1,142 @@
-// The daemon's words to the service manager that started it: that its start goes on, ready, reloading,
-// stopping, and again and again that it lives. Who is slow is given more time, who is stuck is not.
-// Without a service manager nothing is said.
+// Notifies the service manager, as sd_notify(3) describes: startup progress, readiness, status and watchdog
+// keep-alives. A slow daemon gets more time, and a hung one does not. Without a service manager it does nothing.
+import { type Cancel, type Clock, systemClock } from '../../base/clock.ts'
 import { NotifySocket } from '../../kernel/process/notify-socket.ts'
+import { WatchdogTimeout } from './watchdog-timeout.ts'
 
-/** Between two looks at a start that is under way. */
-const START_LOOK_MS = 5000
-/** From one word to the next: on a slow machine whole minutes pass in which modules are loaded. */
+const START_POLL_MS = 5000
+/** The length of one extension of the start timeout. On a slow host, loading modules blocks for minutes. */
 export const START_SILENCE_MS = 300_000
-/** Processor time between two looks, below which a start does nothing but wait. */
-const START_STEP_MS = 10
-/** Processor time in which a start comes to its end on any machine. */
+/** A startup that uses less CPU time than this between two polls is only waiting. */
+const START_PROGRESS_MS = 10
+/** A startup that uses more CPU time than this is taken for an endless loop. */
 export const START_PROCESSOR_MS_MAX = 300_000
-/** Signs of life in each interval of the watchdog. */
-const SIGNS = 6
-/** The interval is at least so many times as long as a sign of life takes. */
-const PATIENCE = 10
-export const WATCHDOG_MS_MAX = 600_000
+const CHECKS_PER_TIMEOUT = 6
 const MICROS_PER_MS = 1000
 
 export type Watched = Readonly<{
-  /** Settles when the packet workers have answered; rejects when one does not. */
+  /** Resolves when all packet workers have responded, and rejects if one does not. */
   alive(): Promise<void>
-  /** One line of how it is; "": well. */
+  /** One line for `systemctl status`; empty if all is well. */
   statusText?(): string
 }>
 
+export type ServiceManager = Pick<NotifySocket, 'watchdogMs' | 'tell' | 'close'>
+
 export type ServiceLifeOptions = Readonly<{
-  env?: Record<string, string | undefined>
-  nowMs?: () => number
-  /** Processor time of this process. */
-  processorMs?: () => number
-  startLookMs?: number
+  /** Default: the one that NOTIFY_SOCKET names, if any. */
+  manager?: ServiceManager | null
+  /** Its `nowMs` counts from the start of the process. */
+  clock?: Clock
+  /** CPU time of this process. */
+  cpuMs?: () => number
 }>
 
-type Warn = (facts: object, message: string) => void
-
 export class ServiceLife {
-  /** Where to tell what is wrong; a log, as soon as there is one. */
-  warn: Warn = () => {}
-  readonly #socket: NotifySocket | null
-  readonly #nowMs: () => number
-  readonly #processorMs: () => number
-  readonly #startLookMs: number
-  #timer: NodeJS.Timeout | undefined
+  /** Replaced by the log as soon as there is one. */
+  warn: (facts: object, message: string) => void = () => {}
+  readonly #manager: ServiceManager | null
+  readonly #clock: Clock
+  readonly #cpuMs: () => number
+  #cancelTimer: Cancel = () => {}
+  #isStopping = false
   #status = ''
+  /** The timeout that the service manager applies now; 0 without a watchdog. */
   #watchdogMs: number
-  #slowestMs = 0
 
-  constructor({ env = process.env, nowMs = () => performance.now(), processorMs = processorTimeMs,
-    startLookMs = START_LOOK_MS }: ServiceLifeOptions = {}) {
-    this.#socket = NotifySocket.find(env)
-    this.#nowMs = nowMs
-    this.#processorMs = processorMs
-    this.#startLookMs = startLookMs
-    this.#watchdogMs = this.#socket?.watchdogMs ?? 0
+  constructor(options: ServiceLifeOptions = {}) {
+    const { manager = NotifySocket.find(process.env), clock = systemClock, cpuMs = processCpuMs } = options
+    this.#manager = manager
+    this.#clock = clock
+    this.#cpuMs = cpuMs
+    this.#watchdogMs = manager?.watchdogMs ?? 0
   }
 
-  /**
-   * From now on the start is given more time for as long as it gets on, however slowly: by the
-   * processor time that it uses. One that only waits, or never comes to an end, is not.
-   */
+  /** Extends the start timeout for as long as the startup uses CPU time, up to a limit. */
   starting(): void {
-    if (this.#socket === null) return
+    if (this.#manager === null) return
     const extend = `EXTEND_TIMEOUT_USEC=${START_SILENCE_MS * MICROS_PER_MS}`
     this.tell(extend)
-    let usedMs = this.#processorMs()
-    this.#timer = setInterval(() => {
+    let usedMs = this.#cpuMs()
+    this.#cancelTimer = this.#clock.every(START_POLL_MS, () => {
       const beforeMs = usedMs
-      usedMs = this.#processorMs()
-      const getsOn = usedMs - beforeMs >= START_STEP_MS && usedMs < START_PROCESSOR_MS_MAX
-      if (getsOn) this.tell(extend)
-    }, this.#startLookMs)
-    this.#timer.unref()
+      usedMs = this.#cpuMs()
+      if (usedMs - beforeMs >= START_PROGRESS_MS && usedMs < START_PROCESSOR_MS_MAX) this.tell(extend)
+    })
   }
 
-  /**
-   * From now on signs of life are given, each when `daemon` has answered for all of itself. One that
-   * hangs falls silent, and is started anew.
-   */
+  /** Reports readiness, and from then on sends a keep-alive whenever `daemon` passes a liveness check. */
   ready(daemon: Watched): void {
-    clearInterval(this.#timer)
+    this.#cancelTimer()
     this.tell('READY=1')
     this.#tellStatus(daemon.statusText?.())
-    const everyMs = (this.#socket?.watchdogMs ?? 0) / SIGNS
-    if (everyMs === 0) return
-    let dueMs = this.#nowMs() + everyMs
-    let isAsked = false
-    this.#timer = setInterval(() => {
-      this.#tellStatus(daemon.statusText?.())
-      if (isAsked) return
-      isAsked = true
-      const beganMs = Math.min(dueMs, this.#nowMs())
-      daemon.alive().then(() => this.#lives(this.#nowMs() - beganMs),
-        error => this.warn({ err: error }, 'liveness check failed; watchdog not notified'))
-        .finally(() => {
-          isAsked = false
-          dueMs = this.#nowMs() + everyMs
-        })
-    }, everyMs)
+    if (this.#watchdogMs > 0) this.#watch(daemon)
   }
 
   stopping(): void {
-    clearInterval(this.#timer)
+    this.#isStopping = true
+    this.#cancelTimer()
     this.tell('STOPPING=1')
   }
 
-  /** That it is not heard is no reason to end: who watches over us will decide. */
-  tell(...lines: string[]): void {
+  /** A failure is only logged: the service manager decides what follows from a missing notification. */
+  tell(...lines: string[]): boolean {
     try {
-      this.#socket?.tell(...lines)
+      this.#manager?.tell(...lines)
+      return true
     } catch (error) {
       this.warn({ err: error, word: lines.join(' ') }, 'cannot notify the service manager')
+      return false
     }
   }
 
   close(): void {
-    clearInterval(this.#timer)
-    this.#socket?.close()
+    this.#isStopping = true
+    this.#cancelTimer()
+    this.#manager?.close()
   }
 
-  /** @param tookMs from when the sign was due until it was there */
-  #lives(tookMs: number): void {
-    this.tell('WATCHDOG=1')
-    // A machine that is slow once is so again: what it had is forgotten by halves.
-    this.#slowestMs = Math.max(tookMs, this.#slowestMs / 2)
-    let wantedMs = this.#socket?.watchdogMs ?? 0
-    while (wantedMs < this.#slowestMs * PATIENCE && wantedMs < WATCHDOG_MS_MAX) wantedMs *= 2
-    if (wantedMs === this.#watchdogMs) return
-    this.#watchdogMs = wantedMs
-    this.tell(`WATCHDOG_USEC=${Math.round(wantedMs * MICROS_PER_MS)}`)
-    this.warn({ tookMs: Math.round(tookMs), watchdogMs: wantedMs },
-      'liveness check latency changed; watchdog timeout adjusted')
+  #watch(daemon: Watched): void {
+    const clock = this.#clock
+    const intervalMs = this.#watchdogMs / CHECKS_PER_TIMEOUT
+    const readyMs = clock.nowMs()
+    const timeout = new WatchdogTimeout(this.#watchdogMs, { elapsedMs: readyMs, cpuMs: this.#cpuMs() }, readyMs)
+    this.#setTimeout(timeout.timeoutMs(readyMs))
+    let tickMs = readyMs
+    let keepAliveMs = readyMs
+    let isChecking = false
+    const keepAlive = (): void => {
+      if (this.#isStopping) return
+      const nowMs = clock.nowMs()
+      // Measured from the previous keep-alive, so that failed checks count too.
+      timeout.recordDelay(nowMs - keepAliveMs - intervalMs, nowMs)
+      keepAliveMs = nowMs
+      this.tell('WATCHDOG=1')
+      this.#setTimeout(timeout.timeoutMs(nowMs))
+    }
+    this.#cancelTimer = clock.every(intervalMs, () => {
+      const nowMs = clock.nowMs()
+      timeout.recordDelay(nowMs - tickMs - intervalMs, nowMs)
+      tickMs = nowMs
+      // After a late tick, the check may not finish in the time that is left. A new timeout restarts the watchdog, so
+      // without a keep-alive it may only grow: that gives a hung packet worker a limited number of restarts.
+      this.#setTimeout(Math.max(this.#watchdogMs, timeout.timeoutMs(nowMs)))
+      this.#tellStatus(daemon.statusText?.())
+      if (isChecking) return
+      isChecking = true
+      daemon.alive()
+        .then(keepAlive, error => this.warn({ err: error }, 'liveness check failed; watchdog not notified'))
+        .finally(() => isChecking = false)
+    })
   }
 
-  /** What `systemctl status` shows. */
+  #setTimeout(watchdogMs: number): void {
+    if (watchdogMs === this.#watchdogMs) return
+    if (!this.tell(`WATCHDOG_USEC=${Math.round(watchdogMs * MICROS_PER_MS)}`)) return
+    this.warn({ previousMs: this.#watchdogMs, watchdogMs }, 'watchdog timeout adjusted to the speed of the host')
+    this.#watchdogMs = watchdogMs
+  }
+
   #tellStatus(text = ''): void {
     if (text === this.#status) return
     this.#status = text
@@ -141,7 +144,7 @@ export class ServiceLife {
   }
 }
 
-function processorTimeMs(): number {
+function processCpuMs(): number {
   const { system, user } = process.cpuUsage()
   return (system + user) / MICROS_PER_MS
 }
