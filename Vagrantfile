@@ -28,7 +28,7 @@ Vagrant.configure("2") do |config|
   config.vm.box = ENV.fetch("TAPMESH_BOX", "debian/bookworm64")
   config.vm.box_check_update = false
   config.vm.guest = :debian
-  config.vm.boot_timeout = emulate ? 900 : 300
+  config.vm.boot_timeout = emulate ? 1800 : 600
   config.ssh.insert_key = false if emulate
   config.vm.synced_folder ".", "/vagrant", disabled: true
   config.vm.synced_folder "vagrant", "/tapmesh/vagrant", type: "rsync"

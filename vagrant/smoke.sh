@@ -88,6 +88,14 @@ await() {
 # Like await with the usual deadline, but on failure shows the output of one more attempt.
 eventually() { await "$soon_seconds" "$@" || "$@"; }
 
+# Runs a tapmesh command whose effect the caller then waits for. On a slow machine the client can time out while the
+# daemon completes the request, so that alone is no failure. $1: the node; the rest: the arguments.
+request() {
+  local output
+  output=$(on "$1" tapmesh "${@:2}" 2>&1) || [[ $output == *'did not respond within'* ]] ||
+    { echo "$output" >&2; return 1; }
+}
+
 power_off() {
   if [[ $lab == '' ]]; then (cd "$root" && vagrant halt --force "$1"); return; fi
   # A host of the lab has no switch. Its daemon dies, its cable is out, its tasks are gone.
@@ -137,7 +145,7 @@ has_network() { on "$1" tapmesh network inspect "$network"; }
 
 network_everywhere() {
   local node
-  on "${nodes[0]}" tapmesh network create "$network" || return
+  request "${nodes[0]}" network create "$network" || return
   for node in "${nodes[@]}"; do eventually has_network "$node" || return; done
   echo "created on ${nodes[0]}, visible on ${#nodes[@]} nodes"
 }
@@ -219,12 +227,14 @@ who_answers() {
     grep -o '^Hostname: [0-9a-f]*'
 }
 
-remove_service() { on "${nodes[0]}" tapmesh service rm "$network" >/dev/null; }
+lacks_service() { [[ $(on "${nodes[0]}" tapmesh service inspect "$network" 2>&1) == *'not found'* ]]; }
+
+remove_service() { request "${nodes[0]}" service rm "$network" && eventually lacks_service; }
 
 # A service with a task for each node. $@: more of its words.
 start_service() {
-  on "${nodes[0]}" tapmesh service create -d --name "$network" --network "$network" \
-    --replicas "${#nodes[@]}" "$@" -- tapmesh whoami >/dev/null || return
+  request "${nodes[0]}" service create -d --name "$network" --network "$network" \
+    --replicas "${#nodes[@]}" "$@" -- tapmesh whoami || return
   await "$soon_seconds" runs_everywhere ||
     { on "${nodes[0]}" tapmesh service ps "$network"; return 1; }
 }

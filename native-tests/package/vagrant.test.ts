@@ -1,7 +1,7 @@
 // The lab on real machines, as far as it can be looked at without them; and its checks, which run
 // on the namespace lab as they run there.
 import { once } from 'node:events'
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
@@ -157,12 +157,54 @@ t.test('vmlab does not use a half-built box', withFakes, async t => {
   t.notOk(existsSync(leftover), 'debootstrap starts again in an empty directory')
 })
 
-t.test('provisioning a node that is in a cluster changes nothing', { skip }, async t => {
-  writeFileSync(join(folder, 'tapmesh'), '#!/bin/sh\nexit 0\n', { mode: 0o755 })
-  const path = `PATH=${folder}:${process.env['PATH']}`
-  const provision = join(ROOT, 'vagrant', 'provision.sh')
-  t.match(await exec(['env', path, `TAPMESH_LAB=${ROOT}`, provision, 'node2']),
-    { code: 0, stdout: 'node2: already in the cluster; nothing to do\n' })
+/** Runs provision.sh with scripts in place of the guest's programs, and a private /etc and host name. */
+function provisionFakeGuest(node: string, programs: Record<string, string>): Promise<ExecResult> {
+  const guest = mkdtempSync(join(folder, 'guest-'))
+  for (const directory of ['bin', 'packages']) mkdirSync(join(guest, directory))
+  cpSync(join(ROOT, 'vagrant'), join(guest, 'vagrant'), { recursive: true })
+  for (const [version, time] of [['1', 1000], ['2', 2000]] as const) {
+    writeFileSync(join(guest, 'packages', `tapmesh_${version}_amd64.deb`), version)
+    utimesSync(join(guest, 'packages', `tapmesh_${version}_amd64.deb`), time, time)
+  }
+  const scripts = {
+    'ip': 'echo "eth1 UP 192.168.56.11/24 192.168.56.12/24"',
+    'dpkg': 'if [ "$1" = --print-architecture ]; then echo amd64; else echo "dpkg $*" >&2; fi',
+    'dpkg-deb': 'cat "$2"',
+    ...Object.fromEntries(['hostnamectl', 'systemctl', 'tcpdump', 'curl', 'ping'].map(name => [name, 'exit 0'])),
+    ...programs,
+  }
+  for (const [name, script] of Object.entries(scripts)) {
+    writeFileSync(join(guest, 'bin', name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
+  }
+  const isolated = `mount -t tmpfs empty /run; mkdir /run/upper /run/work
+    mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc
+    mkdir -p /etc/tapmesh /etc/systemd/system; exec "$@"`
+  return exec(['env', `PATH=${guest}/bin:${process.env['PATH']}`, `TAPMESH_LAB=${guest}`, 'TAPMESH_OFFLINE=1',
+    'unshare', '--mount', '--uts', '--net', 'sh', '-euc', isolated, 'sh', join(guest, 'vagrant', 'provision.sh'), node])
+}
+
+t.test('provisioning survives a request that the daemon completes after the client timed out', {
+  skip: lacking({ tools: ['unshare'] }),
+}, async t => {
+  const slowly = `case $1 in
+    node) test -e /run/member ;;
+    init | join) cat >/dev/null; echo "$1" >>/run/member; echo 'did not respond within 30 s' >&2; exit 1 ;;
+    --version) echo "requests: $(cat /run/member)" ;;
+  esac`
+  t.match(await provisionFakeGuest('node1', { tapmesh: `exec </dev/null; ${slowly}` }),
+    { code: 0, stdout: 'node1: is ready: requests: init, ' })
+  t.match(await provisionFakeGuest('node2', { tapmesh: slowly, timeout: 'echo TMTKN-1' }),
+    { code: 0, stdout: 'node2: is ready: requests: join, ' })
+})
+
+t.test('provisioning a node that is in a cluster installs the newest package, if it differs', {
+  skip: lacking({ tools: ['unshare'] }),
+}, async t => {
+  t.match(await provisionFakeGuest('node2', { 'tapmesh': 'echo tapmesh 2', 'dpkg-query': 'echo 1' }), {
+    code: 0, stdout: 'node2: now runs tapmesh 2\n', stderr: /^dpkg --force-confold -i \S+\/tapmesh_2_amd64\.deb\n$/,
+  })
+  t.same(await provisionFakeGuest('node2', { 'tapmesh': 'exit 0', 'dpkg-query': 'echo 2' }),
+    { code: 0, stdout: 'node2: already in the cluster; nothing to do\n', stderr: '' })
 })
 
 t.test('the smoke test passes on the namespace lab', { skip: lab.lacks }, async t => {
