@@ -6,9 +6,10 @@ import { DURATION_MS_MAX, GRACE_MS_MAX } from '../limits.ts'
 import { environmentIn } from './env-file.ts'
 import type { Flag, Verb } from './flag-table.ts'
 import { mountOf, tmpfsOf, volumeOf } from './mounts.ts'
+import { serviceAttachmentOf, taskAttachmentOf } from './network-attachment.ts'
 import { memoryOf, nanoCpusOf, ulimitOf } from './resource-words.ts'
-import { attachmentOf, portsOf, targetOf, weightsOf } from './service/options.ts'
-import { commandOf, contentOf, duration, environmentOf, labelsOf, networkOf, wholeNumber } from './words.ts'
+import { portsOf, targetOf, weightsOf } from './service/options.ts'
+import { commandOf, contentOf, duration, environmentOf, labelsOf, wholeNumber } from './words.ts'
 
 const RUN: readonly Verb[] = ['run']
 const NEW: readonly Verb[] = ['run', 'create']
@@ -20,6 +21,8 @@ const PIDS_MAX = 4_194_304 // PID_MAX_LIMIT of linux/threads.h
 const time = (option: string) => duration(option, DURATION_MS_MAX)
 const count = (min = 0, max = NUMBER_MAX) => (option: string) => wholeNumber(option, min, max)
 const each = (parse: (word: string) => unknown) => (words: string[]) => words.flatMap(word => parse(word))
+const attachments = (parse: (word: string, option: string) => unknown) => (words: string[], option: string) =>
+  words.map(word => parse(word, option))
 const plain = (words: string[]) => words
 const files = (words: string[], option: string) => words.map(word => contentOf(option, word))
 
@@ -34,13 +37,14 @@ export const TASK_FLAGS: readonly Flag[] = [
   // The daemon checks the range.
   { flags: '--replicas <n>', field: 'replicas', only: SERVICE, help: 'number of tasks, or of completions of a job (default: 1)',
     parse: option => text => /^-?\d{1,9}$/.test(text) ? Number(text) : wholeNumber(option, 0, 1024)(text) },
-  { flags: '--network <network[,ip=address]>', field: 'networks', only: RUN, list: each(networkOf),
-    help: 'attach to a network; ip6= chooses the address by its IPv6 form; the interfaces are eth0, eth2, …; host '
+  { flags: '--network <network[,ip=address]>', field: 'networks', only: RUN, list: attachments(taskAttachmentOf),
+    help: 'attach to a network: [name=]NETWORK[,ip=ADDRESS][,ip6=ADDRESS]; the interfaces are eth0, eth2, …; host '
       + "shares the node's network instead" },
-  { flags: '--network <network>', field: 'networks', only: SERVICE, list: each(attachmentOf),
-    help: 'attach to a network: NETWORK or name=NETWORK,alias=NAME; the interfaces are eth0, eth2, …; host shares '
+  { flags: '--network <network>', field: 'networks', only: SERVICE, list: attachments(serviceAttachmentOf),
+    help: 'attach to a network: [name=]NETWORK[,alias=NAME]; the interfaces are eth0, eth2, …; host shares '
       + "the node's network instead",
-    edit: { noun: 'a network', key: '<network>' } },
+    edit: { noun: 'a network', key: '<network>',
+      list: attachments((word, option) => serviceAttachmentOf(word, option).network) } },
   { flags: '-p, --publish <port>', field: 'ports', only: SERVICE, list: each(portsOf), help: 'publish a port',
     edit: { noun: 'a published port', key: '<target[/udp]>', list: each(targetOf),
       how: ' by its target port; IP::TARGET removes it from one address' },

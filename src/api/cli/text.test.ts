@@ -6,7 +6,7 @@ import { tableText } from './table.ts'
 import { enter, execWords, processOf } from '../../daemon/runtime/tasks/exec-words.ts'
 import { taskStatus } from './task/status.ts'
 import { durationText } from './text.ts'
-import { duration, environmentOf, labelsOf, momentMs, networkOf } from './words.ts'
+import { duration, environmentOf, labelsOf, momentMs } from './words.ts'
 
 const S = 1000
 const durations: [ms: number, text: string][] = [
@@ -71,8 +71,6 @@ test('a cell cannot break the table', t => {
 test('a table without rows is its heading', t => t.is(tableText(['A', 'BC'], []), 'A   BC'))
 
 test('words with values', t => {
-  t.deepEqual(networkOf('a,ip=10.0.1.8'), { network: 'a', address: '10.0.1.8' })
-  t.deepEqual(networkOf('a'), { network: 'a' })
   t.deepEqual(labelsOf(['a=b=c', 'd']), { a: 'b=c', d: '' })
   t.deepEqual(environmentOf(['A=1', 'NO_SUCH_VARIABLE_1']), ['A=1'])
   t.deepEqual(environmentOf(['PATH']), [`PATH=${process.env['PATH']}`])

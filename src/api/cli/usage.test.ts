@@ -15,8 +15,8 @@ const usage: [what: string, words: string, line: RegExp][] = [
   ['an excess argument', 'network create a b', /too many arguments.*; see 'tapmesh network c/],
   ['a number that is none', 'network create --vni x a', /--vni "x" is not a whole number from 0/],
   ['a label without key', 'network create --label =v a', /--label "=v" has no key/],
-  ['a wrong network option', 'run --network a,mac=b x', /--network "a,mac=b": expected NETWORK or/],
-  ['two addresses', 'run --network a,ip=1.2.3.4,ip=1.2.3.5 x', /--network "a,ip=.*: expected/],
+  ['a wrong network option', 'run --network a,mac=b x', /--network "a,mac=b": invalid field "mac=b"; expected/],
+  ['two addresses', 'run --network a,ip=1.2.3.4,ip=1.2.3.5 x', /--network "a,ip=.*: ip is specified twice/],
   ['exec without command', 'exec web --', /missing required argument 'command'/],
   ['a port out of range', 'whoami --port 65536', /--port "65536" is not a whole number from 0 to/],
 ]

@@ -97,20 +97,6 @@ export function labelsOf(words: string[], option = '--label'): Record<string, st
   }))
 }
 
-/** "mynet,ip=10.0.1.8" -> { network: "mynet", address: "10.0.1.8" }; "ip6=" sets `address6`. */
-export function networkOf(words: string): { network: string; address?: string; address6?: string } {
-  const [network = '', ...options] = words.split(',')
-  const addresses: { address?: string; address6?: string } = {}
-  for (const option of options) {
-    const field = option.startsWith('ip=') ? 'address' : option.startsWith('ip6=') ? 'address6' : null
-    if (field === null || field in addresses) {
-      throw new UsageError(`--network "${words}": expected NETWORK or NETWORK,ip=ADDRESS or NETWORK,ip6=ADDRESS`)
-    }
-    addresses[field] = option.slice(option.indexOf('=') + 1)
-  }
-  return { network, ...addresses }
-}
-
 /** "KEY=VALUE" as it is; "KEY" takes the value that this process has, or is left out. */
 export function environmentOf(words: string[]): string[] {
   return words.flatMap(word => {

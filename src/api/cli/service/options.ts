@@ -1,4 +1,4 @@
-// Values of service options: published ports, network attachments and weights.
+// Values of service options: published ports and weights.
 import { UsageError } from '../../../base/errors.ts'
 import { canonicalIp } from '../../../base/ip.ts'
 import { ALLOW_EXPECTED, allowedCidr } from '../../../cluster/services/port-allow.ts'
@@ -8,7 +8,6 @@ import type { ServiceCreate, ServiceUpdate } from '../../client.ts'
 import { pairsOf } from '../words.ts'
 
 type Publish = NonNullable<ServiceCreate['ports']>[number]
-type Attachment = NonNullable<ServiceCreate['networks']>[number]
 
 const PORT_MAX = 65_535
 /** Ports of one range. */
@@ -43,17 +42,6 @@ export function portsOf(words: string): Publish[] {
 export function targetOf(words: string): NonNullable<ServiceUpdate['portsRemove']>[number] {
   const [{ hostIp, target, protocol = 'tcp' }] = portsOf(words) as [Publish]
   return { target, protocol, ...hostIp === undefined ? {} : { hostIp } }
-}
-
-/** "mynet" or "name=mynet,alias=www" */
-export function attachmentOf(words: string): Attachment {
-  if (!words.includes('=')) return { network: words }
-  const pairs = pairsOf('--network', words, ['name', 'alias'])
-  const network = pairs.find(([key]) => key === 'name')?.[1]
-  if (network === undefined) {
-    throw new UsageError(`--network "${words}": expected NETWORK or name=NETWORK,alias=NAME`)
-  }
-  return { network, aliases: pairs.filter(([key]) => key === 'alias').map(([, name]) => name) }
 }
 
 /** ["1=5", "2=0"] -> { 1: 5, 2: 0 } */

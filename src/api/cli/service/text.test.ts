@@ -4,7 +4,7 @@ import type { ServiceTaskView, ServiceView } from '../../client.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 import { timeText } from './inspection.ts'
 import { commandOf } from '../words.ts'
-import { attachmentOf, portsOf, targetOf, weightsOf } from './options.ts'
+import { portsOf, targetOf, weightsOf } from './options.ts'
 import { BARS_MAX, progressOf } from './progress.ts'
 import { scaleOf } from './scale.ts'
 import { portsText, replicasText } from './text.ts'
@@ -40,9 +40,6 @@ for (const [words, line] of refused) {
 test('words with values', t => {
   t.deepEqual(targetOf('80/udp'), { target: 80, protocol: 'udp' })
   t.deepEqual(targetOf('8080:80'), { target: 80, protocol: 'tcp' })
-  t.deepEqual(attachmentOf('a'), { network: 'a' })
-  t.deepEqual(attachmentOf('name=a,alias=b,alias=c'), { network: 'a', aliases: ['b', 'c'] })
-  t.throws(() => attachmentOf('alias=b'), { message: /name=NETWORK/ })
   t.deepEqual(weightsOf(['1=5', '2=0']), { 1: 5, 2: 0 })
   t.throws(() => weightsOf(['1=65536']), { message: /0 to 65535/ })
   t.deepEqual(scaleOf('web=3'), ['web', 3])
