@@ -28,8 +28,11 @@ export function encryptedSubject(name: string, tree = ROOT): Subject {
 
 export async function version(root = ROOT): Promise<string> {
   const version = await exec([commandOf(root), '--version'])
+  const text = version.stdout.trim().replace(/^tapmesh /, '')
+  if (text.includes('(')) return text
+  // Version 0.1.0 does not print its commit.
   const commit = await exec(['git', '-C', root, 'describe', '--always', '--dirty'])
-  return `${version.stdout.trim().replace(/^tapmesh /, '')} (${commit.stdout.trim() || 'no git'})`
+  return `${text} (${commit.stdout.trim() || 'no git'})`
 }
 
 async function raise(hosts: Hosts['pair'], workers: number, tree: string): Promise<DataPath> {

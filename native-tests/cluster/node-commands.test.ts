@@ -54,8 +54,8 @@ lab.test('A5: node ls has Docker\'s columns; the own node has a star', async t =
   const [heading, ...rows] = (await lab.tapmesh('node1', 'node', 'ls')).split('\n')
   t.match(heading,
     /^ID +HOSTNAME +STATUS +AVAILABILITY +MANAGER STATUS +ENGINE VERSION$/)
-  t.match(rows[0], /^[0-9a-z]{25} \* +node1 +Ready +Active +Leader +\d+\.\d+\.\d+$/)
-  t.match(rows[1], /^[0-9a-z]{25} +node2 +Ready +Active +\d+\.\d+\.\d+$/)
+  t.match(rows[0], /^[0-9a-z]{25} \* +node1 +Ready +Active +Leader +\d+\.\d+\.\d+(?:-dev)?$/)
+  t.match(rows[1], /^[0-9a-z]{25} +node2 +Ready +Active +\d+\.\d+\.\d+(?:-dev)?$/)
   t.equal(rows.length, 3)
   t.equal(await lab.tapmesh('node3', 'node', 'ls', '--filter', 'role=manager', '--format',
     '{{.Hostname}} {{.Self}}'), 'node1 false')

@@ -48,7 +48,7 @@ lab.test('status --json has what the API has', async t => {
   const status = JSON.parse(await tapmesh('status', '--json')) as Record<string, object>
   t.same(Object.keys(status), Object.keys(await lab.status(NODE)))
   t.match(status, {
-    node: NODE, version: /^\d+\.\d+\.\d+$/, pid: Number, startedAt: /Z$/,
+    node: NODE, version: /^\d+\.\d+\.\d+(?:-dev)?$/, pid: Number, startedAt: /Z$/,
     underlay: { device: 'eth1', address: '192.168.56.11', port: 4789, mtu: 1500 },
     networks: [{ name: 'mynet', driver: 'overlay', subnet: '10.0.1.0/24', vni: 4097, mtu: 1450 }],
     endpoints: [{ task: 'web', network: 'mynet', address: '10.0.1.2' }],

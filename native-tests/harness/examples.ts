@@ -60,6 +60,8 @@ const NEW_EACH_TIME: readonly (readonly [pattern: RegExp, word: string])[] = [
   [/\b\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME'],
   [/\b\w{3},? (?:\d\d )?\w{3} (?:\d+ )?[\d: ]+(?:GMT|\d{4})/g, 'TIME'],
   [/\b\d\d:\d\d:\d\d(?:\.\d+)?/g, 'TIME'],
+  // The last column of `node ls`. Pages show the last release, and the lab runs this tree.
+  [/(?<= {2})\d+\.\d+\.\d+(?:-dev)?$/g, 'VERSION'],
   [/\btmg[0-9a-f]{12}\b/g, 'DEVICE'],
   [/\b[0-9a-f]{64}\b/g, 'ID'],
   [/\b[0-9a-z]{25}\b/g, 'ID'],

@@ -4,6 +4,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { versionLine } from '../../src/api/cli/version.ts'
 import { exec } from '../../src/base/exec.ts'
 import { logPath, readOutputPart } from '../../src/daemon/runtime/tasks/log-files.ts'
 import { testSupportIn } from './contents.ts'
@@ -124,7 +125,7 @@ t.test('installed, it is there and does not run', { skip }, async t => {
   pathsBefore = await host.paths()
   cpSync(packagePath('1.0.0'), join(host.root, inHost('1.0.0')))
   await host.out('dpkg', '-i', inHost('1.0.0'))
-  t.equal(await host.out('tapmesh', '--version'), 'tapmesh 1.0.0')
+  t.equal(await host.out('tapmesh', '--version'), versionLine().replace(/ \S+/, ' 1.0.0'))
   t.equal((await host.run('systemctl', 'is-active', UNIT)).stdout, 'inactive\n')
   t.equal((await host.run('systemctl', 'is-enabled', UNIT)).stdout, 'disabled\n')
   t.equal(await host.out('dpkg-query', '-W', '-f', '${Conffiles}', 'tapmesh').then(

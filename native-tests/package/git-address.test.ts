@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { versionLine } from '../../src/api/cli/version.ts'
 import { useLab } from '../harness/lab.ts'
 import { mainJob } from './main-job.ts'
 import { plain, ROOT, startInstalled } from './npm-installed.ts'
@@ -22,7 +23,7 @@ lab.test('a branch of built files is made, and once only', async t => {
   t.match(await make(), { code: 0, stdout: /npm install --global git\+URL#release\n$/ })
   t.match(await make(), { code: 0, stdout: /is up to date\n$/ })
   const log = await plain('git', '-C', repository, 'log', '--format=%s', 'release')
-  t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+ for npm\n$/)
+  t.match(log.stdout, /^Package tapmesh \d+\.\d+\.\d+(?:-dev)? for npm\n$/)
 })
 
 lab.test('npm installs it in a project and for everybody, and the main job runs', async t => {
@@ -36,6 +37,7 @@ lab.test('npm installs it in a project and for everybody, and the main job runs'
     plain('npm', 'install', '--global', '--prefix', folder, ...quietly, address),
   ])
   for (const { code, stderr } of installed) t.equal(code, 0, stderr)
+  t.equal((await plain(inProject, '--version')).stdout, `${versionLine()}\n`)
   const [first, second] = await Promise.all([
     startInstalled(lab, 'node1', inProject),
     startInstalled(lab, 'node2', join(folder, 'bin', 'tapmesh')),

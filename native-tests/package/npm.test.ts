@@ -6,6 +6,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { versionLine } from '../../src/api/cli/version.ts'
 import { useLab } from '../harness/lab.ts'
 import { testSupportIn } from './contents.ts'
 import { mainJob } from './main-job.ts'
@@ -65,7 +66,7 @@ lab.test('installed below node_modules, it runs there', async t => {
   const { code, stderr } = await plain('sh', '-c',
     'npm install --global --prefix "$0" --no-audit --no-fund "$0"/tapmesh-*.tgz', folder)
   t.equal(code, 0, stderr)
-  t.match(await plain(command, '--version'), { code: 0, stdout: /^tapmesh \d+\.\d+\.\d+\n$/ })
+  t.match(await plain(command, '--version'), { code: 0, stdout: `${versionLine()}\n` })
   t.ok(readdirSync(join(folder, 'lib/node_modules/tapmesh/dist/.cache')).length > 0, 'it has a compile cache')
   const settings = join(folder, 'nothing.yaml')
   t.match(await plain(command, 'daemon', '--config', settings),

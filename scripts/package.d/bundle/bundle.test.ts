@@ -188,5 +188,6 @@ test('tapmesh: every thread has a bundle, and every chunk of the command loads',
   writeFileSync(launcher, 'for (const name in index.chunks) load(name)', { flag: 'a' })
   const { status, stderr, stdout } = spawnSync(join(tree, 'bin', 'tapmesh'), ['--version'], { encoding: 'utf8' })
   t.deepEqual([status, stderr], [0, ''])
+  t.is(stdout, spawnSync(join(ROOT, 'bin', 'tapmesh'), ['--version'], { encoding: 'utf8' }).stdout)
   t.regex(stdout, /^tapmesh \d/)
 })

@@ -90,7 +90,7 @@ test('status leaves out what is zero, and --json leaves out nothing', async t =>
   const status = await client.status()
   handlers.status = () => ({ ...status, drops: { ...status.drops, unknown_vtep: 7 } })
   const { stdout } = await run('status')
-  t.regex(stdout, /^Node       node1 \(tapmesh \d+\.\d+\.\d+, pid \d+, up .+\)\n/)
+  t.regex(stdout, /^Node       node1 \(tapmesh \d+\.\d+\.\d+(?:-dev)?, pid \d+, up .+\)\n/)
   t.true(stdout.includes(`\nUnderlay   eth1 ${address}, UDP port 4789, MTU 1500, checksum on\n`), stdout)
   t.regex(stdout, /\nENDPOINT   NETWORK .*\nweb        mynet     eth0        10\.0\.1\.2\/24/)
   t.regex(stdout, /\nDROPPED +COUNT\nunknown_vtep   7\n$/)

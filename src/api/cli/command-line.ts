@@ -1,8 +1,8 @@
 // The command line: runs the command that its words ask for.
-import type { Command } from 'commander'
+import { type Command, CommanderError } from 'commander'
 import { withoutDockerWords } from './docker-words.ts'
 import { reportFailure } from './failure.ts'
-import { makeProgram, type Row } from './program.ts'
+import { makeProgram, type Row, VERSION_REQUESTED } from './program.ts'
 
 /** Shells ask it. It reads all of the program, which therefore does not name it. */
 const COMPLETE: Row = ['__complete', 'Print completions for a command line',
@@ -23,6 +23,9 @@ export async function runCommandLine(typed: string[]): Promise<number> {
     await program.parseAsync(helpFirst, { from: 'user' })
     return 0
   } catch (error) {
+    if (error instanceof CommanderError && error.code === VERSION_REQUESTED) {
+      process.stdout.write(`${(await import('./version.ts')).versionLine()}\n`)
+    }
     return reportFailure(error, asked ?? program)
   }
 }

@@ -1,12 +1,14 @@
 // The tree of commands: names every command, and loads only the one that is asked for, so that a
 // start stays fast. What each command does is in the folder of its noun.
-import { readFileSync } from 'node:fs'
-import { Command } from 'commander'
+import { Command, CommanderError } from 'commander'
 import { addSocketOption } from './connect.ts'
 
 type Load = () => Promise<{ define(command: Command): void }>
 /** One command; what begins with "_" is for programs and stands in no help. */
 export type Row = readonly [words: string, summary: string, load: Load]
+
+/** The code of the error with which `--version` ends parsing. */
+export const VERSION_REQUESTED = 'tapmesh.version'
 
 const GROUPS: readonly (readonly [word: string, summary: string])[] = [
   ['image', 'Manage images on this node'],
@@ -191,11 +193,11 @@ type ProgramOptions = {
 }
 
 export function makeProgram({ more = [], onAsked, onDeclared }: ProgramOptions): Command {
-  const { version } = JSON.parse(
-    readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string }
   const program = new Command('tapmesh')
     .description('A userspace VXLAN overlay network for Linux with Docker Swarm-style services.')
-    .version(`tapmesh ${version}`, '--version', 'print the version')
+    .option('--version', 'print the version and the commit')
+    // Commander's own option needs the text in advance, and finding the commit can run git.
+    .on('option:version', () => { throw new CommanderError(0, VERSION_REQUESTED, '') })
     .helpOption('-h, --help', 'print this help')
     .helpCommand(false)
     .exitOverride()

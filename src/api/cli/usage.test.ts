@@ -53,7 +53,7 @@ test('exit 1: no such network', async t => {
 
 test('help and version, from a start of its own', async t => {
   t.regex((await cli(['--help'])).stdout, /\n  network +Manage .*\n[^]*\n  whoami +Run a test web server/)
-  t.regex((await cli(['--version'])).stdout, /^tapmesh \d+\.\d+\.\d+\n$/)
+  t.regex((await cli(['--version'])).stdout, /^tapmesh \d+\.\d+\.\d+(-dev)?( \([0-9a-f]{8}(-dirty)?\))?\n$/)
   const [first, second] = await Promise.all([['help', 'network', 'ls'], ['network', 'ls', '-h']]
     .map(words => cli(words)))
   t.regex(first!.stdout, /^Usage: tapmesh network ls/)

@@ -3,13 +3,13 @@ import { existsSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { ApiError } from '../../../base/errors.ts'
 import { reportArchive } from '../../../base/report-archive.ts'
+import { ownManifest } from '../../../base/version.ts'
 import { definitionOf } from '../../../daemon/diagnostics/doctor/definitions.ts'
 import { hostFiles } from '../../../kernel/process/host-report.ts'
 import type { Diagnosis } from '../../client.ts'
 
 const CONFIGURATION = '/etc/tapmesh/tapmesh.yaml'
 const SYSTEMD = '/run/systemd/system'
-const { version } = JSON.parse(readFileSync(new URL('../../../../package.json', import.meta.url), 'utf8')) as { version: string }
 
 /** Nobody listens: it does not run. One that does not answer in time is another matter. */
 export function isAbsence(error: unknown): boolean {
@@ -28,7 +28,7 @@ export function absenceDiagnosis(socketPath: string): Diagnosis {
 
 /** Of this machine alone. */
 export async function absenceReport(): Promise<Buffer> {
-  const files = { ...await hostFiles(version),
+  const files = { ...await hostFiles(ownManifest().version),
     ...existsSync(CONFIGURATION) ? { 'tapmesh.yaml': readFileSync(CONFIGURATION, 'utf8') } : {} }
   return reportArchive({ 'findings.txt': 'error: the daemon is not running\n',
     ...Object.fromEntries(Object.entries(files).map(([name, text]) => [`${hostname()}/${name}`, text])) })

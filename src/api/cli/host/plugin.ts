@@ -1,6 +1,7 @@
 // tapmesh _plugin: what container engines call by bin/tapmesh-plugin. Netavark says a verb, CNI no word at all.
 import type { Command } from 'commander'
 import { LimitError } from '../../../base/errors.ts'
+import { ownManifest } from '../../../base/version.ts'
 import { answerCni } from '../../engines/cni.ts'
 import { answerNetavark } from '../../engines/netavark.ts'
 import { clientOf } from '../connect.ts'
@@ -11,9 +12,8 @@ const INPUT_OCTETS_MAX = 4 << 20
 export function define(command: Command): void {
   command.argument('[words...]').action(async (words: string[]) => {
     const client = clientOf(command)
-    const version = command.parent?.version()?.replace('tapmesh ', '') ?? ''
     const { answer, exitCode } = words.length === 0 ? await answerCni(client, process.env, readInput)
-      : await answerNetavark(client, words, readInput, version)
+      : await answerNetavark(client, words, readInput, ownManifest().version)
     if (answer !== null) process.stdout.write(`${JSON.stringify(answer)}\n`)
     process.exitCode = exitCode
   })

@@ -68,6 +68,8 @@ test('flows, certificates, releases', t => {
   const node = (name: string, version: string, status: 'Ready' | 'Down' = 'Ready') => ({ name, status, version })
   t.deepEqual(olderNodes([node('a', '0.9.0'), node('b', '0.10.0'), node('c', '0.1.0', 'Down')]).map(one => one.node), ['a'])
   t.deepEqual(olderNodes([node('a', '0.1.0'), node('b', '0.1.0')]), [])
+  t.deepEqual(olderNodes([node('a', '0.2.0-dev'), node('b', '0.1.0')]).map(one => one.node), ['b'])
+  t.deepEqual(olderNodes([node('a', '0.2.0-dev'), node('b', '0.2.0')]).map(one => one.node), ['a'])
 })
 
 test('what is down, what has a port, which rule is gone, what is left', t => {

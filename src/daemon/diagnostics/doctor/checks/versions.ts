@@ -1,4 +1,5 @@
 // Nodes of another release: they work together, but what is new works only where all have it.
+import { compareVersions } from '../../../../base/version.ts'
 import type { NodeView } from '../../../orchestrator/membership/views.ts'
 import { type Check, described, findingsOf, IN_NO_CLUSTER, type Problem } from '../check.ts'
 
@@ -13,7 +14,7 @@ export const versions: Check = {
 export function olderNodes(nodes: readonly Pick<NodeView, 'name' | 'status' | 'version'>[],
 ): Problem[] {
   const here = nodes.filter(({ status }) => status === 'Ready')
-  const newest = here.map(({ version }) => version).sort((a, b) => a.localeCompare(b, 'en', { numeric: true })).at(-1)
+  const newest = here.map(({ version }) => version).sort(compareVersions).at(-1)
   return here.filter(({ version }) => version !== newest).map(({ name, version }) => ({ node: name,
     text: `the node runs tapmesh ${version} while others run ${newest}: newer features may not work`,
     mend: `install tapmesh ${newest} on ${name}, then run: systemctl restart tapmesh` }))
