@@ -1,0 +1,49 @@
+// The command line of QEMU for one boot.
+import { join } from 'node:path'
+import type { Images } from './images.ts'
+import { type Share, tagOf } from './initramfs.ts'
+
+export type BootOptions = Readonly<{
+  /** Added to the kernel's command line. */
+  kernelArguments?: readonly string[]
+  /**
+   * "instructions", the default: the guest's clock advances 1 ns per instruction, and in real time while the guest is
+   * idle, so a busy host causes no timeouts in the guest. "host": real time, in which the guest is very slow.
+   */
+  clock?: 'instructions' | 'host'
+}>
+
+/** The file descriptors that QEMU inherits. */
+export const FD = { agent: 3, console: 4, disk: 5, initramfs: 6 } as const
+
+const MEMORY_MEBIBYTES = 3072
+const MACHINES = {
+  amd64: { words: ['qemu-system-x86_64', '-machine', 'q35', '-cpu', 'EPYC-Rome,check=off'], console: 'ttyS0' },
+  arm64: { words: ['qemu-system-aarch64', '-machine', 'virt', '-cpu', 'neoverse-n1'], console: 'ttyAMA0' },
+} as const
+/** A panic ends QEMU at once. Mitigations and self-tests only cost time on an emulated CPU. */
+const KERNEL_ARGUMENTS = ['quiet', 'panic=-1', 'mitigations=off', 'cryptomgr.notests']
+
+export function qemuCommand(images: Images, shares: readonly Share[], options: BootOptions): string[] {
+  const { kernelArguments = [], clock = 'instructions' } = options
+  const machine = MACHINES[images.arch]
+  return [
+    ...machine.words, '-accel', 'tcg', '-m', String(MEMORY_MEBIBYTES),
+    ...clock === 'instructions' ? ['-icount', 'shift=0,sleep=on', '-rtc', 'clock=vm'] : [],
+    '-nodefaults', '-no-user-config', '-nic', 'none', '-display', 'none', '-no-reboot',
+    '-kernel', join(images.kernel, 'vmlinuz'), '-initrd', `/proc/self/fd/${FD.initramfs}`,
+    '-append', [`console=${machine.console}`, ...KERNEL_ARGUMENTS, ...kernelArguments].join(' '),
+    '-chardev', `socket,id=console,fd=${FD.console}`, '-serial', 'chardev:console',
+    '-chardev', `socket,id=agent,fd=${FD.agent}`,
+    '-device', 'virtio-serial-pci', '-device', 'virtserialport,chardev=agent,name=agent',
+    '-device', 'virtio-rng-pci',
+    '-drive', `file=/proc/self/fd/${FD.disk},if=virtio,format=raw,cache=unsafe`,
+    ...images.kind === 'host' ? exportDirectory('host', '/', false) : [],
+    ...shares.flatMap(({ source, mode }, index) => exportDirectory(tagOf(index), source, mode === 'writable')),
+  ]
+}
+
+function exportDirectory(tag: string, path: string, isWritable: boolean): string[] {
+  return ['-virtfs', `local,path=${path.replaceAll(',', ',,')},mount_tag=${tag},security_model=none,multidevs=remap`
+    + (isWritable ? '' : ',readonly=on')]
+}
