@@ -35,7 +35,7 @@ export function startNode(t: ExecutionContext, name: string): Promise<TestDaemon
 async function start(t: ExecutionContext, name: string) {
   const served = await startTestServer(t)
   const config = parseConfig(JSON.stringify(fakeHostSettings(served.folder, name)), 'test')
-  const daemon = await startOnFakeKernel(config, served.log)
+  let daemon = await startOnFakeKernel(config, served.log)
   t.teardown(() => served.server.close().then(() => daemon.stop()))
   Object.assign(served.handlers, makeHandlers(daemon.control))
   /** Waits until the task with this name runs. "web.1" stands for the task in that slot of a service. */
@@ -49,8 +49,15 @@ async function start(t: ExecutionContext, name: string) {
     }, `the process of ${task}`)
     return found!
   }
+  /** Starts another daemon with the same state. Only `client` and `processOf` follow it. */
+  const restart = async (whileStopped: () => unknown = () => {}): Promise<void> => {
+    await daemon.stop()
+    await whileStopped()
+    daemon = await startOnFakeKernel(config, served.log)
+    Object.assign(served.handlers, makeHandlers(daemon.control))
+  }
   return { ...served, address: config.underlay.address!, control: daemon.control, processOf, stop: daemon.stop,
-    serveTaskSockets: daemon.serveTaskSockets }
+    restart, serveTaskSockets: daemon.serveTaskSockets }
 }
 
 /** A rotation is refused for a second after the previous one, and after `init`. */

@@ -191,7 +191,9 @@ export class Tasks {
    * @param spec  of withFiles()
    * @param check called in the turn that creates the task; it throws to call the start off
    */
-  start(spec: TaskSpec, check: () => void): Promise<TaskView> {
+  async start(spec: TaskSpec, check: () => void): Promise<TaskView> {
+    // The cluster starts first. The restore would take this task for one that the previous daemon has left.
+    await this.#recovered.promise
     const create = () => {
       check()
       return this.#create(spec)
