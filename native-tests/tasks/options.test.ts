@@ -221,6 +221,19 @@ lab.test('a task of a daemon that had no unit for them is brought into it', asyn
   t.same(await kernelState(lab, NODE), before)
 }, { cgroup2: true })
 
+lab.test('a task that an earlier release left outside its cgroup is moved into it', async t => {
+  const id = await lab.runTask(NODE, 'outside', 'mynet', 'sh', '-c', 'sleep 4330 & echo ready; exec sleep 4331')
+  await untilReady('outside')
+  await lab.daemon(NODE, 'kill')
+  const members = `sort -n tapmesh-tasks.service/${id}/cgroup.procs`
+  const pids = await inGroups(`pids=$(${members}); for pid in $pids; do echo $pid >../cgroup.procs; done; echo "$pids"`)
+  t.equal(await inGroups(members), '')
+  await lab.daemon(NODE, 'start')
+  t.equal(await inGroups(members), pids)
+  await remove('outside')
+  t.same(await kernelState(lab, NODE), before)
+}, { cgroup2: true })
+
 lab.test('no task begins while those of the host are being ended', async t => {
   await inGroups('echo 0 >tapmesh-tasks.service/cgroup.max.descendants')
   const refused = await lab.run(NODE, 'tapmesh', 'run', '--network', 'mynet', '--', 'true')

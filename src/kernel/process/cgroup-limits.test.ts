@@ -6,7 +6,8 @@ import { dirname, join } from 'node:path'
 import test from 'ava'
 import { KernelError } from '../../base/errors.ts'
 import {
-  CONTROLLERS, enableControllers, type GroupLimits, hierarchiesOf, oomKillsIn, settingsOf, writeSettings,
+  CONTROLLERS, enableControllers, type GroupLimits, hierarchiesOf, oomKillsIn, repairThreadedCgroup, settingsOf,
+  writeSettings,
 } from './cgroup-limits.ts'
 
 /** A folder with these files, empty unless they say something. */
@@ -57,6 +58,36 @@ test('controllers are switched on from the top down, where they are not on alrea
   enableControllers(folder, 'a.slice/b.service', ['cpu', 'memory'])
   const texts = ['', 'a.slice/', 'a.slice/b.service/'].map(group => readFileSync(join(folder, at(group)), 'utf8'))
   t.deepEqual(texts, ['cpu memory pids\n', '+memory', '+cpu +memory'])
+})
+
+/** Above PID_MAX_LIMIT of linux/threads.h. */
+const PID = '5000000'
+const withProcess = (group: string) =>
+  ({ [`${group}/cgroup.type`]: 'domain\n', [`${group}/cgroup.procs`]: `${PID}\n` })
+
+for (const [where, group] of [['the last cgroup', 'a/b'], ['a cgroup above', 'a']] as const) {
+  test(`a threaded controller is not enabled while ${where} has a process`, t => {
+    const folder = folderOf(t, { 'cgroup.subtree_control': 'cpu\n', 'a/cgroup.subtree_control': '',
+      'a/b/cgroup.subtree_control': '', [`${group}/unit/cgroup.procs`]: '', ...withProcess(group) })
+    // The process stays in a plain file, however often it is moved.
+    t.throws(() => enableControllers(folder, 'a/b', ['cpu']), { message: new RegExp(`/${group}, which contains`) })
+    t.is(readFileSync(join(folder, group, 'cgroup.subtree_control'), 'utf8'), '')
+    t.is(readFileSync(join(folder, group, 'unit/cgroup.procs'), 'utf8'), group === 'a/b' ? PID : '')
+  })
+}
+
+test('the root cgroup may have both processes and controllers', t => {
+  const folder = folderOf(t, { 'cgroup.procs': '1\n', 'cgroup.subtree_control': '', 'a/cgroup.subtree_control': '' })
+  enableControllers(folder, 'a', ['pids'])
+  t.is(readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8'), '+pids')
+})
+
+test('only a domain threaded cgroup loses its controllers in a repair', t => {
+  for (const [type, after] of [['domain threaded', '-cpu -pids'], ['domain', 'cpu pids\n']]) {
+    const folder = folderOf(t, { 'cgroup.type': `${type}\n`, 'cgroup.subtree_control': 'cpu pids\n' })
+    t.is(repairThreadedCgroup(folder), type !== 'domain')
+    t.is(readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8'), after)
+  }
 })
 
 const UNIFIED = '28 22 0:25 / /sys/fs/cgroup rw shared:9 - cgroup2 cgroup2 rw'

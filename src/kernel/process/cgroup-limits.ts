@@ -2,7 +2,7 @@
 // this host they work. cgroup-v2.rst, cgroup-v1/memory.rst and cgroup-v1/pids.rst of the kernel's
 // Documentation/admin-guide, and scheduler/sched-bwc.rst.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { AbsentError } from '../../base/errors.ts'
+import { AbsentError, messageOf } from '../../base/errors.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
 import { cgroupMount, emptyCgroup, unescaped } from './cgroup.ts'
@@ -133,30 +133,57 @@ function singleHierarchy(name: Controller, mountinfo: string, own: string): Hier
 }
 
 /**
- * Let groups below `path` have these controllers; on the way from the mount on each group must pass them
- * on. One that passes on may have no process itself, so those in the last one move into "unit" below it.
- * @throws AbsentError a group above has none for us
+ * Enables controllers for the cgroups below `path`, and so in every cgroup from the mount down to it. The processes of
+ * `path` itself first move into its child "unit".
+ * @throws AbsentError
  */
 export function enableControllers(mount: string, path: string, names: readonly Controller[]): void {
   const parts = path.split('/')
   for (let depth = 0; depth <= parts.length; depth += 1) {
     const group = [mount, ...parts.slice(0, depth)].join('/')
-    const file = `${group}/cgroup.subtree_control`
-    const known = readFileSync(file, 'utf8').split(/\s+/)
-    const words = names.filter(name => !known.includes(name)).map(name => `+${name}`).join(' ')
+    const enabled = enabledIn(group)
+    const words = names.filter(name => !enabled.includes(name)).map(name => `+${name}`).join(' ')
     if (words === '') continue
-    const enable = () => writeFileSync(file, words, { flag: 'r+' })
+    const refusal = (reason: string, cause?: unknown): AbsentError => new AbsentError(
+      `cannot enforce resource limits on this host: cannot enable ${words} in ${group}${reason}`, { group }, cause)
     try {
-      try {
-        enable()
-      } catch (error) {
-        if (nodeErrorCode(error) !== 'EBUSY' || depth < parts.length) throw error
-        emptyCgroup(group, `${group}/unit`)
-        enable()
+      if (depth === parts.length && hasOwnProcesses(group)) emptyCgroup(group, `${group}/unit`)
+      if (!hasOwnProcesses(group)) {
+        writeFileSync(`${group}/cgroup.subtree_control`, words, { flag: 'r+' })
+        continue
       }
     } catch (error) {
-      throw new AbsentError(`cannot enforce resource limits on this host: cannot enable ${words} in ${group} `
-        + `(${nodeErrorCode(error)}); set Delegate=yes in the systemd unit`, { group }, error)
+      throw refusal(` (${nodeErrorCode(error) ?? messageOf(error)}); set Delegate=yes in the systemd unit`, error)
     }
+    throw refusal(', which contains processes; move them into a child cgroup')
   }
+}
+
+/**
+ * The kernel refuses "memory" in a cgroup with processes, but accepts the threaded controllers "cpu" and "pids". That
+ * makes it "domain threaded", and no process can join its children (cgroup-v2.rst, "Threads"). The root cgroup, which
+ * has no cgroup.type, is exempt.
+ */
+function hasOwnProcesses(group: string): boolean {
+  return existsSync(`${group}/cgroup.type`) && readOrEmpty(`${group}/cgroup.procs`) !== ''
+}
+
+/**
+ * Makes a "domain threaded" cgroup an ordinary one again. No limit is lost, because its children have no processes.
+ * @returns whether it was one
+ * @throws KernelError
+ */
+export function repairThreadedCgroup(group: string): boolean {
+  if (readOrEmpty(`${group}/cgroup.type`).trim() !== 'domain threaded') return false
+  const file = `${group}/cgroup.subtree_control`
+  try {
+    writeFileSync(file, enabledIn(group).map(name => `-${name}`).join(' '), { flag: 'r+' })
+  } catch (error) {
+    throw kernelErrorOf(error, 'cannot disable the threaded controllers', file)
+  }
+  return true
+}
+
+function enabledIn(group: string): string[] {
+  return readFileSync(`${group}/cgroup.subtree_control`, 'utf8').match(/\S+/g) ?? []
 }

@@ -1,6 +1,7 @@
 // Where the control groups of version 2 are, as /proc/self/mountinfo has it on real machines.
+import { spawnSync } from 'node:child_process'
 import test from 'ava'
-import { cgroupMount } from './cgroup.ts'
+import { cgroupMount, joinWords } from './cgroup.ts'
 
 const rows: [name: string, lines: string[], mount: string | null][] = [
   ['version 2 alone', ['28 22 0:25 / /sys/fs/cgroup rw,nosuid shared:9 - cgroup2 cgroup2 rw'],
@@ -17,3 +18,10 @@ const rows: [name: string, lines: string[], mount: string | null][] = [
 for (const [name, lines, mount] of rows) {
   test(`cgroup mount: ${name}`, t => t.is(cgroupMount(lines.join('\n')), mount))
 }
+
+test('a command that cannot join its cgroup does not run', t => {
+  const [program, ...words] = [...joinWords([null, '/nonexistent/task']), 'echo', 'ran']
+  const { status, stderr, stdout } = spawnSync(program!, words, { encoding: 'utf8' })
+  t.deepEqual([status, stdout], [125, ''])
+  t.regex(stderr, /^tapmesh: cannot join the cgroup \/nonexistent\/task; [^\n]+\n$/)
+})

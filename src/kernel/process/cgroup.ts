@@ -8,6 +8,7 @@ import { dirname } from 'node:path'
 import { NotFoundError } from '../../base/errors.ts'
 import { readOrEmpty } from '../../base/read-file.ts'
 import { kernelErrorOf, nodeErrorCode } from '../node-error.ts'
+import { childrenOf } from './processes.ts'
 
 /** Of looks at a group that is being emptied, while those in it have children. */
 const MOVE_ROUNDS_MAX = 100
@@ -114,6 +115,25 @@ export function pidsInCgroup(path: string): number[] {
     throw kernelErrorOf(error)
   }
 }
+
+/** Moves a process and its descendants into a cgroup. */
+export function moveProcessTree(pid: number, to: string): void {
+  moveProcess(pid, to)
+  for (const child of childrenOf(pid)) moveProcessTree(child, to)
+}
+
+/** The words before a command that runs in these cgroups, or exits with code 125. */
+export function joinWords(groups: readonly (string | null)[]): string[] {
+  const paths = groups.filter(group => group !== null)
+  return paths.length === 0 ? [] : ['/bin/sh', '-c', JOIN, 'sh', ...paths, '']
+}
+
+/** It sets no variable, which the command would inherit. */
+const JOIN = `while [ -n "$1" ]; do
+  { echo $$ >"$1/cgroup.procs"; } 2>/dev/null ||
+    { echo "tapmesh: cannot join the cgroup $1; check that it exists and its cgroup.type is domain" >&2; exit 125; }
+  shift
+done; shift; exec "$@"`
 
 function moveProcess(pid: number, to: string): void {
   try {

@@ -1,13 +1,16 @@
 // The control groups of tasks: one for each, below a slice that systemd knows. Limits of a task are those of
 // its group; where controllers are in hierarchies of version 1 it has a group of the same path in each.
+import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { TaskResources } from '../../../cluster/services/resources.ts'
-import { makeCgroup, moveCgroup, openCgroupRoot, removeCgroup } from '../../../kernel/process/cgroup.ts'
+import {
+  isCgroupPopulated, makeCgroup, moveCgroup, moveProcessTree, openCgroupRoot, removeCgroup,
+} from '../../../kernel/process/cgroup.ts'
 import {
   type Controller, CONTROLLERS, enableControllers, findHierarchies, type GroupLimits, type Hierarchies, oomKillsIn,
-  settingsOf, writeSettings,
+  repairThreadedCgroup, settingsOf, writeSettings,
 } from '../../../kernel/process/cgroup-limits.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskGroup } from './cgroup-view.ts'
@@ -29,6 +32,14 @@ export class TaskCgroups {
 
   constructor(log: Log) {
     this.#log = log
+    // Up to 77db80c0, a CPU or PID limit on the first task left the cgroup in that state.
+    try {
+      if (this.#root !== null && repairThreadedCgroup(this.#root)) {
+        log.warn({ path: this.#root }, 'repaired a cgroup that was "domain threaded"')
+      }
+    } catch (err) {
+      log.error({ err }, 'failed to repair the cgroup of tasks; run `systemctl restart tapmesh-tasks`')
+    }
   }
 
   /** Path of the task's control group. Ids are in no two hosts the same, names may be. */
@@ -85,11 +96,16 @@ export class TaskCgroups {
     for (const { path } of this.groupsOf(task)) removeCgroup(path)
   }
 
-  /** Tasks of a daemon that had no unit for them are brought into it. */
-  gather(task: Pick<TaskRecord, 'id'>): void {
+  /**
+   * Moves a task into its cgroup. Earlier releases had no unit for tasks, or ignored a failure to join the cgroup.
+   * @param shim null: it has ended
+   */
+  gather(task: Pick<TaskRecord, 'id'>, shim: number | null): void {
     if (this.#root === null) return
+    const group = `${this.#root}/${task.id}`
     try {
-      moveCgroup(`${dirname(this.#root)}/${task.id}`, `${this.#root}/${task.id}`)
+      moveCgroup(`${dirname(this.#root)}/${task.id}`, group)
+      if (shim !== null && existsSync(group) && !isCgroupPopulated(group)) moveProcessTree(shim, group)
     } catch (error) {
       this.#log.warn({ task: task.id, err: error }, 'failed to move task cgroup into the systemd unit')
     }

@@ -12,12 +12,11 @@ import { settlesWithin } from '../../../base/promises.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
 import type { LogLimits } from '../../../cluster/services/log-options.ts'
 import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
-import { makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
+import { joinWords, makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
 import { isProcess, processStart } from '../../../kernel/process/processes.ts'
 import { spawnProgram } from '../../../kernel/process/spawn.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { OutputName } from './views.ts'
-import { joinWords } from './processes.ts'
 import { hostPath, hostProgram } from './rootfs.ts'
 import { ordinarySchedule } from './schedule.ts'
 
@@ -194,7 +193,7 @@ export class LogCopier {
       const [requests, answers] = [pipe(), pipe()]
       const cache = process.env['NODE_COMPILE_CACHE']
       const { ended, pid } = spawnProgram({
-        argv: [...joinWords(cgroup === null ? [] : [cgroup]), hostProgram('env'), ...ordinarySchedule(),
+        argv: [...joinWords([cgroup]), hostProgram('env'), ...ordinarySchedule(),
           process.execPath, ...NODE_FLAGS, MAIN],
         cwd: '/', env: { PATH: hostPath(), ...cache === undefined ? {} : { NODE_COMPILE_CACHE: cache } },
         input: requests.from, output: answers.to,

@@ -10,7 +10,7 @@ import type { FilledFile } from '../../../cluster/secrets/rows.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import {
-  isCgroupPopulated, killCgroup, makeCgroup, pidsInCgroup, removeCgroup,
+  isCgroupPopulated, joinWords, killCgroup, makeCgroup, pidsInCgroup, removeCgroup,
 } from '../../../kernel/process/cgroup.ts'
 import {
   childrenOf, groupOf, isProcess, namespaceOf, pidsInNetns, processStart, signalProcess,
@@ -45,7 +45,8 @@ export type Started = Readonly<{
   pidStart: string
   /** True once the task has its files, mounts and host name and can be entered; false if it ended before that. */
   setUp: Promise<boolean>
-  ended: Promise<unknown>
+  /** The exit code of the shim; null: it is not known. */
+  ended: Promise<number | null>
 }>
 
 /** Whether its start has not finished. A daemon that finds such a task at startup removes it. */
@@ -96,8 +97,6 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   overwriteFile(statusPath(directory), '    \n', 0o600)
   if (cgroup !== null) makeCgroup(cgroup)
   const handed = contents.length === 0 ? undefined : openMemory(layOut(directory, contents))
-  // On the host network, nothing but the cgroup identifies a shim that is still starting.
-  const joinsFirst = cgroup !== null && (task.resources !== null || home.netns === null)
   let listener: number | undefined
   try {
     listener = openDockerSocket(task, directory)
@@ -105,9 +104,9 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
       ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
     const { pid, ended, notified } = inNetns(home.netns, () => spawnProgram({
       argv: [
-        ...joinWords(joinsFirst ? [cgroup, ...limiting] : limiting),
+        ...joinWords([cgroup, ...limiting]),
         hostProgram('unshare'), '--uts', '--mount', '--propagation', 'slave', '--',
-        ...ordinarySchedule(), '/bin/sh', SHIM, hostname, directory, cgroup ?? '',
+        ...ordinarySchedule(), '/bin/sh', SHIM, hostname, directory, '',
         mounts.some(showsNetnsNames) ? '' : NETNS_DIRECTORY, searchPathOf(task), ...command,
       ],
       ...stdio,
@@ -127,14 +126,6 @@ function showsNetnsNames({ source, takesFolders }: OwnMount): boolean {
   const path = realpathSync(source)
   return path === HOST_ROOT || isBelow(NETNS_DIRECTORY, path) || isBelow(path, NETNS_DIRECTORY)
 }
-
-/** Words in front of a command that begins in these control groups, or not at all. */
-export function joinWords(groups: readonly string[]): string[] {
-  return groups.length === 0 ? [] : ['/bin/sh', '-c', JOIN, 'sh', ...groups, '']
-}
-
-/** Without a variable, which the task would have, too. */
-const JOIN = 'while [ -n "$1" ]; do echo $$ >"$1/cgroup.procs" || exit 125; shift; done; shift; exec "$@"'
 
 /** Of what a command beside a task writes: as much as Docker keeps. */
 export const BESIDE_OUTPUT_OCTETS_MAX = 4096
@@ -157,7 +148,7 @@ export async function runBeside(task: TaskRecord, { directory, cgroup, limiting 
   try {
     if (own !== null) makeCgroup(own)
     return await runProgram({
-      argv: [...joinWords(limiting), '/bin/sh', '-c', BESIDE, 'sh', own ?? '', ...ordinarySchedule(),
+      argv: [...joinWords([...limiting, own]), '/bin/sh', '-c', BESIDE, 'sh', ...ordinarySchedule(),
         ...inside, ...place, ...command],
       cwd: '/', env: { ...env, PATH: hostPath() }, handed,
     }, timeoutMs, BESIDE_OUTPUT_OCTETS_MAX, pid => {
@@ -172,7 +163,7 @@ export async function runBeside(task: TaskRecord, { directory, cgroup, limiting 
 
 let besides = 0
 /** As in the shim: nobody but this shell holds the descriptor that tells of its end. */
-const BESIDE = '[ -z "$1" ] || echo $$ >"$1/cgroup.procs"; shift; "$@" 3>&-; exit $?'
+const BESIDE = '"$@" 3>&-; exit $?'
 
 /** The task's own process with another command. Without it crun uses "/" and drops the supplementary groups. */
 function besideProcess(directory: string, words: readonly string[]): Buffer {

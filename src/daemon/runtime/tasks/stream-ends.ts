@@ -3,14 +3,14 @@
 // daemon, and the next one takes them from there.
 import { chownSync, closeSync, fchmodSync, openSync, statSync } from 'node:fs'
 import { closeDescriptor, copyDescriptorOf, openPipe } from '../../../kernel/descriptor.ts'
-import { makeCgroup } from '../../../kernel/process/cgroup.ts'
+import { joinWords, makeCgroup } from '../../../kernel/process/cgroup.ts'
 import { isProcess, processStart, signalProcess } from '../../../kernel/process/processes.ts'
 import { spawnProgram, type Streams } from '../../../kernel/process/spawn.ts'
 import { openTerminal, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { KeeperRecord, TaskRecord } from '../../store/state.ts'
 import { inNetns } from './host-network.ts'
 import type { Home } from './processes.ts'
-import { DEFAULT_PATH, HOST_ROOT } from './rootfs.ts'
+import { DEFAULT_PATH, HOST_ROOT, hostProgram } from './rootfs.ts'
 import { resolveUser } from './user.ts'
 
 /** Descriptors of ours; null where the task has none. */
@@ -91,14 +91,12 @@ export function endKeeper({ pid, start }: KeeperRecord): void {
 }
 
 /** In the task's group and network, where all that is left of a task is found. */
-const KEEP = '[ -z "$1" ] || echo $$ >"$1/cgroup.procs"; exec sleep infinity'
-
 function keep(holds: KeeperRecord['holds'], { cgroup, netns }: Home, first: number, second?: number): KeeperRecord {
   if (cgroup !== null) makeCgroup(cgroup)
   const nowhere = openSync('/dev/null', 'r+')
   try {
     const { pid } = inNetns(netns, () => spawnProgram({
-      argv: ['/bin/sh', '-c', KEEP, 'sh', cgroup ?? ''], cwd: '/', env: { PATH: DEFAULT_PATH },
+      argv: [...joinWords([cgroup]), hostProgram('sleep'), 'infinity'], cwd: '/', env: { PATH: DEFAULT_PATH },
       input: first, output: second ?? nowhere, errors: nowhere,
     }))
     return { holds, pid, start: processStart(pid) ?? '' }

@@ -5,8 +5,8 @@
 
 # If the log copier is killed, the task gets no SIGPIPE, and the daemon finds the pipes here for the next one.
 [ ! -p /proc/self/fd/1 ] || exec 6< /proc/self/fd/1 7< /proc/self/fd/2
-# What is in the group from the beginning cannot get out of it by any fork.
-[ -z "$3" ] || echo $$ > "$3/cgroup.procs"
+# The shim starts in its cgroup. Only the daemon of an earlier release, during a package upgrade, passes CGROUP.
+[ -z "$3" ] || echo $$ > "$3/cgroup.procs" || exit 125
 echo "$1" > /proc/sys/kernel/hostname
 # The names of all network namespaces are mounts. If tasks kept their copies, each new name would be mounted once more
 # for every running task.

@@ -295,15 +295,15 @@ export class Tasks {
    * @param isHurried what the kernel has kept of it is looked at by the next reconciling
    */
   async recover(task: TaskRecord, isHurried: boolean): Promise<void> {
-    this.#cgroups.gather(task)
     const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
+    this.#cgroups.gather(task, lives ? task.pid : null)
     this.#streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
     if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
     await this.attach(task, isHurried && task.givenNetns === null && restoreNetns(this.#parts, task))
     if (!lives) return
-    this.#watchExit(task, untilEnded(task.pid!, task.pidStart!))
+    this.#watchExit(task, untilEnded(task.pid!, task.pidStart!).then(() => null))
     const wasInService = this.#parts.state.link?.restoredTasks.get(task.service?.taskId ?? '')?.state === 'running'
     this.#watchHealth(task, wasInService ? 'healthy' : 'starting')
   }
@@ -416,7 +416,7 @@ export class Tasks {
     const setUp = started.setUp.then(async isSetUp => {
       if (isSetUp) await this.#changes.runSurely(() => this.#markRunning(task))
     })
-    this.#watchExit(task, Promise.allSettled([setUp, started.ended]))
+    this.#watchExit(task, Promise.allSettled([setUp]).then(() => started.ended))
     return setUp
   }
 
@@ -436,8 +436,9 @@ export class Tasks {
     signalTask(task, taskDirectory(this.#parts, task), signal)
   }
 
-  #watchExit(task: TaskRecord, ended: Promise<unknown>): void {
-    this.#exits.watch(task, ended.then(() => this.#streams.met(task)), () => this.#finish(task))
+  /** @param ended with the exit code of the shim, if that is known */
+  #watchExit(task: TaskRecord, ended: Promise<number | null>): void {
+    this.#exits.watch(task, ended.then(() => this.#streams.met(task)), async () => this.#finish(task, await ended))
   }
 
   #watchHealth(task: TaskRecord, status?: HealthStatus): void {
@@ -460,11 +461,14 @@ export class Tasks {
     }
   }
 
-  /** The process has ended: write down how, and let go of what it held. */
-  async #finish(task: TaskRecord): Promise<void> {
+  /**
+   * The process has ended: write down how, and let go of what it held.
+   * @param shimExitCode counts if the shim saved none, as when it could not join its cgroup
+   */
+  async #finish(task: TaskRecord, shimExitCode: number | null = null): Promise<void> {
     // Undone already; the namespace of its name may be somebody else's by now.
     if (!this.#parts.state.tasks.has(task)) return
-    const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? KILLED_EXIT_CODE
+    const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? shimExitCode ?? KILLED_EXIT_CODE
     const finishedAt = new Date(this.#clock.wallMs()).toISOString()
     this.#streams.release(task)
     const reason = await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)

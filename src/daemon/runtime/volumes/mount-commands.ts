@@ -10,7 +10,7 @@ import {
 } from '../../../cluster/services/volume-options.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
 import { hasMountsBelow } from '../../../kernel/namespace/mountpoints.ts'
-import { makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
+import { joinWords, makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'
 import { signalProcess } from '../../../kernel/process/processes.ts'
 import { runProgram } from '../../../kernel/process/spawn.ts'
 import { COPY_MS_MAX, MOUNT_MS_MAX } from './store.ts'
@@ -21,8 +21,7 @@ const OUTPUT_BYTES_MAX = 1000
  * The options arrive as an fstab on descriptor 5, and -i keeps mount(8) from passing them to a helper, so no command
  * line shows a password.
  */
-const MOUNT = `[ -z "$2" ] || echo $$ >"$2/cgroup.procs"
-mount -n -i -c -T /proc/self/fd/5 --target "$1"`
+const MOUNT = 'mount -n -i -c -T /proc/self/fd/5 --target "$1"'
 
 /**
  * Unmounting a recursive bind mount that is still shared would also unmount what is below its source. rmdir detaches the
@@ -51,7 +50,7 @@ export async function mountVolume(point: string, options: VolumeOptions, cgroup:
   if (cgroup !== null) makeCgroup(cgroup)
   const handed = openMemory(Buffer.from(fstab))
   try {
-    await run(MOUNT, [point, cgroup ?? ''], MOUNT_MS_MAX, handed)
+    await run(MOUNT, [point], MOUNT_MS_MAX, { cgroup, handed })
   } finally {
     closeDescriptor(handed)
     if (cgroup !== null) removeCgroup(cgroup)
@@ -92,9 +91,11 @@ export function fstabLine(point: string, options: VolumeOptions): string {
 const octalEscape = (character: string): string => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`
 
 /** @throws AbsentError with the first line of the output */
-async function run(script: string, words: readonly string[], timeoutMs: number, handed?: number): Promise<void> {
+async function run(script: string, words: readonly string[], timeoutMs: number,
+  { cgroup = null, handed }: Readonly<{ cgroup?: string | null; handed?: number }> = {}): Promise<void> {
   const { exitCode, output } = await runProgram({
-    argv: ['/bin/sh', '-ec', script, 'sh', ...words], cwd: '/', env: { PATH: process.env['PATH'] ?? '' }, handed,
+    argv: [...joinWords([cgroup]), '/bin/sh', '-ec', script, 'sh', ...words],
+    cwd: '/', env: { PATH: process.env['PATH'] ?? '' }, handed,
   }, timeoutMs, OUTPUT_BYTES_MAX, pid => signalProcess(-pid, 'SIGKILL'))
   if (exitCode === 0) return
   if (exitCode === null) throw new AbsentError(`no response within ${timeoutMs / 1000} seconds`)
