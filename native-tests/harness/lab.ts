@@ -72,10 +72,17 @@ export function useLab(options: LabOptions): Lab {
   return lab
 }
 
+/** Appends the logs of a lab's daemons, which are deleted with the lab, to files in the directory TEST_LOGS. */
+const KEEP_LOGS = `keep_logs() {
+  for log in /run/tapmesh-lab/"$1"/*/daemon.log; do
+    [ -z "$TEST_LOGS" ] || [ ! -e "$log" ] || cat "$log" >>"$TEST_LOGS/$(basename "\${log%/*}").log"
+  done
+}`
+
 /** Takes the lab down if this process is killed, by a time-out for one, before it could do so. */
 function downAfter(pid: number, name: string): ChildProcess {
-  const guard = spawn('sh', ['-c', 'tail --pid="$1" -f /dev/null && shift && exec "$@"', 'sh',
-    String(pid), ...scriptOf(ROOT), 'down', '--name', name], { detached: true, stdio: 'ignore' })
+  const guard = spawn('sh', ['-c', `${KEEP_LOGS}; tail --pid="$1" -f /dev/null && keep_logs "$2" && shift 2 && exec "$@"`,
+    'sh', String(pid), name, ...scriptOf(ROOT), 'down', '--name', name], { detached: true, stdio: 'ignore' })
   guard.unref()
   return guard
 }
@@ -134,7 +141,7 @@ export class Lab {
     this.#setUpError ??= error
   }
 
-  /** Prints the end of each daemon's log, which is deleted with the lab. */
+  /** Prints the end of each daemon's log. */
   async #noteFailure(t: Test): Promise<void> {
     this.#hasFailed = true
     for (const node of this.nodes) {
@@ -186,6 +193,7 @@ export class Lab {
 
   async down(): Promise<void> {
     await Promise.all(this.#running.map(one => one.stop('SIGKILL')))
+    await exec(['sh', '-c', `${KEEP_LOGS}; keep_logs "$0"`, this.name], UP_TIMEOUT_MS)
     await this.#lab(['down'], UP_TIMEOUT_MS)
     if (this.#guard?.pid !== undefined) process.kill(-this.#guard.pid) // with what it waits by
     this.#guard = undefined
