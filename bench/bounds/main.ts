@@ -22,12 +22,13 @@ async function main(): Promise<number> {
   const unlock = await takeLock()
   const results: Result[] = []
   for (const file of all.filter(one => filters.length === 0 || filters.some(filter => one.includes(filter)))) {
-    await runNative([file], CHECK_TIMEOUT_SECONDS, report => {
-      for (const result of report.results) {
+    await runNative([file], {
+      timeoutSeconds: CHECK_TIMEOUT_SECONDS,
+      onResult: result => {
         console.log(resultLine(result))
         for (const [line] of result.text.matchAll(MEASURED)) console.log(`             ${line}`)
-      }
-      results.push(...report.results)
+        results.push(result)
+      },
     })
   }
   await unlock()

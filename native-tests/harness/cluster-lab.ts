@@ -4,7 +4,7 @@ import { clusterOf, joinThrough, untilEqual, untilWhole } from './cluster.ts'
 import { type Lab, type Timers, useLab } from './lab.ts'
 import type { Needs } from './needs.ts'
 
-/** The timers of the files that share this lab in the default tier. */
+/** The timers of the files that share this lab in the gate. */
 export const QUICK_ROTATION = { keyRotationGapSeconds: 5 } as const satisfies Timers
 /** After a node has left, managers rotate the keys as soon as the gap allows. This gap prevents that. */
 export const NO_ROTATION = { keyRotationGapSeconds: 3600 } as const satisfies Timers

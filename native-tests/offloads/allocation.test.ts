@@ -106,8 +106,11 @@ lab.test('two networks, and a task on each node', async () => {
   await lab.daemon('node1', 'stop')
 })
 
-lab.test('one worker, over an IPv4 underlay', t => check(t, 1, 'node2/b', PLAIN))
-
-lab.test('two workers, over an IPv6 underlay', t => check(t, 2, 'node3/c', PLAIN))
-
-lab.test('an encrypted network', t => check(t, 1, 'node2/b', ENCRYPTED))
+const SETUPS = [
+  ['one worker, over an IPv4 underlay', 1, 'node2/b', PLAIN],
+  ['two workers, over an IPv6 underlay', 2, 'node3/c', PLAIN],
+  ['an encrypted network', 1, 'node2/b', ENCRYPTED],
+]
+for (const [name, ...setup] of SETUPS.slice(0, Number(process.env['SETUPS'] ?? SETUPS.length))) {
+  lab.test(name, t => check(t, ...setup))
+}

@@ -122,7 +122,6 @@ t.test('a bail out is a failure', async t => {
 })
 
 t.test('in CI the tests of orchestrators may be skipped only for lack of micromamba', async t => {
-  t.intercept(process, 'env', { value: { CI: 'true' } })
   const judge = (name: string, text: string) => judgeSkip({ name, outcome: 'skipped', text }).outcome
   const reason = 'needs micromamba, to install Kubernetes and Nomad'
   t.equal(judge('orchestrators/a.test.ts > b', reason), 'skipped')

@@ -1,9 +1,12 @@
 // Runs a program of the test run and passes on its output line by line.
 import { spawn } from 'node:child_process'
+import { closeSync, openSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { Result } from './tap.ts'
 
 export const ROOT = join(import.meta.dirname, '..', '..')
+export const CACHE = join(ROOT, 'node_modules', '.cache', 'tapmesh')
 const COMPILE_CACHE = join(ROOT, 'node_modules', '.cache', 'compile')
 /** Tests match the English messages of programs such as ping. */
 const PLAIN_OUTPUT = { FORCE_COLOR: '0', LC_ALL: 'C.UTF-8', LANGUAGE: '' }
@@ -12,17 +15,25 @@ const KILL_AFTER_MS = 10_000
 
 /** `problem` is null if the program succeeded. */
 export type Exit = Readonly<{ problem: string | null; stderr: string }>
-export type RunOptions = Readonly<{
-  timeoutMs: number
-  onLine: (line: string) => void
+type Surroundings = Readonly<{
   env?: Readonly<Record<string, string>>
+  /** A command that runs the program. */
+  prefix?: readonly string[]
+  /** Gets all of stdout and stderr. */
+  logFile?: string
 }>
+export type RunOptions = Surroundings & Readonly<{ timeoutMs: number; onLine: (line: string) => void }>
+/** `onResult` is called as soon as a test has ended. */
+export type JobContext = Surroundings & Readonly<{ onResult: (result: Result) => void }>
+export type FileTime = Readonly<{ name: string; seconds: number }>
 
 /** node_modules/.bin is not on the PATH, because it has a program named `nft` and tests need the real one. */
 export const npmProgram = (name: string): string => join(ROOT, 'node_modules', '.bin', name)
 
-export function runProgram([program = '', ...args]: readonly string[], options: RunOptions): Promise<Exit> {
-  const { env, onLine, timeoutMs } = options
+export function runProgram(command: readonly string[], options: RunOptions): Promise<Exit> {
+  const { env, logFile = '/dev/null', onLine, prefix = [], timeoutMs } = options
+  const [program = '', ...args] = [...prefix, ...command]
+  const log = openSync(logFile, 'a')
   const PATH = `${dirname(process.execPath)}:${process.env['PATH']}`
   const child = spawn(program, args, {
     cwd: ROOT,
@@ -41,12 +52,19 @@ export function runProgram([program = '', ...args]: readonly string[], options: 
       child.stderr.destroy()
     }, KILL_AFTER_MS)
   }, timeoutMs)
-  child.stderr.setEncoding('utf8').on('data', (text: string) => { stderr += text })
-  createInterface({ input: child.stdout }).on('line', onLine)
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    writeSync(log, text)
+    stderr += text
+  })
+  createInterface({ input: child.stdout }).on('line', line => {
+    writeSync(log, `${line}\n`)
+    onLine(line)
+  })
   return new Promise((resolve, reject) => {
     child.on('error', reject)
     child.on('close', (code, signal) => {
       clearTimeout(timer)
+      closeSync(log)
       const problem = timeout ?? (code === 0 ? null : `exited with ${signal ?? `code ${code}`}`)
       resolve({ problem, stderr: stderr.split('\n').slice(-STDERR_LINES).join('\n').trim() })
     })

@@ -3,10 +3,8 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ROOT } from './program.ts'
 import type { Outcome, Result } from './tap.ts'
-import type { FileTime } from './unit.ts'
 
 const SKIPS_ALLOWED = 'native-tests/SKIPS-ALLOWED'
-const SLOWEST_SHOWN = 10
 
 /** A line is "NAME -- REASON"; "#" starts a comment. "PREFIX*" allows only the skips with that very reason. */
 function isAllowed(skip: Result): boolean {
@@ -19,10 +17,10 @@ function isAllowed(skip: Result): boolean {
   })
 }
 
-/** In CI, a skipped test fails unless it is listed. */
+/** In CI and in the release tier, a skipped test fails unless it is listed. */
 export function judgeSkip(result: Result): Result {
-  if (process.env['CI'] !== 'true' || result.outcome !== 'skipped' || isAllowed(result)) return result
-  return { name: result.name, outcome: 'failed', text: `skipped in CI and not listed in ${SKIPS_ALLOWED}: ${result.text}` }
+  if (result.outcome !== 'skipped' || isAllowed(result)) return result
+  return { name: result.name, outcome: 'failed', text: `skipped, and not listed in ${SKIPS_ALLOWED}: ${result.text}` }
 }
 
 export function resultLine({ name, outcome, text }: Result): string {
@@ -34,9 +32,9 @@ export function totals(results: readonly Result[]): string {
   return `${count('passed')} passed, ${count('failed')} failed, ${count('skipped')} skipped`
 }
 
-export function slowestFiles(times: readonly FileTime[]): string {
-  return times.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST_SHOWN)
-    .map(({ name, seconds }) => `  ${seconds.toFixed(1).padStart(6)} s  ${name}`).join('\n')
+export function durationText(seconds: number): string {
+  const whole = Math.round(seconds)
+  return whole < 60 ? `${whole} s` : `${Math.floor(whole / 60)} min ${whole % 60} s`
 }
 
 /** Comments, such as daemon logs, come before all assertions, so that the end of the output shows what failed. */

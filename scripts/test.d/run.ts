@@ -1,149 +1,122 @@
-// Entry of scripts/test: runs the chosen stages and ends with one line of totals.
+// Entry of scripts/test: plans the run, installs what it needs, runs it, and ends with one line of totals.
 import { spawnSync } from 'node:child_process'
-import { globSync, mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
-import { runNative } from './native.ts'
+import { writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { UsageError } from '../../src/base/errors.ts'
+import { filesIn } from '../conventions/files.ts'
+import { findChanges } from './changes.ts'
+import { readCosts, saveCost } from './costs.ts'
+import { newCoverageDirectory, reportCoverage } from './coverage.ts'
+import { allJobs, atFullLoad, type Job } from './jobs.ts'
+import { newRunDirectory } from './logs.ts'
+import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
-import { npmProgram, ROOT, runProgram } from './program.ts'
-import { failuresText, judgeSkip, resultLine, slowestFiles, totals } from './report.ts'
-import { type Choice, chooseJobs, type Job, type Stage, tierProblems } from './selection.ts'
-import type { Result } from './tap.ts'
-import { JOB_TIMEOUT_SECONDS, NATIVE_JOBS, type Tier } from './tiers.ts'
-import { type FileTime, runUnit } from './unit.ts'
+import { type Part, planOf } from './plan.ts'
+import { CACHE, ROOT } from './program.ts'
+import { digestOf, Progress } from './progress.ts'
+import { durationText, totals } from './report.ts'
+import { type JobReport, type Run, runJobs } from './runner.ts'
+import { failureLines, jobLines, leftOutLines, partText } from './summary.ts'
+import { TIERS } from './tiers.ts'
 
-const STAGES: readonly Stage[] = ['types', 'unit', 'native', 'package']
-const CHECK_TIMEOUT_MS = 5 * 60_000
-/** Native tests mostly wait, so more of them run than there are CPUs. */
-const NATIVE_PROCESSES = 5
-const LAST_RUN = join(ROOT, 'node_modules', '.cache', 'tapmesh')
+const print = (lines: readonly string[]): void => lines.forEach(line => console.log(line))
+const hasPassed = ({ results }: JobReport): boolean => results.every(({ outcome }) => outcome !== 'failed')
 
-const results: Result[] = []
-const times: FileTime[] = []
-
-function usageError(message: string): never {
-  console.error(`test: ${message}; see scripts/test --help`)
-  process.exit(2)
-}
-
-/** scripts/test has rejected unknown options. */
-function choiceOf(args: readonly string[]): Choice {
-  const filters = args.filter(arg => !arg.startsWith('-')).map(arg => arg.replace(`${ROOT}/`, '').replace(/^\.\//, ''))
-  const named = STAGES.filter(stage => args.includes(`--${stage}`))
-  const stages = named.length > 0 ? named : STAGES.filter(stage => stage !== 'types' || filters.length === 0)
-  const tiers: Tier[] = args.includes('--full-only') ? ['full']
-    : args.includes('--full') || filters.length > 0 ? ['default', 'full'] : ['default']
-  return { filters, stages, tiers }
-}
-
-/** Which tier a filter needs is known only here, after scripts/test has installed Node. */
-function installFor(jobs: readonly Job[]): void {
-  const native = jobs.filter(({ stage }) => stage !== 'unit')
-  if (native.length === 0) return
-  if (process.getuid?.() !== 0) {
-    console.error(`test: kernel tests need root; run "sudo scripts/test ${process.argv.slice(2).join(' ')}"`)
-    process.exit(1)
+/** scripts/test has installed only what the checks and the unit tests need. */
+function installFor(jobs: readonly Job[], { savesCosts }: Options): void {
+  const native = jobs.filter(({ kind }) => kind === 'native')
+  if (process.getuid?.() !== 0 && (native.length > 0 || savesCosts)) {
+    const command = ['sudo scripts/test', ...process.argv.slice(2)].join(' ')
+    throw new Error(`${savesCosts ? '--save-costs needs' : 'kernel tests need'} root; run "${command}"`)
   }
-  const args = native.some(({ tier }) => tier === 'full') ? ['--full'] : []
+  if (native.length === 0) return
+  const args = native.some(({ subject }) => subject !== null) ? ['--full'] : []
   if (spawnSync(join(ROOT, 'scripts', 'setup'), args, { stdio: 'inherit' }).status !== 0) process.exit(1)
 }
 
-async function check(name: string, ...commands: readonly (readonly string[])[]): Promise<Result> {
-  for (const [program = '', ...args] of commands) {
-    const lines: string[] = []
-    const { problem, stderr } = await runProgram([npmProgram(program), ...args],
-      { timeoutMs: CHECK_TIMEOUT_MS, onLine: line => lines.push(line) })
-    if (problem !== null) return { name, outcome: 'failed', text: [...lines, stderr, problem].join('\n').trim() }
-  }
-  return { name, outcome: 'passed', text: '' }
+/** The gate tests the source. Other labs run its packaged form, except for coverage, which needs the source files. */
+async function environmentFor(jobs: readonly Job[], { kernel }: Options,
+  coverage: string | null): Promise<Run['envOf']> {
+  if (coverage !== null) return () => ({ NODE_V8_COVERAGE: coverage })
+  const isPackaged = (job: Job): boolean => job.kind === 'native' && (job.subject !== null || kernel !== null)
+  const packaged = jobs.some(isPackaged) ? { PACKAGED_TREE: await buildPackagedTree() } : null
+  return job => isPackaged(job) ? packaged! : {}
 }
 
-async function checkSource(files: readonly string[]): Promise<Result[]> {
-  const problems = tierProblems(files, NATIVE_JOBS)
-  const tsc = ['tsc', '--noEmit', '--pretty', 'false']
-  return [
-    { name: 'tiers', outcome: problems.length === 0 ? 'passed' : 'failed', text: problems.join('\n') },
-    await check('lint', ['oxlint', '--deny-warnings']),
-    // The web UI is a project of its own: only it may use the browser's types.
-    await check('types', tsc, [...tsc, '--project', 'src/api/ui/page']),
-  ]
-}
-
-async function unitStage(jobs: readonly Job[]): Promise<Result[]> {
-  const unit = await runUnit(jobs.flatMap(job => job.files))
-  times.push(...unit.times)
-  const judged = unit.results.map(judgeSkip)
-  // The details follow only after the native tests.
-  for (const result of judged) if (result.outcome === 'failed') console.log(resultLine(result))
-  return judged
-}
-
-async function nativeStage(jobs: readonly Job[]): Promise<Result[]> {
-  const found: Result[] = []
-  const waiting = [...jobs]
-  const packaged: Record<string, string> = {}
-  try {
-    if (jobs.some(({ tier }) => tier === 'full')) packaged['PACKAGED_TREE'] = await buildPackagedTree()
-  } catch (error) {
-    found.push({ name: 'packaged tree', outcome: 'failed', text: (error as Error).message })
-  }
-  await Promise.all(Array.from({ length: NATIVE_PROCESSES }, async () => {
-    for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
-      await runNative(job.files, JOB_TIMEOUT_SECONDS[job.tier], ({ name, results: ofFile, seconds }) => {
-        const judged = ofFile.map(judgeSkip)
-        console.log(judged.map(resultLine).join('\n'))
-        found.push(...judged)
-        times.push({ name: `native-tests/${name}`, seconds })
-      }, job.tier === 'full' ? packaged : {})
+/** @returns the time of each part, as lines of the summary */
+async function runParts(parts: readonly Part[], run: Run): Promise<string[]> {
+  const { repeat } = run.options
+  const lines: string[] = []
+  for (const part of parts) {
+    const startMs = performance.now()
+    console.log(partText(part, run.costs))
+    let failedRounds = 0
+    for (let round = 1; round <= repeat; round++) {
+      if (repeat > 1) console.log(`round ${round}/${repeat}`)
+      let hasFailed = false
+      await runJobs(part.jobs, {
+        ...run,
+        onJob: report => {
+          hasFailed ||= !hasPassed(report)
+          run.onJob(report)
+        },
+      })
+      failedRounds += Number(hasFailed)
     }
-  }))
-  return found
-}
-
-async function timed(name: string, run: () => Promise<Result[]>): Promise<void> {
-  const startMs = performance.now()
-  const found = await run()
-  results.push(...found)
-  console.log(`${name}: ${totals(found)} (${((performance.now() - startMs) / 1000).toFixed(1)} s)`)
-}
-
-/** After a run with sudo the file belongs to root, which must not fail a later run without it. */
-function saveLastRun(): void {
-  try {
-    mkdirSync(LAST_RUN, { recursive: true })
-    writeFileSync(join(LAST_RUN, 'last-test-run.json'), JSON.stringify({ times, results }, null, 1))
-  } catch (error) {
-    console.error(`test: note: the results were not saved (${(error as Error).message})`)
+    const outcome = repeat > 1 ? `${failedRounds} of ${repeat} rounds failed` : failedRounds > 0 ? 'failed' : 'passed'
+    if (part.jobs.length > 0)
+      lines.push(`${part.title}: ${outcome} in ${durationText((performance.now() - startMs) / 1000)}`)
   }
+  return lines
 }
 
-async function main(args: readonly string[]): Promise<void> {
-  const choice = choiceOf(args)
-  const files = globSync('**/*.test.ts', { cwd: ROOT, exclude: ['node_modules', 'dist'] }).sort()
-  // Package tests are all in the full tier, so naming their stage is enough.
-  const jobs = choice.stages.flatMap(stage => chooseJobs(files, NATIVE_JOBS,
-    { ...choice, stages: [stage], ...stage === 'package' && args.includes('--package') ? { tiers: ['full'] } : {} }))
-  const unmatched = choice.filters.find(filter => !jobs.some(job => job.files.some(file => file.includes(filter))))
-  if (unmatched !== undefined) {
-    usageError(files.some(file => file.includes(unmatched))
-      ? `${args.filter(arg => arg.startsWith('-')).join(' ')} excludes every test file that matches "${unmatched}"`
-      : `no test file's path contains "${unmatched}"`)
+async function main(options: Options): Promise<number> {
+  const costs = readCosts()
+  const all = allJobs(filesIn().filter(path => path.endsWith('.test.ts')), TIERS)
+  const plan = planOf(all, options, costs, () => findChanges(ROOT, options.since))
+  const progress = options.tier === 'release'
+    ? new Progress(join(CACHE, 'release-progress.json'), () => digestOf(ROOT, filesIn()))
+    : null
+  const done = options.resumes ? progress!.passed() : []
+  const parts = plan.parts.map(part => ({ ...part, jobs: part.jobs.filter(({ name }) => !done.includes(name)) }))
+  if (options.resumes) console.log(`resuming: ${done.length} jobs have passed on this tree`)
+  if (options.listsOnly) {
+    print([...parts.flatMap(part => [partText(part, costs), ...jobLines(part.jobs, costs)]),
+      ...leftOutLines(plan.leftOut)])
+    return 0
   }
-  const checksSource = choice.stages.includes('types') && choice.tiers.includes('default')
-  if (!checksSource && jobs.length === 0) usageError(`${args.join(' ')} selects no test`)
-  if (choice.filters.length > 0) installFor(jobs)
 
-  const unit = jobs.filter(({ stage }) => stage === 'unit')
-  const native = (['package', 'native'] as const).flatMap(wanted => jobs.filter(({ stage }) => stage === wanted))
-  if (checksSource) await timed('types', () => checkSource(files))
-  if (unit.length > 0) await timed('unit', () => unitStage(unit))
-  if (native.length > 0) await timed('native', () => nativeStage(native))
+  const jobs = parts.flatMap(part => part.jobs)
+  installFor(jobs, options)
+  const coverage = options.hasCoverage ? newCoverageDirectory() : null
+  const envOf = await environmentFor(jobs, options, coverage)
+  const logDirectory = newRunDirectory()
+  const names = new Set(all.flatMap(job => [job.name, atFullLoad(job).name]))
+  const reports: JobReport[] = []
+  const onJob = (report: JobReport): void => {
+    reports.push(report)
+    const { cost, job, results } = report
+    progress?.record(job.name, reports.filter(one => one.job === job).every(hasPassed))
+    const hasRun = results.some(({ outcome }) => outcome === 'passed')
+    if (options.savesCosts && hasRun && hasPassed(report)) saveCost(job.name, cost, names)
+  }
+  const partLines = await runParts(parts, { options, costs, logDirectory, envOf, onJob })
+  if (coverage !== null) await reportCoverage(coverage)
 
-  saveLastRun()
-  if (times.length > 1) console.log(`\nslowest files:\n${slowestFiles(times)}`)
-  const failed = results.filter(({ outcome }) => outcome === 'failed')
-  if (failed.length > 0) console.log(failuresText(failed))
-  console.log(`\n${totals(results)}`)
-  process.exitCode = failed.length > 0 ? 1 : 0
+  const results = reports.flatMap(report => report.results)
+  const times = reports.flatMap(report => report.times)
+  writeFileSync(join(logDirectory, 'results.json'), JSON.stringify({ times, results }, null, 1))
+  print(['', ...leftOutLines(plan.leftOut), ...failureLines(reports), ...partLines,
+    `logs: ${relative(ROOT, logDirectory)}`])
+  console.log(totals(results))
+  if (progress?.hasTreeChanged() === true) throw new Error('the tree changed during the release tier; run it again')
+  return reports.every(hasPassed) ? 0 : 1
 }
 
-await main(process.argv.slice(2))
+try {
+  process.exitCode = await main(optionsOf(process.argv.slice(2)))
+} catch (error) {
+  const isUsage = error instanceof UsageError
+  console.error(`test: ${(error as Error).message}${isUsage ? '; see scripts/test --help' : ''}`)
+  process.exitCode = isUsage ? 2 : 1
+}

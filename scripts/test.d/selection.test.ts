@@ -1,28 +1,42 @@
 import test from 'ava'
-import { chooseJobs, tierProblems } from './selection.ts'
+import { COSTS, JOBS, namesOf, native } from './example.test-kit.ts'
+import { selectJobs } from './selection.ts'
 
-const native = (name: string) => `native-tests/${name}.test.ts`
-const FILES = ['src/a.test.ts', 'src/a.long.test.ts', ...['x/one', 'x/two', 'x/slow', 'package/deb'].map(native)]
-const LISTED = { default: ['x/one x/two'], full: ['x/slow', 'package/deb'] }
-const chosen = (choice: object, files = FILES) => chooseJobs(files, LISTED,
-  { stages: ['unit', 'native', 'package'], tiers: ['default', 'full'], filters: [], ...choice }).map(job => job.files)
+function select(paths: string[], { budget = 1000, costs = COSTS, seed = null } = {}) {
+  const { chosen, leftOut } = selectJobs(JOBS, { paths, source: '', seed }, costs, budget)
+  return [namesOf(chosen), namesOf(leftOut)]
+}
 
-test('the two tiers together have every file once', t => {
-  t.deepEqual(tierProblems(FILES, LISTED), [])
-  t.deepEqual(chosen({ tiers: ['default'] }), [[native('x/one'), native('x/two')], ['src/a.test.ts']])
-  t.deepEqual(chosen({ tiers: ['full'] }), [[native('x/slow')], [native('package/deb')], ['src/a.long.test.ts']])
+test('a path selects the jobs of its subject and no others', t => {
+  t.deepEqual(select(['src/tasks/a.ts']), [['tasks/a', 'tasks/b'], []])
+  t.deepEqual(select(['bin/tapmesh']), [['package/deb', 'guests/old'], []])
+  t.deepEqual(select(['LICENSE']), [[], []])
 })
 
-test('a file in no tier, a file in two tiers and an entry without a file are reported', t => {
-  t.deepEqual(tierProblems([...FILES, native('x/new')], { ...LISTED, full: [...LISTED.full, 'x/two', 'x/old'] }), [
-    'native-tests/x/two.test.ts is listed 2 times; keep one entry in scripts/test.d/tiers.ts',
-    'native-tests/x/new.test.ts is in no tier; add it to scripts/test.d/tiers.ts',
-    'native-tests/x/old.test.ts does not exist; remove it from scripts/test.d/tiers.ts',
+test('a test file selects only its own job, and a helper the jobs of its directory', t => {
+  t.deepEqual(select([native('tasks/b'), native('x/one'), 'src/path/a.test.ts'])[0], ['tasks/b'])
+  t.deepEqual(select(['native-tests/path/peer.py'])[0], ['path/a', 'N=1 path/b'])
+  t.deepEqual(select(['native-tests/harness/lab.ts'])[0], ['path/a', 'tasks/a', 'N=1 path/b', 'tasks/b'])
+})
+
+test('subjects take turns within the budget, the most recently changed one first', t => {
+  t.deepEqual(select(['src/tasks/a.ts', 'src/path/a.ts'], { budget: 30 }), [
+    ['tasks/a', 'path/a', 'tasks/b'],
+    ['N=1 path/b', 'src/path/fuzz.long'],
   ])
 })
 
-test('filters and stages narrow the choice', t => {
-  t.deepEqual(chosen({ filters: ['x/two'] }), [[native('x/two')]])
-  t.deepEqual(chosen({ filters: ['x/new'] }, [...FILES, native('x/new')]), [[native('x/new')]])
-  t.deepEqual(chosen({ stages: ['package'] }), [[native('package/deb')]])
+test('an edited test comes first in its subject', t => {
+  t.deepEqual(select(['src/tasks/a.ts', native('tasks/b')], { budget: 10 }), [['tasks/b'], ['tasks/a']])
+})
+
+test('a job that does not fit leaves room for cheaper ones', t => {
+  const costs = { ...COSTS, 'tasks/a': { seconds: 31, cpuSeconds: 1 } }
+  t.deepEqual(select(['src/tasks/a.ts'], { budget: 30, costs }), [['tasks/b'], ['tasks/a']])
+})
+
+test('without a base, the commit decides which other job fills the budget', t => {
+  const spare = (seed: string) => select(['src/tasks/a.ts'], { budget: 30, seed })[0].slice(2).join()
+  t.is(spare('a'), spare('a'))
+  t.deepEqual([...new Set([...'abcdefghijklmnop'].map(spare))].sort(), ['N=1 path/b', 'path/a', 'src/path/fuzz.long'])
 })

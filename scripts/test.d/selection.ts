@@ -1,44 +1,51 @@
-// Chooses the test files of a run, and checks that each file belongs to exactly one tier.
-import type { Tier } from './tiers.ts'
+// Selects the jobs for a change, within a budget.
+import { hash } from 'node:crypto'
+import { dirname } from 'node:path'
+import type { Changes } from './changes.ts'
+import { type Costs, estimateSeconds } from './costs.ts'
+import type { Job } from './jobs.ts'
 
-export type Stage = 'types' | 'unit' | 'native' | 'package'
-/** Files that run in one process. */
-export type Job = Readonly<{ stage: Stage; tier: Tier; files: readonly string[] }>
-export type NativeJobs = Readonly<Record<Tier, readonly string[]>>
-export type Choice = Readonly<{ stages: readonly Stage[]; tiers: readonly Tier[]; filters: readonly string[] }>
+/** `leftOut`: the change selects them, but they exceed the budget. */
+export type Selection = Readonly<{ chosen: readonly Job[]; leftOut: readonly Job[] }>
 
-const TIERS_FILE = 'scripts/test.d/tiers.ts'
+const HARNESS = 'native-tests/harness/'
 
-const isNative = (file: string): boolean => file.startsWith('native-tests/')
-
-function nativeJob(tier: Tier, files: readonly string[]): Job {
-  return { stage: files[0]!.startsWith('native-tests/package/') ? 'package' : 'native', tier, files }
+/** A test file selects only its own job. */
+export function selects(path: string, job: Job): boolean {
+  if (job.subject === null) return false
+  if (path.endsWith('.test.ts')) return job.files.includes(path)
+  if (job.subject.paths.some(prefix => path.startsWith(prefix))) return true
+  if (job.kind !== 'native' || path.endsWith('.md')) return false
+  if (path.startsWith(HARNESS)) return job.subject.isReleaseOnly !== true
+  return job.files.some(file => path.startsWith(`${dirname(file)}/`))
 }
 
-function listedJobs(listed: NativeJobs): Job[] {
-  return (['full', 'default'] as const).flatMap(tier => listed[tier].map(line =>
-    nativeJob(tier, line.split(' ').map(name => `native-tests/${name}.test.ts`))))
+/** The first job of each subject, then the second of each, and so on. */
+function inTurns(jobs: readonly Job[]): Job[] {
+  const bySubject = [...Map.groupBy(jobs, job => job.subject).values()]
+  return jobs.flatMap((_, turn) => bySubject.flatMap(ofSubject => ofSubject.slice(turn, turn + 1)))
 }
 
-/** @param files every test file of the tree @returns one message for each file that is not in exactly one tier */
-export function tierProblems(files: readonly string[], listed: NativeJobs): string[] {
-  const named = listedJobs(listed).flatMap(job => job.files)
-  return [...new Set([...files.filter(isNative), ...named])].flatMap(file => {
-    const times = named.filter(one => one === file).length
-    if (!files.includes(file)) return [`${file} does not exist; remove it from ${TIERS_FILE}`]
-    if (times === 0) return [`${file} is in no tier; add it to ${TIERS_FILE}`]
-    return times === 1 ? [] : [`${file} is listed ${times} times; keep one entry in ${TIERS_FILE}`]
-  })
-}
+/**
+ * Subjects take turns, the most recently changed one first. Within a subject, changed test files come first. If the
+ * change is only a guess, other jobs fill the budget, in an order that differs for each commit.
+ */
+export function selectJobs(jobs: readonly Job[], changes: Changes, costs: Costs, budgetSeconds: number): Selection {
+  const { paths, seed } = changes
+  const ageOf = new Map(jobs.map(job => [job, paths.findIndex(path => selects(path, job))]))
+  const selected = jobs.filter(job => ageOf.get(job) !== -1)
+  const subjects = selected.toSorted((a, b) => ageOf.get(a)! - ageOf.get(b)!).map(job => job.subject)
+  const isEdited = (job: Job): number => Number(job.files.some(file => paths.includes(file)))
+  const wanted = inTurns(
+    selected.toSorted((a, b) => subjects.indexOf(a.subject) - subjects.indexOf(b.subject) || isEdited(b) - isEdited(a)),
+  )
+  const lotOf = (job: Job): string => hash('sha256', `${seed} ${job.name}`)
+  const spare = seed === null ? [] : jobs
+    .filter(job => job.subject !== null && job.subject.isReleaseOnly !== true && !selected.includes(job))
+    .sort((a, b) => lotOf(a).localeCompare(lotOf(b)))
 
-/** A filter also finds a new file that is in no tier yet. */
-export function chooseJobs(files: readonly string[], listed: NativeJobs, { filters, stages, tiers }: Choice): Job[] {
-  const native = listedJobs(listed)
-  const others = files.filter(file => !native.some(job => job.files.includes(file))).map((file): Job =>
-    isNative(file) ? nativeJob('default', [file])
-      : { stage: 'unit', tier: file.endsWith('.long.test.ts') ? 'full' : 'default', files: [file] })
-  const isWanted = (file: string): boolean =>
-    files.includes(file) && (filters.length === 0 || filters.some(filter => file.includes(filter)))
-  return [...native, ...others].filter(({ stage, tier }) => stages.includes(stage) && tiers.includes(tier))
-    .map(job => ({ ...job, files: job.files.filter(isWanted) })).filter(job => job.files.length > 0)
+  const chosen: Job[] = []
+  for (const job of [...wanted, ...spare])
+    if (estimateSeconds([...chosen, job], costs) <= budgetSeconds) chosen.push(job)
+  return { chosen, leftOut: wanted.filter(job => !chosen.includes(job)) }
 }

@@ -1,110 +1,225 @@
-// Which tier each test file belongs to. `scripts/test` runs the default tier, and `--full` adds the full tier.
+// Which tier each test file belongs to, and which changes select it. CONTRIBUTING.md describes the tiers.
 //
-// A unit test is in the full tier if its name ends in ".long.test.ts". Native tests are listed here, by their path
-// below native-tests/. The files of one line run in one process, in that order, and share a lab. Lines start in
-// order, so the longest come first.
+// A line is a job. It names native tests by their path below native-tests/, or one long unit test file by its path from
+// the root, without ".test.ts". The files of a job run in one process, in that order, and share a lab. NAME=VALUE
+// reduces the job's load with --changed; in every other run it has its full load.
+//
+// After you add or change a line, record its cost: scripts/test --save-costs FILE…
 
-export type Tier = 'default' | 'full'
+export type Subject = Readonly<{
+  name: string
+  /** Prefixes of the paths that select it. Helper files in the directories of its native tests do so too. */
+  paths: readonly string[]
+  /** A large change runs only the first jobs, so the one that covers the most for its cost comes first. */
+  jobs: readonly string[]
+  /** true: too expensive to run for a change that is not its own. */
+  isReleaseOnly?: boolean
+}>
+export type Tiers = Readonly<{ gate: readonly string[]; subjects: readonly Subject[] }>
 
-/** Only detects hangs. On a slow machine, beside other jobs, a package test takes up to 40 minutes. */
-export const JOB_TIMEOUT_SECONDS: Readonly<Record<Tier, number>> = { default: 1200, full: 3000 }
+/** Besides the source checks and all other unit tests. These may use only what plain scripts/setup installs. */
+const gate = [
+  'forwarding/three-nodes forwarding/isolation forwarding/kernel-vxlan forwarding/mtu '
+  + 'forwarding/spoofing offloads/bulk forwarding/encryption',
+  'services/scheduling tasks/health services/data services/stacks',
+  'cluster/join cluster/shared-networks cluster/keys daemon/crash-recovery',
+  'networking/ingress networking/vip networking/dns observability/trace observability/traffic',
+  'cluster/node-failure',
+  'tasks/lifecycle tasks/image-load',
+  'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
+  + 'kernel/udp-ipv6 kernel/tap',
+  'networking/egress',
+  'tooling/test-runner',
+]
 
-export const NATIVE_JOBS: Readonly<Record<Tier, readonly string[]>> = {
-  default: [
-    'forwarding/three-nodes forwarding/isolation forwarding/kernel-vxlan forwarding/mtu '
-      + 'forwarding/spoofing offloads/bulk forwarding/encryption',
-    'services/scheduling tasks/health services/data services/stacks',
-    'cluster/join cluster/shared-networks cluster/keys daemon/crash-recovery',
-    'networking/ingress networking/vip networking/dns observability/trace observability/traffic',
-    'cluster/node-failure',
-    'tasks/lifecycle tasks/image-load',
-    'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
-      + 'kernel/udp-ipv6 kernel/tap',
-    'networking/egress',
-    'tooling/test-runner',
-  ],
-  full: [
-    'orchestrators/kubernetes',
-    'package/debian',
-    'daemon/restart-under-load',
-    'daemon/handover',
-    'policy/matrix',
-    'integrations/databases',
-    'services/health services/readiness',
-    'package/bare-debian',
-    'tooling/documents',
-    'services/stacks-with-images services/updates',
-    'integrations/memberlist',
-    'cluster/partition cluster/attacks',
-    'integrations/engines integrations/docker',
-    'networking/vip-flows networking/ingress-under-load observability/faults observability/ui networking/ingress-mtu',
-    'tasks/images',
-    'docker-api/cli',
-    'docker-api/task-socket docker-api/discovery',
-    'docker-api/containers',
-    'services/many-services',
-    'offloads/allocation',
-    'forwarding/encryption-operations',
-    'forwarding/encryption-restart',
-    'forwarding/ipv6-underlay',
-    'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
+const under = (directory: string, names: string): string[] => names.split(' ').map(name => `${directory}/${name}`)
+const PACKAGE_INPUTS = ['scripts/package', 'bin/', 'package.json', 'package-lock.json']
+
+const subjects: readonly Subject[] = [
+  {
+    name: 'packet path',
+    paths: ['src/path/', 'src/wire/', ...under('src/kernel', 'io/ socket/'), 'src/daemon/network/dataplane/'],
+    jobs: [
+      'SETUPS=1 offloads/allocation',
+      'offloads/segmentation offloads/lossy-wire offloads/jumbo',
+      'src/path/garbage.long',
+      'offloads/workers',
+      'forwarding/wire-format',
+      'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
+      'offloads/ack-coalescing',
+      'forwarding/foreign-vteps',
+      'offloads/features-off',
+      'forwarding/ipv6-checksums',
+      'src/path/cache/cache.long',
+      'src/path/fuzz.long',
+    ],
+  },
+  {
+    name: 'underlay',
+    paths: ['src/cluster/path-probing/', 'src/daemon/network/underlay/', 'src/path/offload/', 'src/kernel/socket/',
+      'src/daemon/orchestrator/membership/tunnel'],
+    jobs: [
+      'forwarding/path-mtu',
+      'offloads/tunnel-gso',
+      'cluster/nat',
+      'forwarding/ipv6-underlay',
+      'observability/probe',
+      'cluster/other-addresses',
+      'cluster/ipv6-underlay',
+      'offloads/tunnel-gso-vteps',
+      'cluster/advertise',
+    ],
+  },
+  {
+    name: 'encryption',
+    paths: ['src/path/sealing/', 'src/cluster/sealing/', 'src/daemon/network/sealing/'],
+    jobs: ['forwarding/encryption-restart', 'forwarding/encryption-operations'],
+  },
+  {
+    name: 'policy',
+    paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/', 'src/daemon/network/policy/',
+      'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
+    jobs: ['policy/flush', 'policy/gateway', 'policy/matrix', 'policy/visibility', 'policy/suggest',
+      'src/api/server/policies.long'],
+  },
+  {
+    name: 'load balancing and DNS',
+    paths: [...under('src/path', 'lb/ conntrack/'), 'src/cluster/dns/',
+      ...under('src/daemon/network', 'lb/ dns/ directory/ ingress/')],
+    jobs: [
+      'networking/dns-updates networking/dns-resolvers networking/ingress-modes networking/ingress-addresses '
       + 'networking/ingress-recovery',
-    'observability/doctor',
-    'orchestrators/nomad',
-    'services/drain services/cli services/large',
-    'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
-    'daemon/leftovers daemon/lifecycle',
-    'cluster/old-release',
-    'cluster/old-release-3c06d54',
-    'services/jobs',
-    'policy/suggest',
-    'policy/visibility',
-    'policy/gateway',
-    'package/vagrant',
-    'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
-    'package/git-address',
-    'services/first-steps',
-    'tasks/secrets',
-    'services/logs',
-    'offloads/segmentation offloads/lossy-wire offloads/jumbo',
-    'offloads/workers',
-    'offloads/tunnel-gso',
-    'offloads/tunnel-gso-vteps',
-    'cluster/nat',
-    'cluster/addresses',
-    'cluster/gone-nodes',
-    'services/node-death services/planned-restart',
-    'observability/trace-cases observability/capture',
-    'observability/probe',
-    'integrations/serf',
-    'daemon/soak daemon/sigkill-everything',
-    'tasks/many-tasks tasks/options',
-    'tasks/crun tasks/terminals tasks/logs',
-    'observability/fault-partition networking/ingress-node-failure',
-    'forwarding/path-mtu',
-    'networking/ingress-translation',
-    'package/npm',
-    'offloads/features-off',
-    'tooling/demo',
-    'networking/host-access networking/published-ports networking/routed observability/metrics',
-    'offloads/back-pressure offloads/packet-sockets offloads/differential offloads/uring',
-    'networking/egress-recovery',
-    'networking/egress-ipv6',
-    'daemon/timers',
-    'daemon/full-disk',
-    'daemon/downgrade',
-    'cluster/advertise',
-    'tooling/lab',
-    'tooling/setup',
-    'cluster/other-addresses',
-    'cluster/ipv6-underlay',
-    'networking/ingress-ipv6',
-    'observability/ipv6',
-    'daemon/bad-input',
-    'policy/flush',
-    'offloads/ack-coalescing',
-    'forwarding/wire-format',
-    'forwarding/ipv6-checksums',
-    'forwarding/foreign-vteps',
-  ],
-}
+      'networking/ingress-ipv6',
+      'networking/ingress-translation',
+      'networking/vip-flows networking/ingress-under-load observability/faults observability/ui networking/ingress-mtu',
+      'observability/fault-partition networking/ingress-node-failure',
+    ],
+  },
+  {
+    name: 'host networking',
+    paths: ['src/kernel/', 'src/daemon/network/'],
+    jobs: [
+      'networking/host-access networking/published-ports networking/routed observability/metrics',
+      'networking/egress-recovery',
+      'networking/egress-ipv6',
+    ],
+  },
+  {
+    name: 'cluster',
+    paths: [...under('src/cluster', 'identity/ leases/ mesh/ networks/ rpc/ swim/ tables/'),
+      'src/daemon/orchestrator/membership/', ...under('src/daemon/network', 'leases/ networks/'),
+      ...under('src/api/cli', 'cluster/ network/ node/')],
+    jobs: [
+      'cluster/partition cluster/attacks',
+      'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
+      'cluster/gone-nodes',
+      'cluster/addresses',
+    ],
+  },
+  {
+    name: 'services',
+    paths: ['src/cluster/services/', 'src/daemon/orchestrator/services/', ...under('src/api/cli', 'service/ stack/')],
+    jobs: [
+      'services/node-death services/planned-restart',
+      'services/stacks-with-images services/updates',
+      'services/drain services/cli services/large',
+      'services/health services/readiness',
+      'services/first-steps',
+      'services/many-services',
+    ],
+  },
+  {
+    name: 'tasks',
+    paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
+      ...under('src/api/cli', 'task image secret/ volume/')],
+    jobs: [
+      'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
+      'tasks/crun tasks/terminals tasks/logs',
+      'tasks/many-tasks tasks/options',
+      'tasks/secrets',
+      'tasks/images',
+    ],
+  },
+  {
+    name: 'daemon',
+    paths: ['src/base/', 'src/daemon/', 'src/api/server/', 'src/api/cli/host/'],
+    jobs: [
+      'daemon/handover',
+      'daemon/leftovers daemon/lifecycle',
+      'RESTARTS=3 daemon/restart-under-load',
+      'daemon/timers',
+      'daemon/full-disk',
+      'daemon/bad-input',
+    ],
+  },
+  {
+    name: 'compatibility',
+    paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/'),
+      ...under('src/api', 'schema/ client')],
+    jobs: ['daemon/downgrade', 'cluster/old-release-3c06d54', 'services/jobs', 'services/logs'],
+  },
+  {
+    name: 'diagnostics',
+    paths: ['src/daemon/diagnostics/', 'src/path/trace/', 'src/cluster/packets/',
+      ...under('src/api', 'cli/trace/ cli/top/ metrics/ ui/'), 'monitoring/'],
+    jobs: ['observability/doctor', 'observability/trace-cases observability/capture', 'observability/ipv6'],
+  },
+  {
+    name: 'Docker API',
+    paths: ['src/api/docker/'],
+    jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery'],
+  },
+  { name: 'manual', paths: ['docs/', 'README.md', 'src/api/'], jobs: ['tooling/documents'] },
+  {
+    name: 'gossip at scale',
+    isReleaseOnly: true,
+    paths: [...under('src/cluster', 'leases/ mesh/ simulation/ swim/ tables/'), 'src/wire/memberlist/'],
+    jobs: [
+      'integrations/memberlist',
+      'src/cluster/tables/simulation.long',
+      'src/cluster/simulation/swim.simulation.long',
+      'src/cluster/mesh/fuzz.long',
+      'src/cluster/leases/allocator.simulation.long',
+      'integrations/serf',
+      'src/cluster/simulation/whole.simulation.long',
+    ],
+  },
+  {
+    name: 'services at scale',
+    isReleaseOnly: true,
+    paths: ['src/cluster/services/', 'src/daemon/orchestrator/services/'],
+    jobs: [
+      'src/cluster/services/services.simulation.long',
+      'src/daemon/orchestrator/services/updates.simulation.long',
+      'src/cluster/services/cuts.simulation.long',
+      'src/cluster/services/moves.simulation.long',
+      'integrations/databases',
+      'daemon/soak daemon/sigkill-everything',
+    ],
+  },
+  { name: 'first release', isReleaseOnly: true, paths: ['src/daemon/store/'], jobs: ['cluster/old-release'] },
+  {
+    name: 'engines and orchestrators',
+    isReleaseOnly: true,
+    paths: [...under('src/api', 'engines/ kubernetes/ cli/cni/'), 'src/daemon/runtime/engines/',
+      ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin'],
+    jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes'],
+  },
+  { name: 'npm package', isReleaseOnly: true, paths: PACKAGE_INPUTS, jobs: ['package/npm', 'package/git-address'] },
+  {
+    name: 'Debian package',
+    isReleaseOnly: true,
+    paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'), 'src/api/server/service-life'],
+    jobs: ['package/debian'],
+  },
+  { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'], jobs: ['package/vagrant'] },
+  { name: 'lab', isReleaseOnly: true, paths: ['scripts/lab', 'scripts/demo'], jobs: ['tooling/demo', 'tooling/lab'] },
+  {
+    name: 'setup',
+    isReleaseOnly: true,
+    paths: ['scripts/setup', 'package-lock.json'],
+    jobs: ['tooling/setup', 'package/bare-debian'],
+  },
+]
+
+export const TIERS: Tiers = { gate, subjects }

@@ -1,0 +1,33 @@
+// The checks of the source: tiers, linter, formatter and type checker.
+import { filesIn } from '../conventions/files.ts'
+import { readCosts } from './costs.ts'
+import { type JobContext, npmProgram, runProgram } from './program.ts'
+import { tierProblems } from './tier-check.ts'
+import { TIERS } from './tiers.ts'
+
+const TIMEOUT_MS = 5 * 60_000
+const TSC = [npmProgram('tsc'), '--noEmit', '--pretty', 'false']
+const COMMANDS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  lint: [[npmProgram('oxlint'), '--deny-warnings']],
+  // The web UI is a project of its own: only it may use the browser's types.
+  types: [TSC, [...TSC, '--project', 'src/api/ui/page']],
+}
+
+async function problemsOf(commands: readonly (readonly string[])[], context: JobContext): Promise<string[]> {
+  for (const command of commands) {
+    const lines: string[] = []
+    const { problem, stderr } = await runProgram(command, { ...context, timeoutMs: TIMEOUT_MS,
+      onLine: line => lines.push(line) })
+    if (problem !== null) return [...lines, stderr, problem]
+  }
+  return []
+}
+
+/** @param savesCosts the run is about to record the costs, so they may be missing or out of date */
+export async function runChecks(context: JobContext, savesCosts: boolean): Promise<void> {
+  const report = (name: string, problems: readonly string[]): void =>
+    context.onResult({ name, outcome: problems.length === 0 ? 'passed' : 'failed', text: problems.join('\n').trim() })
+  report('tiers',
+    tierProblems(filesIn(), TIERS, savesCosts || Object.keys(readCosts()).length === 0 ? null : readCosts()))
+  for (const [name, commands] of Object.entries(COMMANDS)) report(name, await problemsOf(commands, context))
+}
