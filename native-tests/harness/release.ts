@@ -10,9 +10,11 @@ import { ROOT } from './lab.ts'
 /** Their commits. */
 export const RELEASE = '6749a84'
 export const SECOND_RELEASE = '3c06d54'
-type Release = typeof RELEASE | typeof SECOND_RELEASE
+/** The newest one. It has the `timers` setting. */
+export const PREVIOUS_RELEASE = '77db80c0'
+type Release = typeof RELEASE | typeof SECOND_RELEASE | typeof PREVIOUS_RELEASE
 
-/** The releases have no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
+/** The first two releases have no `timers` setting. These constants are what `failureDetectionMultiplier` scales today. */
 const failureDetectionOf = (commit: Release) => ({
   'src/cluster/swim/timings.ts': ['probeIntervalMs', 'probeTimeoutMs', 'evidenceMs'],
   [`src/cluster/${commit === RELEASE ? '' : 'mesh/'}tunnel-peer.ts`]: ['doubtfulAfterMs', 'witnessMs'],
@@ -35,6 +37,7 @@ export function useRelease(isThere: boolean, failureDetectionMultiplier = 1, com
       'git -C "$0" archive "$1" bin scripts src package.json | tar -xC "$2"', ROOT, commit, tree])
     if (code !== 0) throw new Error(`commit ${commit} cannot be unpacked: ${stderr}`)
     symlinkSync(join(ROOT, 'node_modules'), join(tree, 'node_modules'))
+    if (commit === PREVIOUS_RELEASE) return
     scaleConstants(tree, failureDetectionOf(commit), failureDetectionMultiplier)
     scaleConstants(tree, LAB_DEADLINES, LAB_DEADLINE_FACTOR)
   })

@@ -24,6 +24,8 @@ const gate = [
   'services/scheduling tasks/health services/data services/stacks',
   'cluster/join cluster/shared-networks cluster/keys daemon/crash-recovery',
   'networking/ingress networking/vip networking/dns observability/trace observability/traffic',
+  'policy/basics docker-api/basics networking/host-access-basics services/image-update daemon/restart-basics',
+  'cluster/previous-release',
   'cluster/node-failure',
   'tasks/lifecycle tasks/image-load',
   'kernel/netns kernel/netlink kernel/netlink-routes kernel/echo kernel/steering kernel/udp-gso kernel/arrivals '
