@@ -1,0 +1,68 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.event_name }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  # Reports first, and shows that these need no root.
+  unit:
+    name: Source checks and unit tests
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: sudo apt-get update && sudo apt-get install -y python3-cryptography libpcap0.8t64
+      - run: scripts/test --types --unit
+
+  # Debian has every program that the kernel tests need, and Ubuntu does not. A skipped test would fail.
+  kernel:
+    name: ${{ matrix.shard && format('Release tier, shard {0}', matrix.shard) || 'Gate and selected tests' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    container:
+      image: debian:12
+      options: --privileged --init --cgroupns=host
+    strategy:
+      fail-fast: false
+      matrix:
+        # Shard 0 stands for .ci/run. Nightly and manual runs test the release tier instead.
+        shard: ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '[0]' || '[1, 2, 3, 4, 5, 6]') }}
+    steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      # The tests of earlier releases and the selection need the history.
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - if: matrix.shard == 0
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+        # The base is unknown after the first push and after a forced one.
+        run: if git cat-file -e "$BASE^{commit}"; then .ci/run --since "$BASE"; else .ci/run; fi
+      - if: matrix.shard != 0
+        run: scripts/test --release --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - if: ${{ !success() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.shard }}
+          path: node_modules/.cache/tapmesh/logs
+          include-hidden-files: true
