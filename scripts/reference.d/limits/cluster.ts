@@ -36,7 +36,7 @@ export const CLUSTER_LIMITS: readonly Limit[] = [
   ['Rows in the cluster tables, including deleted ones', `${count(ROWS_MAX)}; ${count(OWNER_ROWS_MAX)} per node`,
     'Rejected; counters `tables.rowsFull`, `tables.ownerFull`.'],
   ['Size of a service, with its command, environment and labels',
-    `${bytes(LARGE_VALUE_OCTETS_MAX)}; ${bytes(VALUE_OCTETS_MAX)} while a node runs release 3c06d54 or older`, ERROR],
+    `${bytes(LARGE_VALUE_OCTETS_MAX)}; ${bytes(VALUE_OCTETS_MAX)} while a node runs one of the first two builds of 0.1.0`, ERROR],
   [`Total of services over ${bytes(VALUE_OCTETS_MAX)}, with their previous versions`, bytes(LARGE_TOTAL_OCTETS_MAX),
     ERROR],
   ['Size of any other row, such as a network with its labels', bytes(VALUE_OCTETS_MAX), ERROR],
