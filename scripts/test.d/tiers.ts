@@ -200,6 +200,7 @@ const subjects: readonly Subject[] = [
     ],
   },
   { name: 'first release', isReleaseOnly: true, paths: ['src/daemon/store/'], jobs: ['cluster/old-release'] },
+  { name: 'versions', isReleaseOnly: true, paths: ['src/base/version.ts'], jobs: ['cluster/mixed-versions'] },
   {
     name: 'engines and orchestrators',
     isReleaseOnly: true,
