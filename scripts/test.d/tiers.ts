@@ -35,7 +35,7 @@ const gate = [
 ]
 
 const under = (directory: string, names: string): string[] => names.split(' ').map(name => `${directory}/${name}`)
-const PACKAGE_INPUTS = ['scripts/package', 'bin/', 'package.json', 'package-lock.json']
+const PACKAGE_INPUTS = ['scripts/package', 'bin/', 'package.json', 'package-lock.json', 'src/tsconfig.json']
 
 const subjects: readonly Subject[] = [
   {
