@@ -1,5 +1,5 @@
 // For files that may be absent, or gone at any moment, such as those in /proc.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 
 /** The text of a file, or "" if it cannot be read. */
 export function readOrEmpty(path: string): string {
@@ -16,5 +16,18 @@ export function listOrEmpty(path: string): string[] {
     return readdirSync(path)
   } catch {
     return []
+  }
+}
+
+/**
+ * Use it for any path that may be a device. existsSync() calls access(2), which fails for a device that the cgroup of
+ * the daemon may not open.
+ */
+export function pathExists(path: string): boolean {
+  try {
+    statSync(path)
+    return true
+  } catch {
+    return false
   }
 }

@@ -1,9 +1,10 @@
 // Before a task begins: is everything there that it is to see, and a place to see it in? New volumes
 // take in what the task's file system has there; that may take long, so it is done beforehand.
-import { existsSync, opendirSync, statSync } from 'node:fs'
+import { opendirSync, statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
 import { makeTaskId } from '../../../base/ids.ts'
+import { pathExists } from '../../../base/read-file.ts'
 import { StorageError } from '../../../base/storage-error.ts'
 import { dockerApiOf, isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
@@ -79,7 +80,7 @@ function named(mount: TaskMount): TaskMount & { isOwn?: boolean } {
 function checkSource(mount: TaskMount, node: string): void {
   const { createSource = false, source = '' } = mount
   if (!source.startsWith('/')) throw new UsageError(`invalid mount: source path "${source}" must be absolute`)
-  if (existsSync(source)) return
+  if (pathExists(source)) return
   if (!createSource || isDockerSocketMount(mount)) {
     throw new UsageError(`invalid mount: bind source path does not exist on ${node}: ${source}`, { source })
   }

@@ -1,8 +1,9 @@
 // What is mounted in the mount namespace of a task besides its files in /etc (files.ts). Whoever has
 // something for a task to see adds it in ownMounts(); plain commands get it by mount-list.ts, those
 // with a root file system by oci-config.ts.
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { pathExists } from '../../../base/read-file.ts'
 import { isDockerSocketMount } from '../../../cluster/services/docker-socket.ts'
 import type { TaskMount } from '../../../cluster/services/mounts.ts'
 import { mountOptionsOf } from '../../../cluster/services/volume-options.ts'
@@ -67,9 +68,9 @@ export function mountAbove<T extends Covering>(path: string, mounts: readonly T[
  */
 export function mirroredFor(mount: OwnMount, mounts: readonly Covering[]): string | null {
   const { target } = mount
-  if (mountAbove(target, mounts) !== undefined || (existsSync(target) && !hidesEngineSocket(mount))) return null
+  if (mountAbove(target, mounts) !== undefined || (pathExists(target) && !hidesEngineSocket(mount))) return null
   let directory = dirname(target)
-  while (!existsSync(directory)) directory = dirname(directory)
+  while (!pathExists(directory)) directory = dirname(directory)
   return directory
 }
 
