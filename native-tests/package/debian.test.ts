@@ -272,6 +272,8 @@ t.test('a downgrade to the last release, and an upgrade from it, leave tasks alo
   configure(host!, '')
   await host!.sh(`systemctl stop ${UNIT}; tapmesh daemon --export-state
     dpkg --force-confold -i ${inHost('0.9.0')}; systemctl start ${UNIT}`)
+  // As on a host where the older release has started the unit.
+  await host!.out('rm', '-r', '/run/tapmesh-tasks')
   t.equal(await version(), '0.9.0')
   const old = await mainPid()
   configure(host!)
@@ -283,6 +285,9 @@ t.test('a downgrade to the last release, and an upgrade from it, leave tasks alo
     String(constants.signals.SIGUSR2))
   t.equal(await taskPids(), tasks)
   t.match(await host!.out('tapmesh', 'exec', 'a', '--', 'ping', '-c1', '-w60', '10.0.1.3'), / 1 received/)
+  t.equal(await host!.out('tapmesh', 'run', '--rm', '--network', 'mynet', '--', 'echo', 'started'), 'started')
+  const recorded = await host!.sh('grep -ho \'"pid":[0-9]*\' /run/tapmesh-tasks/*.json | cut -d: -f2')
+  t.equal(recorded.split('\n').sort().join(' '), tasks, 'the unit knows how to stop each task')
 })
 
 t.test('another host, with Debian 13: tasks of both reach each other', { skip }, async t => {
@@ -324,13 +329,11 @@ t.test('open flows survive an upgrade, a restart and a kill on each host', { ski
 
 /**
  * While the host shuts down, it uses the network and the daemon, and checks that the service "eager" has no process.
- * `tapmesh ps` cannot show that: it also lists a start that is about to be refused. Its children ignore SIGTERM,
- * because systemd goes on signalling as long as it finds new processes.
  */
 const LAST_WORDS = `eager() { echo "eager: $(grep -sla '^sleep.1000' /proc/[0-9]*/cmdline | wc -l)"; }
-trap 'trap "" TERM; ping -c1 -W60 "$1" | grep -o "[0-9]* received"
+trap 'ping -c1 -W60 "$1" | grep -o "[0-9]* received"
   until [ "$(eager)" = "eager: 0" ]; do sleep 0.05; done; sleep 2
-  tapmesh ps --filter name=last --format "{{.Names}}"; eager; exit' TERM
+  tapmesh ps --filter name=last --format "{{.Names}}"; eager; exit' USR1
 eager; while :; do sleep 0.05; done`
 
 t.test('a host that shuts down ends its tasks while their network is there', { skip }, async t => {
@@ -338,15 +341,15 @@ t.test('a host that shuts down ends its tasks while their network is there', { s
   const [asker = ''] = /\b10\.\d+\.\d+\.\d+/.exec(await host!.out('tapmesh', 'inspect', 'asker')) ?? []
   await other.out('tapmesh', 'service', 'create', '--name', 'eager', '--network', 'shared',
     '--constraint', `node.hostname==${other.name}`, '--restart-delay', '100ms', '--', 'sleep', '1000')
-  const id = await other.out('tapmesh', 'run', '-d', '--name', 'last', '--network', 'shared', '--',
-    'bash', '-c', LAST_WORDS, 'bash', asker)
+  const id = await other.out('tapmesh', 'run', '-d', '--name', 'last', '--network', 'shared',
+    '--stop-signal', 'SIGUSR1', '--stop-grace-period', '150s', '--', 'bash', '-c', LAST_WORDS, 'bash', asker)
   await until('it is ready', async () => await other.out('tapmesh', 'logs', 'last') === 'eager: 1')
   await until('the task reaches the other host', async () =>
     (await other.run('ip', 'netns', 'exec', 'tm-last', 'ping', '-c1', '-W1', asker)).code === 0)
   await other.powerOff()
   const { bytes } = await readOutputPart(logPath(join(other.root, 'var/lib/tapmesh/tasks', id)), null, null, 4096)
-  // bash reports killed children, and warns if a second SIGTERM arrives just as the trap is replaced.
-  const words = bytes.toString().replaceAll(/^.*(?:Terminated|run_pending_traps).*\n/gm, '')
+  // bash reports the child that the signal has killed.
+  const words = bytes.toString().replaceAll(/^.*User defined signal 1.*\n/gm, '')
   t.match(words, /^eager: 1\n1 received\nlast\neager: 0\n$/)
 })
 
@@ -366,7 +369,7 @@ t.test('purged, it leaves nothing', { skip }, async t => {
   await host!.sh('cp /opt/tapmesh_1.0.1_amd64.deb /tmp; rm /opt/*.deb')
   t.same(await host!.paths(), pathsBefore)
   await untilSame(t, 'standbys', standbys, '0')
-  t.equal((await host!.run('ls', '-d', '/run/tapmesh', '/var/cache/tapmesh')).stdout, '')
+  t.equal((await host!.run('ls', '-d', '/run/tapmesh', '/run/tapmesh-tasks', '/var/cache/tapmesh')).stdout, '')
   t.notMatch(await host!.out('ls', '/sys/class/net'), /tm-|tapmesh/, 'no devices')
   t.equal(await host!.sh('ls /run/netns'), '', 'no namespaces')
   t.equal(await host!.sh('cat /proc/[0-9]*/comm | grep -c "^sleep$" || true'), '0', 'no tasks')

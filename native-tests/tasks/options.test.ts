@@ -234,11 +234,8 @@ lab.test('a task that an earlier release left outside its cgroup is moved into i
   t.same(await kernelState(lab, NODE), before)
 }, { cgroup2: true })
 
-lab.test('no task begins while those of the host are being ended', async t => {
-  await inGroups('echo 0 >tapmesh-tasks.service/cgroup.max.descendants')
-  const refused = await lab.run(NODE, 'tapmesh', 'run', '--network', 'mynet', '--', 'true')
-  t.match(refused, { code: 125, stderr: /: EAGAIN; cannot create the cgroup while its systemd unit is stopping\n$/ })
-  await inGroups('rmdir tapmesh-tasks.service') // as systemd does at the end
+lab.test('the cgroup of all tasks is created again after systemd has removed it', async t => {
+  await inGroups('rmdir tapmesh-tasks.service')
   t.equal(await output([], 'echo', 'again'), 'again')
   t.same(await kernelState(lab, NODE), before)
 }, { cgroup2: true })

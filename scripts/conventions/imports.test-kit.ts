@@ -7,7 +7,7 @@ const NATIVE_PACKAGES = ['cap', 'koffi', 'netlink', 'raw-socket']
 const SEEDED_FAST_CHECK = 'base/fast-check.test-kit.ts'
 const PATH_SEES_OF_KERNEL = ['kernel/io/port.ts', 'kernel/io/ring.ts', 'kernel/io/shared-file.ts']
 const API_SEES_DAEMON = ['api/server/server.ts', 'api/server/routes.ts', 'api/server/serve.ts', 'api/server/resume.ts',
-  'api/kubernetes/options.ts']
+  'api/server/stop-tasks.ts', 'api/kubernetes/options.ts']
 /** Definitions that the daemon shares with its clients. They load nothing else of the daemon. */
 const DAEMON_SHARES =
   /^daemon\/(?:diagnostics\/(?:counters\/\w+|doctor\/definitions|doctor\/findings)|runtime\/tasks\/exec-words)\.ts$/
@@ -130,7 +130,7 @@ function roomFault(
   if (DAEMON_SHARES.test(target)) return undefined
   if (DAEMON_SHARES.test(path) && other === 'daemon' && !typeOnly) return 'clients load this file'
   if (own === 'api' && other === 'daemon' && !typeOnly && !API_SEES_DAEMON.includes(path)) {
-    return 'in api only server.ts, routes.ts, serve.ts, resume.ts and kubernetes/options.ts know the daemon'
+    return `in api only ${API_SEES_DAEMON.join(', ').replace(/api\/(?:server\/)?/g, '')} know the daemon`
   }
   return target === 'kernel/syscalls.ts' && own !== 'kernel'
     ? 'system calls are made in kernel alone' : undefined

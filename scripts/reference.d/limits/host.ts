@@ -9,6 +9,7 @@ import { FIRST_SUBNET, LAST_SUBNET, VNI_INGRESS, VNI_MAX } from '../../../src/cl
 import { VTEPS_MAX } from '../../../src/daemon/network/dataplane/vteps.ts'
 import { WAY_OUT_MTU_OCTETS } from '../../../src/daemon/network/egress/devices.ts'
 import { CANDIDATES } from '../../../src/daemon/network/egress/subnet.ts'
+import { UNIT_WAIT_MS } from '../../../src/daemon/runtime/tasks/tasks-unit.ts'
 import { EXPOSURES_MAX } from '../../../src/daemon/network/exposure/conflicts.ts'
 import { WAITING_MAX } from '../../../src/daemon/common/exclusive.ts'
 import { MTU_MIN_OCTETS } from '../../../src/daemon/network/networks/mtu.ts'
@@ -60,6 +61,7 @@ export const HOST_LIMITS: readonly Limit[] = [
   ['Daemon starts after failures under systemd',
     `${unitSetting('tapmesh', 'StartLimitBurst')} in ${unitSetting('tapmesh', 'StartLimitIntervalSec')} s`,
     'The unit fails; run `systemctl reset-failed tapmesh`.'],
-  ['Time for all tasks to stop at shutdown', `${unitSetting('tapmesh-tasks', 'TimeoutStopSec')} s`,
-    'systemd sends SIGKILL.'],
+  ['Time for leftover processes at shutdown, after all tasks have stopped',
+    `${unitSetting('tapmesh-tasks', 'TimeoutStopSec')} s`, 'systemd sends SIGKILL.'],
+  ['Wait of `run` for `tapmesh-tasks.service` to start', duration(UNIT_WAIT_MS), 'The command fails.'],
 ]

@@ -22,12 +22,12 @@ test('the restore does not take a task that is starting for a partially created 
 
   // The start arrives during the step between the start of the cluster and the restore of tasks.
   const restoring = Promise.withResolvers<void>()
-  tasks.start = async function (...args) {
+  tasks.start = async function(...args) {
     await restoring.promise
     starts += 1
     return start.apply(this, args)
   }
-  exposures.restore = async function () {
+  exposures.restore = async function() {
     restoring.resolve()
     await until(() => starts === 2, 'the second daemon to order the task')
     await restore.call(this)

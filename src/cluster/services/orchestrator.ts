@@ -48,6 +48,8 @@ export const SUCCESSOR_WAIT_MS = OTHERS_WAIT_MS + 5000
 export const MOVE_MS = 120_000
 /** How often it looks whether it has heard that. */
 const CAUGHT_UP_LOOK_MS = 100
+/** How often a node that accepts no tasks checks whether it does again. */
+const ACCEPT_POLL_MS = 500
 
 type OrchestratorOptions = Readonly<{
   node: string
@@ -298,14 +300,17 @@ export class Orchestrator {
   }
 
   /** Returns the ids of the new tasks. */
-  #claim({ facts, majority, now: { nowMs, wallMs }, self }: Step, plans: readonly SlotPlan[]): string[] {
+  #claim(step: Step, plans: readonly SlotPlan[]): string[] {
+    const { facts, majority, now: { nowMs, wallMs }, self } = step
     const patientUntilMs = ({ service }: SlotPlan): number => this.#isCaughtUp ? nowMs
       : this.#beganMs + (isJob(service) && facts.nodes.size > 1 ? JOB_PATIENCE_MS : START_PATIENCE_MS)
     const batch = { servedMs: nowMs }
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
+    // Another node takes the slot meanwhile, if one may.
+    const acceptsAtMs = offered.length > 0 && step.acceptsTasks?.() === false ? nowMs + ACCEPT_POLL_MS : nowMs
     return (self === undefined ? [] : offered).flatMap(plan => {
-      const atMs = Math.max(patientUntilMs(plan),
+      const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
         this.#vacancies.freeAtMs(plan) + (plan.node === this.#node ? 0 : OTHERS_WAIT_MS))
       if (atMs > nowMs) {
         const key = slotKey(plan.service.id, plan.slot)

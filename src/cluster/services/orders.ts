@@ -15,6 +15,8 @@ export type Surroundings = Readonly<{
   lackOf?: (network: string, key: string) => string | null
   /** The tables have been found equal with those of another node, or there is no other. */
   isCaughtUp: boolean
+  /** false while the host boots or shuts down, when it can start no task. It is called only before a claim. */
+  acceptsTasks?: () => boolean
 }>
 
 /** What became of local tasks. */
@@ -32,8 +34,11 @@ export type LocalEvent =
   | Readonly<{ type: 'unhealthy'; task: string; error: string }>
   /** It could not be started. @param isForGood not here, however often it is tried */
   | Readonly<{ type: 'refused'; task: string; error: string; isForGood: boolean }>
-  /** @param error why it was of no use although its exit code says nothing of that */
-  | Readonly<{ type: 'ended'; task: string; exitCode: number | null; error?: string | null }>
+  /**
+   * @param error         why it was of no use although its exit code says nothing of that
+   * @param isInterrupted the host stopped it, so its exit code means neither success nor failure
+   */
+  | Readonly<{ type: 'ended'; task: string; exitCode: number | null; error?: string | null; isInterrupted?: boolean }>
 
 export type StartOrder = Readonly<{
   task: string
@@ -76,4 +81,5 @@ export type RestoredTask = Readonly<{
   container: string | null
   exitCode: number | null
   error?: string | null
+  isInterrupted?: boolean
 }>

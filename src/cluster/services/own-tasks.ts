@@ -12,6 +12,8 @@ import type { SlotPlan } from './slot-plans.ts'
 import { isCurrent } from './templates.ts'
 import { volumeTaskOf } from './volume-homes.ts'
 
+const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
+
 export class OwnTasks {
   /** By task id, as of the last publish() of each. */
   readonly facts = new WatchedMap<TaskFact>()
@@ -87,6 +89,11 @@ export class OwnTasks {
       case 'ended': {
         own.row.exitCode = event.exitCode
         own.row.container ??= own.container
+        if (event.isInterrupted === true) {
+          const error = own.row.desired === 'running' ? INTERRUPTED : own.row.error
+          own.row.desired = 'shutdown'
+          return own.enter('shutdown', wallMs, error)
+        }
         if (own.illness !== null) return own.enter('failed', wallMs, own.illness)
         // A task of a job that finishes before it gets the stop signal has done its work.
         const hasFinished = own.row.isJob === true && event.exitCode === 0 && !own.isStopped
@@ -151,7 +158,7 @@ export class OwnTasks {
   }
 
   /** The claim begins anew: what others took while this node was away is theirs. */
-  #restore({ id, row, local, container, error, exitCode }: RestoredTask, now: Now): void {
+  #restore({ id, row, local, container, error, exitCode, isInterrupted }: RestoredTask, now: Now): void {
     const { nowMs, wallMs } = now
     const own = this.add(id, row, nowMs)
     if (own.isLive && local === 'none' && row.container === null) return void this.#tasks.delete(id)
@@ -164,7 +171,7 @@ export class OwnTasks {
     if (local !== 'starting') own.row.container ??= container
     if (local === 'ended') {
       own.isStopped = row.desired === 'shutdown' // it may have got the signal
-      return this.hear({ type: 'ended', task: id, exitCode, error }, now)
+      return this.hear({ type: 'ended', task: id, exitCode, error, isInterrupted }, now)
     }
     if (local === 'none') {
       return own.enter('failed', wallMs, 'task was lost while the daemon was not running')

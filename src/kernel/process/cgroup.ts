@@ -51,14 +51,13 @@ export function openCgroupRoot(path: string): string | null {
 
 /**
  * Make a group, and those above that are missing. That it is there already is no error.
- * @throws KernelError EAGAIN where no more groups may be made (cgroup.max.descendants), …
+ * @throws KernelError
  */
 export function makeCgroup(path: string): void {
   try {
     makeWithParents(path)
   } catch (error) {
-    throw kernelErrorOf(error, nodeErrorCode(error) === 'EAGAIN'
-      ? 'cannot create the cgroup while its systemd unit is stopping' : '')
+    throw kernelErrorOf(error)
   }
 }
 

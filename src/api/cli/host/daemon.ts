@@ -3,6 +3,8 @@ import type { Command } from 'commander'
 import { addExample } from '../words.ts'
 import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
+type Options = Readonly<{ config?: string; exportState?: true; stopTasks?: string }>
+
 export function define(command: Command): void {
   command
     .description('Run the daemon in the foreground until SIGTERM. SIGUSR2 stops it for a restart: a standby process '
@@ -10,7 +12,10 @@ export function define(command: Command): void {
       + 'other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
-    .action(async ({ config, exportState }: { config?: string; exportState?: true }) => {
+    .option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
+      + 'tapmesh-tasks.service')
+    .action(async ({ config, exportState, stopTasks }: Options) => {
+      if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
       resolveOwnModulesAtOnce()
       const forwarding = await (await import('../../server/resume.ts')).resumeForwarding(config)

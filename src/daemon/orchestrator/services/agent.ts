@@ -118,7 +118,8 @@ export class ServiceAgent {
     const restored = [...link.restoredTasks].map(([id, row]): RestoredTask => {
       const task = local.get(id)
       return { id, row, local: task === undefined ? 'none' : localState(task, row),
-        container: task?.id ?? null, exitCode: task?.exitCode ?? null, error: task?.error ?? null }
+        container: task?.id ?? null, exitCode: task?.exitCode ?? null, error: task?.error ?? null,
+        isInterrupted: task !== undefined && this.#isInterrupted(task.id) }
     })
     this.#machine = new Orchestrator({ node: link.nodeId, makeId: makeObjectId, restored, facts: link.records.facts,
       drainCounters: link.drainCounters }, this.#now())
@@ -169,12 +170,13 @@ export class ServiceAgent {
   }
 
   #surroundings(link: ClusterLink): Surroundings {
-    const { clock, config, plane } = this.#parts
+    const { clock, config, plane, tasks } = this.#parts
     const restMs = config.addresses.restSeconds * 1000
     const lacks = new Map<string, ReadonlyMap<string, string>>()
     return {
       isCaughtUp: link.isCaughtUp, isFollowed: link.isFollowed && plane.publisher.isCurrent,
       contact: id => link.contact(id),
+      acceptsTasks: () => tasks.unit.acceptsTasks,
       lackOf(network, key) {
         if (!lacks.has(network)) lacks.set(network, link.records.leaseBook.lacksOf(network, clock.wallMs(), restMs))
         return lacks.get(network)!.get(key) ?? null
@@ -209,6 +211,9 @@ export class ServiceAgent {
         ? this.#followPorts(order.task, task.id, awaitedOf(order.service.spec, order.listens))
         : this.#followHealth(order.task, task.id))
     } catch (error) {
+      if (!tasks.unit.acceptsTasks) {
+        return this.#tell(link, { type: 'ended', task: order.task, exitCode: null, isInterrupted: true })
+      }
       log.warn({ service: order.service.spec.name, slot: order.slot, err: error },
         'failed to start service task')
       this.#tell(link, { type: 'refused', task: order.task,
@@ -316,8 +321,16 @@ export class ServiceAgent {
     const { log, tasks } = this.#parts
     const link = this.#link
     void tasks.ended(container).then(({ error, exitCode }) => {
-      if (!this.#isStopped) this.#tell(link, { type: 'ended', task: id, exitCode, error })
+      if (this.#isStopped) return
+      this.#tell(link, { type: 'ended', task: id, exitCode, error, isInterrupted: this.#isInterrupted(container) })
     }).catch(error => log.error({ task: id, err: error }, 'failed to wait for task exit'))
+  }
+
+  /** An interrupted task is always replaced, so one that must never be restarted is not reported as such. */
+  #isInterrupted(container: string): boolean {
+    const { state, tasks } = this.#parts
+    const service = this.#link?.records.services.get(state.tasks.get(container)?.service?.service ?? '')
+    return service?.spec.task.restart.condition !== 'none' && tasks.isInterrupted({ id: container })
   }
 
   async #stop(id: string): Promise<void> {

@@ -118,7 +118,7 @@ function handOver(): void {
 }
 
 process.title = 'tapmesh-logs'
-// When the host shuts down, tasks get the same signal and still have something to write.
+// At shutdown, systemd signals it together with any processes that are left, which may still write.
 for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => {})
 for await (const line of createInterface({ input: new Socket({ fd: 0, readable: true, writable: false }) })) {
   // A daemon that was killed may have left half a line.

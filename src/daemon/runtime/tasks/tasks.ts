@@ -1,7 +1,7 @@
 // The life of tasks: a namespace with endpoints, and in most of them a process. What a task is to
 // have is written down before the kernel is touched, so a daemon that is killed at any line leaves
 // nothing unknown.
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { constants } from 'node:os'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
@@ -48,6 +48,7 @@ import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, sta
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
 import { setNetworkSysctls } from './sysctls.ts'
+import { interruptedPath, TasksUnit } from './tasks-unit.ts'
 import { taskView } from './view.ts'
 
 const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
@@ -73,6 +74,7 @@ export class Tasks {
   readonly health: HealthMonitor
   readonly images: Images
   readonly volumes: Volumes
+  readonly unit: TasksUnit
   /** Called before a signal is sent to a task. */
   onSignal: (task: TaskRecord, signal: number) => void = () => {}
   readonly #streams: StreamsOfTasks
@@ -89,6 +91,7 @@ export class Tasks {
     this.health = new HealthMonitor(clock)
     this.images = new Images(parts, clock)
     this.volumes = new Volumes(parts, id => cgroups.pathOf({ id }))
+    this.unit = new TasksUnit(log)
     this.#streams = new StreamsOfTasks({
       log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
       pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
@@ -160,6 +163,11 @@ export class Tasks {
     return task
   }
 
+  /** Whether tapmesh-tasks.service has sent a task its stop signal, as it does when the host shuts down. */
+  isInterrupted(task: Pick<TaskRecord, 'id'>): boolean {
+    return existsSync(interruptedPath(taskDirectory(this.#parts, task)))
+  }
+
   /** A task is listed before it has its process, both during its start and after a restart of the daemon. */
   async #untilWatched(task: TaskRecord): Promise<void> {
     await this.#recovered.promise
@@ -194,6 +202,7 @@ export class Tasks {
   async start(spec: TaskSpec, check: () => void): Promise<TaskView> {
     // The cluster starts first. The restore would take this task for one that the previous daemon has left.
     await this.#recovered.promise
+    if (spec.service == null) await this.unit.waitForStart(this.#clock)
     const create = () => {
       check()
       return this.#create(spec)
@@ -297,6 +306,7 @@ export class Tasks {
   async recover(task: TaskRecord, isHurried: boolean): Promise<void> {
     const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
     this.#cgroups.gather(task, lives ? task.pid : null)
+    if (lives) this.unit.register(task, this.#homeOf(task))
     this.#streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
@@ -348,7 +358,8 @@ export class Tasks {
     if (ending !== undefined && task.pid !== null) {
       const hasBegun = task.state !== 'created'
       this.#update(task, { state: 'stopping' })
-      if (hasBegun) this.#signal(task, signal ?? task.stopSignal)
+      // Many servers take a second signal as a request to skip their cleanup.
+      if (hasBegun && (signal !== undefined || !this.isInterrupted(task))) this.#signal(task, signal ?? task.stopSignal)
       if (!hasBegun || !await settlesWithin(ending, graceMs ?? task.stopGraceMs, this.#clock)) {
         this.#signal(task, 'SIGKILL')
         await ending
@@ -404,6 +415,7 @@ export class Tasks {
 
   /** @returns settles when the task is recorded as running, or has ended before that */
   #spawn(task: TaskRecord, spec: TaskSpec): Promise<void> {
+    this.unit.check(task)
     this.#cgroups.limit(task)
     makePlaces(task)
     const home = this.#homeOf(task)
@@ -423,6 +435,7 @@ export class Tasks {
   #markRunning(task: TaskRecord): void {
     const { tasks } = this.#parts.state
     if (!tasks.has(task) || task.state !== 'created') return
+    this.unit.register(task, this.#homeOf(task))
     tasks.commit(task, { state: 'running' })
     this.#watchHealth(task)
   }
@@ -471,7 +484,8 @@ export class Tasks {
     const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? shimExitCode ?? KILLED_EXIT_CODE
     const finishedAt = new Date(this.#clock.wallMs()).toISOString()
     this.#streams.release(task)
-    const reason = await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)
+    const reason = this.isInterrupted(task) ? null
+      : await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)
     await this.#streams.flush(task, this.#homeOf(task))
     this.#update(task, { state: 'exited', pid: null, pidStart: null, exitCode, finishedAt, error: reason })
     if (exitCode !== 0 && task.resources !== null && (task.oomKilled || this.#cgroups.wasOutOfMemory(task))) {
@@ -509,6 +523,7 @@ export class Tasks {
       const others = this.#parts.state.tasks.list().filter(one => one !== task && !hasEnded(one))
       leavePlaces(task, others, (one, places) => this.#update(one, { places }))
     }
+    this.unit.unregister(task)
     this.#cgroups.remove(task)
     if (home.netns !== null) deleteNetns(home.netns)
   }
