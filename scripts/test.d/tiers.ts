@@ -215,6 +215,13 @@ const subjects: readonly Subject[] = [
     paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'), 'src/api/server/service-life'],
     jobs: ['package/debian'],
   },
+  {
+    name: 'systemd and cgroup v2',
+    isReleaseOnly: true,
+    paths: ['packaging/systemd/', 'src/kernel/process/cgroup', 'src/api/server/stop-tasks',
+      ...under('src/daemon/runtime/tasks', 'cgroup stop-all tasks-unit')],
+    jobs: ['guests/systemd'],
+  },
   { name: 'Vagrant', isReleaseOnly: true, paths: ['vagrant/', 'Vagrantfile'], jobs: ['package/vagrant'] },
   { name: 'lab', isReleaseOnly: true, paths: ['scripts/lab', 'scripts/demo'], jobs: ['tooling/demo', 'tooling/lab'] },
   {
