@@ -3,12 +3,19 @@
 import { MADV_HUGEPAGE } from '../constants.ts'
 import { addressOf, madvise } from '../syscalls.ts'
 
-const PAGE_OCTETS = 4096
+/** A multiple of every page size: arm64 kernels have pages of 4, 16 or 64 KiB. */
+const ALIGNMENT_BYTES = 65_536
 
 /** Ask for such pages for the first `octets`. A kernel without them refuses, and nothing is lost. */
 export function preferHugePages(memory: ArrayBuffer | SharedArrayBuffer, octets = memory.byteLength): void {
-  const address = addressOf(memory)
-  const first = Math.ceil(address / PAGE_OCTETS) * PAGE_OCTETS
-  const last = Math.floor((address + octets) / PAGE_OCTETS) * PAGE_OCTETS
-  if (last > first) madvise(first, last - first, MADV_HUGEPAGE)
+  const { start, end } = alignedRange(addressOf(memory), octets)
+  if (end > start) madvise(start, end - start, MADV_HUGEPAGE)
+}
+
+/** Rounds inward. That loses no huge page, whose own alignment is larger. */
+export function alignedRange(address: number, lengthBytes: number): Readonly<{ start: number; end: number }> {
+  return {
+    start: Math.ceil(address / ALIGNMENT_BYTES) * ALIGNMENT_BYTES,
+    end: Math.floor((address + lengthBytes) / ALIGNMENT_BYTES) * ALIGNMENT_BYTES,
+  }
 }

@@ -103,7 +103,9 @@ export function findConnection(t: Connections, key: Int32Array, hash: number, no
     const first = firstSlot(t, hash, choice)
     for (let slot = first; slot < first + BUCKET_SLOTS; slot++) {
       const tag = slots[2 * slot]!
-      if ((tag | 1) !== (hash | TAG_USED | 1) || slots[2 * slot + 1]! >> 1 <= nowSeconds) continue
+      if ((tag | 1) !== (hash | TAG_USED | 1)) continue
+      // Only an atomic load keeps arm64 from reading the lease and the row before the tag that published them.
+      if (Atomics.load(slots, 2 * slot) !== tag || slots[2 * slot + 1]! >> 1 <= nowSeconds) continue
       let n = 0
       while (n < KEY_WORDS && rows[(slot << ROW_SHIFT) + n] === key[n]) n += 1
       if (n === KEY_WORDS) return slot << 1 | tag & 1

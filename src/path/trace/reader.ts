@@ -175,7 +175,8 @@ export class TraceReader {
     const monotonicMs = times[(row + RECORD_TIME) >> 1]!
     const head = new Uint8Array(HEAD_OCTETS)
     head.set(new Uint8Array(view.buffer, view.byteOffset + (row + RECORD_HEAD) * 4, HEAD_OCTETS))
-    if (Atomics.load(records, row + RECORD_NUMBER) !== number) return null
+    // This changes nothing, but it releases: on arm64 the loads above could complete after an atomic load.
+    if (Atomics.compareExchange(records, row + RECORD_NUMBER, number, number) !== number) return null
     const place = words[RECORD_PLACE]!
     const trace = words[RECORD_TRACE]!
     const flags = words[RECORD_FLAGS]!

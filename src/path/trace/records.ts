@@ -20,7 +20,9 @@ export function writeRecord(plane: Plane, hop: number, stamp: number, trace: num
   const { records, stampMs, times, view, mask, written } = plane.trace
   const number = written[0]!
   const row = (number & mask) * RECORD_WORDS
-  Atomics.store(records, row + RECORD_NUMBER, ~number)
+  // The number is a sequence lock. An atomic store only releases, so on arm64 the stores below could become visible
+  // before it. An exchange also acquires, and pairs with the compareExchange of reader.ts.
+  Atomics.exchange(records, row + RECORD_NUMBER, ~number)
   times[(row + RECORD_TIME) >> 1] = stampMs[stamp]!
   records[row + RECORD_TRACE] = trace
   records[row + RECORD_PLACE] = place
