@@ -16,7 +16,7 @@ export function loadNativePackage(name: NativePackage, what: string): unknown {
     return createRequire(import.meta.url)(name)
   } catch (error) {
     throw new AbsentError(`${what} requires the optional package "${name}", `
-      + adviceFor(String((error as Error).message), IS_TREE), {}, error)
+      + adviceFor(String((error as Error).message), IS_TREE), { addon: name }, error)
   }
 }
 

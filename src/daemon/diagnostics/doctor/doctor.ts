@@ -5,8 +5,9 @@ import { settlesWithin } from '../../../base/promises.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { NodeView } from '../../orchestrator/membership/views.ts'
 import type { Tasks } from '../../runtime/tasks/tasks.ts'
+import { untestable } from './addons.ts'
 import { CHECK_MS_MAX, type Check, type CheckResult, type DoctorParts, SUBJECTS } from './check.ts'
-import { type Examined, merge, readExamined } from './merge.ts'
+import { type Examined, merge, readExamined, readUntestable } from './merge.ts'
 import type { Checked, Diagnosis, DoctorControl } from './views.ts'
 
 type Parts = Omit<DoctorParts, 'status'> & Readonly<{
@@ -18,12 +19,13 @@ type Parts = Omit<DoctorParts, 'status'> & Readonly<{
 export function makeDoctor(parts: Parts): DoctorControl {
   const { changes, config, handlers } = parts
   handlers.observe(SUBJECTS.findings,
-    async () => ({ checks: await examine(parts, false, new AbortController().signal) }))
+    async () => ({ checks: await examine(parts, false, new AbortController().signal), untestable: untestable() }))
   handlers.observe(SUBJECTS.report, async () => (await import('./report.ts')).ownFiles(parts))
   const diagnose = async (signal: AbortSignal): Promise<Diagnosis> => {
     const asked = others(parts)
     const [own, ...rest] = await Promise.all([
-      examine(parts, true, signal).then((checks): Examined => ({ node: config.node.name, checks })),
+      examine(parts, true, signal)
+        .then((checks): Examined => ({ node: config.node.name, checks, untestable: untestable() })),
       ...asked.map(node => examineOther(parts, node, signal)),
     ])
     return merge([own!, ...rest], notesOf(parts))
@@ -59,7 +61,7 @@ async function examineOther({ state }: Parts, { id, name }: NodeView, signal: Ab
 ): Promise<Examined> {
   try {
     const body = await state.link!.rpc.node(id, line => line.observe(SUBJECTS.findings, {}), { signal })
-    return { node: name, checks: readExamined(body) }
+    return { node: name, checks: readExamined(body), untestable: readUntestable(body) }
   } catch (error) {
     return { node: name, fault: messageOf(error) }
   }

@@ -1,6 +1,6 @@
 // Findings of several nodes are told as one.
 import test from 'ava'
-import { merge, readExamined } from './merge.ts'
+import { merge, readExamined, readUntestable } from './merge.ts'
 
 test('same checks of all nodes are one, the same finding is told once, and who is missing is named', t => {
   const finding = { check: 'gossip', node: 'node1 → node2', text: 'closed', mend: 'open it',
@@ -14,6 +14,12 @@ test('same checks of all nodes are one, the same finding is told once, and who i
   t.deepEqual(found.nodes, ['node1', 'node2'])
   t.deepEqual(found.notes, ['a note', 'node3 was not checked: it runs an older release'])
   t.deepEqual(found.checks.map(({ findings, name }) => [name, findings.length]), [['gossip', 1], ['clocks', 0], ['newer', 1]])
+})
+
+test('nodes that cannot test the same thing share a note, and an older release reports nothing', t => {
+  const node = (name: string, answer: object) => ({ node: name, checks: [], untestable: readUntestable(answer) })
+  const { notes } = merge([node('c', { untestable: ['x', 'y'] }), node('a', { untestable: ['x'] }), node('b', {})], [])
+  t.deepEqual(notes, ['not tested on a, c: x', 'not tested on c: y'])
 })
 
 test('a finding without a known severity takes the default of its check', t => {

@@ -13,12 +13,21 @@ const examined = z.object({ checks: z.array(z.object({
   notTested: z.array(z.object({ node: text, reason: text })),
 })).max(1000) })
 
-/** Of one node, or why it could not be asked. */
-export type Examined = Readonly<{ node: string; checks: readonly Checked[] } | { node: string; fault: string }>
+/** Older releases send none. */
+const untested = z.object({ untestable: z.array(text).max(100).default([]) })
+
+/** Of one node, or why it could not be asked. `untestable`: see addons.ts. */
+export type Examined = Readonly<
+  { node: string; checks: readonly Checked[]; untestable?: readonly string[] } | { node: string; fault: string }>
 
 /** @throws ZodError it is nothing that a doctor says */
 export function readExamined(answer: unknown): Checked[] {
   return withSeverities(examined.parse(answer).checks)
+}
+
+/** @throws ZodError as readExamined */
+export function readUntestable(answer: unknown): string[] {
+  return untested.parse(answer).untestable
 }
 
 /** The first is of the node that was asked: by its order the checks are told. */
@@ -27,12 +36,20 @@ export function merge(all: readonly Examined[], notes: readonly string[]): Diagn
   const checks = Map.groupBy(looked.flatMap(one => one.checks), ({ name }) => name)
   return {
     nodes: looked.map(({ node }) => node).sort(),
-    notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not checked: ${one.fault}`] : [])],
+    notes: [...notes, ...all.flatMap(one => 'fault' in one ? [`${one.node} was not checked: ${one.fault}`] : []),
+      ...untestableNotes(looked)],
     checks: [...checks.values()].map(same => ({
       name: same[0]!.name, about: same[0]!.about, findings: once(same.flatMap(({ findings }) => findings)),
       notTested: same.flatMap(({ notTested }) => notTested),
     })),
   }
+}
+
+/** Nodes that have the same package share one note. */
+function untestableNotes(all: readonly Readonly<{ node: string; untestable?: readonly string[] }>[]): string[] {
+  const pairs = all.flatMap(({ node, untestable = [] }) => untestable.map(reason => ({ node, reason })))
+  return [...Map.groupBy(pairs, ({ reason }) => reason)]
+    .map(([reason, same]) => `not tested on ${same.map(({ node }) => node).sort().join(', ')}: ${reason}`)
 }
 
 /** Both ends of a way may have found the same. */

@@ -9,6 +9,7 @@ import { ICMP_HEADER_OCTETS } from '../../../wire/icmp.ts'
 import { ipv4HeaderOctets, PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'
 import { IPV6_HEADER_OCTETS, IPV6_MTU_MIN_OCTETS, ipv6Upper, PROTOCOL_ICMPV6 } from '../../../wire/ipv6.ts'
 import { quotedIsWhole, quotedPortsAt, quotedProtocol } from '../../../wire/rewrite.ts'
+import { logIfMissingAddon } from '../../common/missing-addons.ts'
 import type { Needs } from '../parts.ts'
 import { portKey, type Steered } from './steered-ports.ts'
 
@@ -50,6 +51,7 @@ export class IngressErrors {
     try {
       this.#close = hearNarrowPaths(this.#family, packet => this.#hear(packet))
     } catch (error) {
+      if (logIfMissingAddon(this.#parts.log, error)) return
       this.#parts.log.warn({ err: error, family: this.#family },
         'cannot receive ICMP errors; path MTU discovery will not work on published ports')
     }

@@ -8,6 +8,7 @@ import {
   PATH_PROBE_DEFAULTS, type PathMember, PathProbe, type PathProbeEvent, type PathProbeOptions,
 } from '../../../cluster/path-probing/path-probe.ts'
 import { type Echo, type EchoOptions, openEcho } from '../../../kernel/socket/echo.ts'
+import { logIfMissingAddon } from '../../common/missing-addons.ts'
 import type { Needs } from '../parts.ts'
 
 /** Without a member for so long, nothing is known of paths; a restart passes through that. */
@@ -167,8 +168,8 @@ export class PathProber {
     const { log } = this.#parts
     this.close()
     this.#absent = messageOf(error)
-    if (error instanceof AbsentError) log.info({ reason: this.#absent }, 'path probing is unavailable')
-    else log.warn({ err: error }, 'path probing stopped')
+    if (!(error instanceof AbsentError)) log.warn({ err: error }, 'path probing stopped')
+    else if (!logIfMissingAddon(log, error)) log.info({ reason: this.#absent }, 'path probing is unavailable')
     this.#tellOnce(null)
   }
 }
