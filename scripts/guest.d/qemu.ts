@@ -21,8 +21,11 @@ const MACHINES = {
   amd64: { words: ['qemu-system-x86_64', '-machine', 'q35', '-cpu', 'EPYC-Rome,check=off'], console: 'ttyS0' },
   arm64: { words: ['qemu-system-aarch64', '-machine', 'virt', '-cpu', 'neoverse-n1'], console: 'ttyAMA0' },
 } as const
-/** A panic ends QEMU at once. Mitigations and self-tests only cost time on an emulated CPU. */
-const KERNEL_ARGUMENTS = ['quiet', 'panic=-1', 'mitigations=off', 'cryptomgr.notests']
+/**
+ * A panic ends QEMU at once. Mitigations and self-tests only cost time on an emulated CPU, and with random addresses
+ * QEMU translates the code of every new process again.
+ */
+const KERNEL_ARGUMENTS = ['quiet', 'panic=-1', 'mitigations=off', 'cryptomgr.notests', 'norandmaps']
 
 export function qemuCommand(images: Images, shares: readonly Share[], options: BootOptions): string[] {
   const { kernelArguments = [], clock = 'instructions' } = options
