@@ -24,7 +24,8 @@ export type Target = '5.10' | '6.1' | '6.12' | 'arm64' | 'arm64-16k' | 'systemd'
 export const SYSTEMD_ADDRESS = '192.168.56.11'
 /** Detects a hang, in the host's time. */
 export const GUEST_DEADLINE_MS = 10 * 60_000
-const PREPARE_TIMEOUT_MS = 45 * 60_000
+/** With an empty cache, this includes downloads and building a root file system. */
+export const PREPARE_TIMEOUT_MS = 45 * 60_000
 
 export class Guest {
   readonly #machine: Machine
@@ -36,7 +37,8 @@ export class Guest {
   /** Builds what is not cached, including this tree's package, and resolves when the guest accepts commands. */
   static async boot(target: Target, options: BootOptions = {}): Promise<Guest> {
     const { code, stdout, stderr } = await exec(
-      ['env', '-u', 'NODE_OPTIONS', join(TREE, 'scripts', 'guest'), 'prepare', target, '--package'], PREPARE_TIMEOUT_MS)
+      ['env', '-u', 'NODE_OPTIONS', join(TREE, 'scripts', 'guest'), 'prepare', target, '--package'], PREPARE_TIMEOUT_MS,
+    )
     if (code !== 0) throw new Error(`scripts/guest prepare ${target}: exit ${code}: ${stderr}`)
     const machine = new Machine(JSON.parse(stdout) as Images, process.env['TEST_LOGS'] || undefined)
     try {
@@ -98,7 +100,8 @@ export class Guest {
     const stdout: Buffer[] = []
     const stderr: Buffer[] = []
     const code = await within(`"${argv.join(' ')}" exits in the guest`, this.#machine.run(
-      { argv, stdin, onStdout: data => stdout.push(data), onStderr: data => stderr.push(data) }), GUEST_DEADLINE_MS)
+      { argv, stdin, onStdout: data => stdout.push(data), onStderr: data => stderr.push(data) },
+    ), GUEST_DEADLINE_MS)
     return { code, stdout: Buffer.concat(stdout).toString(), stderr: Buffer.concat(stderr).toString() }
   }
 }

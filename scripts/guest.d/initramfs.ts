@@ -18,7 +18,8 @@ export function makeInitramfs({ kind, kernel }: Images, shares: readonly Share[]
   return Buffer.concat([
     ...readdirSync(cached).map(name => entry(name, 0o755, readFileSync(join(cached, name)))),
     ...OWN_FILES.map(name =>
-      entry(name, name === 'init' ? 0o755 : 0o644, readFileSync(join(import.meta.dirname, name)))),
+      entry(name, name === 'init' ? 0o755 : 0o644, readFileSync(join(import.meta.dirname, name)))
+    ),
     entry('settings', 0o644, Buffer.from(`kind=${kind}\nmount_shares() {\n${mounts.join('\n')}\n}\n`)),
     entry('TRAILER!!!', 0, Buffer.alloc(0)),
   ])

@@ -44,9 +44,11 @@ export class Machine {
       this.#shares.push({ source: realpathSync(logs), target: resolve(logs), mode: 'writable' })
       this.#env['TEST_LOGS'] = resolve(logs)
     }
-    this.#diskFd = unlinkedFile(path => images.disk === null
-      ? execFileSync('/sbin/mkfs.ext4', ['-q', '-O', '^has_journal', '-N', '200000', path, SCRATCH_DISK_SIZE])
-      : execFileSync('cp', ['--sparse=always', images.disk, path]))
+    this.#diskFd = unlinkedFile(path =>
+      images.disk === null
+        ? execFileSync('/sbin/mkfs.ext4', ['-q', '-O', '^has_journal', '-N', '200000', path, SCRATCH_DISK_SIZE])
+        : execFileSync('cp', ['--sparse=always', images.disk, path])
+    )
   }
 
   /** The end of what the kernel, the init system and QEMU have printed, over all boots. */
@@ -73,7 +75,9 @@ export class Machine {
     closeSync(initramfsFd)
     const agent = new Agent(qemu.stdio[FD.agent] as Duplex)
     for (const stream of [qemu.stderr!, qemu.stdio[FD.console]!]) {
-      stream.on('data', data => { this.#console = `${this.#console}${data}`.slice(-CONSOLE_CHARACTERS_MAX) })
+      stream.on('data', data => {
+        this.#console = `${this.#console}${data}`.slice(-CONSOLE_CHARACTERS_MAX)
+      })
       if (process.env['GUEST_CONSOLE']) stream.on('data', data => process.stderr.write(data))
     }
     this.#qemu = qemu
@@ -83,7 +87,8 @@ export class Machine {
       done()
     }))
     const timer = setTimeout(
-      () => agent.fail(this.#error(`the guest did not boot within ${BOOT_TIMEOUT_MS / 1000} s`)), BOOT_TIMEOUT_MS)
+      () => agent.fail(this.#error(`the guest did not boot within ${BOOT_TIMEOUT_MS / 1000} s`)), BOOT_TIMEOUT_MS,
+    )
     await agent.ready.finally(() => clearTimeout(timer))
   }
 
@@ -101,7 +106,9 @@ export class Machine {
 
   async #mustRun(...argv: string[]): Promise<void> {
     let output = ''
-    const collect = (data: Buffer): void => { output += data.toString() }
+    const collect = (data: Buffer): void => {
+      output += data.toString()
+    }
     const code = await this.run({ argv, onStdout: collect, onStderr: collect })
     if (code !== 0) throw new Error(`"${argv.join(' ')}" exited with code ${code} in the guest:\n${output}`)
   }

@@ -12,7 +12,9 @@ try {
   machine = new Machine(JSON.parse(images) as Images, process.env['TEST_LOGS'] || undefined)
   await machine.start()
   process.exitCode = await machine.run({
-    argv, onStdout: data => process.stdout.write(data), onStderr: data => process.stderr.write(data),
+    argv,
+    onStdout: data => process.stdout.write(data),
+    onStderr: data => process.stderr.write(data),
   })
 } catch (error) {
   console.error(`guest: ${(error as Error).message}`)

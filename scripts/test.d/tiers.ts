@@ -164,7 +164,8 @@ const subjects: readonly Subject[] = [
     name: 'diagnostics',
     paths: ['src/daemon/diagnostics/', 'src/path/trace/', 'src/cluster/packets/',
       ...under('src/api', 'cli/trace/ cli/top/ metrics/ ui/'), 'monitoring/'],
-    jobs: ['observability/doctor', 'observability/trace-cases observability/capture', 'observability/ipv6'],
+    jobs: ['observability/doctor', 'observability/trace-cases observability/capture', 'observability/ipv6',
+      'observability/missing-addons'],
   },
   {
     name: 'Docker API',
@@ -207,6 +208,12 @@ const subjects: readonly Subject[] = [
     paths: [...under('src/api', 'engines/ kubernetes/ cli/cni/'), 'src/daemon/runtime/engines/',
       ...under('src/daemon/network', 'exposure/ routed/'), 'packaging/kubernetes/', 'bin/tapmesh-plugin'],
     jobs: ['integrations/engines integrations/docker', 'orchestrators/nomad', 'orchestrators/kubernetes'],
+  },
+  {
+    name: 'kernel matrix',
+    isReleaseOnly: true,
+    paths: ['scripts/guest', 'scripts/package.d/cross'],
+    jobs: under('guests', 'command linux-5.10 arm64 linux-6.1 linux-6.12 arm64-16k'),
   },
   { name: 'npm package', isReleaseOnly: true, paths: PACKAGE_INPUTS, jobs: ['package/npm', 'package/git-address'] },
   {
