@@ -83,7 +83,7 @@ Vagrant.configure("2") do |config|
         libvirt__network_name: "tapmesh-underlay", libvirt__forward_mode: "none",
         libvirt__dhcp_enabled: false
       node.vm.provision :shell, path: "vagrant/provision.sh", args: [name],
-        env: { "TAPMESH_OFFLINE" => offline }
+        env: { "TAPMESH_OFFLINE" => offline, "TAPMESH_EMULATE" => emulate ? "1" : "0" }
     end
   end
 end

@@ -151,7 +151,7 @@ network_everywhere() {
 }
 
 start_task() {
-  on "$1" tapmesh run -d --name "smoke-$1" --network "$network" -- tapmesh whoami
+  request "$1" run -d --name "smoke-$1" --network "$network" -- tapmesh whoami && eventually address_of "$1"
 }
 
 # The address of a node's task; the first node may not know of it yet.

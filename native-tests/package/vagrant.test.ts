@@ -158,7 +158,7 @@ t.test('vmlab does not use a half-built box', withFakes, async t => {
 })
 
 /** Runs provision.sh with scripts in place of the guest's programs, and a private /etc and host name. */
-function provisionFakeGuest(node: string, programs: Record<string, string>): Promise<ExecResult> {
+function provisionFakeGuest(node: string, programs: Record<string, string>, ...settings: string[]): Promise<ExecResult> {
   const guest = mkdtempSync(join(folder, 'guest-'))
   for (const directory of ['bin', 'packages']) mkdirSync(join(guest, directory))
   cpSync(join(ROOT, 'vagrant'), join(guest, 'vagrant'), { recursive: true })
@@ -180,7 +180,7 @@ function provisionFakeGuest(node: string, programs: Record<string, string>): Pro
     mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc
     mkdir -p /etc/tapmesh /etc/systemd/system; exec "$@"`
   return exec(['env', `PATH=${guest}/bin:${process.env['PATH']}`, `TAPMESH_LAB=${guest}`, 'TAPMESH_OFFLINE=1',
-    'unshare', '--mount', '--uts', '--net', 'sh', '-euc', isolated, 'sh', join(guest, 'vagrant', 'provision.sh'), node])
+    ...settings, 'unshare', '--mount', '--uts', '--net', 'sh', '-euc', isolated, 'sh', join(guest, 'vagrant', 'provision.sh'), node])
 }
 
 t.test('provisioning survives a request that the daemon completes after the client timed out', {
@@ -195,6 +195,16 @@ t.test('provisioning survives a request that the daemon completes after the clie
     { code: 0, stdout: 'node1: is ready: requests: init, ' })
   t.match(await provisionFakeGuest('node2', { tapmesh: slowly, timeout: 'echo TMTKN-1' }),
     { code: 0, stdout: 'node2: is ready: requests: join, ' })
+})
+
+t.test('only emulated nodes get slower failure detection', { skip: lacking({ tools: ['unshare'] }) }, async t => {
+  const tapmesh = `case $1 in node) test -e /run/member ;; init) touch /run/member ;;
+    --version) cat /etc/tapmesh/tapmesh.yaml ;; esac`
+  for (const emulate of ['0', '1']) {
+    const { stdout } = await provisionFakeGuest('node1', { tapmesh }, `TAPMESH_EMULATE=${emulate}`)
+    t.match(stdout, 'address: 192.168.56.11')
+    t.equal(stdout.includes('timers:\n  failureDetectionMultiplier: 10'), emulate === '1')
+  }
 })
 
 t.test('provisioning a node that is in a cluster installs the newest package, if it differs', {
