@@ -219,7 +219,7 @@ const subjects: readonly Subject[] = [
   {
     name: 'Debian package',
     isReleaseOnly: true,
-    paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'), 'src/api/server/service-life'],
+    paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'), ...under('src/api/server', 'service-life watchdog')],
     jobs: ['package/debian'],
   },
   {
