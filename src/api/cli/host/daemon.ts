@@ -1,5 +1,5 @@
 // tapmesh daemon: the one command that does not speak to a daemon but is one.
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { addExample } from '../words.ts'
 import { resolveOwnModulesAtOnce } from './own-modules.ts'
 
@@ -12,8 +12,8 @@ export function define(command: Command): void {
       + 'other changes require a restart.')
     .option('--config <file>', 'YAML configuration file (default: /etc/tapmesh/tapmesh.yaml)')
     .option('--export-state', 'convert the state of a stopped daemon for an older release, and exit')
-    .option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
-      + 'tapmesh-tasks.service')
+    .addOption(new Option('--stop-tasks <directory>', 'stop the tasks recorded in this directory, and exit; used by '
+      + 'tapmesh-tasks.service').conflicts(['config', 'exportState']))
     .action(async ({ config, exportState, stopTasks }: Options) => {
       if (stopTasks !== undefined) return (await import('../../server/stop-tasks.ts')).stopTasks(stopTasks)
       if (exportState) return (await import('../../server/serve.ts')).exportState(config)
