@@ -9,6 +9,7 @@ const TIMEOUT_MS = 5 * 60_000
 const TSC = [npmProgram('tsc'), '--noEmit', '--pretty', 'false']
 const COMMANDS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   lint: [[npmProgram('oxlint'), '--deny-warnings']],
+  format: [['scripts/format', '--check']],
   // The web UI is a project of its own: only it may use the browser's types.
   types: [TSC, [...TSC, '--project', 'src/api/ui/page']],
 }

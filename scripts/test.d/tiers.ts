@@ -219,7 +219,8 @@ const subjects: readonly Subject[] = [
   {
     name: 'Debian package',
     isReleaseOnly: true,
-    paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'), ...under('src/api/server', 'service-life watchdog')],
+    paths: [...PACKAGE_INPUTS, ...under('packaging', 'deb/ systemd/ tapmesh.yaml'),
+      ...under('src/api/server', 'service-life watchdog')],
     jobs: ['package/debian'],
   },
   {
