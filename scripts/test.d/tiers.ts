@@ -1,8 +1,8 @@
 // Which tier each test file belongs to, and which changes select it. CONTRIBUTING.md describes the tiers.
 //
-// A line is a job. It names native tests by their path below native-tests/, or one long unit test file by its path from
-// the root, without ".test.ts". The files of a job run in one process, in that order, and share a lab. NAME=VALUE
-// reduces the job's load with --changed; in every other run it has its full load.
+// A line is a job. It names native tests by their path below native-tests/, or long unit tests by their path from the
+// root, without ".test.ts". The native tests of a job run in one process, in that order, and share a lab.
+// NAME=VALUE reduces the job's load with --changed; in every other run it has its full load.
 //
 // After you add or change a line, record its cost: scripts/test --save-costs FILE…
 
@@ -43,6 +43,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/path/', 'src/wire/', ...under('src/kernel', 'io/ socket/'), 'src/daemon/network/dataplane/'],
     jobs: [
       'SETUPS=1 offloads/allocation',
+      'src/path/given-wins.long src/path/offload/ack-filter.random.long',
       'offloads/segmentation offloads/lossy-wire offloads/jumbo',
       'src/path/garbage.long',
       'offloads/workers',
@@ -114,6 +115,7 @@ const subjects: readonly Subject[] = [
     jobs: [
       'cluster/partition cluster/attacks',
       'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
+      'src/cluster/tables/tables.long',
       'cluster/gone-nodes',
       'cluster/addresses',
     ],

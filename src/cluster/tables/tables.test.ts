@@ -5,7 +5,7 @@ import { EPOCH_STEP_MAX } from './own-rows.ts'
 import { EPOCH_GRACE_MS, LEFT_GRACE_MS, RETURN_HOLD_MS } from './owners.ts'
 import { acquainted, Bench, epochRow, octets, peer, rowOf } from './pair.test-kit.ts'
 import type { Row } from './rows.ts'
-import { ENDPOINTS, SPECS, World } from './simulation.test-kit.ts'
+import { ENDPOINTS, SPECS } from './simulation.test-kit.ts'
 
 const HOUR_MS = 3_600_000
 const [b, c] = [peer('b'), peer('c')]
@@ -344,35 +344,4 @@ test('of a boot that the membership does not know yet, rows are taken, and no mo
   t.deepEqual(a.sent, [])
   a.get(reborn, [epochRow('b', 200), rowOf('b', ENDPOINTS, 'b-id/1', 'x', 1, 200)])
   t.is(a.text(ENDPOINTS, 'b-id/1'), 'x')
-})
-
-test('a hundred thousand rows get to a new node, and then there is silence', t => {
-  const world = new World(3, 3)
-  const [first, second, third] = world.nodes as [typeof world.nodes[0], typeof world.nodes[0],
-    typeof world.nodes[0]]
-  world.start(first, second)
-  world.runFor(1000)
-  for (let batch = 0; batch < 100; batch += 1) {
-    const writes = Array.from({ length: 1000 }, (_, i) =>
-      ({ table: SPECS, key: `key ${batch} ${i}`, value: octets(`value ${i} `.repeat(5)) }))
-    world.step(first, { type: 'write', writes })
-  }
-  world.runFor(15_000)
-  t.is(second.tables!.sizes().rows, 100_002)
-  world.start(third)
-  const startMs = world.nowMs
-  while (third.tables!.digest(SPECS) !== first.tables!.digest(SPECS)) {
-    world.runFor(100)
-    if (world.nowMs > startMs + 20_000) break
-  }
-  t.true(world.nowMs - startMs < 10_000, `${world.nowMs - startMs} ms`)
-  world.runFor(3000)
-  let size = 0
-  world.onMessage = sent => { size += sent }
-  world.runFor(5000)
-  t.true(size / 3 / 5 < 500, `${size / 3 / 5} octets a second for each node`)
-  world.step(second, { type: 'write', writes: [{ table: SPECS, key: 'one', value: octets('1') }] })
-  size = 0
-  world.runFor(2000)
-  t.true(size < 10_000, `${size} octets for one change`)
 })
