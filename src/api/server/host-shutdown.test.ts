@@ -103,3 +103,15 @@ test.serial('stop does not repeat the signal that the unit has sent', async t =>
   await client.stopTask('db', 0)
   t.deepEqual(db.signals, ['SIGKILL'])
 })
+
+test.serial('the unit learns that stop has sent the signal', async t => {
+  const { client, processOf, unit } = await setUp(t)
+  await client.runTask({ name: 'db', command: ['app'], networks: [{ network: 'net' }], stopSignal: 'SIGUSR1' })
+  const db = await processOf('db')
+  t.like(unit.orders(), [{ isSignaled: false }])
+  const stopped = client.stopTask('db', 600_000)
+  await until(() => db.signals.length > 0, 'the signal')
+  t.like(unit.orders(), [{ isSignaled: true }])
+  db.exit(0)
+  await stopped
+})

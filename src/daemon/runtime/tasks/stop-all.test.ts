@@ -36,9 +36,9 @@ function setUp(t: ExecutionContext) {
     const home = { id: name, netns: `absent-${name}`, directory: join(root, name), layer: null, cgroup: null }
     mkdirSync(home.directory)
     const task = { id: name, name, pid: child.pid, pidStart: processStart(child.pid!), tty: false, stopGraceMs }
-    const register = () =>
+    const register = (isSignaled = false) =>
       unit.register({ ...task, stopSignal: constants.signals[signal], ...more } as TaskRecord,
-        { ...home, limiting: [] })
+        { ...home, limiting: [] }, isSignaled)
     return { exited, signals, register, finish: () => child.stdin.end(),
       isMarked: () => existsSync(interruptedPath(home.directory)) }
   }
@@ -99,4 +99,16 @@ test('a damaged record is reported, and another process with the PID of a task i
   t.deepEqual(await other.exited, [0, null])
   t.false(other.isMarked())
   t.regex(reports.join('\n'), /^cannot stop the task in damaged\.json: [^\n]+$/)
+})
+
+test('a task that the daemon is already stopping gets its grace period, but no second signal', async t => {
+  const { start, stopAll } = setUp(t)
+  const [draining, other] = await Promise.all([start('draining', 'SIGINT', HOUR_MS), start('other', 'SIGINT', HOUR_MS)])
+  draining.register(true)
+  other.register()
+  const { isDone, runUntil } = stopAll()
+  await runUntil(() => other.signals.length > 0 && draining.isMarked(), 'both tasks to be handled')
+  for (const task of [draining, other]) task.finish()
+  await runUntil(isDone, 'the end')
+  t.deepEqual([await draining.exited, draining.signals], [[0, null], []])
 })

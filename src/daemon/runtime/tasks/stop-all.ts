@@ -54,7 +54,8 @@ async function stopTask(path: string, { clock, report }: Parts): Promise<void> {
       report(`cannot mark task "${name}" as interrupted, so its restart policy applies: ${messageOf(error)}`)
     }
     const ended = untilEnded(pid, pidStart)
-    signalTask(task, home.directory, task.stopSignal)
+    // Many servers take a second signal as a request to skip their cleanup.
+    if (!task.isSignaled) signalTask(task, home.directory, task.stopSignal)
     if (!await settlesWithin(ended, stopGraceMs, clock)) {
       report(`task "${name}" did not exit within its grace period of ${stopGraceMs / 1000} seconds; killing it`)
       signalTask(task, home.directory, 'SIGKILL')

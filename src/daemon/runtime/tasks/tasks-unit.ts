@@ -19,7 +19,11 @@ export const UNIT_WAIT_MS = 10_000
 const POLL_MS = 50
 
 export type StopOrder = Pick<TaskRecord, 'id' | 'name' | 'pid' | 'pidStart' | 'stopGraceMs' | 'stopSignal' | 'tty'>
-  & Readonly<{ home: Home }>
+  & Readonly<{
+    home: Home
+    /** The daemon has begun to stop the task. */
+    isSignaled: boolean
+  }>
 
 /** An empty file that marks a task as stopped by the unit. It is in the task's directory to survive a reboot. */
 export const interruptedPath = (taskDirectory: string): string => `${taskDirectory}/interrupted`
@@ -55,9 +59,10 @@ export class TasksUnit {
   }
 
   /** Records how to stop a task that is running. */
-  register({ id, name, pid, pidStart, stopGraceMs, stopSignal, tty }: TaskRecord, home: Home): void {
+  register({ id, name, pid, pidStart, stopGraceMs, stopSignal, tty }: TaskRecord, home: Home,
+    isSignaled = false): void {
     if (this.#directory === '') return
-    const order: StopOrder = { id, name, pid, pidStart, stopGraceMs, stopSignal, tty, home }
+    const order: StopOrder = { id, name, pid, pidStart, stopGraceMs, stopSignal, tty, home, isSignaled }
     try {
       makeDirectory(this.#directory, 0o700)
       replaceFile(this.#directory, { name: `${id}.json`, text: JSON.stringify(order), mode: 0o600 })

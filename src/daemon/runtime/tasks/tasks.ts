@@ -359,7 +359,10 @@ export class Tasks {
       const hasBegun = task.state !== 'created'
       this.#update(task, { state: 'stopping' })
       // Many servers take a second signal as a request to skip their cleanup.
-      if (hasBegun && (signal !== undefined || !this.isInterrupted(task))) this.#signal(task, signal ?? task.stopSignal)
+      if (hasBegun && (signal !== undefined || !this.isInterrupted(task))) {
+        this.#signal(task, signal ?? task.stopSignal)
+        this.unit.register(task, this.#homeOf(task), true)
+      }
       if (!hasBegun || !await settlesWithin(ending, graceMs ?? task.stopGraceMs, this.#clock)) {
         this.#signal(task, 'SIGKILL')
         await ending
