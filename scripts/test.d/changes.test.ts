@@ -25,7 +25,7 @@ test('in a fresh clone the recent commits count, newest first', t => {
   t.regex(seed, /^[0-9a-f]{40}$/)
 })
 
-test('commits after the upstream branch count, with uncommitted files and both names of a moved file', t => {
+test('commits after the default branch count, with uncommitted files and both names of a moved file', t => {
   const clone = cloneAfter(t, 'commit a 16; git mv old moved; commit z 17; touch untracked')
   t.like(findChanges(clone, null), { paths: ['untracked', 'moved', 'old', 'z', 'a'], seed: null })
 })
@@ -37,6 +37,19 @@ test('--since names the base, and must be a commit', t => {
   t.throws(() => findChanges(clone, 'absent'), { code: 'TM_USAGE', message: /"absent" is not a commit/ })
 })
 
-test('without git, other jobs fill the budget', t => {
-  t.deepEqual(findChanges(cloneAfter(t, 'rm -rf .git'), null), { paths: [], source: 'no git history', seed: '' })
+test('an untracked file does not hide the recent commits', t => {
+  t.deepEqual(findChanges(cloneAfter(t, 'touch ci.log'), null).paths, ['ci.log', 'new', 'é b'])
+})
+
+test('the commits of a branch still count after a push', t => {
+  const clone = cloneAfter(t, 'git switch -qc topic; commit a 16; git push -qu origin topic; commit z 17')
+  t.like(findChanges(clone, null), { paths: ['z', 'a'], seed: null })
+})
+
+test('a failure of git is reported', t => {
+  t.throws(() => findChanges(cloneAfter(t, 'rm .git/HEAD'), null), { message: /git log: fatal: not a git repository/ })
+})
+
+test('an archive has no history, even inside another repository', t => {
+  t.like(findChanges(join(cloneAfter(t, 'mkdir archive'), 'archive'), null), { paths: [], seed: '' })
 })
