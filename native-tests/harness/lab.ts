@@ -193,6 +193,8 @@ export class Lab {
 
   async down(): Promise<void> {
     await Promise.all(this.#running.map(one => one.stop('SIGKILL')))
+    // A daemon writes its coverage only when it exits by itself. The test may have stopped it already.
+    if (process.env['NODE_V8_COVERAGE']) for (const node of this.nodes) await this.daemon(node, 'stop').catch(() => {})
     await exec(['sh', '-c', `${KEEP_LOGS}; keep_logs "$0"`, this.name], UP_TIMEOUT_MS)
     await this.#lab(['down'], UP_TIMEOUT_MS)
     if (this.#guard?.pid !== undefined) process.kill(-this.#guard.pid) // with what it waits by

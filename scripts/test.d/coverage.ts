@@ -2,12 +2,18 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { npmProgram, runProgram } from './program.ts'
+import { npmProgram, ROOT, runProgram } from './program.ts'
 
 const TIMEOUT_MS = 30 * 60_000
 
 /** @returns a directory for NODE_V8_COVERAGE, which is removed when this process exits */
 export function newCoverageDirectory(): string {
+  // Before the tests, because the report of an earlier run with sudo cannot be replaced.
+  try {
+    rmSync(join(ROOT, 'coverage'), { recursive: true, force: true })
+  } catch (error) {
+    throw new Error(`cannot replace the report in coverage/ (${(error as Error).message}); remove it with sudo`)
+  }
   const directory = mkdtempSync(join(tmpdir(), 'tapmesh-coverage-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
   return directory

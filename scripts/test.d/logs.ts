@@ -2,10 +2,12 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CACHE } from './program.ts'
+import { CACHE, ROOT } from './program.ts'
 
 const PARENT = join(CACHE, 'logs')
 const KEEP_MS = 3 * 24 * 3600_000
+
+export const shownPath = (path: string): string => path.replace(`${ROOT}/`, '')
 
 /** Also removes the logs of runs that are older than three days. */
 export function newRunDirectory(): string {

@@ -75,6 +75,7 @@ export function optionsOf(args: readonly string[]): Options {
     const [one, other] = row.filter(name => given.has(name))
     if (other !== undefined) throw new UsageError(`--${one} and --${other} cannot be combined`)
   }
+  if (positionals.includes('')) throw new UsageError('a FILE is empty, which would match every test')
   const tier = TIERS.find(name => given.has(name)) ?? 'gate'
   if (positionals.length > 0 && (tier === 'changed' || tier === 'release')) {
     throw new UsageError(`--${tier} selects the files itself; remove it or "${positionals[0]}"`)

@@ -1,5 +1,5 @@
 // Runs a program of the test run and passes on its output line by line.
-import { spawn } from 'node:child_process'
+import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -30,6 +30,17 @@ export type FileTime = Readonly<{ name: string; seconds: number }>
 /** node_modules/.bin is not on the PATH, because it has a program named `nft` and tests need the real one. */
 export const npmProgram = (name: string): string => join(ROOT, 'node_modules', '.bin', name)
 
+const running = new Set<ChildProcess>()
+let wasInterrupted = false
+
+export const isInterrupted = (): boolean => wasInterrupted
+
+/** Ends the running programs as Ctrl-C does. Their output up to then is still read. */
+export function interrupt(): void {
+  wasInterrupted = true
+  for (const child of running) child.kill('SIGINT')
+}
+
 export function runProgram(command: readonly string[], options: RunOptions): Promise<Exit> {
   const { env, logFile = '/dev/null', onLine, prefix = [], timeoutMs } = options
   const [program = '', ...args] = [...prefix, ...command]
@@ -40,6 +51,7 @@ export function runProgram(command: readonly string[], options: RunOptions): Pro
     env: { NODE_COMPILE_CACHE: COMPILE_CACHE, ...process.env, PATH, ...PLAIN_OUTPUT, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   })
+  running.add(child)
   let stderr = ''
   let timeout: string | null = null
   let timer = setTimeout(() => {
@@ -65,6 +77,7 @@ export function runProgram(command: readonly string[], options: RunOptions): Pro
     child.on('close', (code, signal) => {
       clearTimeout(timer)
       closeSync(log)
+      running.delete(child)
       const problem = timeout ?? (code === 0 ? null : `exited with ${signal ?? `code ${code}`}`)
       resolve({ problem, stderr: stderr.split('\n').slice(-STDERR_LINES).join('\n').trim() })
     })

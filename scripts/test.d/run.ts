@@ -1,18 +1,18 @@
 // Entry of scripts/test: plans the run, installs what it needs, runs it, and ends with one line of totals.
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { UsageError } from '../../src/base/errors.ts'
 import { filesIn } from '../conventions/files.ts'
 import { findChanges } from './changes.ts'
 import { readCosts, saveCost } from './costs.ts'
 import { newCoverageDirectory, reportCoverage } from './coverage.ts'
 import { allJobs, atFullLoad, type Job } from './jobs.ts'
-import { newRunDirectory } from './logs.ts'
+import { newRunDirectory, shownPath } from './logs.ts'
 import { type Options, optionsOf } from './options.ts'
 import { buildPackagedTree } from './packaged-tree.ts'
 import { type Part, planOf } from './plan.ts'
-import { CACHE, ROOT } from './program.ts'
+import { CACHE, interrupt, isInterrupted, ROOT } from './program.ts'
 import { digestOf, Progress } from './progress.ts'
 import { durationText, totals } from './report.ts'
 import { type JobReport, type Run, runJobs } from './runner.ts'
@@ -23,7 +23,7 @@ const print = (lines: readonly string[]): void => lines.forEach(line => console.
 const hasPassed = ({ results }: JobReport): boolean => results.every(({ outcome }) => outcome !== 'failed')
 
 /** scripts/test has installed only what the checks and the unit tests need. */
-function installFor(jobs: readonly Job[], { savesCosts }: Options): void {
+function installFor(jobs: readonly Job[], { kernel, savesCosts }: Options): void {
   const native = jobs.filter(({ kind }) => kind === 'native')
   if (process.getuid?.() !== 0 && (native.length > 0 || savesCosts)) {
     const command = ['sudo scripts/test', ...process.argv.slice(2)].join(' ')
@@ -32,6 +32,9 @@ function installFor(jobs: readonly Job[], { savesCosts }: Options): void {
   if (native.length === 0) return
   const args = native.some(({ subject }) => subject !== null) ? ['--full'] : []
   if (spawnSync(join(ROOT, 'scripts', 'setup'), args, { stdio: 'inherit' }).status !== 0) process.exit(1)
+  if (kernel === null) return
+  const { status } = spawnSync(join(ROOT, 'scripts', 'guest'), ['prepare', kernel], { stdio: ['ignore', 'ignore', 2] })
+  if (status !== 0) process.exit(status === 2 ? 2 : 1)
 }
 
 /** The gate tests the source. Other labs run its packaged form, except for coverage, which needs the source files. */
@@ -48,10 +51,11 @@ async function runParts(parts: readonly Part[], run: Run): Promise<string[]> {
   const { repeat } = run.options
   const lines: string[] = []
   for (const part of parts) {
+    if (isInterrupted()) break
     const startMs = performance.now()
     console.log(partText(part, run.costs))
     let failedRounds = 0
-    for (let round = 1; round <= repeat; round++) {
+    for (let round = 1; round <= repeat && !isInterrupted(); round++) {
       if (repeat > 1) console.log(`round ${round}/${repeat}`)
       let hasFailed = false
       await runJobs(part.jobs, {
@@ -100,15 +104,18 @@ async function main(options: Options): Promise<number> {
     const hasRun = results.some(({ outcome }) => outcome === 'passed')
     if (options.savesCosts && hasRun && hasPassed(report)) saveCost(job.name, cost, names)
   }
+  // A second signal ends the run without a summary.
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, interrupt)
   const partLines = await runParts(parts, { options, costs, logDirectory, envOf, onJob })
-  if (coverage !== null) await reportCoverage(coverage)
+  if (coverage !== null && !isInterrupted()) await reportCoverage(coverage)
 
   const results = reports.flatMap(report => report.results)
   const times = reports.flatMap(report => report.times)
   writeFileSync(join(logDirectory, 'results.json'), JSON.stringify({ times, results }, null, 1))
   print(['', ...leftOutLines(plan.leftOut), ...failureLines(reports), ...partLines,
-    `logs: ${relative(ROOT, logDirectory)}`])
+    `logs: ${shownPath(logDirectory)}`])
   console.log(totals(results))
+  if (isInterrupted()) throw new Error('interrupted; the remaining tests did not run')
   if (progress?.hasTreeChanged() === true) throw new Error('the tree changed during the release tier; run it again')
   return reports.every(hasPassed) ? 0 : 1
 }

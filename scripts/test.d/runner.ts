@@ -1,13 +1,13 @@
 // Runs jobs, several at a time, and prints each failure as it happens.
-import { join, relative } from 'node:path'
+import { join } from 'node:path'
 import { runChecks } from './checks.ts'
 import { type Cost, type Costs, longestFirst, PARALLEL_JOBS, runsAlone } from './costs.ts'
 import { openCpuMeter } from './cpu-meter.ts'
 import { type Job, labelOf } from './jobs.ts'
-import { newJobDirectory } from './logs.ts'
+import { newJobDirectory, shownPath } from './logs.ts'
 import { runNative } from './native.ts'
 import type { Options } from './options.ts'
-import { type FileTime, type JobContext, ROOT } from './program.ts'
+import { type FileTime, isInterrupted, type JobContext } from './program.ts'
 import { durationText, failuresText, judgeSkip, resultLine, totals } from './report.ts'
 import type { Result } from './tap.ts'
 import { runUnit } from './unit.ts'
@@ -39,6 +39,7 @@ function start(job: Job, context: JobContext, { kernel, savesCosts }: Options): 
 }
 
 async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, options }: Run): Promise<void> {
+  if (isInterrupted()) return
   const startMs = performance.now()
   const label = labelOf(job)
   const logDirectory = newJobDirectory(runDirectory, label)
@@ -54,9 +55,13 @@ async function runJob(job: Job, { envOf, logDirectory: runDirectory, onJob, opti
       results.push(result)
       if (result.outcome === 'skipped') console.log(resultLine(result))
       if (result.outcome !== 'failed') return
-      console.log(`${failuresText([result])}\n  logs: ${relative(ROOT, logDirectory)}\n`)
+      console.log(`${failuresText([result])}\n  logs: ${shownPath(logDirectory)}\n`)
     },
   }, options)
+  // A job that was cut short has not passed, whatever its tests reported so far.
+  if (isInterrupted() && results.every(({ outcome }) => outcome !== 'failed')) {
+    results.push({ name: label, outcome: 'failed', text: 'interrupted' })
+  }
   const cost = { seconds: (performance.now() - startMs) / 1000, cpuSeconds: meter?.close() ?? 0 }
   console.log(`  ${label}: ${totals(results)} (${durationText(cost.seconds)})`)
   onJob({ job, results, times, cost, logDirectory })

@@ -1,15 +1,17 @@
 // What a run prints before its first job and after its last.
-import { relative } from 'node:path'
 import { costOf, type Costs, estimateSeconds } from './costs.ts'
 import type { Job } from './jobs.ts'
+import { shownPath } from './logs.ts'
 import type { Part } from './plan.ts'
-import { ROOT } from './program.ts'
 import { durationText } from './report.ts'
 import type { JobReport } from './runner.ts'
 
 const FAILURES_SHOWN = 20
-const REASON_LINES = 3
+const REASON_LINES = 8
 const LINE_LENGTH_MAX = 200
+
+/** Daemon logs, and the lines of a TAP diagnostic that only name its parts. */
+const NOISE = /^\s*(#|$|name: |assertion: |message: ''|[\w'() ,+:-]+:( [|>][\d+-]*)?$|--- expected|\+\+\+ actual|@@ )/
 
 const countText = (jobs: readonly Job[]): string => `${jobs.length} ${jobs.length === 1 ? 'job' : 'jobs'}`
 
@@ -40,9 +42,9 @@ export function failureLines(reports: readonly JobReport[]): string[] {
   const failures = reports.flatMap(({ logDirectory, results }) =>
     results.filter(({ outcome }) => outcome === 'failed').map(({ name, text }) => [
       `failed: ${name}`,
-      ...text.split('\n').filter(line => line.trim() !== '' && !line.startsWith('# ')).slice(0, REASON_LINES)
+      ...text.split('\n').filter(line => !NOISE.test(line)).slice(0, REASON_LINES)
         .map(line => `  ${line.trim().slice(0, LINE_LENGTH_MAX)}`),
-      `  logs: ${relative(ROOT, logDirectory)}`,
+      `  logs: ${shownPath(logDirectory)}`,
     ])
   )
   const more = failures.length - FAILURES_SHOWN
