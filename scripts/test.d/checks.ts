@@ -29,6 +29,6 @@ export async function runChecks(context: JobContext, savesCosts: boolean): Promi
   const report = (name: string, problems: readonly string[]): void =>
     context.onResult({ name, outcome: problems.length === 0 ? 'passed' : 'failed', text: problems.join('\n').trim() })
   report('tiers',
-    tierProblems(filesIn(), TIERS, savesCosts || Object.keys(readCosts()).length === 0 ? null : readCosts()))
+    tierProblems(filesIn(), TIERS, savesCosts ? null : readCosts()))
   for (const [name, commands] of Object.entries(COMMANDS)) report(name, await problemsOf(commands, context))
 }

@@ -15,7 +15,7 @@ export const PARALLEL_JOBS = 5
 const CPUS = 2
 
 /** In recorded seconds. A machine that takes 1.5 times as long still meets the limits of 10 and 30 minutes. */
-export const BUDGET_SECONDS = { gate: 400, changed: 660, shard: 1140 } as const
+export const BUDGET_SECONDS = { gate: 400, changed: 600, shard: 1140 } as const
 
 /** Until it is recorded; the check of the tiers asks for that. */
 const UNKNOWN: Cost = { seconds: 120, cpuSeconds: 60 }
