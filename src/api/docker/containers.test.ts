@@ -50,21 +50,22 @@ test('read-only access sees no environment value, and can change nothing', async
 test('kill, stop, wait and remove have the effects and status codes of Docker', async t => {
   const { client, docker, processOf } = await swarmLab(t)
   const status = async (method: string, path: string) => (await docker.call(method, `/containers/${path}`)).status
-  for (const name of ['a', 'b', 'c']) await client.runTask({ name, networks, command: ['sleep', '60'] })
-  const a = await processOf('a')
-  const [exit, removal] = [await docker.open('POST', '/containers/a/wait'),
-    await docker.open('POST', '/containers/a/wait?condition=removed')]
-  t.is(await status('POST', 'a/kill?signal=HUP'), 204)
-  t.is(await status('POST', 'a/kill?signal=NOPE'), 400)
-  t.is(await status('DELETE', 'a'), 409)
-  t.is(await status('POST', 'a/stop?t=0&signal=SIGINT'), 204)
-  t.deepEqual(a.signals.slice(0, 3), [1, 2, 'SIGKILL'])
+  // After its removal, a name of hexadecimal digits could match the random ID of another task.
+  for (const name of ['x', 'b', 'c']) await client.runTask({ name, networks, command: ['sleep', '60'] })
+  const x = await processOf('x')
+  const [exit, removal] = [await docker.open('POST', '/containers/x/wait'),
+    await docker.open('POST', '/containers/x/wait?condition=removed')]
+  t.is(await status('POST', 'x/kill?signal=HUP'), 204)
+  t.is(await status('POST', 'x/kill?signal=NOPE'), 400)
+  t.is(await status('DELETE', 'x'), 409)
+  t.is(await status('POST', 'x/stop?t=0&signal=SIGINT'), 204)
+  t.deepEqual(x.signals.slice(0, 3), [1, 2, 'SIGKILL'])
   t.deepEqual(await json(exit), { StatusCode: 137 })
-  t.is(await status('POST', 'a/stop'), 304)
-  t.is(await status('POST', 'a/kill'), 409)
-  t.is(await status('DELETE', 'a'), 204)
+  t.is(await status('POST', 'x/stop'), 304)
+  t.is(await status('POST', 'x/kill'), 409)
+  t.is(await status('DELETE', 'x'), 204)
   t.deepEqual(await json(removal), { StatusCode: 137 })
-  t.like(await docker.call('GET', '/containers/a/json'), { status: 404, body: { message: 'No such container: a' } })
+  t.like(await docker.call('GET', '/containers/x/json'), { status: 404, body: { message: 'No such container: x' } })
   await docker.post('/containers/b/kill')
   t.like((await docker.get('/containers/b/json')).State, { Status: 'exited', ExitCode: 137 })
   t.is(await status('DELETE', 'c?force=1'), 204)
