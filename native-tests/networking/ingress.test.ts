@@ -103,7 +103,7 @@ lab.test('E5, E6: a rule of routing for each port, and no chain of a packet filt
     const hasTask = (await lab.client(node).tasks()).length > 0
     if (hasTask) t.match(filter, /ip saddr 172\.18\.0\.0\/16 .*masquerade/)
     const others = [...filter.matchAll(/^table (.+) \{$/gm)].filter(([, name]) =>
-      name !== 'ip tapmesh' && name !== 'ip6 tapmesh_forward')
+      !['ip tapmesh', 'ip6 tapmesh_forward', 'inet tapmesh_cluster'].includes(name!))
     t.same(others, [])
   }
 })

@@ -82,7 +82,8 @@ const subjects: readonly Subject[] = [
     name: 'policy',
     paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/', 'src/daemon/network/policy/',
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
-    jobs: ['policy/flush', 'policy/gateway', 'policy/matrix', 'policy/visibility', 'policy/suggest',
+    jobs: ['policy/flush', 'policy/gateway', 'policy/matrix',
+      'policy/visibility', 'policy/suggest',
       'src/api/server/policies.long'],
   },
   {
@@ -103,6 +104,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/kernel/', 'src/daemon/network/'],
     jobs: [
       'networking/host-access networking/published-ports networking/routed observability/metrics',
+      'networking/cluster-ports',
       'networking/egress-recovery',
       'networking/egress-ipv6',
     ],

@@ -21,6 +21,7 @@ import { Exclusive } from './common/exclusive.ts'
 import { Exposures } from './network/exposure/exposures.ts'
 import { isOverlayDevice } from './network/exposure/names.ts'
 import { Faults } from './diagnostics/faults/faults.ts'
+import { ClusterPorts } from './network/host/cluster-ports.ts'
 import { Ipv6Forwarding } from './network/host/ipv6-forwarding.ts'
 import { Obstacles } from './network/host/obstacles.ts'
 import { HostPorts } from './network/ingress/host-ports.ts'
@@ -191,6 +192,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     ...cluster.isMember ? [cluster, recovery] : [recovery, cluster],
     // Once the cluster has stopped, its names would get NXDOMAIN, which clients do not retry.
     { stop: () => dns.close(plane.isRestarting) },
+    // It stops before the cluster, so the table that stays still has the nodes.
+    new ClusterPorts(base),
     gatewayPolicy,
     ingress,
     { stop: () => keeper.close() },

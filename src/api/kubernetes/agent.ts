@@ -125,6 +125,7 @@ async function uninstall(parts: Parts, signal: AbortSignal): Promise<void> {
   await exec(['nft', 'delete', 'table', 'ip', 'tapmesh'], COMMAND_TIMEOUT_MS)
   await exec(['nft', 'delete', 'table', 'ip', 'tapmesh_host'], COMMAND_TIMEOUT_MS)
   await exec(['nft', 'delete', 'table', 'inet', 'tapmesh_policy'], COMMAND_TIMEOUT_MS)
+  await exec(['nft', 'delete', 'table', 'inet', 'tapmesh_cluster'], COMMAND_TIMEOUT_MS)
   await exec(['ip', 'link', 'delete', 'tapmesh_gw'], COMMAND_TIMEOUT_MS)
   for (const directory of [STATE, CACHE, RUN]) {
     for (const name of readdirSync(directory)) {

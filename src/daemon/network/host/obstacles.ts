@@ -19,6 +19,7 @@ import { EXPOSURE_TABLE } from '../exposure/rules.ts'
 import type { Steered } from '../ingress/steered-ports.ts'
 import type { Needs } from '../parts.ts'
 import { POLICY_TABLE } from '../policy/gateway-rules.ts'
+import { CLUSTER_PORTS_TABLE } from './cluster-port-rules.ts'
 import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
 import { FORWARDING_TABLE } from './ipv6-forwarding.ts'
 import { needsOf, type Passing } from './needs.ts'
@@ -144,7 +145,8 @@ export class Obstacles {
     this.#nftables ??= openNftables()
     const generation = await nftGeneration(this.#nftables)
     if (generation === this.#generation) return
-    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE, FORWARDING_TABLE.name, POLICY_TABLE.name)
+    this.#filters = await nftFilters(OWN_TABLE, EXPOSURE_TABLE, FORWARDING_TABLE.name, POLICY_TABLE.name,
+      CLUSTER_PORTS_TABLE.name)
     this.#generation = generation
   }
 

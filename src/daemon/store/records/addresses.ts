@@ -25,6 +25,11 @@ export function localAddressesOf(node: NodeRow | undefined): string[] {
   return [node.localAddress ?? node.address, node.localMeshAddress ?? meshAddressOf(node).host, node.address6 ?? []].flat()
 }
 
+/** The addresses that the node advertises or binds. */
+export function allAddressesOf(node: NodeRow): string[] {
+  return [...new Set([node.address, meshAddressOf(node).host, ...localAddressesOf(node)])]
+}
+
 /**
  * Two nodes that both have IPv4 use it.
  * @param family     of the main address of this node
