@@ -17,7 +17,7 @@ const lab = useLab({ nodes: 3, peers: 'cluster', timers: { failureDetectionMulti
 const tree = useRelease(lab.lacks === false, failureDetectionMultiplier)
 const [NEAR, FAR] = ['node1', 'node3'] as const
 const CLOSED = 'node1 -> node3: UDP 4789 is blocked, although port 7946 is open. '
-  + 'Tasks on these nodes cannot communicate. Open the port on node3.'
+  + 'Tasks on these nodes cannot communicate. Open the port on node3 for node1.'
 const LOGGED = 'tunnel connectivity lost'
 
 /** The ways between `node` and `other`, as `node` sees them now: "open closed" is out and in. */
@@ -105,6 +105,7 @@ lab.test('closed one way: said by both ends, the log and the doctor, whose comma
     [FAR, new RegExp('^traffic from node1 to UDP port 4789 reaches eth1 but is dropped: '
       + 'rule "ip saddr 192.168.56.11 udp dport 4789 drop" of chain input of nftables table inet site$')])
   t.equal(way, 'allow UDP port 4789 from node1 on node3')
+  t.match(mend, 'ip saddr { 192.168.56.11, 192.168.56.12 } udp dport 4789 accept')
   await lab.sh(FAR, mend!)
   await untilReached(lab, `${NEAR}/a`, '10.0.1.13')
   await untilWays(NEAR, FAR, 'open open')

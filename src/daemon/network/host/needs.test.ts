@@ -2,7 +2,7 @@
 import test from 'ava'
 import { filteredOut, type HostFilter } from './filters.ts'
 import { iptablesTable } from './firewall-iptables.ts'
-import { needsOf, type Passing } from './needs.ts'
+import { fromNodes, needsOf, type Passing } from './needs.ts'
 
 const NOTHING: Passing = { uplinks: ['eth0', 'eth1'], wayOut: null, published: [], underlay: null }
 
@@ -45,13 +45,16 @@ test('one device that is open is enough, as where only the inner network may ask
     needs), [])
 })
 
-test('other nodes are to be let in', t => {
-  const needs = needsOf({ ...NOTHING, underlay: { device: 'eth1', tunnels: 4789, gossip: 7946 } })
+test('the rules for the cluster ports admit only other nodes', t => {
+  const tunnels = { device: 'eth1', port: 4789, sources: ['192.0.2.2', '192.0.2.3'] }
+  t.is(fromNodes(tunnels, 'udp', 4).nft, 'iifname eth1 ip saddr { 192.0.2.2, 192.0.2.3 } udp dport 4789 accept')
+  t.is(fromNodes({ ...tunnels, sources: ['fd00::2'] }, 'udp', 6).nft, 'iifname eth1 ip6 saddr fd00::2 udp dport 4789 accept')
+  const needs = needsOf({ ...NOTHING, underlay: { tunnels, gossip: { device: 'eth1', port: 7946, sources: [] } } })
   t.deepEqual(filteredOut(filters('-A INPUT -p tcp -m tcp --dport 7946 -j ACCEPT'), needs), [
     { hinders: 'tunnels', reason: 'INPUT drops traffic from other nodes to 4789/udp',
-      help: ['-i eth1 -p udp --dport 4789 -j ACCEPT'] },
+      help: ['-i eth1 -s 192.0.2.2,192.0.2.3 -p udp --dport 4789 -j ACCEPT'] },
     { hinders: 'cluster', reason: 'INPUT drops traffic from other nodes to 7946/udp',
-      help: ['-i eth1 -p udp --dport 7946 -j ACCEPT'] },
+      help: ['-i eth1 -s ADDRESS_OF_NEW_NODE -p udp --dport 7946 -j ACCEPT'] },
   ])
 })
 

@@ -14,6 +14,9 @@ const NAMED_PORTS_MAX = 15
 
 type Exposed = Readonly<{ interface: string; address: string; route: boolean }>
 
+/** `sources` are the addresses, of one family, from which other nodes send to it. */
+export type ClusterPort = Readonly<{ device: string; port: number; sources: readonly string[] }>
+
 /** What passes in one address family. */
 export type Passing = Readonly<{
   /** Absent: IPv4. */
@@ -26,8 +29,8 @@ export type Passing = Readonly<{
   exposed?: readonly Exposed[]
   /** An address in the network of routed pods, if this node has or expects any. */
   pod?: string | undefined
-  /** Device and ports by which other nodes reach this one; null: there are none. */
-  underlay: Readonly<{ device: string; tunnels: number | null; gossip: number | null; gossipDevice?: string }> | null
+  /** How other nodes reach this one; null: there are none. */
+  underlay: Readonly<Record<'tunnels' | 'gossip', ClusterPort | null>> | null
 }>
 
 const ANYTHING: Packet = { input: '', output: '', protocol: null, port: null, sourcePort: null,
@@ -37,7 +40,7 @@ export function needsOf({ exposed = [], family = 4, pod, published, underlay, up
   return [
     ...wayOut === null ? [] : wayOutNeeds(uplinks, wayOut),
     ...published.length === 0 ? [] : publishedNeeds(uplinks, published),
-    ...underlay === null ? [] : underlayNeeds(underlay),
+    ...underlay === null ? [] : underlayNeeds(underlay, family),
     ...exposed.flatMap(one => exposureNeeds(uplinks, one)),
     ...pod === undefined ? [] : podNeeds(pod),
   ].map(one => ({ ...one, family }))
@@ -112,22 +115,24 @@ function publishedWords(protocol: Steered['protocol'], ports: readonly number[])
     iptables: `${device.iptables} -p ${protocol} ${iptables} -j ACCEPT` }
 }
 
-/** What is to get in from other nodes. */
-export function fromNodes(device: string, protocol: 'udp' | 'tcp', port: number): NeedWords {
+/** The rule admits only nodes, because whoever reaches the tunnel port with a forged source can inject frames. */
+export function fromNodes({ device, port, sources }: ClusterPort, protocol: 'udp' | 'tcp', family: Family): NeedWords {
+  const nodes = sources.length === 0 ? ['ADDRESS_OF_NEW_NODE'] : sources
+  const set = nodes.length === 1 ? nodes[0] : `{ ${nodes.join(', ')} }`
   return {
     what: `traffic from other nodes to ${port}/${protocol}`,
-    nft: `iifname ${device} ${protocol} dport ${port} accept`,
-    iptables: `-i ${device} -p ${protocol} --dport ${port} -j ACCEPT`,
+    nft: `iifname ${device} ${family === 4 ? 'ip' : 'ip6'} saddr ${set} ${protocol} dport ${port} accept`,
+    iptables: `-i ${device} -s ${nodes.join(',')} -p ${protocol} --dport ${port} -j ACCEPT`,
   }
 }
 
-function underlayNeeds({ device, gossip, gossipDevice = device, tunnels }: NonNullable<Passing['underlay']>): Need[] {
-  const from = (hinders: Need['hinders'], input: string, protocol: 'udp' | 'tcp', port: number): Need =>
+function underlayNeeds({ gossip, tunnels }: NonNullable<Passing['underlay']>, family: Family): Need[] {
+  const from = (hinders: Need['hinders'], to: ClusterPort, protocol: 'udp' | 'tcp'): Need =>
     // Tunnels are not tracked while there is a way out.
     need(hinders, 'input', (['new', 'untracked'] as const).map(state =>
-      ({ ...ANYTHING, input, protocol, port, state })), fromNodes(input, protocol, port))
-  return [...tunnels === null ? [] : [from('tunnels', device, 'udp', tunnels)], ...gossip === null ? []
-    : [from('cluster', gossipDevice, 'udp', gossip), from('cluster', gossipDevice, 'tcp', gossip)]]
+      ({ ...ANYTHING, input: to.device, protocol, port: to.port, state })), fromNodes(to, protocol, family))
+  return [...tunnels === null ? [] : [from('tunnels', tunnels, 'udp')], ...gossip === null ? []
+    : [from('cluster', gossip, 'udp'), from('cluster', gossip, 'tcp')]]
 }
 
 function need(hinders: Need['hinders'], hook: Need['hook'], packets: readonly Packet[],

@@ -12,7 +12,8 @@ async function blocked(address: string, peer: string, listenAddress?: string, st
   return new Obstacles({
     config: { underlay: { port: 4789 }, mesh: { port: 7946, listenAddress } }, log: { warn() {}, info() {} },
     plane: { underlay: { device: 'eth2', address } }, host: { address: '192.0.2.1' }, published: none.list,
-    state: { link: { records: { nodes: [{ address: peer }] } }, tasks: none, exposures: none, vteps: none,
+    state: { link: { nodeId: 'self', records: { nodes: new Map([['self', { address }], ['peer', { address: peer }]]),
+      dataAddresses: new Map([['peer', { current: peer }]]) } }, tasks: none, exposures: none, vteps: none,
       clusterAddresses: stored && { listen: { device: stored } } },
   }).view()
 }
@@ -23,6 +24,13 @@ test('the firewall of each address family that the nodes use is checked', async 
   t.deepEqual(await programs('192.0.2.1', '192.0.2.2'), ['iptables-legacy'])
   t.deepEqual(await programs('fd00::1', 'fd00::2'), ['ip6tables-legacy'])
   t.deepEqual(await programs('192.0.2.1', 'fd00::2'), ['iptables-legacy', 'ip6tables-legacy'])
+})
+
+test('every rule names the other nodes as its source', async t => {
+  for (const [address, peer] of [['192.0.2.1', '192.0.2.2'], ['fd00::1', 'fd00::2']]) {
+    const rules = (await blocked(address, peer)).flatMap(({ help }) => help)
+    t.deepEqual(rules.map(rule => /-s (\S+)/.exec(rule)?.[1]), [peer, peer, peer])
+  }
 })
 
 /** The data path is on eth2, and the fake kernel has 192.0.2.1 on eth1. */

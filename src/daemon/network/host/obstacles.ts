@@ -23,6 +23,7 @@ import { CLUSTER_PORTS_TABLE } from './cluster-port-rules.ts'
 import { filteredOut, type HostFilter, legacyFilters, nftFilters } from './filters.ts'
 import { FORWARDING_TABLE } from './ipv6-forwarding.ts'
 import { needsOf, type Passing } from './needs.ts'
+import { gossipSources, tunnelSources } from './node-sources.ts'
 import { settingObstacles } from './settings.ts'
 import type { ObstacleView } from './views.ts'
 
@@ -126,9 +127,12 @@ export class Obstacles {
       pod: inFamily(state.tasks.list().find(({ routed }) => routed === true)?.endpoints[0]
         ?? exposures.find(one => this.#forPods.has(one))),
       wayOut: family === 4 || task === null ? task : wayOut?.hasIpv6 === true ? address6Of(wayOut, task) : null,
-      underlay: link === null && state.vteps.size === 0 ? null : { device: underlay.device, gossipDevice,
-        tunnels: isUsedBy([...peers, ...state.vteps.list()]) ? config.underlay.port : null,
-        gossip: link !== null && isUsedBy(peers) ? config.mesh.port : null },
+      underlay: link === null && state.vteps.size === 0 ? null : {
+        tunnels: !isUsedBy([...peers, ...state.vteps.list()]) ? null
+          : { device: underlay.device, port: config.underlay.port, sources: tunnelSources(state, family) },
+        gossip: link === null || !isUsedBy(peers) ? null
+          : { device: gossipDevice, port: config.mesh.port, sources: gossipSources(state, family) },
+      },
     }
   }
 

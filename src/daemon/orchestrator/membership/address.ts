@@ -78,7 +78,8 @@ export function reachHint({ config }: Pick<ClusterHost, 'config'>, { address6, d
   found: readonly HostAddress[]): string {
   const others = found.filter(({ address }) => address !== mesh.local)
   const ipv6 = address6 === undefined ? '' : `, or ${address6} to use only IPv6`
-  const ports = `allow inbound TCP and UDP port ${config.mesh.port} and UDP port ${config.underlay.port}`
+  const ports = `allow inbound TCP and UDP port ${config.mesh.port} and UDP port ${config.underlay.port} `
+    + 'from the other nodes'
   const nat = [mesh, data].find(({ advertised, local }) => advertised !== local)
   const checks = [
     ...nat === undefined ? [] : [`1:1 NAT maps ${nat.advertised} to ${nat.local}`],

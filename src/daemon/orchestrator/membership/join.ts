@@ -69,7 +69,7 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, tar
   }
   const { address6 } = own
   const hint6 = `the cluster has IPv6-only nodes, so allow inbound TCP and UDP port ${mesh.port} and UDP port `
-    + `${underlay.port} over IPv6, or set underlay.address6 to another address`
+    + `${underlay.port} over IPv6 from the other nodes, or set underlay.address6 to another address`
   return joinThrough({
     target, token: spec.token, nodeName: node.name, address, clock, version: version + LARGE_ROWS_SUFFIX,
     port: mesh.port, waitMs: NAME_WAIT_MS,

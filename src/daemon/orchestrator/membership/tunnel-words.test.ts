@@ -14,10 +14,10 @@ const rows: [name: string, view: Partial<TunnelView>, says: string[]][] = [
   ['nobody knows', { out: 'unknown', in: 'unknown', seenFrom: OTHER }, []],
   ['closed there', { out: 'closed' },
     ['node1 -> node3: UDP 4790 is blocked, although port 7946 is open. Tasks on these nodes cannot communicate. Open '
-      + 'the port on node3.']],
+      + 'the port on node3 for node1.']],
   ['closed here', { in: 'closed' },
     ['node3 -> node1: UDP 4789 is blocked, although port 7946 is open. Tasks on these nodes cannot communicate. Open '
-      + 'the port on node1.']],
+      + 'the port on node1 for node3.']],
   ['translated on the way here', { heardFrom: OTHER },
     ['node3 -> node1: UDP 4789 arrives from 10.0.2.15 instead of 192.168.56.13, so the frames are dropped. Disable '
       + 'source NAT for UDP 4789 on node3 and along the path.']],

@@ -33,7 +33,7 @@ export function tunnelSentence({ from, source, to }: TunnelFault): string {
   const title = `${from.name} -> ${to.name}: UDP ${to.port}`
   return source === null
     ? `${title} is blocked, although port ${to.meshPort} is open. Tasks on these nodes cannot communicate. `
-      + `Open the port on ${to.name}.`
+      + `Open the port on ${to.name} for ${from.name}.`
     : `${title} arrives from ${source} instead of ${from.address}, so the frames are dropped. `
       + (isBehindNat(from) ? `Make the NAT translate ${from.local} to ${from.address} only.`
         : `Disable source NAT for UDP ${to.port} on ${from.name} and along the path.`)

@@ -1,6 +1,7 @@
 // Where frames of other nodes are lost that do not get in here: libpcap sees what a device receives before
 // any filter does.
 import { type Clock, sleep } from '../../../../base/clock.ts'
+import { familyOf } from '../../../../base/ip.ts'
 import { ipOfOctets } from '../../../../kernel/ip-octets.ts'
 import { watchArrivals } from '../../../../kernel/socket/arrivals.ts'
 import { ETHER_TYPE, ETHERTYPE_IPV6 } from '../../../../wire/ether.ts'
@@ -8,6 +9,7 @@ import { sourceFor } from '../../../network/dataplane/families.ts'
 import { OWN_TABLE } from '../../../network/egress/rules.ts'
 import { legacyFilters, nftFilters, whatDrops } from '../../../network/host/filters.ts'
 import { fromNodes } from '../../../network/host/needs.ts'
+import { tunnelSources } from '../../../network/host/node-sources.ts'
 import type { TunnelFault } from '../../../orchestrator/membership/tunnel-words.ts'
 import { type Check, currentAddress, described, type DoctorParts, findingsOf } from '../check.ts'
 
@@ -51,10 +53,13 @@ export const arrival: Check = {
       const packet = { input: device, output: '', protocol: 'udp', port, sourcePort: null, state: 'new',
         source: currentAddress(parts, from.address),
         destination: sourceFor(plane.underlay, from.address) ?? plane.underlay.address } as const
-      const drop = await whatDrops(filters, packet, fromNodes(device, 'udp', port))
-        ?? await whatDrops(filters, { ...packet, state: 'untracked' }, fromNodes(device, 'udp', port))
+      const family = familyOf(packet.source)
+      const words = fromNodes({ device, port, sources: tunnelSources(state, family) }, 'udp', family)
+      const drop = await whatDrops(filters, packet, words)
+        ?? await whatDrops(filters, { ...packet, state: 'untracked' }, words)
       return { text: `${what} reaches ${device} but is dropped: ${drop?.rule ?? 'no matching rule found'}`,
-        mend: drop?.help ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow the port` }
+        mend: drop?.help
+          ?? `nft list ruleset   # find the rule that drops UDP port ${port}, and allow it from ${from.name}` }
     }))
     return findingsOf(NAME, parts, found)
   },
