@@ -85,10 +85,24 @@ lab.test('with source=preserve, a dual-stack task sees the address of an IPv6 cl
     t.equal(await ask(lab, 'client', `${hostOf(node)}:53`), IPV6.client, node)
   }
   t.equal(await request('node1', '[::1]:8090'), 0)
-  await lab.tapmesh('node1', 'service', 'update', '-d', '--publish-add', 'host,8091:80', 'seen')
+  const { stderr } = await lab.run('node1', 'tapmesh', 'service', 'update', '-d', '--publish-add', 'host,8091:80', 'seen')
+  t.match(stderr, /IPv6 clients of published port 8091\/tcp appear .* add source=preserve, or/)
   await untilCode('client', `${hostOf('node2')}:8091`, 0)
   t.equal(await request('client', `${hostOf('node1')}:8091`), CURL_REFUSED, 'host mode is only where the task runs')
   for (const node of ['node1', 'node2']) t.equal(await request(await placeOf(lab, task!), `${hostOf(node)}:8090`), 0, 'from a task')
+})
+
+lab.test('a translated client does not pass a policy by the address that it was given', async t => {
+  const [kept, translated] = [`${hostOf('node2')}:8090`, `${hostOf('node2')}:8091`]
+  await lab.tapmesh('node1', 'policy', 'create', 'inside', '--to', 'service=seen', '--from', 'cidr=10.0.0.0/8',
+    '--from', `cidr=${IPV6.client}/128`)
+  const denials = (): Promise<number> => lab.drops('node2', 'policy_ingress')
+  await until('node2 has denied the client', async () => {
+    t.not((await lab.run('client', 'curl', '-sm', '0.5', `http://${translated}/`)).code, 0)
+    return await denials() > 0
+  })
+  t.equal(await request('client', kept), 0)
+  await lab.tapmesh('node1', 'policy', 'rm', 'inside')
 })
 
 lab.test('a host that disables IPv6 logs it once, and keeps serving IPv4', async t => {

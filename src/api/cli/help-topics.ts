@@ -23,8 +23,8 @@ The long form takes published, target, protocol, mode (ingress or host),
 host_ip, family (ipv4, ipv6 or both) and source, as in
 published=8080,target=80,source=preserve. Tasks see the client's address with
 source=preserve or in host mode; otherwise they see the node's address in the
-ingress network. IPv6 clients are translated to IPv4, unless the port has
-source=preserve and the service is on a dual-stack network.
+ingress network. IPv6 clients also appear as that IPv4 address, unless the
+port has source=preserve and the service is on a dual-stack network.
 
 allow=CIDR accepts only those clients, and can be repeated, as in
 published=8080,target=80,allow=192.0.2.0/24,allow=2001:db8::/32. Packets from

@@ -82,8 +82,10 @@ test('a policy warns about a published port that no client can reach', async t =
   for (const change of [{ ingress: [] }, from({ service: 'raw' }), from({ network: 'ingress' }, 8080)]) {
     t.deepEqual(await warnings(change), [closed])
   }
-  t.deepEqual(await warnings(from({ cidr: '192.0.2.0/24' })),
-    [`${closed}; cidr= matches clients only with source=preserve, so restrict them with allow= in --publish`])
+  for (const peer of [{ cidr: '192.0.2.0/24' }, { cidr: '10.0.0.0/8' }, { cidr: '0.0.0.0/0', except: ['192.0.2.0/24'] }]) {
+    t.deepEqual(await warnings(from(peer)),
+      [`${closed}; cidr= matches clients only with source=preserve, so restrict them with allow= in --publish`])
+  }
   for (const change of [from({ network: 'ingress' }), from({}), from({ cidr: '0.0.0.0/0' }),
     { ingress: [{ peers: [], ports: [] }] }, { ingress: [], audit: true }, { ingress: undefined, egress: [] },
     { ...from({ cidr: '192.0.2.0/24' }), targets: [{ service: 'raw' }] }]) {

@@ -25,7 +25,8 @@ test('create asks for what was said, and prints the id', async t => {
     'node.hostname==node1', '--label', 'team=blue', '--update-parallelism', '0',
     '--update-order', 'start-first', '--update-max-failure-ratio', '.25', '--rollback-delay', '2s', '--lb-scheduler', 'wrr',
     '--lb-weight', '1=5', '--', 'app', '-c', '3', '8.8.8.8')
-  t.deepEqual(made, { code: 0, stdout: `${(await client.service('web')).id}\n`, stderr: '' })
+  t.like(made, { code: 0, stdout: `${(await client.service('web')).id}\n` })
+  t.regex(made.stderr, /^tapmesh: IPv6 clients of published port \d+\/udp appear to service web as .*\n$/)
   t.like(lastInput('createService'), {
     name: 'web', mode: 'replicated', replicas: 2, command: ['app', '-c', '3', '8.8.8.8'],
     networks: [{ network: 'mynet', aliases: [] }, { network: 'other', aliases: ['www'] }],

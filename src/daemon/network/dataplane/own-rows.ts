@@ -105,7 +105,8 @@ export class OwnRows {
     if (exposure !== undefined) {
       const { address, interface: device, mac, name, network } = exposure
       return { network, address, mac, task: name, taskId: hostTaskId(link?.nodeId ?? ''), interface: device,
-        promiscuous: false, ...lacksHostIpv6(networks.get(network)) && { noIpv6: true } }
+        promiscuous: false, ...lacksHostIpv6(networks.get(network)) && { noIpv6: true },
+        ...exposure.route && { route: true } }
     }
     if (!taps.has(portId) && !awaited.has(task?.id ?? '')) return undefined
     const hostname = task?.hostname ?? ''

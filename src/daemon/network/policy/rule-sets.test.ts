@@ -98,6 +98,44 @@ test('a host is no task, but a sender in its network', t => {
   t.is(verdict(node, 1), 'allowed by db')
 })
 
+test('a client that appears as an ingress address matches no cidr= but the one for all addresses', t => {
+  const node = member()
+  runLocal(node, 1, 'db')
+  const verdictWith = (peer: object, from = '10.0.0.2'): string => {
+    setPolicy(node, 'db', allowing({ service: 'db' }, peer))
+    return verdict(node, 1, from)
+  }
+  t.is(verdictWith({ cidr: '10.0.0.0/8' }), 'allowed by db', 'before there is an ingress network')
+  node.network('ingress', 4096, { subnet: '10.0.0.0/24', gateway: '10.0.0.1' })
+  for (const peer of [{ cidr: '10.0.0.0/8' }, { cidr: '10.0.0.2/32' }, { cidr: '0.0.0.0/0', except: ['192.0.2.0/24'] }]) {
+    t.is(verdictWith(peer), 'denied', peer.cidr)
+  }
+  t.is(verdictWith({ cidr: '0.0.0.0/0' }), 'allowed by db')
+  t.is(verdictWith({ cidr: '10.0.0.0/8' }, PEER), 'allowed by db')
+})
+
+test('a host that routes others into a network matches only the cidr= for its own address', t => {
+  const node = member()
+  runLocal(node, 1, 'db')
+  setPolicy(node, 'db', allowing({ service: 'db' }, { cidr: '10.0.0.0/8' }))
+  for (const [route, expected] of [[false, 'allowed by db'], [true, 'denied'], [false, 'allowed by db'], [true, 'denied']]) {
+    node.endpoint('n2/1', 'red', PEER, { taskId: 'host:n2', route })
+    t.is(verdict(node, 1), expected)
+  }
+  setPolicy(node, 'db', allowing({ service: 'db' }, { cidr: `${PEER}/32` }))
+  t.is(verdict(node, 1), 'allowed by db')
+})
+
+test('this node announces that it routes into a network, and applies that itself', t => {
+  const node = member()
+  runLocal(node, 1, 'db')
+  setPolicy(node, 'db', allowing({ service: 'db' }, { cidr: '10.0.0.0/8' }))
+  node.state.exposures.add({ portId: 9, slot: 9, network: 'red', address: PEER, mac: macOfAddress(parseIpv4(PEER)),
+    interface: 'tmhred', name: 'n1-host', route: true })
+  t.is(verdict(node, 1), 'denied')
+  t.true(node.state.link!.records.endpointsOf('red').find(({ address }) => address === PEER)?.route)
+})
+
 test('a default-deny network selects its tasks without a cluster, and an audit policy cannot open them', t => {
   const node = new TestNode()
   node.network('red', VNIS.red, { scope: 'local', defaultDeny: true })

@@ -8,6 +8,7 @@ import type { GuardRow, RulePeer } from '../../../path/policy/rows.ts'
 import { drain } from '../directory/sources.ts'
 import { type Group, type PeerParts, PeerRows } from './peers.ts'
 import { type Restriction, taskNumber } from './policies.ts'
+import { TranslatingAddresses } from './translating.ts'
 
 type RuleSet = {
   readonly key: string
@@ -18,6 +19,8 @@ type RuleSet = {
   groups: Group[]
   /** It allows some network as a whole, so it depends on the row numbers of networks. */
   namesNetwork: boolean
+  /** It has a cidr= selector, so it depends on the addresses that nodes give to clients. */
+  namesAddress: boolean
 }
 
 export class RuleSetRows {
@@ -25,6 +28,7 @@ export class RuleSetRows {
   readonly guards = new WatchedMap<GuardRow>()
   readonly #parts: PeerParts
   readonly #peers: PeerRows
+  readonly #translating: TranslatingAddresses
   readonly #sets = new Map<string, RuleSet>()
   /** By task ID. */
   readonly #used = new Map<string, readonly (RuleSet | null)[]>()
@@ -36,6 +40,9 @@ export class RuleSetRows {
   constructor(parts: PeerParts) {
     this.#parts = parts
     this.#peers = new PeerRows(parts)
+    this.#translating = new TranslatingAddresses(parts.state, () => {
+      for (const set of this.#sets.values()) if (set.namesAddress) this.#stale.add(set)
+    })
     parts.networks.watch(() => { this.#areNetworksStale = true })
     parts.policies.selected.watch((id, selection) => {
       const before = this.#used.get(id) ?? []
@@ -70,7 +77,7 @@ export class RuleSetRows {
     let set = this.#sets.get(key)
     if (set === undefined) {
       const number = this.#free.pop() ?? this.#sets.size + 1
-      set = { key, number, direction, restriction, users: 0, groups: [], namesNetwork: false }
+      set = { key, number, direction, restriction, users: 0, groups: [], namesNetwork: false, namesAddress: false }
       this.#sets.set(key, set)
       this.#stale.add(set)
     }
@@ -91,7 +98,9 @@ export class RuleSetRows {
   #peersOf(peer: PeerSelector, set: RuleSet): RulePeer[] {
     if (isAddressSelector(peer)) {
       const prefixOf = (text: string): Prefix => Prefix.tryParse(text)!
-      return [{ kind: 'cidr', cidr: prefixOf(peer.cidr), except: (peer.except ?? []).map(prefixOf) }]
+      set.namesAddress = true
+      return [{ kind: 'cidr', cidr: prefixOf(peer.cidr),
+        except: [...(peer.except ?? []).map(prefixOf), ...this.#translating.exceptionsFor(peer)] }]
     }
     const group = this.#peers.take(peer)
     const peers: RulePeer[] = [{ kind: 'group', group: group.number }]

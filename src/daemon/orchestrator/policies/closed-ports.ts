@@ -1,23 +1,19 @@
 // Published ports whose clients the policies of their service shut out.
-import { parseIpPrefix } from '../../../base/ip.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { isAddressSelector } from '../../../cluster/policy/select.ts'
 import type { PeerSelector, PolicyRule } from '../../../cluster/policy/spec.ts'
+import { matchesTranslatedClients } from '../../../cluster/policy/translated.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 
-/**
- * @param rules the ingress rules of all enforcing policies that select the service
- * @param ingressSubnet that of the ingress network, where the nodes have the addresses that replace those of clients
- */
+/** @param rules the ingress rules of all enforcing policies that select the service */
 export function closedPortWarning(service: string, ports: readonly PublishedPort[], rules: readonly PolicyRule[],
-  ingressSubnet: string | undefined): string | null {
+): string | null {
   const isClient = (peer: PeerSelector, { mode, source }: PublishedPort): boolean => {
     if (!isAddressSelector(peer)) {
       const { labels = [], network = INGRESS_NETWORK, service: name, stack } = peer
       return network === INGRESS_NETWORK && name === undefined && stack === undefined && labels.length === 0
     }
-    return mode === 'host' || source === 'preserve'
-      || (ingressSubnet !== undefined && parseIpPrefix(peer.cidr).overlaps(parseIpPrefix(ingressSubnet)))
+    return mode === 'host' || source === 'preserve' || (matchesTranslatedClients(peer) && !peer.cidr.includes(':'))
   }
   const peersFor = ({ protocol, target }: PublishedPort): (readonly PeerSelector[])[] => rules
     .filter(rule => rule.ports.length === 0 || rule.ports.some(one =>

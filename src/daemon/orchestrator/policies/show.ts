@@ -1,5 +1,4 @@
 // The view of a policy: what it selects now, and what a user should know about it.
-import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import type { PolicyRow } from '../../../cluster/policy/rows.ts'
 import {
   defaultDenyPolicy, isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
@@ -28,14 +27,13 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
   const isKnownPeer = ({ network, ...rest }: TaskSelector): boolean =>
     Object.keys(rest).length === 0 && network !== undefined ? networks.has(network) : matchesAny({ ...rest, network })
   const enforcing = [...records.policies.values()].map(({ spec }) => spec).filter(enforcesIngress)
-  const ingressSubnet = [...records.networks.values()].find(({ name }) => name === INGRESS_NETWORK)?.subnet
   const closedPorts = new Map<Workload, string | null>()
   const closedPortsOf = (workload: Workload): string | null => {
     const { identity, ports } = workload
     if (identity.service === null || ports.length === 0) return null
     if (!closedPorts.has(workload)) {
       const rules = enforcing.filter(spec => selects(spec, identity)).flatMap(({ ingress = [] }) => ingress)
-      closedPorts.set(workload, closedPortWarning(identity.service, ports, rules, ingressSubnet))
+      closedPorts.set(workload, closedPortWarning(identity.service, ports, rules))
     }
     return closedPorts.get(workload) ?? null
   }
@@ -65,7 +63,7 @@ export function closedPortWarnings({ networks, policies }: ClusterRecords, spec:
     ...all.filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => defaultDenyPolicy(name)),
   ].filter(policy => enforcesIngress(policy) && selects(policy, identity))
   const warning = enforcing.length === 0 ? null : closedPortWarning(spec.name, spec.ports,
-    enforcing.flatMap(({ ingress = [] }) => ingress), all.find(({ name }) => name === INGRESS_NETWORK)?.subnet)
+    enforcing.flatMap(({ ingress = [] }) => ingress))
   return warning === null ? [] : [warning]
 }
 

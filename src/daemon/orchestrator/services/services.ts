@@ -25,6 +25,7 @@ import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables }
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { closedPortWarnings } from '../policies/show.ts'
+import { lostAddressWarnings } from './client-addresses.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { olderNodeWarnings } from './job-plan.ts'
@@ -142,7 +143,7 @@ export class Services {
       this.#checkLength(spec.name, encodeService(withPolicyMarks(firstVersion(spec, this.#clock.wallMs()), link.records)))
       this.#checkPorts(spec, before)
       if (spec.task.image === undefined && isSurelyImage(spec.task.command[0] ?? '')) await this.#missingProgram(spec)
-      return warningsOf(link, spec)
+      return warningsOf(link, spec, before)
     }, accept)
   }
 
@@ -204,8 +205,8 @@ export class Services {
       link.checkDisk()
       this.#write(link, changes.renewal(serviceTables(link.records), service.id, this.#clock.wallMs()))
     }
-    return { service: this.get(service.id), pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec)],
-      ...pinned && { pinned } }
+    return { service: this.get(service.id), ...pinned && { pinned },
+      pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec, service.spec)] }
   }
 
   /** Go back to the spec from before the last update. @throws ConflictError when there is none */
@@ -413,8 +414,9 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
   })
 }
 
-function warningsOf({ records }: ClusterLink, spec: ServiceSpec): string[] {
+function warningsOf({ records }: ClusterLink, spec: ServiceSpec, before?: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
+    ...lostAddressWarnings(spec, before, records.networks),
     ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec),
     ...closedPortWarnings(records, spec)]
 }

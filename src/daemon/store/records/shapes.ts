@@ -124,6 +124,8 @@ export const endpointRow = z.object({
   promiscuous: z.boolean(),
   /** It has no IPv6 address although its network is dual-stack. Older releases do not write this. */
   noIpv6: z.boolean().optional(),
+  /** A host that masquerades other hosts into the network. Older releases do not write this. */
+  route: z.boolean().optional(),
   /** The task's own labels, for network policy. Older releases do not write this. */
   labels: z.record(z.string(), z.string()).optional(),
 })
