@@ -114,9 +114,11 @@ export function makeControl(parts: Parts) {
     removeNetwork: (which: string) => changes.run(() => networks.remove(which)),
     networkServices: (which: string) => gatewayNetwork(parts, which) === undefined
       ? networkServices(parts, networks.find(which)) : [],
-    connectTask: async (which: string, { task, ...wanted }: ConnectSpec) =>
-      addresses.with([{ ...wanted, network: networks.find(which).id }], ([given]) =>
-        changes.run(() => attachments.connect(which, task, given!))),
+    connectTask: async (which: string, { task, ...wanted }: ConnectSpec) => {
+      attachments.checkAttachable(which)
+      return addresses.with([{ ...wanted, network: networks.find(which).id }], ([given]) =>
+        changes.run(() => attachments.connect(which, task, given!)))
+    },
     disconnectTask: (which: string, task: string) => changes.run(() => attachments.disconnect(which, task)),
     pruneNetworks: (spec: PruneSpec) => changes.run(() => pruneNetworks(parts, networks, spec)),
     vteps: () => vteps.list(),

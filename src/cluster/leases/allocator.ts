@@ -22,7 +22,11 @@ export type LeaseFacts = Readonly<{
   inUse: readonly AddressInUse[]
   /** null: all managers are here. Else which addresses may be given: shareOf(). */
   share: ((address: IpAddress) => boolean) | null
+  /** Why a holder may not get an address, or null if it may. It keeps one that it already holds. */
+  refusalOf?: (want: Want) => string | null
 }>
+
+type Permissions = Pick<LeaseFacts, 'refusalOf' | 'share'>
 
 export type LeaseWrite = Readonly<{ key: string; value: LeaseRow | null }>
 type LeaseMove = Readonly<{ key: string; before: string; address: string }>
@@ -47,7 +51,7 @@ export function leaseStep(facts: LeaseFacts, unwanted: ReadonlyMap<string, numbe
   for (const want of facts.wants) leases.setWant(want.key, want)
   for (const lease of facts.leases) leases.setLease(lease.key, lease)
   facts.inUse.forEach((user, n) => leases.setInUse(String(n), user))
-  return leases.step(facts.share, nowMs, restMs)
+  return leases.step(facts, nowMs, restMs)
 }
 
 /** Whether a lease is there for its holder to use. */
@@ -74,7 +78,7 @@ export class NetworkLeases {
     this.#unwanted = new Map(unwanted)
   }
 
-  get facts(): Omit<LeaseFacts, 'share'> {
+  get facts(): Omit<LeaseFacts, keyof Permissions> {
     return { network: this.#network, wants: [...this.#wants.values()].sort(compareWants),
       leases: [...this.#leases.byKey.values()], inUse: [...this.#inUse.byKey.values()] }
   }
@@ -129,7 +133,7 @@ export class NetworkLeases {
    * @param nowMs milliseconds since 1970, of the clock that the stamps are of
    * @param limit of writes, except for addresses that a command waits for; giving comes before freeing
    */
-  step(share: LeaseFacts['share'], nowMs: number, restMs: number, limit = Infinity): LeaseStep {
+  step({ refusalOf, share }: Permissions, nowMs: number, restMs: number, limit = Infinity): LeaseStep {
     const network = this.#network
     const keys = new Set(this.#due === null ? [...this.#wants.keys(), ...this.#leases.byKey.keys()]
       : [...this.#due.take(nowMs), ...this.#lacks.keys()])
@@ -151,6 +155,11 @@ export class NetworkLeases {
       const { key } = want
       const lease = this.#leases.byKey.get(key)
       if (isHeld(lease) ? space!.holderOf(lease.address) === key : want.isAway) continue
+      const refusal = isHeld(lease) ? null : refusalOf?.(want)
+      if (refusal != null) {
+        lacks.set(key, refusal)
+        continue
+      }
       if (writes.length >= limit && want.node === null) {
         deferred.add(key)
         continue

@@ -9,11 +9,13 @@ import { leaseKey, parseLeaseKey, type RequestRow } from '../services/rows.ts'
 import { isHeld, type LeaseFacts, type LeaseStep, leaseStep, NetworkLeases } from './allocator.ts'
 import { allocatorOf, missingManagers, shareOf } from './share.ts'
 import { COUNTER_BITS, type Lease } from './space.ts'
-import { type Want, watchServiceWants } from './wants.ts'
+import { isOpenToWorkers, type Want, watchServiceWants } from './wants.ts'
 
 /** Keys of requests and endpoints begin with "NODE/". */
 export type LeaseTables = Readonly<{
-  networks: Watched<Readonly<{ name: string; subnet: string; gateway: string; vni: number }>>
+  networks: Watched<Readonly<{
+    name: string; subnet: string; gateway: string; vni: number; attachable: boolean; expose?: boolean | undefined
+  }>>
   leases: Watched<Lease>
   requests: Watched<RequestRow & Readonly<{ hidden: boolean; stamp: bigint }>>
   endpoints: Watched<Readonly<{ network: string; address: string; stamp: bigint }>>
@@ -83,7 +85,8 @@ export class LeaseBook {
         continue
       }
       try {
-        const step = leases.step(this.#shareOf(id, self), wallMs, restMs, room)
+        const step = leases.step({ share: this.#shareOf(id, self), refusalOf: want => this.#refusalOf(id, want) },
+          wallMs, restMs, room)
         steps.push(step)
         room -= step.writes.length
         if (step.writes.length > 0) this.#due.mark(id)
@@ -106,6 +109,7 @@ export class LeaseBook {
   factsOf(networkId: string): LeaseFacts {
     const allocator = this.allocatorOf(networkId)
     return { ...(this.#networks.get(networkId) ?? new NetworkLeases()).facts,
+      refusalOf: want => this.#refusalOf(networkId, want),
       share: allocator === null ? null : this.#shareOf(networkId, allocator) }
   }
 
@@ -121,6 +125,15 @@ export class LeaseBook {
     const name = this.#tables.networks.get(networkId)?.name ?? networkId
     return new Map(facts.wants.filter(({ key }) => !isHeld(this.#tables.leases.get(key))).map(({ key }) =>
       [key, `no manager is reachable to allocate an address on network ${name}; check \`tapmesh node ls\``]))
+  }
+
+  /** Services and ingress endpoints follow from signed rows. A request is only the claim of its node. */
+  #refusalOf(networkId: string, { key, node }: Want): string | null {
+    const network = this.#tables.networks.get(networkId)
+    if (network === undefined || isOpenToWorkers(network)) return null
+    if (parseLeaseKey(key)?.holder.kind !== 'ask' || this.#facts.nodes.get(node!)?.role === 'manager') return null
+    return `network "${network.name}" is not attachable, so a worker can use it only for service tasks; `
+      + 'run the command on a manager, or recreate the network with --attachable or --expose'
   }
 
   #shareOf(networkId: string, allocator: string): LeaseFacts['share'] {

@@ -225,7 +225,7 @@ export class LeaseWorld {
     const live = [...rows.values()].filter(({ lease, value }) => value !== null && lease === undefined)
     const under = <V>(prefix: string, convert: (value: Value) => V) => live.filter(({ key }) => key.startsWith(prefix))
       .map(({ key, value }) => [key.slice(prefix.length), convert(value!)] as const)
-    const network = { name: NETWORK, subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097 }
+    const network = { name: NETWORK, subnet, gateway: subnet.replace(/0\/\d+$/, '1'), vni: 4097, attachable: true }
     const nodes = this.nodes.map(({ id, role }) => [id, nodeOf(id, { role, isAlive: !failed.has(id) })] as const)
     const services = under('service/', ({ createdAt, replicas }) =>
       ({ spec: { ...SPEC, replicas }, createdAt, generation: 1 }))

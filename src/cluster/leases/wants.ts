@@ -26,6 +26,11 @@ export type Want = Readonly<{
   slot: string
 }>
 
+/** Whether workers may request addresses in a network, for standalone tasks and for their hosts. */
+export function isOpenToWorkers(network: Readonly<{ attachable: boolean; expose?: boolean | undefined }>): boolean {
+  return network.attachable || network.expose === true
+}
+
 export function compareWants(a: Want, b: Want): number {
   return a.createdAt - b.createdAt || compareText(a.owner, b.owner) || compareSlots(a.slot, b.slot)
 }

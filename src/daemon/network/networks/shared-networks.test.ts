@@ -30,3 +30,23 @@ test('none is made while a manager could not serve it', async t => {
   await t.throwsAsync(new Networks(parts, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
     { message: /these managers: elder; upgrade all managers/ })
 })
+
+test('a worker that missed the removal of a network is not exposed in its non-attachable successor', t => {
+  const isExposedAfter = (change: object, isManager = false): boolean => {
+    const parts = { state: memoryState(), plane: { underlay: { mtu: 1500 } } }
+    const shared = new SharedNetworks(parts, new Networks(parts))
+    const records = new ClusterRecords()
+    const follow = (row: object): void => {
+      records.apply({ table: TABLE_NETWORK, key: 'id', value: encodeRow(row), hidden: false, stamp: 1n, writer: '' })
+      shared.follow({ records, isManager })
+    }
+    follow(ROW)
+    parts.state.exposures.add({ network: 'id', portId: 1, address: '10.0.1.2' })
+    follow({ ...ROW, attachable: false, ...change })
+    return parts.state.exposures.get('id') !== undefined
+  }
+  t.false(isExposedAfter({ createdAt: 'later' }))
+  t.true(isExposedAfter({ createdAt: 'later' }, true), 'on a manager')
+  t.true(isExposedAfter({ createdAt: 'later', expose: true }), 'with --expose')
+  t.true(isExposedAfter({}), 'the same network')
+})

@@ -1,5 +1,6 @@
 // Networks of the cluster on this node: they follow the shared tables.
 import { LogOnce } from '../../../base/log-once.ts'
+import { isOpenToWorkers } from '../../../cluster/leases/wants.ts'
 import { settleNetworks, type SettledNetwork } from '../../../cluster/networks/derived.ts'
 import { tunnelOverheadOctets } from '../../../wire/sealed.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
@@ -37,6 +38,9 @@ export class SharedNetworks {
         this.#tell(claim.id, `network ${claim.name} overlaps ${claim.overlaps}, `
           + 'which was created on the other side of a partition; their tasks cannot share a host')
       }
+      // A recreated network has the same ID, so a node that missed the removal still holds its lease.
+      const isRecreated = state.networks.get(claim.id)?.createdAt !== claim.createdAt
+      if (isRecreated && !cluster.isManager && !isOpenToWorkers(claim)) this.#networks.dropExposure(claim.id)
       this.#networks.adopt(this.#recordOf(claim))
     }
     for (const network of state.networks.list()) {
