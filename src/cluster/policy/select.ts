@@ -5,6 +5,8 @@ import type { ServiceSpec } from '../services/rows.ts'
 import { STACK_LABEL } from '../services/stack-label.ts'
 import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
 
+/** Of the labels that name the node, the service and the task. */
+export const SWARM_LABEL_PREFIX = 'com.docker.swarm.'
 export const SERVICE_NAME_LABEL = 'com.docker.swarm.service.name'
 
 /** What selectors know about a task. */
@@ -21,15 +23,27 @@ export function isAddressSelector(peer: PeerSelector): peer is AddressSelector {
   return 'cidr' in peer
 }
 
-export function matchesTask({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {
+/** The labels by which a peer is matched. Only managers can put a task into a service or a stack. */
+export function peerLabels({ labels, service }: Pick<TaskIdentity, 'labels' | 'service'>): TaskIdentity['labels'] {
+  const isReserved = (key: string): boolean => key === STACK_LABEL || key.startsWith(SWARM_LABEL_PREFIX)
+  return service !== null ? labels : Object.fromEntries(Object.entries(labels).filter(([key]) => !isReserved(key)))
+}
+
+/** Whether a peer of a rule matches the task. */
+export function matchesTask(selector: TaskSelector, task: TaskIdentity): boolean {
+  return matches(selector, { ...task, labels: peerLabels(task) })
+}
+
+function matches({ service, stack, labels = [], network }: TaskSelector, task: TaskIdentity): boolean {
   return (service === undefined || service === task.service)
     && (stack === undefined || stack === task.labels[STACK_LABEL])
     && (network === undefined || task.networks.includes(network))
     && labels.every(label => hasLabel(task.labels, label))
 }
 
+/** Targets see all labels, so a standalone task with the label of a stack is restricted like the stack's tasks. */
 export function selects({ targets }: Pick<PolicySpec, 'targets'>, task: TaskIdentity): boolean {
-  return targets.some(target => matchesTask(target, task))
+  return targets.some(target => matches(target, task))
 }
 
 export const DEFAULT_DENY_PREFIX = 'default-deny:'

@@ -27,7 +27,10 @@ any                every task; as a peer, everything
 
 Terms joined by commas must all hold: stack=shop,label=tier=web. Repeated
 options are alternatives. Quote a term that has a comma: '"label=a=b,c"'. The
-names need not exist yet. Behind a VIP, the peer is the backend task.`,
+names need not exist yet. Behind a VIP, the peer is the backend task.
+
+A standalone task on any node can have any label. As peers, service= and
+stack=NAME match only the tasks of services, which only managers can create.`,
 
   'Ports': `
 80, 80/tcp     a port of the task, not the published port

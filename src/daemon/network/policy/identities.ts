@@ -3,7 +3,7 @@ import { MultiMap } from '../../../base/multi-map.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { SERVICE_NAME_LABEL, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import { existingRow, serviceOfKey, tombstoneKey } from '../../../cluster/services/removals.ts'
-import { previousKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import { ENDED_STATES, previousKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { ClusterRecords, Known } from '../../store/records/records.ts'
 import { type EndpointRow, INGRESS_TASK, isHostRow, namedTaskKey, ownerOf } from '../../store/records/shapes.ts'
@@ -81,7 +81,7 @@ export class Identities {
     const networks = networkNames(this.#endpoints.get(containerKey(row))
       .map(key => records.networks.get(records.endpoints.get(key)?.network ?? '')?.name))
     const task = records.tasks.get(namedTaskKey(row))
-    if (task === undefined || (task.container ?? row.taskId) !== row.taskId) {
+    if (task === undefined || !isContainerOf(task, row)) {
       return { service: null, labels: row.labels ?? {}, networks }
     }
     const service = records.services.get(task.service) ?? records.services.get(tombstoneKey(task.service))
@@ -97,6 +97,11 @@ export class Identities {
     return { service: name ?? null, networks,
       labels: { ...this.#serviceLabels.get(id), ...own, ...name !== undefined && { [SERVICE_NAME_LABEL]: name } } }
   }
+}
+
+/** A task row names no container while the task starts, nor after its container was removed. */
+function isContainerOf({ container, state }: ServiceTaskRow, { taskId }: EndpointRow): boolean {
+  return container === null ? !ENDED_STATES.includes(state) : container === taskId
 }
 
 /** The same for all endpoints of a task. */

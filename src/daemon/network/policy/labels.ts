@@ -1,4 +1,5 @@
 // The labels of a local task that selectors see, and those of them that other nodes are told.
+import { SWARM_LABEL_PREFIX } from '../../../cluster/policy/select.ts'
 import type { TaskRecord } from '../../store/state.ts'
 
 type Labels = TaskRecord['labels']
@@ -6,12 +7,10 @@ type Labels = TaskRecord['labels']
 /** Half of an endpoint row. */
 export const ANNOUNCED_LABELS_BYTES_MAX = 2048
 
-const GENERATED_PREFIX = 'com.docker.swarm.'
-
 /** Without the labels that name the node, the service and the task itself. */
 export function ownLabels({ labels, service }: Pick<TaskRecord, 'labels' | 'service'>): Labels {
   return service === null ? labels
-    : Object.fromEntries(Object.entries(labels).filter(([key]) => !key.startsWith(GENERATED_PREFIX)))
+    : Object.fromEntries(Object.entries(labels).filter(([key]) => !key.startsWith(SWARM_LABEL_PREFIX)))
 }
 
 /** The labels for a task's endpoint rows; undefined if it has none. If they do not all fit, the longest are omitted. */

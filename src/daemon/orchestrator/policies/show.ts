@@ -24,6 +24,8 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
   const older = olderNodeWarnings(records)
   const matchesAny = (selector: TaskSelector): boolean =>
     workloads.some(({ identity }) => matchesTask(selector, identity))
+  const selectsAny = (target: TaskSelector): boolean =>
+    workloads.some(({ identity }) => selects({ targets: [target] }, identity))
   const isKnownPeer = ({ network, ...rest }: TaskSelector): boolean =>
     Object.keys(rest).length === 0 && network !== undefined ? networks.has(network) : matchesAny({ ...rest, network })
   const enforcing = [...records.policies.values()].map(({ spec }) => spec).filter(enforcesIngress)
@@ -40,7 +42,7 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
   return ({ createdAt, id, spec, updatedAt, version }) => {
     const matching = workloads.filter(({ identity }) => selects(spec, identity))
     const selected = matching.filter(({ isOnHost }) => !isOnHost)
-    const unmatched = [...spec.targets.filter(target => !matchesAny(target)),
+    const unmatched = [...spec.targets.filter(target => !selectsAny(target)),
       ...peersOf(spec).filter(peer => !isKnownPeer(peer))]
     return {
       id, name: spec.name, version, spec,
