@@ -62,10 +62,16 @@ export function answerName(asker: Asker, question: Question, random: Random32,
     if (ports !== null) return ports
   }
   let isOurs = false
-  for (const [network, part] of placesOf(asker.networks, name)) {
-    const found = lookUp(network, part, asker.service)
+  const places = placesOf(asker.networks, name)
+    .map(([network, part]) => ({ network, part, found: lookUp(network, part, asker.service) }))
+  const isOfService = places.some(({ found }) => found?.isOfService)
+  for (const { found, network, part } of places) {
     if (found === null) {
       note?.(`network ${network.name}: no match for "${part}"`)
+      continue
+    }
+    if (isOfService && !found.isOfService) {
+      note?.(`network ${network.name}: skipping ${found.because}, because a service or one of its tasks has that name`)
       continue
     }
     note?.(`network ${network.name}: "${part}" matches ${found.because}`)

@@ -111,11 +111,13 @@ export type Found = Readonly<{
   tasks: readonly DirectoryTask[]
   /** For people: what the name is, and why it has these addresses. */
   because: string
+  /** The name belongs to a service or to one of its tasks. */
+  isOfService: boolean
 }>
 
 /**
- * What `name`, in small letters, means in a network; null when nothing there is called so. Anybody
- * may give a task any host name, so services and tasks come before it.
+ * What `name`, in small letters, means in a network; null when nothing there is called so. Any node
+ * may give a standalone task any name, so services and their tasks come first.
  * @param own id of the service whose task asks
  */
 export function lookUp(network: NetworkNames, name: string, own?: string): Found | null {
@@ -123,20 +125,31 @@ export function lookUp(network: NetworkNames, name: string, own?: string): Found
   if (named.length > 0) return foundServices(named, own)
   const whole = name.startsWith(TASKS_PREFIX) ? servicesCalled(network, name.slice(TASKS_PREFIX.length)) : []
   if (whole.length > 0) return foundTasks(whole, own)
-  const ones = tasksIn(network.index.tasks, network.id, name)
-  if (ones.length > 0) return { addresses: addressesOf(ones), tasks: ones, because: `task ${namesText(ones)}` }
-  const all = tasksIn(network.index.hosts, network.id, name)
+  return lookUpTasks(network, name, true) ?? lookUpTasks(network, name, false)
+}
+
+/** Task names come before host names. */
+function lookUpTasks({ id, index }: NetworkNames, name: string, isOfService: boolean): Found | null {
+  const isOfKind = (task: DirectoryTask): boolean => (task.isOfService === true) === isOfService
+  const ones = tasksIn(index.tasks, id, name).filter(isOfKind)
+  if (ones.length > 0) {
+    return { addresses: addressesOf(ones), tasks: ones, isOfService, because: `task ${namesText(ones)}` }
+  }
+  const all = tasksIn(index.hosts, id, name).filter(isOfKind)
   if (all.length === 0) return null
   // While an update replaces a task, the new one has the name already.
   const taking = all.filter(task => task.isTaking)
   const called = taking.length === 0 ? all : taking
-  return { addresses: addressesOf(called), tasks: called, because: `the hostname of task ${namesText(called)}` }
+  return { addresses: addressesOf(called), tasks: called, isOfService,
+    because: `the hostname of task ${namesText(called)}` }
 }
 
 /** What a task is called backwards: by its host name, if that leads to it and to nobody else. */
-export function nameOfTask(network: NetworkNames, { address, hostname, name }: DirectoryTask): string {
+export function nameOfTask(network: NetworkNames, { address, hostname, isOfService, name, shortId }: DirectoryTask,
+): string {
   const found = hostname === null ? null : lookUp(network, hostname.toLowerCase())
-  return found?.addresses.join() === address ? hostname! : name
+  if (found?.addresses.join() === address) return hostname!
+  return isOfService !== true && lookUp(network, name.toLowerCase())?.isOfService === true ? shortId : name
 }
 
 function namesText(tasks: readonly DirectoryTask[]): string {
@@ -157,13 +170,13 @@ function foundServices(services: readonly DirectoryService[], own: string | unde
     return { addresses: addressesOf(taking), because: `service ${name} ${why}` }
   })
   return { addresses: [...new Set(parts.flatMap(part => part.addresses))], tasks: takingOf(services, own),
-    because: parts.map(part => part.because).join('; ') }
+    isOfService: true, because: parts.map(part => part.because).join('; ') }
 }
 
 function foundTasks(services: readonly DirectoryService[], own: string | undefined): Found {
   const taking = takingOf(services, own)
   const named = services.map(({ name }) => name).join(', ')
-  return { addresses: addressesOf(taking), tasks: taking, because: taking.length === 0
+  return { addresses: addressesOf(taking), tasks: taking, isOfService: true, because: taking.length === 0
     ? `service ${named}, which has no tasks` : `the tasks of service ${named}` }
 }
 

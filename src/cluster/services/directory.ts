@@ -14,6 +14,8 @@ export type DirectoryTask = Readonly<{
   /** id of its node */
   node: string
   slot: string
+  /** It belongs to a service, so a manager chose its names. */
+  isOfService?: true
   address: string
   /** Its node reports that it has no IPv6 address in its dual-stack network. */
   noIpv6?: true

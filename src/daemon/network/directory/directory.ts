@@ -124,7 +124,8 @@ export class Directory {
       const row = records.tasks.get(namedTaskKey(endpoint))
       const isStarting = row?.container === null && !row.hidden && row.desired === 'running'
         && STATES_STARTING.includes(row.state)
-      return { ...task, service: null, startingIn: isStarting ? row.service : null, id: endpoint.taskId, slotNumber: 0 }
+      return { ...task, service: null, startingIn: isStarting ? row.service : null, id: endpoint.taskId, slotNumber: 0,
+        ...isStarting && { isOfService: true } }
     }
     // No node speaks for the task of another.
     const [claim = ''] = claims.filter(one => ownerOf(one) === task.node).sort()
@@ -133,7 +134,7 @@ export class Directory {
     if (row === undefined || name === undefined || !STATES_IN_SERVICE.includes(row.state)) return null
     const id = claim.slice(task.node.length + 1)
     return { ...task, name: taskName(name, row.slot, id), slot: row.slot, isTaking: row.state === 'running',
-      service: row.service, startingIn: null, id, slotNumber: Number(row.slot) }
+      service: row.service, startingIn: null, id, slotNumber: Number(row.slot), isOfService: true }
   }
 
   #serviceAt(records: ClusterRecords, key: string): DirectoryService | null {
