@@ -73,3 +73,11 @@ configs: {site: {file: site, template_driver: "${driver}"}}`
   t.regex((await run('run', '-d', '--network', 'open', '--config', 's_site.v2', 'app:1')).stderr,
     /config "s_site\.v2" is a template, which is rendered only for the tasks of a service/)
 })
+
+test('a dry run refuses services and networks whose names differ from others only in case', async t => {
+  const { client, deploy } = await bench(t)
+  await client.createNetwork({ name: 'S_default' })
+  const { lines } = await deploy('services:\n  web: {image: x}\n  WEB: {image: x}', '--dry-run')
+  t.deepEqual(lines.flatMap(line => /^Refused: .*DNS cannot distinguish "(\w+)"/.exec(line)?.[1] ?? []).sort(),
+    ['s_WEB', 's_default'])
+})

@@ -1,6 +1,7 @@
 // Compares a stack with the cluster and checks all of it against the daemon. Nothing is changed here.
 import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { canonicalIp, Prefix } from '../../../base/ip.ts'
+import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
 import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
@@ -70,6 +71,7 @@ export async function prepare(client: Client, stack: string, written: StackPlan,
       .map(({ name }) => name),
     services: attempt(refuse, () => inPortOrder(services, before)) ?? services,
   }
+  checkNetworkNames(changes.networks, networks, refuse)
   checkSubnets(changes.networks, networks, refuse)
   return { ...changes, accepted: await checkServices(client, changes, plan, refuse) }
 }
@@ -89,6 +91,15 @@ function checkNames(stack: string, plan: StackPlan, before: Changes['before'], r
     if (other === undefined || other.spec.labels[STACK_LABEL] === stack) continue
     refuse(new ConflictError(`${place}: service "${name}" already exists and is not part of stack "${stack}"; `
       + `choose another stack name, or run \`tapmesh service rm ${name}\``))
+  }
+}
+
+function checkNetworkNames(created: Changes['networks'], existing: readonly NetworkView[], refuse: Refuse): void {
+  const names = existing.map(({ name }) => name)
+  for (const { body: { name }, place } of created) {
+    attempt(error => refuse(new ConflictError(`${place}: ${error.message}`)),
+      () => checkNameCase('network', name, names))
+    names.push(name)
   }
 }
 

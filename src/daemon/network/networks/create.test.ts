@@ -88,3 +88,12 @@ for (const name of ['host', 'bridge', 'none']) {
     t.deepEqual(networks.list(), [])
   })
 }
+
+test('a network name that differs from another only in case is refused, but existing pairs keep working', async t => {
+  const { arrive, networks } = bench()
+  arrive('back')
+  await t.throwsAsync(networks.create({ ...SPEC, name: 'BACK' }),
+    { instanceOf: ConflictError, message: /^network "back" already exists, and DNS cannot distinguish "BACK" from it/ })
+  arrive('Back')
+  t.deepEqual(['back', 'Back'].map(name => networks.find(name).name), ['back', 'Back'])
+})

@@ -4,6 +4,7 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../b
 import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
+import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
@@ -84,6 +85,7 @@ export class Networks {
     if (state.networks.named(spec.name) !== undefined) {
       throw new ConflictError(`network with name "${spec.name}" already exists`, { name: spec.name })
     }
+    checkNameCase('network', spec.name, state.networks.list().map(({ name }) => name))
     checkNotReserved(spec.name)
     if (state.networks.size >= NETWORKS_MAX) {
       throw new LimitError(`this node has reached the limit of ${NETWORKS_MAX} networks`)

@@ -102,7 +102,8 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   here.push({ id: certificate.nodeId, name: certificate.nodeName, hosts: [own.host, cluster.address6?.host] })
   for (const { hosts, id, name } of here) {
     if (id === candidate.nodeId) continue
-    if (name === candidate.nodeName) {
+    // Constraints and DNS ignore case. Older releases admitted such pairs, and they must be able to renew.
+    if (candidate.isRenewal ? name === candidate.nodeName : name.toLowerCase() === candidate.nodeName.toLowerCase()) {
       return { reason: 'name-in-use', retryAfterMs: NAME_RETRY_MS,
         text: `the name ${name} is already in use by a live node; change node.name on one of the two nodes` }
     }

@@ -48,3 +48,23 @@ test('volume options and new templates require new nodes, and outlast an update 
   t.deepEqual(changeService(spec, { replicas: 5 }, facts).task, spec.task)
   t.deepEqual(changeService(spec, { mountsRemove: ['/v'], hostname: '{{.Task.Slot}}' }, facts).task.constraints, [])
 })
+
+test('a service name that differs from another only in case is refused, also within one stack', async t => {
+  const { services } = bench()
+  const message = /^service "web" already exists, and DNS cannot distinguish "WEB" from it/
+  const check = (names: string[], remove: string[] = []) =>
+    services.check({ services: names.map(name => input({ name })), remove, networks: [], secrets: [], configs: [] })
+  t.regex((await check(['web', 'WEB']))[0]?.message ?? '', message)
+  await services.create(input())
+  await t.throwsAsync(services.create(input({ name: 'WEB' })), { code: 'TM_CONFLICT', message })
+  t.deepEqual(await check(['WEB'], ['web']), [])
+})
+
+test('existing services whose names differ only in case stay updatable', t => {
+  const empty = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+  const services = ['web', 'WEB'].map(id => ({ id, spec: planService(id, input(), empty) }))
+  for (const { spec } of services) {
+    t.is(changeService(spec, { replicas: 5 }, { ...empty, services }).replicas, 5)
+    t.is(planService(spec.name, input({ replicas: 6 }), { ...empty, services }, spec).replicas, 6)
+  }
+})

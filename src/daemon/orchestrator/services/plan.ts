@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { present } from '../../../base/present.ts'
+import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
@@ -78,6 +79,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
     throw new ConflictError(`service "${name}" already exists; choose another --name, or `
       + `run \`tapmesh service update ${name}\``, { name })
   }
+  if (before === undefined) checkNameCase('service', name, facts.services.map(({ spec }) => spec.name))
   const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health,
     maxConcurrent, ...task } = input
   if (before !== undefined && mode !== shownMode(before)) {

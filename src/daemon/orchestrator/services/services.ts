@@ -111,7 +111,7 @@ export class Services {
   /** @throws ConflictError when name or port are taken, on a worker, or outside a cluster */
   async create(input: ForcibleInput, known?: PinnedImage): Promise<ServiceChanged> {
     const facts = (): PlanFacts => this.#facts(this.#managing('create services'))
-    const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name)))
+    const name = input.name ?? makeServiceName(new Set(facts().services.map(one => one.spec.name.toLowerCase())))
     this.#managing('create services').checkDisk()
     const said = await this.#imageIn(name, input)
     // All else is looked at before an image is pulled, which may take long.
