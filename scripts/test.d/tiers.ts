@@ -116,6 +116,7 @@ const subjects: readonly Subject[] = [
       ...under('src/api/cli', 'cluster/ network/ node/')],
     jobs: [
       'cluster/partition cluster/attacks',
+      'src/api/server/trust.long',
       'cluster/network-commands cluster/node-commands cluster/roles cluster/bad-input',
       'src/cluster/tables/tables.long',
       'cluster/gone-nodes',

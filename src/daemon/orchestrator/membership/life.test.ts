@@ -10,8 +10,11 @@ import { createIdentity } from '../../../cluster/identity/files.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { makeCluster, makeMember, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
 import { signRow } from '../../../cluster/identity/signature.ts'
+import { TABLE_SEALING } from '../../../cluster/sealing/rows.ts'
+import { EPOCHS_TABLE } from '../../../cluster/tables/epochs.ts'
+import { RESTARTS_TABLE } from '../../../cluster/tables/restarts.ts'
 import type { Row } from '../../../cluster/tables/rows.ts'
-import { encodeRow, nodeKey, type NodeRow, TABLE_NODE } from '../../store/records/shapes.ts'
+import { encodeRow, nodeKey, type NodeRow, SHARED_TABLES, TABLE_NODE } from '../../store/records/shapes.ts'
 import { NO_UNDERLAY } from '../../network/underlay/address.ts'
 import type { ClusterHost } from './host.ts'
 import { clusterView } from './inspect.ts'
@@ -56,14 +59,30 @@ test('a node row must have the name and role of its signer\'s certificate', t =>
   t.is(trust.faultOf(nodeRowOf(worker, { address: '192.168.56.99' })), null, 'a node moves before it renews')
 })
 
-test('only a manager can write or remove a policy', t => {
+for (const table of ['policy', 'network', 'cluster', 'service', 'rollout', 'node-spec', 'lease', 'secret', 'config']) {
+  test(`only a manager can write or remove a ${table} row`, t => {
+    const { trust } = lifeOf(t)
+    const rowOf = (signer: Identity, value: Uint8Array | null): Row => {
+      const row = { ...nodeRowOf(signer, null), table, key: `${signer.certificate.nodeId}/a`, value }
+      return { ...row, proof: signRow(signer, row) }
+    }
+    const unsigned = { ...rowOf(manager, encodeRow({})), proof: new Uint8Array() }
+    t.deepEqual([rowOf(worker, encodeRow({})), rowOf(worker, null), unsigned, rowOf(manager, encodeRow({}))]
+      .map(row => trust.faultOf(row)), ['not-a-manager', 'not-a-manager', 'no-proof', null])
+  })
+}
+
+test('a row in the name of another node is refused only in the tables that need a signature', t => {
   const { trust } = lifeOf(t)
-  const faultOf = (signer: Identity, value: Uint8Array | null) => {
-    const row = { ...nodeRowOf(signer, null), table: 'policy', key: `${signer.certificate.nodeId}/a`, value }
-    return trust.faultOf({ ...row, proof: signRow(signer, row) })
+  const forged = { ...nodeRowOf(manager, {}), proof: new Uint8Array() }
+  for (const table of [TABLE_NODE, EPOCHS_TABLE, RESTARTS_TABLE, TABLE_SEALING]) {
+    const row = { ...forged, table }
+    t.deepEqual([trust.faultOf(row), trust.faultOf({ ...row, proof: signRow(worker, row) })],
+      ['no-proof', 'wrong-signer'], table)
   }
-  t.deepEqual([faultOf(worker, encodeRow({})), faultOf(worker, null), faultOf(manager, encodeRow({}))],
-    ['not-a-manager', 'not-a-manager', null])
+  // The security model lists these as what a compromised worker can forge.
+  const unsigned = SHARED_TABLES.map(({ name }) => name).filter(table => trust.faultOf({ ...forged, table }) === null)
+  t.deepEqual(unsigned.sort(), ['endpoint', 'ports', 'request', 'subnets', 'task'])
 })
 
 test('counters are listed before their first event', t => {
