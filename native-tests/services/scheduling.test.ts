@@ -152,7 +152,7 @@ lab.test('templates are filled for each task', async t => {
     const node = task.node!.name
     t.equal((await lab.task(node, task.container!)).hostname, `named-${task.slot}`)
     await runs(task, 'sleep 100000') // a process has no environment in the middle of an exec
-    t.match(await lab.sh(node, `tr '\\0' '\\n' </proc/${await pidOf(task)}/environ`),
+    t.match(await lab.sh(node, `tr '\\0' '\\n' </proc/$(pgrep -g ${await pidOf(task)} -fx 'sleep 100000')/environ`),
       new RegExp(`^WHERE=${node}$`, 'm'))
   }
 })

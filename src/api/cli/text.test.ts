@@ -4,6 +4,7 @@ import type { TaskView } from '../client.ts'
 import { clockText } from './host/capture-output.ts'
 import { tableText } from './table.ts'
 import { enter, execWords, processOf } from '../../daemon/runtime/tasks/exec-words.ts'
+import { HELPER_PATH } from '../../kernel/process/launch.ts'
 import { taskStatus } from './task/status.ts'
 import { durationText } from './text.ts'
 import { duration, environmentOf, labelsOf, momentMs } from './words.ts'
@@ -91,11 +92,10 @@ const how = { place, env: ['A=1 2', 'B='], isTerminal: false, window: null }
 const www = { uid: 33, gid: 34, groups: [34, 35] }
 
 test('exec enters the process, or the namespace when there is none', t => {
-  t.is(enter(task, ['ip', 'a'], place).join(' '), 'nsenter -t 7 -n -u -m -- /usr/bin/env --chdir=/srv ip a')
-  const bare = enter({ ...task, pid: null }, ['ip', 'a'], { ...place, user: www })
+  t.is(enter(task, ['ip', 'a']).join(' '), 'nsenter -t 7 -n -u -m -- ip a')
+  const bare = enter({ ...task, pid: null }, ['ip', 'a'])
   t.deepEqual(bare.slice(0, 4), ['nsenter', '--net=/run/netns/tm-abab', '--', '/usr/bin/unshare'])
-  t.is(bare.slice(-11).join(' '), `abababababab ${task.directory} /usr/bin/env --chdir=/srv `
-    + '/usr/bin/setpriv --reuid=33 --regid=34 --groups=34,35 -- ip a')
+  t.is(bare.slice(-4).join(' '), `abababababab ${task.directory} ip a`)
 })
 
 test('exec in a root file system has the rights of its user, and the limits of the task', t => {
@@ -110,9 +110,10 @@ test('exec in a root file system has the rights of its user, and the limits of t
 })
 
 test('exec has the environment of the task, and finds programs of the host that the task does not', t => {
-  const { argv, env } = execWords(task, ['sh', '-l'], how, '/usr/bin:/bin')
-  t.deepEqual(env, { PATH: '/usr/bin:/bin', HOME: '/root', A: '1 2', B: '' })
-  t.regex(argv.join(' '), /^\/usr\/bin\/nsenter -t 7 .* sh -l$/)
+  const { argv, env } = execWords(task, ['sh', '-l'], { ...how, place: { ...place, user: www } }, '/usr/bin:/bin')
+  t.deepEqual(env, { PATH: HELPER_PATH,
+    TM_ENV_0: 'PATH=/usr/bin:/bin', TM_ENV_1: 'HOME=/root', TM_ENV_2: 'A=1 2', TM_ENV_3: 'B=' })
+  t.regex(argv.join(' '), /^nsenter -t 7 .*setpriv --reuid=33 --regid=34 --groups=34,35 -- .*env -S .* sh -l$/s)
   const narrow = { ...place, env: ['PATH=/no/such'] }
   t.is(execWords(task, ['sh'], { ...how, place: narrow }, '/no/such:/bin').argv.at(-1), '/bin/sh')
   t.is(execWords(task, ['no-such'], { ...how, place: narrow }, '/bin').argv.at(-1), 'no-such')

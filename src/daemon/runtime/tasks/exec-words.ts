@@ -2,6 +2,7 @@
 // root file system of its own.
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { parseKeepingNumbers } from '../../../base/exact-json.ts'
+import { launchOf } from '../../../kernel/process/launch.ts'
 import { setprivArguments } from '../../../kernel/process/setpriv.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import type { ExecPlaceView, TaskView } from './views.ts'
@@ -36,10 +37,11 @@ export function execWords(task: TaskView, command: readonly string[], how: ExecH
   }
   const env = environmentIn([...how.place.env, ...how.env])
   const program = programOf(command[0]!, env['PATH'] ?? '', path)
-  // What enters the namespaces is ours, and found by our PATH.
-  const words = enter(task, [program, ...command.slice(1)], how.place).map((word, n) =>
-    n === 0 ? absolute(word, path) ?? word : word)
-  return { argv: inGroups(task, words), env }
+  const { capabilities = null, user, workdir } = how.place
+  const isPlain = [user.uid, user.gid, ...user.groups].every(id => id === 0) && capabilities === null
+  const launch = launchOf({ command: [program, ...command.slice(1)], env, workdir, uid: user.uid,
+    dropPrivileges: isPlain ? [] : ['/usr/bin/setpriv', ...setprivArguments(user, capabilities)] })
+  return { argv: inGroups(task, enter(task, launch.argv)), env: launch.env }
 }
 
 /** Where the host lets it, it counts to what the task may use, and ends with it. */
@@ -51,12 +53,7 @@ export function inGroups({ cgroups = [] }: Partial<Pick<TaskView, 'cgroups'>>, a
 }
 
 /** In the namespaces of a task that sees the files of the host. */
-export function enter(task: TaskView, command: readonly string[], place: ExecPlaceView): string[] {
-  const { capabilities = null, user, workdir } = place
-  const { pid, netns, hostname, directory } = task
-  const isPlain = [user.uid, user.gid, ...user.groups].every(id => id === 0) && capabilities === null
-  const words = ['/usr/bin/env', `--chdir=${workdir}`,
-    ...isPlain ? [] : ['/usr/bin/setpriv', ...setprivArguments(user, capabilities)], ...command]
+export function enter({ pid, netns, hostname, directory }: TaskView, words: readonly string[]): string[] {
   if (pid !== null) return ['nsenter', '-t', String(pid), '-n', '-u', '-m', '--', ...words]
   return [
     'nsenter', `--net=${netnsPathOf({ netns })}`, '--', '/usr/bin/unshare', '--uts', '--mount', '--',

@@ -10,7 +10,7 @@ import { openTerminal, resizeBelow, type WindowSize } from '../../../kernel/proc
 import type { Needs } from '../../network/parts.ts'
 import { execWords } from './exec-words.ts'
 import type { LogSink } from './log-sink.ts'
-import { hostPath, hostProgram } from './rootfs.ts'
+import { hostPath } from './rootfs.ts'
 import { ordinarySchedule } from './schedule.ts'
 import { closeEnds, type StreamEnds } from './stream-ends.ts'
 import { TaskStreams } from './task-streams.ts'
@@ -102,7 +102,8 @@ function start(parts: Parts, which: string, spec: ExecSpec, output: ExecOutput |
   try {
     const stdio = spec.tty ? withTerminal(ends, spec.window, terminalUid)
       : output === null ? withoutOutput(given) : withPipes(ends, given)
-    child = spawnProgram({ argv: ['/bin/sh', '-c', SUPERVISE, 'sh', ...withOrdinarySchedule(argv)], env, cwd: '/', ...stdio })
+    child = spawnProgram({ argv: ['/bin/sh', '-c', SUPERVISE, 'sh', ...ordinarySchedule(), ...argv], env, cwd: '/',
+      ...stdio })
   } catch (error) {
     closeEnds(ends)
     throw error
@@ -160,11 +161,6 @@ function innerResizer({ clock }: Parts, pid: number, isOpen: () => boolean): (wi
     cancel = clock.after(waitMs, () => resize(window, waitMs * 2))
   }
   return resize
-}
-
-/** The programs have absolute paths, because the environment may have the task's PATH. */
-function withOrdinarySchedule(argv: readonly string[]): string[] {
-  return [...ordinarySchedule().map(word => /^[a-z]+$/.test(word) ? hostProgram(word) : word), ...argv]
 }
 
 function withTerminal(ends: StreamEnds, window: WindowSize | null, uid: number): Streams {

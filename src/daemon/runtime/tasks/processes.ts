@@ -12,6 +12,7 @@ import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import {
   isCgroupPopulated, joinWords, killCgroup, makeCgroup, pidsInCgroup, removeCgroup,
 } from '../../../kernel/process/cgroup.ts'
+import { HELPER_PATH, type Launch, launchOf } from '../../../kernel/process/launch.ts'
 import {
   childrenOf, groupOf, isProcess, namespaceOf, pidsInNetns, processStart, signalProcess,
 } from '../../../kernel/process/processes.ts'
@@ -100,19 +101,17 @@ export function startProcess(task: TaskRecord, home: Home, parts: StartParts): S
   let listener: number | undefined
   try {
     listener = openDockerSocket(task, directory)
-    const { command, env } = task.rootfs === null
+    const { argv, env } = task.rootfs === null
       ? mountedCommand(task, directory, mounts) : rootfsCommand(task, home, parts)
     const { pid, ended, notified } = inNetns(home.netns, () => spawnProgram({
       argv: [
         ...joinWords([cgroup, ...limiting]),
         hostProgram('unshare'), '--uts', '--mount', '--propagation', 'slave', '--',
         ...ordinarySchedule(), '/bin/sh', SHIM, hostname, directory, '',
-        mounts.some(showsNetnsNames) ? '' : NETNS_DIRECTORY, searchPathOf(task), ...command,
+        mounts.some(showsNetnsNames) ? '' : NETNS_DIRECTORY, HELPER_PATH, ...argv,
       ],
       ...stdio,
-      handed, listener,
-      cwd: task.rootfs === null && mounts.length === 0 ? task.workdir ?? '/' : '/',
-      env: { ...env, PATH: hostPath() }, // the shim's own; the command gets another
+      handed, listener, cwd: '/', env,
     }))
     return { pid, pidStart: processStart(pid) ?? '', setUp: notified, ended }
   } finally {
@@ -139,18 +138,16 @@ export const BESIDE_OUTPUT_OCTETS_MAX = 4096
 export async function runBeside(task: TaskRecord, { directory, cgroup, limiting }: Home, words: readonly string[],
   timeoutMs: number): Promise<Ran> {
   const inside = ['nsenter', '-t', String(task.pid), '-m', ...task.rootfs === null ? ['-n', '-u'] : [], '--']
-  const { command, env } = task.rootfs === null ? hostCommand(task, words)
-    : { command: [...crunWords(directory), 'exec', '--process=/proc/self/fd/5', task.id], env: {} }
-  const place = task.rootfs === null
-    ? [hostProgram('env'), `--chdir=${task.workdir ?? '/'}`, `PATH=${searchPathOf(task)}`] : []
+  const { argv, env } = task.rootfs === null ? hostCommand(task, words)
+    : crunCommand(directory, 'exec', '--process=/proc/self/fd/5', task.id)
   const own = cgroup === null ? null : `${cgroup}/beside-${besides += 1}`
   const handed = task.rootfs === null ? undefined : openMemory(besideProcess(directory, words))
   try {
     if (own !== null) makeCgroup(own)
     return await runProgram({
       argv: [...joinWords([...limiting, own]), '/bin/sh', '-c', BESIDE, 'sh', ...ordinarySchedule(),
-        ...inside, ...place, ...command],
-      cwd: '/', env: { ...env, PATH: hostPath() }, handed,
+        ...inside, ...argv],
+      cwd: '/', env, handed,
     }, timeoutMs, BESIDE_OUTPUT_OCTETS_MAX, pid => {
       signalProcess(-pid, 'SIGKILL') // it may not have joined its cgroup yet
       if (own !== null) killCgroup(own)
@@ -171,21 +168,18 @@ function besideProcess(directory: string, words: readonly string[]): Buffer {
   return Buffer.from(JSON.stringify({ ...config.process, args: words, terminal: false, consoleSize: undefined }))
 }
 
-type Command = Readonly<{ command: string[]; env: Record<string, string> }>
-
-/** A command of the host with mounts of its own: it begins in the folder that is seen when they are there. */
-function mountedCommand(task: TaskRecord, directory: string, mounts: readonly OwnMount[]): Command {
-  const { command, env } = hostCommand(task, [...task.init === true ? hostInitWords() : [], ...task.command])
-  if (mounts.length === 0 && !task.readOnly) return { command, env }
+/** The command of a host program. Also writes the list of its mounts for the shim, if it has any. */
+function mountedCommand(task: TaskRecord, directory: string, mounts: readonly OwnMount[]): Launch {
+  const launch = hostCommand(task, [...task.init === true ? hostInitWords() : [], ...task.command])
+  if (mounts.length === 0 && !task.readOnly) return launch
   const list = renderMountList(mountedAmong(mounts, directory, task.readOnly), task.readOnly,
     task.hostNetwork !== true)
   writeFileSync(`${directory}/mounts`, list, { mode: 0o600 })
-  return { env, command: [hostProgram('env'), `--chdir=${task.workdir ?? '/'}`, '/bin/sh', '-c', 'exec "$0" "$@"',
-    ...command] }
+  return launch
 }
 
 /** A command as the host runs it, with the task's limits, user and capabilities. */
-function hostCommand(task: TaskRecord, words: readonly string[]): Command {
+function hostCommand(task: TaskRecord, command: readonly string[]): Launch {
   const user = userOf(task)
   const capabilities = hostCapabilities(task)
   const ulimits = (task.resources?.ulimits ?? []).map(({ name, soft, hard }) =>
@@ -194,12 +188,13 @@ function hostCommand(task: TaskRecord, words: readonly string[]): Command {
   const isPlain = task.user === null && user.groups.length === 1 && capabilities === null
   const lowered = isPlain ? [] : [hostProgram('setpriv'), ...setprivArguments(user, capabilities)]
   // Raising a limit needs a capability, but a process limit that is set first can make the change of user fail.
-  const before = capabilities === null ? [...lowered, ...limited] : [...limited, ...lowered]
-  return { command: [...before, ...words], env: environmentOf(task, user.home) }
+  const dropPrivileges = capabilities === null ? [...lowered, ...limited] : [...limited, ...lowered]
+  const env = { ...environmentOf(task, user.home), PATH: searchPathOf(task) }
+  return launchOf({ command, env, workdir: task.workdir ?? '/', uid: user.uid, dropPrivileges })
 }
 
 /** crun(1), told by a config.json what to run; it passes the exit code back. The shim adds the last words. */
-function rootfsCommand(task: TaskRecord, { directory, layer }: Home, { mounts, window }: StartParts): Command {
+function rootfsCommand(task: TaskRecord, { directory, layer }: Home, { mounts, window }: StartParts): Launch {
   const rootfs = task.rootfs!
   const user = userOf(task)
   const env = { ...environmentOf(task, user.home), PATH: searchPathOf(task) }
@@ -211,7 +206,11 @@ function rootfsCommand(task: TaskRecord, { directory, layer }: Home, { mounts, w
     tty: task.tty, window, options: task,
   })
   writeFileSync(`${directory}/config.json`, JSON.stringify(config, null, 1), { mode: 0o600 })
-  return { command: [...crunWords(directory), 'run', '--bundle', directory], env: {} }
+  return crunCommand(directory, 'run', '--bundle', directory)
+}
+
+function crunCommand(directory: string, ...words: string[]): Launch {
+  return { argv: [...crunWords(directory), ...words], env: { PATH: HELPER_PATH } }
 }
 
 /** The beginning of every crun command for the task of this folder. */
