@@ -140,6 +140,7 @@ const subjects: readonly Subject[] = [
     paths: ['src/daemon/runtime/', ...under('src/kernel', 'process/ namespace/'), 'src/cluster/secrets/',
       ...under('src/api/cli', 'task image secret/ volume/')],
     jobs: [
+      'tasks/unprivileged',
       'tasks/starting tasks/docker-options tasks/mounts tasks/limits tasks/containers tasks/host-network',
       'tasks/crun tasks/terminals tasks/logs',
       'tasks/many-tasks tasks/options',

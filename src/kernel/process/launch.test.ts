@@ -7,8 +7,8 @@ import { HELPER_PATH, launchOf, type LaunchSpec } from './launch.ts'
 const UID = 54_321
 
 function run(spec: Partial<LaunchSpec>) {
-  const { argv, env } = launchOf({ command: ['/bin/true'], env: {}, workdir: '/', uid: UID, dropPrivileges: [],
-    ...spec })
+  const defaults = { command: ['/bin/true'], env: {}, workdir: '/', uid: UID, dropPrivileges: [] }
+  const { argv, env } = launchOf({ ...defaults, ...spec })
   return { argv, ...spawnSync(argv[0]!, argv.slice(1), { env, cwd: '/usr', encoding: 'utf8' }) }
 }
 

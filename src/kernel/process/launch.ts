@@ -19,8 +19,8 @@ export type LaunchSpec = Readonly<{
 }>
 
 /**
- * Arguments: UID DIRECTORY COMMAND…. Root enters DIRECTORY only as far as the user cannot redirect it with a link, and
- * the user enters the rest. So a working directory below a private one, such as /root/app, works as it does in Docker.
+ * Arguments: UID DIRECTORY COMMAND…. Root enters DIRECTORY only as far as the user cannot redirect it with a link,
+ * and the user enters the rest. So a working directory below a private one, such as /root/app, works as in Docker.
  */
 const ENTER_AS_ROOT = `cd /; set -f; IFS=/
 for name in \${2#/}; do

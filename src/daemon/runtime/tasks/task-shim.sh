@@ -1,8 +1,8 @@
 #!/bin/sh
 # Runs one task inside its namespaces: task-shim.sh HOSTNAME DIRECTORY CGROUP DETACHED PATH COMMAND…
 # It stays as the parent, so that the exit code is kept also when no daemon is there to see it.
-# COMMAND applies the task's environment after it has dropped privileges. Only the daemon of an earlier release, during a
-# package upgrade, starts the shim with that environment and passes the task's PATH; so the shim sets no variable.
+# COMMAND applies the task's environment after it has dropped privileges. The daemon of an earlier release, during a
+# package upgrade, still starts the shim with that environment and passes the task's PATH, so the shim sets no variable.
 
 # If the log copier is killed, the task gets no SIGPIPE, and the daemon finds the pipes here for the next one.
 [ ! -p /proc/self/fd/1 ] || exec 6< /proc/self/fd/1 7< /proc/self/fd/2
