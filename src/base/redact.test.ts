@@ -10,6 +10,8 @@ const rows: [what: string, value: unknown, told: unknown][] = [
   ['labels keep their names', { labels: { 'auth.users': 'marker' } }, { labels: { 'auth.users': '…' } }],
   ['what a health check has said', { health: { status: 'unhealthy', output: 'marker' }, error: 'unhealthy: marker' },
     { health: { status: 'unhealthy', output: '…' }, error: 'unhealthy: …' }],
+  ['the reason of a template error', ['invalid template at line 2: marker', '/pass=: invalid template: a, marker'],
+    ['invalid template at line 2: …', '/pass=********']],
   ['numbers, null and lists', [{ n: 1, none: null, all: [true, 'x'] }], [{ n: 1, none: null, all: [true, 'x'] }]],
 ]
 for (const [what, value, told] of rows) test(`redacted: ${what}`, t => t.deepEqual(redact(value), told))

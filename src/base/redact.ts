@@ -8,8 +8,11 @@ const ENVIRONMENTS = ['env', 'envAdd']
 const COMMANDS = ['command', 'entrypoint']
 /** `output`, `said`: of health checks. */
 const SECRETS = ['output', 'said', 'data', 'content', 'token', 'secret', 'password', 'auth', 'key_ring']
-/** What the last health check of a task has said stands behind it in reasons: services/agent.ts. */
-const SAID = /\b(unhealthy|not healthy yet): [^]*/g
+/**
+ * In the error of a task, these words precede the output of a health check (services/agent.ts), or a reason that may
+ * quote a config or an environment value (secrets/templating.ts, services/placeholders.ts).
+ */
+const SAID = /\b(unhealthy|not healthy yet|invalid template(?: at line \d+)?): [^]*/g
 
 /** Of mount options, in which a doubled comma belongs to the value: mount.cifs(8). `secret` is Ceph's key. */
 const PASSWORD = /\b(pass|password2?|secret)=(?:[^,]|,,)*/g
@@ -21,7 +24,7 @@ export function withoutPasswords(text: string): string {
 
 export function redact(value: unknown, key = ''): unknown {
   if (typeof value === 'string') {
-    return SECRETS.includes(key) && value !== '' ? HIDDEN : withoutPasswords(value).replace(SAID, `$1: ${HIDDEN}`)
+    return SECRETS.includes(key) && value !== '' ? HIDDEN : withoutPasswords(value.replace(SAID, `$1: ${HIDDEN}`))
   }
   if (Array.isArray(value)) {
     if (ENVIRONMENTS.includes(key)) return value.map(one => `${String(one).split('=')[0]}=${HIDDEN}`)

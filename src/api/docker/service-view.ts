@@ -36,7 +36,7 @@ export function dockerService(service: ServiceView, options: ViewOptions): Json 
   })
 }
 
-/** The error of a task, and an update message that quotes one, may end with the output of a health check. */
+/** The error of a task, and an update message that quotes one, may end with health output or a template's text. */
 export function shownReason(reason: string, access: Access): string {
   return access === 'full' ? reason : String(redact(reason))
 }

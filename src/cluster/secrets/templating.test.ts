@@ -40,6 +40,15 @@ test('no error quotes a secret', t => {
   for (const fail of failures) t.notRegex(t.throws(fail, { message: /at line 1: / }).message, /hunter2/)
 })
 
+test('no error quotes an environment value or another config', t => {
+  for (const value of ['(env "A")', '(config "/etc/base")']) {
+    for (const use of ['if gt % 0', 'range %', 'if index % 1', 'if %.x', 'if secret %', 'if config %']) {
+      const text = `{{${use.replace('%', value)}}}{{end}}`
+      t.notRegex(t.throws(() => rendered(text), { message: /at line 1: / }).message, /b=c|raw/, text)
+    }
+  }
+})
+
 test('any template is rendered or refused', t => {
   const word = fc.constantFrom('{{', '}}', '{{', '}}', '{{end}}', '{{else}}', '{{if ', '{{range ', ' ', '-', '(', ')', '|', '"key"',
     ' secret ', ' slice ', ' join ', ' eq ', ' index ', ' len ', '.', '.Service.Labels', '$a', ':=', '=', '1', 'nil', '\n')

@@ -49,12 +49,15 @@ export function renderContents(files: readonly FilledFile[], env: readonly strin
         canQuote ||= source.includes(`"${name}"`)
         throw new UsageError(`${kind} target "${name}" not found; add it to the service with --${kind}-add`)
       }
-      if (kind === 'secret') canQuote = false
+      canQuote = false
       budget.spend(found.content.length)
       return textOf(found)
     }
-    const functions = { ...SERVICE_FUNCTIONS, env: (name: unknown) => values.get(goText(name)) ?? '',
-      secret: reader('secret'), config: reader('config') }
+    const variable = (name: unknown): string => {
+      canQuote = false
+      return values.get(goText(name)) ?? ''
+    }
+    const functions = { ...SERVICE_FUNCTIONS, env: variable, secret: reader('secret'), config: reader('config') }
     try {
       const content = Buffer.from(renderTemplate(parsed(source, budget), context, { functions, budget, maps: [] }))
       if (content.length <= CONTENT_OCTETS_MAX[file.kind]) return { ...file, content, isTemplate: false }
@@ -80,7 +83,7 @@ function textOf({ content, kind, name }: Content): string {
   }
 }
 
-/** @param canQuote false: the reason may contain a part of a secret, and errors reach logs and task lists */
+/** @param canQuote false: the reason may quote a secret or another value, and errors reach logs and task lists */
 function explained(error: unknown, { kind, name }: Content, source: string, canQuote: boolean): unknown {
   if (!(error instanceof TemplateError)) return error
   const line = source.slice(0, error.offset).split('\n').length

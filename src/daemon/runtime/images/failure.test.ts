@@ -18,6 +18,8 @@ const rows: [what: string, name: string, output: string, says: string][] = [
     + 'Get "https://registry:1/v2/": dial tcp 192.0.2.1:1: connect: connection refused',
   'No such image: registry:1/app:1 (pinging container registry registry:1: Get "https://registry:1/v2/": dial tcp 192.0.2.1:1: '
     + 'connect: connection refused)'],
+  ['a URL has a user name in its query', 'r.test/app', 'Error: Get "https://r.test/token?account=alice": EOF',
+    'No such image: r.test/app (Get "https://r.test/token": EOF)'],
   ['no registry for short names', 'app:1', 'Error: short-name "app:1" did not resolve to an alias and no unqualified-search registries '
     + 'are defined in "/etc/containers/registries.conf"', 'No such image: app:1 (the name has no registry; specify '
     + 'docker.io/library/app:1, or set unqualified-search-registries = ["docker.io"] in '

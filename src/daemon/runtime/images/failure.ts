@@ -12,6 +12,8 @@ export function noSuchImage(name: string, output: string): ImageError {
 }
 
 const REASON_LENGTH_MAX = 300
+/** That of a token request has the user name of the login, and that of a layer may have a signature. */
+const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048})\?[^\s"]*/g
 
 /** "": a registry has answered that there is none. */
 export function pullFailure(name: string, output: string): string {
@@ -34,5 +36,5 @@ export function pullFailure(name: string, output: string): string {
   if (/manifest unknown|name unknown|repository name not known|: not found/i.test(text)) return ''
   // "initializing source docker://…: pinging container registry …: Get "…": dial tcp …: connection refused"
   return text.replace(/^(?:initializing source|copying system image from manifest list|reading manifest) [^ ]+: /, '')
-    .slice(0, REASON_LENGTH_MAX)
+    .replaceAll(URL_QUERY, '$1').slice(0, REASON_LENGTH_MAX)
 }
