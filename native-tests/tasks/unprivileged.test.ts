@@ -8,6 +8,8 @@ import { until } from '../harness/wait.ts'
 const lab = useLab({ nodes: 1, peers: 'cluster', needs: { tools: ['crun', 'curl'], files: ['/bin/busybox'] } })
 const NODE = 'node1'
 const CA_KEY = '/var/lib/tapmesh/identity/ca.key'
+/** Runs a command that inherits a descriptor of the key. */
+const WITH_KEY = ['bash', '-c', `exec "$@" 200<${CA_KEY}`, 'bash']
 const DOCKER_SOCKET = '/run/tapmesh/docker.sock'
 /** Only `nobody` and a process with root's capabilities can create files here. */
 const TRACES = '/var/lib/traces'
@@ -25,7 +27,7 @@ const KINDS: Record<string, Partial<TaskRun>> = {
 
 const start = (name: string, options: Partial<TaskRun>) =>
   lab.bareTask(NODE, name, 'mynet', { command: ['sleep', '1000'], ...options })
-const exec = (...words: string[]) => lab.run(NODE, 'tapmesh', 'exec', ...words)
+const exec = (...words: string[]) => lab.run(NODE, ...WITH_KEY, 'tapmesh', 'exec', ...words)
 const checked = (name: string) =>
   until(`${name} is checked`, async () => (await lab.task(NODE, name)).health?.output || false)
 const post = (path: string, body: object) =>
@@ -36,7 +38,10 @@ async function dockerExec(task: string, Cmd: string[], Tty = false): Promise<str
   return post(`/exec/${Id}/start`, { Tty })
 }
 
-lab.test('a network, a root file system and planted programs', async () => {
+lab.test('a daemon with an inherited descriptor, a root file system and planted programs', async () => {
+  await lab.daemon(NODE, 'stop')
+  lab.start(NODE, ...WITH_KEY, 'tapmesh', 'daemon', '--config', '/etc/tapmesh/tapmesh.yaml')
+  await until('the daemon', () => lab.status(NODE).then(() => true, () => false))
   await lab.createNetwork('mynet', [NODE])
   await makeRootfs(lab, NODE, '/var/lib/box')
   await lab.sh(NODE, `install -d -o nobody -m 700 ${TRACES}; mkdir -m 755 ${PLANTED}
@@ -65,7 +70,7 @@ lab.test('the task, its check and exec have no capability, descriptor, key or AP
     exec "$@"`, 'sh']
   // Descriptor 3 is the directory that ls reads, and curl exits with 7 when it cannot connect.
   const expected = '65534 0000000000000000 0 1 2 3 Permission denied 7 7'
-  await lab.sh(NODE, `test -S /run/tapmesh/tapmesh.sock; test -S ${DOCKER_SOCKET}; test -s ${CA_KEY}`)
+  await lab.sh(NODE, `test -S /run/tapmesh/tapmesh.sock; test -S ${DOCKER_SOCKET}`)
   await start('probe', { user: 'nobody', capAdd: ['ALL'], command: [...probe, 'sleep', '1000'],
     health: { command: probe, intervalMs: 200 } })
   t.equal(await until('its output', async () => await taskOutput(lab, NODE, 'probe') || false), expected)
@@ -87,4 +92,9 @@ lab.test("a working directory may be below a private one, but the user's link do
   await start('linked', { user: 'nobody' })
   t.match(await exec('-w', '/var/lib/home/link', 'linked', 'cat', 'file'), refused)
   await lab.client(NODE).removeTask('linked', true)
+})
+
+lab.test("the lab's own daemon runs again", async () => {
+  await lab.sh(NODE, 'pid=$(cat /run/tapmesh/tapmesh.pid); kill $pid; tail --pid=$pid -s 0.1 -f /dev/null')
+  await lab.daemon(NODE, 'start')
 })

@@ -1,6 +1,6 @@
 // Descriptors that are plain numbers, because no part of Node owns them.
 import { writeSync } from 'node:fs'
-import { EINVAL, F_DUPFD_CLOEXEC, MFD_CLOEXEC, MFD_NOEXEC_SEAL, O_CLOEXEC } from './constants.ts'
+import { EINVAL, F_DUPFD_CLOEXEC, F_SETFD, FD_CLOEXEC, MFD_CLOEXEC, MFD_NOEXEC_SEAL, O_CLOEXEC } from './constants.ts'
 import { checkResult } from './node-error.ts'
 import { close, fcntl, memfdCreate, pidfdGetfd, pidfdOpen, pipe2 } from './syscalls.ts'
 
@@ -27,6 +27,10 @@ export function openMemory(content: Uint8Array): number {
     close(fd)
     throw error
   }
+}
+
+export function setCloseOnExec(fd: number): void {
+  fcntl(fd, F_SETFD, FD_CLOEXEC)
 }
 
 /** Another descriptor of the same thing, for a second owner. */

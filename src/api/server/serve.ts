@@ -11,7 +11,9 @@ import { errnoName, storageText } from '../../base/storage-error.ts'
 import { loadConfig, type Config } from '../../daemon/common/config.ts'
 import type { Daemon } from '../../daemon/daemon.ts'
 import type { Forwarding } from '../../daemon/network/dataplane/forwarding.ts'
+import { setCloseOnExec } from '../../kernel/descriptor.ts'
 import { makeDirectory } from '../../kernel/directory.ts'
+import { inheritedDescriptors } from '../../kernel/process/inherited.ts'
 import { serveHostSocket } from '../docker/host-socket.ts'
 import { taskServer } from '../docker/task-socket.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
@@ -50,6 +52,7 @@ export async function serve(
   configPath: string | undefined, start: Start = startWith(null), stopTimeoutMs = STOP_TIMEOUT_MS,
   life = new ServiceLife(),
 ): Promise<void> {
+  inheritedDescriptors().forEach(setCloseOnExec)
   const config = loadConfig(configPath)
   const log = await makeLog(config.log, config.node.name)
   life.warn = (facts, message) => log.warn(facts, message)

@@ -1,7 +1,8 @@
 // tapmesh exec: a command beside a task, in its network, host name and mounts.
-import { existsSync } from 'node:fs'
+import { closeSync, existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { AbsentError, ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { inheritedDescriptors } from '../../../kernel/process/inherited.ts'
 import type { Client, ExecPlaceView, TaskView } from '../../client.ts'
 import { clientOf } from '../connect.ts'
 import { environmentIn } from '../env-file.ts'
@@ -80,6 +81,7 @@ export function define(command: Command): void {
         env: [...isTerminal ? [`TERM=${process.env['TERM'] ?? TERMINAL}`] : [],
           ...(options.envFile ?? []).flatMap(environmentIn), ...environmentOf(options.env ?? [])],
       }, process.env['PATH'] ?? '')
+      for (const fd of inheritedDescriptors()) closeSync(fd)
       if (options.detach === true) return runInBackground(run)
       if (!isTerminal) throw new ExitError(await runInherited(run))
       const { runAtTerminal } = await import('./exec-terminal.ts')
