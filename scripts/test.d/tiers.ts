@@ -82,7 +82,7 @@ const subjects: readonly Subject[] = [
     name: 'policy',
     paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/', 'src/daemon/network/policy/',
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
-    jobs: ['policy/flush', 'policy/gateway', 'policy/matrix',
+    jobs: ['policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
       'policy/visibility', 'policy/suggest',
       'src/api/server/policies.long'],
   },

@@ -15,11 +15,11 @@ function seen(from: string, to: string, port: number, more: Partial<Observed> = 
 }
 
 const outgoing = (address: string, port: number): Observed =>
-  seen('', 'api', port, { direction: 'egress', network: null, peer: { task: null, address } })
+  seen('', 'api', port, { direction: 'egress', network: null, peer: { task: null, address, isInternal: false } })
 
 function suggested(connections: Observed[], policies = [policy('audit')], more: Partial<Situation> = {}) {
   const result = suggest({ connections, policies, candidates: policies.filter(({ audit }) => audit), closedNetworks: [],
-    services: [], allowDenied: false, ...more })
+    subnets: ['10.0.0.0/24', '10.0.1.0/24'], services: [], allowDenied: false, ...more })
   return { ...result, lines: result.policies.flatMap(({ name, rules }) =>
     rules.map(({ peers, ports }) => `${name}: ${peers.map(peerText).join(' ')} ${ports.map(portText).join(' ')}`)) }
 }
@@ -67,10 +67,19 @@ test('a name is reused only for the same target and direction, and never that of
 test('what no rule describes is reported instead of being widened', t => {
   const from = (task: ObservedTask | null, address: string | null = null) => seen('', 'db', 1, { peer: { task, address } })
   const { gaps, lines } = suggested([from(standalone('job', { role: 'backup' })), from(standalone('pinned'), '10.0.1.9'),
-    from(standalone('bare')), from(null), seen('api', 'db', 0, { protocol: '47', port: null }),
+    from(null, '10.0.1.8'), from(standalone('bare')), from(null), seen('api', 'db', 0, { protocol: '47', port: null }),
     seen('api', '', 1, { target: standalone('server') })])
-  t.deepEqual(lines, ['to-db: cidr=10.0.1.9/32 label=role=backup 1/tcp'])
-  t.regex(gaps.join('\n'), /^.*from bare.*\n.*unknown addresses.*\n.*protocol 47.*\n.*task server.*$/)
+  t.deepEqual(lines, ['to-db: label=role=backup 1/tcp'])
+  t.regex(gaps.join('\n'), /^.*from pinned.*--label.*\n.*from 10.0.1.8.*network=net\n.*from bare.*\n.*unknown addresses.*\n.*protocol 47.*\n.*task server.*$/)
+})
+
+test('a CIDR rule allows a client of a published port only by its own address', t => {
+  const policies = [policy('web', { ingress: [{ peers: [{ cidr: '10.0.0.0/8' }], ports: [] }] })]
+  const from = (address: string) => [seen('', 'web', 80, { network: 'ingress', peer: { task: null, address } })]
+  t.deepEqual(suggested(from('10.9.9.9'), policies).lines, [])
+  t.deepEqual(suggested(from('10.0.0.2'), policies).lines, ['to-web: network=ingress 80/tcp'])
+  policies[0]!.ingress![0]!.peers = [{ cidr: '0.0.0.0/0' }]
+  t.deepEqual(suggested(from('10.0.0.2'), policies).lines, [])
 })
 
 test('many public addresses become all public addresses; private ones stay single', t => {

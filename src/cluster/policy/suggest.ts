@@ -9,16 +9,11 @@ import {
   type Direction, DIRECTIONS, type PeerSelector, POLICY_LIST_MAX, POLICY_NAME_MAX, type PolicyPort, type PolicyRule,
   type PolicySpec, type TaskSelector,
 } from './spec.ts'
-import { peerText, portText, prefixOf } from './syntax.ts'
+import { AddressRules, type PeerAddress } from './suggest-addresses.ts'
+import { peerText, portText } from './syntax.ts'
 
 /** With more public addresses on one port, the rule allows every public address. */
 export const PUBLIC_ADDRESSES_MAX = 16
-
-const INTERNET: readonly PeerSelector[] = [
-  { cidr: '0.0.0.0/0',
-    except: ['10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16', '224.0.0.0/3'] },
-  { cidr: '2000::/3' },
-]
 
 /** `name`: of the service, or of the standalone task. */
 export type ObservedTask = TaskIdentity & Readonly<{ name: string }>
@@ -27,7 +22,7 @@ export type Observed = Readonly<{
   direction: Direction
   target: ObservedTask
   /** Both null: several unknown senders. */
-  peer: Readonly<{ task: ObservedTask | null; address: string | null }>
+  peer: Readonly<{ task: ObservedTask | null }> & PeerAddress
   /** null: the egress interface */
   network: string | null
   protocol: string
@@ -40,6 +35,8 @@ export type Situation = Readonly<{
   policies: readonly PolicySpec[]
   /** The names of the networks that deny by default. */
   closedNetworks: readonly string[]
+  /** Of all known networks, in both address families. */
+  subnets: readonly string[]
   /** The audit policies that are meant to be enforced. */
   candidates: readonly PolicySpec[]
   services: readonly ObservedTask[]
@@ -65,7 +62,10 @@ export type Suggestion = Readonly<{
 }>
 
 export function suggest(situation: Situation): Suggestion {
-  const { allowDenied, candidates, closedNetworks, connections, policies, services } = situation
+  const { allowDenied, candidates, closedNetworks, connections, policies, services, subnets } = situation
+  const addresses = new AddressRules(subnets, connections.map(({ peer }) => peer))
+  const isAllowed = (policy: Rules, one: Observed): boolean =>
+    allows(policy, one, one.network === INGRESS_NETWORK && addresses.isInternal(one.peer.address))
   const [gaps, notes] = [new Set<string>(), new Set<string>()]
   const enforced = [...policies.filter(({ audit }) => !audit), ...closedNetworks.map(defaultDenyPolicy)]
   const ready = candidates.filter(policy => {
@@ -81,7 +81,7 @@ export function suggest(situation: Situation): Suggestion {
   for (const [, all] of [...groups].sort(([a], [b]) => compareText(a, b))) {
     const [{ direction, target: task }] = all as [Observed]
     const inForce = enforced.filter(policy => applies(policy, all[0]!))
-    const missing = all.filter(one => !inForce.some(policy => allows(policy, one))).filter(one => {
+    const missing = all.filter(one => !inForce.some(policy => isAllowed(policy, one))).filter(one => {
       // Whatever its verdict was at the time: the permission may have been revoked since.
       const isDenied = one.verdict === 'denied' || inForce.length > 0
       if (isDenied && !allowDenied) notes.add('connections that enforced policies deny are left out; --denied allows them too')
@@ -89,13 +89,13 @@ export function suggest(situation: Situation): Suggestion {
     })
     // A task is restricted from the moment that the first of its policies is enforced.
     const first = ready.find(policy => applies(policy, all[0]!))
-    if (missing.every(one => first !== undefined && allows(first, one))) continue
+    if (missing.every(one => first !== undefined && isAllowed(first, one))) continue
     const target = selectorOf(task)
     if (target === null) {
       gaps.add(`no selector describes task ${task.name}; run it with a --label, or as a service`)
       continue
     }
-    const rules = rulesFor(missing, gaps, notes)
+    const rules = rulesFor(missing, addresses, gaps, notes)
     if (rules.length > 0) suggested.push({ name: names.choose(task.name, target, direction), target, direction, rules })
   }
   for (const direction of DIRECTIONS) {
@@ -115,12 +115,14 @@ export function applies(policy: Rules, { direction, target }: Pick<Observed, 'di
   return policy[direction] !== undefined && selects(policy, target)
 }
 
-function allows(policy: Rules, connection: Observed): boolean {
+/** @param isTranslated the peer appears with a node's address, which only a CIDR for every address matches */
+function allows(policy: Rules, connection: Observed, isTranslated: boolean): boolean {
   const { direction, port, protocol } = connection
   return policy[direction]!.some(({ peers, ports }) =>
     (ports.length === 0 || ports.some(one => one.protocol === protocol
       && (one.protocol === 'icmp' || (port !== null && one.first <= port && port <= one.last))))
-    && (peers.length === 0 || peers.some(peer => matchesPeer(peer, connection))))
+    && (peers.length === 0 || peers.some(peer => matchesPeer(peer, connection)
+      && (!isTranslated || !isAddressSelector(peer) || (peer.cidr.endsWith('/0') && !peer.except?.length)))))
 }
 
 function matchesPeer(selector: PeerSelector, { network, peer }: Pick<Observed, 'network' | 'peer'>): boolean {
@@ -141,10 +143,20 @@ function selectorOf({ labels, service }: TaskIdentity): TaskSelector | null {
   return terms.length === 0 ? null : { labels: terms }
 }
 
-function peerOf({ network, peer: { address, task } }: Observed): PeerSelector | null {
+function peerOf({ network, peer }: Observed, addresses: AddressRules): PeerSelector | null {
   if (network === INGRESS_NETWORK) return { network }
-  const prefix = prefixOf(address ?? '')
-  return (task && selectorOf(task)) ?? (prefix && { cidr: String(prefix) })
+  return peer.task === null ? addresses.selectorOf(peer) : selectorOf(peer.task)
+}
+
+/** For a peer that peerOf() cannot name. */
+function adviceFor({ network, peer: { address, isInternal, task } }: Observed, addresses: AddressRules): string {
+  if (task !== null) return 'run it with a --label, or as a service'
+  if (address === null) return 'allow it by CIDR or network'
+  if (isInternal === undefined && !addresses.isInternal(address)) {
+    return 'a node of an older release recorded it, so allow it by CIDR if it is not an address of tapmesh'
+  }
+  return `its address is in a subnet of tapmesh and may be reused; allow it by ${network === null
+    ? 'CIDR if it is the host\'s' : `service or label, or with network=${network}`}`
 }
 
 function portOf({ port, protocol }: Observed): PolicyPort | null {
@@ -153,40 +165,32 @@ function portOf({ port, protocol }: Observed): PolicyPort | null {
 }
 
 /** Peers that use the same ports share a rule. */
-function rulesFor(connections: readonly Observed[], gaps: Set<string>, notes: Set<string>): PolicyRule[] {
+function rulesFor(connections: readonly Observed[], addresses: AddressRules, gaps: Set<string>,
+  notes: Set<string>): PolicyRule[] {
+  const isPublic = (one: Observed): boolean => one.peer.task === null && one.network === null
+    && addresses.internet.some(range => matchesPeer(range, one))
   const pairs: { peer: PeerSelector; port: PolicyPort }[] = []
   for (const same of Map.groupBy(connections, ({ port, protocol }) => `${port}/${protocol}`).values()) {
     const port = portOf(same[0]!)
-    const addresses = new Set(same.filter(isPublic).map(({ peer }) => peer.address))
+    const publics = new Set(same.filter(isPublic).map(({ peer }) => peer.address))
     for (const one of same) {
       const { direction, peer: { address, task }, protocol, target } = one
       const what = `${direction} of ${target.name} ${direction === 'ingress' ? 'from' : 'to'}`
       const other = task?.name ?? address ?? 'unknown addresses'
-      const peer = peerOf(one)
+      const peer = peerOf(one, addresses)
       if (port === null) gaps.add(`${what} ${other}: no port describes protocol ${protocol}; allow it with --port any`)
       else if (peer === null) {
-        gaps.add(`${what} ${other} on ${portText(port)}: no selector describes the peer; `
-          + (task === null ? 'allow it by CIDR or network' : 'run it with a --label, or as a service'))
-      } else if (addresses.size > PUBLIC_ADDRESSES_MAX && isPublic(one)) {
-        notes.add(`${what} ${addresses.size} public addresses on ${portText(port)}: the rule allows every public address`)
-        pairs.push(...INTERNET.map(range => ({ peer: range, port })))
-      } else {
-        if (task !== null && isAddressSelector(peer)) {
-          notes.add(`task ${task.name} has no label, so it is allowed by its address, which another task may get later`)
-        }
-        pairs.push({ peer, port })
-      }
+        gaps.add(`${what} ${other} on ${portText(port)}: no selector describes the peer; ${adviceFor(one, addresses)}`)
+      } else if (publics.size > PUBLIC_ADDRESSES_MAX && isPublic(one)) {
+        notes.add(`${what} ${publics.size} public addresses on ${portText(port)}: the rule allows every public address`)
+        pairs.push(...addresses.internet.map(range => ({ peer: range, port })))
+      } else pairs.push({ peer, port })
     }
   }
   const peers = [...Map.groupBy(pairs, ({ peer }) => peerText(peer))].sort(([a], [b]) => compareText(a, b))
     .map(([, all]) => ({ peer: all[0]!.peer, ports: asRanges(all.map(({ port }) => port)) }))
   return [...Map.groupBy(peers, ({ ports }) => ports.map(portText).join()).values()].flatMap(all =>
     chunks(all.map(({ peer }) => peer)).flatMap(some => chunks(all[0]!.ports).map(ports => ({ peers: some, ports }))))
-}
-
-function isPublic(connection: Observed): boolean {
-  return connection.peer.task === null && connection.network === null
-    && INTERNET.some(range => matchesPeer(range, connection))
 }
 
 /** Sorts single ports and joins adjacent ones. */

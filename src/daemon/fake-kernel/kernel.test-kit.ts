@@ -90,6 +90,7 @@ const KERNEL: Record<string, object> = {
   'socket/listening': { openReserved: descriptor },
   'socket/pmtu-errors': { hearNarrowPaths: () => nothing },
   'socket/port-holders': { heldPorts: () => [], openPorts: () => new Set(['80/tcp']) },
+  'socket/tcp-listeners': { tcpSockets: () => ({ listeners: [], connections: [] }) },
   'socket/unix-listener': listenerFakes,
 }
 for (const [name, fakes] of Object.entries(KERNEL)) replacements.set(`kernel/${name}.ts`, fakes)

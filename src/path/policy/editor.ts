@@ -37,7 +37,7 @@ export class PolicyEditor {
   setPeer(key: string, row: PeerRow | null): void {
     const peers = this.#peers
     const before = peers.rowOf(key)
-    const groups = row?.groups ?? []
+    const groups = row?.number === undefined ? row?.groups ?? [] : [row.number, ...row.groups]
     const at = before < 0 ? this.#rewrite(0, 0, groups)
       : this.#rewrite(peers.word(before, PEER_AT_GROUPS), peers.word(before, PEER_GROUPS), groups)
     if (row === null) peers.delete(key)

@@ -201,11 +201,12 @@ test('clients of a published port match its network, and replies pass egress rul
 
 test('audit drops nothing, and equal connections make one report', t => {
   const { client, sent, there, two } = policyLab()
+  two.rows.peers = two.rows.peers!.map((row, n) => ({ ...row, number: -7 - n }))
   guard(two, there, { ingress: audit(allow(groupOf(client), port('tcp', 80))) })
   for (const ports of [[40_000, 80], [40_001, 22], [40_002, 22], [40_002, 22]] as const) {
     t.is(sent(client, there, IPV4.tcp(client, there, ports, SYN)), 1)
   }
-  const common = { task: 1, portId: 1, vni: VNI, direction: 'ingress', peer: client.address, isEndpoint: true, protocol: 6,
+  const common = { task: 1, peerNumber: -7, vni: VNI, direction: 'ingress', peer: client.address, isEndpoint: true, protocol: 6,
     isAmbiguous: false }
   t.deepEqual(reportsOf(two).map(report => ({ ...report, peer: String(report.peer) })), [
     { ...common, port: 80, verdict: 'allowed', policy: 1, count: 1 },

@@ -20,15 +20,16 @@ import {
 } from './connections.ts'
 import { findFragmentVerdict, noteFragmentVerdict } from './fragments.ts'
 import { AMBIGUOUS, extendLifetime, isRepeatedSyn, noteProgress } from './lifetime.ts'
-import { NO_POLICY } from './match.ts'
+import { NO_POLICY, peerNumber } from './match.ts'
 import {
   FLAG_IPV6, PACKET_ECHO_REPLY, PACKET_ERROR, PACKET_EXEMPT, PACKET_LATER_FRAGMENT, PACKET_MALFORMED, PACKET_OPAQUE,
   PACKET_TRACKED, protocolOfKey, readPacket, readQuote,
 } from './packet.ts'
 import {
   REPORT_DESTINATION_PORT, REPORT_DIRECTION, REPORT_FLAGS, REPORT_IS_AMBIGUOUS, REPORT_IS_ENDPOINT, REPORT_IS_IPV6,
-  REPORT_KIND, REPORT_PEER, REPORT_POLICY, REPORT_PORT_ID, REPORT_TASK, REPORT_VERDICT, writeReport,
+  REPORT_KIND, REPORT_PEER, REPORT_PEER_NUMBER, REPORT_POLICY, REPORT_TASK, REPORT_VERDICT, writeReport,
 } from './report-ring.ts'
+import { findHint, FIRST_EPHEMERAL_PORT, NO_HINT } from './roles.ts'
 import { isNewlySelected } from './selection.ts'
 import {
   EGRESS, INGRESS, OUTCOME_DIRECTION, OUTCOME_POLICY, OUTCOME_PORT, OUTCOME_VERDICT, OUTCOME_WORDS, VERDICT_ALLOWED,
@@ -39,8 +40,6 @@ import {
 } from './verdict.ts'
 
 const VERDICT_MASK = 3
-/** The start of the default net.ipv4.ip_local_port_range. */
-const FIRST_EPHEMERAL_PORT = 32_768
 
 /** Whether the task in `slot` may send plane.frame, whose destination is final. If not, the drop is counted. */
 export function maySend(plane: Plane, slot: number): boolean {
@@ -91,7 +90,7 @@ function checkTracked(plane: Plane, slot: number, way: number, kind: number): nu
   if ((saved ^ verdict) !== stamp || verdict === VERDICT_NONE || verdict === VERDICT_DENIED || plane.policy.isExplaining) {
     identifyPeer(plane, slot, packet.key, packet.remoteAt, peerMacAt(plane, way))
     verdict = judgeConnection(plane, slot, packet.key, connection)
-    save(plane, slot, way, connection, stamp, verdict)
+    save(plane, way, connection, stamp, verdict)
   }
   if (verdict !== VERDICT_DENIED) noteProgress(connections, connection, way, packet.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(packet.key), nowOf(plane))
@@ -107,12 +106,13 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   // A server's port is usually below the ephemeral range, and its client's in it.
   const local = destinationPort(key, INGRESS)
   const remote = destinationPort(key, EGRESS)
-  let direction = !isMidStream ? way : local <= remote ? INGRESS : EGRESS
-  const isAmbiguous = isMidStream && local < FIRST_EPHEMERAL_PORT === remote < FIRST_EPHEMERAL_PORT
+  const hint = isMidStream ? findHint(connections, key, nowOf(plane)) : NO_HINT
+  let direction = !isMidStream ? way : hint !== NO_HINT ? hint : local <= remote ? INGRESS : EGRESS
+  const isAmbiguous = isMidStream && hint === NO_HINT && local < FIRST_EPHEMERAL_PORT === remote < FIRST_EPHEMERAL_PORT
   identifyPeer(plane, slot, key, packet.remoteAt, peerMacAt(plane, way))
   let verdict = isAmbiguous ? judgeBoth(plane, slot, key, direction) : judge(plane, slot, key, direction)
   if (isMidStream && (packet.tcpFlags & TCP_RST) !== 0) return verdict
-  if (verdict === VERDICT_DENIED) return report(plane, slot, verdict, isAmbiguous)
+  if (verdict === VERDICT_DENIED) return report(plane, verdict, isAmbiguous)
   if (isEarlierReply(plane, slot, way)) {
     direction = way ^ 1
     verdict = judge(plane, slot, key, direction)
@@ -129,7 +129,7 @@ function open(plane: Plane, slot: number, way: number, hash: number, earlier: nu
   const stamp = stampOf(plane, way, hash, connection)
   // The first reply has the same stamp, unless it comes from another MAC or the tables have changed.
   connections.rows[rowOf(connection) + ROW_VERDICTS + (way ^ 1)] = stamp | verdict
-  save(plane, slot, way, connection, stamp, verdict)
+  save(plane, way, connection, stamp, verdict)
   noteProgress(connections, connection, way, packet.tcpFlags)
   extendLifetime(connections, connection, protocolOfKey(key), nowOf(plane))
   return verdict
@@ -176,7 +176,7 @@ function checkUntracked(plane: Plane, slot: number, way: number): number {
   const { packet } = plane.policy
   if (!isRestricted(plane.tables, slot, way)) return VERDICT_ALLOWED
   identifyPeer(plane, slot, packet.key, packet.remoteAt, peerMacAt(plane, way))
-  return report(plane, slot, judge(plane, slot, packet.key, way), false)
+  return report(plane, judge(plane, slot, packet.key, way), false)
 }
 
 function judgeConnection(plane: Plane, slot: number, key: Int32Array, connection: number): number {
@@ -196,23 +196,23 @@ function stampOf(plane: Plane, way: number, hash: number, connection: number): n
 }
 
 /** Keeps the verdict for the next packets in this direction, and reports it unless this session already has. */
-function save(plane: Plane, slot: number, way: number, connection: number, stamp: number, verdict: number): void {
+function save(plane: Plane, way: number, connection: number, stamp: number, verdict: number): void {
   const { rows, session } = plane.policy.connections
   const at = rowOf(connection)
   rows[at + ROW_VERDICTS + way] = stamp | verdict
   if (rows[at + ROW_REPORTED] === (session << 2 | verdict)) return
   rows[at + ROW_REPORTED] = session << 2 | verdict
-  report(plane, slot, verdict, isAmbiguousConnection(plane, connection))
+  report(plane, verdict, isAmbiguousConnection(plane, connection))
 }
 
 /** Counts and reports the verdict that was just reached on the packet's connection, and returns it. */
-function report(plane: Plane, slot: number, verdict: number, isAmbiguous: boolean): number {
+function report(plane: Plane, verdict: number, isAmbiguous: boolean): number {
   const { counters, policy: state } = plane
   const { key } = state.packet
   const { record } = state.reports
   if (verdict !== VERDICT_DENIED) counters[verdict === VERDICT_ALLOWED ? COUNT_POLICY_ALLOWED : COUNT_POLICY_AUDITED]! += 1
   record[REPORT_TASK] = key[KEY_TASK]!
-  record[REPORT_PORT_ID] = portWord(plane.tables, slot, PORT_ID)
+  record[REPORT_PEER_NUMBER] = peerNumber(plane.tables, state.query.peer)
   record[REPORT_KIND] = key[KEY_KIND]!
   record[REPORT_FLAGS] = ((key[KEY_FLAGS]! & FLAG_IPV6) !== 0 ? REPORT_IS_IPV6 : 0)
     | (state.isEndpoint ? REPORT_IS_ENDPOINT : 0) | (isAmbiguous ? REPORT_IS_AMBIGUOUS : 0)

@@ -2,7 +2,7 @@
 
 export const PEER_NETWORK = 0
 export const PEER_ADDRESS = 1
-/** The offset of its groups, and their number. */
+/** The offset of its groups, and their count. A negative first group, which no rule names, is the peer's own number. */
 export const PEER_AT_GROUPS = 2
 export const PEER_GROUPS = 3
 export const PEER_WORDS = 4

@@ -46,6 +46,12 @@ export function findPeer(tables: Tables, network: number, address: number): numb
   }
 }
 
+/** As in its PeerRow, or 0. @param peer the result of findPeer() */
+export function peerNumber(tables: Tables, peer: number): number {
+  const { words } = tables
+  return peer === NO_PEER || words[peer + PEER_GROUPS] === 0 ? 0 : Math.min(0, words[words[peer + PEER_AT_GROUPS]!]!)
+}
+
 /** The lowest number of a policy that allows the query, or NO_POLICY. @param set the result of findRuleSet() */
 export function matchRules(tables: Tables, set: number, query: Query): number {
   const { words } = tables

@@ -8,7 +8,8 @@ import { hashKey } from './connections.ts'
 export const REPORTS_MAX = 4096
 
 export const REPORT_TASK = 0
-export const REPORT_PORT_ID = 1
+/** As in the PeerRow, or 0. */
+export const REPORT_PEER_NUMBER = 1
 /** As KEY_KIND. */
 export const REPORT_KIND = 2
 export const REPORT_FLAGS = 3

@@ -2,7 +2,7 @@
 import { IpAddress } from '../../base/ip.ts'
 import {
   recordAt, REPORT_COUNT, REPORT_DESTINATION_PORT, REPORT_DIRECTION, REPORT_FLAGS, REPORT_IS_AMBIGUOUS,
-  REPORT_IS_ENDPOINT, REPORT_IS_IPV6, REPORT_KIND, REPORT_PEER, REPORT_POLICY, REPORT_PORT_ID, REPORT_TASK,
+  REPORT_IS_ENDPOINT, REPORT_IS_IPV6, REPORT_KIND, REPORT_PEER, REPORT_PEER_NUMBER, REPORT_POLICY, REPORT_TASK,
   REPORT_VERDICT, RING_READ, RING_WRITTEN,
 } from './report-ring.ts'
 import { INGRESS, VERDICT_ALLOWED } from './state.ts'
@@ -14,7 +14,6 @@ export const VERDICT_NAMES = ['allowed', 'audited', 'denied'] as const
 export type ConnectionReport = Readonly<{
   /** As in the GuardRow. */
   task: number
-  portId: number
   vni: number
   /** Of the connection: 'ingress' if the peer opened it. */
   direction: 'ingress' | 'egress'
@@ -22,6 +21,8 @@ export type ConnectionReport = Readonly<{
   peer: IpAddress
   /** The address is that of a known endpoint, and the frame had that endpoint's MAC. Only then do selectors match. */
   isEndpoint: boolean
+  /** As in that endpoint's PeerRow at the time; 0 if it had none. */
+  peerNumber: number
   /** The IP protocol number. */
   protocol: number
   /** The destination port of TCP and UDP; otherwise 0. */
@@ -47,11 +48,11 @@ export function takeReports(memory: SharedArrayBuffer): ConnectionReport[] {
     const peer = [...ring.subarray(at + REPORT_PEER, at + REPORT_PEER + (has(REPORT_IS_IPV6) ? 4 : 1))]
     reports.push({
       task: word(REPORT_TASK),
-      portId: word(REPORT_PORT_ID),
       vni: word(REPORT_KIND) & 0xffffff,
       direction: word(REPORT_DIRECTION) === INGRESS ? 'ingress' : 'egress',
       peer: new IpAddress(has(REPORT_IS_IPV6) ? 6 : 4, peer.reduce((value, part) => value << 32n | BigInt(part >>> 0), 0n)),
       isEndpoint: has(REPORT_IS_ENDPOINT),
+      peerNumber: word(REPORT_PEER_NUMBER),
       protocol: word(REPORT_KIND) >>> 24,
       port: word(REPORT_DESTINATION_PORT),
       verdict: VERDICT_NAMES[word(REPORT_VERDICT) - VERDICT_ALLOWED]!,

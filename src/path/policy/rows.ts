@@ -41,12 +41,14 @@ export type RulePeer =
 
 export type RulePort = Readonly<{ protocol: 'tcp' | 'udp'; first: number; last: number } | { protocol: 'icmp' }>
 
-/** A local or remote endpoint that matches a task selector. The row also covers its IPv6 addresses. */
+/** A local or remote endpoint. The row also covers its IPv6 addresses. */
 export type PeerRow = Readonly<{
   /** The row number of the network. */
   network: number
   /** The IPv4 address of a port or a remote endpoint. */
   address: number
-  /** One number for each selector that it matches. */
+  /** Negative. It identifies the endpoint in reports. */
+  number?: number
+  /** One positive number for each selector that it matches. */
   groups: readonly number[]
 }>

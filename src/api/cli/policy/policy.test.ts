@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { networkSpecOf } from '../../docker/network-spec.ts'
+import { lossNotes } from '../../../cluster/policy/loss-note.ts'
 import type { ConnectionView, PartyView } from '../../client.ts'
 import { clusterLab } from '../cli.test-kit.ts'
 import { commandOf } from '../words.ts'
@@ -132,6 +133,40 @@ test('the commands of suggest lead from audit to enforcement, and can run twice'
   t.is((await policy('connections -f to=s_db --format "{{.From}} {{.Port}}"')).stdout, 's_api 5432/tcp\njob 22/tcp\n')
 })
 
+test('suggest reports a peer that has only an address of a network, and enforces nothing', async t => {
+  const { client, deploy, policy, record } = await bench(t)
+  await deploy(STACK)
+  await policy('create audit --to stack=s --audit')
+  const { gateway } = await client.network('s_default')
+  record([CONNECTIONS[0]!, seen({ address: gateway }, 's_db', 1, { isInternalAddress: false })])
+  const { stderr, stdout } = await policy('suggest')
+  t.notRegex(stdout, /cidr|--enforce/)
+  t.regex(stderr, new RegExp(`ingress of s_db from ${gateway} on 1/tcp: .*may be reused`))
+})
+
+test('suggest is held only by losses of the requested tasks', async t => {
+  const { deploy, handlers, policy } = await bench(t)
+  await deploy(STACK)
+  await policy('create db --to service=s_db --audit')
+  await policy('create api --to service=s_api --audit')
+  const isHeld = async (words: string, service: string | null, policies: string[] | null, isOlder = false) => {
+    const target = service === null ? null : party({ service })
+    const losses = [{ direction: target && 'ingress' as const, target, policies, count: 1, lastSeen: NOW }]
+    const nodes = [{ node: 'n', since: NOW, lost: 1, ...!isOlder && { losses } }]
+    handlers.connections = async () => ({ connections: CONNECTIONS, nodes, notes: lossNotes(nodes) })
+    const { stderr, stdout } = await policy(`suggest ${words}`)
+    t.is(stderr.includes('n did not record 1 connection'), !stdout.includes('--enforce'))
+    return !stdout.includes('--enforce')
+  }
+  t.false(await isHeld('', 'removed', ['removed']))
+  t.false(await isHeld('db', 's_api', ['api']))
+  t.false(await isHeld('db', null, ['api']))
+  t.true(await isHeld('db', 's_db', ['replaced']))
+  t.true(await isHeld('db', null, ['api', 'db']))
+  t.true(await isHeld('db', null, null))
+  t.true(await isHeld('db', null, null, true))
+})
+
 test('connections tells apart the addresses of a task without labels', async t => {
   const { policy, record } = await bench(t)
   record(['10.0.3.2', 'fd00::2'].map(address => seen({ task: 'job', address }, 's_db', 80)))
@@ -147,7 +182,7 @@ test('the YAML of suggest does the same as a second stack file, and keeps earlie
   const expected = (more: string) => ['s_closed|enforce|stack=s|none|', `s_to-api|enforce|service=s_api|${API_RULES}|`,
     `s_to-db|enforce|service=s_db|${DB_RULES}${more}|`]
   t.deepEqual(await table(), expected(''))
-  record([seen({ address: '10.9.9.9' }, 's_db', 1, { verdict: 'denied' })])
+  record([seen({ address: '10.9.9.9' }, 's_db', 1, { verdict: 'denied', isInternalAddress: false })])
   t.like(await deploy(STACK, (await policy('suggest --format yaml --denied')).stdout), { code: 0 })
   t.deepEqual(await table(), expected('; cidr=10.9.9.9/32 on 1/tcp'))
 })

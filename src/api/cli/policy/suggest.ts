@@ -1,11 +1,14 @@
 // tapmesh policy suggest: prints the policies that allow the recorded connections, and how to enforce them.
 import { type Command, Option } from 'commander'
 import { NotFoundError, UsageError } from '../../../base/errors.ts'
+import { lossNotes } from '../../../cluster/policy/loss-note.ts'
 import { serviceIdentity } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { applies, type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, suggest } from '../../../cluster/policy/suggest.ts'
 import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
-import { type ConnectionView, DEFAULT_SOCKET_PATH, type ServiceView } from '../../client.ts'
+import {
+  type ConnectionsView, type ConnectionView, DEFAULT_SOCKET_PATH, type PartyView, type ServiceView,
+} from '../../client.ts'
 import { clientOf, socketPathOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addHelpSection } from '../help.ts'
@@ -13,6 +16,8 @@ import { print } from '../output.ts'
 import { addExample } from '../words.ts'
 import { addSinceOption } from './connections.ts'
 import { asCommands, asStackFile } from './suggestion-text.ts'
+
+type Loss = NonNullable<ConnectionsView['nodes'][number]['losses']>[number]
 
 type Options = {
   audit?: boolean
@@ -53,7 +58,9 @@ the records are incomplete, nothing is enforced without --force.
 The YAML has all policies of the stack. Pass it to \`tapmesh stack deploy\` as a
 second -c file, or replace the section in the stack file with it.
 
-Standalone tasks are selected by their labels, and other peers by address.
+Standalone tasks are selected by their labels, and outside peers by address.
+A peer that has only an address in a subnet of tapmesh gets no rule, because
+another task may get that address; it is reported instead.
 More than ${PUBLIC_ADDRESSES_MAX} public addresses on one port become "every public address".`)
   addExample(command, 'tapmesh policy suggest', 'tapmesh policy suggest --since 24h shop | sh',
     'tapmesh policy suggest --stack shop --format yaml > policy.yml')
@@ -79,13 +86,22 @@ async function run(command: Command, names: readonly string[], options: Options)
   const { gaps, ...suggestion } = suggest({
     connections, policies, services: members, allowDenied: options.denied === true,
     candidates: chosen.filter(policy => policy.audit && isConfined(policy)),
+    subnets: networks.flatMap(({ subnet, subnet6 }) => [subnet, subnet6 ?? []].flat()),
     closedNetworks: networks.filter(({ defaultDeny }) => defaultDeny === true).map(({ name }) => name),
   })
   const auditedSince = views.filter(({ name }) => suggestion.enforce.includes(name)).map(({ createdAt }) => createdAt).sort()[0]
   for (const { node, since } of recorded.nodes.filter(one => auditedSince !== undefined && one.since > auditedSince)) {
     suggestion.notes.push(`the daemon of ${node} started during the audit, and has records only since ${since}`)
   }
-  const problems = [...recorded.notes, ...gaps]
+  const isRelevant = ({ direction, policies: selecting, target: party }: Loss): boolean => {
+    const target = party && taskOf(party, null, services)
+    if (target === null || direction === null) {
+      return selecting === null || chosen.some(({ name }) => selecting.includes(name))
+    }
+    return isInStack(target)
+      && chosen.some(policy => selecting?.includes(policy.name) === true || applies(policy, { direction, target }))
+  }
+  const problems = [...missingRecords(recorded, isRelevant), ...gaps]
   const isHeld = problems.length > 0 && options.force !== true && options.audit !== true && suggestion.enforce.length > 0
   const enforce = isHeld || options.audit === true ? [] : suggestion.enforce
   for (const line of problems) complain(line)
@@ -109,16 +125,26 @@ function identityOf({ name, networks, spec }: ServiceView): ObservedTask {
   return { name, ...serviceIdentity(spec, new Map(networks.map(network => [network.id, network]))) }
 }
 
+/** The notes of the daemon, without the losses that concern other tasks. */
+function missingRecords({ nodes, notes }: ConnectionsView, isRelevant: (loss: Loss) => boolean): string[] {
+  const replaced = lossNotes(nodes)
+  return [...notes.filter(note => !replaced.includes(note)), ...lossNotes(nodes.map(({ losses, lost, node }) =>
+    ({ node, lost: losses?.filter(isRelevant).reduce((sum, { count }) => sum + count, 0) ?? lost })))]
+}
+
+function taskOf({ labels, service, stack, task }: PartyView, network: string | null,
+  services: ReadonlyMap<string, ObservedTask>): ObservedTask | null {
+  const name = service ?? task
+  return name === null ? null : services.get(service ?? '') ?? { name, service,
+    labels: { ...labels, ...stack !== null && { [STACK_LABEL]: stack } }, networks: network === null ? [] : [network] }
+}
+
 /** @returns null if the target is not a task */
 function observedOf(connection: ConnectionView, services: ReadonlyMap<string, ObservedTask>): Observed | null {
-  const { direction, network, peer, port, protocol, verdict } = connection
-  const taskOf = ({ labels, service, stack, task }: ConnectionView['peer']): ObservedTask | null => {
-    const name = service ?? task
-    return name === null ? null : services.get(service ?? '') ?? { name, service,
-      labels: { ...labels, ...stack !== null && { [STACK_LABEL]: stack } }, networks: network === null ? [] : [network] }
-  }
-  const target = taskOf(connection.target)
-  return target && { direction, network, port, protocol, verdict, target, peer: { task: taskOf(peer), address: peer.address } }
+  const { direction, isInternalAddress, network, peer, port, protocol, verdict } = connection
+  const target = taskOf(connection.target, network, services)
+  return target && { direction, network, port, protocol, verdict, target,
+    peer: { task: taskOf(peer, network, services), address: peer.address, isInternal: isInternalAddress } }
 }
 
 function onlyStack(connections: readonly Observed[]): string {

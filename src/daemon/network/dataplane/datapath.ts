@@ -4,13 +4,14 @@ import { type Clock, monotonicOffsetMs, systemClock } from '../../../base/clock.
 import { closeUnderlay, receiveQueueDrops, type UnderlaySockets } from '../../../kernel/io/underlay.ts'
 import type { Shard } from '../../../path/conntrack/memory.ts'
 import {
-  COUNT_NAMES, DROP_NAMES, DROP_UNDERLAY_RECEIVE_FULL, GAUGE_GENERATION, GAUGE_LEARNED,
+  COUNT_NAMES, COUNT_POLICY_REPORTS_LOST, DROP_NAMES, DROP_UNDERLAY_RECEIVE_FULL, GAUGE_GENERATION, GAUGE_LEARNED,
 } from '../../../path/counters.ts'
 import type { FaultRule } from '../../../path/faults/rules.ts'
 import { type LearnedRow, mergeLearnedRows } from '../../../path/fdb/rows.ts'
 import { makeNewsMemory } from '../../../path/fdb/updates.ts'
 import type { TableUpdate } from '../../../path/fib/editor.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
+import type { TaskSockets } from '../../../path/policy/sockets.ts'
 import type { PrivatePeer } from '../../../path/private-peers.ts'
 import type { SealedTunnel } from '../../../path/sealing/associations.ts'
 import type { TraceMemory } from '../../../path/trace/memory.ts'
@@ -39,6 +40,7 @@ export class Datapath {
   readonly #policy: PolicyStore
   readonly #stopWatching: () => void
   #stopped: Promise<void> | undefined
+  #unreported = 0
   /** The flows of each worker, which it goes on changing. */
   readonly flows: readonly Shard[]
   readonly sealing: SealingStore
@@ -170,9 +172,21 @@ export class Datapath {
     await Promise.all(this.#workers.map(worker => worker.caughtUp()))
   }
 
+  /** Call it before the task gets its first guard. @param task as in its GuardRow */
+  addPolicyHints(task: number, sockets: TaskSockets): void {
+    if (this.#stopped === undefined) this.#policy.addHints(task, sockets)
+  }
+
   /** The connections of selected tasks since the last call. */
   takePolicyReports(): ConnectionReport[] {
     return this.#policy.takeReports()
+  }
+
+  /** How many more of them did not fit into the reports. */
+  takeUnreportedConnections(): number {
+    const before = this.#unreported
+    this.#unreported = this.#sum(COUNT_POLICY_REPORTS_LOST)
+    return this.#unreported - before
   }
 
   drops(): Record<string, number> {

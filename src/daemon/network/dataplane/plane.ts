@@ -11,6 +11,7 @@ import { QueueDrops } from './queue-drops.ts'
 import type { Tunnel } from './tunnel.ts'
 import type { Balancing } from '../lb/services.ts'
 import { networkMtu } from '../networks/mtu.ts'
+import { watchOpenConnections } from '../policy/open-connections.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import type { NetworkRecord } from '../../store/state.ts'
 import type { UnderlayAddress } from '../underlay/address.ts'
@@ -39,6 +40,7 @@ export class DataPlane {
     this.#forwarding = parts.forwarding
     const { plane, underlay } = parts.config
     this.publisher = new Publisher({ ...parts, remoteChecksum: plane.remoteChecksum && underlay.udpChecksum })
+    watchOpenConnections({ ...parts, policies: this.publisher.policies })
   }
 
   get underlay(): UnderlayAddress {

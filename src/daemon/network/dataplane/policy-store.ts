@@ -1,10 +1,14 @@
 // The memory that the packet workers use for network policy: their connection table, in a file that the next process
 // uses as it is, and their reports.
 import { randomInt } from 'node:crypto'
+import { systemClock } from '../../../base/clock.ts'
 import { openSharedFile, reserveShared, SHARED_CHUNK_BYTES, type SharedFile } from '../../../kernel/io/shared-file.ts'
-import { CONNECTION_FILE_VERSION, connectionBytes } from '../../../path/policy/connections.ts'
+import {
+  CONNECTION_FILE_VERSION, connectionBytes, type Connections, makeConnections,
+} from '../../../path/policy/connections.ts'
 import { makeReportMemory } from '../../../path/policy/report-ring.ts'
 import { type ConnectionReport, takeReports } from '../../../path/policy/reports.ts'
+import { addHints, type TaskSockets } from '../../../path/policy/sockets.ts'
 import type { PolicyMemory } from '../../../path/policy/state.ts'
 import type { OnWarning } from './journal.ts'
 
@@ -27,6 +31,7 @@ export class PolicyStore {
   readonly #file: SharedFile
   readonly #warn: (reason: string) => void
   #isReserved = false
+  #table: Connections | undefined
 
   constructor({ capacity, directory, monotonicOffsetMs, onWarning, workers }: PolicyStoreSpec) {
     const path = directory === null ? undefined : `${directory}/connections`
@@ -46,6 +51,12 @@ export class PolicyStore {
     const { memory, origin, reason } = this.#file
     if (origin === 'private' && reason !== undefined) this.#warn(reason)
     if (!reserveShared(memory, SHARED_CHUNK_BYTES, memory.byteLength)) this.#warn('the file system is full')
+  }
+
+  addHints(task: number, sockets: TaskSockets): void {
+    this.reserve()
+    const table = this.#table ??= makeConnections(this.memories[0]!.connections)
+    addHints(table, task, sockets, Math.floor(systemClock.nowMs() / 1000) + table.clockBase)
   }
 
   takeReports(): ConnectionReport[] {

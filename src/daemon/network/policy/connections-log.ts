@@ -1,6 +1,7 @@
 // The connections that this node has observed, aggregated by identity so that they outlive tasks and their addresses.
 import { putLast } from '../../../base/lru.ts'
 import type { Direction } from '../../../cluster/policy/spec.ts'
+import { LossLog } from './connections-losses.ts'
 import type { ConnectionsQuery, ConnectionView, PartyView, Verdict } from './views.ts'
 
 /** Per verdict, so that a flood of denied packets cannot evict what `policy suggest` needs. */
@@ -21,7 +22,7 @@ function groupOf({ direction, network, port, protocol, target, verdict }: Observ
 /** Equal for the observations that are summed. */
 export function keyOf(observation: Observation): string {
   const { address, service, task } = observation.peer
-  return groupOf(observation) + JSON.stringify([service, task, address])
+  return groupOf(observation) + JSON.stringify([service, task, address, observation.isInternalAddress === true])
 }
 
 export class ConnectionLog {
@@ -31,7 +32,7 @@ export class ConnectionLog {
   readonly #addresses = new Map<string, number>()
   readonly #totals = new Map<string, Total>()
   /** Connections that were evicted or never recorded. */
-  lost = 0
+  readonly losses = new LossLog()
 
   add(observation: Observation, nowMs: number): void {
     this.#addToTotal(observation)
@@ -43,7 +44,7 @@ export class ConnectionLog {
     const entries = this.#entries[given.verdict]
     const isCrowded = given.peer.address !== null && !entries.has(keyOf(given))
       && (this.#addresses.get(groupOf(given)) ?? 0) >= PEER_ADDRESSES_MAX
-    const observation = isCrowded ? { ...given, peer: SEVERAL_ADDRESSES } : given
+    const observation = isCrowded ? { ...given, peer: SEVERAL_ADDRESSES, isInternalAddress: undefined } : given
     const key = keyOf(observation)
     const before = entries.get(key)
     if (before === undefined) this.#countAddress(observation, 1)
@@ -55,7 +56,7 @@ export class ConnectionLog {
     const [oldestKey, oldest] = entries.entries().next().value!
     entries.delete(oldestKey)
     this.#countAddress(oldest, -1)
-    this.lost += oldest.count
+    this.losses.add(oldest, oldest.lastMs)
   }
 
   /** The most recently seen first. */

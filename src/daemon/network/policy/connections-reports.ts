@@ -1,11 +1,13 @@
-// Turns the packet workers' reports into observations, while the tasks and their addresses are still known.
+// Turns the packet workers' reports into observations.
 import type { Cancel, Clock } from '../../../base/clock.ts'
 import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'
+import type { Loss } from './connections-losses.ts'
 import type { PartyView } from './views.ts'
-import { type KnownPeer, type NodePolicies, type Selection, taskNumber } from './policies.ts'
+import type { KnownPeer } from './peer-numbers.ts'
+import { type NodePolicies, type Selection, taskNumber } from './policies.ts'
 
 export const READ_INTERVAL_MS = 250
 const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
@@ -13,10 +15,12 @@ const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: '
 export type ReportParts = Readonly<{
   clock: Clock
   state: Pick<NodeState, 'networks' | 'tasks'>
-  policies: Pick<NodePolicies, 'peerAt' | 'policyAt' | 'selected'>
+  policies: Pick<NodePolicies, 'peerAt' | 'peerNumbers' | 'policyAt' | 'selected'>
   takeReports(): readonly ConnectionReport[]
+  /** The number of connections since the last call that the workers could not report. */
+  takeUnreported(): number
   record(observation: Observation): void
-  lose(count: number): void
+  lose(loss: Loss): void
 }>
 
 /** @param address kept only if no selector could name the task */
@@ -48,10 +52,19 @@ export class ReportReader {
 
   read(): void {
     if (this.#tasks.size === 0) return
+    this.loseAny(this.#parts.takeUnreported())
     const reports = this.#parts.takeReports()
     if (reports.length === 0) return
     const networks = new Map(this.#parts.state.networks.list().map(network => [network.vni, network]))
     for (const report of reports) this.#record(report, networks.get(report.vni))
+  }
+
+  /** Counts connections that any of the tasks selected now may have had. */
+  loseAny(count: number): void {
+    if (count === 0) return
+    const names = [...this.#tasks.values()].flatMap(({ selection: { egress, ingress } }) =>
+      [...ingress?.policies ?? [], ...egress?.policies ?? []].map(({ spec }) => spec.name))
+    this.#parts.lose({ count, direction: null, target: null, policies: [...new Set(names)].sort() })
   }
 
   stop(): void {
@@ -65,16 +78,23 @@ export class ReportReader {
     const task = this.#tasks.get(report.task)
     const restriction = task?.selection[direction]
     if (task === undefined || restriction == null || network === undefined) return
+    const target = partyOf({ name: task.name, identity: task.selection.identity })
+    const scope = { direction, count, target, policies: restriction.policies.map(({ spec }) => spec.name) }
     // A rule that is suggested from a guessed direction would open the wrong port.
-    if (report.isAmbiguous) return verdict === 'audited' ? lose(count) : undefined
+    if (report.isAmbiguous) return verdict === 'audited' ? lose(scope) : undefined
     const protocol = PROTOCOLS[report.protocol] ?? String(report.protocol)
     record({
-      direction, verdict, count, protocol, network: network.name,
+      ...scope, verdict, protocol, network: network.name,
       port: protocol === 'tcp' || protocol === 'udp' ? report.port : null,
-      target: partyOf({ name: task.name, identity: task.selection.identity }),
-      peer: partyOf(report.isEndpoint ? policies.peerAt(network.id, peer) : null, String(peer)),
-      policies: restriction.policies.map(({ spec }) => spec.name),
+      peer: partyOf(this.#peerOf(report, network.id), String(peer)),
       allowedBy: verdict === 'allowed' ? policies.policyAt(report.policy)?.spec.name ?? null : null,
     })
+  }
+
+  #peerOf({ isEndpoint, peer, peerNumber }: ConnectionReport, networkId: string): KnownPeer | null {
+    const { policies } = this.#parts
+    if (policies.peerNumbers.has(peerNumber)) return policies.peerNumbers.get(peerNumber)
+    // The report was made with the previous daemon's tables.
+    return isEndpoint ? policies.peerAt(networkId, peer) : null
   }
 }

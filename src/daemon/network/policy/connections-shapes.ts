@@ -22,6 +22,8 @@ export const connectionShape = z.object({
   direction: z.enum(DIRECTIONS).describe('"ingress": `peer` connected to `target`; "egress": `target` to `peer`'),
   target: partyShape.describe('The selected task'),
   peer: partyShape.describe('Behind a VIP, the backend'),
+  isInternalAddress: z.boolean().optional().describe('The address of `peer` was in a subnet of tapmesh, so other tasks '
+    + 'can get it; absent without an address, and from nodes of older releases'),
   network: z.string().nullable().describe('Network name; null for the egress interface'),
   protocol: z.string().describe('"tcp", "udp", "icmp" (also ICMPv6), another IP protocol\'s number, or "non-ip"'),
   port: z.int().nullable().describe('Destination port of TCP and UDP; otherwise null'),
@@ -33,10 +35,20 @@ export const connectionShape = z.object({
   lastSeen: time,
 }).meta({ id: 'PolicyConnection' })
 
+export const lossShape = z.object({
+  direction: z.enum(DIRECTIONS).nullable().describe('null if unknown'),
+  target: partyShape.nullable().describe('The selected task; null if unknown'),
+  policies: z.array(z.string()).nullable().describe('The policies that selected `target`, or without it any task of the '
+    + 'node; null if unknown'),
+  count,
+  lastSeen: time,
+}).meta({ id: 'ConnectionLoss' })
+
 export const observerShape = z.object({
   node: z.string(),
   since: time.describe('When the node started recording'),
-  lost: count.describe('Connections that the node counted but could not record'),
+  lost: count.describe('Connections that the node counted but could not record, for the requested policy and period'),
+  losses: z.array(lossShape).optional().describe('The parts of `lost`; absent from nodes of older releases'),
 }).meta({ id: 'ConnectionObserver' })
 
 export const nodeConnectionsShape = z.object({ ...observerShape.shape, connections: z.array(connectionShape) })

@@ -6,7 +6,8 @@ import { defaultDenyPolicy } from '../../../cluster/policy/select.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import { ConnectionLog, CONNECTIONS_MAX, type Observation, PEER_ADDRESSES_MAX } from './connections-log.ts'
 import { partyOf, READ_INTERVAL_MS, type ReportParts, ReportReader } from './connections-reports.ts'
-import { type KnownPeer, type Selection, taskNumber } from './policies.ts'
+import { type KnownPeer, PeerNumbers } from './peer-numbers.ts'
+import { type Selection, taskNumber } from './policies.ts'
 
 const known = (service: string | null, labels = {}): KnownPeer =>
   ({ name: `${service ?? 'alone'}.1`, identity: { service, labels, networks: ['net'] } })
@@ -33,7 +34,7 @@ test('a port scan evicts only denied entries, which are counted as lost and stay
   for (let port = 1; port <= CONNECTIONS_MAX + 10; port++) log.add({ ...SEEN, verdict: 'denied', port }, port)
   t.is(log.list({}, 0).length, CONNECTIONS_MAX + 1)
   t.is(log.list({}, 0).at(-1)!.verdict, 'allowed')
-  t.is(log.lost, 10)
+  t.like(log.losses.list({}, 0), [{ count: 10, lastMs: 10, policies: ['db'], target: SEEN.target }])
   t.deepEqual(log.totals().map(({ count, verdict }) => [verdict, count]), [['allowed', 1], ['denied', CONNECTIONS_MAX + 10]])
 })
 
@@ -41,8 +42,8 @@ test('many peer addresses of one port share an entry', t => {
   const log = new ConnectionLog()
   for (const n of [...Array(200).keys(), 0]) log.add({ ...SEEN, peer: partyOf(null, `192.0.2.${n}`) }, 0)
   const counts = new Map(log.list({}, 0).map(({ count, peer }) => [peer.address, count]))
-  t.deepEqual([counts.size, counts.get(null), counts.get('192.0.2.0'), log.lost],
-    [PEER_ADDRESSES_MAX + 1, 200 - PEER_ADDRESSES_MAX, 2, 0])
+  t.deepEqual([counts.size, counts.get(null), counts.get('192.0.2.0'), log.losses.list({}, 0)],
+    [PEER_ADDRESSES_MAX + 1, 200 - PEER_ADDRESSES_MAX, 2, []])
 })
 
 test('a task keeps its address only if no selector can name it', t => {
@@ -56,14 +57,16 @@ function reading() {
   const policy = { number: 7, spec: { ...defaultDenyPolicy('net'), name: 'db' } }
   const [waiting, recorded, lost]: [ConnectionReport[], Observation[], number[]] = [[], [], []]
   new ReportReader({
-    clock, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: count => lost.push(count),
+    clock, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: ({ count }) => lost.push(count),
+    takeUnreported: () => 0,
     state: { tasks: new Map([['id', { name: 'db.1' }]]), networks: { list: () => [{ id: 'n', name: 'net', vni: 4097 }] },
     } as unknown as ReportParts['state'],
-    policies: { selected, peerAt: () => known('api'), policyAt: number => number === 7 ? policy : undefined },
+    policies: { selected, peerNumbers: new PeerNumbers(),
+      peerAt: () => known('api'), policyAt: number => number === 7 ? policy : undefined },
   })
   selected.put('id', { identity: known('db').identity, ingress: { isAudit: false, policies: [policy] }, egress: null })
   const report = (more: Partial<ConnectionReport> = {}): number => waiting.push({
-    task: taskNumber('id'), portId: 1, vni: 4097, direction: 'ingress', peer: IpAddress.tryParse('fd00::9')!,
+    task: taskNumber('id'), peerNumber: 0, vni: 4097, direction: 'ingress', peer: IpAddress.tryParse('fd00::9')!,
     isEndpoint: true, protocol: 6, port: 5432, verdict: 'allowed', policy: 7, isAmbiguous: false, count: 1, ...more,
   })
   return { clock, selected, recorded, lost, report }

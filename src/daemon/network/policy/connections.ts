@@ -4,13 +4,16 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { UsageError } from '../../../base/errors.ts'
 import { readOrEmpty } from '../../../base/read-file.ts'
-import { compareText, plural } from '../../../base/text.ts'
+import { compareText } from '../../../base/text.ts'
+import { lossNotes } from '../../../cluster/policy/loss-note.ts'
 import { OBSERVED_OCTETS_MAX } from '../../../cluster/rpc/calls.ts'
 import { NodeQueries } from '../node-queries.ts'
 import type { Needs } from '../parts.ts'
 import { ConnectionLog, keyOf, type Observation, type Total } from './connections-log.ts'
+import { ANY_TASK } from './connections-losses.ts'
 import { ReportReader } from './connections-reports.ts'
-import type { ConnectionsQuery, ConnectionsView, ConnectionView, NodeConnectionsView } from './views.ts'
+import { OwnSubnets } from './own-subnets.ts'
+import type { ConnectionsQuery, ConnectionsView, ConnectionView, LossView, NodeConnectionsView } from './views.ts'
 
 type Parts = Needs<'config' | 'log' | 'clock' | 'handlers' | 'state' | 'plane'>
 
@@ -27,10 +30,12 @@ const queryShape = z.object({
 
 const loadShape = async () => (await import('./connections-shapes.ts')).nodeConnectionsShape
 const iso = (ms: number): string => new Date(ms).toISOString()
+const sumOf = (all: readonly Readonly<{ count: number }>[]): number => all.reduce((sum, { count }) => sum + count, 0)
 
 export class Connections {
   readonly #parts: Parts
   readonly #log = new ConnectionLog()
+  readonly #subnets: OwnSubnets
   #sinceMs: number
   readonly #reports: ReportReader
   readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT, loadShape)
@@ -38,10 +43,12 @@ export class Connections {
   constructor(parts: Parts) {
     this.#parts = parts
     this.#sinceMs = parts.clock.wallMs()
+    this.#subnets = new OwnSubnets(parts.state)
     this.#reports = new ReportReader({
       clock: parts.clock, state: parts.state, policies: parts.plane.publisher.policies,
       takeReports: () => parts.plane.datapath.takePolicyReports(),
-      record: observation => this.record(observation), lose: count => this.lose(count),
+      takeUnreported: () => parts.plane.datapath.takeUnreportedConnections(),
+      record: observation => this.record(observation), lose: loss => this.#log.losses.add(loss, parts.clock.wallMs()),
     })
     parts.handlers.observe(SUBJECT, async body => {
       const { data, success } = queryShape.safeParse(body)
@@ -52,17 +59,18 @@ export class Connections {
 
   /** Continues the previous daemon's records. Their file is removed, so that `since` shows the gap after a crash. */
   async start(): Promise<void> {
-    const { config, log } = this.#parts
+    const { clock, config, log } = this.#parts
     const path = join(config.paths.run, SAVED_FILE)
     try {
       const text = readOrEmpty(path)
       rmSync(path, { force: true })
       if (text === '') return
-      const { connections, lost, since } = (await loadShape()).parse(JSON.parse(text))
+      const { connections, losses, lost, since } = (await loadShape()).parse(JSON.parse(text))
       for (const { firstSeen, lastSeen, ...observation } of connections.toReversed()) {
         this.#log.restore(observation, Date.parse(firstSeen), Date.parse(lastSeen))
       }
-      this.#log.lost += lost
+      for (const loss of losses ?? []) this.#log.losses.add(loss, Date.parse(loss.lastSeen))
+      if (losses === undefined) this.#log.losses.add({ ...ANY_TASK, count: lost }, clock.wallMs())
       this.#sinceMs = Date.parse(since)
     } catch (err) {
       log.warn({ err, path }, 'failed to load the observed connections of the previous daemon')
@@ -70,12 +78,14 @@ export class Connections {
   }
 
   record(observation: Observation): void {
-    this.#log.add(observation, this.#parts.clock.wallMs())
+    const { address } = observation.peer
+    const mark = address !== null && { isInternalAddress: this.#subnets.contains(address) }
+    this.#log.add({ ...observation, ...mark }, this.#parts.clock.wallMs())
   }
 
   /** Counts connections that a source saw but could not report. */
   lose(count: number): void {
-    this.#log.lost += count
+    this.#reports.loseAny(count)
   }
 
   /** Of all nodes on a manager; otherwise of this one. */
@@ -83,10 +93,8 @@ export class Connections {
     const { nodes, notes } = await this.#queries.all(this.#parts.state.link, this.#own(query), query)
     return {
       connections: merged(nodes.flatMap(({ connections }) => connections)).slice(0, query.limit),
-      nodes: nodes.map(({ lost, node, since }) => ({ node, since, lost })),
-      notes: [...notes, ...nodes.filter(({ lost }) => lost > 0).map(({ lost, node }) =>
-        `${node} did not record ${plural(lost, 'connection')}: there were too many, or they were already open and `
-        + 'their direction is unknown')],
+      nodes: nodes.map(({ losses, lost, node, since }) => ({ node, since, lost, losses })),
+      notes: [...notes, ...lossNotes(nodes)],
     }
   }
 
@@ -110,27 +118,34 @@ export class Connections {
   }
 
   #own(query: ConnectionsQuery): NodeConnectionsView {
-    const { clock, config, plane } = this.#parts
+    const { clock, config } = this.#parts
     this.#reports.read()
+    const losses = this.#log.losses.list(query, clock.wallMs())
+      .map(({ lastMs, ...loss }) => ({ ...loss, lastSeen: iso(lastMs) }))
     return {
       node: config.node.name, since: iso(this.#sinceMs),
-      lost: this.#log.lost + (plane.datapath.counts()['policy.reports_lost'] ?? 0),
+      lost: sumOf(losses), losses,
       connections: this.#log.list(query, clock.wallMs())
         .map(({ firstMs, lastMs, ...entry }) => ({ ...entry, firstSeen: iso(firstMs), lastSeen: iso(lastMs) })),
     }
   }
 }
 
-/** The oldest entries that do not fit into one response count as lost. */
+/** The entries that do not fit into one response, such as the oldest connections, become one loss. */
 function fitted(view: NodeConnectionsView): NodeConnectionsView {
   let bytes = 0
-  let { lost } = view
-  const connections = view.connections.filter(connection => {
-    bytes += Buffer.byteLength(JSON.stringify(connection)) + 1
-    if (bytes > RESPONSE_BYTES_MAX) lost += connection.count
-    return bytes <= RESPONSE_BYTES_MAX
-  })
-  return { ...view, connections, lost }
+  const rest: LossView = { ...ANY_TASK, count: 0, lastSeen: '' }
+  const fits = (entry: Pick<ConnectionView, 'count' | 'lastSeen'>): boolean => {
+    bytes += Buffer.byteLength(JSON.stringify(entry)) + 1
+    if (bytes <= RESPONSE_BYTES_MAX) return true
+    rest.count += entry.count
+    if (entry.lastSeen > rest.lastSeen) rest.lastSeen = entry.lastSeen
+    return false
+  }
+  const losses = (view.losses ?? []).filter(fits)
+  const connections = view.connections.filter(fits)
+  if (rest.count > 0) losses.push(rest)
+  return { ...view, connections, losses, lost: sumOf(losses) }
 }
 
 function merged(connections: readonly ConnectionView[]): ConnectionView[] {

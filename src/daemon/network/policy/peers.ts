@@ -1,5 +1,5 @@
 // The peer rows of the forwarding tables: for each endpoint, the groups that it is in. A group stands for a task
-// selector that a rule on this node uses. Without a group there are no rows.
+// selector that a rule on this node uses. Without a selected task there are no rows.
 import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4 } from '../../../base/text.ts'
 import { matchesTask, type TaskIdentity } from '../../../cluster/policy/select.ts'
@@ -9,6 +9,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import type { NetworkRows } from '../dataplane/networks.ts'
 import { drain, localEndpoint, watchLocalEndpoints } from '../directory/sources.ts'
+import type { KnownPeer } from './peer-numbers.ts'
 import type { NodePolicies } from './policies.ts'
 
 export type PeerParts = Readonly<{
@@ -23,7 +24,7 @@ export type Group = { readonly key: string; readonly number: number; readonly se
 /** A port ID, or the key of an endpoint row. */
 type Source = number | string
 /** Of endpoints that claim one address, the lowest `rank` gets it, as it gets the frames. */
-type Endpoint = Readonly<{ rank: string; network: number; address: number; identity: TaskIdentity | null }>
+type Endpoint = Readonly<{ rank: string; network: number; address: number; peer: KnownPeer | null }>
 /** The endpoints with equal identities share one. */
 type Kind = { readonly key: string; readonly identity: TaskIdentity | null; groups: Group[] }
 
@@ -35,7 +36,7 @@ export class PeerRows {
   readonly #unused = new Set<Group>()
   readonly #kinds = new Map<string, Kind>()
   readonly #ofKind = new MultiMap<Kind, Source>()
-  readonly #written = new Map<Source, Readonly<{ rank: string; kind: Kind }>>()
+  readonly #written = new Map<Source, Readonly<{ rank: string; kind: Kind; number: number }>>()
   readonly #stale = new Set<Source>()
   #lastNumber = 0
   #isActive = false
@@ -76,7 +77,7 @@ export class PeerRows {
     for (const { key } of removed) this.#groups.delete(key)
     const added = drain(this.#added).filter(({ users }) => users > 0)
     if (added.length + removed.length > 0) this.#regroup(added)
-    if (this.#isActive !== this.#groups.size > 0) {
+    if (this.#isActive !== this.#parts.policies.selected.size > 0) {
       this.#isActive = !this.#isActive
       for (const source of this.#written.keys()) this.#stale.add(source)
       if (this.#isActive) for (const id of this.#parts.networks.keys()) this.#touchNetwork(id)
@@ -108,30 +109,35 @@ export class PeerRows {
       const network = networks.get(endpoint?.network ?? '')
       if (endpoint === undefined || network === undefined || !state.taps.has(source)) return null
       return { rank: `0 ${String(endpoint.slot).padStart(4, '0')} ${source}`, network: network.index,
-        address: parseIpv4(endpoint.address), identity: task === undefined ? null : identities.ofTask(task) }
+        address: parseIpv4(endpoint.address),
+        peer: task === undefined ? null : { name: task.name, identity: identities.ofTask(task) } }
     }
     const row = state.link?.records.endpoints.get(source)
     const network = networks.get(row?.network ?? '')
     if (row === undefined || row.hidden || network?.strict !== true || ownerOf(source) === state.link?.nodeId) return null
+    const identity = identities.ofEndpoint(row)
     return { rank: `1 ${row.stamp.toString(16).padStart(20, '0')}${source}`, network: network.index,
-      address: parseIpv4(row.address), identity: identities.ofEndpoint(row) }
+      address: parseIpv4(row.address), peer: identity && { name: row.task, identity } }
   }
 
   /** An endpoint without groups has a row too, so that it never gets those of another one with its address. */
   #write(source: Source, endpoint: Endpoint | null): void {
-    const { editor } = this.#parts
+    const { editor, policies: { peerNumbers } } = this.#parts
     const before = this.#written.get(source)
-    const kind = endpoint && this.#kindOf(endpoint.identity)
+    const kind = endpoint && this.#kindOf(endpoint.peer?.identity ?? null)
     if (before !== undefined && before.rank !== endpoint?.rank) editor.setPeer(before.rank, null)
     if (before !== undefined && before.kind !== kind) {
       this.#ofKind.toggle(before.kind, source, false)
       if (!this.#ofKind.has(before.kind)) this.#kinds.delete(before.kind.key)
     }
+    if (before !== undefined && endpoint === null) peerNumbers.remove(before.number)
     if (endpoint === null || kind === null) return void this.#written.delete(source)
-    const { address, network, rank } = endpoint
-    this.#written.set(source, { rank, kind })
+    const { address, network, peer, rank } = endpoint
+    const number = before?.number ?? peerNumbers.take()
+    peerNumbers.set(number, peer)
+    this.#written.set(source, { rank, kind, number })
     this.#ofKind.toggle(kind, source, true)
-    editor.setPeer(rank, { network, address, groups: kind.groups.map(({ number }) => number) })
+    editor.setPeer(rank, { network, address, number, groups: kind.groups.map(group => group.number) })
   }
 
   #kindOf(identity: TaskIdentity | null): Kind {

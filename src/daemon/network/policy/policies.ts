@@ -12,6 +12,7 @@ import type { NodeState } from '../../store/node-state.ts'
 import { ownerOf } from '../../store/records/shapes.ts'
 import { drain, watchRows } from '../directory/sources.ts'
 import { Identities, type IdentityWatcher, type LocalTask } from './identities.ts'
+import { type KnownPeer, PeerNumbers } from './peer-numbers.ts'
 
 export type ActivePolicy = Readonly<{
   /** Identifies it in the packet path. Never 0, and the same after a restart. */
@@ -27,11 +28,10 @@ export type Restriction = Readonly<{ isAudit: boolean; policies: readonly Active
 /** null: that direction is not restricted. */
 export type Selection = Readonly<{ identity: TaskIdentity } & Record<Direction, Restriction | null>>
 
-export type KnownPeer = Readonly<{ name: string; identity: TaskIdentity }>
-
 export class NodePolicies {
   /** The local tasks that are restricted in some direction, by ID. It is updated before each update of the tables. */
   readonly selected = new WatchedMap<Selection>()
+  readonly peerNumbers = new PeerNumbers()
   readonly #state: NodeState
   readonly #onChange: () => void
   /** By the key of its row, or by "network:ID". */
@@ -86,7 +86,7 @@ export class NodePolicies {
     return ingress === null && egress === null ? null : { identity, ingress, egress }
   }
 
-  /** The local or remote task that has an address in the network with this ID. */
+  /** The local or remote task that now has an address in the network with this ID. */
   peerAt(networkId: string, address: IpAddress): KnownPeer | null {
     const { link, networks } = this.#state
     const network = networks.get(networkId)

@@ -1,12 +1,13 @@
 // The observed connections of selected tasks, as the API shows them.
 import { z } from 'zod'
 import {
-  connectionShape, type nodeConnectionsShape, observerShape, type partyShape, type VERDICTS,
+  connectionShape, type lossShape, type nodeConnectionsShape, observerShape, type partyShape, type VERDICTS,
 } from './connections-shapes.ts'
 
 export type Verdict = typeof VERDICTS[number]
 export interface PartyView extends z.output<typeof partyShape> {}
 export interface ConnectionView extends z.output<typeof connectionShape> {}
+export interface LossView extends z.output<typeof lossShape> {}
 export interface NodeConnectionsView extends z.output<typeof nodeConnectionsShape> {}
 
 export const connectionsShape = z.strictObject({

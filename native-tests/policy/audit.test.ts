@@ -1,0 +1,63 @@
+// Connections that are older than a policy, and clients that are gone before their connections are read.
+import { untilEqual } from '../harness/cluster.ts'
+import { deployNetwork } from '../harness/deploy.ts'
+import { useLab } from '../harness/lab.ts'
+import { until } from '../harness/wait.ts'
+
+const lab = useLab({ nodes: 1, peers: 'cluster', needs: { tools: ['nft', 'python3'] } })
+const SERVER = `
+import socket, threading
+def echo(peer):
+    while data := peer.recv(99): peer.send(data)
+server = socket.create_server(('', 50051))
+print('listening', flush=True)
+while True: threading.Thread(target=echo, args=server.accept()[:1], daemon=True).start()`
+/** It is idle until the file exists. */
+const CLIENT = `
+import os, socket, sys, time
+peer = socket.create_connection((sys.argv[1], 50051))
+print('connected', flush=True)
+while not os.path.exists('/run/send'): time.sleep(0.05)
+peer.send(b'survived')
+print(peer.recv(99).decode(), flush=True)`
+const CLIENTS = 8
+let address = ''
+
+lab.test('an allowed connection to a high port survives the first policies of both of its ends', async t => {
+  await deployNetwork(lab, 'net')
+  for (const role of ['db', 'app']) await lab.bareTask('node1', role, 'net', { labels: { role } })
+  await untilEqual(lab)
+  address = (await lab.task('node1', 'db')).endpoints[0]!.address
+  const server = lab.start('node1/db', 'python3', '-c', SERVER)
+  await until('the server', () => server.stdout.includes('listening'))
+  const client = lab.start('node1/app', 'python3', '-c', CLIENT, address)
+  await until('the connection', () => client.stdout.includes('connected'))
+  const ingress = [{ peers: [{ labels: ['role=app'] }],
+    ports: [{ protocol: 'tcp' as const, first: 50_051, last: 50_051 }] }]
+  await lab.client('node1').createPolicy({ name: 'db', targets: [{ labels: ['role=db'] }], ingress, egress: [] })
+  await lab.client('node1').createPolicy({ name: 'app', targets: [{ labels: ['role=app'] }], ingress: [] })
+  await lab.sh('node1/app', 'touch /run/send')
+  const denials = async () => await lab.drops('node1', 'policy_ingress') + await lab.drops('node1', 'policy_egress')
+  await until('a reply or a denial', async () => client.stdout.includes('survived') || await denials() > 0)
+  t.match(client.stdout, 'survived')
+})
+
+lab.test('clients that share one address and exit at once are suggested by their labels', async t => {
+  const client = lab.client('node1')
+  for (const name of ['db', 'app']) await client.removePolicy(name)
+  await client.createPolicy({ name: 'audit', targets: [{ labels: ['role=db'] }], ingress: [], audit: true })
+  const shared = address.replace(/\d+$/, '200')
+  for (let n = 0; n < CLIENTS; n++) {
+    await client.runTask({
+      name: 'job',
+      labels: { job: String(n) },
+      networks: [{ network: 'net', address: shared }],
+      remove: true,
+      command: ['bash', '-c', `: >/dev/tcp/${address}/50051`],
+    })
+    await until('the removal of the job', async () => (await client.tasks()).every(({ name }) => name !== 'job'))
+  }
+  const { stderr, stdout } = await lab.run('node1', 'tapmesh', 'policy', 'suggest', 'audit')
+  t.same(stdout.match(/label=job=\d+|cidr=\S+/g), Array.from({ length: CLIENTS }, (_, n) => `label=job=${n}`))
+  t.equal(stderr, '')
+})

@@ -1,0 +1,32 @@
+// Shows the packet workers which TCP connections a running task has when a policy first selects it.
+import type { Log } from '../../../base/log.ts'
+import { withNetns } from '../../../kernel/namespace/netns.ts'
+import { tcpSockets } from '../../../kernel/socket/tcp-listeners.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import type { Datapath } from '../dataplane/datapath.ts'
+import { netnsOf } from '../networks/endpoints.ts'
+import { type NodePolicies, taskNumber } from './policies.ts'
+
+/** Of one task. */
+const OPEN_CONNECTIONS_MAX = 16_384
+const UNKNOWN =
+  'cannot list all connections of a selected task; those between two ports from 32768 up may be interrupted'
+
+type Parts = Readonly<{ log: Log; state: NodeState; policies: NodePolicies; tunnel: Readonly<{ datapath: Datapath }> }>
+
+/** `selected` changes before the tables do, so the workers have the hints when they first check a packet. */
+export function watchOpenConnections({ log, policies, state, tunnel }: Parts): void {
+  policies.selected.watch((id, _, before) => {
+    const task = state.tasks.get(id)
+    if (before !== undefined || task?.complete !== true || task.handedOver !== undefined) return
+    if (!task.endpoints.some(({ portId }) => state.taps.has(portId))) return
+    try {
+      const sockets = withNetns(netnsOf(task), () => tcpSockets(OPEN_CONNECTIONS_MAX))
+      if (sockets !== null) tunnel.datapath.addPolicyHints(taskNumber(id), sockets)
+      if (sockets === null || sockets.connections.length === OPEN_CONNECTIONS_MAX)
+        log.warn({ task: task.name }, UNKNOWN)
+    } catch (err) {
+      log.warn({ err, task: task.name }, UNKNOWN)
+    }
+  })
+}

@@ -1,0 +1,29 @@
+// The subnets whose addresses tapmesh assigns on this node: those of its networks, and of its gateway network.
+import { IpAddress, parseIpPrefix, type Prefix } from '../../../base/ip.ts'
+import type { NodeState } from '../../store/node-state.ts'
+import { gateway6Of } from '../egress/subnet.ts'
+
+export class OwnSubnets {
+  readonly #state: NodeState
+  #subnets: Prefix[] | null = null
+
+  constructor(state: NodeState) {
+    this.#state = state
+    state.networks.watch(() => {
+      this.#subnets = null
+    })
+    state.watch('wayOut', () => {
+      this.#subnets = null
+    })
+  }
+
+  contains(text: string): boolean {
+    const { networks, wayOut } = this.#state
+    const address = IpAddress.tryParse(text)!
+    this.#subnets ??= [
+      ...networks.list().flatMap(({ subnet, subnet6 }) => [subnet, subnet6 ?? []].flat()),
+      ...wayOut === null ? [] : [wayOut.subnet, gateway6Of(wayOut).subnet],
+    ].map(subnet => parseIpPrefix(subnet))
+    return this.#subnets.some(subnet => subnet.contains(address))
+  }
+}
