@@ -42,20 +42,15 @@ lab.test('an allowed connection to a high port survives the first policies of bo
   t.match(client.stdout, 'survived')
 })
 
-lab.test('clients that share one address and exit at once are suggested by their labels', async t => {
+lab.test('clients that share a name and an address, and leave at once, are suggested by their labels', async t => {
   const client = lab.client('node1')
   for (const name of ['db', 'app']) await client.removePolicy(name)
   await client.createPolicy({ name: 'audit', targets: [{ labels: ['role=db'] }], ingress: [], audit: true })
   const shared = address.replace(/\d+$/, '200')
   for (let n = 0; n < CLIENTS; n++) {
-    await client.runTask({
-      name: 'job',
-      labels: { job: String(n) },
-      networks: [{ network: 'net', address: shared }],
-      remove: true,
-      command: ['bash', '-c', `: >/dev/tcp/${address}/50051`],
-    })
-    await until('the removal of the job', async () => (await client.tasks()).every(({ name }) => name !== 'job'))
+    await lab.bareTask('node1', 'job', `net,ip=${shared}`, { labels: { job: String(n) } })
+    await lab.out('node1/job', 'bash', '-c', `: >/dev/tcp/${address}/50051`)
+    await client.removeTask('job', true)
   }
   const { stderr, stdout } = await lab.run('node1', 'tapmesh', 'policy', 'suggest', 'audit')
   t.same(stdout.match(/label=job=\d+|cidr=\S+/g), Array.from({ length: CLIENTS }, (_, n) => `label=job=${n}`))

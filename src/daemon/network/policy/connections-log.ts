@@ -15,14 +15,19 @@ export type Total = Readonly<{ direction: Direction; service: string | null; ver
 
 export const SEVERAL_ADDRESSES: PartyView = { service: null, stack: null, task: null, labels: {}, address: null }
 
+/** Standalone tasks can reuse a name, and rules select them by their labels. */
+function nameOf({ labels, service, task }: PartyView): unknown[] {
+  return [service, task, Object.keys(labels).sort().map(key => [key, labels[key]])]
+}
+
 function groupOf({ direction, network, port, protocol, target, verdict }: Observation): string {
-  return JSON.stringify([verdict, direction, target.service, target.task, network, protocol, port])
+  return JSON.stringify([verdict, direction, nameOf(target), network, protocol, port])
 }
 
 /** Equal for the observations that are summed. */
 export function keyOf(observation: Observation): string {
-  const { address, service, task } = observation.peer
-  return groupOf(observation) + JSON.stringify([service, task, address, observation.isInternalAddress === true])
+  const { isInternalAddress = false, peer } = observation
+  return groupOf(observation) + JSON.stringify([nameOf(peer), peer.address, isInternalAddress])
 }
 
 export class ConnectionLog {

@@ -15,7 +15,7 @@ export class LossLog {
 
   add({ count, direction, policies, target }: Loss, atMs: number): void {
     if (count === 0) return
-    const key = JSON.stringify([direction, target?.service, target?.task, policies])
+    const key = JSON.stringify([direction, target, policies])
     const before = this.#entries.get(key)
     this.#entries.delete(key)
     this.#entries.set(key, {

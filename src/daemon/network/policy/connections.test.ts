@@ -46,6 +46,16 @@ test('many peer addresses of one port share an entry', t => {
     [PEER_ADDRESSES_MAX + 1, 200 - PEER_ADDRESSES_MAX, 2, []])
 })
 
+test('tasks that reuse a name with other labels keep their own entries', t => {
+  const log = new ConnectionLog()
+  for (const side of ['peer', 'target']) {
+    for (const labels of [{ a: '1', b: '2' }, { b: '2', a: '1' }, { a: '3' }]) {
+      log.add({ ...SEEN, [side]: partyOf(known(null, labels)) }, 0)
+    }
+  }
+  t.deepEqual(log.list({}, 0).map(({ count }) => count), [2, 1, 2, 1])
+})
+
 test('a task keeps its address only if no selector can name it', t => {
   t.deepEqual([known('api'), known(null, { tier: 'web' }), known(null), null].map(one => partyOf(one, '10.0.1.9').address),
     [null, null, '10.0.1.9', '10.0.1.9'])
