@@ -35,6 +35,11 @@ test('each peer gets only the ports that it used, and the audit policy is enforc
   t.deepEqual([enforce, gaps], [['from-api', 'to-db', 'to-web', 'audit'], []])
 })
 
+test('a standalone peer is not named by a label that only managers can grant', t => {
+  const peer = { task: standalone('job', { [STACK_LABEL]: 'shop', role: 'backup' }), address: null }
+  t.deepEqual(suggested([seen('', 'db', 5432, { peer })]).lines, ['to-db: label=role=backup 5432/tcp'])
+})
+
 const FROM_API = [{ peers: [{ service: 'api' }], ports: [] }]
 
 test('an audit policy that allows everything seen is only enforced, before those that deny', t => {

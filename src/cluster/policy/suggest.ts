@@ -4,13 +4,14 @@ import { compareText } from '../../base/text.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import { STACK_LABEL } from '../services/stack-label.ts'
 import { hasSameTargets, ruleCount } from './rules.ts'
-import { defaultDenyPolicy, isAddressSelector, matchesTask, selects, type TaskIdentity } from './select.ts'
+import { defaultDenyPolicy, isAddressSelector, matchesTask, peerLabels, selects, type TaskIdentity } from './select.ts'
 import {
   type Direction, DIRECTIONS, type PeerSelector, POLICY_LIST_MAX, POLICY_NAME_MAX, type PolicyPort, type PolicyRule,
   type PolicySpec, type TaskSelector,
 } from './spec.ts'
 import { AddressRules, type PeerAddress } from './suggest-addresses.ts'
 import { peerText, portText } from './syntax.ts'
+import { matchesTranslatedClients } from './translated.ts'
 
 /** With more public addresses on one port, the rule allows every public address. */
 export const PUBLIC_ADDRESSES_MAX = 16
@@ -122,7 +123,7 @@ function allows(policy: Rules, connection: Observed, isTranslated: boolean): boo
     (ports.length === 0 || ports.some(one => one.protocol === protocol
       && (one.protocol === 'icmp' || (port !== null && one.first <= port && port <= one.last))))
     && (peers.length === 0 || peers.some(peer => matchesPeer(peer, connection)
-      && (!isTranslated || !isAddressSelector(peer) || (peer.cidr.endsWith('/0') && !peer.except?.length)))))
+      && (!isTranslated || !isAddressSelector(peer) || matchesTranslatedClients(peer)))))
 }
 
 function matchesPeer(selector: PeerSelector, { network, peer }: Pick<Observed, 'network' | 'peer'>): boolean {
@@ -145,7 +146,7 @@ function selectorOf({ labels, service }: TaskIdentity): TaskSelector | null {
 
 function peerOf({ network, peer }: Observed, addresses: AddressRules): PeerSelector | null {
   if (network === INGRESS_NETWORK) return { network }
-  return peer.task === null ? addresses.selectorOf(peer) : selectorOf(peer.task)
+  return peer.task === null ? addresses.selectorOf(peer) : selectorOf({ ...peer.task, labels: peerLabels(peer.task) })
 }
 
 /** For a peer that peerOf() cannot name. */
