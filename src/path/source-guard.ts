@@ -11,6 +11,7 @@ import { ipv4Source, PROTOCOL_TCP, PROTOCOL_UDP } from '../wire/ipv4.ts'
 import {
   hasIpv6FragmentHeader, IPV6_SOURCE, ipv6Upper, isIpv6Unspecified, linkLocalMacHigh, linkLocalMacLow, PROTOCOL_ICMPV6,
 } from '../wire/ipv6.ts'
+import { isLinkIcmpv6 } from '../wire/link-control.ts'
 import { isLinkLayerOption, NDP_OCTETS, NDP_TARGET, ndpOptionOctets, ROUTER_SOLICITATION_OCTETS } from '../wire/ndp.ts'
 import {
   DROP_MALFORMED, DROP_ROGUE_ROUTER, DROP_SOURCE_IS_LOCAL, DROP_SPOOFED_ADDRESS, DROP_SPOOFED_MAC, DROP_TOO_MANY_TAGS,
@@ -174,8 +175,16 @@ function ipv6Fault(plane: Plane, network: number, place: number, isPromiscuous: 
   if (frame.protocol !== PROTOCOL_TCP && frame.protocol !== PROTOCOL_UDP) {
     const fault = discoveryFault(plane, network, place, isPromiscuous, own)
     if (fault >= 0) return fault
+    if (isAddressSetup(plane.ring.view, frame)) return -1
   }
   return ipv6AddressFault(plane, network, place, isPromiscuous, own, frame.l3At + IPV6_SOURCE)
+}
+
+/** Only NDP and MLD are sent before the sender has an address: RFC 4862 section 5.4.2, RFC 3590 section 4. */
+function isAddressSetup(view: DataView, frame: Frame): boolean {
+  if (!isIpv6Unspecified(view, frame.l3At + IPV6_SOURCE)) return false
+  const upper = ipv6Upper(view, frame.l3At, frame.l4Octets)
+  return (upper & 0xff) === PROTOCOL_ICMPV6 && isLinkIcmpv6(view, frame.l3At, frame.l3At + (upper >> 8))
 }
 
 /** An address belongs to the owner of the IPv4 address or, if link-local, of the MAC that it is derived from. */
@@ -192,8 +201,7 @@ function ipv6AddressFault(plane: Plane, network: number, place: number, isPromis
   const word3 = view.getInt32(at + 12)
   const high = linkLocalMacHigh(view.getInt32(at), view.getInt32(at + 4), word2, word3)
   if (high >= 0) return macFault(plane, network, place, isPromiscuous, high, linkLocalMacLow(word2, word3))
-  // Duplicate address detection sends from the unspecified address: RFC 4862 section 5.4.2.
-  return isPromiscuous || isIpv6Unspecified(view, at) ? -1 : DROP_UNKNOWN_SOURCE
+  return isPromiscuous ? -1 : DROP_UNKNOWN_SOURCE
 }
 
 /**

@@ -4,7 +4,7 @@
 // them are cleared when the forwarding tables change or a learned MAC moves or goes. forward.ts uses them.
 import { ETHER_HEADER_OCTETS, ETHERTYPE_IPV6 } from '../../wire/ether.ts'
 import { ICMPV6_ECHO_REPLY } from '../../wire/icmp.ts'
-import { PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
+import { isIpv6Unspecified, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
 import { VXLAN_HEADER_OCTETS, vxlanMark } from '../../wire/vxlan.ts'
 import {
   MEMBER_REMOTE_CHECKSUM, MEMBER_SEALED, MEMBER_TRAFFIC, NETWORK_INGRESS, NETWORK_MTU, NETWORK_SERVICES, NOWHERE,
@@ -193,6 +193,7 @@ function writeAddresses(plane: Plane, at: number, protocol: number): number {
 function writeAddresses6(plane: Plane, at: number, protocol: number): number {
   const { view, words } = plane.ring
   if (protocol !== TCP && protocol !== UDP && protocol !== PROTOCOL_ICMPV6) return -1
+  if (isIpv6Unspecified(view, at + AT_ADDRESSES6)) return -1 // allowed for NDP and MLD, but the row would match echoes
   const row = rowOf6(plane, at, protocol)
   for (let i = 0; i < 8; i++) words[row + CACHE_ADDRESSES6 + i] = view.getInt32(at + AT_ADDRESSES6 + i * 4)
   return row

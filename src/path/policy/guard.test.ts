@@ -165,8 +165,9 @@ test('ARP, NDP, MLD and IGMP pass a port that is closed, and a missing rule set 
   const all = (mac: string, address: string): Station => ({ mac, address })
   t.is(sent(client, client, arpRequest(client, here.address)), 1)
   t.is(sent(client, client, solicitation(client, here.address)), 1)
-  t.is(sent(client, here, frame6(client, all('33:33:00:00:00:01', 'ff02::1'), 58, icmp6(130, 0, 0, new Uint8Array(16))),
-    FAMILIES[0].frame(client, all('01:00:5e:00:00:01', '224.0.0.1'), 2, new Uint8Array(8))), 2)
+  t.is(sent(client, here, frame6(client, all('33:33:00:00:00:01', 'ff02::1'), 58, icmp6(130, 0, 0, new Uint8Array(16)),
+    { hopLimit: 1 }),
+    FAMILIES[0].frame(client, all('01:00:5e:00:00:01', '224.0.0.1'), 2, new Uint8Array(8)).with(22, 1)), 2)
   t.is(sent(client, here, IPV4.ping(client, here, 1)), 0)
 })
 

@@ -5,13 +5,14 @@
 import { ETHERTYPE_ARP, ETHERTYPE_IPV4 } from '../../wire/ether.ts'
 import {
   ICMP_ECHO_REPLY, ICMP_ECHO_REQUEST, ICMP_HEADER_OCTETS, ICMP_REDIRECT, icmpIsError, icmpType, ICMPV6_ECHO_REPLY,
-  ICMPV6_ECHO_REQUEST, ICMPV6_REDIRECT, icmpv6IsError,
+  ICMPV6_ECHO_REQUEST, icmpv6IsError,
 } from '../../wire/icmp.ts'
 import {
   IPV4_DESTINATION, IPV4_HEADER_OCTETS, IPV4_SOURCE, ipv4FragmentOffset, ipv4Protocol, PROTOCOL_ICMP, PROTOCOL_TCP,
   PROTOCOL_UDP,
 } from '../../wire/ipv4.ts'
 import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper, PROTOCOL_ICMPV6 } from '../../wire/ipv6.ts'
+import { isLinkIcmpv6, isLinkIgmp } from '../../wire/link-control.ts'
 import { swapPorts } from '../../wire/rewrite.ts'
 import { TCP_HEADER_OCTETS, tcpFlags } from '../../wire/tcp.ts'
 import { UDP_HEADER_OCTETS } from '../../wire/udp.ts'
@@ -24,7 +25,7 @@ import type { Packet } from './state.ts'
 // Results of readPacket().
 /** It belongs to the connection with this key, or starts it. */
 export const PACKET_TRACKED = 0
-/** ARP, NDP, MLD or IGMP. */
+/** ARP, or NDP, MLD or IGMP that stays on the link. */
 export const PACKET_EXEMPT = 1
 /** It has a VLAN tag, or is not IP. */
 export const PACKET_OPAQUE = 2
@@ -42,9 +43,6 @@ export const FLAG_IPV6 = 1
 const FLAG_TASK_REQUESTS = 2
 const FLAG_INCOMING_FRAGMENT = 4
 
-const PROTOCOL_IGMP = 2
-const MLD_QUERY = 130
-const MLD2_REPORT = 143
 const ICMP_CHECKSUM = 2
 const ICMP_IDENTIFIER = 4
 const PORTS_BYTES = 4
@@ -81,13 +79,14 @@ export function readPacket(packet: Packet, view: DataView, frame: Frame, task: n
   const at = transportAt(view, frame)
   const isTcp = protocol === PROTOCOL_TCP
   const hasPorts = isTcp || protocol === PROTOCOL_UDP
-  if (!hasPorts && !isIcmpKey(key)) return protocol === PROTOCOL_IGMP && !isV6 ? PACKET_EXEMPT : PACKET_TRACKED
+  if (!hasPorts && !isIcmpKey(key)) return !isV6 && isLinkIgmp(view, frame.l3At) ? PACKET_EXEMPT : PACKET_TRACKED
   if (bytesFrom(frame, at) < (isTcp ? TCP_HEADER_OCTETS : UDP_HEADER_OCTETS)) return PACKET_MALFORMED
   if (!isIncoming && writesChecksumBefore(view, frame, at + (hasPorts ? PORTS_BYTES : ICMP_CHECKSUM))) {
     return PACKET_MALFORMED
   }
   if (isTcp) packet.tcpFlags = tcpFlags(view, at)
-  return hasPorts ? readPorts(key, view, at, isIncoming) : readIcmp(key, view, at, isIncoming)
+  if (hasPorts) return readPorts(key, view, at, isIncoming)
+  return isV6 && isLinkIcmpv6(view, frame.l3At, at) ? PACKET_EXEMPT : readIcmp(key, view, at, isIncoming)
 }
 
 /** A task could have a partial checksum completed into the ports or the ICMP type, after they have been checked. */
@@ -149,8 +148,7 @@ function readIcmp(key: Int32Array, view: DataView, at: number, isIncoming: boole
   }
   // A redirect would let any sender change the task's routes.
   if (isV6 ? icmpv6IsError(type) : icmpIsError(type) && type !== ICMP_REDIRECT) return PACKET_ERROR
-  return isV6 && ((type >= MLD_QUERY && type <= ICMPV6_REDIRECT) || type === MLD2_REPORT) ? PACKET_EXEMPT
-    : PACKET_UNTRACKED
+  return PACKET_UNTRACKED
 }
 
 /** Fills packet.quotedKey for a PACKET_ERROR. False if the quote is incomplete or not from the error's destination. */
