@@ -110,7 +110,7 @@ lab.test('a policy covers routed pods on one node', async t => {
   await untilListens(lab, 'node1/db', 7002)
   const targets = ['10.71.0.17 7001', 'fd00:71::11 7001', '10.71.0.17 7002']
   t.same(await Promise.all(['node1/api', 'node1/other', 'node1'].map(where => reached(where, ...targets))),
-    [targets.slice(0, 2), [], []])
+    [targets.slice(0, 2), [], targets])
   await server.stop()
   await tapmesh('policy rm db')
   for (const name of pods) {

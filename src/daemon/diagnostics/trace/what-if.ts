@@ -8,6 +8,7 @@ import { formatIpv4, macOfAddress, parseIpv4, parseMac } from '../../../base/tex
 import { foldIpv6 } from '../../../path/conntrack/addresses.ts'
 import { copyFlows } from '../../../path/conntrack/copy.ts'
 import type { LearnedRow } from '../../../path/fdb/rows.ts'
+import { PORT_GUARDED, PORT_WORDS } from '../../../path/fib/image.ts'
 import { flowHash, makeFrame as makeParsed, parseFrame } from '../../../path/frame.ts'
 import { workerOf } from '../../../path/steering.ts'
 import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/reader.ts'
@@ -199,7 +200,12 @@ async function fromPort(parts: Parts, { isFromHost, packet, vni }: Exclude<Quest
   const worker = tap.isMultiQueue ? steeredTo(parts, makeFrame(packet, mac, NO_MAC))
     : endpoint.portId % parts.plane.datapath.workers
   const learned = await parts.plane.datapath.learned()
-  const rehearsal = rehearsalOf(parts, learned, worker, ends)
+  // A host reaches its own pods through their veth pairs, where policies exempt it.
+  const exposure = parts.state.exposureAt(endpoint.portId)
+  const target4 = listedAddress(names, vni, packet.to)
+  const ownPod = exposure && [...parts.state.endpointsIn(exposure.network).values()]
+    .find(one => one.task.routed === true && one.endpoint.address === target4)
+  const rehearsal = rehearsalOf(parts, learned, worker, ends, ownPod?.endpoint.slot)
   // What the kernel routes to the way to the host asks for nobody: both MACs are the device's.
   if (isFromHost) return rehearsal.fromPort(endpoint.slot, makeFrame(packet, mac, mac))
   const { mac: target, rehearsed } = rehearsal.macOf(endpoint.slot, makeQuestion(mac, packet.from, packet.to))
@@ -229,13 +235,18 @@ function steeredTo({ plane: { datapath, tunnel: { sockets } } }: Parts, octets: 
   return workerOf(flowHash(view, frame), datapath.workers, sockets.ports.length)
 }
 
-/** All rehearsals share their memory: use it at once, and never behind an await. */
+/**
+ * All rehearsals share their memory: use it at once, and never behind an await.
+ * @param exemptSlot a port whose policies do not apply to the packet
+ */
 function rehearsalOf(parts: Parts, learned: readonly LearnedRow[], worker: number, ends: readonly number[],
-): Rehearsal {
+  exemptSlot?: number): Rehearsal {
   const { plane: { datapath, underlay }, state: { host } } = parts
   const addresses = new Set([...ends, ...host === null ? [] : [parseIpv4(host.address)]].map(one => one | 0))
+  const tables = parts.plane.publisher.tablesOf(worker)
+  if (exemptSlot !== undefined) tables.words[tables.ports + exemptSlot * PORT_WORDS + PORT_GUARDED] = 0
   return new Rehearsal({
-    tables: parts.plane.publisher.tablesOf(worker), learned, seed: SEED, underlay: vtepNumber(underlay.address),
+    tables, learned, seed: SEED, underlay: vtepNumber(underlay.address),
     flows: copyFlows(datapath.flows, SEED, worker, addresses),
     policyNames: parts.plane.tunnel.watches.policyNames,
   })

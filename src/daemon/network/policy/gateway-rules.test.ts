@@ -25,6 +25,30 @@ test('an audit policy drops nothing, and allows nothing beside an enforcing one'
   t.is(textOf(WEB, open), textOf(WEB))
 })
 
+/** The comments of the rules that a packet of the device meets first in a base chain. */
+function commentsIn(hook: string, pod?: { tap: string; network: string }): string[] {
+  const rules = gatewayRules([{ name: 'tm0', policies: [{ ...WEB, ingress: [] }], pod }], () => [])
+    .flatMap(({ add }) => add?.rule ?? [])
+  const from = (name: string): string[] => rules.filter(({ chain }) => chain === name).flatMap(({ comment, expr }) =>
+    expr.length > 1 ? comment : from(/"target":"(.*?)"/.exec(JSON.stringify(expr))?.[1] ?? ''))
+  return from(hook)
+}
+
+const HOOKS = ['input-from-tasks', 'forward-from-tasks', 'output-to-tasks', 'forward-to-tasks']
+const POD = { tap: 'tmt0', network: 'n' }
+
+test('neighbor discovery is exempt only between a task and its host', t => {
+  for (const pod of [undefined, POD]) {
+    t.deepEqual(HOOKS.filter(hook => commentsIn(hook, pod).includes('allow neighbor discovery')),
+      ['input-from-tasks', 'output-to-tasks'])
+  }
+})
+
+test('the node is exempt only for pods, and not for what it forwards', t => {
+  t.deepEqual([undefined, POD].map(pod => HOOKS.filter(hook => commentsIn(hook, pod).includes('allow the node of a pod'))),
+    [[], ['output-to-tasks']])
+})
+
 test('replicas share their chains', t => {
   const devices = Array.from({ length: 1000 }, (_, n) => ({ name: `tmg${n}`, policies: [WEB] }))
   t.is(gatewayRules(devices, () => []).length, rulesOf(WEB).length)

@@ -31,13 +31,17 @@ export type LocalPeers = (selector: TaskSelector, network: string) => readonly s
 
 export type LogLabel = Readonly<{ direction: Direction; verdict: Verdict; allowedBy: string | null }>
 
+type Hook = 'input' | 'forward' | 'output'
 type Side = 'from' | 'to'
 
+const HOOKS: readonly (readonly [Hook, Side])[] = [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
 const ICMP = ['icmp', 'ipv6-icmp']
 const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
 const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')
 /** Conntrack confirms a connection when its first packet has passed. */
 const IS_FIRST = match('==', { '&': [{ ct: { key: 'status' } }, 'confirmed'] }, 0)
+/** IPVS sends the packets that it forwards through the output hook, with the client's address. */
+const IS_FROM_HOST = match('==', { fib: { result: 'type', flags: ['saddr'] } }, 'local')
 const LINK_MESSAGES = ['nd-neighbor-solicit', 'nd-neighbor-advert', 'mld-listener-query', 'mld-listener-report',
   'mld-listener-done', 'mld2-listener-report']
 
@@ -54,13 +58,13 @@ export function parseLogLabel(prefix: string): LogLabel | null {
 export function gatewayRules(devices: readonly GuardedDevice[], localPeers: LocalPeers): NftCommand[] {
   const table = POLICY_TABLE
   const chains = new Chains(localPeers)
-  const hooks = (['from', 'to'] as const).flatMap(side => {
-    const targets = devices.map(one => [one.name, goto(chains.ofDevice(one, side))])
-    return [side === 'from' ? 'input' : 'output', 'forward'].flatMap(hook => [
+  const hooks = HOOKS.flatMap(([hook, side]) => {
+    const targets = devices.map(one => [one.name, goto(chains.ofDevice(one, hook, side))])
+    return [
       table.chain(hook, 'filter', PRIORITY_FILTER, `${hook}-${side}-tasks`),
       table.rule(`${hook}-${side}-tasks`, 'selected tasks',
         { vmap: { key: meta(side === 'from' ? 'iifname' : 'oifname'), data: { set: targets } } }),
-    ])
+    ]
   })
   return [...table.flush(), ...chains.commands, ...hooks]
 }
@@ -75,20 +79,23 @@ class Chains {
     this.#localPeers = localPeers
   }
 
-  ofDevice(guarded: GuardedDevice, side: Side): string {
+  /** As in Kubernetes, a pod accepts the connections that its own node opens, such as the kubelet's probes. */
+  ofDevice(guarded: GuardedDevice, hook: Hook, side: Side): string {
     const { name, pod } = guarded
     const [begun, answered] = side === 'from' ? ['egress', 'ingress'] as const : ['ingress', 'egress'] as const
     const other = side === 'from' ? 'oifname' : 'iifname'
-    const checks = this.#chain([side, pod?.network, guarded.policies.map(policy => policy.name)], () => [
-      ['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT],
+    const checks = this.#chain([hook, side, pod?.network, guarded.policies.map(policy => policy.name)], () => [
+      ...hook === 'forward' ? []
+        : [['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT] as const],
       ['allow related errors', match('in', { ct: { key: 'state' } }, 'related'), protocolIn(ICMP), ACCEPT],
-      ['replies', IS_REPLY, goto(this.#ofDirection(guarded, answered, true))],
+      ['replies', IS_REPLY, pod !== undefined && hook === 'input' ? ACCEPT : goto(this.#ofDirection(guarded, answered, true))],
       // Once conntrack has forgotten a revoked connection, it would take it for one in the opposite direction.
       ...isEnforced(guarded.policies) ? [['drop TCP segments without a connection', IS_NEW,
         match('!=', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn'), COUNTED, DROP] as const] : [],
+      ...pod !== undefined && hook === 'output' ? [['allow the node of a pod', IS_FROM_HOST, ACCEPT] as const] : [],
       ['requests', goto(this.#ofDirection(guarded, begun, false))],
     ])
-    return pod === undefined ? checks : this.#chain([side, name], () => [
+    return pod === undefined || hook !== 'forward' ? checks : this.#chain([side, name], () => [
       ['checked by the data plane', device(other, pod.tap), ACCEPT],
       ['allow a pod to reach itself', device(other, name), ACCEPT],
       ['other traffic', goto(checks)],
