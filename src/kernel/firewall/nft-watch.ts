@@ -1,20 +1,20 @@
-// Reports the removal of an nftables table, as by `nft flush ruleset`: linux/netfilter/nf_tables.h.
+// Reports changes of an nftables table, as by `nft flush ruleset`: linux/netfilter/nf_tables.h.
 import netlink from 'netlink'
 import { parseAttributes, textOf } from '../netlink/message.ts'
 import { openNetlinkSocket } from '../netlink/netlink-socket.ts'
 
 const NFNLGRP_NFTABLES = 7
-const NFT_MSG_DELTABLE = 10 << 8 | 2
+/** Messages about a table, and about its chains, rules, sets and set elements, all name it in this attribute. */
 const NFTA_TABLE_NAME = 1
 /** struct nfgenmsg: family, version, generation. */
 const NFGENMSG_BYTES = 4
 
 /**
- * Watches the calling thread's network namespace until the returned function is called, once. Notifications that
- * overflow the socket are lost, so the caller must also check periodically.
+ * Watches the calling thread's network namespace until the returned function is called, once. The caller's own changes
+ * are reported too. Notifications that overflow the socket are lost, so the caller must also check periodically.
  * @throws KernelError without nftables or CAP_NET_ADMIN
  */
-export function watchTableRemoval(name: string, onRemoved: () => void): () => void {
+export function watchTable(name: string, onChange: () => void): () => void {
   const socket = openNetlinkSocket(netlink.Protocol.NETFILTER)
   try {
     socket.addMembership(NFNLGRP_NFTABLES)
@@ -24,15 +24,23 @@ export function watchTableRemoval(name: string, onRemoved: () => void): () => vo
   }
   socket.unref()
   socket.on('error', () => {})
-  // An exception inside a callback of the package would abort the process.
-  socket.on('message', (datagram, from) => { if (from.port === 0 && removesTable(datagram, name)) setImmediate(onRemoved) })
+  let isPending = false
+  socket.on('message', (datagram, from) => {
+    if (isPending || from.port !== 0 || !namesTable(datagram, name)) return
+    isPending = true
+    // An exception inside a callback of the package would abort the process.
+    setImmediate(() => {
+      isPending = false
+      onChange()
+    })
+  })
   return () => socket.close()
 }
 
-function removesTable(datagram: Buffer, name: string): boolean {
+function namesTable(datagram: Buffer, name: string): boolean {
   try {
-    return netlink.parseMessages(datagram).some(({ data, type }) => type === NFT_MSG_DELTABLE
-      && textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME) === name)
+    return netlink.parseMessages(datagram).some(({ data }) =>
+      textOf(parseAttributes(data.subarray(NFGENMSG_BYTES)), NFTA_TABLE_NAME) === name)
   } catch {
     return false
   }

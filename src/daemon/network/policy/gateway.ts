@@ -7,7 +7,7 @@ import { LogOnce } from '../../../base/log-once.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { watchTableRemoval } from '../../../kernel/firewall/nft-watch.ts'
+import { watchTable } from '../../../kernel/firewall/nft-watch.ts'
 import { linkByName, setLink } from '../../../kernel/netlink/link.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { address6Of } from '../egress/subnet.ts'
@@ -144,7 +144,8 @@ export class GatewayPolicy {
   async #set(devices: readonly GuardedDevice[]): Promise<void> {
     this.#isAbsent = false
     const commands = gatewayRules(devices, (selector, network) => this.#localPeers(selector, network))
-    this.#unwatch ??= watchTableRemoval(POLICY_TABLE.name, () => this.#touch())
+    // The check that follows this daemon's own write finds the table complete, and writes nothing.
+    this.#unwatch ??= watchTable(POLICY_TABLE.name, () => this.#touch())
     await this.#log.open()
     await this.#table.set(commands)
     this.#wasUsed = true
