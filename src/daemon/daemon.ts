@@ -112,7 +112,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
 
   // network
   const networks = new Networks(base, host)
-  const dns = new DnsServers({ state, directory: plane.publisher.directory }, clock,
+  const dns = new DnsServers({ state, directory: plane.publisher.directory, policies: plane.publisher.policies }, clock,
     log.child({ room: 'dns' }), tunnel.held)
   const connections = new Connections(base)
   const ipv6Forwarding = new Ipv6Forwarding({ ...base, host })

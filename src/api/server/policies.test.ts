@@ -106,6 +106,21 @@ test('a default-deny network explains its name, and warns about closed ports of 
   t.deepEqual(await create('two', 8081), [])
 })
 
+test('policies and services warn about a --dns server that no egress policy allows', async t => {
+  const { client } = await startManager(t)
+  const create = async (name: string) =>
+    (await client.createService({ name, command: SLEEP, replicas: 0, dns: ['192.0.2.53'] })).pending
+  const warning = (name: string): string =>
+    `no egress policy allows service ${name} to query 192.0.2.53 (--dns); allow ports 53/udp and 53/tcp to that server`
+  t.deepEqual(await create('one'), [])
+  const closed = { name: 'closed', targets: [{}], egress: [] }
+  t.deepEqual((await client.createPolicy({ ...closed, name: 'audit', audit: true })).policy.warnings, [])
+  t.deepEqual((await client.createPolicy(closed)).policy.warnings, [warning('one')])
+  t.deepEqual(await create('two'), [warning('two')])
+  await client.createPolicy({ ...closed, name: 'dns', egress: [{ peers: [{ cidr: '192.0.2.53/32' }], ports: [] }] })
+  t.deepEqual((await client.policy('closed')).warnings, [])
+})
+
 test('invalid policies are refused', async t => {
   const { client } = await startManager(t)
   const from = (peer: object) => ({ ingress: [{ peers: [peer], ports: [] }] })

@@ -9,7 +9,8 @@ and from then on only those that a rule of any of its policies allows. Egress
 is restricted separately, by --egress policies; a connection must be allowed
 at both ends. Policies cover all interfaces of a task, in IPv4 and IPv6.
 Replies, related ICMP errors, ARP, neighbor discovery and the embedded DNS
-always pass. Tasks on the host network cannot be selected.
+always pass, but the servers of --dns need an egress rule. A routed pod always
+accepts its own node. Tasks on the host network cannot be selected.
 
 A rule allows each of its peers on each of its ports. Without peers it allows
 any peer, and without ports every protocol. A policy with neither has no rule

@@ -17,6 +17,7 @@ import { lacksHostIpv6 } from '../networks/host-ipv6.ts'
 export type NamedTask = Readonly<{
   endpoints: readonly Readonly<{ network: string }>[]
   service?: Readonly<{ service: string }> | null
+  id?: string
   name?: string
   /** The host, which has other name servers for other names. */
   isHost?: boolean

@@ -17,6 +17,8 @@ import { askByTcp, askByUdp, type Asked, type NameServer } from './upstream.ts'
 
 /** All servers have this long; askers wait for five seconds. */
 export const FORWARD_TIMEOUT_MS = 4000
+/** A query that a policy is expected to deny is still sent, so that the policy decides and records the denial. */
+export const DENIED_TIMEOUT_MS = 100
 /** Questions that wait for servers outside at one time. */
 export const FORWARDS_MAX = 1024
 /** What we take of a server in one datagram: it passes everywhere without being cut. */
@@ -34,6 +36,8 @@ export type ForwarderParts = Readonly<{
   pending: { count: number }
   /** For all servers together; absent: FORWARD_TIMEOUT_MS. */
   timeoutMs?: number
+  /** The reason, if a network policy denies all servers; otherwise null. */
+  denial?: ((protocol: 'tcp' | 'udp') => string | null) | undefined
 }>
 
 /** An answer, and whether it is one that a server before did not give. */
@@ -143,7 +147,10 @@ export class Forwarder {
       note?.("the host's resolv.conf lists no usable name server: SERVFAIL")
       return Promise.resolve(null)
     }
-    const { counts, options, timeoutMs = FORWARD_TIMEOUT_MS } = this.#parts
+    const { counts, options } = this.#parts
+    const denial = this.#parts.denial?.(isTcp ? 'tcp' : 'udp') ?? null
+    if (denial !== null) note?.(denial)
+    const timeoutMs = denial === null ? this.#parts.timeoutMs ?? FORWARD_TIMEOUT_MS : DENIED_TIMEOUT_MS
     const { isRotating, silenceMs } = options()
     const servers = isRotating ? this.#rotated(listed) : listed
     // All of them are to have a turn within the time.

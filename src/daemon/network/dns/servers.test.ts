@@ -3,6 +3,7 @@ import test, { type ExecutionContext } from 'ava'
 import dnsPacket from 'dns-packet'
 import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
+import { readQuery } from '../../../cluster/dns/message.ts'
 import { importCopy, replacements } from '../../fake-kernel/loader.test-kit.ts'
 import { memoryState } from '../../store/node-state.test-kit.ts'
 import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
@@ -36,14 +37,16 @@ function world(t: ExecutionContext) {
   pending.clear()
   const state = memoryState()
   state.networks.add({ id: 'n', name: 'n', subnet: '10.9.0.0/24', internal: true } as NetworkRecord)
-  const servers = new DnsServers({ state, directory: new Directory(state) }, new FakeClock(), pino({ level: 'silent' }))
+  const selected = new Map<string, object>()
+  const servers = new DnsServers({ state, directory: new Directory(state), policies: { selected } }, new FakeClock(),
+    pino({ level: 'silent' }))
   t.teardown(() => servers.close())
   /** Returns a function that sends one query from the new task. */
   const serve = (name: string, dns = ['10.9.0.53', '10.9.0.54']) => {
     servers.look({ id: name, name, dns, endpoints: [{ network: 'n' }] } as TaskRecord)
     return () => answers.get(`tm-${name}`)!(QUERY, false)
   }
-  return { serve, servers }
+  return { selected, serve, servers }
 }
 
 test.serial('on internal networks, only the servers of --dns are queried, from the namespace of the task', t => {
@@ -60,6 +63,22 @@ test.serial('the pending queries of a task end with it', async t => {
   await reply
   t.deepEqual([...pending], [])
   t.like(servers.counts(), { 'dns.servfail': 1, 'dns.upstream_late': 0 })
+})
+
+test.serial('a query fails early, with the reason, only if an enforcing policy denies every server', async t => {
+  const { selected, servers } = world(t)
+  const task = { id: 'web', name: 'web', dns: ['192.0.2.53', '192.0.2.54'], endpoints: [{ network: 'n' }] } as TaskRecord
+  const ask = (isAudit: boolean, cidr: string) => {
+    selected.set('web', { egress: { isAudit, policies: [{ spec: { egress: [{ peers: [{ cidr }], ports: [] }] } }] } })
+    const notes: string[] = []
+    const reply = servers.namesFor(task).reply(readQuery(QUERY).query, { isTcp: false, limitOctets: 512 },
+      note => notes.push(note))
+    return { notes, reply }
+  }
+  for (const { notes } of [ask(true, '10.0.0.0/8'), ask(false, '192.0.2.54/32')]) t.notRegex(notes.join(), /policy/)
+  const { notes, reply } = ask(false, '10.0.0.0/8')
+  t.is(dnsPacket.decode(await reply).rcode, 'SERVFAIL')
+  t.regex(notes.join('\n'), /no egress policy allows task web to query 192.0.2.53, 192.0.2.54.*within 100 ms: SERVFAIL$/s)
 })
 
 test.serial('the limit of pending queries applies to all tasks together', t => {

@@ -6,13 +6,15 @@ import { messageOf } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { makeRandom } from '../../../base/prng.ts'
+import { deniedNameServers, deniedNameServersText } from '../../../cluster/policy/name-servers.ts'
 import { netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import { netnsOf } from '../networks/endpoints.ts'
+import type { NodePolicies, Restriction } from '../policy/policies.ts'
 import { dnsCountsView, makeDnsCounts } from './counts.ts'
 import { type DirectoryOwner, type NamedTask, NameDirectory } from './directory.ts'
-import { Forwarder } from './forwarder.ts'
+import { Forwarder, type ForwarderParts } from './forwarder.ts'
 import { HostResolver } from './host.ts'
 import { PassedSockets } from './passed-sockets.ts'
 import { CONTAINER_NAME_SERVER, HOST_NAME_SERVER, searchOf, TASK_NAME_SERVER } from './resolv-conf.ts'
@@ -22,6 +24,8 @@ import type { NameServer } from './upstream.ts'
 
 /** The sockets of a task, the namespace that they are in, and the forwarder to its own servers. */
 type Served = Readonly<{ sockets: DnsSockets; inode: number; forwarder: Forwarder | null }>
+
+type Owner = DirectoryOwner & Readonly<{ policies: Pick<NodePolicies, 'selected'> }>
 
 /** In place of a namespace's inode, for the host's sockets. */
 const HOST_INODE = 0
@@ -39,14 +43,18 @@ export class DnsServers {
   #addresses: readonly string[] = []
   #servers: readonly NameServer[] = []
   readonly #state: DirectoryOwner['state']
+  readonly #policies: Owner['policies']
+  /** By the egress policies of one task, which can be too long to search for every query. */
+  readonly #denials = new WeakMap<Restriction, Record<'tcp' | 'udp', string | null>>()
   #hostSockets: DnsSockets | null = null
   #isClosed = false
 
   /** @param held see Tunnel.held */
-  constructor(owner: DirectoryOwner, clock: Clock, log: Log, held = new Map<string, number>()) {
+  constructor(owner: Owner, clock: Clock, log: Log, held = new Map<string, number>()) {
     this.passed = new PassedSockets(held)
     this.#log = log
     this.#state = owner.state
+    this.#policies = owner.policies
     this.#host = new HostResolver(clock)
     this.#parts = {
       clock, counts: this.#counts, host: this.#host, directory: new NameDirectory(owner),
@@ -55,15 +63,28 @@ export class DnsServers {
     }
   }
 
-  #forwarderTo(servers: () => readonly NameServer[], clock: Clock): Forwarder {
-    return new Forwarder({ clock, servers, counts: this.#counts, options: () => this.#host.options,
+  #forwarderTo(servers: () => readonly NameServer[], clock: Clock, denial?: ForwarderParts['denial']): Forwarder {
+    return new Forwarder({ clock, servers, denial, counts: this.#counts, options: () => this.#host.options,
       pending: this.#pending, randomId: () => randomBytes(2).readUInt16BE(0) })
   }
 
   /** As in Docker, a task's own servers are asked from its namespace, so they can be on its networks. */
-  #ownForwarder({ dns = [], name = '' }: NamedTask): Forwarder | null {
+  #ownForwarder(task: NamedTask): Forwarder | null {
+    const { dns = [], name = '' } = task
     const own = dns.map(address => ({ address, port: DNS_PORT, netns: netnsOf({ name }) }))
-    return own.length === 0 ? null : this.#forwarderTo(() => own, this.#parts.clock)
+    return own.length === 0 ? null : this.#forwarderTo(() => own, this.#parts.clock, protocol => this.#denial(task, protocol))
+  }
+
+  #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {
+    const egress = this.#policies.selected.get(id)?.egress
+    if (egress?.isAudit !== false) return null
+    const denialOf = (one: 'tcp' | 'udp'): string | null => {
+      const denied = deniedNameServers(dns, one, egress.policies.flatMap(({ spec }) => spec.egress ?? []),
+        endpoints.flatMap(({ network }) => this.#state.networks.get(network) ?? []))
+      return denied.length < dns.length ? null : deniedNameServersText(`task ${name}`, denied)
+    }
+    if (!this.#denials.has(egress)) this.#denials.set(egress, { tcp: denialOf('tcp'), udp: denialOf('udp') })
+    return this.#denials.get(egress)![protocol]
   }
 
   get directory(): NameDirectory {

@@ -1,4 +1,5 @@
 // The view of a policy: what it selects now, and what a user should know about it.
+import { deniedNameServers, deniedNameServersText } from '../../../cluster/policy/name-servers.ts'
 import type { PolicyRow } from '../../../cluster/policy/rows.ts'
 import {
   defaultDenyPolicy, isAddressSelector, matchesTask, selects, serviceIdentity, type TaskIdentity,
@@ -15,7 +16,9 @@ import type { PolicyView } from './views.ts'
 const UNMATCHED_SHOWN_MAX = 10
 
 /** A service, or a task without one. */
-type Workload = Readonly<{ identity: TaskIdentity; tasks: number; isOnHost: boolean; ports: readonly PublishedPort[] }>
+type Workload = Readonly<{
+  identity: TaskIdentity; tasks: number; isOnHost: boolean; ports: readonly PublishedPort[]; spec?: ServiceSpec
+}>
 
 /** The result is valid until the records change. */
 export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
@@ -39,6 +42,11 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
     }
     return closedPorts.get(workload) ?? null
   }
+  const nameServers = new Map<Workload, string[]>()
+  const nameServersOf = (workload: Workload): string[] => {
+    if (!nameServers.has(workload)) nameServers.set(workload, workload.spec ? nameServerWarnings(records, workload.spec) : [])
+    return nameServers.get(workload)!
+  }
   return ({ createdAt, id, spec, updatedAt, version }) => {
     const matching = workloads.filter(({ identity }) => selects(spec, identity))
     const selected = matching.filter(({ isOnHost }) => !isOnHost)
@@ -51,7 +59,8 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
       tasks: selected.reduce((sum, { tasks }) => sum + tasks, 0),
       warnings: [...unmatchedWarnings(unmatched), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
         `service ${identity.service} uses the host network, where policies do not apply`),
-      ...enforcesIngress(spec) ? selected.flatMap(workload => closedPortsOf(workload) ?? []) : [], ...older],
+      ...enforcesIngress(spec) ? selected.flatMap(workload => closedPortsOf(workload) ?? []) : [],
+      ...enforcesEgress(spec) ? selected.flatMap(nameServersOf) : [], ...older],
     }
   }
 }
@@ -69,13 +78,30 @@ export function closedPortWarnings({ networks, policies }: ClusterRecords, spec:
   return warning === null ? [] : [warning]
 }
 
+/** A warning if the egress policies of a service deny some of its own name servers. */
+export function nameServerWarnings({ networks, policies }: ClusterRecords, spec: ServiceSpec): string[] {
+  const { dns = [], hostNetwork } = spec.task
+  if (dns.length === 0 || hostNetwork === true) return []
+  const identity = serviceIdentity(spec, networks)
+  const enforcing = Array.from(policies.values(), row => row.spec)
+    .filter(policy => enforcesEgress(policy) && selects(policy, identity))
+  if (enforcing.length === 0) return []
+  const denied = deniedNameServers(dns, 'udp', enforcing.flatMap(({ egress = [] }) => egress),
+    spec.task.networks.flatMap(({ id }) => networks.get(id) ?? []))
+  return denied.length === 0 ? [] : [deniedNameServersText(`service ${spec.name}`, denied)]
+}
+
+function enforcesEgress({ audit, egress }: PolicySpec): boolean {
+  return !audit && egress !== undefined
+}
+
 function enforcesIngress({ audit, ingress }: PolicySpec): boolean {
   return !audit && ingress !== undefined
 }
 
 function workloadsOf({ endpoints, facts, networks }: ClusterRecords): Workload[] {
   const services = [...facts.services.values()].map(({ id, spec }) => ({ identity: serviceIdentity(spec, networks),
-    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, ports: spec.ports }))
+    tasks: facts.liveTasksOf(id).size, isOnHost: spec.task.hostNetwork === true, ports: spec.ports, spec }))
   const standalone = [...endpoints.values()]
     .filter(row => !row.hidden && !isHostRow(row) && row.taskId !== INGRESS_TASK && !facts.tasks.has(namedTaskKey(row)))
   return [...services, ...Array.from(Map.groupBy(standalone, ({ taskId }) => taskId).values(), rows => ({

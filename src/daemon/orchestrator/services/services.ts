@@ -24,8 +24,8 @@ import type { IngressPorts } from '../../network/ingress/ports.ts'
 import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
-import { closedPortWarnings } from '../policies/show.ts'
 import { lostAddressWarnings } from './client-addresses.ts'
+import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
 import { olderNodeWarnings } from './job-plan.ts'
@@ -418,7 +418,7 @@ function warningsOf({ records }: ClusterLink, spec: ServiceSpec, before?: Servic
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
     ...lostAddressWarnings(spec, before, records.networks),
     ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec),
-    ...closedPortWarnings(records, spec)]
+    ...closedPortWarnings(records, spec), ...nameServerWarnings(records, spec)]
 }
 
 function pendingOf({ records }: ClusterLink, { id, name }: NamedService): string[] {
