@@ -74,7 +74,7 @@ export async function apply(client: Client, { before, contents, networks, polici
     } else complain(`the stack is partly deployed (changed or removed: ${changed.join(', ')}); deploy it again`)
     throw error
   }
-  await removePolicies(client, policies.remove)
+  await removePolicies(client, policies.remove, remove.map(name => before.get(name)!))
   await reportPolicyWarnings(client, policies, deployed.flatMap(({ pending }) => pending))
   for (const version of contents) {
     const { kind } = version.planned

@@ -3,11 +3,12 @@ import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, NotFoundError } from '../../../base/errors.ts'
 import { ruleCount } from '../../../cluster/policy/rules.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
-import type { Client, PolicyView } from '../../client.ts'
+import type { Client, PolicyView, ServiceView } from '../../client.ts'
 import { complain } from '../failure.ts'
 import { print } from '../output.ts'
 import type { Refuse } from './file/mistake.ts'
 import { type Planned, STACK_LABEL, type StackPlan } from './file/plan.ts'
+import { untilTasksEnded } from './tasks.ts'
 
 export type PolicyChanges = Readonly<{
   /** In the order in which they are to be written. */
@@ -44,7 +45,10 @@ export function policyChanges(stack: string, { policies, refused }: StackPlan, e
   }
 }
 
-export async function removePolicies(client: Client, policies: readonly PolicyView[]): Promise<void> {
+/** @param removed services whose tasks may need the policies until they have exited */
+export async function removePolicies(client: Client, policies: readonly PolicyView[], removed: readonly ServiceView[],
+): Promise<void> {
+  if (policies.length > 0) await untilTasksEnded(client, removed)
   for (const { id, name } of policies) {
     print(`Removing policy ${name}`)
     for (const line of (await client.removePolicy(id)).pending) complain(line)

@@ -53,7 +53,7 @@ async function removeStack(client: Client, stack: string): Promise<void> {
     await untilFree(remove)
   }
   await untilDropped(client, networks.filter(isOurs).map(({ id }) => id))
-  await removePolicies(client, policies)
+  await removePolicies(client, policies, services)
 }
 
 async function untilFree(remove: () => Promise<unknown>): Promise<void> {

@@ -73,7 +73,7 @@ export class NodePolicies {
 
   /** By the current policies, also for a task that is not stored yet. null: it is not restricted. */
   selectionOf(task: LocalTask & Readonly<{ id: string }>): Selection | null {
-    // `stack rm` removes the policies while the tasks are still stopping.
+    // A policy may be removed together with its service, while the tasks are still stopping.
     const kept = this.#isRemoved(task) ? this.selected.get(task.id) : undefined
     if (this.#policies.size === 0) return kept ?? null
     const identity = this.identities.ofTask(task)
