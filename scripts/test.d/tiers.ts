@@ -82,9 +82,9 @@ const subjects: readonly Subject[] = [
     name: 'policy',
     paths: ['src/path/policy/', 'src/path/cache/', 'src/cluster/policy/', 'src/daemon/network/policy/',
       'src/daemon/orchestrator/policies/', 'src/kernel/firewall/', 'src/api/cli/policy/'],
-    jobs: ['policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
+    jobs: ['policy/exemptions', 'policy/audit', 'policy/flush', 'policy/gateway', 'policy/matrix',
       'policy/visibility', 'policy/suggest',
-      'src/api/server/policies.long'],
+      'src/api/server/policies.long', 'src/api/cli/stack/policies.long'],
   },
   {
     name: 'load balancing and DNS',

@@ -55,7 +55,7 @@ const FROM_B: Case[] = [
   ['its own endpoint, a probe', ({ a, b }) => arpFrame(BROADCAST, b.mac, 1,
     { mac: b.mac, address: '0.0.0.0' }, a)],
   ['its own endpoint, IPv6', ({ a, b }) => v6(b, a, b.linkLocal)],
-  ['its own endpoint, IPv6 from nobody', ({ a, b }) => v6(b, a, NOBODY)],
+  ['its own endpoint, IPv6 from nobody', ({ a, b }) => v6(b, a, NOBODY), 'unknown_source'],
   ['its own endpoint, something else', ({ a, b }) => ether(a.mac, b.mac, 0x88b5, PAYLOAD)],
   ['a MAC of another VTEP', ({ a, c }) => udpFrame(c, a, PAYLOAD), 'wrong_vtep'],
   ['a MAC of another VTEP, to all', ({ a, c }) => arpRequest(c, a.address), 'wrong_vtep'],

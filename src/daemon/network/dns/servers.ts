@@ -72,7 +72,8 @@ export class DnsServers {
   #ownForwarder(task: NamedTask): Forwarder | null {
     const { dns = [], name = '' } = task
     const own = dns.map(address => ({ address, port: DNS_PORT, netns: netnsOf({ name }) }))
-    return own.length === 0 ? null : this.#forwarderTo(() => own, this.#parts.clock, protocol => this.#denial(task, protocol))
+    if (own.length === 0) return null
+    return this.#forwarderTo(() => own, this.#parts.clock, protocol => this.#denial(task, protocol))
   }
 
   #denial({ dns = [], endpoints, id = '', name }: NamedTask, protocol: 'tcp' | 'udp'): string | null {

@@ -34,7 +34,8 @@ export type LogLabel = Readonly<{ direction: Direction; verdict: Verdict; allowe
 type Hook = 'input' | 'forward' | 'output'
 type Side = 'from' | 'to'
 
-const HOOKS: readonly (readonly [Hook, Side])[] = [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
+const HOOKS: readonly (readonly [Hook, Side])[] =
+  [['input', 'from'], ['forward', 'from'], ['output', 'to'], ['forward', 'to']]
 const ICMP = ['icmp', 'ipv6-icmp']
 const IS_REPLY = match('==', { ct: { key: 'direction' } }, 'reply')
 const IS_NEW = match('in', { ct: { key: 'state' } }, 'new')
@@ -88,7 +89,8 @@ class Chains {
       ...hook === 'forward' ? []
         : [['allow neighbor discovery', match('==', field('type', 'icmpv6'), { set: LINK_MESSAGES }), ACCEPT] as const],
       ['allow related errors', match('in', { ct: { key: 'state' } }, 'related'), protocolIn(ICMP), ACCEPT],
-      ['replies', IS_REPLY, pod !== undefined && hook === 'input' ? ACCEPT : goto(this.#ofDirection(guarded, answered, true))],
+      ['replies', IS_REPLY,
+        pod !== undefined && hook === 'input' ? ACCEPT : goto(this.#ofDirection(guarded, answered, true))],
       // Once conntrack has forgotten a revoked connection, it would take it for one in the opposite direction.
       ...isEnforced(guarded.policies) ? [['drop TCP segments without a connection', IS_NEW,
         match('!=', { '&': [field('flags', 'tcp'), { '|': ['syn', 'ack'] }] }, 'syn'), COUNTED, DROP] as const] : [],

@@ -44,7 +44,8 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
   }
   const nameServers = new Map<Workload, string[]>()
   const nameServersOf = (workload: Workload): string[] => {
-    if (!nameServers.has(workload)) nameServers.set(workload, workload.spec ? nameServerWarnings(records, workload.spec) : [])
+    if (workload.spec === undefined) return []
+    if (!nameServers.has(workload)) nameServers.set(workload, nameServerWarnings(records, workload.spec))
     return nameServers.get(workload)!
   }
   return ({ createdAt, id, spec, updatedAt, version }) => {
