@@ -54,7 +54,7 @@ async function list({ control, query }: Context) {
 
 async function inspect({ access, control, params }: Context) {
   const image = await control.images.get(params['name']!)
-  const { Architecture, Config, Healthcheck, Os } = await control.tasks.images.inspect(image.id)
+  const { Architecture, Config, Healthcheck, Os } = await control.images.inspect(image.id)
   const env = Config?.Env ?? []
   return { ...identityOf(image), Parent: '', Created: image.createdAt, Architecture, Os,
     Config: { ...Config, Env: access === 'full' ? env : hiddenEnv(env), Healthcheck: Healthcheck ?? undefined } }

@@ -1,11 +1,12 @@
 // What people ask of the images of this node.
 import { z } from 'zod'
-import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
+import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
 import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import { guardOf, type Images } from './images.ts'
 import { PodmanError } from './podman.ts'
+import { SharedQueries } from './shared-queries.ts'
 import type { ImageControl, ImagesRemoved, ImageView } from './views.ts'
 
 /** Of `podman images`. */
@@ -20,21 +21,25 @@ const DIGITS = /^(?:sha256:)?[0-9a-f]{4,64}$/
 
 export function makeImageControl(images: Images): ImageControl {
   const { podman } = images
+  // Clients with read-only access can repeat these at will. Tasks, pulls and removals do not wait for the inspections.
+  const listings = new SharedQueries(async () =>
+    listed.parse(await podman.ask(['images', '--format', 'json', '--no-trunc'])))
+  const inspections = new SharedQueries(name => images.inspect(name))
   const list = async (): Promise<ImageView[]> => {
     if (!podman.hasStore) return []
-    const rows = listed.parse(await podman.ask(['images', '--format', 'json', '--no-trunc']))
+    const rows = await listings.get()
     // podman prints an image once for each of its tags.
     return [...new Map(rows.map(row => [row.Id, row])).values()].map(({ Created, Id, Names, RepoDigests, Size }) => ({
       id: Id.replace('sha256:', ''), names: (Names ?? []).filter(name => !name.includes('@')), digests: RepoDigests ?? [],
       createdAt: new Date(Created * 1000).toISOString(), octets: Size, tasks: images.usersOf(Id.replace('sha256:', '')),
     }))
   }
-  const find = async (which: string): Promise<ImageView> => {
+  const find = async (which: string, inspect = (name: string) => images.inspect(name)): Promise<ImageView> => {
     const all = await list()
     const named = DIGITS.test(which) ? all.filter(({ id }) => id.startsWith(which.replace('sha256:', ''))) : []
     if (named.length === 1) return named[0]!
     checkImageName(which)
-    const id = podman.hasStore ? await images.inspect(withTag(which)).then(({ Id }) => Id, () => '') : ''
+    const id = podman.hasStore ? await inspect(withTag(which)).then(({ Id }) => Id, noIdUnlessLimit) : ''
     const found = all.find(image => image.id === id)
     if (found === undefined) throw new NotFoundError(`No such image: ${withTag(which)}`, { image: which })
     return found
@@ -49,7 +54,9 @@ export function makeImageControl(images: Images): ImageControl {
     return { untagged: [...names], deleted: isWhole ? [image.id] : [], octets: isWhole ? image.octets : 0 }
   }
   return {
-    list, get: find,
+    list,
+    get: which => find(which, name => inspections.get(name)),
+    inspect: id => inspections.get(id),
     pulls: () => images.pulls(),
     pin: (name, auths) => images.pin(name, auths),
     pull: async (said, auths) => {
@@ -101,6 +108,11 @@ export function makeImageControl(images: Images): ImageControl {
       return { registry: await images.logins.shareFor(reference) }
     },
   }
+}
+
+function noIdUnlessLimit(error: unknown): string {
+  if (error instanceof LimitError) throw error
+  return ''
 }
 
 async function removeGuard({ podman }: Images, id: string): Promise<void> {

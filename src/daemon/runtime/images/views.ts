@@ -2,6 +2,7 @@
 import { z } from 'zod'
 import type { Pinned } from '../../../cluster/services/requests.ts'
 import { count, time } from '../../common/view-parts.ts'
+import type { ImageFacts } from './image-config.ts'
 
 export const pullShape = z.strictObject({
   name: z.string(),
@@ -41,6 +42,8 @@ export type Login = { registry: string; username: string; password: string; loca
 export interface ImageControl {
   list(): Promise<ImageView[]>
   get(which: string): Promise<ImageView>
+  /** The configuration and platform of the image with this ID. */
+  inspect(id: string): Promise<ImageFacts>
   pulls(): PullView[]
   /** @param auths for this pull only */
   pull(name: string, auths?: Record<string, { auth: string }>): Promise<ImageView>
