@@ -9,12 +9,15 @@ import {
 } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { ErrorView } from '../schema/error.ts'
+import { checkEntryCounts, hasMoreEntries } from './json-limits.ts'
 
 export const BODY_OCTETS_MAX = 4 << 20
 /** A body that is too long is read on, so that the answer is heard, but no further than this. */
 const DISCARD_OCTETS_MAX = 64 << 20
 /** Where the last element of an endless list of faults would help nobody. */
 export const FAULTS_MAX = 20
+/** Above this many entries, validation stops at the first error: each one takes about a kilobyte. */
+const FULL_REPORT_ENTRIES_MAX = 1024
 
 /** The body is longer than BODY_OCTETS_MAX: 413. */
 export class OversizeError extends LimitError {}
@@ -46,7 +49,7 @@ async function* lines(things: AsyncIterable<unknown>): AsyncGenerator<string> {
 /**
  * The JSON value of a request's body; an empty body is an empty object.
  * @throws LimitError   longer than `octetsMax`
- * @throws UsageError   not JSON
+ * @throws UsageError   not JSON, or too many entries
  */
 export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): Promise<unknown> {
   const parts: Buffer[] = []
@@ -60,8 +63,10 @@ export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): 
     throw new OversizeError(`request body exceeds ${octetsMax} bytes`)
   }
   if (lengthOctets === 0) return {}
+  const json = Buffer.concat(parts)
+  checkEntryCounts(json)
   try {
-    return JSON.parse(Buffer.concat(parts).toString('utf8'))
+    return JSON.parse(json.toString('utf8'))
   } catch (error) {
     // What is quoted may be a secret.
     const [what] = (error as Error).message.split(/ ['"]|, "/)
@@ -74,7 +79,8 @@ export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): 
  * @throws UsageError that names every fault with its path, in its text and as facts
  */
 export function check<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
-  const result = schema.safeParse(value)
+  const context: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: hasMoreEntries(value, FULL_REPORT_ENTRIES_MAX) }
+  const result = schema.safeParse(value, context)
   if (result.success) return result.data
   const faults = result.error.issues.slice(0, FAULTS_MAX).map(issue => ({
     path: pathText(issue.path),
