@@ -1,7 +1,11 @@
 // Converts Docker's ContainerSpec to the fields of a request for a service.
 import { contentId } from '../../cluster/secrets/rows.ts'
+import { OPTION_ENTRIES_MAX } from '../../cluster/services/task-options.ts'
 import type { Fields } from './fields.ts'
 import { mountInput } from './mount-spec.ts'
+
+/** More than any IP address has. */
+const ADDRESS_LENGTH_MAX = 64
 
 /** @throws UsageError */
 export function containerInput(container: Fields) {
@@ -54,9 +58,14 @@ function envInput(container: Fields): string[] {
 
 /** Docker has the lines of a hosts file: "ADDRESS NAME [ALIAS...]". */
 function hostsInput(container: Fields): string[] {
+  let count = 0
   return (container.texts('Hosts') ?? []).flatMap(line => {
-    const [address = '', ...names] = line.trim().split(/\s+/)
-    if (names.length === 0) throw container.error('Hosts', 'must have entries of the form "ADDRESS NAME"')
+    const [address = '', ...names] = line.trim().split(/\s+/, OPTION_ENTRIES_MAX + 2)
+    if (names.length === 0 || address.length > ADDRESS_LENGTH_MAX) {
+      throw container.error('Hosts', 'must have entries of the form "ADDRESS NAME"')
+    }
+    if (address !== 'host-gateway') count += names.length
+    if (count > OPTION_ENTRIES_MAX) throw container.error('Hosts', `must have at most ${OPTION_ENTRIES_MAX} names`)
     if (address !== 'host-gateway') return names.map(name => `${name}:${address}`)
     container.warn('Hosts', 'has an entry for "host-gateway", which is ignored: specify an IP address of the node')
     return []

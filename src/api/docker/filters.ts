@@ -17,7 +17,7 @@ export function parseFilters(query: URLSearchParams, known: readonly string[]): 
       throw new UsageError(`invalid filter '${name}'; supported filters: ${known.join(', ') || 'none'}`)
     }
     const values = valuesOf(name, encoded)
-    if (values.length > 0) filters.set(name, values)
+    if (values.length > 0) filters.set(name, [...new Set(values)])
   }
   return filters
 }

@@ -30,6 +30,10 @@ test('all labels must match, and one value of any other filter', t => {
   t.deepEqual(names({ name: ['b'], label: ['y'] }), [])
 })
 
+test('a repeated filter value is tested once', t => {
+  t.deepEqual(parseFilters(queryOf({ label: ['a', 'b', 'a'] }), ['label']).get('label'), ['a', 'b'])
+})
+
 test('any input is accepted or refused as a usage error', t => {
   const keys = fc.constantFrom('name', 'Name', 'ipam', 'Config', 'Options', 'Labels', '__proto__', 'constructor')
   const { value } = fc.letrec(tie => ({

@@ -65,3 +65,12 @@ test('any JSON in any field gives a request or a usage error', t => {
   }), { numRuns: Number(process.env['FUZZ_INPUTS'] ?? 1000) })
   t.pass()
 })
+
+test('the lines of Hosts are limited before each of their names gets a copy of the address', t => {
+  const parse = (...lines: string[]) => parseServiceSpec(specWith(`${CONTAINER}.Hosts`, lines))
+  t.is(parse(`10.0.0.1${' a'.repeat(255)}`, '::1 b').input.hosts!.length, 256)
+  for (const lines of [[`10.0.0.1${' a'.repeat(256)}`, '::1 b'], [`10.0.0.1${' a'.repeat(1000)}`]]) {
+    t.throws(() => parse(...lines), { instanceOf: UsageError, message: /Hosts must have at most 256 names$/ })
+  }
+  t.throws(() => parse(`${'1'.repeat(1000)} a`), { instanceOf: UsageError, message: /Hosts must have entries of the form/ })
+})

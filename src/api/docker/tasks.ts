@@ -8,19 +8,25 @@ import type { Context, Route } from './route.ts'
 import { dockerLabels } from './service-view.ts'
 import { desiredState, dockerTasks, nodeId, taskId } from './task-view.ts'
 
-const nameOf = (task: ListedTask): string => taskName(task.spec.name, task.slot, taskId(task))
+type NamedTask = Readonly<{ id: string; name: string; task: ListedTask }>
 
-const FILTERS: FilterTests<ListedTask> = {
-  'desired-state': (task, value) => desiredState(task) === value.toLowerCase(),
-  'id': (task, value) => taskId(task).startsWith(value),
+/** The ID of a pending task is a digest, too expensive to compute for each value of a filter. */
+function named(task: ListedTask): NamedTask {
+  const id = taskId(task)
+  return { id, name: taskName(task.spec.name, task.slot, id), task }
+}
+
+const FILTERS: FilterTests<NamedTask> = {
+  'desired-state': ({ task }, value) => desiredState(task) === value.toLowerCase(),
+  'id': ({ id }, value) => id.startsWith(value),
   // As in Docker, these are the labels of the service: `docker stack ps` relies on it.
-  'label': ({ spec }, value) => hasLabel(dockerLabels(spec), value),
-  'name': (task, value) => nameOf(task).startsWith(value),
-  'node': (task, id) => nodeId(task) === id,
+  'label': ({ task }, value) => hasLabel(dockerLabels(task.spec), value),
+  'name': ({ name }, value) => name.startsWith(value),
+  'node': ({ task }, id) => nodeId(task) === id,
   'runtime': (_, value) => value === 'container',
   // Only the tasks of these services are listed in the first place.
   'service': () => true,
-  '_up-to-date': ({ isUpToDate }) => isUpToDate,
+  '_up-to-date': ({ task }) => task.isUpToDate,
 }
 
 export const TASK_ROUTES: readonly Route[] = [
@@ -34,7 +40,8 @@ function list({ access, control, query }: Context): object[] {
   if (filters.has('node')) {
     filters.set('node', filters.get('node')!.map(which => control.cluster.node(which).id))
   }
-  const tasks = control.services.listTasks(filters.get('service')).filter(task => matches(task, filters, FILTERS))
+  const tasks = control.services.listTasks(filters.get('service'))
+    .filter(task => matches(named(task), filters, FILTERS))
   return dockerTasks(tasks, access)
 }
 
@@ -42,7 +49,6 @@ function list({ access, control, query }: Context): object[] {
 export function findTask(control: Control, which: string): ListedTask {
   // `docker service logs` inspects every task, so a whole ID must not need the list of all.
   const service = control.services.serviceOfTask(which)
-  const named = control.services.listTasks(service === undefined ? undefined : [service])
-    .map(task => ({ id: taskId(task), name: nameOf(task), task }))
-  return findNamed('task', named, which).task
+  const tasks = control.services.listTasks(service === undefined ? undefined : [service])
+  return findNamed('task', tasks.map(named), which).task
 }

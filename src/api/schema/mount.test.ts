@@ -39,3 +39,8 @@ test('each target once, 64 at most, and none without a process', t => {
   refused({ ...task, command: [], mounts: [{ target: '/a' }] }, /require a command or an image/)
   refused({ ...task, command: [], readOnly: true }, /require a command or an image/)
 })
+
+test('a source that is too long is not searched for placeholders', t => {
+  t.throws(() => check(taskRun, { ...task, mounts: [{ target: '/a', source: '{'.repeat(5000) }] }),
+    { message: /^mounts\[0]\.source: [^;]*4096[^;]*$/ })
+})

@@ -19,9 +19,12 @@ export const serviceReplace = serviceInput.omit({ name: true, orImage: true }).e
   .refine(hasProcess, 'a service requires a command or an image')
 export type ServiceReplace = z.input<typeof serviceReplace>
 
+/** Each service is planned against all others. */
+const CHECKED_SERVICES_MAX = 2048
+
 /** POST /v1/services/check */
 export const servicesCheck = z.strictObject({
-  services: z.array(z.looseObject({ name: z.string() }))
+  services: z.array(z.looseObject({ name: z.string() })).max(CHECKED_SERVICES_MAX)
     .describe('Specifications as for POST /v1/services, in deployment order; existing services would be replaced'),
   remove: z.array(text).default([]).describe('Names of services that would be removed first'),
   networks: z.array(z.strictObject({ name: text, encrypted: z.boolean().optional() })).default([])

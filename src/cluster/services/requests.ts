@@ -6,6 +6,7 @@ import { DURATION_MS_MAX } from './limits.ts'
 import { SERVICE_MODES } from './modes.ts'
 import { ALLOW_EXPECTED, ALLOWED_CIDRS_MAX, allowedCidr } from './port-allow.ts'
 import { hostIpProblem } from './port-claims.ts'
+import { PUBLISHED_PORTS_MAX } from './port-ranges.ts'
 import { resourcesChange } from './resources.ts'
 import { PORT_FAMILIES, REPLICAS_MAX } from './rows.ts'
 import { linuxCapabilities, serviceOptions, type ServiceOptions } from './task-options.ts'
@@ -129,7 +130,7 @@ export const serviceChange = z.strictObject({
   networksAdd: attachments,
   networksRemove: z.array(which),
   portsAdd: z.array(publish),
-  portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: hostIp.optional() }))
+  portsRemove: z.array(z.strictObject({ target: port, protocol, hostIp: hostIp.optional() })).max(PUBLISHED_PORTS_MAX)
     .describe('Matched by target port and, if specified, `hostIp`'),
   secretsAdd: secrets,
   secretsRemove: names.describe('Names or IDs'),

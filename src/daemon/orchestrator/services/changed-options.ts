@@ -12,11 +12,11 @@ export function changedOptions(before: ServiceOptions, change: Omit<ServiceChang
     const removed = (edits![`${field}Remove`] ?? []) as readonly string[]
     const current = options![field]
     if (added === undefined && (removed.length === 0 || current === undefined)) return []
-    const isKept = (entry: string): boolean =>
-      !removed.some(key => entry === (field === 'hosts' ? storedHost(key) : key) || entry.split(':')[0] === key)
+    const [keys, entries] = [new Set(removed), new Set(field === 'hosts' ? removed.map(storedHost) : removed)]
+    const isKept = (entry: string): boolean => !entries.has(entry) && !keys.has(entry.split(':')[0]!)
     return [[field, Array.isArray(added ?? current)
       ? [...new Set([...Object.values(current ?? []).filter(isKept), ...Object.values(added ?? [])])]
-      : { ...Object.fromEntries(Object.entries(current ?? {}).filter(([key]) => !removed.includes(key))), ...added }]]
+      : { ...Object.fromEntries(Object.entries(current ?? {}).filter(([key]) => !keys.has(key))), ...added }]]
   })
   return { ...Object.fromEntries(changed), ...changedCapabilities(before, change) }
 }

@@ -186,8 +186,8 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
   }))
   const removed = new Set(change.envRemove)
   const env = task.env.filter(entry => !removed.has(nameOf(entry)))
-  const constraints = ownConstraints(task)
-    .filter(one => change.constraintsRemove?.map(storedConstraint).includes(one) !== true)
+  const dropped = new Set(change.constraintsRemove?.map(storedConstraint))
+  const constraints = ownConstraints(task).filter(one => !dropped.has(one))
   const replaced = Object.entries(change)
     .filter(([key, value]) => (key in taskTemplate.shape || key in serviceOptions.shape) && value !== undefined)
   const files = (kind: 'secret' | 'config') => changedFiles(name, kind,
