@@ -174,6 +174,11 @@ const subjects: readonly Subject[] = [
       'observability/missing-addons'],
   },
   {
+    name: 'request limits',
+    paths: [...under('src/api', 'docker/ engines/ schema/ server/'), 'src/cluster/services/requests'],
+    jobs: ['src/api/server/request-cost.long'],
+  },
+  {
     name: 'Docker API',
     paths: ['src/api/docker/'],
     jobs: ['docker-api/containers', 'docker-api/cli', 'docker-api/task-socket docker-api/discovery'],

@@ -34,7 +34,7 @@ export async function startTestServer(t: ExecutionContext, handlers: Partial<Han
   const requests = (route: RouteId) => calls.filter(({ id }) => id === route).map(({ args }) => args)
   return {
     folder, socketPath, client: makeClient({ socketPath }), handlers: handlers as Handlers, log, logged, server,
-    requests,
+    requests, forgetRequests: () => void calls.splice(0),
     /** The body or query of the last request to a route. */
     lastInput: (route: RouteId) => requests(route).at(-1)?.at(-1),
   }
