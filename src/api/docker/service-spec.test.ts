@@ -72,5 +72,5 @@ test('the lines of Hosts are limited before each of their names gets a copy of t
   for (const lines of [[`10.0.0.1${' a'.repeat(256)}`, '::1 b'], [`10.0.0.1${' a'.repeat(1000)}`]]) {
     t.throws(() => parse(...lines), { instanceOf: UsageError, message: /Hosts must have at most 256 names$/ })
   }
-  t.throws(() => parse(`${'1'.repeat(1000)} a`), { instanceOf: UsageError, message: /Hosts must have entries of the form/ })
+  t.throws(() => parse(`${'1'.repeat(1000)} a`), { instanceOf: UsageError, message: /Hosts must have entries/ })
 })

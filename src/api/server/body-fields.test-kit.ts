@@ -32,7 +32,7 @@ export function collectionsOf(schema: z.core.$ZodType, path: Path = []): Collect
 
 let recorded: Collection[] | undefined
 
-/** What the converters of the Docker API read during `request`. They read the fields of a list's entries only if it has one. */
+/** What the converters of the Docker API read during `request`. An empty list hides the fields of its entries. */
 export async function recordReads(request: () => Promise<unknown>): Promise<Collection[]> {
   const reads: Collection[] = recorded = []
   const restore = spyOnFields(reads)

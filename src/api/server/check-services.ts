@@ -1,4 +1,5 @@
 // POST /v1/services/check. Each service is parsed separately, so that every problem names its service.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import type { Services } from '../../daemon/orchestrator/services/services.ts'
@@ -12,6 +13,7 @@ export async function checkServices(control: Services, body: z.output<typeof ser
   const problems: ServiceProblem[] = []
   const services: ServicesCheck['services'] = []
   for (const service of body.services) {
+    await nextTurn()
     try {
       services.push({ ...check(serviceCreate, service), name: service.name })
     } catch (error) {

@@ -79,7 +79,9 @@ export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): 
  * @throws UsageError that names every fault with its path, in its text and as facts
  */
 export function check<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
-  const context: z.core.ParseContextInternal<z.core.$ZodIssue> = { abortEarly: hasMoreEntries(value, FULL_REPORT_ENTRIES_MAX) }
+  const context: z.core.ParseContextInternal<z.core.$ZodIssue> = {
+    abortEarly: hasMoreEntries(value, FULL_REPORT_ENTRIES_MAX),
+  }
   const result = schema.safeParse(value, context)
   if (result.success) return result.data
   const faults = result.error.issues.slice(0, FAULTS_MAX).map(issue => ({

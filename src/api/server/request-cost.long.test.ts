@@ -8,12 +8,17 @@ import test from 'ava'
 import type { Cost } from './request-cost.test-kit.ts'
 
 const HEAP_MIB = 256
-/** About five times the worst request. */
-const CPU_MS_MAX = 5000
+/** Each is about five times the worst request of its kind. */
+const CPU_MS_MAX = 2500
+const NESTED_CPU_MS_MAX = 15_000
 /** Of the whole process, which has two daemons and the client. */
 const RESIDENT_BYTES_MAX = 1 << 30
 
-test('every route refuses or serves a body full of list or map entries within bounds on CPU time and memory', async t => {
+function cpuMsMax(what: string): number {
+  return /many lists|^checkServices \.services:/.test(what) ? NESTED_CPU_MS_MAX : CPU_MS_MAX
+}
+
+test('every route refuses or serves a body full of entries within bounds on CPU time and memory', async t => {
   t.timeout(1_200_000)
   const program = fileURLToPath(new URL('./request-cost.test-kit.ts', import.meta.url))
   const child = spawn(process.execPath, [`--max-old-space-size=${HEAP_MIB}`, '--single-threaded-gc', program])
@@ -21,7 +26,7 @@ test('every route refuses or serves a body full of list or map entries within bo
   const [stdout, stderr, [exitCode]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
   const costs = stdout.split('\n').slice(0, -1).map((line): Cost => JSON.parse(line))
   t.is(exitCode, 0, `after "${costs.at(-1)?.what}": ${stderr}`)
-  t.deepEqual(costs.filter(({ cpuMs, problem }) => problem !== undefined || cpuMs > CPU_MS_MAX), [])
+  t.deepEqual(costs.filter(({ cpuMs, problem, what }) => problem !== undefined || cpuMs > cpuMsMax(what)), [])
   t.is(costs.find(({ peakBytes }) => peakBytes > RESIDENT_BYTES_MAX), undefined)
   // The search reaches nested fields in a schema, in a schema of a Docker route, and in a Docker converter.
   for (

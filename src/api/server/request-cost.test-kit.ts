@@ -45,6 +45,7 @@ async function startLab(name: string): Promise<Lab> {
 async function populate({ client }: Lab): Promise<void> {
   await client.initCluster({})
   for (const name of ['mynet', 'other']) await client.createNetwork({ name })
+  await client.addVtep({ address: '192.0.2.1' })
   for (const name of ['a', 'old']) {
     await client.createSecret({ name, data: 'YQ==' })
     await client.createConfig({ name, data: 'YQ==' })
@@ -153,12 +154,16 @@ async function flood(target: Target, collection: Collection): Promise<void> {
     await measure(target, `${name}: one valid entry`, fill(template, repeat(entries[1]!, 1)), true)
   }
   await measure(target, `${name}: 4 MiB of ${minimal}`, fill(template, repeat(minimal, Infinity)))
-  // The longest that pass the limits of the body and the schema. Routes share their converters, so these are not repeated for each.
+  // The longest lists that pass the limits of the body and the schema are expensive, and routes share their converters.
+  // So a field gets them once for a new object and once for a change, and nested lists of scalars once for each parent.
+  const parent = path[path.lastIndexOf(0) - 1]
+  const shape = kind === 'list' && typeof valid === 'object' ? path.at(-1) : kind
   for (const entry of entries) {
     if (isFirst(path.slice(-2), entry, target.sample.prepare !== undefined)) {
       await measure(target, `${name}: longest list of ${entry}`, fill(template, repeat(entry, longest)))
     }
-    if (!path.includes(0) || kind === 'object' || kind === 'unchecked' || !isFirst(path.at(-1), entry)) continue
+    if (parent === undefined || kind === 'object' || kind === 'unchecked') continue
+    if (!isFirst(parent, shape, entry === minimal)) continue
     await measure(target, `${name}: many lists of ${entry}`,
       nested(target, collection, repeat(entry, Math.min(longest, INNER_ENTRIES))))
   }

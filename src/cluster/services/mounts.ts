@@ -37,7 +37,8 @@ export const taskMount = z.object({
 export type TaskMount = z.output<typeof taskMount>
 
 /** A longer one is not checked further: TEMPLATE takes quadratic time. */
-const path = z.string().max(text.maxLength!, { abort: true }).refine(value => !value.includes('\0'), 'NUL is not allowed')
+const path = z.string().max(text.maxLength!, { abort: true })
+  .refine(value => !value.includes('\0'), 'NUL is not allowed')
 
 /** As far as it can be checked without the node that runs the task. */
 const mount = taskMount.strict().extend({

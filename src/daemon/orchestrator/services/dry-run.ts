@@ -1,4 +1,5 @@
 // Plans several services as if they were written in order, and writes nothing.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
 import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
@@ -23,6 +24,8 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
   for (const name of check.remove) services.delete(name)
   const problems: ServiceProblem[] = []
   for (const input of check.services) {
+    // A large stack takes seconds, in which gossip and other clients must be served.
+    await nextTurn()
     const { name, image } = input
     const before = services.get(name)?.spec
     try {

@@ -385,10 +385,15 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
   }
   // A port that another service has lost to this one must not block updates of this one.
   const won = new Set(portConflicts.filter(({ holder }) => holder === name).map(({ port }) => port))
-  const others = services.filter(({ id }) => id !== self)
-    .flatMap(({ spec }) => spec.ports.filter(port => !won.has(port)).map(port => ({ ...port, owner: spec.name })))
-  const taken = new PortClaims(others)
-  const numbers = new Set(others.map(keyOf))
+  const named = new Set(wanted.map(({ published }) => published))
+  const taken = new PortClaims<PublishedPort & { owner: string }>()
+  const numbers = new Set<number>()
+  for (const { spec } of services.filter(({ id }) => id !== self)) {
+    for (const port of spec.ports.filter(one => !won.has(one))) {
+      numbers.add(numberOf(port))
+      if (named.has(port.published)) taken.add({ ...port, owner: spec.name })
+    }
+  }
   const own = new PortClaims()
   for (const port of wanted.filter(hasNumber)) {
     const key = keyOf(port)
@@ -402,12 +407,12 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     const other = taken.overlapping(port).find(claim => !canCoexist(claim, port))
     if (other !== undefined) throw portTaken(port, other)
     own.add(port)
-    numbers.add(key)
+    numbers.add(numberOf(port))
   }
   // The order in which the row stores them.
   return wanted.toSorted((a, b) => portListOf(a) - portListOf(b)).map(port => {
     const published = port.published ?? choose(name, port, numbers)
-    numbers.add(keyOf({ ...port, published }))
+    numbers.add(numberOf({ ...port, published }))
     const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port
     return { protocol, mode, published, target, source, ...present({ hostIp, family, allow }) }
   })
@@ -424,15 +429,20 @@ function portTaken(port: HostPort, { hostIp, owner }: HostPort & { owner: string
 }
 
 /** The search begins where the name says, so that managers who choose at once seldom meet. */
-function choose(name: string, { protocol, target }: PortInput, numbers: ReadonlySet<string>): number {
+function choose(name: string, { protocol, target }: PortInput, numbers: ReadonlySet<number>): number {
   const digest = createHash('sha256').update(`port ${name} ${target} ${protocol}`).digest()
   const first = digest.readUInt32BE(0) % SPAN
   for (let n = 0; n < SPAN; n++) {
     const published = PORT_CHOSEN_MIN + (first + n) % SPAN
-    if (!numbers.has(keyOf({ protocol, published }))) return published
+    if (!numbers.has(numberOf({ protocol, published }))) return published
   }
   throw new LimitError(`no free ${protocol} port in the range ${PORT_CHOSEN_MIN}-${PORT_CHOSEN_MAX}; `
     + 'specify a published port')
+}
+
+/** As unique as keyOf(), and cheap enough for every port of the cluster. */
+function numberOf({ published, protocol }: HostPort): number {
+  return protocol === 'udp' ? -published : published
 }
 
 /** "8080/tcp" */
