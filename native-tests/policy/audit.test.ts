@@ -56,3 +56,16 @@ lab.test('clients that share a name and an address, and leave at once, are sugge
   t.same(stdout.match(/label=job=\d+|cidr=\S+/g), Array.from({ length: CLIENTS }, (_, n) => `label=job=${n}`))
   t.equal(stderr, '')
 })
+
+lab.test('the egress of selected tasks that leave at once is recorded', async t => {
+  const client = lab.client('node1')
+  await client.createPolicy({ name: 'out', targets: [{ labels: ['port'] }], egress: [], audit: true })
+  const ports = Array.from({ length: CLIENTS }, (_, n) => 7001 + n)
+  for (const port of ports) {
+    await lab.bareTask('node1', 'job', 'net', { labels: { port: String(port) } })
+    await lab.out('node1/job', 'bash', '-c', `echo >/dev/udp/192.168.56.1/${port}`)
+    await client.removeTask('job', true)
+  }
+  const { stdout } = await lab.run('node1', 'tapmesh', 'policy', 'suggest', 'out')
+  t.same(stdout.match(/\d+(?=\/udp)/g)?.map(Number).sort((a, b) => a - b), ports)
+})

@@ -23,6 +23,7 @@ export class GatewayLog {
   readonly #logs = new Map<number, PacketLog>()
   readonly #once = new LogOnce()
   #cancel: Cancel | undefined
+  #cancelClose: Cancel | undefined
 
   constructor(parts: Needs<'clock' | 'log'>, listener: Listener) {
     this.#parts = parts
@@ -31,6 +32,7 @@ export class GatewayLog {
 
   /** Never rejects: the rules are enforced without a reader too. */
   async open(): Promise<void> {
+    this.#keepOpen()
     this.#cancel ??= this.#parts.clock.every(READ_INTERVAL_MS, () => this.#read())
     try {
       for (const group of Object.values(LOG_GROUPS)) {
@@ -42,7 +44,22 @@ export class GatewayLog {
     }
   }
 
+  /** After the kernel has delivered what it has logged so far. */
+  closeSoon(): void {
+    if (this.#cancel === undefined) return
+    this.#cancelClose ??= this.#parts.clock.after(READ_INTERVAL_MS, () => {
+      this.#read()
+      this.close()
+    })
+  }
+
+  #keepOpen(): void {
+    this.#cancelClose?.()
+    this.#cancelClose = undefined
+  }
+
   close(): void {
+    this.#keepOpen()
     this.#cancel?.()
     this.#cancel = undefined
     for (const log of this.#logs.values()) log.close()

@@ -4,6 +4,7 @@ import type { Cancel } from '../../../base/clock.ts'
 import { ConflictError, messageOf } from '../../../base/errors.ts'
 import { IpAddress, parseIpPrefix } from '../../../base/ip.ts'
 import { LogOnce } from '../../../base/log-once.ts'
+import { putLast } from '../../../base/lru.ts'
 import { ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { matchesTask } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
@@ -28,13 +29,20 @@ export type GatewayParts = Needs<'config' | 'log' | 'clock' | 'state' | 'host'> 
   connections: Pick<Connections, 'record' | 'lose'>
 }>
 
+type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
+
+/** Two for each task that a node can have. */
+const EARLIER_ADDRESSES_MAX = 2048
+
 export class GatewayPolicy {
   readonly #parts: GatewayParts
   readonly #table = new KeptTable(POLICY_TABLE)
   readonly #log: GatewayLog
   readonly #once = new LogOnce()
-  /** IDs of the selected tasks, by the addresses on their veth pairs. */
-  #taskAt = new Map<string, string>()
+  /** The selected tasks as of the last write, by the addresses on their veth pairs. */
+  #taskAt = new Map<string, Selected>()
+  /** The same for earlier writes, because the kernel delivers its log with a delay. */
+  readonly #earlierTaskAt = new Map<string, Selected>()
   /** The last write, which may still run or wait. */
   #written: Promise<void> = Promise.resolve()
   #isWaiting = false
@@ -73,7 +81,8 @@ export class GatewayPolicy {
     this.#phase = 'stopped'
     this.#cancel?.()
     await this.#written.catch(() => {})
-    this.#stopListening()
+    this.#stopWatching()
+    this.#log.close()
     this.#table.close()
   }
 
@@ -125,7 +134,9 @@ export class GatewayPolicy {
     const devices = tasks.map((task): GuardedDevice => ({ name: deviceOf(task)!,
       policies: specsOf(policies.selected.get(task.id)!),
       pod: task.routed === true ? { tap: tapOf(task), network: task.endpoints[0]!.network } : undefined }))
-    this.#taskAt = new Map(tasks.flatMap(task => this.#addressesOf(task).map(address => [address, task.id])))
+    for (const [address, one] of this.#taskAt) putLast(this.#earlierTaskAt, address, one, EARLIER_ADDRESSES_MAX)
+    this.#taskAt = new Map(tasks.flatMap(task =>
+      this.#addressesOf(task).map(address => [address, { task, selection: policies.selected.get(task.id)! }])))
     try {
       await (devices.length === 0 ? this.#remove() : this.#set(devices))
       this.#once.forget('write')
@@ -151,14 +162,14 @@ export class GatewayPolicy {
     this.#wasUsed = true
   }
 
-  #stopListening(): void {
-    this.#log.close()
+  #stopWatching(): void {
     this.#unwatch?.()
     this.#unwatch = undefined
   }
 
   async #remove(): Promise<void> {
-    this.#stopListening()
+    this.#stopWatching()
+    this.#log.closeSoon()
     // A host whose nftables do not work has no table from an earlier daemon either.
     if (!this.#isAbsent) await this.#table.remove().catch(error => { if (this.#wasUsed) throw error })
     this.#isAbsent = true
@@ -187,8 +198,7 @@ export class GatewayPolicy {
 
   #record({ task: address, peer, ...connection }: LoggedConnection, count: number): void {
     const { connections, policies, state } = this.#parts
-    const task = state.tasks.get(this.#taskAt.get(address) ?? '')
-    const selection = task && policies.selected.get(task.id)
+    const { selection, task } = this.#taskAt.get(address) ?? this.#earlierTaskAt.get(address) ?? {}
     if (task === undefined || selection === undefined) return
     const peerAddress = IpAddress.tryParse(peer)!
     const own = task.routed === true ? state.networks.get(task.endpoints[0]?.network ?? '') : undefined
