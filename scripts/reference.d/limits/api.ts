@@ -15,7 +15,9 @@ import { POD_LABELS_MAX } from '../../../src/api/engines/cni-identity.ts'
 import { ANSWER_OCTETS_MAX } from '../../../src/api/http-client.ts'
 import { TRACED_MAX, TRACE_MS_MAX } from '../../../src/api/limits.ts'
 import { NAMED_MAX } from '../../../src/api/metrics/families.ts'
+import { CHECKED_SERVICES_MAX } from '../../../src/api/schema/service.ts'
 import { BODY_OCTETS_MAX, FAULTS_MAX } from '../../../src/api/server/http.ts'
+import { BODY_ENTRIES_MAX, LIST_ENTRIES_MAX } from '../../../src/api/server/json-limits.ts'
 import { CONNECTIONS_MAX as METRICS_CONNECTIONS_MAX } from '../../../src/api/server/metrics-listener.ts'
 import { PARAM_LENGTH_MAX } from '../../../src/api/server/router.ts'
 import {
@@ -34,6 +36,10 @@ import { SILENCE_MS } from '../../../src/daemon/diagnostics/trace/joiner.ts'
 import { RECORDS_PAST_MAX, RECORDS_WAITING_MAX, WATCHES_MAX } from '../../../src/daemon/diagnostics/trace/own-records.ts'
 import { TRACES_MAX } from '../../../src/daemon/diagnostics/trace/traces.ts'
 import { CONNECTIONS_MAX as OBSERVED_MAX, PEER_ADDRESSES_MAX } from '../../../src/daemon/network/policy/connections-log.ts'
+import { LOSSES_MAX } from '../../../src/daemon/network/policy/connections-losses.ts'
+import { OPEN_CONNECTIONS_MAX } from '../../../src/daemon/network/policy/open-connections.ts'
+import { REMOVED_PEERS_MAX } from '../../../src/daemon/network/policy/peer-numbers.ts'
+import { WAITING_QUERIES_MAX } from '../../../src/daemon/runtime/images/shared-queries.ts'
 import { ANSWER_MS } from '../../../src/daemon/network/node-queries.ts'
 import { EXEC_DRAIN_BYTES_MAX, EXEC_DRAIN_MS } from '../../../src/daemon/runtime/tasks/exec.ts'
 import { FILE_LETTERS_MAX } from '../../../src/kernel/process/host-report.ts'
@@ -56,6 +62,10 @@ export const API_LIMITS: readonly Limit[] = [
   ['Past Docker events', `${count(EVENT_HISTORY_MAX)}, since the daemon started`, 'The oldest are forgotten.'],
   ['Docker events that a client has not read', count(EVENTS_BEHIND_MAX), 'The connection is closed and logged.'],
   ['Request body', bytes(BODY_OCTETS_MAX), 'Status 413.'],
+  ['Entries in a request body', `${count(LIST_ENTRIES_MAX)} per list or object, ${count(BODY_ENTRIES_MAX)} in total`,
+    'Status 400.'],
+  ['Services in one `stack deploy` or dry run', count(CHECKED_SERVICES_MAX), 'Error.'],
+  ['Images that wait for inspection', count(WAITING_QUERIES_MAX), 'Error; try again.'],
   ['Name in a request path', `${count(PARAM_LENGTH_MAX)} characters`, 'Status 404.'],
   ['Time to send a request',
     `${duration(HEADERS_TIMEOUT_MS)} for the headers, ${duration(REQUEST_TIMEOUT_MS)} in total`, 'Status 408.'],
@@ -82,6 +92,10 @@ export const API_LIMITS: readonly Limit[] = [
   ['Kinds of connections that a node records for network policy', `${count(OBSERVED_MAX)} per verdict`,
     'The least recently seen is removed and reported as lost.'],
   ['Recorded peer addresses per selected service and port', count(PEER_ADDRESSES_MAX), 'The rest share one entry.'],
+  ['Removed endpoints that new records can still name', count(REMOVED_PEERS_MAX), 'The peer is recorded by address.'],
+  ['Kinds of unrecorded connections', count(LOSSES_MAX), 'The oldest count for every policy.'],
+  ['Open connections that are read when a policy first selects a task', count(OPEN_CONNECTIONS_MAX),
+    'The daemon logs this; others between two high ports may be interrupted.'],
   ['Log messages caused by unauthenticated senders',
     `one per address in ${duration(SAY_EVERY_MS)}, for ${count(SOURCES_MAX)} addresses`,
     'Counted in the next message.'],

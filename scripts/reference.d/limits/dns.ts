@@ -3,7 +3,7 @@ import { DATAGRAM_OCTETS, QUERY_OCTETS_MAX } from '../../../src/cluster/dns/mess
 import { SEARCH_MEMORY_MS, SEARCH_NAMES_MAX } from '../../../src/cluster/dns/search-domains.ts'
 import { TTL_MAX_SECONDS, TTL_NEGATIVE_MAX_SECONDS } from '../../../src/cluster/dns/upstream.ts'
 import { CACHE_ENTRIES_MAX, CACHE_REPLY_OCTETS_MAX } from '../../../src/daemon/network/dns/cache.ts'
-import { FORWARDS_MAX, FORWARD_TIMEOUT_MS } from '../../../src/daemon/network/dns/forwarder.ts'
+import { DENIED_TIMEOUT_MS, FORWARDS_MAX, FORWARD_TIMEOUT_MS } from '../../../src/daemon/network/dns/forwarder.ts'
 import { SILENCE_MS, SUSPECT_SILENCE_MS } from '../../../src/daemon/network/dns/patience.ts'
 import { UPSTREAMS_MAX } from '../../../src/daemon/network/dns/resolv-conf.ts'
 import { STREAMS_MAX, STREAM_IDLE_MS } from '../../../src/daemon/network/dns/sockets.ts'
@@ -20,7 +20,8 @@ export const DNS_LIMITS: readonly Limit[] = [
   ['Idle time of a TCP connection', duration(STREAM_IDLE_MS), 'Closed.'],
   ['Pending forwarded queries', `${count(FORWARDS_MAX)}; ${count(TASK_FORWARDS_MAX)} per task`,
     'REFUSED; counters `dns.forwards_full`, `dns.task_forwards_full`.'],
-  ['Wait for any upstream server', `${duration(FORWARD_TIMEOUT_MS)}, with a retry every ${duration(RESEND_MS)}`,
+  ['Wait for any upstream server', `${duration(FORWARD_TIMEOUT_MS)}, with a retry every ${duration(RESEND_MS)}; `
+    + `${duration(DENIED_TIMEOUT_MS)} if a policy denies every \`--dns\` server`,
     'SERVFAIL; counter `dns.servfail`.'],
   ['Wait for one upstream server', `${duration(SILENCE_MS)}; ${duration(SUSPECT_SILENCE_MS)} if it timed out before`,
     'The next server is also queried; counter `dns.upstream_late`.'],

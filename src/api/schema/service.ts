@@ -20,7 +20,7 @@ export const serviceReplace = serviceInput.omit({ name: true, orImage: true }).e
 export type ServiceReplace = z.input<typeof serviceReplace>
 
 /** Each service is planned against all others. */
-const CHECKED_SERVICES_MAX = 2048
+export const CHECKED_SERVICES_MAX = 2048
 
 /** POST /v1/services/check */
 export const servicesCheck = z.strictObject({

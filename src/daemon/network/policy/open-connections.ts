@@ -8,7 +8,7 @@ import { netnsOf } from '../networks/endpoints.ts'
 import { type NodePolicies, taskNumber } from './policies.ts'
 
 /** Of one task. */
-const OPEN_CONNECTIONS_MAX = 16_384
+export const OPEN_CONNECTIONS_MAX = 16_384
 const UNKNOWN =
   'cannot list all connections of a selected task; those between two ports from 32768 up may be interrupted'
 
