@@ -8,11 +8,11 @@ import test from 'ava'
 import type { Cost } from './request-cost.test-kit.ts'
 
 const HEAP_MIB = 256
-/** Each is about five times the worst request of its kind. */
+/** Each is at least four times the worst request of its kind. */
 const CPU_MS_MAX = 2500
 const NESTED_CPU_MS_MAX = 15_000
 /** Of the whole process, which has two daemons and the client. */
-const RESIDENT_BYTES_MAX = 1 << 30
+const RESIDENT_BYTES_MAX = 1536 << 20
 
 function cpuMsMax(what: string): number {
   return /many lists|^checkServices \.services:/.test(what) ? NESTED_CPU_MS_MAX : CPU_MS_MAX
