@@ -21,6 +21,15 @@ s = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
 s.bind(('::', int(sys.argv[1])))
 while True: s.sendto(*s.recvfrom(100))`
 
+const ASK = `
+import socket, sys
+for port in ${TUNNEL}, ${GOSSIP}:
+  s = socket.socket(socket.AF_INET6 if ':' in sys.argv[1] else socket.AF_INET, socket.SOCK_DGRAM)
+  s.bind(('', port))
+  s.settimeout(1)
+  s.sendto(b'${MARK}', (sys.argv[1], int(sys.argv[2])))
+  s.recv(9)`
+
 /** Each packet is "PROTOCOL,SOURCE PORT,ADDRESS,PORT", with an optional source address that the host need not have. */
 const SEND = `
 import socket, sys
@@ -92,15 +101,15 @@ for (const family of FAMILIES) {
     t.same(await reached('client', TASK, toEveryPort(family.client)), [HARMLESS, GOSSIP])
   })
 
-  lab.test(`${node2}: a task cannot have a reply sent to the cluster ports of its node`, async t => {
+  lab.test(`${node2}: the replies to a task's datagrams from a cluster port reach the task, not its node`, async t => {
+    await lab.out('node1', 'nft', 'flush', 'set', 'inet', 'witness', 'ports')
     for (const port of [PUBLISHED, HOST_ECHO]) {
-      await lab.out('node1', 'nft', 'flush', 'set', 'inet', 'witness', 'ports')
-      const last = await until('the task gets an echo', async () =>
-        (await lab.run(TASK, 'python3', '-c', `${SEND}
-s = socket.socket(s.family, socket.SOCK_DGRAM); s.settimeout(1); s.sendto(b'last', (host, int(port))); s.recv(9)`,
-          `udp,${TUNNEL},${node2},${port}`, `udp,${GOSSIP},${node2},${port}`)).code === 0)
-      t.same([last, await portsSeen('node1')], [true, []], `port ${port}`)
+      await until(
+        `the task gets echoes from port ${port}`,
+        async () => (await lab.run(TASK, 'python3', '-c', ASK, node2, String(port))).code === 0,
+      )
     }
+    t.same(await portsSeen('node1'), [])
   })
 
   lab.test(`${node2}: a client cannot have a published port reply to a cluster port`, async t => {
@@ -144,6 +153,8 @@ lab.test('with egress disabled, a routed pod reaches no cluster port, but those 
   }
   t.same(await reached('node2', 'node1/one', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS], 'another node')
   t.same(await reached('node1', 'node1/one', toEveryPort(host)), [HARMLESS], 'its own node')
+  await lab.out('node1/one', 'python3', '-c', ASK, IPV4.ofNode('node2'),
+    String(HOST_ECHO))
   await lab.out('node1/two', 'nft', WITNESS)
   t.same(await reached('node1/two', 'node1/one', toEveryPort('10.244.1.2')), [HARMLESS, TUNNEL, GOSSIP], 'another pod')
 })

@@ -112,7 +112,7 @@ export class Ipv6Egress {
     const gateway = gateway6Of(state.wayOut!)
     state.set({ wayOut: { ...state.wayOut!, hasIpv6: true } })
     await this.#table.set(wayOutRules({ subnet: gateway.subnet, opened: [], ingressDevice: INGRESS_DEVICE,
-      udpPort: config.underlay.port, isUsed: true }, 6))
+      udpPort: config.underlay.port, gossipPort: config.mesh.port, isUsed: true }, 6))
     await setGatewayIpv6(host, gateway)
     await ipv6Forwarding.set('egress', true) // after the rules, which keep others out
   }

@@ -24,7 +24,7 @@ function rulesOf(commands: readonly NftCommand[], chain: string): string[] {
 
 const OURS = '"tmg*"'
 const PLAN = {
-  subnet: '172.18.0.0/16', opened: [], ingressDevice: 'tm-ingress', udpPort: 4789, isUsed: true,
+  subnet: '172.18.0.0/16', opened: [], ingressDevice: 'tm-ingress', udpPort: 4789, gossipPort: 7946, isUsed: true,
 }
 const SUBNET = '{"prefix":{"addr":"172.18.0.0","len":16}}'
 
@@ -37,6 +37,7 @@ test('tasks get out, answers come back, and that is all', t => {
     `oifname == ${OURS}, counter, drop`,
   ])
   t.deepEqual(rulesOf(rules, 'postrouting'), [
+    `saddr == ${SUBNET}, oifname != ${OURS}, sport == {"set":[4789,7946]}, masquerade`,
     `saddr == ${SUBNET}, oifname != ${OURS}, masquerade`,
   ])
 })

@@ -3,8 +3,8 @@ import type { Family } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { EXPOSURE_PREFIX, POD_VETH_PREFIX } from '../exposure/names.ts'
 import {
-  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, match, meta, NftTable, otherDevice,
-  PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
+  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
+  otherDevice, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 
 /** Beginning of the names of the host's ends; `iifname "tmg*"` finds them all. */
@@ -21,6 +21,7 @@ export type WayOutPlan = Readonly<{
   ingressDevice: string
   /** Of the tunnels. */
   udpPort: number
+  gossipPort: number
   /** Whether a task has a plug. */
   isUsed: boolean
 }>
@@ -29,12 +30,13 @@ export type WayOutPlan = Readonly<{
  * Masquerading has netfilter follow the connections of the whole host, so a node without tasks does
  * not. Tunnels have no part in it, and would pay for it with each packet.
  */
-export function wayOutRules({ subnet, opened, ingressDevice, udpPort, isUsed }: WayOutPlan, family: Family = 4,
-): NftCommand[] {
+export function wayOutRules({ subnet, opened, ingressDevice, udpPort, gossipPort, isUsed }: WayOutPlan,
+  family: Family = 4): NftCommand[] {
   const table = EGRESS_TABLES[family]
   const ours = `${HOST_END_PREFIX}*`
   const [fromTask, toTask] = [device('iifname', ours), device('oifname', ours)]
   const isForeign = table.address('saddr', '!=', subnet)
+  const isEgress = [table.address('saddr', '==', subnet), ...otherDevice('oifname', [ours])]
   return table.replacement([
     ...['prerouting', 'output'].flatMap(hook => [
       table.chain(hook, 'filter', PRIORITY_RAW, `untracked-${hook}`),
@@ -53,7 +55,8 @@ export function wayOutRules({ subnet, opened, ingressDevice, udpPort, isUsed }: 
       // The table of exposed networks decides about their devices.
       ...otherDevice('oifname', [ingressDevice, `${EXPOSURE_PREFIX}*`, `${POD_VETH_PREFIX}*`]), COUNTED, DROP)],
     ...isUsed ? [table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
-      table.rule('postrouting', 'masquerade egress traffic', table.address('saddr', '==', subnet),
-        ...otherDevice('oifname', [ours]), MASQUERADE)] : [],
+      table.rule('postrouting', 'masquerade egress from cluster ports', ...isEgress,
+        ...masqueradeFromOtherPort([udpPort, gossipPort])),
+      table.rule('postrouting', 'masquerade egress traffic', ...isEgress, MASQUERADE)] : [],
   ])
 }

@@ -191,8 +191,8 @@ export class WayOut {
       const { subnet, opened: before } = this.#parts.state.wayOut!
       const opened = await closedUplinks(this.#host, before, gatewayOf(this.#parts.state.wayOut!).address)
       this.#update({ opened })
-      const { port: udpPort } = this.#parts.config.underlay
-      await this.#table.set(wayOutRules({ subnet, opened, ingressDevice: INGRESS_DEVICE, udpPort,
+      const { mesh: { port: gossipPort }, underlay: { port: udpPort } } = this.#parts.config
+      await this.#table.set(wayOutRules({ subnet, opened, ingressDevice: INGRESS_DEVICE, udpPort, gossipPort,
         isUsed: this.#isForTasks }))
       if (!areOpen(opened)) openUplinks(opened) // after the rules, which keep others out
       this.faults.heal('filter')

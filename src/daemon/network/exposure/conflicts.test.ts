@@ -19,7 +19,7 @@ test('the limit applies to new networks only, and their rules fit one transactio
   const state = memoryState({ exposures })
   t.throws(() => checkExposable(state, NETWORK, false), { message: /limit of 16/ })
   t.notThrows(() => checkExposable(state, { ...NETWORK, id: '0' }, true))
-  t.true(JSON.stringify({ nftables: exposureRules(4, exposures, 65_053) }).length <= 65_536)
+  t.true(JSON.stringify({ nftables: exposureRules(4, exposures, 65_053, [4789, 7946]) }).length <= 65_536)
 })
 
 test('a subnet must not hide a host route, a VTEP or another exposed network', t => {

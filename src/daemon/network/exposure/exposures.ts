@@ -227,17 +227,19 @@ export class Exposures {
   }
 
   async #setRules(exposed: readonly Exposed[]): Promise<void> {
-    const { dns, ipv6Forwarding, state } = this.#parts
+    const { config, dns, ipv6Forwarding, state } = this.#parts
+    const ownPorts = [config.underlay.port, config.mesh.port]
     const resolverPort = dns.serveHost(exposed.length > 0)
     const ipv4 = exposed.map(({ exposure, network: { internal, subnet } }) => ({ ...exposure, internal, subnet }))
-    await (ipv4.length === 0 ? this.#tables[4].remove() : this.#tables[4].set(exposureRules(4, ipv4, resolverPort)))
+    await (ipv4.length === 0 ? this.#tables[4].remove()
+      : this.#tables[4].set(exposureRules(4, ipv4, resolverPort, ownPorts)))
     const ipv6 = exposed.flatMap(({ exposure, network }) =>
       network.subnet6 === undefined || !fits(exposure, network) || !isIpv6Enabled() ? []
         : [{ ...exposure, address: ipv6Of(network, exposure.address)!, subnet: network.subnet6,
           internal: network.internal }])
     if (ipv6.length > 0) {
       state.set({ hasHostRules6: true })
-      await this.#tables[6].set(exposureRules(6, ipv6, null))
+      await this.#tables[6].set(exposureRules(6, ipv6, null, ownPorts))
       await ipv6Forwarding.set('exposure', true)
     } else if (state.hasHostRules6) {
       await ipv6Forwarding.set('exposure', false)

@@ -4,8 +4,8 @@ import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { HOST_NAME_SERVER } from '../dns/resolv-conf.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import {
-  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, match, meta, NftTable, otherDevice,
-  PRIORITY_DESTINATION_NAT, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
+  ACCEPT, COUNTED, device, DROP, field, IS_KNOWN, IS_SPOOFED, MASQUERADE, masqueradeFromOtherPort, match, meta, NftTable,
+  otherDevice, PRIORITY_DESTINATION_NAT, PRIORITY_FILTER, PRIORITY_RAW, PRIORITY_SOURCE_NAT,
 } from '../host/nft-rules.ts'
 import { INGRESS_DEVICE } from '../ingress/device.ts'
 import { HOST_REPLY_MARK } from '../routed/names.ts'
@@ -33,9 +33,10 @@ const IS_DNAT = match('in', { ct: { key: 'status' } }, 'dnat')
  * Replaces the table. The host never routes new connections for the tasks of an exposed network: they could reach
  * other networks, or leave an internal one.
  * @param resolverPort where the host's resolver listens, so that port 53 stays free; null if it does not
+ * @param ownPorts the node's tunnel and gossip ports
  */
 export function exposureRules(family: Family, networks: readonly ExposedNetwork[], resolverPort: number | null,
-): NftCommand[] {
+  ownPorts: readonly number[]): NftCommand[] {
   const table = EXPOSURE_TABLES[family]
   return table.replacement([
     ...family === 6 ? reversePathRules(table) : [],
@@ -70,6 +71,8 @@ export function exposureRules(family: Family, networks: readonly ExposedNetwork[
       { snat: { addr: field('saddr', table.family) } }),
 
     table.chain('postrouting', 'nat', PRIORITY_SOURCE_NAT),
+    table.rule('postrouting', 'masquerade egress of pods from cluster ports', device('iifname', VETHS),
+      ...otherDevice('oifname', [...OVERLAY, INGRESS_DEVICE]), ...masqueradeFromOtherPort(ownPorts)),
     ...networks.flatMap(one => sourceNatRules(table, one)),
 
     ...resolverPort === null ? [] : [table.chain('output', 'nat', PRIORITY_DESTINATION_NAT),

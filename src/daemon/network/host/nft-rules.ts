@@ -16,6 +16,9 @@ export const IS_KNOWN = match('in', { ct: { key: 'state' } }, ['established', 'r
 /** The route back to the source uses another interface. IPv6 has no rp_filter. */
 export const IS_SPOOFED = match('==', { fib: { result: 'oif', flags: ['saddr', 'iif'] } }, false)
 
+/** The default of net.ipv4.ip_local_port_range. */
+const EPHEMERAL_PORTS = [32_768, 60_999]
+
 export class NftTable {
   readonly family: 'ip' | 'ip6' | 'inet'
   readonly name: string
@@ -60,6 +63,11 @@ export class NftTable {
     const [addr, len] = value.split('/')
     return match(op, field(name, this.family), len === undefined ? addr : { prefix: { addr, len: Number(len) } })
   }
+}
+
+/** Masquerades UDP that has one of the node's own source ports from another port: the reply could reach the node's. */
+export function masqueradeFromOtherPort(ownPorts: readonly number[]): NftCommand[] {
+  return [match('==', field('sport', 'udp'), { set: [...ownPorts] }), { masquerade: { port: { range: EPHEMERAL_PORTS } } }]
 }
 
 export function device(key: 'iifname' | 'oifname', name: string): NftCommand {
