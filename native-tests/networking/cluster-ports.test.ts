@@ -123,6 +123,14 @@ for (const family of FAMILIES) {
   })
 }
 
+lab.test('trace predicts the drops', async t => {
+  const whatIf = async (protocol: string, to: string) =>
+    (await lab.run('node1', 'tapmesh', 'trace', '--what-if', `${protocol} task > ${to}`)).stdout
+  t.match(await whatIf('udp', `${IPV4.client}:${TUNNEL}`), /must not reach a tunnel port/)
+  t.match(await whatIf('tcp', `${IPV4.ofNode('node2')}:${GOSSIP}`), /must not reach a gossip port/)
+  t.match(await whatIf('tcp', `${IPV4.client}:${GOSSIP}`), /would leave through egress/)
+})
+
 lab.test('a task reaches no static VTEP, on whichever port', async t => {
   await lab.tapmesh('node1', 'vtep', 'add', `${IPV4.client}:8472`)
   await until('the rule is in place', async () => (await lab.out('node1', 'nft', 'list', 'ruleset')).includes('8472'))

@@ -15,6 +15,8 @@ import { HOPS, type PacketRecord, type PolicyCheck } from '../../../path/trace/r
 import { vtepNumber } from '../../../path/vtep-numbers.ts'
 import { VXLAN_HEADER_OCTETS, vxlanVni } from '../../../wire/vxlan.ts'
 import type { Needs } from '../../network/parts.ts'
+import { blockedPort, CLUSTER_PORTS_TABLE } from '../../network/host/cluster-port-rules.ts'
+import { clusterPortsPlan } from '../../network/host/cluster-ports.ts'
 import { dropReason } from './drop-reasons.ts'
 import { makeFrame, makeQuestion, type Mac } from './made-frame.ts'
 import { isAt, listedAddress, NameBook, type Names, namesOf, nodeAddresses } from './names.ts'
@@ -132,6 +134,8 @@ async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, v
   const view = tellStory([{ node, worker: 0, wallMs: 0, hop: 'from-task', traceId: 0, isAnswer: false, vtep: '',
     reason: '', lengthOctets: frame.length, vni, generation: 0, copies: 0, isNewFlow: false, isLearned: false,
     head: frame }], { book, watched: new Set(), isThought: true })
+  const blocked = isOutside ? blockedPort(clusterPortsPlan(parts), protocol, { address: to, port: toPort }) : null
+  if (blocked !== null) return withBlockedPort(view, node, blocked)
   const given = isOutside ? await answerOf(parts, node, { isFromHost, isOutside, packet, vni }, true) : undefined
   if (given?.egress !== undefined) return withEgressCheck(view, node, given.egress)
   const isUnchecked = given === null && (parts.state.link?.records.policies.size ?? 0) > 0
@@ -140,6 +144,14 @@ async function endOutside(parts: Parts, { isFromHost, isOutside, node, packet, v
     : `would be handled by the host ${node}: no service publishes this port${familyOf(to) === 6 ? ' for IPv6' : ''}`
   return { ...view, title: `${view.about}: ${outcome}`, outcome,
     lookAt: isOutside ? 'tapmesh status' : 'tapmesh lb rules' }
+}
+
+function withBlockedPort(view: TraceView, node: string, port: string): TraceView {
+  const outcome = `dropped on ${node}: the egress of tasks must not reach a ${port} port`
+  const [sent] = view.steps as [TraceStepView]
+  const table = `${CLUSTER_PORTS_TABLE.family} ${CLUSTER_PORTS_TABLE.name}`
+  return { ...view, title: `${view.about}: ${outcome}`, outcome, verdict: 'dropped', lookAt: `nft list table ${table}`,
+    steps: [sent, { ...sent, what: 'dropped', text: `DROPPED by the nftables table ${table}` }] }
 }
 
 function withEgressCheck(view: TraceView, node: string, check: PolicyCheck): TraceView {

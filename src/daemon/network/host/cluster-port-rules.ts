@@ -3,7 +3,7 @@
 // Nodes and their firewalls trust a packet by its source address, and the host gives its own address to the egress of
 // tasks and to the replies of published ports. Both hooks come after NAT, so they see the ports that a packet really
 // has. No rule uses conntrack, which a node without tasks does not enable.
-import { familyOf } from '../../../base/ip.ts'
+import { canonicalIp, familyOf } from '../../../base/ip.ts'
 import type { NftCommand } from '../../../kernel/firewall/nft.ts'
 import { HOST_END_PREFIX } from '../egress/rules.ts'
 import { OVERLAY_PREFIXES } from '../exposure/names.ts'
@@ -54,6 +54,14 @@ export function clusterPortRules(plan: ClusterPortsPlan): NftCommand[] {
     table.chain('postrouting', 'filter', PRIORITY_SOURCE_NAT + 1),
     ...Object.entries(chains).flatMap(([chain, rules]) => rules.map(rule => table.rule(chain, ...rule))),
   ]
+}
+
+/** The kind of port at which the rules drop a task's egress, or null if they let it pass. */
+export function blockedPort(plan: ClusterPortsPlan, protocol: string, to: Listener): 'tunnel' | 'gossip' | null {
+  const isTarget = ({ address, port: number }: Listener): boolean =>
+    number === to.port && canonicalIp(address) === canonicalIp(to.address)
+  if (protocol === 'udp' && (to.port === plan.tunnelPort || plan.tunnels.some(isTarget))) return 'tunnel'
+  return protocol !== 'icmp' && plan.gossip.some(isTarget) ? 'gossip' : null
 }
 
 function input(): Rule[] {

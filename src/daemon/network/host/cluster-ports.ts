@@ -61,7 +61,7 @@ export class ClusterPorts {
   async #write(): Promise<void> {
     try {
       this.#unwatch ??= watchTable(CLUSTER_PORTS_TABLE.name, () => this.#writeNext())
-      await this.#table.set(clusterPortRules(this.#plan()))
+      await this.#table.set(clusterPortRules(clusterPortsPlan(this.#parts)))
       this.#once.forget('write')
     } catch (error) {
       const reason = messageOf(error)
@@ -69,18 +69,18 @@ export class ClusterPorts {
       this.#parts.log.warn({ reason }, 'cannot protect the tunnel and gossip ports from tasks; will retry')
     }
   }
+}
 
-  #plan(): ClusterPortsPlan {
-    const { config, plane: { underlay }, state: { link, vteps } } = this.#parts
-    const nodes = [...link?.records.nodes.values() ?? []]
-    return {
-      uid: process.geteuid!(),
-      tunnelPort: config.underlay.port,
-      gossipPort: config.mesh.port,
-      own: [underlay.address, underlay.address6 ?? [], localAddressesOf(link?.records.nodes.get(link.nodeId))].flat(),
-      tunnels: [...nodes.flatMap(node => allAddressesOf(node).map(address => ({ address, port: node.port }))),
-        ...vteps.list()],
-      gossip: nodes.flatMap(node => allAddressesOf(node).map(address => ({ address, port: node.meshPort }))),
-    }
+export function clusterPortsPlan(parts: Needs<'config' | 'state' | 'plane'>): ClusterPortsPlan {
+  const { config, plane: { underlay }, state: { link, vteps } } = parts
+  const nodes = [...link?.records.nodes.values() ?? []]
+  return {
+    uid: process.geteuid!(),
+    tunnelPort: config.underlay.port,
+    gossipPort: config.mesh.port,
+    own: [underlay.address, underlay.address6 ?? [], localAddressesOf(link?.records.nodes.get(link.nodeId))].flat(),
+    tunnels: [...nodes.flatMap(node => allAddressesOf(node).map(address => ({ address, port: node.port }))),
+      ...vteps.list()],
+    gossip: nodes.flatMap(node => allAddressesOf(node).map(address => ({ address, port: node.meshPort }))),
   }
 }
