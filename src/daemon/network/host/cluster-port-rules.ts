@@ -98,7 +98,11 @@ function postrouting({ own, tunnelPort, tunnels, uid }: ClusterPortsPlan): Rule[
       ['the tunnel port of any host', device('iifname', name), port('udp', 'dport', tunnelPort), COUNTED, DROP],
       ['from tasks', device('iifname', name), goto('to-other-hosts')],
     ]),
-    ...addressTests('saddr', own).map((test): Rule => ['masqueraded by another program', test, goto('to-other-hosts')]),
+    // The address alone is no proof of masquerading: with br_netfilter, the node's own packets pass this hook again,
+    // without their socket, if they cross a bridge. Those have no input interface.
+    ...addressTests('saddr', own).map((test): Rule => ['masqueraded containers of other engines',
+      match('==', meta('iifkind'), 'bridge'), test, goto('to-other-hosts')]
+    ),
   ]
 }
 
