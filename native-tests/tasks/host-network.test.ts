@@ -29,7 +29,10 @@ lab.test("each kind of task has the node's network and name files, also after th
     setsid unshare --uts --mount ${serve(7001).join(' ')} </dev/null >/dev/null 2>&1 &
     until curl -so /dev/null 127.0.0.1:7001; do sleep 0.05; done`)
   before = await kernelState(lab, NODE)
-  network = await lab.sh(NODE, NETWORK)
+  network = await until("the egress rules of the previous file's tasks are gone", async () => {
+    const text = await lab.sh(NODE, NETWORK)
+    return !text.includes('masquerade egress') && text
+  })
   for (const [name, kind] of Object.entries(KINDS)) {
     await lab.bareTask(NODE, name, 'host', { ...kind, command: ['sh', '-c', 'setsid sleep 1000 & echo ready; wait'],
       health: { command: ['sh', '-c', 'busybox wget -qO- 127.0.0.1:7001'], intervalMs: 1000 } })
