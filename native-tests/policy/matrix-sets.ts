@@ -1,6 +1,6 @@
 // The services and the policy sets of the reachability matrix. What each set allows is written out by hand.
 import type { PolicyCreate, ServiceCreate } from '../../src/api/client.ts'
-import { STACK_LABEL } from '../../src/cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../src/cluster/services/spec/stack-label.ts'
 
 export const APP = { name: 'app', subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }
 export const BACK = { name: 'back', subnet: '10.0.3.0/24' }

@@ -5,8 +5,8 @@ import { randomInt } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { measureLatency } from '../../src/cluster/tables/latency.test-kit.ts'
-import { runCutHistory } from '../../src/cluster/services/cut-history.test-kit.ts'
-import { runServiceHistory } from '../../src/cluster/services/service-history.test-kit.ts'
+import { runCutHistory } from '../../src/cluster/services/simulation/cut-history.test-kit.ts'
+import { runServiceHistory } from '../../src/cluster/services/simulation/service-history.test-kit.ts'
 import { runScenario } from '../../src/cluster/tables/scenario.test-kit.ts'
 
 const JOBS_MAX = 256

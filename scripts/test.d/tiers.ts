@@ -175,7 +175,7 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'request limits',
-    paths: [...under('src/api', 'docker/ engines/ schema/ server/'), 'src/cluster/services/requests'],
+    paths: [...under('src/api', 'docker/ engines/ schema/ server/'), 'src/cluster/services/spec/requests'],
     jobs: ['src/api/server/request-cost.long'],
   },
   {
@@ -203,10 +203,10 @@ const subjects: readonly Subject[] = [
     isReleaseOnly: true,
     paths: ['src/cluster/services/', 'src/daemon/orchestrator/services/'],
     jobs: [
-      'src/cluster/services/services.simulation.long',
+      'src/cluster/services/simulation/services.simulation.long',
       'src/daemon/orchestrator/services/updates.simulation.long',
-      'src/cluster/services/cuts.simulation.long',
-      'src/cluster/services/moves.simulation.long',
+      'src/cluster/services/simulation/cuts.simulation.long',
+      'src/cluster/services/simulation/moves.simulation.long',
       'integrations/databases',
       'daemon/soak daemon/sigkill-everything',
     ],

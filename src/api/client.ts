@@ -27,7 +27,7 @@ import { UsageError } from '../base/errors.ts'
 import { makeCall, textOf } from './http-client.ts'
 import { GRACE_MS_MAX, PING_COUNT, PULL_MS_MAX, SETUP_MS_MAX, VOLUME_COPY_MS_MAX } from './limits.ts'
 import { loggedOutput } from './log-frames.ts'
-import type { MountInput } from '../cluster/services/mounts.ts'
+import type { MountInput } from '../cluster/services/spec/mounts.ts'
 import type { FaultAdd } from './schema/fault.ts'
 import type { PolicyCreate, PolicyReplace } from './schema/policy.ts'
 import type {
@@ -74,8 +74,8 @@ export type {
 export type {
   ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, TaskRun, VtepAdd,
 } from './schema/schema.ts'
-export type { ResourcesChange as TaskResourcesChange, Ulimit as TaskUlimit } from '../cluster/services/resources.ts'
-export type { TaskHealthCheck } from '../cluster/services/task-template.ts'
+export type { ResourcesChange as TaskResourcesChange, Ulimit as TaskUlimit } from '../cluster/services/spec/resources.ts'
+export type { TaskHealthCheck } from '../cluster/services/spec/task-template.ts'
 export type { ServiceCreate, ServiceReplace, ServicesCheck, ServiceUpdate } from './schema/service.ts'
 export type { Diagnosis, FaultAdd, FaultView, Finding, ImagesRemoved, ImageView, MountInput, PullView, VolumeView }
 export type { TraceFollow, TraceWhatIf } from './schema/trace.ts'

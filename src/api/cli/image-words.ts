@@ -1,7 +1,7 @@
 // IMAGE [COMMAND] [ARG…], as `run` and `service create` take it in Docker. A program of the hosts is asked for
 // by the same words, and always was: after "--" they are nothing else.
 import type { Command } from 'commander'
-import { isImageName, isSurelyImage } from '../../cluster/services/image-names.ts'
+import { isImageName, isSurelyImage } from '../../cluster/services/spec/image-names.ts'
 import type { TaskRun } from '../client.ts'
 
 /** @param words what follows the options */

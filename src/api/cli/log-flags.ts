@@ -1,6 +1,6 @@
 // Converts --log-driver and --log-opt, which accept everything that Docker does, to the fields of a request.
 import { UsageError } from '../../base/errors.ts'
-import { loggingOf, logOptionsProblem } from '../../cluster/services/log-options.ts'
+import { loggingOf, logOptionsProblem } from '../../cluster/services/spec/log-options.ts'
 import { complain } from './failure.ts'
 
 /** In an update, --log-driver replaces all log options, as in Docker. Without it, --log-opt keeps the other ones. */

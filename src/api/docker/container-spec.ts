@@ -1,6 +1,6 @@
 // Converts Docker's ContainerSpec to the fields of a request for a service.
 import { contentId } from '../../cluster/secrets/rows.ts'
-import { OPTION_ENTRIES_MAX } from '../../cluster/services/task-options.ts'
+import { OPTION_ENTRIES_MAX } from '../../cluster/services/spec/task-options.ts'
 import type { Fields } from './fields.ts'
 import { mountInput } from './mount-spec.ts'
 

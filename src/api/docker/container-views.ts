@@ -1,7 +1,7 @@
 // The responses of container list and inspect, from the view and the record of a task.
 import { HOST_NETWORK } from '../../cluster/networks/host-network.ts'
-import { withTag } from '../../cluster/services/image-names.ts'
-import { perFamily } from '../../cluster/services/port-claims.ts'
+import { withTag } from '../../cluster/services/spec/image-names.ts'
+import { perFamily } from '../../cluster/services/spec/port-claims.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { taskStatus } from '../cli/task/status.ts'

@@ -2,7 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { UsageError } from '../../base/errors.ts'
 import { settlesWithin } from '../../base/promises.ts'
-import { repositoryOf } from '../../cluster/services/image-names.ts'
+import { repositoryOf } from '../../cluster/services/spec/image-names.ts'
 import type { NodeEvent } from '../../daemon/diagnostics/events/event-log.ts'
 import { type FilterTests, hasLabel, matches, parseFilters } from './filters.ts'
 import type { Context, Route } from './route.ts'

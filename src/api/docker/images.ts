@@ -1,6 +1,6 @@
 // The image routes of the Docker Engine API, for the images of this node.
 import { UsageError } from '../../base/errors.ts'
-import { repositoryOf, withTag } from '../../cluster/services/image-names.ts'
+import { repositoryOf, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { ImageView } from '../../daemon/runtime/images/views.ts'
 import { DockerError } from './errors.ts'
 import { booleanFilter, matches, parseFilters, type FilterTests } from './filters.ts'

@@ -1,5 +1,5 @@
 // Converts a mount of Docker's ContainerSpec to that of a request for a service.
-import { NO_QUOTA } from '../../cluster/services/volume-options.ts'
+import { NO_QUOTA } from '../../cluster/services/spec/volume-options.ts'
 import type { Fields } from './fields.ts'
 
 /** @throws UsageError */

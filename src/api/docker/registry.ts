@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { ConflictError, NotFoundError, UsageError } from '../../base/errors.ts'
 import { hasRegistry, scopeOf } from '../../cluster/secrets/registry-logins.ts'
-import { checkImageName, digestOf, NO_REGISTRY, repositoryOf } from '../../cluster/services/image-names.ts'
+import { checkImageName, digestOf, NO_REGISTRY, repositoryOf } from '../../cluster/services/spec/image-names.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { Auths } from '../../daemon/runtime/images/logins.ts'
 import { decode } from './body.ts'

@@ -2,7 +2,7 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
-import type { ServiceInput } from '../../cluster/services/requests.ts'
+import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { shownSpec } from '../../cluster/services/service-codec.ts'
 import { planService } from '../../daemon/orchestrator/services/plan.ts'

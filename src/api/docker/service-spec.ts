@@ -1,8 +1,8 @@
 // Converts Docker's ServiceSpec to the request for a service.
-import { splitDockerApiLabel } from '../../cluster/services/docker-socket.ts'
-import { loggingOf, logOptionsProblem } from '../../cluster/services/log-options.ts'
-import { serviceInput, type ServiceInput } from '../../cluster/services/requests.ts'
-import { withoutInheritedLabels } from '../../cluster/services/stack-label.ts'
+import { splitDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
+import { loggingOf, logOptionsProblem } from '../../cluster/services/spec/log-options.ts'
+import { serviceInput, type ServiceInput } from '../../cluster/services/spec/requests.ts'
+import { withoutInheritedLabels } from '../../cluster/services/spec/stack-label.ts'
 import { check } from '../server/http.ts'
 import { containerInput } from './container-spec.ts'
 import { Fields } from './fields.ts'

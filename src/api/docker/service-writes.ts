@@ -1,6 +1,6 @@
 // Creates, updates and rolls back services for clients of the Docker Engine API.
 import { ConflictError, UsageError } from '../../base/errors.ts'
-import type { ServiceInput } from '../../cluster/services/requests.ts'
+import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
 import type { ServiceView } from '../client.ts'
 import { DockerError, OUT_OF_SEQUENCE } from './errors.ts'

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { labels, text } from '../../base/schemas.ts'
 import { MEMBER_LIFE_MS } from '../../cluster/identity/ca.ts'
-import { HISTORY_TASKS } from '../../cluster/services/restarts.ts'
+import { HISTORY_TASKS } from '../../cluster/services/placement/restarts.ts'
 
 export const NANOSECONDS_PER_MS = 1e6
 const DAY_MS = 86_400_000

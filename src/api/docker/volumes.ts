@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { NotFoundError, UsageError } from '../../base/errors.ts'
 import { labels } from '../../base/schemas.ts'
-import { requestedVolumeOptions } from '../../cluster/services/volume-options.ts'
+import { requestedVolumeOptions } from '../../cluster/services/spec/volume-options.ts'
 import type { VolumeView } from '../../daemon/runtime/volumes/views.ts'
 import { DRIVER, volumeInspection } from '../cli/volume/text.ts'
 import { check } from '../server/http.ts'

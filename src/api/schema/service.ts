@@ -1,8 +1,8 @@
 // Requests that concern services. The daemon finds out what a name stands for, and whether a port is free.
 import { z } from 'zod'
 import { text } from '../../base/schemas.ts'
-import { hasProcess } from '../../cluster/services/task-template.ts'
-import { pinnedShape, serviceChange, serviceInput } from '../../cluster/services/requests.ts'
+import { hasProcess } from '../../cluster/services/spec/task-template.ts'
+import { pinnedShape, serviceChange, serviceInput } from '../../cluster/services/spec/requests.ts'
 import { TAIL_LINES_MAX } from '../limits.ts'
 import { flag, logRange } from './schema.ts'
 

@@ -12,7 +12,7 @@ import type { PacketMessage, StreamMessage } from '../../wire/memberlist/message
 import { decodeStreamMessage } from '../../wire/memberlist/stream-decoder.ts'
 import { goVectors } from '../../wire/memberlist/vectors.test-kit.ts'
 import { hexOf, octetsOf } from '../../wire/vectors.test-kit.ts'
-import { decodeDrain, encodeDrain } from '../services/drain-message.ts'
+import { decodeDrain, encodeDrain } from '../services/tasks/drain-message.ts'
 import { openPacket } from './packet.ts'
 import { seal } from './seal.ts'
 import { StreamReader } from './stream.ts'

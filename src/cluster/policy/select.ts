@@ -2,7 +2,7 @@
 import { hasLabel } from '../../base/labels.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
 import type { ServiceSpec } from '../services/rows.ts'
-import { STACK_LABEL } from '../services/stack-label.ts'
+import { STACK_LABEL } from '../services/spec/stack-label.ts'
 import type { AddressSelector, PeerSelector, PolicySpec, TaskSelector } from './spec.ts'
 
 /** Of the labels that name the node, the service and the task. */

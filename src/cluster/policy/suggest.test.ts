@@ -1,5 +1,5 @@
 import test from 'ava'
-import { STACK_LABEL } from '../services/stack-label.ts'
+import { STACK_LABEL } from '../services/spec/stack-label.ts'
 import { POLICY_LIST_MAX, type PolicySpec, policySpec } from './spec.ts'
 import { type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, type Situation, suggest } from './suggest.ts'
 import { peerText, portText } from './syntax.ts'

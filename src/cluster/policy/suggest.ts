@@ -2,7 +2,7 @@
 import { IpAddress, Prefix } from '../../base/ip.ts'
 import { compareText } from '../../base/text.ts'
 import { INGRESS_NETWORK } from '../networks/subnets.ts'
-import { STACK_LABEL } from '../services/stack-label.ts'
+import { STACK_LABEL } from '../services/spec/stack-label.ts'
 import { hasSameTargets, ruleCount } from './rules.ts'
 import { defaultDenyPolicy, isAddressSelector, matchesTask, peerLabels, selects, type TaskIdentity } from './select.ts'
 import {

@@ -1,7 +1,7 @@
 import test from 'ava'
 import { UsageError } from '../../base/errors.ts'
 import fc from '../../base/fast-check.test-kit.ts'
-import { sampleContext } from '../services/template-context.ts'
+import { sampleContext } from '../services/spec/template-context.ts'
 import type { ContentKind } from './limits.ts'
 import { fileOf } from './rows.ts'
 import { checkContentTemplate, renderContents } from './templating.ts'

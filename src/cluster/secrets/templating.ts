@@ -7,7 +7,7 @@ import { checkNames } from '../../base/template/names.ts'
 import { type Part, parseTemplate } from '../../base/template/parse.ts'
 import { renderTemplate } from '../../base/template/render.ts'
 import { printableLine } from '../../base/text.ts'
-import { SERVICE_FUNCTIONS, templateBudget, type TemplateContext } from '../services/template-context.ts'
+import { SERVICE_FUNCTIONS, templateBudget, type TemplateContext } from '../services/spec/template-context.ts'
 import { CONTENT_OCTETS_MAX, type ContentKind } from './limits.ts'
 import { fileOf, type FilledFile } from './rows.ts'
 

@@ -1,7 +1,7 @@
 // What a node can do. It advertises each capability as a label of its own row, and a service requires one with a
 // constraint on that label. Nodes of every release evaluate such constraints, so all of them place tasks alike.
 import { machine, platform } from 'node:os'
-import { serviceOptions, type ServiceOptions } from './task-options.ts'
+import { serviceOptions, type ServiceOptions } from './spec/task-options.ts'
 
 /** A name never changes its meaning: new behavior gets a new capability. */
 const CAPABILITIES = [

@@ -2,7 +2,7 @@
 // and without those that have no effect.
 import { type Watched, WatchedMap } from '../../base/watched-map.ts'
 import type { Contact } from '../mesh/contact.ts'
-import type { HostResources } from './resources.ts'
+import type { HostResources } from './spec/resources.ts'
 import {
   ENDED_STATES, type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, type ServiceSpec,
   type ServiceTaskRow,

@@ -1,7 +1,7 @@
 // Jobs: services whose tasks run until they exit with code 0. A job is a replicated or global service with `task.job`.
 // That field is stored like a task option, so older nodes never get its tasks, and each iteration has its own template.
 import type { ServiceFact, TaskFact } from './facts.ts'
-import type { ServiceMode } from './modes.ts'
+import type { ServiceMode } from './spec/modes.ts'
 import type { RolloutRow, ServiceSpec } from './rows.ts'
 import { templateOf } from './templates.ts'
 

@@ -1,7 +1,7 @@
 // What the orchestrator is told, and what it wants to have done.
 import type { Contact } from '../mesh/contact.ts'
 import type { Write } from '../tables/events.ts'
-import type { Word } from './drains.ts'
+import type { Word } from './tasks/drains.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
 import type { ServiceTaskRow } from './rows.ts'
 

@@ -6,8 +6,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { isAddress, isIp, Prefix } from '../../base/ip.ts'
 import type { TableSpec } from '../tables/events.ts'
-import type { ServiceOptions } from './task-options.ts'
-import type { TaskTemplate } from './task-template.ts'
+import type { ServiceOptions } from './spec/task-options.ts'
+import type { TaskTemplate } from './spec/task-template.ts'
 
 export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
 

@@ -12,18 +12,18 @@ import { present } from '../../base/present.ts'
 import { contentFile } from '../secrets/rows.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../tables/rows.ts'
 import { type Capability, requiredBy, requirementOf } from './capabilities.ts'
-import { shownConstraint } from './constraints.ts'
-import { SERVICE_MODES } from './modes.ts'
-import { MOUNTS_MAX, type TaskMount, taskMount } from './mounts.ts'
+import { shownConstraint } from './spec/constraints.ts'
+import { SERVICE_MODES } from './spec/modes.ts'
+import { MOUNTS_MAX, type TaskMount, taskMount } from './spec/mounts.ts'
 import { requiresPolicy, withPolicyRequirement } from './policy-requirement.ts'
-import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './port-ranges.ts'
-import { taskResources } from './resources.ts'
+import { portRanges, PORTS_WRITTEN_SINGLY_MAX, portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
+import { taskResources } from './spec/resources.ts'
 import {
   jobSettings, publishedPort, type PublishedPort, serviceHealth, serviceHistory, type ServiceRow, serviceSettings,
   type ServiceSpec, type ServiceTemplate, taskScheduling,
 } from './rows.ts'
-import { optionsOf, serviceOptions } from './task-options.ts'
-import { volumeOptions } from './volume-options.ts'
+import { optionsOf, serviceOptions } from './spec/task-options.ts'
+import { volumeOptions } from './spec/volume-options.ts'
 
 const PORT_MAX = 65_535
 /** The name of an option, and the number and text of one piece of its JSON. */

@@ -1,7 +1,7 @@
 // Which slots a service is to have, and which addresses belong to them. All of it follows from
 // rows, so that every node finds the same.
 import { isDeepStrictEqual } from 'node:util'
-import { meetsAll } from './constraints.ts'
+import { meetsAll } from './spec/constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { ENDED_STATES, type RolloutRow, type UpdatePolicy } from './rows.ts'
 

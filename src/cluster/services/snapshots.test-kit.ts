@@ -2,10 +2,10 @@
 import { deepStrictEqual, ok } from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
 import { WatchedMap } from '../../base/watched-map.ts'
-import type { OrchestrationFacts } from './decide.ts'
-import { type DrainCounters, makeDrainCounters } from './drains.ts'
+import type { OrchestrationFacts } from './placement/decide.ts'
+import { type DrainCounters, makeDrainCounters } from './tasks/drains.ts'
 import { ClusterFacts } from './facts.ts'
-import { Orchestrator } from './orchestrator.ts'
+import { Orchestrator } from './tasks/orchestrator.ts'
 import type { LocalEvent, Now, Orders, RestoredTask } from './orders.ts'
 import { type LeaseRow, type ServiceRow, taskKey } from './rows.ts'
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { repositoryOf } from '../../cluster/services/image-names.ts'
+import { repositoryOf } from '../../cluster/services/spec/image-names.ts'
 import type { Ran } from '../../kernel/process/spawn.ts'
 
 /** The root file system of every image. The host finds these programs, too. */

@@ -3,10 +3,10 @@ import { constants } from 'node:os'
 import { z } from 'zod'
 import { UsageError } from '../../base/errors.ts'
 import { placedFile } from '../../cluster/secrets/rows.ts'
-import { taskMount } from '../../cluster/services/mounts.ts'
-import { taskResources } from '../../cluster/services/resources.ts'
+import { taskMount } from '../../cluster/services/spec/mounts.ts'
+import { taskResources } from '../../cluster/services/spec/resources.ts'
 import { healthCheck } from '../../cluster/services/rows.ts'
-import { taskOptions } from '../../cluster/services/task-options.ts'
+import { taskOptions } from '../../cluster/services/spec/task-options.ts'
 
 const endpoint = z.object({
   /** Never used twice: tells a new port from an old one in the same slot. */

@@ -1,6 +1,6 @@
 // tapmesh __complete: what may stand at the end of a command line; shells ask it, not people.
 import type { Argument, Command, Option } from 'commander'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import { makeClient, type Client } from '../../client.ts'
 import { socketPathOf } from '../connect.ts'
 import { print } from '../output.ts'

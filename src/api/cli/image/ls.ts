@@ -1,7 +1,7 @@
 // tapmesh image ls: Docker's columns, a row for each name.
 import type { Command } from 'commander'
 import { octetsText } from '../../../base/text.ts'
-import { digestOf, repositoryOf } from '../../../cluster/services/image-names.ts'
+import { digestOf, repositoryOf } from '../../../cluster/services/spec/image-names.ts'
 import type { ImageView } from '../../client.ts'
 import { defineList, exactly, type Listing, part } from '../listing.ts'
 import { elapsedText, shortId } from '../text.ts'

@@ -1,7 +1,7 @@
 // tapmesh policy ls
 import type { Command } from 'commander'
 import type { Direction } from '../../../cluster/policy/spec.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import type { PolicyView } from '../../client.ts'
 import { beginning, defineList, exactly, labelled, type Listing, type Shown } from '../listing.ts'
 import { agoText, cut, labelsText, shortId } from '../text.ts'

@@ -5,7 +5,7 @@ import { lossNotes } from '../../../cluster/policy/loss-note.ts'
 import { serviceIdentity } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
 import { applies, type Observed, type ObservedTask, PUBLIC_ADDRESSES_MAX, suggest } from '../../../cluster/policy/suggest.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import {
   type ConnectionsView, type ConnectionView, DEFAULT_SOCKET_PATH, type PartyView, type ServiceView,
 } from '../../client.ts'

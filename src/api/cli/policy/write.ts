@@ -1,7 +1,7 @@
 // Changes of existing policies, and what the daemon reports about any change.
 import { ConflictError } from '../../../base/errors.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import type { Client, PolicyChanged } from '../../client.ts'
 import { complain } from '../failure.ts'
 

@@ -1,7 +1,7 @@
 // tapmesh service create: prints the id of the new service, and stays until its tasks run.
 import type { Command } from 'commander'
 import { NotFoundError, UsageError } from '../../../base/errors.ts'
-import { isJobMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/modes.ts'
+import { isJobMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec/modes.ts'
 import { clientOf } from '../connect.ts'
 import { complain } from '../failure.ts'
 import { addHelpTopics } from '../help-topics.ts'

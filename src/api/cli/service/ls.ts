@@ -1,6 +1,6 @@
 // tapmesh service ls: Docker's columns. IMAGE is the program that the tasks run.
 import type { Command } from 'commander'
-import { SERVICE_MODES } from '../../../cluster/services/modes.ts'
+import { SERVICE_MODES } from '../../../cluster/services/spec/modes.ts'
 import type { ServiceView } from '../../client.ts'
 import { beginning, defineList, exactly, labelled, type Listing } from '../listing.ts'
 import { labelsText, shortId } from '../text.ts'

@@ -1,7 +1,7 @@
 // Services and their tasks in the words of Docker's listings.
 import { compareText } from '../../../base/text.ts'
-import { hostLabel } from '../../../cluster/services/port-claims.ts'
-import { portRanges } from '../../../cluster/services/port-ranges.ts'
+import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'
+import { portRanges } from '../../../cluster/services/spec/port-ranges.ts'
 import type { PublishedPort, ServiceView } from '../../client.ts'
 import { cut } from '../text.ts'
 

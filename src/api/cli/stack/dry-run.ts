@@ -1,7 +1,7 @@
 // tapmesh stack deploy --dry-run: the checks of a deploy, continued after each refusal, and its steps. Nothing changes.
 import { ConflictError } from '../../../base/errors.ts'
 import { plural, printableLine } from '../../../base/text.ts'
-import { mountWarnings } from '../../../cluster/services/mount-warnings.ts'
+import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
 import type { Client } from '../../client.ts'
 import { print } from '../output.ts'
 import { obsoleteOf } from './contents.ts'

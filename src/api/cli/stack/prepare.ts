@@ -3,7 +3,7 @@ import { ConflictError, NotFoundError, TapmeshError } from '../../../base/errors
 import { canonicalIp, Prefix } from '../../../base/ip.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
-import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/port-claims.ts'
+import { type HostPort, perFamily, PortClaims, portLabel, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
 import type { Client, NetworkCreate, NetworkView, ServiceView } from '../../client.ts'
 import { withoutBridgeNetwork } from './bridge-network.ts'
 import { type Contents, type ContentVersion, hasOtherLabels, versionOf, withVersions } from './contents.ts'

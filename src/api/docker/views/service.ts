@@ -2,11 +2,11 @@
 // ../service-view.ts derives the responses of the Docker Engine API from it.
 import { present } from '../../../base/present.ts'
 import { HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
-import { givenHealth } from '../../../cluster/services/given-health.ts'
-import { withDigest } from '../../../cluster/services/image-names.ts'
-import { isJobMode } from '../../../cluster/services/modes.ts'
-import { portFamily } from '../../../cluster/services/port-claims.ts'
-import { optionsOf, taskOptions } from '../../../cluster/services/task-options.ts'
+import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
+import { withDigest } from '../../../cluster/services/spec/image-names.ts'
+import { isJobMode } from '../../../cluster/services/spec/modes.ts'
+import { portFamily } from '../../../cluster/services/spec/port-claims.ts'
+import { optionsOf, taskOptions } from '../../../cluster/services/spec/task-options.ts'
 import type { ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy } from '../../client.ts'
 
 export const NS_PER_MS = 1_000_000

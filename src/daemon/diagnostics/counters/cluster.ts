@@ -2,7 +2,7 @@
 import type { TUNNEL_COUNTERS } from '../../../cluster/path-probing/tunnel-probe.ts'
 import type { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcServer } from '../../../cluster/rpc/server.ts'
-import type { DRAIN_COUNTERS } from '../../../cluster/services/drains.ts'
+import type { DRAIN_COUNTERS } from '../../../cluster/services/tasks/drains.ts'
 import type { TablesCounters } from '../../../cluster/tables/counters.ts'
 import { FIND_CLIENT, SEE_LIMITS } from './gossip.ts'
 import type { CounterTexts } from './node.ts'

@@ -3,7 +3,7 @@
 import { familyOf, IpAddress, Prefix } from '../../../base/ip.ts'
 import { INGRESS_SUBNET6, ipv4Of, ipv6Of } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
-import { accepts, type Binding } from '../../../cluster/services/port-claims.ts'
+import { accepts, type Binding } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import type { Scheduler } from '../../../path/fib/rows.ts'
 import type { Needs } from '../../network/parts.ts'

@@ -1,6 +1,6 @@
 // The services that the directory lists, and the published ports that each of them gets.
 import { MultiMap } from '../../../base/multi-map.ts'
-import { PortClaims, portConflicts } from '../../../cluster/services/port-claims.ts'
+import { PortClaims, portConflicts } from '../../../cluster/services/spec/port-claims.ts'
 import { existingRow, tombstoneKey } from '../../../cluster/services/removals.ts'
 import { ENDED_STATES, type PublishedPort, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import type { NodeState } from '../../store/node-state.ts'

@@ -3,7 +3,7 @@
 // it is handed to the packet path, which tells the task.
 import type { Family } from '../../../base/ip.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
-import { portsOfFamily } from '../../../cluster/services/port-claims.ts'
+import { portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { hearNarrowPaths } from '../../../kernel/socket/pmtu-errors.ts'
 import { ICMP_HEADER_OCTETS } from '../../../wire/icmp.ts'
 import { ipv4HeaderOctets, PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'

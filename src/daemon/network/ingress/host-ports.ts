@@ -3,7 +3,7 @@
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
 import { can, type Capability } from '../../../cluster/services/capabilities.ts'
-import { accepts, perFamily, portFamily } from '../../../cluster/services/port-claims.ts'
+import { accepts, perFamily, portFamily } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'

@@ -5,7 +5,7 @@
 //   selects the source ::1 and repeats the lookup, and only then a rule for that source selects LOOPBACK_TABLE.
 // - The kernel accepts packets for ::1 only on lo, so a filter on the device redirects the replies there.
 import { KernelError } from '../../../base/errors.ts'
-import { portsOfFamily } from '../../../cluster/services/port-claims.ts'
+import { portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { switchIpv6Off } from '../../../kernel/device/sysctl.ts'
 import { addresses } from '../../../kernel/netlink/address.ts'

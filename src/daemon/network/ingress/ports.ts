@@ -4,7 +4,7 @@
 import { ConflictError, KernelError } from '../../../base/errors.ts'
 import {
   accepts, perFamily, PortClaims, portFamily, portLabel, withoutWildcard,
-} from '../../../cluster/services/port-claims.ts'
+} from '../../../cluster/services/spec/port-claims.ts'
 import { EADDRINUSE, EADDRNOTAVAIL, EAFNOSUPPORT } from '../../../kernel/constants.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { openReserved } from '../../../kernel/socket/listening.ts'

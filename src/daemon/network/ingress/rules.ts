@@ -1,6 +1,6 @@
 // The routing rules that send published ports to the ingress device, in either address family.
 import type { Family } from '../../../base/ip.ts'
-import { portsOfFamily } from '../../../cluster/services/port-claims.ts'
+import { portsOfFamily } from '../../../cluster/services/spec/port-claims.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { addRule, deleteRule, rules, type RuleSpec } from '../../../kernel/netlink/rule.ts'
 import { PROTOCOL_TCP, PROTOCOL_UDP } from '../../../wire/ipv4.ts'

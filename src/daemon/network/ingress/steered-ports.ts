@@ -1,7 +1,7 @@
 // Published ports as the host's kernel has to know them: many neighbours are one range, so that a
 // thousand ports of a media server need one rule and no socket.
 import { compareText } from '../../../base/text.ts'
-import { type Binding, hostLabel, portLabel } from '../../../cluster/services/port-claims.ts'
+import { type Binding, hostLabel, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 
 export type Steered = Binding & Readonly<{ protocol: 'tcp' | 'udp'; published: number }>
 

@@ -1,6 +1,6 @@
 // Turns the packet workers' reports into observations.
 import type { Cancel, Clock } from '../../../base/clock.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import type { ConnectionReport } from '../../../path/policy/reports.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { type Observation, SEVERAL_ADDRESSES } from './connections-log.ts'

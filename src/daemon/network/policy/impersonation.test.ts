@@ -3,7 +3,7 @@ import test from 'ava'
 import { parseIp } from '../../../base/ip.ts'
 import { matchesTask, selects, SERVICE_NAME_LABEL, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { STACK_LABEL } from '../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../cluster/services/spec/stack-label.ts'
 import { fakeTap, TestNode } from '../dataplane/node.test-kit.ts'
 
 const ADDRESS = '10.0.1.50'

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
-import { reversal } from '../../../cluster/services/changes.ts'
+import { reversal } from '../../../cluster/services/rollout/changes.ts'
 import { requiresPolicy } from '../../../cluster/services/policy-requirement.ts'
 import { previousKey, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'

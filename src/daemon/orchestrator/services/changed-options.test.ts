@@ -1,6 +1,6 @@
 // The options of task-options.ts, from a request to the row and back.
 import test from 'ava'
-import { serviceChange, serviceInput } from '../../../cluster/services/requests.ts'
+import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import { bench } from './services.test-kit.ts'
 
 async function created(fields: object) {

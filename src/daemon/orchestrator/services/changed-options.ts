@@ -1,6 +1,6 @@
 // How an update changes the options that are lists or mappings, with the rules of `docker service update`.
-import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/task-options.ts'
-import type { ServiceChange } from '../../../cluster/services/requests.ts'
+import { serviceOptions, type ServiceOptions, storedHost } from '../../../cluster/services/spec/task-options.ts'
+import type { ServiceChange } from '../../../cluster/services/spec/requests.ts'
 
 type Collection = readonly string[] | Readonly<Record<string, string>>
 

@@ -1,5 +1,5 @@
 // Published ports that promise the client's address, but translate IPv6 clients.
-import { accepts, portLabel } from '../../../cluster/services/port-claims.ts'
+import { accepts, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort, ServiceSpec } from '../../../cluster/services/rows.ts'
 
 type Networks = ReadonlyMap<string, Readonly<{ subnet6?: string | undefined }>>

@@ -1,7 +1,7 @@
 // Stores the Docker API access of every service that mounts Docker's socket, even the default. As with any option, that
 // keeps its tasks off older nodes, which would mount the host's socket.
 import { isDeepStrictEqual } from 'node:util'
-import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/docker-socket.ts'
+import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import type { ServiceSpec, ServiceTemplate } from '../../../cluster/services/rows.ts'
 import { hashedTaskOf, withIdentity } from '../../../cluster/services/service-codec.ts'
 

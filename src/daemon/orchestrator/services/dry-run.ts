@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
-import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
+import { checkImageName, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { HOST_NETWORK_ID } from '../../../cluster/networks/host-network.ts'
-import { serviceInput } from '../../../cluster/services/requests.ts'
+import { serviceInput } from '../../../cluster/services/spec/requests.ts'
 import { changeService, type PlanFacts, planService } from './plan.ts'
 
 const OVERLAY = { id: 'a'.repeat(25), name: 'host' }

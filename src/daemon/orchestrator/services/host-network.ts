@@ -4,7 +4,7 @@ import { ConflictError, UsageError } from '../../../base/errors.ts'
 import {
   HOST_NETWORK, HOST_NETWORK_ID, isHostNetwork, splitHostNetwork,
 } from '../../../cluster/networks/host-network.ts'
-import type { PortInput, ServiceChange } from '../../../cluster/services/requests.ts'
+import type { PortInput, ServiceChange } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 
 type NetworkEdits = Pick<ServiceChange, 'hostNetwork' | 'networksAdd' | 'networksRemove'>

@@ -1,7 +1,7 @@
 // Jobs in a cluster with nodes of older releases, and after a node was removed.
 import test from 'ava'
 import { OWN_LABELS } from '../../../cluster/services/capabilities.ts'
-import { meetsAll } from '../../../cluster/services/constraints.ts'
+import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { outcomesRow } from '../../../cluster/services/jobs.ts'
 import { TABLE_ROLLOUT, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { nodeOf } from '../../../cluster/services/services.test-kit.ts'

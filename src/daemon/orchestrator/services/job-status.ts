@@ -1,8 +1,8 @@
 // How far the current iteration of a job has come.
-import { deciderOf } from '../../../cluster/services/decide.ts'
+import { deciderOf } from '../../../cluster/services/placement/decide.ts'
 import type { ClusterFacts } from '../../../cluster/services/facts.ts'
 import { iterationOf, type Outcomes } from '../../../cluster/services/jobs.ts'
-import type { SlotPlan } from '../../../cluster/services/slot-plans.ts'
+import type { SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
 import type { ServiceView } from './views.ts'
 
 /** The slots that count, and the outcomes of those that have finished. */

@@ -8,19 +8,19 @@ import { present } from '../../../base/present.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
 import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { parseConstraint, storedConstraint } from '../../../cluster/services/constraints.ts'
+import { parseConstraint, storedConstraint } from '../../../cluster/services/spec/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
-import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/given-health.ts'
+import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/spec/given-health.ts'
 import { shownMode } from '../../../cluster/services/jobs.ts'
-import { checkLogging } from '../../../cluster/services/log-options.ts'
-import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/modes.ts'
-import { cleanPath, type TaskMount } from '../../../cluster/services/mounts.ts'
-import { checkPlaceholders } from '../../../cluster/services/placeholders.ts'
+import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
+import { isGlobalMode, JOB_POLICY_REFUSAL } from '../../../cluster/services/spec/modes.ts'
+import { cleanPath, type TaskMount } from '../../../cluster/services/spec/mounts.ts'
+import { checkPlaceholders } from '../../../cluster/services/spec/placeholders.ts'
 import {
   canCoexist, type HostPort, PortClaims, type PortConflict, portLabel,
-} from '../../../cluster/services/port-claims.ts'
-import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/port-ranges.ts'
-import { changeResources } from '../../../cluster/services/resources.ts'
+} from '../../../cluster/services/spec/port-claims.ts'
+import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.ts'
+import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
   serviceIdOf, type ServiceSpec, type ServiceTemplate, type UpdatePolicy,
@@ -28,9 +28,9 @@ import {
 import {
   ownConstraints, portListOf, serviceSpec, storedSpec, withIdentity,
 } from '../../../cluster/services/service-codec.ts'
-import { serviceOptions } from '../../../cluster/services/task-options.ts'
-import { hasProcess, taskTemplate } from '../../../cluster/services/task-template.ts'
-import { sampleContext } from '../../../cluster/services/template-context.ts'
+import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
+import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
+import { sampleContext } from '../../../cluster/services/spec/template-context.ts'
 import { encodeRow, networkIdOf } from '../../store/records/shapes.ts'
 import {
   changedFiles, checkFiles, hasTemplatedFiles, type KnownContents, plannedFiles,
@@ -39,7 +39,7 @@ import { changedOptions } from './changed-options.ts'
 import { withDockerAccess } from './docker-access.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
-} from '../../../cluster/services/requests.ts'
+} from '../../../cluster/services/spec/requests.ts'
 import { checkJob, plannedJob, restartOf } from './job-plan.ts'
 import { hostNetworkEdits, hostNetworkPorts } from './host-network.ts'
 import { afterRemoval, withAddedPorts, withFamilies } from './port-families.ts'

@@ -1,7 +1,7 @@
 // The address families of published ports, through every way in which a service changes.
 import test from 'ava'
-import { hostLabel } from '../../../cluster/services/port-claims.ts'
-import { serviceChange, serviceInput } from '../../../cluster/services/requests.ts'
+import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'
+import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import { storedSpec } from '../../../cluster/services/service-codec.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'

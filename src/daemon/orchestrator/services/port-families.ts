@@ -1,7 +1,7 @@
 // Which address families the published ports of a service accept.
 import { UsageError } from '../../../base/errors.ts'
-import { type PortFamily, portFamily, withoutWildcard } from '../../../cluster/services/port-claims.ts'
-import type { PortInput } from '../../../cluster/services/requests.ts'
+import { type PortFamily, portFamily, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
+import type { PortInput } from '../../../cluster/services/spec/requests.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 
 /** A wildcard address becomes a family, and any other address replaces it. @throws UsageError if the two disagree */

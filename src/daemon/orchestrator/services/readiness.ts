@@ -1,7 +1,7 @@
 // When a task without a health check takes connections: its process has begun long before it listens.
 // On what it is to listen say the ports that its service publishes, and what tasks before it did.
 import { type Clock, sleep } from '../../../base/clock.ts'
-import { givenHealth } from '../../../cluster/services/given-health.ts'
+import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { plural } from '../../../base/text.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 

@@ -1,6 +1,6 @@
 // Whether any node could ever have a task of a service, by what is reserved for it.
 import { octetsText } from '../../../base/text.ts'
-import { meetsAll } from '../../../cluster/services/constraints.ts'
+import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 

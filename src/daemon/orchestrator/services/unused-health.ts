@@ -1,5 +1,5 @@
 // Health options that would change the check of an image that has none. Docker accepts them, so they are a warning.
-import { givenHealth } from '../../../cluster/services/given-health.ts'
+import { givenHealth } from '../../../cluster/services/spec/given-health.ts'
 import { isChecked, type ServiceSpec } from '../../../cluster/services/rows.ts'
 
 /** @param lacksCheck whether the image of the service is known to have no health check */

@@ -6,7 +6,7 @@ import {
 } from '../../../cluster/services/rows.ts'
 import { shownShape, type ShownSpec } from '../../../cluster/services/service-codec.ts'
 import { count, portShape, time } from '../../common/view-parts.ts'
-import { pinnedShape, type ServiceChange, type ServiceInput } from '../../../cluster/services/requests.ts'
+import { pinnedShape, type ServiceChange, type ServiceInput } from '../../../cluster/services/spec/requests.ts'
 
 const address6 = z.string().optional().describe('In a dual-stack network, such as "fd00:1::2/64"')
 

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { hasRegistry } from '../../../cluster/secrets/registry-logins.ts'
-import { checkImageName, withTag } from '../../../cluster/services/image-names.ts'
+import { checkImageName, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { noSuchImage } from './failure.ts'
 import { guardOf, type Images } from './images.ts'
 import { PodmanError } from './podman.ts'

@@ -1,6 +1,6 @@
 // Why there is no image, in the words of Docker: podman's own are many.
 import { NotFoundError } from '../../../base/errors.ts'
-import { NO_REGISTRY } from '../../../cluster/services/image-names.ts'
+import { NO_REGISTRY } from '../../../cluster/services/spec/image-names.ts'
 
 /** A task cannot begin for want of its image; later it may. */
 export class ImageError extends NotFoundError {}

@@ -1,6 +1,6 @@
 // What the daemon shows of images, and what it can be asked to do with them.
 import { z } from 'zod'
-import type { Pinned } from '../../../cluster/services/requests.ts'
+import type { Pinned } from '../../../cluster/services/spec/requests.ts'
 import { count, time } from '../../common/view-parts.ts'
 import type { ImageFacts } from './image-config.ts'
 

@@ -1,7 +1,7 @@
 // The Linux capabilities of a task: a default set, changed by --cap-add and --cap-drop as in Docker.
 import { readFileSync } from 'node:fs'
 import { AbsentError, UsageError } from '../../../base/errors.ts'
-import { LINUX_CAPABILITIES, type TaskOptions } from '../../../cluster/services/task-options.ts'
+import { LINUX_CAPABILITIES, type TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 
 type Changes = Pick<TaskOptions, 'capAdd' | 'capDrop'>
 

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import type { TaskResources } from '../../../cluster/services/resources.ts'
+import type { TaskResources } from '../../../cluster/services/spec/resources.ts'
 import {
   isCgroupPopulated, makeCgroup, moveCgroup, moveProcessTree, openCgroupRoot, removeCgroup,
 } from '../../../kernel/process/cgroup.ts'

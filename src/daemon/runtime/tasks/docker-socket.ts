@@ -2,8 +2,8 @@
 // that only root can enter.
 import { basename, dirname } from 'node:path'
 import { AbsentError } from '../../../base/errors.ts'
-import { DOCKER_SOCKET_PATHS } from '../../../cluster/services/docker-socket.ts'
-import type { TaskOptions } from '../../../cluster/services/task-options.ts'
+import { DOCKER_SOCKET_PATHS } from '../../../cluster/services/spec/docker-socket.ts'
+import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 import { canCopyListeners, openUnixListener } from '../../../kernel/socket/unix-listener.ts'
 import { HOST_ROOT, withoutLinks } from './rootfs.ts'
 

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, w
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import type { TaskMount } from '../../../cluster/services/mounts.ts'
+import type { TaskMount } from '../../../cluster/services/spec/mounts.ts'
 import type { TaskRecord } from '../../store/state.ts'
 import type { TaskSpec } from './views.ts'
 import { Volumes } from '../volumes/volumes.ts'

@@ -1,7 +1,7 @@
 // What an OCI runtime is told of a task: config.json of the runtime specification, with Docker's
 // defaults where it is silent. The runtime starts in the task's network namespace, and creates the other namespaces.
-import type { Ulimit } from '../../../cluster/services/resources.ts'
-import type { TaskOptions } from '../../../cluster/services/task-options.ts'
+import type { Ulimit } from '../../../cluster/services/spec/resources.ts'
+import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasMountsBelow } from '../../../kernel/namespace/mountpoints.ts'
 import type { WindowSize } from '../../../kernel/process/terminal.ts'
 import { hostFilter } from '../images/seccomp.ts'

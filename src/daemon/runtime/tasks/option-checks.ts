@@ -1,8 +1,8 @@
 // Refuses task options that this node, or this kind of task, cannot apply.
 import { UsageError } from '../../../base/errors.ts'
-import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/docker-socket.ts'
+import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { checkHostNetwork } from '../../../cluster/networks/host-network.ts'
-import { checkLogging } from '../../../cluster/services/log-options.ts'
+import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
 import { checkCapabilities } from './capabilities.ts'
 import { checkDockerSocket } from './docker-socket.ts'
 import { initProgram } from './init.ts'

@@ -5,7 +5,7 @@ import { AbsentError, ConflictError, LimitError, UsageError } from '../../../bas
 import { makeTaskId } from '../../../base/ids.ts'
 import { macOf } from '../../../base/ip.ts'
 import { parseSignal } from '../../../base/signals.ts'
-import { changeResources, type TaskResources } from '../../../cluster/services/resources.ts'
+import { changeResources, type TaskResources } from '../../../cluster/services/spec/resources.ts'
 import { HEALTH_DEFAULTS, type HealthCheck, isChecked, leaseKey } from '../../../cluster/services/rows.ts'
 import { leaseSlot } from '../../../cluster/services/slots.ts'
 import { isDirectory } from '../../../kernel/directory.ts'

@@ -3,7 +3,7 @@
 import { accessSync, constants, existsSync, lstatSync, readlinkSync, statSync } from 'node:fs'
 import { posix } from 'node:path'
 import { UsageError } from '../../../base/errors.ts'
-import { isSurelyImage } from '../../../cluster/services/image-names.ts'
+import { isSurelyImage } from '../../../cluster/services/spec/image-names.ts'
 import { isDirectory } from '../../../kernel/directory.ts'
 import { readUntrusted } from './untrusted-files.ts'
 

@@ -1,7 +1,7 @@
 // The kernel parameters of a task. The daemon sets those of the network namespace, and crun those of the IPC namespace.
 import { writeFileSync } from 'node:fs'
 import { UsageError } from '../../../base/errors.ts'
-import type { TaskOptions } from '../../../cluster/services/task-options.ts'
+import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { nodeErrorCode } from '../../../kernel/node-error.ts'
 

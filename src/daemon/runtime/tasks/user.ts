@@ -1,7 +1,7 @@
 // Whose process a task is: names and numbers, as /etc/passwd and /etc/group of the file system say
 // that the task sees.
 import { UsageError } from '../../../base/errors.ts'
-import type { TaskOptions } from '../../../cluster/services/task-options.ts'
+import type { TaskOptions } from '../../../cluster/services/spec/task-options.ts'
 import { HOST_ROOT, linesOf } from './rootfs.ts'
 
 /** Numbers of users and groups have 32 bits, and the last one means "none". */

@@ -2,7 +2,7 @@
 import { constants } from 'node:os'
 import { HOSTNAME_DIGITS } from '../../../base/ids.ts'
 import type { ServiceRow } from '../../../cluster/services/rows.ts'
-import { optionsOf } from '../../../cluster/services/task-options.ts'
+import { optionsOf } from '../../../cluster/services/spec/task-options.ts'
 import { plugView } from '../../network/egress/show.ts'
 import { routedView } from '../../network/routed/names.ts'
 import type { NetworkRecord, TaskRecord, WayOutRecord } from '../../store/state.ts'

@@ -1,9 +1,9 @@
 // API shapes of tasks, and the request that starts one.
 import { z } from 'zod'
 import type { FilledFile } from '../../../cluster/secrets/rows.ts'
-import type { TaskMount } from '../../../cluster/services/mounts.ts'
-import { taskResources } from '../../../cluster/services/resources.ts'
-import type { TaskTemplate } from '../../../cluster/services/task-template.ts'
+import type { TaskMount } from '../../../cluster/services/spec/mounts.ts'
+import { taskResources } from '../../../cluster/services/spec/resources.ts'
+import type { TaskTemplate } from '../../../cluster/services/spec/task-template.ts'
 import { count, labels, portShape, time } from '../../common/view-parts.ts'
 import { plugShape } from '../../network/egress/views.ts'
 import { endpointShape, type Attachment } from '../../network/networks/views.ts'

@@ -7,7 +7,7 @@ import { withoutPasswords } from '../../../base/redact.ts'
 import { printableLine } from '../../../base/text.ts'
 import {
   isAddressOption, isBind, mountOptionsOf, serverOf, type VolumeOptions,
-} from '../../../cluster/services/volume-options.ts'
+} from '../../../cluster/services/spec/volume-options.ts'
 import { closeDescriptor, openMemory } from '../../../kernel/descriptor.ts'
 import { hasMountsBelow } from '../../../kernel/namespace/mountpoints.ts'
 import { joinWords, makeCgroup, removeCgroup } from '../../../kernel/process/cgroup.ts'

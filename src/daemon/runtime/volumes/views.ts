@@ -1,6 +1,6 @@
 // What the daemon shows of volumes, and what it can be asked to do with them.
 import { z } from 'zod'
-import { type VolumeOptions, volumeOptions } from '../../../cluster/services/volume-options.ts'
+import { type VolumeOptions, volumeOptions } from '../../../cluster/services/spec/volume-options.ts'
 import { labels, time } from '../../common/view-parts.ts'
 
 export const volumeShape = z.strictObject({

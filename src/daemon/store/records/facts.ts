@@ -2,9 +2,9 @@
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
 import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
-import type { ServiceTables } from '../../../cluster/services/changes.ts'
+import type { ServiceTables } from '../../../cluster/services/rollout/changes.ts'
 import type { NetworkFact, NodeFact, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
-import { type PortConflict, portConflicts } from '../../../cluster/services/port-claims.ts'
+import { type PortConflict, portConflicts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
 import type { ClusterRecords } from './records.ts'
 

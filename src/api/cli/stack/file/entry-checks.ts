@@ -1,9 +1,9 @@
 // The daemon reports one problem for each service. So a dry run checks its constraints and templates one by one, with
 // their lines, and asks the daemon about the rest.
-import { parseConstraint, storedConstraint } from '../../../../cluster/services/constraints.ts'
-import type { TaskMount } from '../../../../cluster/services/mounts.ts'
-import { fillPlaceholders } from '../../../../cluster/services/placeholders.ts'
-import { sampleContext } from '../../../../cluster/services/template-context.ts'
+import { parseConstraint, storedConstraint } from '../../../../cluster/services/spec/constraints.ts'
+import type { TaskMount } from '../../../../cluster/services/spec/mounts.ts'
+import { fillPlaceholders } from '../../../../cluster/services/spec/placeholders.ts'
+import { sampleContext } from '../../../../cluster/services/spec/template-context.ts'
 import type { ServiceCreate } from '../../../client.ts'
 import type { Path } from './mistake.ts'
 

@@ -1,6 +1,6 @@
 // The keys of a stack that have no effect, each with the reason.
-import { isGlobalMode, isJobMode } from '../../../../cluster/services/modes.ts'
-import { NO_QUOTA } from '../../../../cluster/services/volume-options.ts'
+import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
+import { NO_QUOTA } from '../../../../cluster/services/spec/volume-options.ts'
 import { DEFAULT_DENY } from '../../network/options.ts'
 import { loggingIn } from './logging.ts'
 import type { Path } from './mistake.ts'

@@ -1,5 +1,5 @@
 // The "logging" key of a service.
-import { loggingOf } from '../../../../cluster/services/log-options.ts'
+import { loggingOf } from '../../../../cluster/services/spec/log-options.ts'
 import type { StackService } from './shape.ts'
 
 /** An option without a value, as an unset variable leaves it, has its default. */

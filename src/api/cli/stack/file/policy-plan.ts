@@ -5,7 +5,7 @@ import type { PeerSelector, PolicyRule, PolicySpec, TaskSelector } from '../../.
 import {
   ANY, ANY_STACK, parsePeer, parsePort, parseTarget, peerText, portText, targetText,
 } from '../../../../cluster/policy/syntax.ts'
-import { STACK_LABEL } from '../../../../cluster/services/stack-label.ts'
+import { STACK_LABEL } from '../../../../cluster/services/spec/stack-label.ts'
 import { ruleOf } from '../../policy/rules.ts'
 import { IN_STACK_FILE, type StackPolicy } from './policy-shape.ts'
 

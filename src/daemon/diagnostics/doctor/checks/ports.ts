@@ -1,5 +1,5 @@
 // Published ports that a program of the host has, or another service.
-import { type PortConflict, portLabel } from '../../../../cluster/services/port-claims.ts'
+import { type PortConflict, portLabel } from '../../../../cluster/services/spec/port-claims.ts'
 import { heldPorts } from '../../../../kernel/socket/port-holders.ts'
 import { portConflictsOf } from '../../../store/records/facts.ts'
 import { type Check, described, findingsOf, type Problem } from '../check.ts'

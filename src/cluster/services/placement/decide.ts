@@ -1,0 +1,272 @@
+// What is to become of every slot of every service, as the rows are now: who has it, or on which
+// node its next task is to be started, or why on none. It is asked by each node, and by whoever
+// shows services; all of them get the same answer from the same rows.
+import { compareText } from '../../../base/text.ts'
+import { can } from '../capabilities.ts'
+import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } from './claims.ts'
+import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
+import { JobSlots } from './job-slots.ts'
+import { isJob } from '../jobs.ts'
+import { Placement } from './placement.ts'
+import { restartAfter } from './restarts.ts'
+import type { RolloutRow } from '../rows.ts'
+import { type NextTask, ServiceSlots, type Slot, type SlotPlan } from './slot-plans.ts'
+import { compareSlots, isWantedSlot, scaledSlots, wantedSlots } from '../slots.ts'
+import { isCurrent } from '../templates.ts'
+import { volumeOf, volumeTaskOf } from './volume-homes.ts'
+
+export type OrchestrationFacts = Readonly<{
+  nodes: readonly NodeFact[]
+  services: readonly ServiceFact[]
+  /** By service id. */
+  rollouts: ReadonlyMap<string, RolloutRow>
+  /** Also those of nodes that are not here, and of services that are no more. */
+  tasks: readonly TaskFact[]
+}>
+
+/** A Decider that has been given all these facts, and is up to date. */
+export function deciderOf({ nodes, rollouts, services, tasks }: OrchestrationFacts): Decider {
+  const decider = new Decider()
+  for (const node of nodes) decider.setNode(node.id, node)
+  for (const service of services) decider.setService(service.id, service)
+  for (const [id, rollout] of rollouts) decider.setRollout(id, rollout)
+  for (const task of tasks) decider.setTask(task, undefined)
+  decider.update()
+  return decider
+}
+
+/** By service id in order, then slots in order. */
+export function decide(facts: OrchestrationFacts): ReadonlyMap<string, readonly SlotPlan[]> {
+  const decider = deciderOf(facts)
+  return new Map(facts.services.map(({ id }) => id).sort().map(id => [id, decider.slotsOf(id)!.ordered]))
+}
+
+/**
+ * Keeps the plans up to date as the facts change. Who has a slot depends only on its service and its tasks, so only
+ * the slots that a change touches are settled again. Where a task goes depends on the load of all nodes and on the
+ * tasks placed before it, so the slots that wait for a node are all placed again, in the same order on every node.
+ */
+export class Decider {
+  readonly #nodes = new Map<string, NodeFact>()
+  readonly placement = new Placement(this.#nodes)
+  readonly #drained = new Set<string>()
+  /** Nodes that are here and do not know standby tasks. */
+  readonly #older = new Set<string>()
+  readonly #rollouts = new Map<string, RolloutRow>()
+  readonly #groups = new Map<string, ServiceSlots>()
+  readonly #globals = new Set<ServiceSlots>()
+  /** Slots to be settled again. Until then their tasks are not counted in `placement`. */
+  #dirty = new Set<Slot>()
+  /** Jobs whose admitted slots may have changed. */
+  readonly #jobs = new Set<ServiceSlots>()
+  /** Slots that wait for a node. */
+  readonly #pending = new Set<Slot>()
+  #isPlaced = true
+
+  /** Undefined if there is no such service. */
+  slotsOf(service: string): ServiceSlots | undefined {
+    const group = this.#groups.get(service)
+    return group?.service === undefined ? undefined : group
+  }
+
+  planOf({ service, slot }: Pick<TaskFact, 'service' | 'slot'>): SlotPlan | undefined {
+    return this.slotsOf(service)?.slots.get(slot)
+  }
+
+  setNode(id: string, node: NodeFact | undefined): void {
+    const isDrained = node?.availability === 'drain'
+    const isOlder = node?.isAlive === true && !can(node.labels, 'standby')
+    const changesStandby = isOlder ? this.#older.size === 0 : this.#older.size === 1 && this.#older.has(id)
+    if (changesStandby || isDrained !== this.#drained.has(id)) {
+      for (const group of this.#groups.values()) {
+        // Only a rollout has standby tasks, and only a service that starts new tasks first moves them.
+        const isAffected = this.#rollouts.has(group.id) || group.service?.spec.update.order === 'start-first'
+        if (isAffected) this.#touchAll(group, group.slots.keys())
+      }
+    }
+    for (const group of this.#globals) this.#touch(group, id)
+    include(this.#drained, id, isDrained)
+    include(this.#older, id, isOlder)
+    if (node === undefined) this.#nodes.delete(id)
+    else this.#nodes.set(id, node)
+    this.placement.nodesChanged()
+    this.#isPlaced = false
+  }
+
+  setService(id: string, service: ServiceFact | undefined): void {
+    const group = this.#groupOf(id)
+    const job = service !== undefined && isJob(service) ? new JobSlots(service, this.#rollouts.get(id)) : undefined
+    const scaled = !job && service?.spreads === group.service?.spreads ? scaledSlots(service, group.service) : null
+    this.#touchAll(group, scaled
+      ?? [...group.slots.keys(), ...service === undefined ? [] : wantedSlots(service, this.#nodes.values())])
+    group.service = service
+    group.job = job
+    if (scaled === null) this.placement.setService(id, service)
+    include(this.#globals, group, service?.spec.mode === 'global')
+    this.#dropIfEmpty(group)
+  }
+
+  setRollout(id: string, rollout: RolloutRow | undefined): void {
+    const group = this.#groups.get(id)
+    for (const row of [this.#rollouts.get(id), rollout]) {
+      if (row === undefined || group === undefined) continue
+      // A rebalance that has paused lists its tasks without their slots.
+      this.#touchAll(group, row.moving === undefined ? row.slots : group.slots.keys())
+    }
+    if (group?.job !== undefined) {
+      this.#touchAll(group, group.job.setRollout(rollout))
+      this.#jobs.add(group)
+    }
+    if (rollout === undefined) this.#rollouts.delete(id)
+    else this.#rollouts.set(id, rollout)
+  }
+
+  /** @param before the object that was last given for this task */
+  setTask(after: TaskFact | undefined, before: TaskFact | undefined): void {
+    if (before !== undefined) {
+      const slot = this.#touch(this.#groupOf(before.service), before.slot)
+      slot.tasks = slot.tasks.filter(task => task !== before)
+    }
+    if (after !== undefined) {
+      const slot = this.#touch(this.#groupOf(after.service), after.slot)
+      slot.tasks = [...slot.tasks, after].sort(compareAge)
+    }
+  }
+
+  /** Brings the plans up to date. Returns the slots whose plan may have changed, or that no longer have one. */
+  update(): ReadonlySet<Slot> {
+    const changed = this.#settleDirty()
+    for (const group of this.#jobs) this.#touchAll(group, group.job?.admit() ?? [])
+    for (const slot of this.#settleDirty()) changed.add(slot)
+    this.#jobs.clear()
+    if (changed.size > 0 || !this.#isPlaced) this.placement.tentatively(() => this.#place(changed))
+    this.#isPlaced = true
+    return changed
+  }
+
+  #settleDirty(): Set<Slot> {
+    const dirty = this.#dirty
+    this.#dirty = new Set()
+    for (const slot of dirty) this.#settle(slot)
+    return dirty
+  }
+
+  #groupOf(id: string): ServiceSlots {
+    const group = this.#groups.get(id) ?? new ServiceSlots(id)
+    this.#groups.set(id, group)
+    return group
+  }
+
+  #dropIfEmpty(group: ServiceSlots): void {
+    if (group.service === undefined && group.slots.size === 0) this.#groups.delete(group.id)
+  }
+
+  /** Must be called before anything that the slot depends on changes. */
+  #touch(group: ServiceSlots, name: string): Slot {
+    const slot = group.slots.get(name) ?? group.add(name)
+    if (!this.#dirty.has(slot)) this.#count(slot, -1)
+    this.#dirty.add(slot)
+    return slot
+  }
+
+  #touchAll(group: ServiceSlots, names: Iterable<string>): void {
+    for (const name of names) this.#touch(group, name)
+  }
+
+  #count({ group, handover, holder, successor, tasks }: Slot, by: -1 | 1): void {
+    for (const task of tasks) {
+      this.placement.countTask(task, group.service, by)
+      group.countListener(task, by)
+    }
+    if (successor === null || this.#older.size > 0) return
+    this.placement.recount(holder!, by === 1 ? -1 : 1, handover === 'standby')
+  }
+
+  #settle(slot: Slot): void {
+    const { group, slot: name, tasks } = slot
+    const { service } = group
+    const node = this.#nodes.get(name)
+    slot.isWanted = service !== undefined && isWantedSlot(service, name, node)
+      && (service.spec.mode === 'replicated' || node!.isAlive)
+    if (group.job !== undefined) {
+      const isOpen = slot.isWanted && node?.availability !== 'pause'
+      Object.assign(slot, NOTHING, group.job.settle(this.#circumstances(service!), name, tasks, isOpen))
+      this.#jobs.add(group)
+    } else {
+      Object.assign(slot, NOTHING, service === undefined ? { holder: null, successor: null }
+        : settleSlot(this.#circumstances(service), name, tasks))
+      if (slot.isWanted && isVacant(slot)) Object.assign(slot, { isVacant: true }, restartAfter(service!, slot.ended[0]))
+    }
+    this.#count(slot, 1)
+    include(this.#pending, slot, slot.isVacant && slot.delayMs !== null)
+    include(group.old, slot, slot.holder !== null && !isCurrent(slot.holder, service!))
+    if (slot.isWanted || tasks.length > 0) return
+    group.delete(name)
+    this.#dropIfEmpty(group)
+  }
+
+  #place(changed: Set<Slot>): void {
+    const pending = [...this.#pending].sort((a, b) =>
+      compareText(a.group.id, b.group.id) || compareSlots(a.slot, b.slot))
+    for (const [service, slots] of Map.groupBy(pending, slot => slot.service)) {
+      const circumstances = this.#circumstances(service)
+      // Those that stay where they were come first: new ones are spread around them.
+      const staying = slots.map(slot => nextPlace(this.placement, circumstances, slot))
+      let full: Place | undefined
+      slots.forEach((slot, n) => {
+        const place = staying[n] ?? full ?? spread(this.placement, service, slot)
+        if (staying[n] === null && place.node === null && service.spec.mode === 'replicated') full = place
+        if (slot.node !== place.node || slot.others !== place.others) changed.add(slot)
+        Object.assign(slot, place)
+      })
+    }
+  }
+
+  #circumstances(service: ServiceFact): Circumstances {
+    return { service, rollout: this.#rollouts.get(service.id), drained: this.#drained,
+      hasStandby: this.#older.size === 0 }
+  }
+}
+
+function include<T>(set: Set<T>, member: T, isIncluded: boolean): void {
+  if (isIncluded) set.add(member)
+  else set.delete(member)
+}
+
+type Place = Pick<NextTask, 'node' | 'others' | 'reason'>
+
+const NOTHING: NextTask = { isVacant: false, node: null, others: [], delayMs: 0, reason: '' }
+
+/** Null when another node has to be found. */
+function nextPlace(placement: Placement, { drained, hasStandby, rollout, service }: Circumstances, state: SlotState,
+): Place | null {
+  const { handover, holder } = state
+  const wait = holder === null || drained.has(holder.node) ? null : placement.waitFor(holder.node)
+  if (wait !== null) return { ...wait, others: NOTHING.others }
+  if (holder === null || !hasStandby) return stay(placement, service, state, false)
+  const mayMove = isCurrent(holder, service) ? rollout?.moving?.includes(holder.id) === true : service.spreads === true
+  const moves = mayMove && placement.isCrowded(service, holder.node)
+  placement.recount(holder, -1, handover === 'standby')
+  const next = stay(placement, service, state, moves) ?? spread(placement, service, state)
+  if (next.node === null) placement.recount(holder, 1, handover === 'standby')
+  return next
+}
+
+/** @param moves only a volume keeps the slot on its node */
+function stay(placement: Placement, service: ServiceFact, state: SlotState, moves: boolean): Place | null {
+  const keeper = volumeTaskOf(service, state)
+  const tied = keeper === null ? null
+    : placement.stayWithVolume(service, keeper.node, volumeOf(service.spec, state.slot)!)
+  if (tied !== null) return { ...tied, others: NOTHING.others }
+  const node = moves ? null : placement.stay(service, homeOf(state))
+  return node === null ? null : { node, others: placement.othersFor(service, node), reason: '' }
+}
+
+function spread(placement: Placement, service: ServiceFact, { slot }: SlotState): Place {
+  const chosen = placement.choose(service, slot)
+  return { ...chosen, others: chosen.node === null ? NOTHING.others : placement.othersFor(service, chosen.node) }
+}
+
+function isVacant({ handover, holder, leaving, successor }: SlotState): boolean {
+  return leaving.length === 0 && (holder === null || (handover !== null && successor === null))
+}

@@ -1,0 +1,310 @@
+// On which node a task is started: where the last one of its slot was, for there its data are. A slot
+// that is new, or whose node takes it no more, goes where the service has the fewest tasks, then where
+// there are the fewest at all, then by a hash that all nodes compute alike. One with volumes waits. What a
+// service reserves for its tasks must be left there.
+import { plural } from '../../../base/text.ts'
+import { can, requiredBy } from '../capabilities.ts'
+import { meetsAll } from '../spec/constraints.ts'
+import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
+import { type HostPort, PortClaims } from '../spec/port-claims.ts'
+import { ownConstraints } from '../service-codec.ts'
+import { isLive } from '../slots.ts'
+import { Spread } from './spread.ts'
+import { isOfGeneration } from '../templates.ts'
+
+/** With so many failed tasks of a service in its history a node comes after all others. */
+export const TIRED_FAILURES = 5
+
+type Candidates = Readonly<{ nodes: readonly string[]; ids: ReadonlySet<string>; reasons: readonly string[] }>
+/** Keys with a count of zero are absent. */
+type Counts = Map<string, number>
+/** What each task of a service takes on its node: as the service says today, whatever it said before. */
+type Needs = Readonly<{ memoryOctets: number; nanoCpus: number; ports: readonly HostPort[]
+  claims: PortClaims<HostPort> }>
+
+/** Tasks on the host network bind their ports themselves, so two of them cannot share a node. */
+const bindsHostPorts = ({ spec }: ServiceFact): boolean => spec.task.hostNetwork === true && spec.ports.length > 0
+const replicasPerNodeMax = (service: ServiceFact): number =>
+  bindsHostPorts(service) ? 1 : service.spec.task.maxReplicasPerNode ?? Infinity
+
+/** The load of each node. The tasks of a service must be uncounted before the service changes, and counted again. */
+export class Placement {
+  readonly #nodes: ReadonlyMap<string, NodeFact>
+  /** By the constraints that they meet. */
+  readonly #candidates = new Map<string, Candidates>()
+  /** Of the services that reserve resources or have ports of mode "host". */
+  readonly #needs = new Map<string, Needs>()
+  readonly #perNode: Counts = new Map()
+  readonly #reservedMemory: Counts = new Map()
+  readonly #reservedCpus: Counts = new Map()
+  /** By service, then by node. */
+  readonly #perService = new Map<string, Counts>()
+  readonly #failures = new Map<string, Counts>()
+  /** By node, then by service: tasks that hold ports of mode "host". */
+  readonly #portHolders = new Map<string, Counts>()
+  /** During tentatively(): how to undo what was counted. */
+  #undo: (() => void)[] | null = null
+
+  /** @param nodes call nodesChanged() after each change */
+  constructor(nodes: ReadonlyMap<string, NodeFact>) {
+    this.#nodes = nodes
+  }
+
+  nodesChanged(): void {
+    this.#candidates.clear()
+  }
+
+  setService(id: string, service: ServiceFact | undefined): void {
+    this.#candidates.clear() // so that constraints that are no longer used do not pile up
+    const { reserveMemoryOctets: memoryOctets = 0, reserveNanoCpus: nanoCpus = 0 } = service?.spec.task.resources ?? {}
+    const ports = service?.spec.ports.filter(({ mode }) => mode === 'host') ?? []
+    if (memoryOctets + nanoCpus + ports.length === 0) this.#needs.delete(id)
+    else this.#needs.set(id, { memoryOctets, nanoCpus, ports, claims: new PortClaims(ports) })
+  }
+
+  /** Counts a task, or with `by` -1 uncounts it. What failed in an earlier generation of a service says nothing. */
+  countTask(task: TaskFact, service: ServiceFact | undefined, by: -1 | 1): void {
+    if (isLive(task)) {
+      if (!task.isHidden && task.desired === 'running') this.#count(task.service, task.node, by)
+    } else if (service !== undefined && isOfGeneration(task, service)) {
+      // A command that cannot be started on a node most likely never can.
+      const weight = task.state === 'rejected' ? TIRED_FAILURES : task.state === 'failed' ? 1 : 0
+      if (weight > 0) addIn(this.#failures, task.service, task.node, by * weight)
+    }
+  }
+
+  /** Runs `plan`, and then forgets the tasks that it has placed or recounted. */
+  tentatively<T>(plan: () => T): T {
+    const undo: (() => void)[] = this.#undo = []
+    try {
+      return plan()
+    } finally {
+      this.#undo = null
+      for (const step of undo) step()
+    }
+  }
+
+  /** Counts one more task where the last one of its slot was; null when it cannot stay there. */
+  stay(service: ServiceFact, home: string | null): string | null {
+    if (home === null || !this.#candidatesOf(service).ids.has(home)) return null
+    if (!this.#hasRoom(service.id, home) || !this.#hasPorts(service.id, home)) return null
+    if (this.#isTired(service.id, home) || this.#isFull(service, home)) return null
+    this.#count(service.id, home)
+    return home
+  }
+
+  /**
+   * For a slot whose volume is on `home`: that node, with one more task counted, or why it has to wait for
+   * it. null: it may go anywhere, for the node is forgotten, or ruled out by a constraint.
+   */
+  stayWithVolume(service: ServiceFact, home: string, volume: string): { node: string | null; reason: string } | null {
+    const node = this.#nodes.get(home)
+    if (node === undefined || !meetsAll(service.spec.task.constraints, node)) return null
+    const { availability, isAlive, name } = node
+    if (node.isRestarting === true) return this.waitFor(home)
+    const why = !isAlive ? 'which is down' : availability !== 'active' ? `whose availability is "${availability}"`
+      : !this.#hasPorts(service.id, home) ? 'where its host-mode port is already in use'
+        : this.#isFull(service, home) ? 'which has the maximum number of replicas'
+          : this.#hasRoom(service.id, home) ? '' : 'which has insufficient resources'
+    if (why !== '') {
+      return { node: null, reason: `volume "${volume}" is on ${name}, ${why}; to start elsewhere without its data, `
+        + `run \`tapmesh service update --constraint-add node.hostname!=${name} ${service.spec.name}\``
+        + (isAlive ? '' : ` or \`tapmesh node rm ${name}\``) }
+    }
+    this.#count(service.id, home)
+    return { node: home, reason: '' }
+  }
+
+  /** No node, if a slot is to wait for `home` to restart; otherwise null. */
+  waitFor(home: string): { node: null; reason: string } | null {
+    const node = this.#nodes.get(home)
+    return node?.isRestarting === true ? { node: null, reason: `${node.name} is restarting` } : null
+  }
+
+  /** Whether moving one task of the service from `home` to another node would spread the tasks more evenly. */
+  isCrowded(service: ServiceFact, home: string): boolean {
+    const { id, spec } = service
+    const { nodes } = this.#candidatesOf(service)
+    if (spec.mode === 'global' || !nodes.includes(home)) return false
+    const own = this.#perService.get(id)
+    const spread = this.#spreadOf(service)
+    return nodes.some(node => (spread?.improves(home, node) ?? (own?.get(node) ?? 0) + 1 < (own?.get(home) ?? 0))
+      && !this.#isTired(id, node) && !this.#isFull(service, node)
+      && this.#hasRoom(id, node) && this.#hasPorts(id, node))
+  }
+
+  /**
+   * Stops counting a task that is being replaced, or with `by` 1 counts it again.
+   * @param freesRoom it ends before its successor starts, so the successor can have what it has reserved
+   */
+  recount(task: TaskFact, by: -1 | 1, freesRoom: boolean): void {
+    if (freesRoom) this.#reserve(task.service, task.node, by)
+    this.#tally(task.service, task.node, by)
+    this.#undo?.push(() => this.recount(task, by === 1 ? -1 : 1, freesRoom))
+  }
+
+  /** Those that may have the task of `node`, too. */
+  othersFor(service: ServiceFact, node: string): readonly string[] {
+    if (service.spec.mode === 'global') return []
+    // A node could take over several slots at once, and exceed the limit.
+    if (replicasPerNodeMax(service) < Infinity) return [node]
+    const { nodes } = this.#candidatesOf(service)
+    return !this.#needs.has(service.id) ? nodes : nodes.filter(other =>
+      other === node || this.#hasRoom(service.id, other) && this.#hasPorts(service.id, other))
+  }
+
+  /** The node for one more task, which is counted then; or why there is none. */
+  choose(service: ServiceFact, slot: string): { node: string | null; reason: string } {
+    const { ids, nodes, reasons } = this.#candidatesOf(service)
+    const isGlobal = service.spec.mode === 'global'
+    const here = !isGlobal ? nodes : ids.has(slot) ? [slot] : []
+    const open = here.filter(node => !this.#isFull(service, node))
+    const roomy = open.filter(node => this.#hasRoom(service.id, node))
+    const free = roomy.filter(node => this.#hasPorts(service.id, node))
+    const node = this.#best(service.id, slot, this.#preferred(service, free))
+    if (node === null) {
+      return { node, reason: noNode([
+        ...isGlobal && here.length > 0 ? [] : reasons,
+        ...onNodes(bindsHostPorts(service) ? 'host-mode port already in use' : 'max replicas per node limit reached',
+          here.length - open.length),
+        ...onNodes('insufficient resources', open.length - roomy.length),
+        ...onNodes('host-mode port already in use', roomy.length),
+      ]) }
+    }
+    this.#count(service.id, node)
+    return { node, reason: '' }
+  }
+
+  /** A node on which the service keeps failing comes last, whatever the placement preferences. */
+  #preferred(service: ServiceFact, nodes: readonly string[]): readonly string[] {
+    const preferred = this.#spreadOf(service)?.emptiest(nodes.filter(node => !this.#isTired(service.id, node))) ?? []
+    return preferred.length > 0 ? preferred : nodes
+  }
+
+  #spreadOf({ id, spec: { task: { placementPrefs } } }: ServiceFact): Spread | undefined {
+    return placementPrefs
+      && new Spread(placementPrefs, [...this.#nodes.values()], node => this.#perService.get(id)?.get(node) ?? 0)
+  }
+
+  #isFull(service: ServiceFact, node: string): boolean {
+    return (this.#perService.get(service.id)?.get(node) ?? 0) >= replicasPerNodeMax(service)
+  }
+
+  #best(service: string, slot: string, nodes: readonly string[]): string | null {
+    const own = this.#perService.get(service)
+    let best: string | null = null
+    let bestRank = -1
+    let bestHash = -1
+    for (const node of nodes) {
+      const rank = (this.#isTired(service, node) ? 2 ** 40 : 0) + (own?.get(node) ?? 0) * 2 ** 20
+        + (this.#perNode.get(node) ?? 0)
+      if (best !== null && rank > bestRank) continue
+      const hash = hashOf(service, slot, node)
+      if (best !== null && rank === bestRank && hash <= bestHash) continue
+      best = node
+      bestRank = rank
+      bestHash = hash
+    }
+    return best
+  }
+
+  #candidatesOf(service: ServiceFact): Candidates {
+    const key = JSON.stringify(service.spec.task.constraints)
+    const known = this.#candidates.get(key)
+    if (known !== undefined) return known
+    const ready = [...this.#nodes.values()].filter(node => isRunning(node) && node.availability === 'active')
+    const { fitting = [], unfit = [] } = Object.groupBy(ready, node =>
+      meetsAll(service.spec.task.constraints, node) ? 'fitting' : 'unfit')
+    const nodes = fitting.map(node => node.id).sort()
+    const found = { nodes, ids: new Set(nodes), reasons: reasonsOf(service, unfit, this.#nodes.size - ready.length) }
+    this.#candidates.set(key, found)
+    return found
+  }
+
+  /** Whether no task of another service has a port of mode "host" there that this one takes. */
+  #hasPorts(service: string, node: string): boolean {
+    const ports = this.#needs.get(service)?.ports ?? []
+    return ports.length === 0 || [...this.#portHolders.get(node)?.keys() ?? []].every(other =>
+      other === service || ports.every(port => this.#needs.get(other)!.claims.overlapping(port).length === 0))
+  }
+
+  /** A node of an older release does not report its resources, so a service that reserves any never goes there. */
+  #hasRoom(service: string, node: string): boolean {
+    const needs = this.#needs.get(service)
+    if (needs === undefined || needs.memoryOctets + needs.nanoCpus === 0) return true
+    const total = this.#nodes.get(node)?.resources
+    return total !== undefined && total.memoryOctets - (this.#reservedMemory.get(node) ?? 0) >= needs.memoryOctets
+      && total.nanoCpus - (this.#reservedCpus.get(node) ?? 0) >= needs.nanoCpus
+  }
+
+  #isTired(service: string, node: string): boolean {
+    return (this.#failures.get(service)?.get(node) ?? 0) >= TIRED_FAILURES
+  }
+
+  #count(service: string, node: string, tasks = 1): void {
+    this.#reserve(service, node, tasks)
+    if (this.#needs.get(service)?.ports.length) addIn(this.#portHolders, node, service, tasks)
+    this.#tally(service, node, tasks)
+    this.#undo?.push(() => this.#count(service, node, -tasks))
+  }
+
+  #reserve(service: string, node: string, tasks: number): void {
+    const needs = this.#needs.get(service)
+    if (needs === undefined) return
+    addTo(this.#reservedMemory, node, tasks * needs.memoryOctets)
+    addTo(this.#reservedCpus, node, tasks * needs.nanoCpus)
+  }
+
+  #tally(service: string, node: string, tasks: number): void {
+    addTo(this.#perNode, node, tasks)
+    addIn(this.#perService, service, node, tasks)
+  }
+}
+
+/** @param unfit nodes that do not meet the constraints of the service, or lack a capability that it needs */
+function reasonsOf({ spec: { task } }: ServiceFact, unfit: readonly NodeFact[], away: number): string[] {
+  const needs = task.constraints.flatMap(constraint => requiredBy(constraint) ?? [])
+  const own = ownConstraints(task)
+  // A node that does not report its platform may well meet a constraint on it.
+  const lacking = unfit
+    .filter(node => meetsAll(own, node) || needs.includes('platform') && !can(node.labels, 'platform'))
+  const lacks = needs.filter(need => lacking.some(({ labels }) => !can(labels, need)))
+  return [...onNodes('scheduling constraints not satisfied', unfit.length - lacking.length),
+    ...onNodes(`tapmesh lacks support for ${lacks.join(', ').replaceAll('option.', '')}`, lacking.length),
+    ...away > 0 ? [`${plural(away, 'node')} not available for new tasks`] : []]
+}
+
+function onNodes(what: string, count: number): string[] {
+  return count > 0 ? [`${what} on ${plural(count, 'node')}`] : []
+}
+
+function noNode(reasons: readonly string[]): string {
+  return `no suitable node${reasons.length > 0 ? ` (${reasons.join('; ')})` : ''}`
+}
+
+function addIn(all: Map<string, Counts>, group: string, key: string, by: number): void {
+  const counts = all.get(group) ?? new Map<string, number>()
+  addTo(counts, key, by)
+  if (counts.size === 0) all.delete(group)
+  else all.set(group, counts)
+}
+
+function addTo(counts: Counts, key: string, by: number): void {
+  const count = (counts.get(key) ?? 0) + by
+  if (count === 0) counts.delete(key)
+  else counts.set(key, count)
+}
+
+/** FNV-1a with the last mixing of murmur3: spread well enough, and cheap. */
+function hashOf(...words: readonly string[]): number {
+  let hash = 0x811c9dc5
+  for (const word of words) {
+    for (let i = 0; i < word.length; i++) {
+      hash = Math.imul(hash ^ word.charCodeAt(i), 0x01000193)
+    }
+    hash = Math.imul(hash ^ 0x2f, 0x01000193)
+  }
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return (hash ^ (hash >>> 16)) >>> 0
+}

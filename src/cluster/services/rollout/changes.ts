@@ -1,0 +1,135 @@
+// The rows that a command writes for a service. The previous row is what a rollback returns to, so a version that
+// has not run never takes its place.
+import { isDeepStrictEqual } from 'node:util'
+import type { Write } from '../../tables/events.ts'
+import type { TaskFact } from '../facts.ts'
+import { isJob } from '../jobs.ts'
+import { requiresPolicy, specRequiringPolicy } from '../policy-requirement.ts'
+import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
+import {
+  firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
+  TABLE_ROLLOUT, TABLE_SERVICE,
+} from '../rows.ts'
+import { encodeService, withNextIteration } from '../service-codec.ts'
+import { isLive } from '../slots.ts'
+import { isCurrent } from '../templates.ts'
+
+/** The tables as a manager has them. */
+export type ServiceTables = Readonly<{
+  /** The service table by key. */
+  rows: ReadonlyMap<string, ServiceRow>
+  rollouts: ReadonlyMap<string, RolloutRow>
+  tasks: readonly TaskFact[]
+}>
+
+/** `row` is the service's new row, and is among `writes`. */
+export type RowChange = Readonly<{ row: ServiceRow; writes: Write[] }>
+
+/** Settings that do not depend on what the tasks are started with. */
+const INDEPENDENT = ['labels', 'replicas', 'rollback', 'scheduler', 'update', 'weights'] as const
+/** These depend on each other, and on the networks. */
+const ENDPOINT = ['endpointMode', 'ports'] as const
+
+export function creation({ rows }: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
+  const createdAt = rows.get(tombstoneKey(id))?.createdAt === wallMs ? wallMs + 1 : wallMs
+  const row = firstVersion(withNextIteration(spec, undefined, createdAt), createdAt)
+  // A service of this name that was removed during a partition may have left rows behind.
+  return { row, writes: [serviceWrite(id, row), ...deletions(id).slice(1)] }
+}
+
+/** @param isForced `update --force`, which also spreads the tasks again, as new placement preferences do */
+export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wallMs: number, isForced = false,
+): RowChange {
+  const current = tables.rows.get(id)!
+  if (isJob(current)) return iteration(current, id, spec, wallMs)
+  const previous = tables.rows.get(previousKey(id))
+  const next = successor(current, spec, wallMs)
+  const isSameTasks = next.generation === current.generation
+  const spreads = isForced || !isDeepStrictEqual(spec.task.placementPrefs, current.spec.task.placementPrefs)
+  const row: ServiceRow = (isSameTasks ? current.spreads : spreads) ? { ...next, spreads: true } : next
+  const target = previous === undefined || hasRun(tables, id, wallMs) ? current
+    : isSameTasks ? { ...previous, spec: withSettings(previous.spec, current.spec, spec) } : previous
+  return { row, writes: [serviceWrite(id, row), previousWrite(id, target)] }
+}
+
+/** A new version of the same spec. It keeps the previous row, so that a rollback still undoes the last real change. */
+export function renewal({ rows }: ServiceTables, id: string, wallMs: number): RowChange {
+  const current = rows.get(id)!
+  const row = { ...current, ...successor(current, current.spec, wallMs) }
+  return { row, writes: [serviceWrite(id, row)] }
+}
+
+/**
+ * A rollback on request. A second one undoes it, if the version that it leaves has run.
+ * @param spec that of the previous row
+ */
+export function rollback(tables: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
+  const current = tables.rows.get(id)!
+  if (isJob(current)) return iteration(current, id, spec, wallMs)
+  const { row, writes } = reversal(current, id, spec, wallMs, 'manually requested rollback')
+  return { row, writes: hasRun(tables, id, wallMs) ? [...writes, previousWrite(id, current)] : writes }
+}
+
+/**
+ * Returns a service to `spec` under its rollback policy, and leaves the previous row as it is. The rollout comes first:
+ * a manager that received the service alone would start an ordinary update in its place.
+ */
+export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number, message: string,
+): RowChange {
+  const row = successor(current, spec, wallMs)
+  return { row, writes: [rolloutWrite(id, { generation: row.generation, state: 'rollback_started', slots: [],
+    startedAt: wallMs, finishedAt: null, message }), serviceWrite(id, row)] }
+}
+
+/** The next version keeps what the row records about policies. */
+function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
+  const { awaitedPolicies } = current
+  return { ...nextVersion(current, specRequiringPolicy(spec, requiresPolicy(current.spec.task)), wallMs),
+    ...awaitedPolicies && { awaitedPolicies } }
+}
+
+/** Any update or rollback of a job runs it again. */
+function iteration(current: ServiceRow, id: string, spec: ServiceSpec, wallMs: number): RowChange {
+  const row = successor(current, withNextIteration(spec, current.spec, wallMs), wallMs)
+  return { row, writes: [serviceWrite(id, row), previousWrite(id, current)] }
+}
+
+/** The tombstone comes first, so that no node is without both rows for a moment. */
+export function removal({ rows }: ServiceTables, id: string, wallMs: number): Write[] {
+  return [serviceWrite(tombstoneKey(id), tombstoneOf(rows.get(id)!, wallMs)), ...deletions(id)]
+}
+
+export function rolloutWrite(id: string, row: RolloutRow): Write {
+  return { table: TABLE_ROLLOUT, key: id, value: new TextEncoder().encode(JSON.stringify(row)) }
+}
+
+function serviceWrite(key: string, row: ServiceRow): Write {
+  return { table: TABLE_SERVICE, key, value: encodeService(row) }
+}
+
+function previousWrite(id: string, row: ServiceRow): Write {
+  return serviceWrite(previousKey(id), { ...row, lineage: undefined, awaitedPolicies: undefined })
+}
+
+/** Whether the current version of a service has run, so that a rollback may return to it. */
+function hasRun({ rollouts, rows, tasks }: ServiceTables, id: string, wallMs: number): boolean {
+  const current = rows.get(id)!
+  const rollout = rollouts.get(id)
+  if (current.generation === 1) return true
+  if (rollout?.generation === current.generation) {
+    const isCompleted = rollout.finishedAt !== null && rollout.hasFailed === undefined
+    if (isCompleted || rollout.cause !== undefined || rollout.state === 'rollback_started') return true
+  }
+  // A paused update stays paused, also when restarts have since brought every slot to the new version.
+  const live = tasks.filter(task => task.service === id && isLive(task) && !task.isHidden)
+  return live.length > 0 && live.every(task => isCurrent(task, current) && task.state === 'running'
+    && task.stateAt + current.spec.update.monitorMs < wallMs)
+}
+
+/** `previous` with the settings that change from `before` to `after`, so that a rollback of the tasks keeps them. */
+function withSettings(previous: ServiceSpec, before: ServiceSpec, after: ServiceSpec): ServiceSpec {
+  const differs = (key: keyof ServiceSpec): boolean => !isDeepStrictEqual(before[key], after[key])
+  const keepsEndpoint = ENDPOINT.some(differs) && isDeepStrictEqual(previous.task.networks, after.task.networks)
+  const keys = [...INDEPENDENT.filter(differs), ...keepsEndpoint ? ENDPOINT : []]
+  return { ...previous, ...Object.fromEntries(keys.map(key => [key, after[key]])) }
+}

@@ -1,0 +1,88 @@
+// A world of nodes with tables (../tables/simulation.test-kit.ts) whose membership is the real one:
+// each node finds out by itself, and not at the same moment, who is there.
+import { type Contact, contactOf } from '../../mesh/contact.ts'
+import { SimulatedCluster, type SimulatedNode } from '../../simulation/mesh.test-kit.ts'
+import type { Peer, TableSpec } from '../../tables/events.ts'
+import {
+  type NetworkSpec, QUIET_NETWORK, type SimNode, World,
+} from '../../tables/simulation.test-kit.ts'
+
+const IN_MILLE = 1000
+
+export class MeshWorld extends World {
+  readonly mesh: SimulatedCluster
+  /** The member that each node is in its present life. */
+  readonly #members = new Map<SimNode, SimulatedNode>()
+
+  constructor(seed: number, count: number, tables: readonly TableSpec[], lossPerMille: number) {
+    const network: NetworkSpec = { ...QUIET_NETWORK, lossPerMille }
+    const mesh = new SimulatedCluster({
+      seed, conditions: { loss: lossPerMille / IN_MILLE },
+      onNews: (member, news) => {
+        if (news.type === 'member' || news.type === 'joined') this.#learn(member)
+      },
+    })
+    super(seed, count, network, tables, mesh.time)
+    this.mesh = mesh
+  }
+
+  override start(...nodes: SimNode[]): void {
+    for (const node of nodes) node.peers = new Map()
+    super.start(...nodes)
+    for (const node of nodes) {
+      const member = this.mesh.add(node.name, node.index + 1, {
+        epoch: node.epoch, meta: new TextEncoder().encode(`${node.id} ${node.epoch}`),
+      })
+      this.#members.set(node, member)
+    }
+    const seeds = [...this.#members.values()].map(({ address }) => address)
+    for (const node of nodes) this.#members.get(node)!.handle({ type: 'join', seeds })
+  }
+
+  override kill(node: SimNode): void {
+    this.#members.get(node)?.crash()
+    super.kill(node)
+  }
+
+  override pause(node: SimNode): void {
+    super.pause(node)
+    this.#members.get(node)?.pause()
+  }
+
+  override resume(node: SimNode): void {
+    this.#members.get(node)?.resume()
+    super.resume(node)
+  }
+
+  override cut(from: readonly SimNode[], to: readonly SimNode[]): void {
+    super.cut(from, to)
+    const addressOf = (node: SimNode) => this.#members.get(node)!.address
+    for (const a of from) for (const b of to) this.mesh.network.cut(addressOf(a), addressOf(b))
+  }
+
+  override heal(): void {
+    super.heal()
+    this.mesh.network.heal()
+  }
+
+  override contact(node: SimNode, other: SimNode): Contact | null {
+    const member = this.#members.get(node)
+    return member === undefined ? null : contactOf(member.mesh, other.name)
+  }
+
+  /** Who is there is found out by the mesh alone. */
+  protected override reachabilityChanged(): void {}
+
+  #learn(member: SimulatedNode): void {
+    const node = this.nodes.find(({ name }) => name === member.name)!
+    if (this.#members.get(node) !== member || node.tables === null) return
+    const peers = member.mesh.swim.members().filter(({ name }) => name !== member.name)
+      .map(({ meta, name, state }): Peer => {
+        const [id = '', epoch] = new TextDecoder().decode(meta).split(' ')
+        return { name, node: id, epoch: Number(epoch), keepsRows: this.keepsRows,
+          state: state === 'left' ? 'left' : state === 'dead' ? 'failed' : 'alive' }
+      })
+    node.peers = new Map(peers.map(peer => [peer.name, peer]))
+    this.step(node, { type: 'peers', peers })
+  }
+}

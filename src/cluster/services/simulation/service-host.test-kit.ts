@@ -1,0 +1,345 @@
+// A node of a simulated cluster that runs services: tables, the orchestrator, and processes that
+// are not there. What the daemon does in services/agent.ts is done here in virtual time.
+import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
+import type { Change, Write } from '../../tables/events.ts'
+import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
+import { OWN_LABELS } from '../capabilities.ts'
+import { makeDrainCounters } from '../tasks/drains.ts'
+import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
+import type { LocalEvent, Orders, RestoredTask, StartOrder } from '../orders.ts'
+import { existingServices } from '../removals.ts'
+import {
+  type LeaseRow, type NodeSpecRow, type RolloutRow, type ServiceRow, SERVICE_TABLES,
+  type ServiceTaskRow, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+} from '../rows.ts'
+import { encodeService, serviceRow } from '../service-codec.ts'
+import { SimulatedAllocator } from './service-leases.test-kit.ts'
+import { CheckedOrchestrator, type Snapshot } from '../snapshots.test-kit.ts'
+
+export const NETWORK = 'net'
+const NETWORKS = new Map([[NETWORK, { name: NETWORK }]])
+/** A command that no node can start. */
+export const BAD_COMMAND = 'bad'
+/** A command that fails soon after it is in service. */
+export const CRASHING_COMMAND = 'crashing'
+const CRASH_SPREAD_MS = 800
+const GATHER_MS = 25
+const START_MIN_MS = 20
+const START_SPREAD_MS = 300
+const STOP_MAX_MS = 800
+
+export type LocalTask = {
+  id: string
+  service: string
+  slot: string
+  generation: number
+  /** The first word of its command, without the tag of an image. */
+  program: string
+  address: string | null
+  begunMs: number
+  state: 'running' | 'ended'
+  exitCode?: number
+}
+
+type Shown<T> = Readonly<{ value: T; isShown: boolean }> & { taskFact?: TaskFact }
+
+/** By zone. Every step compares the labels of every node, which is free when they are the same object. */
+const OLD_LABELS = [{ zone: 'a' }, { zone: 'b' }] as const
+const LABELS = OLD_LABELS.map(labels => ({ ...labels, ...OWN_LABELS }))
+
+const decoded = new WeakMap<Uint8Array, unknown>()
+
+export function decode<T>(octets: Uint8Array): T {
+  let value = decoded.get(octets)
+  if (value === undefined) {
+    value = JSON.parse(new TextDecoder().decode(octets))
+    if (Object.hasOwn(value!, 'spec')) value = serviceRow.parse(value)
+    decoded.set(octets, value)
+  }
+  return value as T
+}
+
+export function rowWrite(table: string, key: string, value: object | null): Write {
+  if (table === TABLE_SERVICE && value !== null) return { table, key, value: encodeService(value as ServiceRow) }
+  return { table, key,
+    value: value === null ? null : new TextEncoder().encode(JSON.stringify(value)) }
+}
+
+/** The same object as long as the row is the same, as the daemon does it. */
+function taskFactOf(key: string, row: Shown<unknown>): TaskFact {
+  if (row.taskFact !== undefined) return row.taskFact
+  const [node = '', id = ''] = key.split('/')
+  return row.taskFact = { ...row.value as ServiceTaskRow, id, node, isHidden: !row.isShown }
+}
+
+export class ServiceHost {
+  readonly node: SimNode
+  readonly isManager: boolean
+  /** Processes that outlive their daemon. */
+  readonly local = new Map<string, LocalTask>()
+  /** Called before a task is stopped. @param isUnheard not all nodes have said that they know */
+  onStop: (id: string, isUnheard: boolean) => void = () => {}
+  onStart: (task: LocalTask) => void = () => {}
+  onWrite: (writes: readonly Write[]) => void = () => {}
+  /** How long it takes to get the image of a task. */
+  pullMs: (order: StartOrder) => number = () => 0
+  bootedMs = 0
+  /** Each step is compared with a recomputation from scratch. */
+  isChecked = true
+  /** It takes everybody for present who was not called dead, as versions before 0.2 do. */
+  isOld = false
+  /** As in releases before 0.2, which stop a task before another takes its place, but for updates. */
+  isStoppingFirst = false
+  /** See remove(). */
+  isRemoved = false
+  /** Of all its lives together. */
+  readonly drainCounters = makeDrainCounters()
+  readonly #world: World
+  readonly #hosts: readonly ServiceHost[]
+  readonly #random: Random32
+  readonly #tables = new Map<string, Map<string, Shown<unknown>>>()
+  readonly #facts = new Map<string, Readonly<{ table: string; made: unknown }>>()
+  /** Standby tasks that are ready, each with the function that starts it. */
+  readonly #standby = new Map<string, () => void>()
+  #machine: CheckedOrchestrator | null = null
+  #allocator: SimulatedAllocator | null = null
+  #events: LocalEvent[] = []
+  #wakeMs = Infinity
+  #life = 0
+
+  constructor(world: World, node: SimNode, hosts: readonly ServiceHost[], isManager: boolean) {
+    this.node = node
+    this.isManager = isManager
+    this.#world = world
+    this.#hosts = hosts
+    this.#random = makeRandom(world.random())
+  }
+
+  boot(): void {
+    const { node } = this
+    const restored = [...node.disk.rows.values()].map(({ row }) => row)
+      .filter(row => row.table === TABLE_TASK && row.value !== null
+        && row.key.startsWith(`${node.id}/`))
+      .map(row => this.#restored(row.key.slice(node.id.length + 1), decode(row.value!)))
+    for (const id of this.local.keys()) {
+      if (!restored.some(one => one.id === id)) this.local.delete(id)
+    }
+    this.#life += 1
+    this.bootedMs = this.#world.nowMs
+    this.#events = []
+    this.#standby.clear()
+    this.#wakeMs = Infinity
+    this.#machine = new CheckedOrchestrator({ node: node.id, makeId: () => this.#makeId(), restored,
+      drainCounters: this.drainCounters }, this.#now(), this.isChecked)
+    this.#allocator = this.isManager ? new SimulatedAllocator(node.id, this.#machine.facts) : null
+    this.#world.start(node)
+    this.#facts.clear()
+    for (const { name } of SERVICE_TABLES) {
+      this.#tables.set(name, new Map([...node.tables!.allRows(name)]
+        .filter(({ row }) => row.value !== null)
+        .map(({ row, isShown }) => [row.key, { value: decode(row.value!), isShown }])))
+    }
+    this.#wake(this.#world.nowMs + GATHER_MS)
+  }
+
+  /** As kill -9 does. @param isPowerLost its tasks are gone, too */
+  kill(isPowerLost: boolean): void {
+    this.#machine = null
+    this.#life += 1
+    if (isPowerLost) this.local.clear()
+    this.#world.kill(this.node)
+  }
+
+  /** As `node rm` does: the node stops, and the others no longer have it or its tasks. */
+  remove(): void {
+    if (this.node.tables !== null) this.kill(true)
+    this.isRemoved = true
+    for (const host of this.#hosts.filter(({ node }) => node.tables !== null)) {
+      host.#outdated(TABLE_TASK)
+      host.changed([])
+    }
+  }
+
+  changed(changes: readonly Change[]): void {
+    for (const { table, key, new: row, isShown } of changes) {
+      this.#outdated(table)
+      if (row === null || row.value === null) this.#tables.get(table)?.delete(key)
+      else this.#tables.get(table)?.set(key, { value: decode(row.value), isShown })
+    }
+    this.#wake(this.#world.nowMs + GATHER_MS)
+  }
+
+  /** A message about tasks that are about to stop. */
+  hear(from: SimNode, octets: Uint8Array): void {
+    if (this.#machine?.hear(this.#world.nowMs, from.id, octets) === true) {
+      this.#wake(this.#world.nowMs)
+    }
+  }
+
+  write(...writes: Write[]): void {
+    if (writes.length === 0) return
+    this.#world.step(this.node, { type: 'write', writes })
+    this.onWrite(writes)
+  }
+
+  /** The process of a task ends by itself. */
+  end(task: LocalTask, exitCode: number): void {
+    if (task.state !== 'running') return
+    task.state = 'ended'
+    task.exitCode = exitCode
+    this.#tell({ type: 'ended', task: task.id, exitCode })
+  }
+
+  get facts(): Snapshot {
+    const services = this.#made('services', TABLE_SERVICE, () => existingServices(this.rows<ServiceRow>(TABLE_SERVICE))
+      .map(([id, { spec: written, version, generation, spreads }]): ServiceFact => {
+        const spec = !this.isStoppingFirst ? written
+          : { ...written, update: { ...written.update, order: 'stop-first' as const } }
+        return { id, spec, version, generation, spreads }
+      }))
+    const tasks = this.#made('tasks', TABLE_TASK, rows => [...rows]
+      .map(([key, row]) => taskFactOf(key, row))
+      .filter(task => !task.isHidden || !this.#hosts.some(({ isRemoved, node }) => isRemoved && node.id === task.node)))
+    return {
+      nodes: this.#nodes(), services, tasks, rows: this.rows<ServiceRow>(TABLE_SERVICE),
+      rollouts: this.rows<RolloutRow>(TABLE_ROLLOUT), leases: this.rows<LeaseRow>(TABLE_LEASE),
+      networks: NETWORKS, isCaughtUp: this.node.tables!.peers().some(peer => peer.isEqual),
+      isFollowed: true,
+    }
+  }
+
+  rows<T>(table: string): ReadonlyMap<string, T> {
+    return this.#made(table, table, rows =>
+      new Map([...rows].map(([key, { value }]) => [key, value as T])))
+  }
+
+  /** Made from a table, and kept until that changes. */
+  #made<T>(what: string, table: string, make: (rows: Map<string, Shown<unknown>>) => T): T {
+    const known = this.#facts.get(what)
+    if (known !== undefined) return known.made as T
+    const made = make(this.#tables.get(table) ?? new Map())
+    this.#facts.set(what, { table, made })
+    return made
+  }
+
+  #outdated(table: string): void {
+    for (const [what, fact] of this.#facts) if (fact.table === table) this.#facts.delete(what)
+  }
+
+  #nodes(): NodeFact[] {
+    const specs = this.rows<NodeSpecRow>(TABLE_NODE_SPEC)
+    const tables = this.node.tables!
+    const restarts = tables.restarts(this.#world.nowMs)
+    return this.#hosts.filter(host => !host.isRemoved).map(({ node, isManager, isOld, isStoppingFirst }) => ({
+      id: node.id, name: node.name, role: isManager ? 'manager' : 'worker',
+      isAlive: node === this.node || restarts.has(node.id)
+        || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
+      ...restarts.has(node.id) && { isRestarting: true },
+      availability: specs.get(node.id)?.availability ?? 'active',
+      labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
+      ...this.#contact(node),
+    }))
+  }
+
+  #contact(other: SimNode): Pick<NodeFact, 'contact'> {
+    const contact = this.isOld || other === this.node ? null : this.#world.contact(this.node, other)
+    return contact === null ? {} : { contact }
+  }
+
+  #restored(id: string, row: ServiceTaskRow): RestoredTask {
+    const local = this.local.get(id)?.state ?? 'none'
+    return { id, row, local, container: local === 'none' ? null : id, exitCode: this.local.get(id)?.exitCode ?? 0 }
+  }
+
+  #now(): { nowMs: number; wallMs: number } {
+    return { nowMs: this.#world.nowMs, wallMs: this.#world.wallMs(this.node) }
+  }
+
+  #wake(atMs: number): void {
+    if (atMs >= this.#wakeMs) return
+    this.#wakeMs = atMs
+    const life = this.#life
+    this.#world.at(atMs, () => {
+      if (this.#life !== life || this.#wakeMs !== atMs) return
+      this.#wakeMs = Infinity
+      if (this.node.isPaused) this.#wake(this.#world.nowMs + 100)
+      else this.#step()
+    })
+  }
+
+  #step(): void {
+    const events = this.#events
+    this.#events = []
+    const { facts } = this
+    const orders = this.#machine!.step(this.#now(), facts, events)
+    this.write(...orders.writes)
+    this.#obey(orders)
+    this.write(...this.#allocator?.step(facts, this.isChecked) ?? [])
+    this.#wake(Math.max(orders.wakeAtMs, this.#world.nowMs + 0.01))
+  }
+
+  #obey({ words, starts, stops, unheard, forgets }: Orders): void {
+    for (const { to, octets } of words) {
+      const other = this.#hosts.find(({ node }) => node.id === to)
+      if (other !== undefined) this.#world.send(this.node, other.node, octets, false)
+    }
+    for (const order of starts) this.#prepare(order)
+    for (const [id, start] of this.#standby) {
+      if (this.#machine!.isLive(id) && !this.#machine!.isReleased(id)) continue
+      this.#standby.delete(id)
+      start()
+    }
+    for (const id of stops) {
+      this.onStop(id, unheard.has(id))
+      const task = this.local.get(id)
+      this.#later(pick(this.#random, STOP_MAX_MS), () => {
+        if (task === undefined) return this.#tell({ type: 'ended', task: id, exitCode: null })
+        this.end(task, 143)
+      }, true)
+    }
+    for (const id of forgets) this.local.delete(id)
+  }
+
+  #prepare(order: StartOrder): void {
+    const { isStandby, service, task: id } = order
+    const program = (service.spec.task.imageName ?? service.spec.task.command[0]!).split(':')[0]!
+    this.#later(this.pullMs(order) + START_MIN_MS + pick(this.#random, START_SPREAD_MS), () => {
+      if (program === BAD_COMMAND) {
+        return this.#tell({ type: 'refused', task: id, error: 'no such program', isForGood: true })
+      }
+      if (!isStandby) return this.#start(order, program)
+      this.#standby.set(id, () => this.#later(START_MIN_MS, () => this.#start(order, program), false))
+      this.#tell({ type: 'prepared', task: id })
+    }, false)
+  }
+
+  #start({ task: id, service, slot, networks }: StartOrder, program: string): void {
+    if (!this.#machine!.isLive(id)) return
+    const task: LocalTask = { id, service: service.id, slot, generation: service.generation, program,
+      address: networks[0]?.address ?? null, begunMs: this.#world.nowMs, state: 'running' }
+    this.local.set(id, task)
+    this.#tell({ type: 'running', task: id, container: id })
+    this.onStart(task)
+    if (program !== CRASHING_COMMAND) return
+    this.#later(GATHER_MS + pick(this.#random, CRASH_SPREAD_MS), () => this.end(task, pick(this.#random, 2)), true)
+  }
+
+  #tell(event: LocalEvent): void {
+    if (this.#machine === null) return
+    this.#events.push(event)
+    this.#wake(this.#world.nowMs + GATHER_MS)
+  }
+
+  /** @param isSure also when the daemon dies meanwhile: the signal is on its way */
+  #later(inMs: number, run: () => void, isSure: boolean): void {
+    const life = this.#life
+    this.#world.at(this.#world.nowMs + inMs, () => {
+      if (isSure || this.#life === life) run()
+    })
+  }
+
+  #makeId(): string {
+    return `${this.#random().toString(36)}${this.#random().toString(36)}`.padStart(25, '0')
+      .slice(-25)
+  }
+}

@@ -1,0 +1,20 @@
+// Histories of clusters that run services, with fixed seeds. SIMULATION_SEED sets the first seed of the last test,
+// and `scripts/simulate --services` runs any number of random seeds. Seeds that are multiples of 1000 have 20, 40
+// or 100 nodes.
+import test from 'ava'
+import { checkSeeds } from '../../simulation/seeds.test-kit.ts'
+import { SERVICE_HISTORIES } from './service-history.test-kit.ts'
+
+const KNOWN = 100
+/** One of 100 nodes. */
+const KNOWN_LARGE = 5000
+const FRESH = 150
+/** It follows a multiple of 1000, so the range has no large cluster. */
+const FRESH_FIRST = Number(process.env['SIMULATION_SEED'] ?? 1_965_025_001)
+
+test.serial(`services: ${KNOWN} known histories end well`, t => checkSeeds(t, SERVICE_HISTORIES, 1, KNOWN))
+
+test.serial('services: a known history of 100 nodes ends well', t => checkSeeds(t, SERVICE_HISTORIES, KNOWN_LARGE, 1))
+
+test.serial(`services: fresh histories end well, from seed ${FRESH_FIRST}`,
+  t => checkSeeds(t, SERVICE_HISTORIES, FRESH_FIRST, FRESH))

@@ -1,0 +1,48 @@
+// Names of container images, as people say them: "nginx", "someone/app:2", "registry:5000/app@sha256:…".
+import { UsageError } from '../../../base/errors.ts'
+
+/** What a name may have at most; its repository has 255 by the distribution specification. */
+export const IMAGE_NAME_MAX = 512
+/** How the reason for a failed pull starts when podman cannot resolve a short name. */
+export const NO_REGISTRY = 'the name has no registry'
+
+const PART = String.raw`[a-zA-Z0-9][\w.-]*`
+const NAME = new RegExp(`^${PART}(?::\\d+(?=/))?(?:/${PART})*(?::\\w[\\w.-]{0,127})?(?:@sha256:[0-9a-f]{64})?$`)
+
+export function isImageName(word: string): boolean {
+  return word.length <= IMAGE_NAME_MAX && NAME.test(word)
+}
+
+/** @throws UsageError */
+export function checkImageName(name: string): void {
+  if (isImageName(name)) return
+  throw new UsageError(`invalid reference format: "${name}"; specify an image such as nginx:latest or `
+    + 'registry.example:5000/app:2')
+}
+
+/** Whether it names a tag, a digest or a registry, which no program does. */
+export function isSurelyImage(word: string): boolean {
+  const [first = '', ...rest] = word.split('/')
+  return isImageName(word) && (/[:@]/.test(word) || (rest.length > 0 && (first === 'localhost' || first.includes('.'))))
+}
+
+/** "nginx" -> "nginx:latest", which it means */
+export function withTag(name: string): string {
+  return /@|:[^/]*$/.test(name) ? name : `${name}:latest`
+}
+
+/** "quay.io/app:2", "quay.io/app@sha256:…" -> "quay.io/app" */
+export function repositoryOf(name: string): string {
+  return name.replace(/@.*$/, '').replace(/:[^/]*$/, '')
+}
+
+/** "sha256:…", or "" where the name has none. */
+export function digestOf(name: string): string {
+  return name.split('@')[1] ?? ''
+}
+
+/** As Docker shows what a service runs: "nginx:latest@sha256:…" */
+export function withDigest(name: string, { reference }: Readonly<{ reference: string }>): string {
+  const digest = digestOf(reference)
+  return digest === '' || name.includes('@') ? name : `${name}@${digest}`
+}

@@ -1,0 +1,94 @@
+// What a task may use, and what is kept free for it where it is placed.
+import { z } from 'zod'
+import { UsageError } from '../../../base/errors.ts'
+import { text, whole } from '../../../base/schemas.ts'
+import { octetsText } from '../../../base/text.ts'
+
+const ULIMITS = ['core', 'cpu', 'data', 'fsize', 'locks', 'memlock', 'msgqueue', 'nice', 'nofile', 'nproc', 'rss', 'rtprio',
+  'rttime', 'sigpending', 'stack'] as const
+const ULIMITS_MAX = 16
+/** Less than that no process begins in; Docker's number. */
+const MEMORY_MIN_OCTETS = 6 * 2 ** 20
+/** What the scheduler of Linux can keep: a millisecond in 100. */
+const NANO_CPUS_MIN = 1e7
+
+/** Of the kernel, in its own units: getrlimit(2). -1: none. */
+const ulimit = z.object({
+  name: z.enum(ULIMITS, { error: `invalid ulimit type; must be one of ${ULIMITS.join(', ')}` }),
+  soft: z.int().min(-1),
+  hard: z.int().min(-1),
+})
+export type Ulimit = z.output<typeof ulimit>
+
+const amount = z.int().min(1).optional()
+
+/** What is absent has no limit, and nothing is kept for it. */
+export const taskResources = z.object({
+  limitMemoryOctets: amount,
+  /** 1e9: one processor. */
+  limitNanoCpus: amount,
+  /** Processes and threads. */
+  limitPids: amount,
+  reserveMemoryOctets: amount,
+  reserveNanoCpus: amount,
+  ulimits: z.array(ulimit).max(ULIMITS.length).optional(),
+})
+export type TaskResources = z.output<typeof taskResources>
+
+/** What a node has, or has left, for tasks. */
+export type HostResources = { memoryOctets: number; nanoCpus: number }
+
+const requested = (what: string) => whole(0, Number.MAX_SAFE_INTEGER).optional().describe(what)
+
+/** What is absent is not limited, and in an update stays as it is. */
+export const requestedResources = z.strictObject({
+  limitMemoryOctets: requested('Memory limit in bytes; 0: unlimited'),
+  limitNanoCpus: requested('CPU limit in billionths of a CPU; 0: unlimited'),
+  limitPids: requested('Maximum number of processes and threads; 0: unlimited'),
+  reserveMemoryOctets: requested('Memory to reserve when scheduling, in bytes; 0: none'),
+  reserveNanoCpus: requested('CPU to reserve when scheduling, in billionths of a CPU; 0: none'),
+  ulimits: z.array(ulimit).max(ULIMITS_MAX).optional().describe('Per-process limits; -1: unlimited'),
+})
+export const resourcesChange = requestedResources.extend({
+  ulimitsRemove: z.array(text).max(ULIMITS_MAX).optional().describe('Names of ulimits'),
+})
+export type ResourcesChange = z.output<typeof resourcesChange>
+
+/**
+ * What holds after a change.
+ * @returns undefined when nothing is limited or reserved
+ * @throws UsageError for limits that cannot be
+ */
+export function changeResources(before: TaskResources | undefined, change: ResourcesChange): TaskResources | undefined {
+  const { ulimits = [], ulimitsRemove = [], ...amounts } = change
+  const gone = new Set([...ulimitsRemove, ...ulimits.map(one => one.name)])
+  const kept = [...(before?.ulimits ?? []).filter(one => !gone.has(one.name)),
+    ...new Map(ulimits.map(one => [one.name, one])).values()]
+  const said = Object.entries(amounts).filter(([, value]) => value !== undefined)
+  const next = { ...before, ...Object.fromEntries(said), ulimits: kept.length === 0 ? undefined : kept }
+  const given = Object.entries(next).filter(([, value]) => value !== undefined && value !== 0)
+  const resources: TaskResources = Object.fromEntries(given)
+  check(resources)
+  return given.length === 0 ? undefined : resources
+}
+
+function check({ limitMemoryOctets, limitNanoCpus, reserveMemoryOctets, reserveNanoCpus, ulimits = [] }: TaskResources): void {
+  if (limitMemoryOctets !== undefined && limitMemoryOctets < MEMORY_MIN_OCTETS) {
+    throw new UsageError(`invalid memory limit ${octetsText(limitMemoryOctets)}: the minimum allowed is `
+      + octetsText(MEMORY_MIN_OCTETS))
+  }
+  if (limitNanoCpus !== undefined && limitNanoCpus < NANO_CPUS_MIN) {
+    throw new UsageError(`invalid CPU limit ${limitNanoCpus / 1e9}: the minimum allowed is ${NANO_CPUS_MIN / 1e9}`)
+  }
+  if ((reserveMemoryOctets ?? 0) > (limitMemoryOctets ?? Infinity) || (reserveNanoCpus ?? 0) > (limitNanoCpus ?? Infinity)) {
+    throw new UsageError('a memory or CPU reservation cannot exceed its limit; lower it or raise the limit')
+  }
+  for (const { name, soft, hard } of ulimits) {
+    if (hard === -1 || soft !== -1 && soft <= hard) continue
+    throw new UsageError(`ulimit ${name}: soft limit ${soft} must be less than or equal to hard limit ${hard}`)
+  }
+}
+
+export function outOfMemoryText({ limitMemoryOctets = 0 }: TaskResources): string {
+  return `out of memory (limit ${octetsText(limitMemoryOctets)})`
+}

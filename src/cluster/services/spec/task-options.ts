@@ -1,0 +1,107 @@
+// Task options that release 3c06d54 does not have. A field added here is part of requests, service specs, task records
+// and inspection, and nodes advertise a capability for it. An absent field means the default.
+import { z } from 'zod'
+import { isIp } from '../../../base/ip.ts'
+import { oneOf, text, whole } from '../../../base/schemas.ts'
+import { parseSignal } from '../../../base/signals.ts'
+import { DURATION_MS_MAX } from './limits.ts'
+import { LOG_DRIVERS, logOptionsProblem } from './log-options.ts'
+
+/** Entries of each option that is a list or a mapping. */
+export const OPTION_ENTRIES_MAX = 256
+export const PLACEMENT_PREFS_MAX = 8
+export const DOCKER_API_LEVELS = ['read-only', 'full', 'host'] as const
+
+/** In the order of their numbers: capabilities(7). */
+export const LINUX_CAPABILITIES: readonly string[] = [
+  'CHOWN', 'DAC_OVERRIDE', 'DAC_READ_SEARCH', 'FOWNER', 'FSETID', 'KILL', 'SETGID', 'SETUID', 'SETPCAP',
+  'LINUX_IMMUTABLE', 'NET_BIND_SERVICE', 'NET_BROADCAST', 'NET_ADMIN', 'NET_RAW', 'IPC_LOCK', 'IPC_OWNER', 'SYS_MODULE',
+  'SYS_RAWIO', 'SYS_CHROOT', 'SYS_PTRACE', 'SYS_PACCT', 'SYS_ADMIN', 'SYS_BOOT', 'SYS_NICE', 'SYS_RESOURCE', 'SYS_TIME',
+  'SYS_TTY_CONFIG', 'MKNOD', 'LEASE', 'AUDIT_WRITE', 'AUDIT_CONTROL', 'SETFCAP', 'MAC_OVERRIDE', 'MAC_ADMIN', 'SYSLOG',
+  'WAKE_ALARM', 'BLOCK_SUSPEND', 'AUDIT_READ', 'PERFMON', 'BPF', 'CHECKPOINT_RESTORE',
+].map(name => `CAP_${name}`)
+
+/** Kernel parameters that belong to a network or IPC namespace. Any other would change the host. */
+const SYSCTL =
+  /^(?:(?:net|fs\.mqueue)(?:\.[\w-]+)+|kernel\.(?:msg(?:max|mnb|mni)|sem|shm(?:all|max|mni|_rmid_forced)))$/
+const NO_ZONE = 'an IPv6 address cannot have a zone here; remove it'
+const TOO_MANY = `at most ${OPTION_ENTRIES_MAX} entries are allowed`
+
+const listOf = (entry: z.ZodString) => z.array(entry).max(OPTION_ENTRIES_MAX, TOO_MANY)
+const mappingOf = (value: z.ZodString) => z.record(text.min(1), value)
+  .refine(all => Object.keys(all).length <= OPTION_ENTRIES_MAX, TOO_MANY)
+
+/** @param words that are allowed besides the names of capabilities */
+export const linuxCapabilities = (...words: string[]) => listOf(text
+  .overwrite(name => words.includes(name.toUpperCase()) ? name.toUpperCase()
+    : name.toUpperCase().replace(/^(?:CAP_)?/, 'CAP_'))
+  .refine(name => words.includes(name) || LINUX_CAPABILITIES.includes(name),
+    { error: ({ input }) => `unknown capability "${String(input)}"; specify a name such as NET_ADMIN, or ALL` }))
+
+/** Docker also accepts "NAME=ADDRESS", and brackets around the address. */
+export const storedHost = (entry: string): string => entry.replace(/^([^:=]*)[:=]\[?(.*?)\]?$/, '$1:$2')
+
+const host = text.overwrite(storedHost)
+  .refine(entry => !entry.endsWith(':host-gateway'),
+    { error: '"host-gateway" is not supported; specify an IP address of the node instead', abort: true })
+  .refine(entry => isIp(/^[\w.-]{1,253}:(.*)$/.exec(entry)?.[1] ?? ''), { error: ({ input }) =>
+    String(input).includes('%') ? NO_ZONE : 'must have the form NAME:ADDRESS, such as db:10.0.0.5' })
+
+/** A task always asks 127.0.0.11 first. As a server to forward to, it would send each query back to itself. */
+const nameServers = listOf(text.refine(isIp,
+  { error: ({ input }) => String(input).includes('%') ? NO_ZONE : 'must be an IP address' }))
+  .overwrite(all => all.filter(address => address !== '127.0.0.11'))
+
+const sysctls = mappingOf(text.regex(/^\P{Cc}+$/u, 'must be one line that is not empty'))
+  .superRefine((all, context) => {
+    const key = Object.keys(all).find(one => !SYSCTL.test(one))
+    if (key === undefined) return
+    context.addIssue({ code: 'custom', message: `sysctl "${key}" ` + (key.includes('/')
+      ? 'contains "/"; separate its parts with dots, as in net.ipv4.ip_forward'
+      : 'is not namespaced; use net.*, fs.mqueue.*, kernel.msg*, kernel.sem or kernel.shm*, or set it on the host') })
+  })
+
+const logOptions = mappingOf(text).superRefine((all, context) => {
+  const message = logOptionsProblem(all)
+  if (message !== null) context.addIssue({ code: 'custom', message })
+})
+
+export const taskOptions = z.object({
+  init: z.boolean().describe('Run an init process that forwards signals and reaps processes'),
+  stopSignal: text.refine(name => parseSignal(name) !== null, 'must be a signal name or number, such as SIGINT or 2')
+    .describe("Signal that stops the task; default: the image's, or SIGTERM"),
+  capAdd: linuxCapabilities('ALL').describe('Linux capabilities to add, such as "CAP_NET_ADMIN" or "ALL"'),
+  capDrop: linuxCapabilities('ALL').describe('Linux capabilities to drop'),
+  hosts: listOf(host).describe('Entries for /etc/hosts, as "NAME:ADDRESS"'),
+  dns: nameServers.describe('DNS servers for names outside the cluster'),
+  dnsSearch: listOf(text.regex(/^[\w.-]{1,253}$/, 'must be a domain name')).describe('DNS search domains; ".": none'),
+  dnsOptions: listOf(text.regex(/^[a-z][a-z0-9-]{0,31}(?::\d{1,9})?$/, 'must be a resolver option, such as ndots:2'))
+    .describe('Options for /etc/resolv.conf, such as "ndots:2"'),
+  sysctls: sysctls.describe('Namespaced kernel parameters'),
+  groups: listOf(text.regex(/^\w[\w.$-]{0,63}$/, 'must be a group name or ID')).describe('Supplementary groups'),
+  containerLabels: mappingOf(text).describe('Labels of each task'),
+  dockerApi: oneOf(...DOCKER_API_LEVELS).describe('What a bind mount of /var/run/docker.sock provides: the Docker API '
+    + 'of tapmesh with "read-only" (default) or "full" access, or the socket of the Docker engine on the "host"'),
+  hostNetwork: z.boolean().describe('Share the network namespace of the node; set by attaching the network "host"'),
+  logDriver: oneOf(...LOG_DRIVERS)
+    .describe('"local" changes the defaults of `logOptions` to 5 files of 20m; "none" discards the output'),
+  logOptions: logOptions.describe('"max-size", the size at which a log file is rotated, such as "10m"; and "max-file", '
+    + 'the number of files to keep'),
+}).partial()
+export type TaskOptions = z.output<typeof taskOptions>
+
+export const serviceOptions = taskOptions.extend(z.object({
+  restartWindowMs: whole(0, DURATION_MS_MAX)
+    .describe('Only restarts within this time count toward `restart.maxAttempts`; 0: all of them'),
+  maxReplicasPerNode: whole(0, Number.MAX_SAFE_INTEGER).describe('0: unlimited'),
+  placementPrefs: z.array(text.regex(/^spread=(?:node|engine)\.labels\.[\w./-]+$/,
+    'must have the form spread=node.labels.KEY')).max(PLACEMENT_PREFS_MAX)
+    .describe('Spread tasks evenly over the values of node labels, such as "spread=node.labels.zone"'),
+}).partial().shape)
+export type ServiceOptions = z.output<typeof serviceOptions>
+
+/** The options of `schema` that do not have their default: false, 0 and empty collections are left out. */
+export function optionsOf<S extends z.ZodObject>(schema: S, fields: Partial<z.output<S>>): z.output<S> {
+  return Object.fromEntries(Object.keys(schema.shape).map(name => [name, fields[name]]).filter(([, value]) =>
+    value && (typeof value !== 'object' || Object.keys(value).length > 0)))
+}

@@ -1,0 +1,444 @@
+// What this node does for the services: it claims slots that fall to it, has tasks started when
+// they have their addresses, stops those that are not wanted, and keeps a row of each. A machine
+// without clock, chance and processes: it watches the facts, and step() answers what is to be done.
+// A step looks only at the slots, own tasks and services that a change or a deadline has marked.
+import { Agenda } from '../../../base/agenda.ts'
+import { compareText } from '../../../base/text.ts'
+import { WatchedMap } from '../../../base/watched-map.ts'
+import { isHeld } from '../../leases/allocator.ts'
+import { missingPolicies } from '../../policy/service-marks.ts'
+import { filesOf } from '../../secrets/rows.ts'
+import type { Write } from '../../tables/events.ts'
+import { claimRow, SLOT_TAKEN } from '../placement/claims.ts'
+import { meetsAll } from '../spec/constraints.ts'
+import { Decider } from '../placement/decide.ts'
+import { mayStop } from '../rollout/disruption.ts'
+import { type DrainCounters, Drains } from './drains.ts'
+import { changesManagers, type ClusterFacts, type NodeFact, type ServiceFact } from '../facts.ts'
+import { JobRecorder } from '../rollout/job-recorder.ts'
+import { isJob } from '../jobs.ts'
+import { Majority } from '../placement/majority.ts'
+import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } from '../orders.ts'
+import type { OwnTask } from './own-task.ts'
+import { OwnTasks } from './own-tasks.ts'
+import { serviceOfKey, tombstoneKey, TombstoneSweeper } from '../removals.ts'
+import { RolloutDriver, type Scene } from '../rollout/rollout.ts'
+import { leaseKey, previousKey } from '../rows.ts'
+import type { SlotPlan } from '../placement/slot-plans.ts'
+import { compareSlots, isMoving, leaseSlot, policyIn, replaceOrder } from '../slots.ts'
+import { isCurrent, isOutdated, templateOf } from '../templates.ts'
+import { APART_LOOK_MS, Terms } from './terms.ts'
+import { slotKey, Vacancies, VANISHED_MS } from '../placement/vacancies.ts'
+
+/** Between a claim and the start: another claim that is under way is heard of within this time. */
+const SETTLE_MS = 100
+/** An address that has not been given by then is told as missing. It is waited for all the same. */
+const LEASE_WAIT_MS = 5000
+/** How often the reason for that is brought up to date. */
+const LACK_LOOK_MS = 1000
+/** A node that has just started hears first what the others have; after this it goes on alone. */
+const START_PATIENCE_MS = 5000
+/** Longer for a job: a row that has not arrived may show that a slot has completed. */
+const JOB_PATIENCE_MS = 30_000
+/** A slot that its node does not take by then is taken by any other. */
+const OTHERS_WAIT_MS = 10_000
+/** For so long a task on a drained node waits for one that is to take over: older versions start none. */
+export const SUCCESSOR_WAIT_MS = OTHERS_WAIT_MS + 5000
+/** And so long, beside its start period, until that one is in service. */
+export const MOVE_MS = 120_000
+/** How often it looks whether it has heard that. */
+const CAUGHT_UP_LOOK_MS = 100
+/** How often a node that accepts no tasks checks whether it does again. */
+const ACCEPT_POLL_MS = 500
+
+type OrchestratorOptions = Readonly<{
+  node: string
+  /** 25 digits */
+  makeId: () => string
+  facts: ClusterFacts
+  restored: readonly RestoredTask[]
+  drainCounters: DrainCounters
+}>
+
+type Step = Scene & Surroundings & Readonly<{ self: NodeFact | undefined }>
+
+export class Orchestrator {
+  readonly #node: string
+  readonly #makeId: () => string
+  readonly #facts: ClusterFacts
+  readonly #beganMs: number
+  readonly #own: OwnTasks
+  readonly #drains: Drains
+  readonly #driver: RolloutDriver
+  readonly #sweeper: TombstoneSweeper
+  readonly #recorder: JobRecorder
+  readonly #vacancies = new Vacancies()
+  readonly #terms = new Terms()
+  /** By slotKey(), by the ids of own tasks, and by service id. */
+  readonly #due = { slots: new Agenda(), tasks: new Agenda(), services: new Agenda() }
+  /** By task id: what an own task waits for outside its slot. It is a lease key, a network id or a service id. */
+  readonly #waits = new WatchedMap<string>()
+  readonly #waitersOf = this.#waits.index(awaited => awaited)
+  #decider = new Decider()
+  #unwatch: (() => void)[] = []
+  #isCaughtUp = false
+  #hasNodeChanged = false
+
+  constructor(options: OrchestratorOptions, now: Now) {
+    this.#node = options.node
+    this.#makeId = options.makeId
+    this.#facts = options.facts
+    this.#beganMs = now.nowMs
+    this.#driver = new RolloutDriver(options.node)
+    this.#sweeper = new TombstoneSweeper(options.node)
+    this.#recorder = new JobRecorder(options.node)
+    this.#own = new OwnTasks(options.node, options.restored, now)
+    this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
+    this.recompute()
+  }
+
+  /**
+   * Another node has said something about tasks that are about to stop. Answers whether to step.
+   * @param from its id; null when nobody is known where the message came from
+   */
+  hear(nowMs: number, from: string | null, octets: Uint8Array): boolean {
+    return this.#drains.hear(nowMs, from, octets)
+  }
+
+  /** Whether a task of this node has not ended, and was not taken back before it began. */
+  isLive(task: string): boolean {
+    return this.#own.get(task)?.isLive === true
+  }
+
+  /** Whether a standby task may start. */
+  isReleased(task: string): boolean {
+    return this.#own.get(task)?.isReleased === true
+  }
+
+  /** Discards what was derived from the facts, so that the next step looks at everything. */
+  recompute(): void {
+    const { slots, services, tasks } = this.#due
+    const facts = this.#facts
+    const decider = this.#decider = new Decider()
+    for (const unwatch of this.#unwatch) unwatch()
+    for (const key of this.#vacancies.keys()) slots.mark(key)
+    for (const id of this.#driver.driven) services.mark(id)
+    this.#hasNodeChanged = true
+    this.#unwatch = [
+      facts.nodes.watch((id, after, before) => {
+        decider.setNode(id, after)
+        this.#hasNodeChanged = true
+        if (!changesManagers(after, before)) return
+        for (const key of facts.rows.keys()) services.mark(serviceOfKey(key))
+      }),
+      facts.rows.watch(key => services.mark(serviceOfKey(key))),
+      facts.services.watch((id, after) => {
+        decider.setService(id, after)
+        services.mark(id)
+      }),
+      facts.rollouts.watch((id, after) => {
+        decider.setRollout(id, after)
+        services.mark(id)
+      }),
+      facts.tasks.watch((_, after, before) => {
+        const { id, node, service } = (after ?? before)!
+        services.mark(service)
+        // Of its own tasks the machine knows more than their rows say.
+        if (node === this.#node) return tasks.mark(id)
+        decider.setTask(after, before)
+        this.#drains.follow(after, before)
+      }),
+      this.#own.facts.watch((_, after, before) => decider.setTask(after, before)),
+      facts.leases.watch(key => this.#wakeWaiters(key)),
+      facts.networks.watch(id => this.#wakeWaiters(id)),
+      facts.policyStamps.watch(id => this.#wakeWaiters(id)),
+    ]
+  }
+
+  /** The last step has failed, or what it wrote may have got nowhere. */
+  doubt(): void {
+    for (const own of this.#own) {
+      own.written = null
+      this.#own.publish(own.id)
+    }
+    this.recompute()
+  }
+
+  /** @param events in the order in which they happened */
+  step(now: Now, surroundings: Surroundings, events: readonly LocalEvent[]): Orders {
+    const { nowMs } = now
+    const facts = this.#facts
+    const step: Step = { ...surroundings, now, facts, decider: this.#decider, self: facts.nodes.get(this.#node),
+      majority: new Majority(this.#nodesAsHeard(surroundings), this.#node, nowMs) }
+    for (const event of events) {
+      this.#own.hear(event, now)
+      this.#own.publish(event.task)
+      this.#due.tasks.mark(event.task)
+    }
+    const { services, slots } = this.#takeChanges(step)
+    const ids = this.#due.tasks.take(nowMs)
+    const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
+    for (const own of tasks) this.#judge(step, own)
+    const termIds = this.#isCaughtUp ? this.#terms.begin(step.majority, facts.awayCount > 0, nowMs) : []
+    for (const id of [...termIds, ...this.#claim(step, slots)]) ids.add(id)
+    // Before own tasks are published: the placement does not count a changed slot until the next step.
+    const managed = [...services].sort().flatMap(id => this.#manage(step, id))
+    const orders = this.#advanceAll(step, ids)
+    let wakeAtMs = nowMs + (this.#isCaughtUp ? this.#terms.lookInMs : APART_LOOK_MS)
+    const words = this.#drains.takeWords(step.isFollowed, nowMs, atMs => { wakeAtMs = Math.min(wakeAtMs, atMs) })
+    return { ...orders, writes: [...orders.writes, ...managed], words, isCalling: this.#terms.isCalling,
+      wakeAtMs: Math.min(wakeAtMs, ...Object.values(this.#due).map(agenda => agenda.nextMs)) }
+  }
+
+  *#nodesAsHeard(surroundings: Surroundings): Iterable<NodeFact> {
+    for (const node of this.#facts.nodes.values()) {
+      const contact = node.id === this.#node ? null : surroundings.contact(node.id)
+      yield contact === null ? node : { ...node, contact }
+    }
+  }
+
+  /** Updates the plans, and marks the own tasks that are affected. Returns the services and the slots to look at. */
+  #takeChanges({ isCaughtUp, now: { nowMs } }: Step): { services: Set<string>; slots: SlotPlan[] } {
+    const due = this.#due
+    if (this.#hasNodeChanged || (isCaughtUp && !this.#isCaughtUp)) {
+      for (const own of this.#own) due.tasks.mark(own.id)
+      for (const id of this.#driver.driven) due.services.mark(id)
+    }
+    this.#hasNodeChanged = false
+    this.#isCaughtUp ||= isCaughtUp
+    for (const { group, slot, tasks } of this.#decider.update()) {
+      due.slots.mark(slotKey(group.id, slot))
+      due.services.mark(group.id)
+      for (const task of tasks) if (task.node === this.#node) due.tasks.mark(task.id)
+    }
+    const slots = [...due.slots.take(nowMs)].flatMap(key => {
+      const service = serviceOfKey(key)
+      const plan = this.#decider.planOf({ service, slot: key.slice(service.length + 1) })
+      this.#vacancies.follow(key, plan, nowMs)
+      return plan ?? []
+    })
+    const services = due.services.take(nowMs)
+    for (const id of services) this.#wakeWaiters(id)
+    return { services, slots }
+  }
+
+  #wakeWaiters(awaited: string): void {
+    for (const id of this.#waitersOf(awaited).keys()) this.#due.tasks.mark(id)
+  }
+
+  /** What one of the managers does for a service. */
+  #manage(step: Step, id: string): Write[] {
+    const wake = (atMs: number): void => this.#due.services.markAt(id, atMs)
+    const writes = [...this.#driver.step(id, step, wake), ...this.#recorder.step(id, step),
+      ...this.#sweeper.step(id, step.now, step.facts, wake)]
+    if (writes.length > 0) this.#due.services.mark(id)
+    return writes
+  }
+
+  /** Makes a task leave if it is not to run any more. */
+  #judge(step: Step, own: OwnTask): void {
+    const { nowMs, wallMs } = step.now
+    this.#waits.delete(own.id)
+    if (!own.isLive || own.row.desired === 'shutdown') return
+    const plan = this.#decider.planOf(own.row)
+    if (plan === undefined) return own.leave(nowMs, wallMs, 'service was removed', true)
+    if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {
+      return own.leave(nowMs, wallMs, 'node restarted before the task started')
+    }
+    // It will be started with the spec as it is now.
+    if (!own.isStarted && !own.row.isJob && !isJob(plan.service) && !isCurrent(own.row, plan.service)) {
+      own.row.template = templateOf(plan.service)
+      own.row.attempt = 0
+    }
+    // An update that was rolled back before it reached this task is none for it.
+    if (isCurrent(own.row, plan.service)) {
+      own.row.generation = plan.service.generation
+      own.row.template = templateOf(plan.service) // for older nodes: policy-requirement.ts
+    }
+    const hasLost = plan.losers.some(task => task.id === own.id)
+      && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, nowMs))
+    const why = this.#whyNot(step, plan, own, hasLost) ?? (this.#isReplacedNow(plan, own) ? '' : null)
+    if (why !== null) own.leave(nowMs, wallMs, why)
+  }
+
+  /** Why this task is not to run any more; empty when that needs no words, null when it is. */
+  #whyNot({ facts, now, self }: Step, plan: SlotPlan, own: OwnTask, hasLost: boolean): string | null {
+    const { service, isWanted } = plan
+    if (!isWanted) return ''
+    const isDrained = self?.availability === 'drain'
+    if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
+    if (!isDrained) own.drainedMs = null
+    else if (!this.#isAwaiting(plan, own, now.nowMs)) return ''
+    if (self === undefined || meetsAll(service.spec.task.constraints, self)) return null
+    // New constraints reach a task through the rollout, like any other change. Its own apply at once.
+    this.#waits.set(own.id, service.id)
+    const started = [service, facts.rows.get(previousKey(service.id))].find(row => row && isCurrent(own.row, row))
+    return started === undefined || meetsAll(started.spec.task.constraints, self) ? null
+      : 'assigned node no longer meets constraints'
+  }
+
+  /** This node is drained: whether the task stays until another one is in service in its place. */
+  #isAwaiting(plan: SlotPlan, own: OwnTask, nowMs: number): boolean {
+    const { service, successor } = plan
+    if (!isMoving(service, own.fact, new Set([this.#node]))) return false
+    if (plan.isVacant && plan.node === null) return false
+    own.drainedMs ??= nowMs
+    own.hasSuccessor ||= successor !== null
+    return this.#mustWait(own, nowMs, own.drainedMs
+      + (own.hasSuccessor ? MOVE_MS + (service.spec.task.health?.startPeriodMs ?? 0) : SUCCESSOR_WAIT_MS))
+  }
+
+  /** Whether a task stops now because a stop-first rollout replaces it. */
+  #isReplacedNow(plan: SlotPlan, own: OwnTask): boolean {
+    const { handover, holder, service, slot, successor } = plan
+    const rollout = this.#facts.rollouts.get(service.id)
+    if (rollout === undefined || holder?.id !== own.id || this.#facts.restarting.length > 0) return false
+    if (handover === null) return replaceOrder(service, rollout, slot) === 'stop-first' && !isCurrent(holder, service)
+    if (successor?.standby !== 'ready') return false
+    this.#waits.set(own.id, service.id)
+    return mayStop(plan, this.#decider.slotsOf(service.id)!.ordered, policyIn(service.spec, rollout))
+  }
+
+  /** Returns the ids of the new tasks. */
+  #claim(step: Step, plans: readonly SlotPlan[]): string[] {
+    const { facts, majority, now: { nowMs, wallMs }, self } = step
+    const patientUntilMs = ({ service }: SlotPlan): number => this.#isCaughtUp ? nowMs
+      : this.#beganMs + (isJob(service) && facts.nodes.size > 1 ? JOB_PATIENCE_MS : START_PATIENCE_MS)
+    const batch = { servedMs: nowMs }
+    const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
+      .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
+    // Another node takes the slot meanwhile, if one may.
+    const acceptsAtMs = offered.length > 0 && step.acceptsTasks?.() === false ? nowMs + ACCEPT_POLL_MS : nowMs
+    return (self === undefined ? [] : offered).flatMap(plan => {
+      const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
+        this.#vacancies.freeAtMs(plan) + (plan.node === this.#node ? 0 : OTHERS_WAIT_MS))
+      if (atMs > nowMs) {
+        const key = slotKey(plan.service.id, plan.slot)
+        if (!this.#isCaughtUp) this.#due.slots.mark(key)
+        this.#due.slots.markAt(key, this.#isCaughtUp ? atMs : Math.min(atMs, nowMs + CAUGHT_UP_LOOK_MS))
+        return []
+      }
+      const own = this.#own.add(this.#makeId(), claimRow(plan.service, plan, wallMs), nowMs)
+      own.isApart = majority.isAnyMissing
+      own.batch = batch
+      return [own.id]
+    })
+  }
+
+  /** Takes own tasks as far as they can go. @param ids may include those of rows without a task */
+  #advanceAll(step: Step, ids: ReadonlySet<string>): Omit<Orders, 'isCalling' | 'wakeAtMs' | 'words'> {
+    const { facts, isFollowed, majority, now: { nowMs } } = step
+    const starts: StartOrder[] = []
+    const stops = new Map<string, readonly string[]>()
+    const forgets: string[] = []
+    for (const own of [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)) {
+      const plan = this.#decider.planOf(own.row)
+      if (this.#isCaughtUp) this.#terms.step(own, plan, majority, nowMs)
+      const start = plan === undefined ? null : this.#start(step, own, plan.service)
+      if (start !== null) starts.push(start)
+      this.#release(step, own, plan)
+      const unheard = this.#spares(own, plan, nowMs) ? null
+        : this.#drains.takeStop(own, { nodes: facts.nodes, isFollowed }, nowMs, atMs => this.#due.tasks.markAt(own.id, atMs))
+      if (unheard !== null) stops.set(own.id, unheard)
+      // A node that was away for long fetches the services again, and must still know what it has completed.
+      const mayReturn = own.row.isJob && plan === undefined && !this.#isCaughtUp
+        && !facts.rows.has(tombstoneKey(own.row.service))
+      if (!mayReturn && this.#own.forget(own, plan)) forgets.push(own.id)
+      if (!own.isLive) this.#waits.delete(own.id)
+    }
+    const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row))
+    forgets.push(...surplus)
+    const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
+      const write = this.#own.write(id, facts.tasks)
+      if (write !== null) this.#due.tasks.mark(id) // to check that the row has changed
+      return write ?? []
+    })
+    return { writes, starts, forgets, stops: [...stops.keys()],
+      unheard: new Map([...stops].filter(([, nodes]) => nodes.length > 0)) }
+  }
+
+  /**
+   * A restarting node cannot learn that a task is draining, so the task serves until that node is back, unless its slot
+   * waits for it to end. Then the drain begins anew.
+   */
+  #spares(own: OwnTask, plan: SlotPlan | undefined, nowMs: number): boolean {
+    const { waits } = own
+    const isSpared = waits !== null && waits.soonestMs < waits.latestMs && own.illness === null
+      && this.#facts.restarting.length > 0 && plan !== undefined && (!plan.isWanted || plan.holder?.state === 'running')
+    if (own.isSpared && !isSpared && waits !== null && waits.soonestMs < waits.latestMs) own.stopWhenKnown(nowMs)
+    return own.isSpared = isSpared
+  }
+
+  #start(step: Step, own: OwnTask, service: ServiceFact): StartOrder | null {
+    const { facts, now: { nowMs, wallMs }, self } = step
+    const { row } = own
+    if (self === undefined || row.desired !== 'running' || own.isStarted || own.isHeldBack) return null
+    const awaitsManager = facts.managers.length === 0 && facts.restarting.some(({ role }) => role === 'manager')
+    if (awaitsManager && filesOf(service.spec.task).length > 0) return null
+    const isAlone = facts.nodes.size - facts.awayCount === Number(self.isAlive)
+    if (!isAlone && this.#mustWait(own, nowMs, own.sinceMs + SETTLE_MS)) return null
+    if (row.state === 'assigned') own.enter('preparing', wallMs)
+    const networks = row.state === 'preparing' && this.#hasPolicies(step, service, own)
+      ? this.#addresses(step, service, own) : null
+    if (networks === null) return null
+    own.isStarted = true
+    own.batch.servedMs = nowMs
+    // An image may have to be pulled first.
+    const isStandby = row.standby !== undefined
+    if (service.spec.task.image === undefined && !isStandby) own.enter('starting', wallMs)
+    else row.error = ''
+    return { task: own.id, service, slot: row.slot, node: self, networks, isStandby,
+      listens: this.#decider.slotsOf(service.id)!.listens }
+  }
+
+  /** Releases a standby task that is ready and has its slot to itself. */
+  #release({ now: { nowMs, wallMs } }: Step, own: OwnTask, plan: SlotPlan | undefined): void {
+    if (own.row.standby !== 'ready' || own.row.state !== 'preparing' || own.isReleased) return
+    own.orphanedMs = plan?.lost.some(({ id }) => id === own.row.replaces) ? own.orphanedMs ?? nowMs : null
+    if (plan?.holder?.id !== own.id || plan.leaving.length > 0 || own.isHeldBack) return
+    if (own.orphanedMs !== null && this.#mustWait(own, nowMs, own.orphanedMs + VANISHED_MS)) return
+    own.isReleased = true
+    own.enter('starting', wallMs)
+  }
+
+  /** Whether the policies that restrict a service have arrived. */
+  #hasPolicies({ facts, now: { nowMs } }: Step, service: ServiceFact, own: OwnTask): boolean {
+    const [missing] = missingPolicies(facts.rows.get(service.id)?.awaitedPolicies, facts.policyStamps)
+    if (missing === undefined) return true
+    this.#waits.set(own.id, missing)
+    if (this.#mustWait(own, nowMs, own.sinceMs + LEASE_WAIT_MS)) return false
+    own.row.error = `waiting for network policy ${missing}; if \`tapmesh policy ls\` on a manager does not list it, `
+      + `run \`tapmesh service update --force ${service.spec.name}\``
+    this.#due.tasks.markAt(own.id, nowMs + LACK_LOOK_MS)
+    return false
+  }
+
+  /** Null while one of them has not been given. */
+  #addresses({ facts, lackOf, now: { nowMs } }: Step, service: ServiceFact, own: OwnTask,
+  ): StartOrder['networks'] | null {
+    const slot = leaseSlot(own.row.slot, own.row.side)
+    const networks: { network: string; address: string }[] = []
+    for (const { id: network } of service.spec.task.networks) {
+      const known = facts.networks.get(network)
+      const key = leaseKey(network, { kind: 'slot', service: service.id, slot })
+      const lease = facts.leases.get(key)
+      if (known !== undefined && isHeld(lease)) {
+        networks.push({ network, address: lease.address })
+        continue
+      }
+      this.#waits.set(own.id, known === undefined ? network : key)
+      if (this.#mustWait(own, nowMs, own.batch.servedMs + LEASE_WAIT_MS)) return null
+      own.row.error = known === undefined ? `network ${network} not found`
+        : lackOf?.(network, key) ?? `waiting for an IP address on network ${known.name}`
+      this.#due.tasks.markAt(own.id, nowMs + LACK_LOOK_MS)
+      return null
+    }
+    return networks
+  }
+
+  /** Whether a time is still to come. If so, the task is looked at again then. */
+  #mustWait({ id }: OwnTask, nowMs: number, untilMs: number): boolean {
+    if (untilMs > nowMs) this.#due.tasks.markAt(id, untilMs)
+    return untilMs > nowMs
+  }
+}

@@ -1,0 +1,159 @@
+// What a node keeps of its tasks of services while its daemon is started anew.
+import test from 'ava'
+import { makeDrainCounters } from './drains.ts'
+import type { TaskFact } from '../facts.ts'
+import type { LocalEvent, RestoredTask } from '../orders.ts'
+import type { ServiceTaskState } from '../rows.ts'
+import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
+import { CheckedOrchestrator } from '../snapshots.test-kit.ts'
+import { templateOf } from '../templates.ts'
+
+/** Ended tasks of "web" that are not kept by a daemon that finds them. */
+function forgottenOf(replicas: number, state: ServiceTaskState, container: string | null) {
+  const task = taskOf('web.1@n1', state, { desired: 'shutdown', container })
+  const { id, node: _, isHidden: __, ...row } = task
+  const restored: RestoredTask = { id, row, local: container === null ? 'none' : 'ended', container,
+    exitCode: 0 }
+  const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', restored: [restored],
+    drainCounters: makeDrainCounters() },
+    { nowMs: 0, wallMs: 0 })
+  return machine.step({ nowMs: 10, wallMs: 10 }, { nodes: [nodeOf('n1')], tasks: [task],
+    services: [serviceOf('web', replicas)], rollouts: new Map(), rows: new Map(), leases: new Map(),
+    networks: new Map(), isCaughtUp: true, isFollowed: true }, []).forgets
+}
+
+const rows: [name: string, ...Parameters<typeof forgottenOf>, forgotten: string[]][] = [
+  ['one that has failed', 1, 'failed', 'c', []],
+  ['one that an update has ended', 1, 'shutdown', 'c', []],
+  ['one that was withdrawn before it ran', 1, 'shutdown', null, ['web.1@n1']],
+  ['one whose slot is not wanted any more', 0, 'shutdown', 'c', ['web.1@n1']],
+]
+for (const [name, replicas, state, container, forgotten] of rows) {
+  test(`what a new daemon forgets: ${name}`, t =>
+    t.deepEqual(forgottenOf(replicas, state, container), forgotten))
+}
+
+/** One node that has the service "web" of one task; its clock moves with each step. */
+function nodeWith(restored: RestoredTask[] = []) {
+  let nowMs = 0
+  let ids = 0
+  const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => `task${ids += 1}`, restored,
+    drainCounters: makeDrainCounters() }, { nowMs, wallMs: nowMs })
+  let replicas = 1
+  let tasks: TaskFact[] = []
+  return {
+    scale(to: number) { replicas = to },
+    /** @returns the row of each task, and what is to be done */
+    step(afterMs: number, ...events: LocalEvent[]) {
+      nowMs += afterMs
+      const orders = machine.step({ nowMs, wallMs: nowMs }, { nodes: [nodeOf('n1')], tasks,
+        services: [serviceOf('web', replicas)], rollouts: new Map(), rows: new Map(), leases: new Map(),
+        networks: new Map(), isCaughtUp: true, isFollowed: true }, events)
+      const rows = orders.writes.flatMap(({ key, value }) => value === null ? []
+        : [[key.slice(3), JSON.parse(new TextDecoder().decode(value))] as const])
+      const written = new Set(rows.map(([id]) => id))
+      tasks = [...tasks.filter(({ id }) => !written.has(id)),
+        ...rows.map(([id, row]) => ({ ...row, id, node: 'n1', isHidden: false }))]
+      return { ...orders, row: (id: string) => tasks.find(task => task.id === id)!,
+        orders: orders.starts, starts: orders.starts.map(({ task }) => task) }
+    },
+  }
+}
+
+const container = 'c'
+
+test('a task that gets unhealthy is drained, stopped, and counts as failed', t => {
+  const node = nodeWith()
+  t.deepEqual(node.step(1).starts, ['task1'])
+  t.is(node.step(1, { type: 'started', task: 'task1', container }).row('task1').state, 'starting')
+  t.is(node.step(1, { type: 'late', task: 'task1', error: 'why' }).row('task1').error, 'why')
+  t.like(node.step(1, { type: 'running', task: 'task1', container }).row('task1'),
+    { state: 'running', container, error: '' })
+  const ill = node.step(1, { type: 'unhealthy', task: 'task1', error: 'unhealthy: refused' })
+  t.like(ill.row('task1'), { state: 'draining', desired: 'shutdown', error: 'unhealthy: refused' })
+  t.deepEqual(ill.stops, [], 'its connections have a moment')
+  t.deepEqual(node.step(1000).stops, ['task1'])
+  t.like(node.step(1, { type: 'ended', task: 'task1', exitCode: 143 }).row('task1'),
+    { state: 'failed', error: 'unhealthy: refused', exitCode: 143 })
+  t.deepEqual(node.step(4990).starts, [])
+  t.deepEqual(node.step(10).starts, ['task2'], 'after the restart delay')
+})
+
+test('a task tells on how many ports it listens, and the next one is to do so, too', t => {
+  const node = nodeWith()
+  t.is(node.step(1).orders[0]!.listens, null, 'nothing is known')
+  node.step(1, { type: 'started', task: 'task1', container })
+  t.false('listens' in node.step(1, { type: 'running', task: 'task1', container }).row('task1'))
+  t.is(node.step(1, { type: 'listening', task: 'task1', listens: 2 }).row('task1').listens, 2)
+  node.step(1, { type: 'ended', task: 'task1', exitCode: 1 })
+  t.like(node.step(5000).orders[0], { task: 'task2', listens: 2 })
+})
+
+test('why a process has ended is told, also by a daemon that was not there', t => {
+  const error = 'out of memory (limit 512 MiB)'
+  const node = nodeWith()
+  node.step(1)
+  node.step(1, { type: 'started', task: 'task1', container })
+  const { isHidden: _, id, node: __, ...row } = node.step(1, { type: 'running', task: 'task1', container }).row('task1')
+  const failed = { state: 'failed', error: `task: non-zero exit (137): ${error}`, exitCode: 137 }
+  t.like(node.step(1, { type: 'ended', task: 'task1', exitCode: 137, error }).row('task1'), failed)
+  const after = nodeWith([{ id, row, local: 'ended', container, exitCode: 137, error }])
+  t.like(after.step(1).row('task1'), failed)
+})
+
+test('one that never gets healthy is stopped at once, for nobody was led to it', t => {
+  const node = nodeWith()
+  node.step(1)
+  node.step(1, { type: 'started', task: 'task1', container })
+  t.deepEqual(node.step(1, { type: 'unhealthy', task: 'task1', error: 'unhealthy' }).stops, ['task1'])
+  t.like(node.step(1, { type: 'ended', task: 'task1', exitCode: null }).row('task1'),
+    { state: 'failed', error: 'unhealthy', container }, 'its output can be found')
+})
+
+test('one that is not wanted any more need not get healthy first', t => {
+  const node = nodeWith()
+  node.step(1)
+  node.step(1, { type: 'started', task: 'task1', container })
+  node.scale(0)
+  t.deepEqual(node.step(1).stops, ['task1'])
+  t.like(node.step(1, { type: 'ended', task: 'task1', exitCode: 143 }).row('task1'), { state: 'shutdown' })
+})
+
+test('it is stopped as soon as it has begun, when it was given up before', t => {
+  const node = nodeWith()
+  node.step(1)
+  node.scale(0)
+  t.deepEqual(node.step(1).stops, [])
+  t.deepEqual(node.step(1, { type: 'started', task: 'task1', container }).stops, ['task1'])
+})
+
+const START_FIRST = { ...serviceOf('web', 1).spec.update, order: 'start-first' as const }
+const rests: [name: string, others: string[], order: 'start-first' | 'stop-first', atMs: number][] = [
+  ['at once when updates stop first', ['n2'], 'stop-first', 0],
+  ['at once when no other node takes its task', [], 'start-first', 0],
+  ['after a while when none does so, as one of an older release', ['n2'], 'start-first', 15_000],
+]
+for (const [name, others, order, atMs] of rests) {
+  test(`a drained node lets a task go: ${name}`, t => {
+    const service = serviceOf('web', 1, {}, { update: { ...START_FIRST, order } })
+    const { id, node: _, isHidden: __, ...row } = taskOf('web.1@n1', 'running', { template: templateOf(service) })
+    const machine = new CheckedOrchestrator({ node: 'n1', makeId: () => 'x', drainCounters: makeDrainCounters(),
+      restored: [{ id, row, local: 'running', container, exitCode: null }] }, { nowMs: 0, wallMs: 0 })
+    const nodes = [nodeOf('n1', { availability: 'drain' }), ...others.map(other => nodeOf(other))]
+    for (let nowMs = 0; nowMs <= atMs; nowMs += 500) {
+      const { writes } = machine.step({ nowMs, wallMs: nowMs }, { nodes, tasks: [], services: [service],
+        rollouts: new Map(), rows: new Map(), leases: new Map(), networks: new Map(), isCaughtUp: true,
+        isFollowed: true }, [])
+      const { state } = JSON.parse(new TextDecoder().decode(writes[0]!.value!))
+      t.is(state, nowMs < atMs ? 'running' : 'draining', `after ${nowMs} ms`)
+    }
+  })
+}
+
+test('a new daemon waits for the health of a task that was not in service yet', t => {
+  const { id: _, node: __, isHidden: ___, ...row } = taskOf('web.1@n1', 'starting',
+    { template: templateOf(serviceOf('web', 1)) })
+  const node = nodeWith([{ id: 'old', row, local: 'starting', container, exitCode: null }])
+  t.like(node.step(1).row('old'), { state: 'starting', container: null })
+  t.like(node.step(1, { type: 'running', task: 'old', container }).row('old'), { state: 'running', container })
+})
