@@ -125,7 +125,8 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'services',
-    paths: ['src/cluster/services/', 'src/daemon/orchestrator/services/', ...under('src/api/cli', 'service/ stack/')],
+    paths: [...under('src/cluster', 'services/ features/ legacy/'), 'src/daemon/orchestrator/services/',
+      ...under('src/api/cli', 'service/ stack/')],
     jobs: [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',

@@ -1,6 +1,7 @@
 // Who is handed a secret, by what the rows say.
 import test from 'ava'
-import { OWN_LABELS, requirementOf } from '../services/capabilities.ts'
+import { requirementOf } from '../legacy/capabilities.ts'
+import { OWN_LABELS } from '../features/node-labels.ts'
 import { previousKey, type RolloutRow, type ServiceSpec, type ServiceTaskState } from '../services/rows.ts'
 import { specOf } from '../services/services.test-kit.ts'
 import { mayHaveKey } from '../sealing/rights.ts'

@@ -1,7 +1,7 @@
 // Who is handed a secret or config: managers, and nodes that have, or are just starting, a task of a
 // service that uses it. A node writes its tasks itself, so that alone would let it take what it likes:
 // it must also be one where the service may run, by what managers say of it.
-import { ownLabelsOf } from '../services/capabilities.ts'
+import { ownLabelsOf } from '../features/node-labels.ts'
 import { meetsAll } from '../services/spec/constraints.ts'
 import type { TaskFact } from '../services/facts.ts'
 import { existingRow } from '../services/removals.ts'

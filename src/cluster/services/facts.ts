@@ -17,6 +17,8 @@ export type NodeFact = Readonly<{
   /** It counts as alive and its tasks serve, but its daemon is restarting and can do nothing. */
   isRestarting?: boolean
   availability: NodeSpecRow['availability']
+  /** See cluster/features/level.ts. */
+  level?: number | undefined
   labels: Readonly<Record<string, string>>
   /** Absent: its release does not tell. */
   resources?: Readonly<HostResources> | undefined

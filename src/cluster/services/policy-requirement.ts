@@ -1,7 +1,7 @@
 // The constraint that keeps the tasks of a service that a policy selects away from older nodes. It is the only part of a
 // template that comes and goes without replacing tasks. Older releases hash it like any other constraint, so each node
 // gives its tasks the new hash. It is always the first constraint, so that each of the two hashes follows from the other.
-import { requirementOf } from './capabilities.ts'
+import { requirementOf } from '../legacy/capabilities.ts'
 import type { ServiceSpec, ServiceTemplate } from './rows.ts'
 
 const REQUIREMENT = requirementOf('policy')

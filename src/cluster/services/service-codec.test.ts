@@ -1,6 +1,6 @@
 // Rows that release 3c06d54 wrote keep their template hashes, and ours mean the same to it.
 import test from 'ava'
-import { OWN_LABELS, withoutOwnLabels } from './capabilities.ts'
+import { OWN_LABELS, withoutOwnLabels } from '../features/node-labels.ts'
 import { meetsAll } from './spec/constraints.ts'
 import { HEALTH_DEFAULTS, type ServiceTemplate } from './rows.ts'
 import { encodeService, ownConstraints, serviceRow, shownSpec, withIdentity } from './service-codec.ts'

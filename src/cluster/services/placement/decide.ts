@@ -2,7 +2,7 @@
 // node its next task is to be started, or why on none. It is asked by each node, and by whoever
 // shows services; all of them get the same answer from the same rows.
 import { compareText } from '../../../base/text.ts'
-import { can } from '../capabilities.ts'
+import { supports } from '../../features/level.ts'
 import { type Circumstances, compareAge, homeOf, settleSlot, type SlotState } from './claims.ts'
 import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { JobSlots } from './job-slots.ts'
@@ -75,7 +75,7 @@ export class Decider {
 
   setNode(id: string, node: NodeFact | undefined): void {
     const isDrained = node?.availability === 'drain'
-    const isOlder = node?.isAlive === true && !can(node.labels, 'standby')
+    const isOlder = node?.isAlive === true && !supports(node, 'standby')
     const changesStandby = isOlder ? this.#older.size === 0 : this.#older.size === 1 && this.#older.has(id)
     if (changesStandby || isDrained !== this.#drained.has(id)) {
       for (const group of this.#groups.values()) {

@@ -1,7 +1,7 @@
 // Replica limits, placement preferences, platform constraints, capabilities and restart windows.
 import { machine } from 'node:os'
 import test from 'ava'
-import { OWN_LABELS } from '../capabilities.ts'
+import { OWN_LABELS } from '../../features/node-labels.ts'
 import { claimRow } from './claims.ts'
 import { storedConstraint } from '../spec/constraints.ts'
 import { decide } from './decide.ts'

@@ -3,7 +3,8 @@
 // there are the fewest at all, then by a hash that all nodes compute alike. One with volumes waits. What a
 // service reserves for its tasks must be left there.
 import { plural } from '../../../base/text.ts'
-import { can, requiredBy } from '../capabilities.ts'
+import { levelOf } from '../../features/level.ts'
+import { levelOfCapability, requiredBy } from '../../legacy/capabilities.ts'
 import { meetsAll } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
 import { type HostPort, PortClaims } from '../spec/port-claims.ts'
@@ -267,8 +268,8 @@ function reasonsOf({ spec: { task } }: ServiceFact, unfit: readonly NodeFact[], 
   const own = ownConstraints(task)
   // A node that does not report its platform may well meet a constraint on it.
   const lacking = unfit
-    .filter(node => meetsAll(own, node) || needs.includes('platform') && !can(node.labels, 'platform'))
-  const lacks = needs.filter(need => lacking.some(({ labels }) => !can(labels, need)))
+    .filter(node => meetsAll(own, node) || needs.includes('platform') && levelOf(node) < 3)
+  const lacks = needs.filter(need => lacking.some(node => levelOf(node) < levelOfCapability(need)))
   return [...onNodes('scheduling constraints not satisfied', unfit.length - lacking.length),
     ...onNodes(`tapmesh lacks support for ${lacks.join(', ').replaceAll('option.', '')}`, lacking.length),
     ...away > 0 ? [`${plural(away, 'node')} not available for new tasks`] : []]

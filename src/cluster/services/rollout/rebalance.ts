@@ -1,6 +1,6 @@
 // `service rebalance`: a rollout that changes no spec, and replaces only the tasks that must move for an even spread.
 import { ConflictError } from '../../../base/errors.ts'
-import { can } from '../capabilities.ts'
+import { supports } from '../../features/level.ts'
 import { deciderOf, type OrchestrationFacts } from '../placement/decide.ts'
 import type { ServiceFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
@@ -41,7 +41,7 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
   const volume = volumeOf(spec, '{{.Task.Slot}}')
   if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
-  const older = facts.nodes.find(node => node.isAlive && !can(node.labels, 'standby'))
+  const older = facts.nodes.find(node => node.isAlive && !supports(node, 'standby'))
   if (older !== undefined) throw refuse(`${older.name} runs an older release; upgrade it first`)
   const decider = deciderOf(facts)
   const slots = decider.slotsOf(id)!.ordered

@@ -3,7 +3,7 @@
 import { makeRandom, pick, type Random32 } from '../../../base/prng.ts'
 import type { Change, Write } from '../../tables/events.ts'
 import type { SimNode, World } from '../../tables/simulation.test-kit.ts'
-import { OWN_LABELS } from '../capabilities.ts'
+import { OWN_LABELS } from '../../features/node-labels.ts'
 import { makeDrainCounters } from '../tasks/drains.ts'
 import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import type { LocalEvent, Orders, RestoredTask, StartOrder } from '../orders.ts'

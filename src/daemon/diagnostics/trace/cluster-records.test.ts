@@ -33,7 +33,7 @@ function makeNode(id: string, aheadMs: number, recent: ReturnType<typeof recordO
 function makeCluster({ isManager = true, fault = {} as Record<string, string>, hidden = '', recorders = false } = {}) {
   const past = recorders ? [recordOf({ monotonicMs: 5 })] : []
   const nodes = [makeNode('node1', 0, past), makeNode('node2', 70_000, past), makeNode('node3', -9_000, past)]
-  const rows = new Map(nodes.map(({ id }) => [id, { name: id, hidden: id === hidden }]))
+  const rows = new Map(nodes.map(({ id }) => [id, { name: id, labels: {}, hidden: id === hidden }]))
   const link = { nodeId: 'node1', isManager, records: { nodes: rows }, checkManager: (what: string) => {
     if (!isManager) throw new ConflictError(`only managers ${what}`)
   } } as unknown as ClusterLink

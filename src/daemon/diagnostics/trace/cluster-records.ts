@@ -5,7 +5,7 @@ import { type Clock, sleep } from '../../../base/clock.ts'
 import { NotFoundError, TapmeshError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
 import { REQUEST_OCTETS_MAX } from '../../../cluster/rpc/protocol.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { machineClock, type MachineClock } from '../../../kernel/machine-clock.ts'
 import { HOPS, type PacketFilter, type PacketRecord } from '../../../path/trace/reader.ts'
 import type { Config } from '../../common/config.ts'
@@ -316,7 +316,7 @@ class Watcher {
 
   /** An older node refuses a question with an IPv6 address, and has no IPv6 packets to trace. */
   #understood(nodeId: string, filters: RecordQuestion['filters']): RecordQuestion['filters'] {
-    if (can(this.#parts.state.link?.records.nodes.get(nodeId)?.labels ?? {}, 'ipv6')) return filters
+    if (supports(this.#parts.state.link?.records.nodes.get(nodeId), 'ipv6')) return filters
     return filters.filter(({ from, kind, to }) => kind === 'capture' || !`${from}${to}`.includes(':'))
   }
 

@@ -2,7 +2,7 @@
 // endpoints, so that flooded frames go to no other.
 import { MultiMap } from '../../../base/multi-map.ts'
 import { parseIpv4, parseMac } from '../../../base/text.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import type { TableEditor } from '../../../path/fib/editor.ts'
 import { MEMBERS_MAX } from '../../../path/fib/image.ts'
 import type { MemberRow, RemoteRow } from '../../../path/fib/rows.ts'
@@ -141,7 +141,7 @@ export class RemoteRows {
     const { member: address, network, node } = behind.reduce((a, b) => b.node.stamp > a.node.stamp ? b : a)
     return { network, address, port: node.port, remoteChecksum: node.remoteChecksum && this.#parts.remoteChecksum,
       promiscuous: behind.some(one => one.promiscuous), marksPartial: true,
-      takesMarks: can(node.labels, 'packet-marks') }
+      takesMarks: supports(node, 'packetMarks') }
   }
 
   #remoteOf(key: string): Remote | undefined {

@@ -6,7 +6,7 @@ import { compareText } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
 import { accepts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type PublishedPort, taskName } from '../../../cluster/services/rows.ts'
@@ -106,7 +106,7 @@ export class Directory {
 
   /** Older nodes give their tasks no IPv6 address. */
   #isDualStack(records: ClusterRecords, { id, node }: ListedTask): boolean {
-    return can(records.nodes.get(node)?.labels ?? {}, 'ipv6') && this.#endpoints.get(`${node}/${id}`)
+    return supports(records.nodes.get(node), 'ipv6') && this.#endpoints.get(`${node}/${id}`)
       .some(key => records.networks.get(this.tasks.get(key)?.network ?? '')?.subnet6 !== undefined)
   }
 

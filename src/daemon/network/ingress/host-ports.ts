@@ -2,7 +2,7 @@
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
-import { can, type Capability } from '../../../cluster/services/capabilities.ts'
+import { type Feature, supports } from '../../../cluster/features/level.ts'
 import { accepts, perFamily, portFamily } from '../../../cluster/services/spec/port-claims.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
@@ -41,9 +41,9 @@ export function unservedAddresses(records: ClusterRecords, ports: readonly (Stee
   const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
   const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
-  const lacking = (capability: Capability): string[] =>
-    [...records.nodes.values()].filter(({ labels }) => !can(labels, capability)).map(({ name }) => name)
-  const [old, ipv4Only, unfiltered] = [lacking('standby'), lacking('ipv6'), lacking('policy')]
+  const lacking = (feature: Feature): string[] =>
+    [...records.nodes.values()].filter(node => !supports(node, feature)).map(({ name }) => name)
+  const [old, ipv4Only, unfiltered] = [lacking('portOptions'), lacking('ipv6'), lacking('policy')]
   return [
     ...[...named].filter(address => !known.has(address)).map(address =>
       translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`

@@ -1,5 +1,5 @@
 // Why IPv6 does not work everywhere in a dual-stack network: `network create` and `network inspect` show it.
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { hasKernelIpv6 } from '../../../kernel/device/sysctl.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -16,7 +16,7 @@ export function ipv6Warnings({ link, pathMtu }: Pick<NodeState, 'link' | 'pathMt
   if (subnet6 === undefined) return {}
   const warnings: string[] = []
   const nodes = scope === 'swarm' ? [...link?.records.nodes.values() ?? []] : []
-  const older = nodes.filter(({ labels }) => !can(labels, 'ipv6')).map(node => node.name).sort()
+  const older = nodes.filter(node => !supports(node, 'ipv6')).map(node => node.name).sort()
   if (older.length > 0) {
     const more = older.length > NAMES_SHOWN_MAX ? ` and ${older.length - NAMES_SHOWN_MAX} more` : ''
     warnings.push(`network ${name} has no IPv6 on nodes with an older release: ${older.slice(0, NAMES_SHOWN_MAX).join(', ')}`

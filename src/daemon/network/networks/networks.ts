@@ -5,6 +5,7 @@ import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
@@ -15,8 +16,8 @@ import {
   takenByNetwork, VNI_INGRESS,
 } from '../../../cluster/networks/subnets.ts'
 import { checkSubnet6, chooseSubnet6, uniqueLocalPrefix } from '../../../cluster/networks/subnets6.ts'
+import { hasCipher } from '../../../cluster/features/node-labels.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
 import { type Holder, parseLeaseKey } from '../../../cluster/services/rows.ts'
 import type { Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { NETWORKS_MAX } from '../../../path/fib/image.ts'
@@ -385,7 +386,7 @@ function checkSealable(cluster: ClusterLink | null): void {
     throw new ConflictError(
       'encrypted networks require cluster keys, and this cluster has none; create a cluster without --insecure')
   }
-  const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !can(labels, 'sealing'))
+  const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !hasCipher(labels))
   if (old.length === 0) return
   throw new ConflictError('encrypted networks are not supported by these managers: '
     + `${old.map(({ name }) => name).join(', ')}; upgrade all managers first, and run none in FIPS mode`)
@@ -455,7 +456,7 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
   const keys = new Map(records.endpointsOf(network.id)
     .map(({ key, address }) => [`${ownerOf(key)} ${address}`, key]))
   const viewOf = ({ name, node, address, noIpv6 }: DirectoryTask) => ({
-    name, ...addressesOf(address, noIpv6 !== true && can(records.nodes.get(node)?.labels ?? {}, 'ipv6')),
+    name, ...addressesOf(address, noIpv6 !== true && supports(records.nodes.get(node), 'ipv6')),
     endpoint: keys.get(`${node} ${address}`) ?? '',
     host: records.nodes.get(node)?.address ?? '',
   })

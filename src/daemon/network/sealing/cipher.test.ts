@@ -8,7 +8,7 @@ import { pino } from 'pino'
 import { FakeClock } from '../../../base/fake-clock.test-kit.ts'
 import { createIdentity } from '../../../cluster/identity/files.ts'
 import { makeCluster, NOW_MS } from '../../../cluster/identity/join.test-kit.ts'
-import { can, OWN_LABELS } from '../../../cluster/services/capabilities.ts'
+import { hasCipher, OWN_LABELS } from '../../../cluster/features/node-labels.ts'
 import { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { NO_CIPHER, ownLabels, probeCipher, sealingObstacle } from './cipher.ts'
@@ -25,9 +25,9 @@ test('the probe finds the cipher, except in FIPS mode', t => {
 })
 
 test('without the cipher the label is withdrawn, and the others stay', t => {
-  t.deepEqual(ownLabels(undefined, true), OWN_LABELS)
-  const labels = ownLabels({ ...OWN_LABELS, zone: 'a' }, false)
-  t.deepEqual([can(labels, 'sealing'), can(labels, 'packet-marks'), labels['zone']], [false, true, 'a'])
+  t.deepEqual(ownLabels(true), OWN_LABELS)
+  const labels = ownLabels(false)
+  t.deepEqual([hasCipher(labels), labels['tapmesh.packet-marks']], [false, '1'])
   t.deepEqual([OWN_LABELS, labels, {}].map(sealingObstacle),
     [null, NO_CIPHER, 'its tapmesh version does not support encrypted networks; upgrade it'])
 })

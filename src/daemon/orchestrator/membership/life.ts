@@ -4,6 +4,7 @@ import { cpus, totalmem } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf, NotManagerError } from '../../../base/errors.ts'
 import { type Family, familyOf } from '../../../base/ip.ts'
+import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { ReachCaller } from '../../../cluster/identity/reach.ts'
 import { activeRole, isSteppingDown } from '../../../cluster/identity/roles.ts'
@@ -368,7 +369,7 @@ export class ClusterLife implements ClusterLink {
       port: config.underlay.port, meshPort: config.mesh.port,
       joinedAt: before?.joinedAt ?? new Date(clock.wallMs()).toISOString(),
       remoteChecksum: config.plane.remoteChecksum && config.underlay.udpChecksum,
-      labels: ownLabels(undefined, this.sealing.hasCipher),
+      level: FEATURE_LEVEL, labels: ownLabels(this.sealing.hasCipher),
       resources: { memoryOctets: totalmem(), nanoCpus: cpus().length * 1e9 },
     }
   }

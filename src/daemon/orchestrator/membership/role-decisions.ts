@@ -2,7 +2,7 @@
 import { ConflictError } from '../../../base/errors.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
 import type { RoleRow } from '../../../cluster/identity/roles.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { roleKey } from '../../store/records/cluster-rows.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
@@ -23,7 +23,7 @@ export function checkRoleChange(records: ClusterRecords, nodes: readonly NodeVie
     throw new ConflictError(`cannot ${role === 'manager' ? 'promote' : 'demote'} node ${node.name}: ${reason}`,
       { node: node.name })
   }
-  const isOld = ({ id }: NodeView): boolean => !can(records.nodes.get(id)?.labels ?? {}, 'roles')
+  const isOld = ({ id }: NodeView): boolean => !supports(records.nodes.get(id), 'roles')
   if (isOld(node)) refuse('it runs an older release that cannot change its role; upgrade it first')
   if (role === 'manager') return
   const managers = nodes.filter(other => other.role === 'manager' && other.id !== node.id)

@@ -2,7 +2,7 @@
 import { rendezvousFirst } from '../../../base/rendezvous.ts'
 import { pendingRole } from '../../../cluster/identity/roles.ts'
 import { formatMeshAddress } from '../../../cluster/mesh/address.ts'
-import { withoutOwnLabels } from '../../../cluster/services/capabilities.ts'
+import { withoutOwnLabels } from '../../../cluster/features/node-labels.ts'
 import type { NodeSpecRow } from '../../../cluster/services/rows.ts'
 import type { Tables } from '../../../cluster/tables/tables.ts'
 import { meshAddressOf } from '../../store/records/addresses.ts'

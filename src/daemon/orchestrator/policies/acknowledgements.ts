@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { ConflictError, messageOf, UsageError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { compareText } from '../../../base/text.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 
@@ -37,7 +37,7 @@ export class Acknowledgements {
   async collect(link: ClusterLink, id: string): Promise<string[]> {
     const { nodes, policyStamps, restarting } = link.records
     const stamp = policyStamps.get(id) ?? 0n
-    const able = [...nodes].filter(([, { labels }]) => can(labels, 'policy'))
+    const able = [...nodes].filter(([, node]) => supports(node, 'policy'))
       .sort(([, a], [, b]) => compareText(a.name, b.name))
     const messages = await Promise.all(able.map(async ([node, { hidden, name }]) => {
       if (hidden || restarting.has(node)) {

@@ -3,7 +3,7 @@
 import { messageOf } from '../../../base/errors.ts'
 import { Throttle } from '../../../base/throttle.ts'
 import { type PolicyTables, withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { requiresPolicy, specRequiringPolicy } from '../../../cluster/services/policy-requirement.ts'
 import { serviceOfKey } from '../../../cluster/services/removals.ts'
 import { previousKey, type ServiceRow, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
@@ -81,7 +81,7 @@ export class ServiceMarker {
 }
 
 function isResponsible({ isManager, nodeId, records: { facts } }: ClusterLink): boolean {
-  return isManager && facts.managers.filter(id => can(facts.nodes.get(id)!.labels, 'policy')).sort()[0] === nodeId
+  return isManager && facts.managers.filter(id => supports(facts.nodes.get(id), 'policy')).sort()[0] === nodeId
 }
 
 /** The writes keep the version of the service, and replace no task. */
@@ -94,7 +94,7 @@ export function markWrites(records: ClusterRecords, id: string, tables: PolicyTa
     return marked === undefined || marked === row ? [] : [{ table: TABLE_SERVICE, key, value: encodeService(marked) }]
   }
   const writes = changed(id, row => withPolicyMarks(row, tables))
-  if ([...nodes.values()].every(({ labels, role }) => role !== 'manager' || can(labels, 'policy'))) return writes
+  if ([...nodes.values()].every(node => node.role !== 'manager' || supports(node, 'policy'))) return writes
   // An older manager rolls back to the previous row as it is.
   return [...writes, ...changed(previousKey(id), row => {
     const spec = specRequiringPolicy(row.spec, requiresPolicy(withPolicyMarks(row, tables).spec.task))

@@ -8,7 +8,7 @@ import {
 } from '../../../cluster/policy/rows.ts'
 import { DEFAULT_DENY_PREFIX } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
@@ -146,7 +146,7 @@ function findVersion(records: ClusterRecords, which: string, version: number | u
 /** @throws LimitError if the row of a service has no room for the mark that keeps it away from older nodes */
 function checkServices(records: ClusterRecords, id: string, spec: PolicySpec): void {
   const { facts, networks, nodes, policies, policyStamps } = records
-  if ([...nodes.values()].every(({ labels }) => can(labels, 'policy'))) return
+  if ([...nodes.values()].every(node => supports(node, 'policy'))) return
   const planned = new Map<string, { spec: PolicySpec; stamp: bigint }>(policies).set(id, { spec, stamp: 2n ** 64n })
   const tables = { networks, policyStamps, policies: planned }
   for (const service of facts.services.values()) {
@@ -165,7 +165,7 @@ function checkRoom({ nodes, policies }: ClusterRecords, id: string, spec: Policy
       + `${POLICIES_BYTES_MAX}); remove or shorten some`, { name })
   }
   // An older node cannot read a message that contains a large row, even of a table that it ignores.
-  const older = [...nodes.values()].filter(({ labels }) => !can(labels, 'large-services')).map(node => node.name).sort()
+  const older = [...nodes.values()].filter(node => !supports(node, 'largeRows')).map(node => node.name).sort()
   if (value.length > VALUE_OCTETS_MAX && older.length > 0) {
     throw new LimitError(`policy "${name}" is too large (${value.length} bytes compressed, limit ${VALUE_OCTETS_MAX}) `
       + `for the older release on ${older.join(', ')}; upgrade first, or split it into several policies`, { name })

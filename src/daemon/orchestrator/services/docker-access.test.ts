@@ -1,6 +1,6 @@
 // The Docker API access that is stored for a service.
 import test from 'ava'
-import { requirementOf } from '../../../cluster/services/capabilities.ts'
+import { requirementOf } from '../../../cluster/legacy/capabilities.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'

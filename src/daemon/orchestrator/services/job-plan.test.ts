@@ -1,6 +1,6 @@
 // Jobs in a cluster with nodes of older releases, and after a node was removed.
 import test from 'ava'
-import { OWN_LABELS } from '../../../cluster/services/capabilities.ts'
+import { OWN_LABELS } from '../../../cluster/features/node-labels.ts'
 import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import { outcomesRow } from '../../../cluster/services/jobs.ts'
 import { TABLE_ROLLOUT, TABLE_SERVICE } from '../../../cluster/services/rows.ts'

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError, UsageError } from '../../../base/errors.ts'
 import { present } from '../../../base/present.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { levelOf } from '../../../cluster/features/level.ts'
 import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
 import { JOB_POLICY_REFUSAL, type ServiceMode } from '../../../cluster/services/spec/modes.ts'
@@ -36,7 +36,7 @@ export function checkJob({ name, rollback, task, update }: Omit<ServiceSpec, 'po
     maxFailureRatio === 0 && isDeepStrictEqual(policy, DEFAULT_POLICY)
   if (!isDefault(update) || !isDefault(rollback)) throw new UsageError(JOB_POLICY_REFUSAL, { name })
   // An older manager would lease addresses to finished slots, and could replace the job with an ordinary service.
-  const older = nodes.filter(({ labels, role }) => role === 'manager' && !can(labels, 'option.job'))
+  const older = nodes.filter(node => node.role === 'manager' && levelOf(node) < 3)
   if (older.length === 0) return
   throw new ConflictError(`service "${name}" is a job, and jobs are not supported by these managers: `
     + `${older.map(node => node.name).sort().join(', ')}; upgrade all managers first`, { name })
@@ -45,6 +45,6 @@ export function checkJob({ name, rollback, task, update }: Omit<ServiceSpec, 'po
 /** A warning for each node that a global job leaves out because of its release. */
 export function olderNodeWarnings({ mode, name, task }: ServiceSpec, nodes: readonly NodeFact[]): string[] {
   if (task.job === undefined || mode !== 'global') return []
-  return nodes.filter(node => meetsAll(ownConstraints(task), node) && !can(node.labels, 'option.job'))
+  return nodes.filter(node => meetsAll(ownConstraints(task), node) && levelOf(node) < 3)
     .map(node => `${node.name} runs an older release: its ${name} task will start when the node is upgraded`).sort()
 }

@@ -1,6 +1,6 @@
 // What a manager accepts and refuses in a service, when it is created, updated or checked for a stack.
 import test from 'ava'
-import { requiredBy } from '../../../cluster/services/capabilities.ts'
+import { requiredBy } from '../../../cluster/legacy/capabilities.ts'
 import { serviceSpec, shownSpec, storedSpec } from '../../../cluster/services/service-codec.ts'
 import { changeService, planService } from './plan.ts'
 import { bench, input } from './services.test-kit.ts'

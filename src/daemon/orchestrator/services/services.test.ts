@@ -2,7 +2,7 @@
 // refused before anything is, and what is shown.
 import test from 'ava'
 import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../base/errors.ts'
-import { OWN_LABELS } from '../../../cluster/services/capabilities.ts'
+import { OWN_LABELS } from '../../../cluster/features/node-labels.ts'
 import {
   HEALTH_DEFAULTS, leaseKey, type NodeSpecRow, previousKey, TABLE_LEASE, TABLE_NODE_SPEC, TABLE_ROLLOUT,
   TABLE_SERVICE,

@@ -1,6 +1,6 @@
 // Large services in a cluster with and without older nodes.
 import test from 'ava'
-import { OWN_LABELS } from '../../../cluster/services/capabilities.ts'
+import { OWN_LABELS } from '../../../cluster/features/node-labels.ts'
 import { TABLE_NODE } from '../../store/records/shapes.ts'
 import { bench, input } from './services.test-kit.ts'
 

@@ -1,6 +1,6 @@
 // The size limits of a service: its own, and the lower one of older releases.
 import { LimitError } from '../../../base/errors.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { LARGE_VALUE_OCTETS_MAX, VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { NodeRow } from '../../store/records/shapes.ts'
 
@@ -17,7 +17,7 @@ export function checkLength(name: string, { length }: Uint8Array, nodes: Iterabl
       + `${SHORTEN}, or move data into a config`, { service: name })
   }
   if (length <= VALUE_OCTETS_MAX) return
-  const older = [...nodes].filter(({ labels }) => !can(labels, 'large-services')).map(node => node.name).sort()
+  const older = [...nodes].filter(node => !supports(node, 'largeRows')).map(node => node.name).sort()
   if (older.length === 0) return
   throw new LimitError(`service "${name}" is too large (${length} bytes, limit ${VALUE_OCTETS_MAX}) for the older `
     + `release on ${older.join(', ')}; upgrade or remove ${older.length === 1 ? 'that node' : 'those nodes'}, `

@@ -9,7 +9,7 @@ import {
 import { uses } from '../../../cluster/secrets/rights.ts'
 import { CONTENT_NAME, contentId, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -177,7 +177,7 @@ function checkInput(kind: ContentKind, name: string, content: Uint8Array): void 
 
 /** An older manager would give the template to tasks as it is. @throws ConflictError */
 function checkManagersRender({ records }: ClusterLink, kind: ContentKind, name: string): void {
-  const older = [...records.nodes.values()].filter(node => node.role === 'manager' && !can(node.labels, 'templates'))
+  const older = [...records.nodes.values()].filter(node => node.role === 'manager' && !supports(node, 'templates'))
   if (older.length === 0) return
   throw new ConflictError(`${kind} "${name}" cannot have a template driver while managers run an older release; `
     + `upgrade ${older.map(node => node.name).sort().join(', ')} first`, { name })

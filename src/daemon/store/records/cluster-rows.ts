@@ -9,6 +9,8 @@ export const settingsRow = z.object({
   /** Milliseconds since 1970. */
   updatedAt: z.number().min(0).max(8.64e15),
   labels: z.record(z.string(), z.string()),
+  /** See cluster/features/level.ts. */
+  maxLevel: z.int().min(1).optional(),
   pool: z.object({
     ranges: z.array(z.string().refine(text => tryPrefix(text) !== null)).min(1), subnetSize: z.int().min(1).max(32),
   }).optional(),

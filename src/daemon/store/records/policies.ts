@@ -1,9 +1,9 @@
 // The nodes that cannot enforce network policies.
-import { can } from '../../../cluster/services/capabilities.ts'
+import { supports } from '../../../cluster/features/level.ts'
 import type { ClusterRecords } from './records.ts'
 
 export function olderNodeWarnings({ nodes }: ClusterRecords): string[] {
-  const older = [...nodes.values()].filter(({ labels }) => !can(labels, 'policy'))
+  const older = [...nodes.values()].filter(node => !supports(node, 'policy'))
   const namesOf = (some: typeof older): string => some.map(({ name }) => name).sort().join(', ')
   const managers = older.filter(({ role }) => role === 'manager')
   return [

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Family } from '../../../base/ip.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
+import { levelOf } from '../../../cluster/features/level.ts'
 import { activeRole, type RoleRow, roleRow, type RoleState } from '../../../cluster/identity/roles.ts'
 import { LeaseBook } from '../../../cluster/leases/book.ts'
 import { COUNTER_BITS } from '../../../cluster/leases/space.ts'
@@ -200,7 +201,7 @@ export class ClusterRecords {
     const spec = this.nodeSpecs.get(id)
     return node && {
       id, name: node.name, role: node.role, isAlive: !node.hidden, availability: spec?.availability ?? 'active',
-      labels: { ...node.labels, ...spec?.labels }, resources: node.resources, joinedAt: node.joinedAt,
+      level: levelOf(node), labels: { ...node.labels, ...spec?.labels }, resources: node.resources, joinedAt: node.joinedAt,
       ...this.restarting.has(id) && { isRestarting: true },
     }
   }

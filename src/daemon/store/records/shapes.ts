@@ -60,6 +60,8 @@ export const nodeRow = z.object({
   /** See RoleState. */
   isCopying: z.boolean().optional(),
   version: z.string().max(64),
+  /** Read it with levelOf(). */
+  level: z.int().min(1).optional(),
   /** Its VTEP, as advertised: IPv4, unless it has only IPv6. */
   address: ip,
   /** The second address of a dual-stack node, for both its VTEP and its gossip. */

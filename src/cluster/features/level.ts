@@ -1,0 +1,77 @@
+// Each node advertises one number for everything that its release can do. The level of the cluster is the lowest among
+// its nodes, including those that are down, and managers write nothing that needs a higher one.
+import { ConflictError } from '../../base/errors.ts'
+import { levelOfLabels } from '../legacy/capabilities.ts'
+
+/**
+ * The level of this release. Raise it when managers can write something that the previous release would misread.
+ *
+ * 1. The first build of 0.1.0.
+ * 2. The second build of 0.1.0.
+ * 3. The third build of 0.1.0.
+ * 4. 0.2.0: the options of a service are stored as fields.
+ */
+export const FEATURE_LEVEL = 4
+
+/** The level that introduced each feature. */
+export const FEATURES = {
+  /** Health checks, resources, secrets, configs, mounts, terminals and images. */
+  taskParts: 2,
+  /** The marks of traced packets: path/trace/follow.ts. */
+  packetMarks: 2,
+  encryption: 2,
+  /** Preparing a new task before the old one stops, and rebalancing. */
+  standby: 3,
+  /** Rows over 4 KiB. */
+  largeRows: 3,
+  /** Promotion and demotion. */
+  roles: 3,
+  /** Go templates beyond the basic placeholders, and secrets and configs with a template driver. */
+  templates: 3,
+  /** Dual-stack networks, and IPv6 clients of published ports. */
+  ipv6: 3,
+  /** Published ports with a host address or `allow`. */
+  portOptions: 3,
+  policy: 3,
+  serviceFields: 4,
+} as const
+export type Feature = keyof typeof FEATURES
+
+type Advertised = Readonly<{ level?: number | undefined; labels: Readonly<Record<string, string>> }>
+
+export type ClusterLevels = Readonly<{
+  nodes: readonly (Advertised & Readonly<{ name: string }>)[]
+  /** A limit that the user has set, in order to downgrade nodes or to let older ones join. */
+  maxLevel?: number | undefined
+}>
+
+export const levelOf = ({ labels, level }: Advertised): number => level ?? levelOfLabels(labels)
+
+/** A node that is not known supports nothing. */
+export function supports(node: Advertised | undefined, feature: Feature): boolean {
+  return node !== undefined && levelOf(node) >= FEATURES[feature]
+}
+
+export function clusterLevel({ maxLevel = FEATURE_LEVEL, nodes }: ClusterLevels): number {
+  return nodes.reduce((lowest, node) => Math.min(lowest, levelOf(node)), Math.min(maxLevel, FEATURE_LEVEL))
+}
+
+/**
+ * @param subject what needs the level, such as 'option "devices" of service "web"'
+ * @throws ConflictError that names the nodes to upgrade
+ */
+export function requireLevel(cluster: ClusterLevels, level: number, subject: string): void {
+  const current = clusterLevel(cluster)
+  if (current >= level) return
+  const nodes = cluster.nodes
+    .filter(node => levelOf(node) < level)
+    .map(node => node.name)
+    .sort()
+  const remedy = nodes.length > 0
+    ? `upgrade or remove ${nodes.length === 1 ? 'node' : 'nodes'} ${nodes.join(', ')}`
+    : 'run `tapmesh cluster feature-level --max none`'
+  throw new ConflictError(`${subject} needs feature level ${level}, but the cluster has level ${current}; ${remedy}`, {
+    level,
+    nodes: nodes.join(','),
+  })
+}
