@@ -4,7 +4,7 @@ import fc from '../../base/fast-check.test-kit.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
-import { shownSpec } from '../../cluster/services/service-codec.ts'
+import { shownSpec } from '../../cluster/services/shown-spec.ts'
 import { planService } from '../../daemon/orchestrator/services/plan.ts'
 import { networkIdOf } from '../../daemon/store/records/shapes.ts'
 import { mergeService } from './service-merge.ts'
@@ -136,6 +136,6 @@ test('a field that the client removes returns to its default', t => {
   fc.assert(fc.property(requests.filter(({ image, health }) => image === 'web:1' && health?.tcpPort == null
     && health?.startPeriodMs !== 0), request => {
     const { task } = submit(plan(request), { TaskTemplate: { ContainerSpec: { Image: `web:1@${DIGEST}` } } })
-    t.deepEqual({ ...task, force: 0, restart: null }, { ...plan(checkedInput({ image: 'web:1' })).task, restart: null })
+    t.deepEqual({ ...task, force: 0, restart: null, identity: null }, { ...plan(checkedInput({ image: 'web:1' })).task, restart: null, identity: null })
   }), { ...RUNS, numRuns: 30 })
 })

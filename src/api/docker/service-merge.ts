@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { UsageError } from '../../base/errors.ts'
 import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
 import { givenHealth } from '../../cluster/services/spec/given-health.ts'
-import { withTag } from '../../cluster/services/spec/image-names.ts'
+import { familiarName, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { PortInput, ServiceInput } from '../../cluster/services/spec/requests.ts'
 import { withoutInheritedLabels } from '../../cluster/services/spec/stack-label.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
@@ -63,11 +63,6 @@ function merge(stored: Values, base: Values, wanted: Values): Values {
 
 function comparable(name: string, value: unknown): unknown {
   return UNORDERED.includes(name) && Array.isArray(value) ? value.map(item => JSON.stringify(item)).sort() : value
-}
-
-/** Go's client adds ":latest" and removes "docker.io/library/", also when the image is the name of a program. */
-function familiarName(image: string): string {
-  return withTag(image).replace(/^(?:index\.)?docker\.io\//, '').replace(/^library\/(?=[^/]+$)/, '')
 }
 
 /**

@@ -2,7 +2,7 @@
 // service that uses it. A node writes its tasks itself, so that alone would let it take what it likes:
 // it must also be one where the service may run, by what managers say of it.
 import { ownLabelsOf } from '../features/node-labels.ts'
-import { meetsAll } from '../services/spec/constraints.ts'
+import { fits } from '../services/spec/constraints.ts'
 import type { TaskFact } from '../services/facts.ts'
 import { existingRow } from '../services/removals.ts'
 import {
@@ -24,6 +24,7 @@ export type RightsFacts = Readonly<{
   nodeSpec: NodeSpecRow | undefined
   /** What it says of itself. */
   nodeLabels: Readonly<Record<string, string>>
+  nodeLevel?: number | undefined
 }>
 
 export function uses({ task }: ServiceSpec, kind: ContentKind, name: string): boolean {
@@ -55,12 +56,12 @@ function specsInUse(id: string, { rollouts, services }: RightsFacts): ServiceSpe
 }
 
 function mayRun(asker: Asker, { mode, replicas, task }: ServiceSpec, slot: string,
-  { nodeLabels, nodeSpec }: RightsFacts): boolean {
+  { nodeLabels, nodeLevel, nodeSpec }: RightsFacts): boolean {
   const { availability = 'active', labels = {} } = nodeSpec ?? {}
   const isSlot = mode === 'global' ? slot === asker.nodeId
     : Number(slot) >= 1 && Number(slot) <= (replicas ?? 1)
-  return isSlot && availability !== 'drain' && meetsAll(task.constraints, {
-    id: asker.nodeId, name: asker.nodeName, role: asker.role, isAlive: true, availability,
+  return isSlot && availability !== 'drain' && fits(task, {
+    id: asker.nodeId, name: asker.nodeName, role: asker.role, isAlive: true, availability, level: nodeLevel,
     labels: { ...ownLabelsOf(nodeLabels), ...labels },
   })
 }

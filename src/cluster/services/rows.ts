@@ -2,12 +2,16 @@
 // node), what addresses are given for it, how far an update has come, and which tasks there are.
 // The first four are signed by managers; of the others each node writes its own.
 import { createHash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { isAddress, isIp, Prefix } from '../../base/ip.ts'
+import { FEATURE_LEVEL } from '../features/level.ts'
+import { contentFile } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
-import type { ServiceOptions } from './spec/task-options.ts'
-import type { TaskTemplate } from './spec/task-template.ts'
+import { hasSameTasks } from './spec/effect.ts'
+import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
+import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
+import { taskResources } from './spec/resources.ts'
+import { serviceOptions } from './spec/task-options.ts'
 
 export const PORT_FAMILIES = ['ipv4', 'ipv6', 'both'] as const
 
@@ -57,6 +61,14 @@ export const publishedPort = z.object({
     .describe('The CIDRs of the clients that it accepts; absent: all'),
 })
 
+/** Decodes storedRanges(). */
+export const storedPorts = z.array(publishedPort.extend({
+  count: z.int().min(1).max(PUBLISHED_PORTS_MAX).default(1),
+}).refine(({ count, published, target }) => Math.max(published, target) + count - 1 <= 65_535))
+  .refine(ports => ports.reduce((sum, { count }) => sum + count, 0) <= PUBLISHED_PORTS_MAX,
+    `more than ${PUBLISHED_PORTS_MAX} ports`)
+  .transform(ports => ports.flatMap(({ count, ...first }) => portsOfRange(first, count)))
+
 const updatePolicy = z.object({
   /** Tasks that are replaced at one time; 0: all. */
   parallelism: z.int().min(0).max(REPLICAS_MAX),
@@ -67,21 +79,6 @@ const updatePolicy = z.object({
   monitorMs: ms,
   /** Of the slots of the service so many may have such a task; absent: none. */
   maxFailureRatio: z.number().min(0).max(1).optional(),
-})
-
-/** What the template of a service has besides that of a single task. */
-export const taskScheduling = z.object({
-  networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(8),
-  restart: z.object({
-    condition: z.enum(['any', 'on-failure', 'none']),
-    delayMs: ms,
-    /** null: as often as it takes */
-    maxAttempts: z.int().min(0).nullable(),
-  }),
-  /** What a node must meet: "node.labels.zone!=b" and the like, and those that service-codec.ts adds. */
-  constraints: z.array(text),
-  /** Raised by `service update --force`. */
-  force: z.int().min(0),
 })
 
 /** What makes a service a job: jobs.ts. */
@@ -123,6 +120,58 @@ export const HEALTH_DEFAULTS: z.output<typeof healthCheck> = {
   command: [], tcpPort: null, intervalMs: 30_000, timeoutMs: 30_000, retries: 3, startPeriodMs: 0,
 }
 
+/** What each task of a service is started with. A change of its effect replaces the tasks: spec/effect.ts. */
+export const storedTemplate = z.object({
+  command: z.array(text),
+  /** With the registry and, where one knows it, the digest. */
+  image: text.min(1).optional(),
+  /** As the user gave it. */
+  imageName: text.optional(),
+  entrypoint: z.array(text).optional(),
+  noHealthcheck: z.boolean().optional(),
+  env: z.array(text),
+  workdir: text.optional(),
+  user: text.optional(),
+  hostname: text.optional(),
+  runtime: z.enum(['process', 'crun']).default('process'),
+  rootfs: text.optional(),
+  stopGraceMs: ms,
+  health: serviceHealth.optional(),
+  resources: taskResources.optional(),
+  secrets: z.array(contentFile).optional(),
+  configs: z.array(contentFile).optional(),
+  mounts: z.array(taskMount).max(MOUNTS_MAX).optional(),
+  readOnly: z.boolean().optional(),
+  tty: z.boolean().default(false),
+  networks: z.array(z.object({ id, aliases: z.array(z.string().max(63)) })).max(8),
+  restart: z.object({
+    condition: z.enum(['any', 'on-failure', 'none']),
+    delayMs: ms,
+    /** null: as often as it takes */
+    maxAttempts: z.int().min(0).nullable(),
+  }),
+  /** What a node must meet: "node.labels.zone!=b" and the like. */
+  constraints: z.array(text),
+  /** Raised by `service update --force`. */
+  force: z.int().min(0),
+  job: jobSettings.optional(),
+  ...serviceOptions.shape,
+})
+
+export const FORMER_IDS_MAX = 8
+const templateId = z.string().length(16)
+
+/** What a manager records when it plans a template: identity.ts. */
+export const templateIdentity = z.object({
+  id: templateId,
+  /** Tasks with one of these are up to date too. Their nodes give them the present ID. */
+  formerIds: z.array(templateId).max(FORMER_IDS_MAX).optional(),
+  /** The feature level that a node needs to run it. */
+  level: z.int().min(1).max(FEATURE_LEVEL),
+  /** It is attached to an encrypted network. */
+  needsCipher: z.literal(true).optional(),
+})
+
 /** Changing these replaces no task. */
 export const serviceSettings = z.object({
   name: z.string().min(1).max(SERVICE_NAME_MAX),
@@ -139,6 +188,12 @@ export const serviceSettings = z.object({
   weights: z.record(z.string(), z.int().min(0).max(65_535)).default({}),
 })
 
+export const storedSettings = serviceSettings.extend({
+  ports: storedPorts,
+  /** How a client of the Docker API wrote the specification. Only that API reads it, and it has no effect. */
+  submitted: z.record(z.string(), z.unknown()).optional(),
+})
+
 /** What the row of a service has besides its spec. */
 export const serviceHistory = z.object({
   /** Counts every change of the spec. */
@@ -147,6 +202,8 @@ export const serviceHistory = z.object({
   generation: z.int().min(1),
   /** A forced update made this generation: its tasks are spread over the nodes again. */
   spreads: z.literal(true).optional(),
+  /** This version has the same effect as the one before it. */
+  isRenewal: z.literal(true).optional(),
   createdAt: ms,
   updatedAt: ms,
   /** markOf() of the versions before this one, the latest first. Older releases omit it. */
@@ -248,14 +305,11 @@ export type HealthCheck = z.output<typeof healthCheck>
 export type ServiceHealth = z.output<typeof serviceHealth>
 export type PublishedPort = z.output<typeof publishedPort>
 export type UpdatePolicy = z.output<typeof updatePolicy>
-/** What each task of a service is started with. A change of it replaces the tasks. */
-export type ServiceTemplate = Omit<TaskTemplate, 'health'> & ServiceOptions & z.output<typeof taskScheduling> & {
-  /** As the user gave it. `image` has the registry and, where one knows it, the digest. */
-  imageName?: string | undefined
-  health?: ServiceHealth | undefined
-  job?: z.output<typeof jobSettings> | undefined
-}
-export type ServiceSpec = z.output<typeof serviceSettings> & { task: ServiceTemplate }
+/** A template in the layout of an older release has no `id`: cluster/legacy/template.ts. */
+export type TemplateIdentity = Omit<z.output<typeof templateIdentity>, 'id'>
+  & { id?: string | undefined; legacyConstraints?: string[] | undefined }
+export type ServiceTemplate = z.output<typeof storedTemplate> & { identity?: TemplateIdentity | undefined }
+export type ServiceSpec = z.output<typeof storedSettings> & { task: ServiceTemplate }
 export type ServiceRow = z.output<typeof serviceHistory> & { spec: ServiceSpec }
 export type RolloutRow = z.output<typeof rolloutRow>
 export type NodeSpecRow = z.output<typeof nodeSpecRow>
@@ -317,7 +371,7 @@ export function firstVersion(spec: ServiceSpec, wallMs: number): ServiceRow {
  * previousKey().
  */
 export function nextVersion(before: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const isSame = isDeepStrictEqual(spec.task, before.spec.task)
+  const isSame = hasSameTasks(spec.task, before.spec.task)
   return {
     spec,
     version: before.version + 1,

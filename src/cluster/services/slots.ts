@@ -1,7 +1,7 @@
 // Which slots a service is to have, and which addresses belong to them. All of it follows from
 // rows, so that every node finds the same.
 import { isDeepStrictEqual } from 'node:util'
-import { meetsAll } from './spec/constraints.ts'
+import { fits } from './spec/constraints.ts'
 import type { NodeFact, ServiceFact, TaskFact } from './facts.ts'
 import { ENDED_STATES, type RolloutRow, type UpdatePolicy } from './rows.ts'
 
@@ -17,7 +17,7 @@ export function wantedSlots(service: Pick<ServiceFact, 'spec'>, nodes: Iterable<
 /** @param node the one whose id is `slot`, if any */
 export function isWantedSlot({ spec }: Pick<ServiceFact, 'spec'>, slot: string, node: NodeFact | undefined): boolean {
   if (spec.mode === 'replicated') return /^[1-9]\d*$/.test(slot) && Number(slot) <= (spec.replicas ?? 0)
-  return node !== undefined && node.availability !== 'drain' && meetsAll(spec.task.constraints, node)
+  return node !== undefined && node.availability !== 'drain' && fits(spec.task, node)
 }
 
 /** The slots that a change of a service adds or removes; null if more than the number of replicas has changed. */

@@ -1,29 +1,23 @@
-// Whether a task is what its service is to have now. Generations are counted on each side of a
-// split, so two tasks of one generation may differ: what they were started with tells.
+// The identity of task templates. A task's row names the template that it was started with, because generations are
+// counted on each side of a partition, so two tasks of one generation may differ.
 import { createHash } from 'node:crypto'
+import { isLegacy, legacyIds } from '../legacy/template.ts'
 import type { ServiceFact, TaskFact } from './facts.ts'
-import { requiresPolicy, withPolicyRequirement } from './policy-requirement.ts'
 import { ENDED_STATES, type RolloutRow, type ServiceTemplate } from './rows.ts'
-import { hashedTaskOf } from './service-codec.ts'
+import { effectOf } from './spec/effect.ts'
 
-const DIGITS = 16
-const hashes = new WeakMap<ServiceTemplate, string>()
-/** The hash of a template with the opposite policy requirement. */
-const counterparts = new WeakMap<ServiceTemplate, string>()
-
-/** 16 hex digits that are the same for the same template. */
-export function templateOf({ spec }: Pick<ServiceFact, 'spec'>): string {
-  if (!hashes.has(spec.task)) hashes.set(spec.task, hashOf(spec.task))
-  return hashes.get(spec.task)!
+/** The ID of a template whose tasks differ from those before. Two managers that make the same change agree on it. */
+export function newTemplateId(task: ServiceTemplate): string {
+  return createHash('sha256').update(effectOf(task)).digest('hex').slice(0, 16)
 }
 
-function counterpartOf({ spec: { task } }: Pick<ServiceFact, 'spec'>): string {
-  if (!counterparts.has(task)) counterparts.set(task, hashOf(withPolicyRequirement(task, !requiresPolicy(task))))
-  return counterparts.get(task)!
+/** The ID of a template, followed by others that its tasks may still have. */
+export function idsOf(task: ServiceTemplate): string[] {
+  return [...isLegacy(task) ? legacyIds(task) : [task.identity!.id!], ...task.identity?.formerIds ?? []]
 }
 
-function hashOf(task: ServiceTemplate): string {
-  return createHash('sha256').update(JSON.stringify(hashedTaskOf(task))).digest('hex').slice(0, DIGITS)
+export function templateOf({ spec: { task } }: Pick<ServiceFact, 'spec'>): string {
+  return task.identity?.id ?? legacyIds(task)[0]!
 }
 
 /**
@@ -41,7 +35,7 @@ export function listensBefore(service: Pick<ServiceFact, 'id' | 'spec'>, tasks: 
 
 export function isCurrent(task: Pick<TaskFact, 'template'>,
   service: Pick<ServiceFact, 'spec'>): boolean {
-  return task.template === templateOf(service) || task.template === counterpartOf(service)
+  return task.template === templateOf(service) || idsOf(service.spec.task).includes(task.template)
 }
 
 /** Whether a task belongs to the latest update: one that was rolled back may have had the same template. */

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { shownSpec } from '../../../cluster/services/service-codec.ts'
+import { shownSpec } from '../../../cluster/services/shown-spec.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import { serviceInspection } from '../../docker/views/service.ts'
 import { servicePretty } from './inspection.ts'

@@ -9,14 +9,14 @@ import type { NodeFact, ServiceFact, TaskFact } from '../facts.ts'
 import { planRebalance } from '../rollout/rebalance.ts'
 import { restartAfter } from './restarts.ts'
 import { type RolloutRow, type ServiceTemplate, taskRow } from '../rows.ts'
-import { withIdentity } from '../service-codec.ts'
+import { withIdentity } from '../identity.ts'
 import { nodeOf, serviceOf, taskOf } from '../services.test-kit.ts'
 import { templateOf } from '../templates.ts'
 
-const node = (id: string, labels = {}) => nodeOf(id, { labels: { ...OWN_LABELS, ...labels } })
+const node = (id: string, labels = {}) => nodeOf(id, { level: 4, labels: { ...OWN_LABELS, ...labels } })
 function web(replicas: number, task: Partial<ServiceTemplate>): ServiceFact {
   const service = serviceOf('web', replicas, task)
-  return { ...service, spec: { ...service.spec, task: withIdentity(service.spec.task, undefined) } }
+  return { ...service, spec: { ...service.spec, task: withIdentity(service.spec.task, undefined, [], 4) } }
 }
 function places(nodes: NodeFact[], service: ServiceFact, tasks: TaskFact[] = [], rollout?: RolloutRow): string[] {
   const rollouts = new Map(rollout && [['web', rollout]])
@@ -72,13 +72,13 @@ test('platform constraints match what nodes report, and never a node that report
   const placed = (constraint: string) => places(nodes, web(2, { constraints: [storedConstraint(constraint)] })).sort()
   t.deepEqual(placed('node.platform.os == Linux'), ['other', 'own'])
   t.deepEqual(placed(`Node.Platform.Arch!=${machine()}`), ['other', 'other'])
-  t.is(placed('node.platform.os==windows')[0], 'no suitable node (scheduling constraints not satisfied on 2 nodes; '
-    + 'tapmesh lacks support for platform on 1 node)')
+  t.is(placed('node.platform.os==windows')[0], 'no suitable node (feature level below 4 on 1 node; '
+    + 'scheduling constraints not satisfied on 2 nodes)')
 })
 
-test('a task waits for a node that supports its options, and says which', t => {
+test('a task waits for a node that supports its options, and says why', t => {
   const service = web(1, { init: true, dns: ['10.0.0.1'] })
-  t.deepEqual(places([nodeOf('old')], service), ['no suitable node (tapmesh lacks support for init, dns on 1 node)'])
+  t.deepEqual(places([nodeOf('old')], service), ['no suitable node (feature level below 4 on 1 node)'])
   t.deepEqual(places([nodeOf('old'), node('new')], service), ['new'])
 })
 

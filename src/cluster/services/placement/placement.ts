@@ -3,12 +3,9 @@
 // there are the fewest at all, then by a hash that all nodes compute alike. One with volumes waits. What a
 // service reserves for its tasks must be left there.
 import { plural } from '../../../base/text.ts'
-import { levelOf } from '../../features/level.ts'
-import { levelOfCapability, requiredBy } from '../../legacy/capabilities.ts'
-import { meetsAll } from '../spec/constraints.ts'
+import { fits, lackOf } from '../spec/constraints.ts'
 import { isRunning, type NodeFact, type ServiceFact, type TaskFact } from '../facts.ts'
 import { type HostPort, PortClaims } from '../spec/port-claims.ts'
-import { ownConstraints } from '../service-codec.ts'
 import { isLive } from '../slots.ts'
 import { Spread } from './spread.ts'
 import { isOfGeneration } from '../templates.ts'
@@ -100,7 +97,7 @@ export class Placement {
    */
   stayWithVolume(service: ServiceFact, home: string, volume: string): { node: string | null; reason: string } | null {
     const node = this.#nodes.get(home)
-    if (node === undefined || !meetsAll(service.spec.task.constraints, node)) return null
+    if (node === undefined || !fits(service.spec.task, node)) return null
     const { availability, isAlive, name } = node
     if (node.isRestarting === true) return this.waitFor(home)
     const why = !isAlive ? 'which is down' : availability !== 'active' ? `whose availability is "${availability}"`
@@ -210,12 +207,13 @@ export class Placement {
   }
 
   #candidatesOf(service: ServiceFact): Candidates {
-    const key = JSON.stringify(service.spec.task.constraints)
+    const { constraints, identity } = service.spec.task
+    const key = JSON.stringify([constraints, identity?.level, identity?.needsCipher])
     const known = this.#candidates.get(key)
     if (known !== undefined) return known
     const ready = [...this.#nodes.values()].filter(node => isRunning(node) && node.availability === 'active')
     const { fitting = [], unfit = [] } = Object.groupBy(ready, node =>
-      meetsAll(service.spec.task.constraints, node) ? 'fitting' : 'unfit')
+      fits(service.spec.task, node) ? 'fitting' : 'unfit')
     const nodes = fitting.map(node => node.id).sort()
     const found = { nodes, ids: new Set(nodes), reasons: reasonsOf(service, unfit, this.#nodes.size - ready.length) }
     this.#candidates.set(key, found)
@@ -262,16 +260,9 @@ export class Placement {
   }
 }
 
-/** @param unfit nodes that do not meet the constraints of the service, or lack a capability that it needs */
 function reasonsOf({ spec: { task } }: ServiceFact, unfit: readonly NodeFact[], away: number): string[] {
-  const needs = task.constraints.flatMap(constraint => requiredBy(constraint) ?? [])
-  const own = ownConstraints(task)
-  // A node that does not report its platform may well meet a constraint on it.
-  const lacking = unfit
-    .filter(node => meetsAll(own, node) || needs.includes('platform') && levelOf(node) < 3)
-  const lacks = needs.filter(need => lacking.some(node => levelOf(node) < levelOfCapability(need)))
-  return [...onNodes('scheduling constraints not satisfied', unfit.length - lacking.length),
-    ...onNodes(`tapmesh lacks support for ${lacks.join(', ').replaceAll('option.', '')}`, lacking.length),
+  const byReason = Map.groupBy(unfit, node => lackOf(task, node) ?? 'scheduling constraints not satisfied')
+  return [...[...byReason].flatMap(([reason, nodes]) => onNodes(reason, nodes.length)).sort(),
     ...away > 0 ? [`${plural(away, 'node')} not available for new tasks`] : []]
 }
 

@@ -1,18 +1,20 @@
 // The rows that a command writes for a service. The previous row is what a rollback returns to, so a version that
 // has not run never takes its place.
 import { isDeepStrictEqual } from 'node:util'
+import { requiresPolicy, specRequiringPolicy } from '../../legacy/template.ts'
 import type { Write } from '../../tables/events.ts'
 import type { TaskFact } from '../facts.ts'
+import { withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
-import { requiresPolicy, specRequiringPolicy } from '../policy-requirement.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
 import {
   firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
   TABLE_ROLLOUT, TABLE_SERVICE,
 } from '../rows.ts'
-import { encodeService, withNextIteration } from '../service-codec.ts'
+import { encodeService } from '../service-codec.ts'
 import { isLive } from '../slots.ts'
-import { isCurrent } from '../templates.ts'
+import { hasSameTasks } from '../spec/effect.ts'
+import { isCurrent, templateOf } from '../templates.ts'
 
 /** The tables as a manager has them. */
 export type ServiceTables = Readonly<{
@@ -52,10 +54,10 @@ export function update(tables: ServiceTables, id: string, spec: ServiceSpec, wal
   return { row, writes: [serviceWrite(id, row), previousWrite(id, target)] }
 }
 
-/** A new version of the same spec. It keeps the previous row, so that a rollback still undoes the last real change. */
-export function renewal({ rows }: ServiceTables, id: string, wallMs: number): RowChange {
+/** A new version with the same effect. It keeps the previous row, so that a rollback still undoes the last real change. */
+export function renewal({ rows }: ServiceTables, id: string, spec: ServiceSpec, wallMs: number): RowChange {
   const current = rows.get(id)!
-  const row = { ...current, ...successor(current, current.spec, wallMs) }
+  const row: ServiceRow = { ...current, ...successor(current, spec, wallMs), isRenewal: true }
   return { row, writes: [serviceWrite(id, row)] }
 }
 
@@ -83,8 +85,10 @@ export function reversal(current: ServiceRow, id: string, spec: ServiceSpec, wal
 
 /** The next version keeps what the row records about policies. */
 function successor(current: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const { awaitedPolicies } = current
-  return { ...nextVersion(current, specRequiringPolicy(spec, requiresPolicy(current.spec.task)), wallMs),
+  const { awaitedPolicies, spec: { task } } = current
+  // A rollback may return to a template that has the same effect under another ID.
+  const isAlias = !isCurrent({ template: templateOf(current) }, { spec }) && hasSameTasks(spec.task, task)
+  return { ...nextVersion(current, specRequiringPolicy(isAlias ? { ...spec, task } : spec, requiresPolicy(task)), wallMs),
     ...awaitedPolicies && { awaitedPolicies } }
 }
 

@@ -5,7 +5,7 @@ import { creation, removal, type ServiceTables, update } from '../rollout/change
 import { deciderOf } from '../placement/decide.ts'
 import type { Outcomes } from '../jobs.ts'
 import { type NodeSpecRow, SERVICE_TABLES, type ServiceTemplate, TABLE_NODE_SPEC } from '../rows.ts'
-import { withIdentity } from '../service-codec.ts'
+import { withIdentity } from '../identity.ts'
 import { type LocalTask, NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 
@@ -55,7 +55,7 @@ export class JobCluster {
     const spec = specOf(ID, replicas, { job: { startedAt: 0, ...maxConcurrent && { maxConcurrent } },
       networks: [{ id: NETWORK, aliases: [] }], restart: { condition: 'on-failure', delayMs: 500, maxAttempts: null },
       ...more })
-    const task = withIdentity(spec.task, undefined)
+    const task = withIdentity(spec.task, undefined, [], 4)
     this.manager.write(...creation(this.#tables, ID, { ...spec, task }, this.#wallMs).writes)
   }
 

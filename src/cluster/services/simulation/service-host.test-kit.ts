@@ -53,7 +53,7 @@ export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
   if (value === undefined) {
     value = JSON.parse(new TextDecoder().decode(octets))
-    if (Object.hasOwn(value!, 'spec')) value = serviceRow.parse(value)
+    if (Object.hasOwn(value!, 'createdAt') && ['spec', 'service'].some(key => typeof value![key] === 'object')) value = serviceRow.parse(value)
     decoded.set(octets, value)
   }
   return value as T
@@ -236,7 +236,7 @@ export class ServiceHost {
         || (this.node.peers.get(node.name)?.state === 'alive' && !tables.isOverdue(node.id)),
       ...restarts.has(node.id) && { isRestarting: true },
       availability: specs.get(node.id)?.availability ?? 'active',
-      labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
+      level: isOld || isStoppingFirst ? 2 : 4, labels: (isOld || isStoppingFirst ? OLD_LABELS : LABELS)[node.index % 2]!,
       ...this.#contact(node),
     }))
   }

@@ -1,6 +1,9 @@
 // Where the tasks of a service may be: "node.labels.zone==b" and the like, as Docker writes them.
 import { UsageError } from '../../../base/errors.ts'
+import { levelOf } from '../../features/level.ts'
+import { hasCipher } from '../../features/node-labels.ts'
 import type { NodeFact } from '../facts.ts'
+import type { ServiceTemplate } from '../rows.ts'
 
 type Constraint = Readonly<{
   /** "hostname", "id", "role", or "labels." and the name of a label */
@@ -36,6 +39,18 @@ export function parseConstraint(text: string): Constraint {
     throw new UsageError(`invalid constraint "${text}"; ${HINT}`, { text })
   }
   return found
+}
+
+/** Whether a node may run tasks of this template. */
+export function fits(task: ServiceTemplate, node: NodeFact): boolean {
+  return lackOf(task, node) === null && meetsAll(task.constraints, node)
+}
+
+/** What a node lacks to run tasks of this template, whatever their constraints. */
+export function lackOf({ identity }: ServiceTemplate, node: NodeFact): string | null {
+  if (identity === undefined) return null
+  if (levelOf(node) < identity.level) return `feature level below ${identity.level}`
+  return identity.needsCipher === true && !hasCipher(node.labels) ? 'no cipher for encrypted networks' : null
 }
 
 /** One that cannot be understood is met by no node. */

@@ -46,3 +46,8 @@ export function withDigest(name: string, { reference }: Readonly<{ reference: st
   const digest = digestOf(reference)
   return digest === '' || name.includes('@') ? name : `${name}@${digest}`
 }
+
+/** As Docker's clients write it: with a tag or digest, and without "docker.io/library/". */
+export function familiarName(image: string): string {
+  return withTag(image).replace(/^(?:index\.)?docker\.io\//, '').replace(/^library\/(?=[^/]+$)/, '')
+}

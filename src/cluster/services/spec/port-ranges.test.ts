@@ -1,6 +1,7 @@
 import test from 'ava'
 import { portRanges } from './port-ranges.ts'
-import { serviceRow, storedSpec } from '../service-codec.ts'
+import { legacySpecOf } from '../../legacy/service-layout.ts'
+import { serviceRow } from '../service-codec.ts'
 
 const port = (published, target, more = {}) =>
   ({ protocol: 'udp', mode: 'ingress', published, target, source: 'node', ...more })
@@ -29,7 +30,7 @@ const SPEC = {
     restart: { condition: 'any', delayMs: 0, maxAttempts: null } },
 }
 const ROW = { version: 1, generation: 1, createdAt: 0, updatedAt: 0 }
-const stored = some => JSON.parse(JSON.stringify(storedSpec({ ...SPEC, ports: some })))
+const stored = some => JSON.parse(JSON.stringify(legacySpecOf({ ...SPEC, ports: some })))
 
 test('a thousand ports fit into a row, and come out of it one by one', t => {
   const all = ports(1000, 30_000, 10_000)

@@ -4,11 +4,6 @@ import type { Binding } from './port-claims.ts'
 
 /** Ports that one service publishes. */
 export const PUBLISHED_PORTS_MAX = 1024
-/**
- * So many stand in the row one by one, as nodes of version 0.1.0 read them: of a range they would
- * serve the first port alone.
- */
-export const PORTS_WRITTEN_SINGLY_MAX = 32
 
 type Published = Binding & Readonly<{
   published: number; target: number; protocol: string; mode: string; source: string; allow?: readonly string[] | undefined
@@ -24,6 +19,11 @@ export function portRanges<T extends Published>(ports: readonly T[]): PortRange<
     else ranges.push({ first: port, count: 1 })
   }
   return ranges
+}
+
+/** As a row stores them: an entry with `count` stands for that many consecutive ports. */
+export function storedRanges<T extends Published>(ports: readonly T[]): (T & { count?: number })[] {
+  return portRanges(ports).map(({ first, count }) => count === 1 ? first : { ...first, count })
 }
 
 /** The range as single ports again. */

@@ -10,7 +10,7 @@ import { missingPolicies } from '../../policy/service-marks.ts'
 import { filesOf } from '../../secrets/rows.ts'
 import type { Write } from '../../tables/events.ts'
 import { claimRow, SLOT_TAKEN } from '../placement/claims.ts'
-import { meetsAll } from '../spec/constraints.ts'
+import { fits } from '../spec/constraints.ts'
 import { Decider } from '../placement/decide.ts'
 import { mayStop } from '../rollout/disruption.ts'
 import { type DrainCounters, Drains } from './drains.ts'
@@ -253,7 +253,7 @@ export class Orchestrator {
     // An update that was rolled back before it reached this task is none for it.
     if (isCurrent(own.row, plan.service)) {
       own.row.generation = plan.service.generation
-      own.row.template = templateOf(plan.service) // for older nodes: policy-requirement.ts
+      own.row.template = templateOf(plan.service) // it may have had a former ID
     }
     const hasLost = plan.losers.some(task => task.id === own.id)
       && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, nowMs))
@@ -269,11 +269,11 @@ export class Orchestrator {
     if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
     if (!isDrained) own.drainedMs = null
     else if (!this.#isAwaiting(plan, own, now.nowMs)) return ''
-    if (self === undefined || meetsAll(service.spec.task.constraints, self)) return null
+    if (self === undefined || fits(service.spec.task, self)) return null
     // New constraints reach a task through the rollout, like any other change. Its own apply at once.
     this.#waits.set(own.id, service.id)
     const started = [service, facts.rows.get(previousKey(service.id))].find(row => row && isCurrent(own.row, row))
-    return started === undefined || meetsAll(started.spec.task.constraints, self) ? null
+    return started === undefined || fits(started.spec.task, self) ? null
       : 'assigned node no longer meets constraints'
   }
 

@@ -6,7 +6,7 @@ import { makeRandom, pick } from '../../../base/prng.ts'
 import { macOfAddress, parseIpv4 } from '../../../base/text.ts'
 import { matchesTask, selects, SERVICE_NAME_LABEL, type TaskIdentity } from '../../../cluster/policy/select.ts'
 import type { TaskSelector } from '../../../cluster/policy/spec.ts'
-import { withIdentity } from '../../../cluster/services/service-codec.ts'
+import { withIdentity } from '../../../cluster/services/identity.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import { HEAD_RULE_SETS, PORT_RULE_SETS } from '../../../path/fib/image.ts'
 import { findNetwork, portWord } from '../../../path/fib/tables.ts'
@@ -66,7 +66,7 @@ test('a task of an older release has the labels of its generation of the service
   runLocal(node, 1, 'db')
   setPolicy(node, 'db', allowing({ service: 'db' }, { service: 'api', labels: ['tier=web', 'team'] }))
   const { task } = specOf('api', 1, { containerLabels: { tier: 'web' } })
-  node.service('api', withIdentity(task, undefined), { labels: { team: 'a' } })
+  node.service('api', withIdentity(task, undefined, [], 4), { labels: { team: 'a' } })
   node.endpoint('n2/1', 'red', PEER, { task: 'api.1.t1', taskId: 'c1' })
   t.is(verdict(node, 1), 'denied')
   node.task('n2/t1', 'api', '1', 'starting', null)

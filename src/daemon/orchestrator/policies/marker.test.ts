@@ -3,7 +3,7 @@ import test from 'ava'
 import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
 import { reversal } from '../../../cluster/services/rollout/changes.ts'
-import { requiresPolicy } from '../../../cluster/services/policy-requirement.ts'
+import { requiresPolicy } from '../../../cluster/legacy/template.ts'
 import { previousKey, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
@@ -11,8 +11,8 @@ import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { bench, input, NOW, WEB } from '../services/services.test-kit.ts'
 import { markWrites } from './marker.ts'
 
-function setUp() {
-  const all = bench()
+function setUp(level = 3) {
+  const all = bench(true, level)
   const { parts, records } = all
   let stamp = 10n
   const row = (key = WEB) => records.facts.rows.get(key)!
@@ -100,7 +100,7 @@ test('labels and default-deny networks select a service when it is written', asy
 })
 
 test('no rollback loses the marks', async t => {
-  const { mark, row, services, setPolicy } = setUp()
+  const { mark, row, services, setPolicy } = setUp(2)
   await services.create(input())
   const first = row().spec
   await services.update('web', { envAdd: ['A=1'] })

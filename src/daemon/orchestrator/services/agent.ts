@@ -385,7 +385,7 @@ const LABEL = 'com.docker.swarm'
 
 /** @throws UsageError when a template in it cannot be filled */
 function taskSpecOf({ task, service, slot, node, networks }: StartOrder, contents: readonly FilledFile[]): TaskSpec {
-  const { name, task: template } = service.spec
+  const { name, task: { identity: _, ...template } } = service.spec
   const fullName = taskName(name, slot, task)
   const context = {
     Service: { ID: service.id, Name: name, Labels: service.spec.labels },

@@ -131,12 +131,12 @@ test('a dry run plans services in order, with the objects that will exist, and w
       input({ name: 'a', ports: [port(9000, 80)], networks: [{ network: 'new', aliases: [] }], secrets: [{ name: 'pw' }] }),
       input({ name: 'b', ports: [port(9000, 80)] }),
       input({ name: 'c', ports: [port(22, 22)] }),
-      input({ name: 'd', env: [`A=${'x'.repeat(4000)}`] }),
+      input({ name: 'd', env: [`A=${'x'.repeat(131_000)}`, `B=${'x'.repeat(131_000)}`] }),
       input({ name: 'web', mode: 'global', replicas: null }),
     ],
   })
   t.deepEqual(problems.map(({ service }) => service), ['b', 'c', 'd', 'web'])
-  const reasons = [/published by service "a"/, /in use on node1 by sshd/, /limit 4096/, /cannot change mode from replicated/]
+  const reasons = [/published by service "a"/, /in use on node1 by sshd/, /is too large/, /cannot change mode from replicated/]
   for (const [n, reason] of reasons.entries()) t.regex(problems[n].message, reason)
   t.is(writes.length, count)
 })

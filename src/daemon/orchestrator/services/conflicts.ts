@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { ConflictError } from '../../../base/errors.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
-import { ownConstraints } from '../../../cluster/services/service-codec.ts'
 import type { NamedService } from './show.ts'
 
 /** Compare-and-set. @param expected undefined: any version @throws ConflictError with the fact `version` */
@@ -33,10 +32,10 @@ export function changedFields(a: ServiceSpec, b: ServiceSpec): string[] {
     .filter(field => !isDeepStrictEqual(first.get(field), second.get(field)))
 }
 
-function fieldsOf({ task: template, ...spec }: ServiceSpec): Map<string, unknown> {
-  const { env, force: _, image, imageName, job, ...task } = template
+function fieldsOf({ submitted: _submitted, task: template, ...spec }: ServiceSpec): Map<string, unknown> {
+  const { env, force: _force, identity: _identity, image, imageName, job, ...task } = template
   const parts = {
-    ...spec, ...task, constraints: ownConstraints(task), image: [imageName, image], maxConcurrent: job?.maxConcurrent,
+    ...spec, ...task, image: [imageName, image], maxConcurrent: job?.maxConcurrent,
     env: Object.fromEntries(env.map(entry => [entry.split('=', 1)[0], entry])),
   }
   return new Map(Object.entries(parts).flatMap(([name, value]): [string, unknown][] =>

@@ -1,18 +1,18 @@
 // The Docker API access that is stored for a service.
 import test from 'ava'
-import { requirementOf } from '../../../cluster/legacy/capabilities.ts'
+import { capabilitiesOf } from '../../../cluster/legacy/template.ts'
 import { splitDockerApiLabel, withDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
 import { changeService, type PlanFacts, planService } from './plan.ts'
 
 const SOCKET = { type: 'bind', source: '/var/run/docker.sock', target: '/s' } as const
-const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
 
 const create = (fields: object, before?: ServiceSpec) =>
   planService('web', serviceInput.parse({ command: ['true'], ...fields }) as never, FACTS, before)
 const update = (before: ServiceSpec, change: object) => changeService(before, serviceChange.parse(change) as never, FACTS)
-const needsNewNode = ({ task }: ServiceSpec) => task.constraints.includes(requirementOf('option.dockerApi'))
+const needsNewNode = ({ task }: ServiceSpec) => capabilitiesOf(task).includes('option.dockerApi')
 
 test('a service that mounts the socket is read-only by default, and runs only on nodes that can provide it', t => {
   const spec = create({ mounts: [SOCKET] })

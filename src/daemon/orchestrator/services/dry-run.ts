@@ -1,10 +1,10 @@
 // Plans several services as if they were written in order, and writes nothing.
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { isDeepStrictEqual } from 'node:util'
 import { TapmeshError } from '../../../base/errors.ts'
 import { checkImageName, withTag } from '../../../cluster/services/spec/image-names.ts'
 import { isJob } from '../../../cluster/services/jobs.ts'
 import { serviceIdOf, type ServiceSpec } from '../../../cluster/services/rows.ts'
+import { hasSameEffect } from '../../../cluster/services/spec/effect.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { type PlanFacts, planService } from './plan.ts'
 import type { AcceptedService, ServiceProblem, ServicesCheck } from './views.ts'
@@ -37,7 +37,7 @@ export async function dryRun(check: ServicesCheck, present: PlanFacts,
       const recorded = pinned && pinned.name === before?.task.imageName && !image!.includes('@')
         ? { ...pinned, reference: before.task.image! } : pinned
       const isChanged = before === undefined || isJob({ spec })
-        || !isDeepStrictEqual(planService(name, { ...input, image: recorded }, now, before), before)
+        || !hasSameEffect(planService(name, { ...input, image: recorded }, now, before), before)
       services.set(name, { id: serviceIdOf(name), spec })
       accept({ service: name, isChanged, warnings: await checkOnNodes(spec, before) })
     } catch (error) {

@@ -15,6 +15,6 @@ test('an overlay network named "host" by an earlier release keeps that name', t 
   t.deepEqual(changeService(spec, { networksRemove: ['host'] }, FACTS).task.networks, [])
 })
 
-test('only nodes that know the host network get its tasks', t => {
-  t.true(planOn(HOST_NETWORK_ID).task.constraints.includes('node.labels.tapmesh.option.hostNetwork==1'))
+test('the ID of the host network still selects it', t => {
+  t.true(planOn(HOST_NETWORK_ID).task.hostNetwork)
 })

@@ -1,7 +1,7 @@
 // What a manager accepts and refuses in a service, when it is created, updated or checked for a stack.
 import test from 'ava'
-import { requiredBy } from '../../../cluster/legacy/capabilities.ts'
-import { serviceSpec, shownSpec, storedSpec } from '../../../cluster/services/service-codec.ts'
+import { legacySpec, legacySpecOf } from '../../../cluster/legacy/service-layout.ts'
+import { capabilitiesOf } from '../../../cluster/legacy/template.ts'
 import { changeService, planService } from './plan.ts'
 import { bench, input } from './services.test-kit.ts'
 
@@ -38,15 +38,15 @@ test('constraints are created, added and removed in any spelling that Docker acc
 })
 
 test('volume options and new templates require new nodes, and outlast an update by an older manager', t => {
-  const facts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+  const facts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
   const mount = { type: 'volume', source: 'v', target: '/v' } as const
   const driverOptions = { type: 'nfs', device: ':/a b', o: 'addr=nas' }
   const spec = planService('web', input({ mounts: [{ ...mount, driverOptions }], hostname: '{{.Node.Platform.OS}}' }), facts)
-  t.deepEqual(spec.task.constraints.flatMap(one => requiredBy(one) ?? []), ['volume-options', 'templates', 'task-parts'])
-  t.deepEqual(shownSpec(spec).task.constraints, [])
-  t.deepEqual(serviceSpec.parse({ ...storedSpec(spec), mounts: [mount] }), spec)
+  t.deepEqual(capabilitiesOf(spec.task), ['volume-options', 'templates', 'task-parts'])
+  t.deepEqual(spec.task.constraints, [])
+  t.deepEqual(legacySpec.parse(JSON.parse(JSON.stringify({ ...legacySpecOf(spec), mounts: [mount] }))), spec)
   t.deepEqual(changeService(spec, { replicas: 5 }, facts).task, spec.task)
-  t.deepEqual(changeService(spec, { mountsRemove: ['/v'], hostname: '{{.Task.Slot}}' }, facts).task.constraints, [])
+  t.deepEqual(capabilitiesOf(changeService(spec, { mountsRemove: ['/v'], hostname: '{{.Task.Slot}}' }, facts).task), [])
 })
 
 test('a service name that differs from another only in case is refused, also within one stack', async t => {

@@ -6,7 +6,7 @@ import { changeService, type PlanFacts, planService } from './plan.ts'
 
 type Input = Parameters<typeof planService>[1]
 
-const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [] }
+const FACTS: PlanFacts = { networks: [], services: [], contents: { secret: [], config: [] }, reserved: [], maxLevel: 3 }
 const IMAGE = { name: 'app:1', reference: 'registry.example/app:1' }
 
 function plan(parts: Partial<Input>, before?: ServiceSpec) {

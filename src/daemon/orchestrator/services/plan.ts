@@ -6,10 +6,13 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../b
 import { findNamed } from '../../../base/ids.ts'
 import { present } from '../../../base/present.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
+import { clusterLevel, requireLevel } from '../../../cluster/features/level.ts'
+import { isHiddenConstraint } from '../../../cluster/legacy/template.ts'
 import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/spec/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
+import { neededLevels, type OuterNeeds, withIdentity } from '../../../cluster/services/identity.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/spec/given-health.ts'
 import { shownMode } from '../../../cluster/services/jobs.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
@@ -23,11 +26,10 @@ import { PUBLISHED_PORTS_MAX } from '../../../cluster/services/spec/port-ranges.
 import { changeResources } from '../../../cluster/services/spec/resources.ts'
 import {
   HEALTH_DEFAULTS, type HealthCheck, isChecked, type PublishedPort, REPLICAS_MAX, SERVICE_NAME_MAX, type ServiceHealth,
-  serviceIdOf, type ServiceSpec, type ServiceTemplate, type UpdatePolicy,
+  serviceIdOf, type ServiceSpec, type ServiceTemplate, storedTemplate, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
-import {
-  ownConstraints, portListOf, serviceSpec, storedSpec, withIdentity,
-} from '../../../cluster/services/service-codec.ts'
+import { decodedSpec } from '../../../cluster/services/service-codec.ts'
+import { dockerApiOf, refuseDockerApiLabel } from '../../../cluster/services/spec/docker-socket.ts'
 import { serviceOptions } from '../../../cluster/services/spec/task-options.ts'
 import { hasProcess, taskTemplate } from '../../../cluster/services/spec/task-template.ts'
 import { sampleContext } from '../../../cluster/services/spec/template-context.ts'
@@ -36,7 +38,6 @@ import {
   changedFiles, checkFiles, hasTemplatedFiles, type KnownContents, plannedFiles,
 } from '../../runtime/secrets/plan.ts'
 import { changedOptions } from './changed-options.ts'
-import { withDockerAccess } from './docker-access.ts'
 import {
   type PortInput, SERVICE_LABELS_MAX, type ServiceChange, type ServiceInput,
 } from '../../../cluster/services/spec/requests.ts'
@@ -60,12 +61,18 @@ export type PlanFacts = Readonly<{
   reserved: readonly string[]
   portConflicts?: readonly PortConflict[]
   nodes?: readonly NodeFact[]
+  maxLevel?: number | undefined
 }>
 
 /** An image as all nodes are to have it. `name`: as people say it. */
 export type ServiceImage = Readonly<{ name: string; reference: string }>
-/** `force` is Docker's ForceUpdate: a value above the service's counter replaces the tasks. */
-export type ForcibleInput = ServiceInput & { force?: number | undefined }
+/** A request with what only the Docker API adds. */
+export type ForcibleInput = ServiceInput & {
+  /** A value above the service's counter replaces the tasks. */
+  force?: number | undefined
+  /** Gives the `submitted` field of the planned specification. */
+  describe?: ((planned: ServiceSpec) => ServiceSpec['submitted']) | undefined
+}
 type WithImage<T> = Omit<T, 'image' | 'orImage'> & { image?: ServiceImage | undefined }
 
 /**
@@ -81,13 +88,13 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
   }
   if (before === undefined) checkNameCase('service', name, facts.services.map(({ spec }) => spec.name))
   const { labels, mode, replicas, endpointMode, ports, update, rollback, scheduler, weights, image, health,
-    maxConcurrent, ...task } = input
+    maxConcurrent, describe, ...task } = input
   if (before !== undefined && mode !== shownMode(before)) {
     throw new ConflictError(`service "${name}" cannot change mode from ${shownMode(before)} to ${mode}; `
       + 'remove it first', { name })
   }
   const { hasHost, others: networks } = splitHostNetwork(task.networks, facts.networks)
-  return checked({
+  const spec = checked({
     name, labels, endpointMode, ports, update, rollback, scheduler, weights,
     mode: isGlobalMode(mode) ? 'global' : 'replicated',
     replicas: isGlobalMode(mode) ? replicas : replicas ?? (maxConcurrent || 1),
@@ -103,6 +110,7 @@ export function planService(name: string, input: WithImage<ForcibleInput>, facts
       ...plannedJob(mode, maxConcurrent, before),
     },
   }, before, facts)
+  return { ...spec, ...present({ submitted: describe?.(spec) }) }
 }
 
 /** @throws TapmeshError that says what cannot be changed so */
@@ -187,7 +195,7 @@ function changedTemplate(before: ServiceSpec, change: WithImage<ServiceChange>, 
   const removed = new Set(change.envRemove)
   const env = task.env.filter(entry => !removed.has(nameOf(entry)))
   const dropped = new Set(change.constraintsRemove?.map(storedConstraint))
-  const constraints = ownConstraints(task).filter(one => !dropped.has(one))
+  const constraints = task.constraints.filter(one => !dropped.has(one))
   const replaced = Object.entries(change)
     .filter(([key, value]) => (key in taskTemplate.shape || key in serviceOptions.shape) && value !== undefined)
   const files = (kind: 'secret' | 'config') => changedFiles(name, kind,
@@ -251,13 +259,14 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
     throw new LimitError(`service "${name}" would have ${labels} labels, limit ${SERVICE_LABELS_MAX}; `
       + 'remove some with --label-rm', { name })
   }
-  const constraints = [...new Set(task.constraints.map(storedConstraint))]
+  const constraints = [...new Set(task.constraints.map(storedConstraint))].filter(one => !isHiddenConstraint(one))
   for (const constraint of constraints) checkConstraint(constraint)
   if (!hasProcess(task)) throw new UsageError('a service needs a command or an image')
   if (task.image !== undefined && task.rootfs !== undefined) {
     throw new UsageError('an image and --rootfs cannot be used together; specify only one')
   }
-  checkJob(draft, facts.nodes ?? [])
+  checkJob(draft)
+  refuseDockerApiLabel(draft.labels, task.containerLabels)
   checkFiles(task)
   checkLogging(task)
   const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
@@ -281,11 +290,26 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const needs = [...attached.some(({ encrypted }) => encrypted === true) ? ['sealing'] as const : [],
     ...hasTemplates ? ['templates'] as const : [],
     ...attached.some(({ subnet6 }) => subnet6 !== undefined) ? ['ipv6'] as const : []]
-  const template = withDockerAccess({ ...task, constraints, networks, env: uniqueEnv(task.env),
-    restart: restartOf(task) }, draft.labels, before, needs)
-  return specOf({ ...draft, task: withIdentity(template, before?.task, needs),
+  // The default access to the Docker API is removed together with the mount.
+  const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
+  const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
+    dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task) }
+  return specOf({ ...draft, task: identified(name, template, before?.task, needs, facts),
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
     ports: planPorts(serviceIdOf(name), name, ports, facts) })
+}
+
+/** A service stays updatable while it needs nothing new. @throws ConflictError that names the nodes to upgrade */
+function identified(name: string, draft: ServiceTemplate, before: ServiceTemplate | undefined, needs: OuterNeeds,
+  { maxLevel, nodes = [] }: PlanFacts): ServiceTemplate {
+  const level = clusterLevel({ maxLevel, nodes })
+  // A request has more fields, which must not count as changes.
+  const task = Object.fromEntries(Object.entries(draft).filter(([key]) => key in storedTemplate.shape)) as ServiceTemplate
+  const had = before && neededLevels(before, needs)
+  for (const [feature, needed] of neededLevels(task, needs)) {
+    if (had?.has(feature) !== true) requireLevel({ maxLevel, nodes }, needed, `"${feature}" in service "${name}"`)
+  }
+  return withIdentity(task, before, needs, level)
 }
 
 /** As it is written: a ratio that says nothing is absent, as it is in rows of older releases. */
@@ -298,9 +322,9 @@ function policyOf({ maxFailureRatio = 0, ...policy }: UpdatePolicy): UpdatePolic
  * @throws LimitError that names what is longer, or more, than all nodes can take in
  */
 function specOf(draft: ServiceSpec): ServiceSpec {
-  const result = serviceSpec.safeParse(storedSpec(draft))
+  const result = decodedSpec(draft)
   if (result.success) return result.data
-  checkLength(draft.name, encodeRow(storedSpec(draft)))
+  checkLength(draft.name, encodeRow(draft))
   const { message, path } = result.error.issues[0]!
   const [part, at] = path[0] === 'task' ? path.slice(1) : path
   const what = typeof at === 'number' ? `${String(part)}, entry ${at + 1}` : path.join('.')
@@ -409,8 +433,7 @@ function planPorts(self: string, name: string, wanted: readonly PortInput[],
     own.add(port)
     numbers.add(numberOf(port))
   }
-  // The order in which the row stores them.
-  return wanted.toSorted((a, b) => portListOf(a) - portListOf(b)).map(port => {
+  return wanted.map(port => {
     const published = port.published ?? choose(name, port, numbers)
     numbers.add(numberOf({ ...port, published }))
     const { allow, family, hostIp, protocol, mode, target, source = 'node' } = port

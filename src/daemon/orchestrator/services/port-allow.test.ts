@@ -5,7 +5,7 @@ import { bench, input, port } from './services.test-kit.ts'
 const OFFICE = { allow: ['192.0.2.0/24'] }
 
 test('a restricted port is stored where older releases do not publish it, and those are named', async t => {
-  const { services, writes } = bench()
+  const { services, writes } = bench(true, 2)
   const ports = [port(9001, 80, OFFICE), port(9002, 80), port(9003, 80, { ...OFFICE, hostIp: '127.0.0.1' })]
   const { pending, service } = await services.create(input({ ports }))
   const { spec } = JSON.parse(Buffer.from(writes[0][0].value))

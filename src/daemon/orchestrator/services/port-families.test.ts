@@ -3,7 +3,7 @@ import test from 'ava'
 import { hostLabel } from '../../../cluster/services/spec/port-claims.ts'
 import { serviceChange, serviceInput } from '../../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../../cluster/services/rows.ts'
-import { storedSpec } from '../../../cluster/services/service-codec.ts'
+import { legacySpecOf } from '../../../cluster/legacy/service-layout.ts'
 import { networkIdOf } from '../../store/records/shapes.ts'
 import { changeService, planService, restoreService } from './plan.ts'
 
@@ -54,6 +54,6 @@ test('two services can share a port number in different families', t => {
 })
 
 test('older nodes do not see an IPv6-only port', t => {
-  const { ports } = storedSpec(plan([{ ...WEB, family: 'ipv6' }, { published: 1, target: 1, hostIp: '::1' }]))
+  const { ports } = legacySpecOf(plan([{ ...WEB, family: 'ipv6' }, { published: 1, target: 1, hostIp: '::1' }]))
   t.deepEqual(ports, [])
 })

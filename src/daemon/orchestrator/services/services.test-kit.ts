@@ -1,6 +1,7 @@
 // The services of one manager, over tables that are only in memory.
 import { pino } from 'pino'
 import { ConflictError } from '../../../base/errors.ts'
+import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import { serviceIdOf, type ServiceTaskRow, TABLE_TASK } from '../../../cluster/services/rows.ts'
 import { specOf } from '../../../cluster/services/services.test-kit.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
@@ -16,7 +17,7 @@ export const WEB = serviceIdOf('web')
 export const INGRESS = networkIdOf('ingress')
 
 /** node1 to node3, networks mynet and other, and what is written on node1. */
-export function bench(isManager = true) {
+export function bench(isManager = true, level = FEATURE_LEVEL) {
   const records = new ClusterRecords()
   const writes: Write[][] = []
   const put = (table: string, key: string, value: object | null, hidden = false) =>
@@ -36,7 +37,7 @@ export function bench(isManager = true) {
       if (!isManager) throw new ConflictError(`only managers ${what}`)
     },
   } as unknown as ClusterLink
-  for (const n of [1, 2, 3]) putNode(put, n, true)
+  for (const n of [1, 2, 3]) putNode(put, n, true, level)
   put(TABLE_PORTS, 'n2/self', { ports: [
     { protocol: 'tcp', port: 25, program: 'smtpd (pid 9)' }] })
   for (const [id, name, net] of [['net1', 'mynet', 1], ['net2', 'other', 2]] as const) {
@@ -66,10 +67,10 @@ export function bench(isManager = true) {
 }
 
 export function putNode(put: (table: string, key: string, value: object, hidden?: boolean) => unknown,
-  n: number, isHere: boolean): void {
+  n: number, isHere: boolean, level = FEATURE_LEVEL): void {
   put(TABLE_NODE, `n${n}/self`, { name: `node${n}`, role: 'manager', version: '0.1.0',
     address: `192.168.56.1${n}`, port: 4789, meshPort: 7946, joinedAt: '', remoteChecksum: false,
-    labels: {} }, !isHere)
+    level, labels: {} }, !isHere)
 }
 
 export function input(change: Partial<ServiceInput> = {}): ServiceInput {

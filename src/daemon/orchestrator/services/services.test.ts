@@ -37,7 +37,7 @@ test('a service that is created is a row, and shown as one', async t => {
 })
 
 test('what is reserved beyond every node is said at once', async t => {
-  const { services, put } = bench()
+  const { services, put } = bench(true, 3)
   for (const n of [1, 2]) {
     put(TABLE_NODE, `n${n}/self`, { name: `node${n}`, role: 'manager', version: '0.1.0', address: `192.168.56.1${n}`, port: 4789,
       meshPort: 7946, joinedAt: '', remoteChecksum: false, labels: { ...OWN_LABELS }, resources: { memoryOctets: 2 ** 33, nanoCpus: 2e9 } })
@@ -45,7 +45,7 @@ test('what is reserved beyond every node is said at once', async t => {
   const { pending, service } = await services.create(input({ resources: { reserveMemoryOctets: 2 ** 36, limitPids: 0 } }))
   t.deepEqual(pending, ['no node has 64 GiB of memory available: tasks of web stay pending until one does'])
   t.deepEqual(service.spec.resources, { reserveMemoryOctets: 2 ** 36 })
-  t.regex(services.tasks('web')[0]!.error, /^no suitable node \(.*insufficient resources on 2 nodes\)$/)
+  t.regex(services.tasks('web')[0]!.error, /^no suitable node \(insufficient resources on 3 nodes\)$/)
   const after = await services.update('web', { resources: { reserveMemoryOctets: 0, limitMemoryOctets: 2 ** 29 } })
   t.deepEqual(after.pending, [])
   t.deepEqual([after.service.spec.resources, after.service.generation], [{ limitMemoryOctets: 2 ** 29 }, 2])
@@ -98,7 +98,7 @@ const refused: [name: string, change: Partial<ServiceInput>, error: Function, li
 ]
 for (const [name, change, error, line] of refused) {
   test(`refused, and nothing is written: ${name}`, async t => {
-    const { services, writes } = bench()
+    const { services, writes } = bench(true, name.includes('older node') ? 2 : 4)
     await services.create(input({ name: 'db', ports: [port(5432, 5432)] }))
     await t.throwsAsync(services.create(input(change)),
       { instanceOf: error as typeof ConflictError, message: line })
@@ -376,4 +376,18 @@ test('mounts replace the tasks, by their targets', async t => {
   t.like(service, { generation: 3 })
   t.false('mounts' in service.spec || 'readOnly' in service.spec)
   await t.throwsAsync(services.update('web', { mountsRemove: ['/data'] }), { message: /"web" has no mount at \/data/ })
+})
+
+test('an update with the same effect is a new version that keeps the tasks and the target of a rollback', async t => {
+  const { services } = bench()
+  await services.create(input({ env: ['A=0'] }))
+  await services.replace('web', input({ env: ['A=1', 'B=2'] }))
+  t.deepEqual(services.specsOf('web').previous!.task.env, ['A=0'])
+  const describe = () => ({ note: 1 })
+  t.like((await services.replace('web', { ...input({ env: ['B=2', 'A=1'] }), describe })).service,
+    { version: 3, generation: 2, spec: { submitted: undefined, task: { env: ['B=2', 'A=1'] } } })
+  t.is((await services.replace('web', input({ env: ['B=2', 'A=1'] }))).service.version, 3)
+  const { current, previous } = services.specsOf('web')
+  t.deepEqual([previous, current.submitted], [current, { note: 1 }])
+  t.deepEqual((await services.rollback('web')).service.spec.task.env, ['A=0'])
 })

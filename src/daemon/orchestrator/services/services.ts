@@ -1,6 +1,5 @@
 // Services as people and programs of this node ask for them. A service is nothing but its row: what
 // is written here all nodes read, and the tasks follow from it.
-import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError, NotFoundError, UsageError } from '../../../base/errors.ts'
 import { findNamed } from '../../../base/ids.ts'
@@ -15,20 +14,22 @@ import {
   firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
+import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
 import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
 import type { PinnedImage } from '../../runtime/images/images.ts'
 import { checkElsewhere, unservedAddresses } from '../../network/ingress/host-ports.ts'
 import type { IngressPorts } from '../../network/ingress/ports.ts'
-import { contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables } from '../../store/records/facts.ts'
+import {
+  clusterLevels, contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables,
+} from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { lostAddressWarnings } from './client-addresses.ts'
 import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
-import { olderNodeWarnings } from './job-plan.ts'
 import { hostNetworkWarnings } from './host-network.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
@@ -42,7 +43,7 @@ import {
 } from './show.ts'
 import { checkLength } from './size.ts'
 import { hasProgram, isProgramThere, missingProgram } from './programs.ts'
-import { listTasks, type ListedTask } from './task-list.ts'
+import { findService, listTasks, type ListedTask } from './task-list.ts'
 import { unusedHealth } from './unused-health.ts'
 import type {
   AcceptedService, ServiceChange, ServiceChanged, ServiceInput, ServiceLogLine, ServiceLogsSpec,
@@ -88,6 +89,14 @@ export class Services {
 
   get(which: string): ServiceView {
     return serviceView(this.#needed().records, this.#find(which))
+  }
+
+  /** As they are stored. After an update that changed nothing, `previous` is the current one, as in Docker. */
+  specsOf(which: string): { current: ServiceSpec; previous: ServiceSpec | undefined } {
+    const { records } = this.#needed()
+    const { id, spec } = findService(records, which)
+    const isRenewal = records.services.get(id)?.isRenewal === true
+    return { current: spec, previous: isRenewal ? spec : records.services.get(previousKey(id))?.spec }
   }
 
   /** By slot, the newest of each first. */
@@ -196,14 +205,14 @@ export class Services {
     checkVersion(service, version)
     const spec = planned(service, image, facts())
     checkUndoesNothing(base.spec, service.spec, spec)
-    if (isJob(service) || !isDeepStrictEqual(spec, service.spec)) {
+    if (isJob(service) || !hasSameEffect(spec, service.spec)) {
       const next = changes.update(serviceTables(link.records), service.id, spec, this.#clock.wallMs(), isForced)
       link.checkDisk()
       this.#write(link, next, isForced)
       this.#tell(service, next.row, 'service updated')
-    } else if (renews === true) {
+    } else if (renews === true || !isSameSpec(spec, service.spec)) {
       link.checkDisk()
-      this.#write(link, changes.renewal(serviceTables(link.records), service.id, this.#clock.wallMs()))
+      this.#write(link, changes.renewal(serviceTables(link.records), service.id, spec, this.#clock.wallMs()))
     }
     return { service: this.get(service.id), ...pinned && { pinned },
       pending: [...note, ...pendingOf(link, service), ...warningsOf(link, spec, service.spec)] }
@@ -356,7 +365,7 @@ export class Services {
     const { mesh, underlay } = this.#parts.config
     const reserved = [`${mesh.port}/tcp`, `${mesh.port}/udp`, `${underlay.port}/udp`]
     const networks = [...records.networks].map(([id, { encrypted, name, subnet6 }]) => ({ id, name, encrypted, subnet6 }))
-    return { networks, services: namedServices(records), reserved, nodes: nodeFacts(records),
+    return { networks, services: namedServices(records), reserved, ...clusterLevels(records),
       contents: contentFacts(records), portConflicts: portConflictsOf(records) }
   }
 
@@ -417,7 +426,7 @@ function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): Se
 function warningsOf({ records }: ClusterLink, spec: ServiceSpec, before?: ServiceSpec): string[] {
   return [...lackOfRoom(spec, nodeFacts(records)), ...unservedAddresses(records, spec.ports),
     ...lostAddressWarnings(spec, before, records.networks),
-    ...mountWarnings(spec.task.mounts), ...olderNodeWarnings(spec, nodeFacts(records)), ...hostNetworkWarnings(spec),
+    ...mountWarnings(spec.task.mounts), ...hostNetworkWarnings(spec),
     ...closedPortWarnings(records, spec), ...nameServerWarnings(records, spec)]
 }
 

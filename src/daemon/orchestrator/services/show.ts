@@ -3,7 +3,7 @@ import { parsePrefix } from '../../../base/ip.ts'
 import { compareText } from '../../../base/text.ts'
 import { ipv6CidrOf, type Subnets } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
-import { meetsAll } from '../../../cluster/services/spec/constraints.ts'
+import { fits } from '../../../cluster/services/spec/constraints.ts'
 import { withDigest } from '../../../cluster/services/spec/image-names.ts'
 import { decide } from '../../../cluster/services/placement/decide.ts'
 import type { NodeFact, TaskFact } from '../../../cluster/services/facts.ts'
@@ -12,7 +12,7 @@ import { existingServices } from '../../../cluster/services/removals.ts'
 import {
   leaseKey, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
 } from '../../../cluster/services/rows.ts'
-import { hashedTaskOf, shownSpec } from '../../../cluster/services/service-codec.ts'
+import { basicTaskOf, shownSpec } from '../../../cluster/services/shown-spec.ts'
 import type { SlotPlan } from '../../../cluster/services/placement/slot-plans.ts'
 import { isLive, leaseSlot, wantedSlots } from '../../../cluster/services/slots.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
@@ -133,7 +133,7 @@ export function awayTasks(records: ClusterRecords, serviceId: string): { node: s
 /** Nodes that a global service is for, and that are down. */
 export function awayNodes(records: ClusterRecords, spec: ServiceSpec): string[] {
   return nodeFacts(records).filter(node => !node.isAlive && node.availability === 'active'
-    && meetsAll(spec.task.constraints, node)).map(({ name }) => name).sort()
+    && fits(spec.task, node)).map(({ name }) => name).sort()
 }
 
 function tasksOf(records: ClusterRecords, serviceId: string): TaskFact[] {
@@ -194,7 +194,7 @@ function commandOf({ id, spec, generation }: NamedService, of: number,
 
 function commandIn({ task }: ServiceSpec): Pick<ServiceTaskView, 'command' | 'image'> {
   const { image: reference, imageName = '' } = task
-  return { command: hashedTaskOf(task).command,
+  return { command: basicTaskOf(task).command,
     image: reference === undefined ? null : withDigest(imageName, { reference }) }
 }
 

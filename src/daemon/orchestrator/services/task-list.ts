@@ -2,7 +2,7 @@
 import { findNamed } from '../../../base/ids.ts'
 import { existingRow } from '../../../cluster/services/removals.ts'
 import { previousKey, serviceIdOf } from '../../../cluster/services/rows.ts'
-import { shownSpec } from '../../../cluster/services/service-codec.ts'
+import { shownSpec } from '../../../cluster/services/shown-spec.ts'
 import { isCurrent } from '../../../cluster/services/templates.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { NetworkRow } from '../../store/records/shapes.ts'
@@ -43,7 +43,7 @@ export function listTasks(records: ClusterRecords, names?: readonly string[]): L
 }
 
 /** Proxies ask for the tasks of each service in turn, so a name or a whole ID must not need a search. */
-function findService(records: ClusterRecords, which: string): NamedService {
+export function findService(records: ClusterRecords, which: string): NamedService {
   for (const id of which.includes('/') ? [] : [serviceIdOf(which), which]) {
     const row = existingRow(records.services, id)
     if (row !== undefined) return { ...row, id, name: row.spec.name }

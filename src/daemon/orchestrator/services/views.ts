@@ -4,7 +4,7 @@ import { z } from 'zod'
 import {
   type HealthCheck, type PublishedPort, rolloutRow, TASK_STATES, type UpdatePolicy,
 } from '../../../cluster/services/rows.ts'
-import { shownShape, type ShownSpec } from '../../../cluster/services/service-codec.ts'
+import { shownShape, type ShownSpec } from '../../../cluster/services/shown-spec.ts'
 import { count, portShape, time } from '../../common/view-parts.ts'
 import { pinnedShape, type ServiceChange, type ServiceInput } from '../../../cluster/services/spec/requests.ts'
 

@@ -16,5 +16,6 @@ test('rows of services and rollouts come as they were written', t => {
   put(TABLE_SERVICE, service)
   const { facts } = records
   t.deepEqual(JSON.parse(JSON.stringify(facts.rollouts.get('web'))), rollout)
-  t.deepEqual(JSON.parse(JSON.stringify(facts.rows.get('web'))), service)
+  const spec = { ...service.spec, task: { ...service.spec.task, identity: { level: 1 } } }
+  t.deepEqual(JSON.parse(JSON.stringify(facts.rows.get('web'))), { ...service, spec })
 })

@@ -1,4 +1,5 @@
 // The cluster's records as the machines of cluster/services/ take them.
+import type { ClusterLevels } from '../../../cluster/features/level.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
 import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
@@ -6,11 +7,16 @@ import type { ServiceTables } from '../../../cluster/services/rollout/changes.ts
 import type { NetworkFact, NodeFact, ServiceFact, TaskFact } from '../../../cluster/services/facts.ts'
 import { type PortConflict, portConflicts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type ServiceTaskRow } from '../../../cluster/services/rows.ts'
+import { KEY_SETTINGS } from './cluster-rows.ts'
 import type { ClusterRecords } from './records.ts'
 
 /** All nodes that are known, those that are not here among them. */
 export function nodeFacts(records: ClusterRecords): NodeFact[] {
   return [...records.facts.nodes.values()]
+}
+
+export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes: NodeFact[] } {
+  return { nodes: nodeFacts(records), maxLevel: records.settings.get(KEY_SETTINGS)?.maxLevel }
 }
 
 type ContentFact = NetworkFact & Readonly<{ templateDriver: string | undefined }>
@@ -34,7 +40,8 @@ export function serviceTables(records: ClusterRecords): ServiceTables {
 /** By which is decided what a node is handed. */
 export function rightsFacts(records: ClusterRecords, nodeId: string): RightsFacts {
   return { services: records.services, rollouts: records.rollouts, tasks: taskFacts(records),
-    nodeSpec: records.nodeSpecs.get(nodeId), nodeLabels: records.nodes.get(nodeId)?.labels ?? {} }
+    nodeSpec: records.nodeSpecs.get(nodeId), nodeLabels: records.nodes.get(nodeId)?.labels ?? {},
+    nodeLevel: records.nodes.get(nodeId)?.level }
 }
 
 /** Rows of the tasks of one node, by task id. */

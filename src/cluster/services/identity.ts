@@ -1,0 +1,53 @@
+// Gives a planned template its identity, in the layout that the feature level of the cluster allows.
+import { present } from '../../base/present.ts'
+import { FEATURES } from '../features/level.ts'
+import { type Capability, levelOfCapability } from '../legacy/capabilities.ts'
+import { capabilitiesOf, isLegacy, legacyTemplate, newerOptions } from '../legacy/template.ts'
+import { FORMER_IDS_MAX, type ServiceSpec, type ServiceTemplate } from './rows.ts'
+import { hasSameTasks } from './spec/effect.ts'
+import { idsOf, newTemplateId } from './templates.ts'
+
+/** What a template needs because of its networks, secrets and configs. */
+export type OuterNeeds = readonly Extract<Capability, 'sealing' | 'templates' | 'ipv6'>[]
+
+/** The feature level that each of the template's features needs, by the name of the feature. */
+export function neededLevels(task: ServiceTemplate, needs: OuterNeeds): Map<string, number> {
+  return new Map([
+    ...capabilitiesOf(legacyTemplate(task, needs)).map(one =>
+      [one.replace('option.', ''), levelOfCapability(one)] as const
+    ),
+    ...newerOptions(task).map(name => [name, FEATURES.serviceFields] as const),
+  ])
+}
+
+/**
+ * Tasks of `before` stay up to date exactly when the two templates have the same effect, also if the layout changes.
+ * @param level of the cluster
+ */
+export function withIdentity(task: ServiceTemplate, before: ServiceTemplate | undefined, needs: OuterNeeds,
+  level: number): ServiceTemplate {
+  const isSame = before !== undefined && hasSameTasks(task, before)
+  const ids = isSame ? [...new Set(idsOf(before))].slice(0, FORMER_IDS_MAX) : []
+  if (level >= FEATURES.serviceFields || newerOptions(task).length > 0) {
+    const [id = newTemplateId(task), ...formerIds] = ids
+    const identity = present({ id, formerIds: formerIds.length > 0 ? formerIds : undefined,
+      level: FEATURES.serviceFields, needsCipher: needs.includes('sealing') || undefined })
+    return { ...task, identity }
+  }
+  // Older nodes would take another spelling for another template.
+  if (isSame && isLegacy(before)) return before
+  const legacy = legacyTemplate(task, needs, isSame ? undefined : before)
+  return isSame ? { ...legacy, identity: { ...legacy.identity!, formerIds: ids } } : legacy
+}
+
+/** Starts an iteration if the spec is a job's. @param before the spec that it replaces */
+export function withNextIteration(spec: ServiceSpec, before: ServiceSpec | undefined, wallMs: number): ServiceSpec {
+  const { identity, job } = spec.task
+  if (job === undefined) return spec
+  const startedAt = Math.max(Math.floor(wallMs), (before?.task.job?.startedAt ?? 0) + 1)
+  const task = { ...spec.task, job: { ...job, startedAt } }
+  if (!isLegacy(task))
+    return { ...spec, task: { ...task, identity: { ...identity!, id: newTemplateId(task), formerIds: undefined } } }
+  const needs = capabilitiesOf(task).filter(one => one === 'sealing' || one === 'templates' || one === 'ipv6')
+  return { ...spec, task: legacyTemplate(task, needs) }
+}

@@ -1,0 +1,83 @@
+// Specifications are compared by their effect. Clients sort lists, fill in defaults and respell names, and none of that
+// may replace a task.
+import { isDeepStrictEqual } from 'node:util'
+import { present } from '../../../base/present.ts'
+import { parseSignal } from '../../../base/signals.ts'
+import { compareText } from '../../../base/text.ts'
+import { filesOf } from '../../secrets/rows.ts'
+import type { ServiceSpec, ServiceTemplate } from '../rows.ts'
+import { isDockerSocketMount } from './docker-socket.ts'
+import { familiarName } from './image-names.ts'
+import { cleanPath } from './mounts.ts'
+
+/** A text that is equal for two templates exactly when their tasks behave alike. */
+export function effectOf(template: ServiceTemplate): string {
+  const { configs, identity: _, secrets, ...task } = template
+  const { entrypoint, hosts = [], imageName, mounts = [], resources, stopSignal } = task
+  const hostName = (entry: string): string => entry.slice(0, entry.indexOf(':'))
+  return canonical({
+    ...withoutDefaults({
+      ...task,
+      imageName: imageName && familiarName(imageName.replace(/@.*/, '')),
+      stopSignal: stopSignal && parseSignal(stopSignal),
+      dockerApi: mounts.some(isDockerSocketMount) && (task.dockerApi ?? 'read-only'),
+      // The order matters only among the addresses of one name.
+      hosts: hosts.toSorted((a, b) => compareText(hostName(a), hostName(b))),
+      env: setOf(task.env),
+      capAdd: setOf(task.capAdd),
+      capDrop: setOf(task.capDrop),
+      groups: setOf(task.groups),
+      constraints: setOf(task.constraints.map(text => text.trim().replace(/\s*(==|!=)\s*/, '$1'))),
+      networks: setOf(task.networks.map(({ aliases, id }) => [id, setOf(aliases)])),
+      files: setOf(filesOf({ secrets, configs })),
+      mounts: setOf(
+        mounts.map(({ mode, source, ...mount }) => ({
+          ...withoutDefaults(mount),
+          mode,
+          source: source?.startsWith('/') === true ? cleanPath(source) : source,
+        })),
+      ),
+      resources: withoutDefaults({ ...resources, ulimits: setOf(resources?.ulimits) }),
+    }),
+    // An empty one overrides that of the image.
+    entrypoint,
+  })
+}
+
+export function hasSameTasks(a: ServiceTemplate, b: ServiceTemplate): boolean {
+  return a === b || effectOf(a) === effectOf(b)
+}
+
+export function hasSameEffect(a: ServiceSpec, b: ServiceSpec): boolean {
+  const settingsOf = (
+    { ports, submitted: _submitted, task: _task, ...settings }: ServiceSpec,
+  ) => [settings, setOf(ports)]
+  return isDeepStrictEqual(settingsOf(a), settingsOf(b)) && hasSameTasks(a.task, b.task)
+}
+
+/** Whether two specifications are also written alike. What a manager records about them does not count. */
+export function isSameSpec(a: ServiceSpec, b: ServiceSpec): boolean {
+  const written = (
+    { submitted: _submitted, task: { identity: _identity, ...task }, ...settings }: ServiceSpec,
+  ) => [settings, task]
+  return canonical(written(a)) === canonical(written(b))
+}
+
+/** Without the fields that are absent, false, 0 or empty. */
+export function withoutDefaults<T extends object>(fields: T): Partial<T> {
+  const isSet = (value: unknown): boolean =>
+    typeof value === 'object' && value !== null ? Object.keys(present(value)).length > 0 : Boolean(value)
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => isSet(value))) as Partial<T>
+}
+
+function setOf(entries: readonly unknown[] = []): string[] {
+  return [...new Set(entries.map(canonical))].sort()
+}
+
+/** JSON with sorted keys. */
+function canonical(value: unknown): string {
+  return JSON.stringify(value, (_, item: unknown) =>
+    typeof item !== 'object' || item === null || Array.isArray(item)
+      ? item
+      : Object.fromEntries(Object.entries(item).sort(([a], [b]) => compareText(a, b))))
+}
