@@ -16,6 +16,7 @@ import type { ConfigView, SecretView } from '../daemon/runtime/secrets/views.ts'
 import type {
   AcceptedService, ServiceChanged, ServiceLogLine, ServiceProblem, ServiceRebalanced, ServiceTaskView, ServiceView,
 } from '../daemon/orchestrator/services/views.ts'
+import type { FeatureLevelView } from '../daemon/orchestrator/membership/views.ts'
 import type { ExecPlaceView, TaskView, WaitView } from '../daemon/runtime/tasks/views.ts'
 import type { LearnedView, NetworkServiceView, NetworkView, VtepView } from '../daemon/network/networks/views.ts'
 import type { ConnectionsQuery, ConnectionsView } from '../daemon/network/policy/views.ts'
@@ -71,6 +72,7 @@ export type {
   HealthCheck, PublishedPort, ServiceChanged, ServiceLogLine, ServiceSpec, ServiceTaskView, ServiceUpdateView,
   ServiceView, UpdatePolicy,
 } from '../daemon/orchestrator/services/views.ts'
+export type { FeatureLevelView }
 export type {
   ContentCreate, NetworkConnect, NetworkCreate, NetworkPrune, NodeUpdate, PacketsWatch, TaskRun, VtepAdd,
 } from './schema/schema.ts'
@@ -190,6 +192,8 @@ export function makeClient(options: ClientOptions = {}) {
     leaveCluster: (force = false) => call('leaveCluster', { force }),
     joinToken: (role: NodeRole): Promise<TokenView> => call('joinToken', role),
     rotateJoinToken: (role: NodeRole): Promise<TokenView> => call('rotateJoinToken', role),
+    featureLevel: (): Promise<FeatureLevelView> => call('featureLevel'),
+    setFeatureLevel: (body: { max: 3 | null }): Promise<FeatureLevelView> => call('setFeatureLevel', body),
     rotateKeys: (): Promise<ClusterView> => call('rotateKeys'),
     nodes: (): Promise<NodeView[]> => call('nodes'),
     node: (which: string): Promise<NodeView> => call('node', which),

@@ -22,3 +22,8 @@ test('lines of the log, with and without what journald puts before them', t => {
   t.is(redactLines(`${line}\nDec 22 node1 tapmesh[12]: ${line}\nError: at {"x\n`),
     `${told}\nDec 22 node1 tapmesh[12]: ${told}\nError: at {"x\n`)
 })
+
+test('the labels of tasks and the submitted form of a service keep only their keys', t => {
+  t.deepEqual(redact({ containerLabels: { a: 'b' }, submitted: { Env: ['A=secret'] } }),
+    { containerLabels: { a: '…' }, submitted: { Env: '…' } })
+})

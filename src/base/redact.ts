@@ -4,6 +4,8 @@
 const HIDDEN = '…'
 /** Lists of "KEY=VALUE". */
 const ENVIRONMENTS = ['env', 'envAdd']
+/** The keys stay. `submitted` may repeat any part of a service. */
+const MAPPINGS = ['labels', 'containerLabels', 'submitted']
 /** The program stays. */
 const COMMANDS = ['command', 'entrypoint']
 /** `output`, `said`: of health checks. */
@@ -33,7 +35,7 @@ export function redact(value: unknown, key = ''): unknown {
   }
   if (typeof value !== 'object' || value === null) return value
   return Object.fromEntries(Object.entries(value).map(([name, one]) =>
-    [name, key === 'labels' ? HIDDEN : redact(one, name)]))
+    [name, MAPPINGS.includes(key) ? HIDDEN : redact(one, name)]))
 }
 
 /** Lines of the log; what is no JSON object, such as the last words of a crash, stays as it is. */

@@ -17,6 +17,7 @@ import { optionsOf, taskOptions } from '../../cluster/services/spec/task-options
 import { hasProcess, orImage, taskTemplate } from '../../cluster/services/spec/task-template.ts'
 import { requestedVolumeOptions } from '../../cluster/services/spec/volume-options.ts'
 import { DNS_TYPES, FLOWS_LISTED, FLOWS_LISTED_MAX, PING_COUNT, PING_COUNT_MAX, TAIL_LINES_MAX } from '../limits.ts'
+import { DOWNGRADE_LEVEL } from '../../cluster/features/level.ts'
 
 const VNI_MAX = 16_777_215
 /** Every IPv4 host takes in as much: RFC 791 section 3.2. */
@@ -268,6 +269,11 @@ export const nodeUpdate = z.strictObject({
   role: oneOf('worker', 'manager').optional(),
 })
 export type NodeUpdate = z.input<typeof nodeUpdate>
+
+/** POST /v1/cluster/feature-level */
+export const featureLevelSet = z.strictObject({
+  max: z.literal(DOWNGRADE_LEVEL).nullable().describe('The level at which to hold the cluster; null: none'),
+})
 
 /** DELETE /v1/nodes/:node */
 export const nodeRemove = z.strictObject({

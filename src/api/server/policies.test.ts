@@ -51,6 +51,7 @@ test('a node that does not answer is named', async t => {
 
 test('a policy shows what it selects, and replaces no task', async t => {
   const { client, processOf } = await startManager(t)
+  await client.setFeatureLevel({ max: 3 }) // where it changes the hash
   await client.createService({ name: 'db', command: SLEEP })
   await client.createService({ name: 'agent', command: SLEEP, hostNetwork: true })
   await processOf('db.1')

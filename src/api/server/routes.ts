@@ -70,6 +70,8 @@ export function makeHandlers(control: Control): Handlers {
     joinToken: role => cluster.token(check(roleName, { role }).role),
     rotateJoinToken: role => cluster.rotateToken(check(roleName, { role }).role),
     rotateKeys: () => cluster.rotateKeys(),
+    featureLevel: () => services.featureLevel(),
+    setFeatureLevel: ({ max }) => services.setMaxLevel(max),
     nodes: () => cluster.nodes(),
     node: which => cluster.node(which),
     removeNode: (which, { force }) => cluster.removeNode(which, force),

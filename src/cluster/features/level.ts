@@ -13,6 +13,9 @@ import { levelOfLabels } from '../legacy/capabilities.ts'
  */
 export const FEATURE_LEVEL = 4
 
+/** The level of the previous release, at which a cluster can be held. */
+export const DOWNGRADE_LEVEL = 3
+
 /** The level that introduced each feature. */
 export const FEATURES = {
   /** Health checks, resources, secrets, configs, mounts, terminals and images. */

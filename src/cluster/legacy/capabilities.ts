@@ -38,3 +38,12 @@ const REQUIREMENTS = new Map(CAPABILITIES.map(one => [requirementOf(one), one]))
 
 /** The inverse of requirementOf(); undefined for any other constraint. */
 export const requiredBy = (constraint: string): Capability | undefined => REQUIREMENTS.get(constraint)
+
+/** A manager below level 4 refuses a join request with a new field, so the level is a suffix of the version. */
+export const joinVersion = (version: string, level: number): string => `${version}+large-rows.${level}`
+
+/** The inverse of joinVersion(). Level 1 cannot be distinguished from level 2. */
+export function levelOfJoinVersion(version: string): number {
+  const [suffix, level = 3] = /\+large-rows(?:\.(\d+))?/.exec(version) ?? []
+  return suffix === undefined ? 2 : Number(level)
+}

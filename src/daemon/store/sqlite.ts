@@ -21,6 +21,8 @@ export type DatabaseKind = Readonly<{
   /** PRAGMA application_id, so that no other file is mistaken for this one. */
   applicationId: number
   schema: string
+  /** The highest PRAGMA user_version that this release reads; default: that of a new file. */
+  formatMax?: number
   /** What to do about a corrupt file if there is no backup. */
   remedy: (path: string) => string
 }>
@@ -84,6 +86,11 @@ export class Database {
     }
   }
 
+  /** In a transaction, it is written together with the rest. */
+  setFormat(format: number): void {
+    this.#sqlite.exec(`PRAGMA user_version = ${format}`)
+  }
+
   close(): void {
     this.#sqlite.close()
   }
@@ -123,8 +130,9 @@ export class Database {
     this.#sqlite.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA cell_size_check = ON')
     if (pragma('application_id') !== this.#kind.applicationId) throw this.corrupt('not a tapmesh database')
     const format = Number(pragma('user_version'))
-    if (format !== FORMAT) {
-      throw new ConfigError(`the store ${path} has format ${format}, but this version supports format ${FORMAT}; use `
+    const { formatMax = FORMAT } = this.#kind
+    if (!(format >= FORMAT && format <= formatMax)) {
+      throw new ConfigError(`the store ${path} has format ${format}, but this version supports format ${formatMax}; use `
         + 'the version of tapmesh that wrote it', { path, format })
     }
     const mode = pragma('journal_mode = WAL')

@@ -223,3 +223,22 @@ test('a log with a wrong octet anywhere gives a state that was committed before'
     t.deepEqual(reopened(t, path, broken), known.at(-1), `octet ${at}`)
   }
 })
+
+test('the file has a format that older releases refuse exactly while it holds services of feature level 4', t => {
+  const directory = mkdtempSync(join(tmpdir(), 'tapmesh-store-'))
+  t.teardown(() => rmSync(directory, { recursive: true }))
+  const path = join(directory, 'cluster.db')
+  const service = (key: string, text: string | null) => ({ row: { ...stored(key, text).row, table: 'service' }, bornRunMs: 0 })
+  const formatAfter = (persist: Partial<Persist>) => {
+    const store = openStore(path, WALL_MS)
+    store.save({ ...change([]), ...persist })
+    store.close()
+    using database = new DatabaseSync(path)
+    return database.prepare('PRAGMA user_version').get()!['user_version']
+  }
+  const [OLD, NEW] = ['{"spec":{"labels":{"service":"a"}}}', '{"service":{}}']
+  t.is(formatAfter({ rows: [service('a', OLD), stored('a', NEW)] }), 1)
+  t.is(formatAfter({ rows: ['a', 'b', 'c'].map(key => service(key, NEW)) }), 2)
+  t.is(formatAfter({ rows: [service('a', OLD), service('b', null)] }), 2)
+  t.is(formatAfter({ removed: [{ table: 'service', key: 'c' }] }), 1)
+})

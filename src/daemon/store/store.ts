@@ -6,6 +6,8 @@ import { crc32 } from 'node:zlib'
 import { z } from 'zod'
 import { ConfigError } from '../../base/errors.ts'
 import { StorageError } from '../../base/storage-error.ts'
+import { TABLE_SERVICE } from '../../cluster/services/rows.ts'
+import { hasFields } from '../../cluster/services/service-codec.ts'
 import type { Persist, ReplicaMeta, Restored, StoredRow } from '../../cluster/tables/events.ts'
 import { OctetReader, OctetWriter } from '../../cluster/tables/octets.ts'
 import { readRow, writeRow } from '../../cluster/tables/row-codec.ts'
@@ -14,6 +16,8 @@ import { Database, type DatabaseKind } from './sqlite.ts'
 
 const CLUSTER_DB: DatabaseKind = {
   applicationId: 0x544d5348, // "TMSH"
+  // Format 2: it holds services of feature level 4. An older daemon would take them for removed, and stop their tasks.
+  formatMax: 2,
   schema: `
     CREATE TABLE rows (
       name TEXT NOT NULL, key TEXT NOT NULL, row BLOB NOT NULL, born_run_ms REAL NOT NULL,
@@ -68,6 +72,8 @@ export class Store {
   readonly #deleteRow: StatementSync
   readonly #putPiece: StatementSync
   readonly #getPiece: StatementSync
+  /** The keys of the rows that make it format 2. */
+  readonly #newRows = new Set<string>()
 
   constructor(database: Database, wallMs: number) {
     this.#database = database
@@ -77,6 +83,7 @@ export class Store {
     this.#getPiece = database.prepare('SELECT octets, checksum FROM pieces WHERE name = ?')
     const meta = this.#readMeta()
     const rows = this.#readRows()
+    for (const { row } of rows) this.#note(row)
     this.restored = meta === null ? null : { meta, rows }
     this.epoch = this.#nextEpoch(wallMs, meta)
   }
@@ -92,11 +99,20 @@ export class Store {
       }
       for (const { key, table } of removed) this.#deleteRow.run(table, key)
       this.#putJson(REPLICA_PIECE, meta)
+      const services = [...rows.map(({ row }) => row), ...removed].filter(({ table }) => table === TABLE_SERVICE)
+      for (const row of services) this.#note(row)
+      if (services.length > 0) this.#database.setFormat(this.#newRows.size > 0 ? 2 : 1)
     })
   }
 
   close(): void {
     this.#database.close()
+  }
+
+  #note({ key, table, value }: Pick<Row, 'key' | 'table'> & Partial<Pick<Row, 'value'>>): void {
+    if (table !== TABLE_SERVICE) return
+    if (value != null && hasFields(value)) this.#newRows.add(key)
+    else this.#newRows.delete(key)
   }
 
   /** The piece of that name, or null. @throws ConfigError when it is damaged */

@@ -53,7 +53,7 @@ export function decode<T>(octets: Uint8Array): T {
   let value = decoded.get(octets)
   if (value === undefined) {
     value = JSON.parse(new TextDecoder().decode(octets))
-    if (Object.hasOwn(value!, 'createdAt') && ['spec', 'service'].some(key => typeof value![key] === 'object')) value = serviceRow.parse(value)
+    if (Object.hasOwn(value!, 'updatedAt')) value = serviceRow.parse(value)
     decoded.set(octets, value)
   }
   return value as T

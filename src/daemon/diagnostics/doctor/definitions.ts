@@ -81,7 +81,8 @@ export const DOCTOR_CHECKS = [
   { id: 'certificate', severity: 'error', scope: 'node', title: 'node certificates are renewed in time',
     description: 'Reports an expired node certificate; warns when renewal is overdue.' },
   { id: 'versions', severity: 'warning', scope: 'cluster', title: 'all nodes run the same version',
-    description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster.' },
+    description: 'Reports nodes that run an older version of tapmesh than the newest in the cluster, nodes below '
+      + 'the feature level that services need, and a level that is held although all nodes are upgraded.' },
   { id: 'leftovers', severity: 'warning', scope: 'node', title: 'no resources remain from removed tasks',
     description: 'Reports orphaned network namespaces and task directories, which `tapmesh doctor --clean` removes.' },
 ] as const satisfies readonly CheckDefinition[]

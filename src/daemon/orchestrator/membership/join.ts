@@ -1,8 +1,10 @@
 // Joining: the nodes that were named are asked one after the other, until one answers.
 import { UsageError } from '../../../base/errors.ts'
 import { familyOf, isIp, parseHostPort } from '../../../base/ip.ts'
+import { FEATURE_LEVEL } from '../../../cluster/features/level.ts'
 import type { ReachOptions } from '../../../cluster/identity/join-reach.ts'
 import { joinCluster as joinThrough, type Joined } from '../../../cluster/identity/join-client.ts'
+import { joinVersion } from '../../../cluster/legacy/capabilities.ts'
 import { formatMeshAddress, MESH_PORT, type Target } from '../../../cluster/mesh/address.ts'
 import { RpcError } from '../../../cluster/rpc/error.ts'
 import { reachHint } from './address.ts'
@@ -15,8 +17,6 @@ import type { JoinSpec } from './views.ts'
 const SWARM_PORT = 2377
 /** A node of the same name that has just died is given up by the others within this time. */
 export const NAME_WAIT_MS = 20_000
-/** Of the version in a join request, which older managers refuse if it has a new field: this node reads large rows. */
-export const LARGE_ROWS_SUFFIX = '+large-rows'
 /** After these the next of the named nodes may still help. */
 const NOBODY_THERE = new Set(['unreachable', 'no-answer', 'not-a-tapmesh'])
 /** Many routers do not hairpin. */
@@ -71,7 +71,7 @@ async function joinOne(host: ClusterHost, spec: JoinSpec, own: OwnAddresses, tar
   const hint6 = `the cluster has IPv6-only nodes, so allow inbound TCP and UDP port ${mesh.port} and UDP port `
     + `${underlay.port} over IPv6 from the other nodes, or set underlay.address6 to another address`
   return joinThrough({
-    target, token: spec.token, nodeName: node.name, address, clock, version: version + LARGE_ROWS_SUFFIX,
+    target, token: spec.token, nodeName: node.name, address, clock, version: joinVersion(version, FEATURE_LEVEL),
     port: mesh.port, waitMs: NAME_WAIT_MS,
     reach: { ...reachAt(local, reachHint(host, own, await host.addresses())), data: own.data },
     ipv6: address6 === undefined ? undefined : { address: address6, reach: () => reachAt(address6, hint6) },

@@ -2,16 +2,17 @@
 import type { Socket } from 'node:net'
 import { familyOf } from '../../../base/ip.ts'
 import { RateLimitedLog } from '../../../base/rate-limited-log.ts'
+import { DOWNGRADE_LEVEL } from '../../../cluster/features/level.ts'
 import type { Identity } from '../../../cluster/identity/identity.ts'
 import { type Candidate, JoinAuthority, type Objection, type RoleGrant } from '../../../cluster/identity/join-authority.ts'
+import { levelOfJoinVersion } from '../../../cluster/legacy/capabilities.ts'
 import { RpcDispatcher } from '../../../cluster/rpc/dispatcher.ts'
 import type { RpcHandlers } from '../../../cluster/rpc/handlers.ts'
 import { refuse } from '../../../cluster/rpc/protocol.ts'
 import { JOIN_CONNECTIONS_MAX, RpcServer } from '../../../cluster/rpc/server.ts'
 import { KEY_SETTINGS } from '../../store/records/cluster-rows.ts'
-import { isJob } from '../../../cluster/services/jobs.ts'
+import { levelInUse } from '../../store/records/facts.ts'
 import { familiesOf, familyFault, type NodeAddresses } from './families.ts'
-import { LARGE_ROWS_SUFFIX } from './join.ts'
 import type { KeyRotation } from './key-rotation.ts'
 import { checkReach } from './reach-check.ts'
 import { isPresent } from './show.ts'
@@ -91,11 +92,11 @@ export function makeServer(parts: TrustParts, handlers: RpcHandlers, keys: KeyRo
 function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   { certificate }: Identity): Objection | null {
   const { address: own, health } = cluster
-  const isOld = !candidate.isRenewal && !candidate.version.includes(LARGE_ROWS_SUFFIX)
-  const lack = isOld ? lackOfOldRelease(candidate, cluster) : null
-  if (lack !== null) {
-    return { reason: 'not-admitted', retryAfterMs: null,
-      text: `${candidate.nodeName} runs an older release that cannot ${lack}; upgrade it, then join again` }
+  const [level, needed] = [levelOfJoinVersion(candidate.version), levelToJoin(cluster)]
+  if (!candidate.isRenewal && level < needed) {
+    const hold = level === DOWNGRADE_LEVEL ? `, or run \`tapmesh cluster feature-level --max ${level}\` on a manager` : ''
+    return { reason: 'not-admitted', retryAfterMs: null, text: `${candidate.nodeName} runs an older release, and this `
+      + `cluster uses feature level ${needed}; upgrade the node${hold}, then join again` }
   }
   const here = health.members().filter(isPresent)
     .map(({ address, host6, id, name }) => ({ id, name, hosts: [address.host, host6] }))
@@ -116,14 +117,11 @@ function objectionTo(candidate: Candidate, cluster: TrustParts['cluster'],
   return null
 }
 
-/** What a node of release 3c06d54 would get wrong in this cluster. */
-function lackOfOldRelease({ role }: Candidate, cluster: TrustParts['cluster']): string | null {
+/** A node below this level would misread what the cluster has stored. */
+function levelToJoin(cluster: TrustParts['cluster']): number {
   const { node, records } = cluster
-  if (node.tables.hasLargeRows) return 'read the services or policies over 4 KiB in this cluster'
-  if (cluster.steppingDown(true).length > 0) return 'follow the demotion that is in progress'
-  if (role === 'manager' && records.settings.get(KEY_SETTINGS)?.pool !== undefined) {
-    return 'use the default address pool of this cluster'
-  }
-  if (role === 'manager' && [...records.facts.services.values()].some(isJob)) return 'manage the jobs in this cluster'
-  return null
+  const usesLevel3 = node.tables.hasLargeRows || cluster.steppingDown(true).length > 0 || records.policies.size > 0
+    || records.settings.get(KEY_SETTINGS)?.pool !== undefined
+    || [...records.networks.values()].some(({ defaultDeny, subnet6 }) => defaultDeny === true || subnet6 !== undefined)
+  return Math.max(levelInUse(records), usesLevel3 ? 3 : 1)
 }

@@ -4,6 +4,7 @@ import { BACKDATE_MS, MEMBER_LIFE_MS } from '../../../cluster/identity/ca.ts'
 import { formatPem } from '../../../cluster/identity/certificates.ts'
 import { DEFAULT_POOL, type SubnetPool } from '../../../cluster/networks/subnet-pool.ts'
 import { HISTORY_TASKS } from '../../../cluster/services/placement/restarts.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
 import { KEY_SETTINGS, type SettingsRow } from '../../store/records/cluster-rows.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
@@ -34,7 +35,9 @@ export function settingsView({ identity: { authority, cluster }, records }: Clus
 /** For a new cluster. */
 export function writeFirstSettings(life: ClusterLink, labels: Record<string, string>, pool: SubnetPool | undefined,
   wallMs: number): void {
-  if (pool !== undefined || Object.keys(labels).length > 0) write(life, { version: 1, updatedAt: wallMs, labels }, pool)
+  if (pool !== undefined || Object.keys(labels).length > 0) {
+    life.write([settingsWrite(life, { version: 1, labels, pool }, wallMs)])
+  }
 }
 
 /** @throws ConflictError on a worker, or for a stale version; UsageError the labels are too long */
@@ -48,11 +51,14 @@ export function updateSettings(life: ClusterLink & { trust: ClusterTrust }, chan
     throw new ConflictError(`update out of sequence: the cluster is at version ${version}, not ${change.version}; `
       + 'inspect it again and retry', { version })
   }
-  write(life, { version: version + 1, updatedAt: wallMs, labels: change.labels ?? labels },
-    life.records.settings.get(KEY_SETTINGS)?.pool)
+  life.write([settingsWrite(life, { labels: change.labels ?? labels }, wallMs)])
   for (const role of change.rotateTokens) life.trust.rotateToken(role)
 }
 
-function write(life: ClusterLink, row: SettingsRow, pool: SubnetPool | undefined): void {
-  life.write([{ table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow({ ...row, pool }) }])
+/** The next version of the settings, with these fields changed. */
+export function settingsWrite({ records }: ClusterLink, change: Partial<Omit<SettingsRow, 'pool'> & { pool: SubnetPool }>,
+  wallMs: number): Write {
+  const { labels = {}, maxLevel, pool, version = 1 } = records.settings.get(KEY_SETTINGS) ?? {}
+  const row = { version: version + 1, updatedAt: wallMs, labels, maxLevel, pool, ...change }
+  return { table: TABLE_CLUSTER, key: KEY_SETTINGS, value: encodeRow(row) }
 }

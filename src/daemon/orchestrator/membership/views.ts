@@ -205,3 +205,11 @@ export type JoinSpec = AddressSpec & { token: string; seeds: string[] }
 
 /** Datagrams of one length, with their VXLAN header; 0: as short as they can be. */
 export type TriedDatagrams = Readonly<{ count: number; sizeOctets: number; isTrain: boolean }>
+
+export const featureLevelShape = z.strictObject({
+  level: z.int().describe('The lowest level among all nodes and `max`'),
+  max: z.int().nullable().describe('The level at which the cluster is held; null: none'),
+  nodes: z.array(z.strictObject({ name: z.string(), level: z.int() })),
+  warnings: z.array(z.string()),
+}).meta({ id: 'FeatureLevel' })
+export type FeatureLevelView = z.output<typeof featureLevelShape>

@@ -269,8 +269,6 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   refuseDockerApiLabel(draft.labels, task.containerLabels)
   checkFiles(task)
   checkLogging(task)
-  const hasTemplates = !checkPlaceholders(task, sampleContext(name, draft.labels))
-    || hasTemplatedFiles(task, facts.contents)
   const isOnHost = task.hostNetwork === true
   const ports = withFamilies(isOnHost ? hostNetworkPorts(draft.ports) : draft.ports, before?.ports)
   const networks = withIngress(task, isOnHost ? [] : ports)
@@ -286,10 +284,7 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   if (task.runtime === 'process' && task.rootfs !== undefined) {
     throw new UsageError('--rootfs requires --runtime crun: a plain process uses the host filesystem')
   }
-  const attached = facts.networks.filter(({ id }) => networks.some(one => one.id === id))
-  const needs = [...attached.some(({ encrypted }) => encrypted === true) ? ['sealing'] as const : [],
-    ...hasTemplates ? ['templates'] as const : [],
-    ...attached.some(({ subnet6 }) => subnet6 !== undefined) ? ['ipv6'] as const : []]
+  const needs = outerNeeds({ ...draft, task: { ...task, networks } }, facts)
   // The default access to the Docker API is removed together with the mount.
   const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
   const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
@@ -297,6 +292,15 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   return specOf({ ...draft, task: identified(name, template, before?.task, needs, facts),
     update: policyOf(draft.update), rollback: policyOf(draft.rollback),
     ports: planPorts(serviceIdOf(name), name, ports, facts) })
+}
+
+/** @throws UsageError for an invalid placeholder */
+export function outerNeeds({ labels, name, task }: Omit<ServiceSpec, 'ports'>, facts: PlanFacts): OuterNeeds {
+  const attached = facts.networks.filter(({ id }) => task.networks.some(one => one.id === id))
+  const hasTemplates = !checkPlaceholders(task, sampleContext(name, labels)) || hasTemplatedFiles(task, facts.contents)
+  return [...attached.some(({ encrypted }) => encrypted === true) ? ['sealing'] as const : [],
+    ...hasTemplates ? ['templates'] as const : [],
+    ...attached.some(({ subnet6 }) => subnet6 !== undefined) ? ['ipv6'] as const : []]
 }
 
 /** A service stays updatable while it needs nothing new. @throws ConflictError that names the nodes to upgrade */

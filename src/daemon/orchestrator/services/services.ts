@@ -27,9 +27,11 @@ import {
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import { lostAddressWarnings } from './client-addresses.ts'
+import type { FeatureLevelView } from '../membership/views.ts'
 import { closedPortWarnings, nameServerWarnings } from '../policies/show.ts'
 import { checkUndoesNothing, checkVersion } from './conflicts.ts'
 import { dryRun } from './dry-run.ts'
+import { featureLevelView, setMaxLevel } from './feature-level.ts'
 import { hostNetworkWarnings } from './host-network.ts'
 import { type LogReader, serviceLogs } from './logs.ts'
 import { LostChanges } from './lost-changes.ts'
@@ -262,6 +264,17 @@ export class Services {
       ...link.records.lostChanges.has(lostKey(id)) ? [{ table: TABLE_CLUSTER, key: lostKey(id), value: null }] : []])
     this.#parts.log.info({ service: name, id }, 'service removed')
     return { pending }
+  }
+
+  featureLevel(): FeatureLevelView {
+    return featureLevelView(this.#needed())
+  }
+
+  setMaxLevel(max: Parameters<typeof setMaxLevel>[1]): FeatureLevelView {
+    const link = this.#managing('change the feature level')
+    const view = setMaxLevel(link, max, this.#facts(link), this.#clock.wallMs())
+    this.#parts.log.info({ max }, 'feature level limit changed')
+    return view
   }
 
   /** Of the tasks of a service, or of one task by its id, until the signal fires or all is said. */

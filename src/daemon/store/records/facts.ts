@@ -19,6 +19,11 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
   return { nodes: nodeFacts(records), maxLevel: records.settings.get(KEY_SETTINGS)?.maxLevel }
 }
 
+/** The highest feature level that a stored service needs. */
+export function levelInUse({ services }: ClusterRecords): number {
+  return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), 1)
+}
+
 type ContentFact = NetworkFact & Readonly<{ templateDriver: string | undefined }>
 
 /** Names of secrets and configs. */

@@ -1,0 +1,70 @@
+// Holding the cluster at the level of the previous release.
+import test from 'ava'
+import { previousKey } from '../../../cluster/services/rows.ts'
+import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
+import { levelProblems } from '../../diagnostics/doctor/checks/versions.ts'
+import { levelInUse } from '../../store/records/facts.ts'
+import { bench, input, putNode, WEB } from './services.test-kit.ts'
+
+/** The two versions differ only in a field that level 3 does not hash. */
+async function updated() {
+  const lab = bench()
+  await lab.services.create(input({ init: true, resources: { limitPids: 5 } }))
+  await lab.services.update('web', { resources: { limitPids: 6 } })
+  return { ...lab, rows: () => [WEB, previousKey(WEB)].map(key => lab.records.facts.rows.get(key)!) }
+}
+
+test('services return to level 3 with their tasks, versions and rollback', async t => {
+  const { records, rows, services } = await updated()
+  const [before, shown] = [rows(), services.get('web')]
+  t.like(services.setMaxLevel(3), { level: 3, max: 3, warnings: [] })
+  t.is(levelInUse(records), 3)
+  t.like(services.get('web'), { version: shown.version, generation: shown.generation, spec: shown.spec })
+  t.deepEqual(before.map(old => rows().map(row => isCurrent({ template: templateOf(old) }, row))),
+    [[true, false], [false, true]])
+  t.not(templateOf(rows()[0]!), templateOf(rows()[1]!))
+  await services.update('web', { replicas: 2 })
+  t.is(levelInUse(records), 3)
+  t.regex(levelProblems(records)[0]!.text, /held at feature level 3/)
+
+  t.like(services.setMaxLevel(null), { level: 4, max: null })
+  t.is((await services.update('web', { replicas: 3 })).service.generation, shown.generation)
+  t.true(isCurrent({ template: templateOf(before[0]!) }, rows()[0]!))
+  t.deepEqual([levelInUse(records), levelProblems(records)], [4, []])
+})
+
+test('a node that has only some of the converted rows keeps the tasks, and the command can be repeated', async t => {
+  for (const kept of [0, 1, 2]) {
+    const { parts, records, rows, services } = await updated()
+    const [{ link }, ids] = [parts.state, rows().map(templateOf)]
+    const { write } = link
+    link.write = writes => write(writes.slice(0, kept))
+    services.setMaxLevel(3)
+    t.true(rows().every((row, n) => isCurrent({ template: ids[n]! }, row)))
+    link.write = write
+    services.setMaxLevel(3)
+    t.is(levelInUse(records), 3)
+    t.not(templateOf(rows()[0]!), templateOf(rows()[1]!))
+  }
+})
+
+test('a job prevents it, because it would run again, and nothing is written', async t => {
+  const { services, writes } = await updated()
+  await services.create(input({ name: 'batch', mode: 'replicated-job' }))
+  const count = writes.length
+  t.throws(() => services.setMaxLevel(3), { message: /cannot return to feature level 3: batch \(job\); remove/ })
+  t.is(writes.length, count)
+  await services.remove('batch')
+  t.is(services.setMaxLevel(3).level, 3)
+})
+
+test('a node that went back too early gets no task, and the doctor names it', async t => {
+  const { put, records, services } = await updated()
+  for (const n of [1, 2, 3]) putNode(put, n, true, 3)
+  t.regex(services.tasks('web')[0]!.error, /feature level below 4 on 3 nodes/)
+  t.like(levelProblems(records)[0], { node: 'node1', severity: 'error' })
+})
+
+test('a worker cannot hold the level', t => {
+  t.throws(() => bench(false).services.setMaxLevel(3), { message: /only managers/ })
+})

@@ -1,0 +1,41 @@
+// Shows the feature level of the cluster, and holds it at that of the previous release.
+import { compareText } from '../../../base/text.ts'
+import { clusterLevel, type DOWNGRADE_LEVEL, levelOf } from '../../../cluster/features/level.ts'
+import { downgradedRows } from '../../../cluster/legacy/downgrade.ts'
+import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
+import { previousKey, serviceIdOf, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { encodeService } from '../../../cluster/services/service-codec.ts'
+import type { Write } from '../../../cluster/tables/events.ts'
+import { clusterLevels } from '../../store/records/facts.ts'
+import type { ClusterLink } from '../../store/records/link.ts'
+import { settingsWrite } from '../membership/settings.ts'
+import type { FeatureLevelView } from '../membership/views.ts'
+import { outerNeeds, type PlanFacts } from './plan.ts'
+import { checkLength } from './size.ts'
+
+export function featureLevelView({ records }: ClusterLink, warnings: string[] = []): FeatureLevelView {
+  const cluster = clusterLevels(records)
+  const nodes = cluster.nodes.map(node => ({ name: node.name, level: levelOf(node) }))
+  return { level: clusterLevel(cluster), max: cluster.maxLevel ?? null,
+    nodes: nodes.sort((a, b) => compareText(a.name, b.name)), warnings }
+}
+
+/** It can be repeated. @param max null: the cluster follows its nodes again @throws ConflictError, LimitError */
+export function setMaxLevel(link: ClusterLink, max: typeof DOWNGRADE_LEVEL | null, facts: PlanFacts,
+  wallMs: number): FeatureLevelView {
+  const { records } = link
+  const rows = max === null ? [] : [...downgradedRows(records.facts.rows, spec => outerNeeds(spec, facts))]
+  const writes = rows.map(([key, row]): Write => {
+    if (row === null) return { table: TABLE_SERVICE, key, value: null }
+    const value = encodeService(key === serviceIdOf(row.spec.name) ? withPolicyMarks(row, records) : row)
+    checkLength(row.spec.name, value)
+    return { table: TABLE_SERVICE, key, value }
+  })
+  const warnings = facts.services.filter(({ id }) => rows.some(([key, row]) => row === null && key === previousKey(id)))
+    .map(({ spec }) =>
+      `service ${spec.name} can no longer be rolled back: its previous specification needs a higher level`
+    )
+  link.checkDisk()
+  link.write([settingsWrite(link, { maxLevel: max ?? undefined }, wallMs), ...writes])
+  return featureLevelView(link, warnings)
+}
