@@ -20,6 +20,13 @@ print('connected', flush=True)
 while not os.path.exists('/run/send'): time.sleep(0.05)
 peer.send(b'survived')
 print(peer.recv(99).decode(), flush=True)`
+/** Each datagram starts a connection, because it has a source port of its own. */
+const BURST = `
+import socket, sys
+for port in range(10000, 10000 + int(sys.argv[2])):
+  with socket.socket(type=socket.SOCK_DGRAM) as s:
+    s.bind(('', port))
+    s.sendto(b'', ('192.168.56.1', int(sys.argv[1])))`
 const CLIENTS = 8
 let address = ''
 
@@ -68,4 +75,23 @@ lab.test('the egress of selected tasks that leave at once is recorded', async t 
   }
   const { stdout } = await lab.run('node1', 'tapmesh', 'policy', 'suggest', 'out')
   t.same(stdout.match(/\d+(?=\/udp)/g)?.map(Number).sort((a, b) => a - b), ports)
+})
+
+lab.test('a query has every connection made before it, or counts it as lost', async t => {
+  await lab.bareTask('node1', 'job', 'net', { labels: { port: 'any' } })
+  const burst = (port: number, count: number) => lab.out('node1/job', 'python3', '-c', BURST, `${port}`, `${count}`)
+  const counts = async (port: number): Promise<[recorded: number, lost: number]> => {
+    const { connections, nodes } = await lab.client('node1').connections({ policy: 'out' })
+    return [connections.find(one => one.port === port)?.count ?? 0, nodes[0]!.lost]
+  }
+  for (const port of [8001, 8002, 8003]) {
+    await burst(port, 1)
+    t.same(await counts(port), [1, 0])
+  }
+  // The socket overflows, and no later packet reveals the gap.
+  await lab.sh('node1', 'kill -STOP $(cat /run/tapmesh/tapmesh.pid)')
+  await burst(8004, 15_000).finally(() => lab.sh('node1', 'kill -CONT $(cat /run/tapmesh/tapmesh.pid)'))
+  const [recorded, lost] = await counts(8004)
+  t.ok(recorded > 2000 && lost > 0, `${recorded} recorded, ${lost} lost`)
+  t.equal(recorded + lost, 15_000)
 })

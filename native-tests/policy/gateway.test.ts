@@ -73,10 +73,7 @@ lab.test('a policy covers the egress interface, in both directions and both fami
 lab.test('an audit policy reports connections on the egress interface, and drops none', async t => {
   await tapmesh(`policy create watch --audit --egress --from label=app --to cidr=${IPV4.client}/32 --port 7001/tcp`)
   t.same(await reached(APP, ...OUTSIDE), OUTSIDE)
-  const connections = await until('all are reported', async () => {
-    const all = (await lab.client('node1').connections({ policy: 'watch' })).connections
-    return all.length >= OUTSIDE.length && all
-  })
+  const { connections } = await lab.client('node1').connections({ policy: 'watch' })
   t.same(connections.map(({ allowedBy, peer, port, target, verdict }) =>
     `${target.task} ${peer.address} ${port} ${verdict} ${allowedBy}`).sort(),
   OUTSIDE.map((target, n) => `app ${target} ${n === 0 ? 'allowed watch' : 'audited null'}`))

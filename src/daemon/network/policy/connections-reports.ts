@@ -16,6 +16,8 @@ export type ReportParts = Readonly<{
   clock: Clock
   state: Pick<NodeState, 'networks' | 'tasks'>
   policies: Pick<NodePolicies, 'peerAt' | 'peerNumbers' | 'policyAt' | 'selected'>
+  /** Has the sources other than the packet workers record what they have seen. */
+  readOthers(): void
   takeReports(): readonly ConnectionReport[]
   /** The number of connections since the last call that the workers could not report. */
   takeUnreported(): number
@@ -51,6 +53,7 @@ export class ReportReader {
   }
 
   read(): void {
+    this.#parts.readOthers()
     if (this.#tasks.size === 0) return
     this.loseAny(this.#parts.takeUnreported())
     const reports = this.#parts.takeReports()

@@ -67,7 +67,7 @@ function reading() {
   const policy = { number: 7, spec: { ...defaultDenyPolicy('net'), name: 'db' } }
   const [waiting, recorded, lost]: [ConnectionReport[], Observation[], number[]] = [[], [], []]
   new ReportReader({
-    clock, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: ({ count }) => lost.push(count),
+    clock, readOthers() {}, takeReports: () => waiting.splice(0), record: one => recorded.push(one), lose: ({ count }) => lost.push(count),
     takeUnreported: () => 0,
     state: { tasks: new Map([['id', { name: 'db.1' }]]), networks: { list: () => [{ id: 'n', name: 'net', vni: 4097 }] },
     } as unknown as ReportParts['state'],

@@ -38,6 +38,7 @@ export class Connections {
   readonly #subnets: OwnSubnets
   #sinceMs: number
   readonly #reports: ReportReader
+  readonly #sources: (() => void)[] = []
   readonly #queries = new NodeQueries<NodeConnectionsView>(SUBJECT, loadShape)
 
   constructor(parts: Parts) {
@@ -46,6 +47,7 @@ export class Connections {
     this.#subnets = new OwnSubnets(parts.state)
     this.#reports = new ReportReader({
       clock: parts.clock, state: parts.state, policies: parts.plane.publisher.policies,
+      readOthers: () => this.#sources.forEach(read => read()),
       takeReports: () => parts.plane.datapath.takePolicyReports(),
       takeUnreported: () => parts.plane.datapath.takeUnreportedConnections(),
       record: observation => this.record(observation), lose: loss => this.#log.losses.add(loss, parts.clock.wallMs()),
@@ -77,6 +79,11 @@ export class Connections {
     }
   }
 
+  /** `read` records what its source has seen so far. It runs periodically, before a query and when a selection changes. */
+  addSource(read: () => void): void {
+    this.#sources.push(read)
+  }
+
   record(observation: Observation): void {
     const { address } = observation.peer
     const mark = address !== null && { isInternalAddress: this.#subnets.contains(address) }
@@ -100,6 +107,7 @@ export class Connections {
 
   /** Of this node. */
   totals(): Total[] {
+    this.#reports.read()
     return this.#log.totals()
   }
 

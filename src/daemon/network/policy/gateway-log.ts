@@ -1,5 +1,4 @@
 // Reads the new connections that the rules of gateway-rules.ts log.
-import type { Cancel } from '../../../base/clock.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { LogOnce } from '../../../base/log-once.ts'
 import { type LoggedPacket, openPacketLog, type PacketLog } from '../../../kernel/firewall/nflog.ts'
@@ -8,7 +7,6 @@ import { IPV6_DESTINATION, IPV6_HEADER_OCTETS, IPV6_SOURCE, ipv6Upper } from '..
 import type { Needs } from '../parts.ts'
 import { LOG_GROUPS, type LogLabel, parseLogLabel } from './gateway-rules.ts'
 
-const READ_INTERVAL_MS = 250
 const IPV4_HEADER_BYTES = 20
 const PROTOCOLS: Readonly<Record<number, string>> = { 1: 'icmp', 6: 'tcp', 17: 'udp', 58: 'icmp' }
 
@@ -18,22 +16,18 @@ export type LoggedConnection = LogLabel & Readonly<{ task: string; peer: string;
 type Listener = Readonly<{ record(connection: LoggedConnection, count: number): void; lose(count: number): void }>
 
 export class GatewayLog {
-  readonly #parts: Needs<'clock' | 'log'>
+  readonly #parts: Needs<'log'>
   readonly #listener: Listener
   readonly #logs = new Map<number, PacketLog>()
   readonly #once = new LogOnce()
-  #cancel: Cancel | undefined
-  #cancelClose: Cancel | undefined
 
-  constructor(parts: Needs<'clock' | 'log'>, listener: Listener) {
+  constructor(parts: Needs<'log'>, listener: Listener) {
     this.#parts = parts
     this.#listener = listener
   }
 
   /** Never rejects: the rules are enforced without a reader too. */
   async open(): Promise<void> {
-    this.#keepOpen()
-    this.#cancel ??= this.#parts.clock.every(READ_INTERVAL_MS, () => this.#read())
     try {
       for (const group of Object.values(LOG_GROUPS)) {
         if (!this.#logs.has(group)) this.#logs.set(group, await openPacketLog(group))
@@ -44,29 +38,14 @@ export class GatewayLog {
     }
   }
 
-  /** After the kernel has delivered what it has logged so far. */
-  closeSoon(): void {
-    if (this.#cancel === undefined) return
-    this.#cancelClose ??= this.#parts.clock.after(READ_INTERVAL_MS, () => {
-      this.#read()
-      this.close()
-    })
-  }
-
-  #keepOpen(): void {
-    this.#cancelClose?.()
-    this.#cancelClose = undefined
-  }
-
   close(): void {
-    this.#keepOpen()
-    this.#cancel?.()
-    this.#cancel = undefined
+    this.read()
     for (const log of this.#logs.values()) log.close()
     this.#logs.clear()
   }
 
-  #read(): void {
+  /** Passes everything that has been logged so far to the listener. */
+  read(): void {
     for (const log of this.#logs.values()) {
       const { lost, packets } = log.read()
       if (lost > 0) this.#listener.lose(lost)

@@ -26,7 +26,7 @@ export type GatewayParts = Needs<'config' | 'log' | 'clock' | 'state' | 'host'> 
   policies: NodePolicies
   /** While it holds the tables of the previous daemon, the policies may be incomplete. */
   publisher: Readonly<{ isHeld: boolean; released: Promise<void> }>
-  connections: Pick<Connections, 'record' | 'lose'>
+  connections: Pick<Connections, 'addSource' | 'record' | 'lose'>
 }>
 
 type Selected = Readonly<{ task: TaskRecord; selection: Selection }>
@@ -41,7 +41,7 @@ export class GatewayPolicy {
   readonly #once = new LogOnce()
   /** The selected tasks as of the last write, by the addresses on their veth pairs. */
   #taskAt = new Map<string, Selected>()
-  /** The same for earlier writes, because the kernel delivers its log with a delay. */
+  /** The same for earlier writes, whose rules log until the next write is complete. */
   readonly #earlierTaskAt = new Map<string, Selected>()
   /** The last write, which may still run or wait. */
   #written: Promise<void> = Promise.resolve()
@@ -57,6 +57,7 @@ export class GatewayPolicy {
   constructor(parts: GatewayParts) {
     const { connections, policies, state } = this.#parts = parts
     this.#log = new GatewayLog(parts, { record: (...args) => this.#record(...args), lose: n => connections.lose(n) })
+    connections.addSource(() => this.#log.read())
     policies.selected.watch(() => this.#touch())
     state.tasks.watch((id, task, before) => {
       if (policies.selected.has(id) || ((task ?? before)?.routed === true && !this.#isAbsent)) this.#touch()
@@ -169,10 +170,10 @@ export class GatewayPolicy {
 
   async #remove(): Promise<void> {
     this.#stopWatching()
-    this.#log.closeSoon()
     // A host whose nftables do not work has no table from an earlier daemon either.
     if (!this.#isAbsent) await this.#table.remove().catch(error => { if (this.#wasUsed) throw error })
     this.#isAbsent = true
+    this.#log.close()
   }
 
   /** Other tasks reach a pod through its TAP. */
