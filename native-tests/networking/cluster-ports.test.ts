@@ -58,19 +58,26 @@ const WITNESS = `table inet witness {
   }
 }`
 
+const clusterRules = (): Promise<string> => lab.out('node1', 'nft', 'list', 'table', 'inet', 'tapmesh_cluster')
+
 async function portsSeen(host: string): Promise<number[]> {
   const { nftables } = JSON.parse(await lab.out(host, 'nft', '-j', 'list', 'set', 'inet', 'witness', 'ports'))
   return (nftables[1].set.elem ?? []).toSorted((a, b) => a - b)
 }
 
-/** @returns the ports of `host` that the packets reach, once one has reached `last` */
-async function reached(host: string, from: string, packets: string[], last = HARMLESS, prefix: string[] = []) {
+/** @returns the ports of `host` that the packets reach, once they have reached all of `awaited` */
+async function reached(host: string, from: string, packets: string[], awaited = [HARMLESS], prefix: string[] = []) {
   await lab.out(host, 'nft', 'flush', 'set', 'inet', 'witness', 'ports')
-  return until(`a packet from ${from} reaches port ${last} of ${host}`, async () => {
+  return until(`packets from ${from} reach ports ${awaited} of ${host}`, async () => {
     await lab.out(from, ...prefix, '/usr/bin/python3', '-c', SEND, ...packets)
     const ports = await portsSeen(host)
-    return ports.includes(last) && ports
+    return awaited.every(port => ports.includes(port)) && ports
   })
+}
+
+async function untilEchoed(from: string, address: string, port: number): Promise<void> {
+  await until(`${from} gets echoes from port ${port}`,
+    async () => (await lab.run(from, 'python3', '-c', ASK, address, String(port))).code === 0)
 }
 
 const toEveryPort = (
@@ -86,6 +93,10 @@ lab.test('set up a task, a published echo service and an echo server on a host',
   lab.start('node2', 'python3', '-c', ECHO, String(HOST_ECHO))
   for (const host of [...lab.nodes, 'client']) await lab.out(host, 'nft', WITNESS)
   for (const family of FAMILIES) await untilReached(lab, TASK, family.ofNode('node2'))
+  await until('the rules of node1 have node2', async () => {
+    const rules = await clusterRules()
+    return FAMILIES.every(family => rules.includes(family.ofNode('node2')))
+  })
   t.pass()
 })
 
@@ -103,12 +114,7 @@ for (const family of FAMILIES) {
 
   lab.test(`${node2}: the replies to a task's datagrams from a cluster port reach the task, not its node`, async t => {
     await lab.out('node1', 'nft', 'flush', 'set', 'inet', 'witness', 'ports')
-    for (const port of [PUBLISHED, HOST_ECHO]) {
-      await until(
-        `the task gets echoes from port ${port}`,
-        async () => (await lab.run(TASK, 'python3', '-c', ASK, node2, String(port))).code === 0,
-      )
-    }
+    for (const port of [PUBLISHED, HOST_ECHO]) await untilEchoed(TASK, node2, port)
     t.same(await portsSeen('node1'), [])
   })
 
@@ -119,7 +125,7 @@ for (const family of FAMILIES) {
 
   lab.test(`${node2}: an unprivileged process on the host network reaches no tunnel port`, async t => {
     const asNobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups']
-    t.same(await reached('node2', 'node1', toEveryPort(node2), HARMLESS, asNobody), [HARMLESS, GOSSIP])
+    t.same(await reached('node2', 'node1', toEveryPort(node2), [HARMLESS], asNobody), [HARMLESS, GOSSIP])
   })
 }
 
@@ -133,7 +139,7 @@ lab.test('trace predicts the drops', async t => {
 
 lab.test('a task reaches no static VTEP, on whichever port', async t => {
   await lab.tapmesh('node1', 'vtep', 'add', `${IPV4.client}:8472`)
-  await until('the rule is in place', async () => (await lab.out('node1', 'nft', 'list', 'ruleset')).includes('8472'))
+  await until('the rule is in place', async () => (await clusterRules()).includes('dport 8472'))
   t.same(await reached('client', TASK, [8472, HARMLESS].map(port => `udp,0,${IPV4.client},${port}`)), [HARMLESS])
   await lab.tapmesh('node1', 'vtep', 'rm', `${IPV4.client}:8472`)
 })
@@ -161,10 +167,11 @@ lab.test('with egress disabled, a routed pod reaches no cluster port, but those 
   }
   t.same(await reached('node2', 'node1/one', toEveryPort(IPV4.ofNode('node2'))), [HARMLESS], 'another node')
   t.same(await reached('node1', 'node1/one', toEveryPort(host)), [HARMLESS], 'its own node')
-  await lab.out('node1/one', 'python3', '-c', ASK, IPV4.ofNode('node2'),
-    String(HOST_ECHO))
+  await untilEchoed('node1/one', IPV4.ofNode('node2'), HOST_ECHO)
   await lab.out('node1/two', 'nft', WITNESS)
-  t.same(await reached('node1/two', 'node1/one', toEveryPort('10.244.1.2')), [HARMLESS, TUNNEL, GOSSIP], 'another pod')
+  // Packet workers keep the order only within a flow.
+  const all = [HARMLESS, TUNNEL, GOSSIP]
+  t.same(await reached('node1/two', 'node1/one', toEveryPort('10.244.1.2'), all), all, 'another pod')
 })
 
 // With egress enabled, packets for the tunnel port bypass conntrack, so no engine masquerades them.

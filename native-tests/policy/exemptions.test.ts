@@ -38,7 +38,7 @@ lab.test('the ICMPv6 types of NDP and MLD do not pass an egress policy to other 
   await until('the reader is ready', () => reader.stdout.includes('ready'))
   await lab.out('node1/app', 'python3', '-c', SEND_ICMP, IPV6.client, '130', '131', '132', '135', '136', '143')
   await lab.out('node1', 'python3', '-c', SEND_ICMP, IPV6.client, '200')
-  await until('a later message arrives', () => reader.stdout.includes('200'))
+  await until('a later message arrives', () => reader.stdout.includes('200\n'))
   t.equal(reader.stdout, 'ready\n200\n')
 })
 
