@@ -7,14 +7,13 @@ import type { WayOut } from './network/egress/way-out.ts'
 import type { Needs } from './network/parts.ts'
 import type { EngineEndpoints } from './runtime/engines/endpoints.ts'
 import type { TaskRecord } from './store/state.ts'
-import { configureEndpoint, netnsOf } from './network/networks/endpoints.ts'
-import { configureRouted } from './network/routed/devices.ts'
+import { attachmentOf } from './network/attachment/kinds.ts'
 import { sweepRouted } from './network/routed/sweep.ts'
 import { isHalfMade } from './runtime/tasks/processes.ts'
 import type { Tasks } from './runtime/tasks/tasks.ts'
 import { hasEnded } from './store/task-record.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
 
 /** Most of the time a task waits for answers of the kernel, so others are taken up meanwhile. */
 const RECOVERED_AT_ONCE = 8
@@ -64,13 +63,10 @@ export class Rota {
   /** Those that are well; the first has waited longest. */
   #waiting = new Set<TaskRecord>()
 
-  /**
-   * All that have a fault or depend on a container of others, and of the rest those whose turn it is. Routed tasks take
-   * turns too, because a node may have hundreds.
-   */
+  /** All that have an error or are volatile, and of the rest those whose turn it is. */
   take(tasks: readonly TaskRecord[]): TaskRecord[] {
-    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn), task => task.error !== null
-      || (task.givenNetns !== null && task.routed !== true) || task.handedOver !== undefined ? 'always' : 'well')
+    const { always = [], well = [] } = Object.groupBy(tasks.filter(livesOn),
+      task => task.error !== null || attachmentOf(task).isVolatile ? 'always' : 'well')
     const here = new Set(well)
     const line = [...new Set([...this.#waiting, ...well])].filter(task => here.has(task))
     const due = line.splice(0, ROUND_TASKS_MAX)
@@ -150,19 +146,12 @@ export class Reconciler {
 
   /** @param isDue false: only checks that its container still exists */
   async #look(task: TaskRecord, isDue: boolean): Promise<void> {
-    const { engines, log, plane, state, tasks } = this.#parts
+    const { engines, log, state, tasks } = this.#parts
     if (!state.tasks.has(task)) return // removed since
     if (!livesOn(task)) return
     try {
       if (await engines.look(task) || await tasks.endAbandoned(task) || !isDue) return
-      await tasks.attach(task)
-      plane.queueDrops.look(task, task.endpoints)
-      for (const endpoint of task.endpoints) {
-        const network = state.networks.get(endpoint.network)
-        if (network === undefined) continue
-        if (task.routed === true) await configureRouted(state, { task, endpoint, network: plane.inUse(network) })
-        else await configureEndpoint(netnsOf(task), endpoint, plane.inUse(network))
-      }
+      await tasks.repair(task)
       state.tasks.update(task, { error: null })
     } catch (error) {
       const text = messageOf(error)

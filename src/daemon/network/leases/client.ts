@@ -19,7 +19,7 @@ import type { ExposureRecord } from '../../store/state.ts'
 import type { Attachment } from '../networks/views.ts'
 import type { Needs } from '../parts.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'changes'> & Readonly<{
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> & Readonly<{
   networks: Networks
   /** REQUEST_WAIT_MS, but for tests */
   waitMs: number

@@ -9,7 +9,7 @@ import { encodeRow } from '../../store/records/shapes.ts'
 import type { Needs } from '../parts.ts'
 import { AddressClient, REQUEST_WAIT_MS } from './client.ts'
 
-type Parts = Needs<'config' | 'log' | 'clock' | 'state'>
+type Parts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'>
 
 /** How often a manager that has just started looks whether it has heard what the others have. */
 const CATCH_UP_MS = 100

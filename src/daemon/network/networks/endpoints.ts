@@ -7,7 +7,7 @@ import { ipv6CidrOf } from '../../../cluster/networks/dual-stack.ts'
 import { VNI_INGRESS } from '../../../cluster/networks/subnets.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { readSysctl, writeSysctl } from '../../../kernel/device/sysctl.ts'
-import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { withNetns } from '../../../kernel/namespace/netns.ts'
 import { deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, linkByName, links, setLink } from '../../../kernel/netlink/link.ts'
@@ -20,6 +20,9 @@ import type { EndpointView } from './views.ts'
 
 /** Beginning of every namespace name of ours, so that people see whose it is. */
 const NETNS_PREFIX = 'tm-'
+
+/** An endpoint with its task and its network, which has the MTU that is in use. */
+export type TaskPort = Readonly<{ task: TaskRecord; endpoint: EndpointRecord; network: NetworkRecord }>
 
 export const netnsOf = (task: Pick<TaskRecord, 'name'>): string => `${NETNS_PREFIX}${task.name}`
 
@@ -47,23 +50,7 @@ export async function setLoopbackUp(netns: string): Promise<void> {
   await withRtnetlink(netns, rt => setLink(rt, 'lo', { up: true }))
 }
 
-/**
- * Open the endpoint's TAP, new or kept from before, and give it its addresses.
- * @returns its descriptors, one for each packet worker, who take them over
- */
-export async function openEndpoint(netns: string, endpoint: EndpointRecord,
-  network: NetworkRecord, kind: TapKind): Promise<Tap> {
-  const tap = openTap(netns, endpoint, kind)
-  try {
-    await configureEndpoint(netns, endpoint, network)
-    return tap
-  } catch (error) {
-    closeTap(tap)
-    throw error
-  }
-}
-
-/** The same without a look at its addresses. */
+/** Opens the endpoint's TAP, new or existing. @returns its descriptors, one for each packet worker */
 export function openTap(netns: string, endpoint: EndpointRecord, kind: TapKind): Tap {
   return withNetns(netns, () => makeTap({ ...kind, name: endpoint.interface, offload: tapOffload(kind.offload) }))
 }

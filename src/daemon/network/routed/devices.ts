@@ -9,7 +9,7 @@ import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { type TapKind, tapOffload } from '../../../kernel/device/features.ts'
 import { isIpv6Enabled, switchIpv6On } from '../../../kernel/device/ipv6-settings.ts'
 import { switchIpv6Off, writeSysctl } from '../../../kernel/device/sysctl.ts'
-import { closeTap, makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { makeTap, type Tap } from '../../../kernel/device/tap-device.ts'
 import { openNetns, withNetns } from '../../../kernel/namespace/netns.ts'
 import { addresses, deleteAddress, setAddress } from '../../../kernel/netlink/address.ts'
 import { deleteLink, type Link, linkByName, setLink, setNoArp } from '../../../kernel/netlink/link.ts'
@@ -19,9 +19,9 @@ import { openRtnetlink, type Rtnetlink } from '../../../kernel/netlink/rtnetlink
 import { makeVeth } from '../../../kernel/netlink/veth.ts'
 import { ROUTER_MAC } from '../../../path/router.ts'
 import type { NodeState } from '../../store/node-state.ts'
-import type { EndpointRecord, NetworkRecord, TaskRecord } from '../../store/state.ts'
+import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
 import { DEFAULT_ROUTES } from '../egress/reach.ts'
-import { hasIpv6, netnsOf, withRtnetlink } from '../networks/endpoints.ts'
+import { hasIpv6, netnsOf, type TaskPort, withRtnetlink } from '../networks/endpoints.ts'
 import { tapOf, vethOf } from './names.ts'
 import { addTaskRules, deleteTaskRules, hostPrefix, routeToTap, routeToTask } from './routing.ts'
 
@@ -31,24 +31,14 @@ const SUBNET6_METRIC = 128
 /** Of one family. `hostAddress` is that of the host in the network. */
 type Addresses = Readonly<{ address: string; gateway: string; subnet: string; hostAddress: string | null | undefined }>
 
-/** `network` has the MTU that is in use. */
-export type Routed = Readonly<{ task: TaskRecord; endpoint: EndpointRecord; network: NetworkRecord }>
-
-/** Opens the task's TAP, new or kept from before, and configures everything around it. */
-export async function openRouted(state: NodeState, routed: Routed, kind: TapKind): Promise<Tap> {
-  await withHost(host => addTaskRules(host, routed.task, routed.endpoint)) // first: sweepRouted() finds devices by them
-  const tap = makeTap({ ...kind, name: tapOf(routed.task), offload: tapOffload(kind.offload) })
-  try {
-    await configureRouted(state, routed)
-    return tap
-  } catch (error) {
-    closeTap(tap)
-    throw error
-  }
+/** Opens the task's TAP, new or existing. */
+export async function openRouted({ endpoint, task }: TaskPort, kind: TapKind): Promise<Tap> {
+  await withHost(host => addTaskRules(host, task, endpoint)) // first: sweepRouted() finds devices by them
+  return makeTap({ ...kind, name: tapOf(task), offload: tapOffload(kind.offload) })
 }
 
-/** Also applies a new address or MTU. An intact veth pair is kept, with what chained CNI plugins added to it. */
-export async function configureRouted(state: NodeState, routed: Routed): Promise<void> {
+/** An intact veth pair is kept, with what chained CNI plugins added to it. */
+export async function configureRouted(state: NodeState, routed: TaskPort): Promise<void> {
   const { endpoint, network, task } = routed
   await withHost(host => withRtnetlink(netnsOf(task), async rt => {
     await addTaskRules(host, task, endpoint)
@@ -83,6 +73,12 @@ export async function configureRouted(state: NodeState, routed: Routed): Promise
   }))
 }
 
+/** Applies a new address or MTU. A pair that is down or missing may lack its policies, and is left to the reconciler. */
+export async function updateRouted(state: NodeState, routed: TaskPort): Promise<void> {
+  const near = await withHost(host => linkByName(host, vethOf(routed.task)))
+  if (near?.up === true) await configureRouted(state, routed)
+}
+
 /** Removes whatever exists. The task's end of the pair disappears with the host's. */
 export async function removeRouted(state: NodeState, task: TaskRecord): Promise<void> {
   const isLast = !state.tasks.list().some(one => one !== task && one.routed === true && one.endpoints.length > 0)
@@ -102,13 +98,13 @@ export async function withHost<T>(use: (host: Rtnetlink) => Promise<T>): Promise
   }
 }
 
-async function findPair(host: Rtnetlink, rt: Rtnetlink, { endpoint, task }: Routed): Promise<[Link, Link] | null> {
+async function findPair(host: Rtnetlink, rt: Rtnetlink, { endpoint, task }: TaskPort): Promise<[Link, Link] | null> {
   const [near, far] = [await linkByName(host, vethOf(task)), await linkByName(rt, endpoint.interface)]
   return near === null || far === null ? null : [near, far]
 }
 
 /** @throws KernelError EEXIST if another device in the task has the name */
-async function makePair(host: Rtnetlink, rt: Rtnetlink, routed: Routed): Promise<[Link, Link] | null> {
+async function makePair(host: Rtnetlink, rt: Rtnetlink, routed: TaskPort): Promise<[Link, Link] | null> {
   const { endpoint, network: { gateway, mtu }, task } = routed
   await deleteLink(host, vethOf(task))
   const fd = openNetns(netnsOf(task))
@@ -135,7 +131,7 @@ async function forgetAddress(host: Rtnetlink, rt: Rtnetlink, near: Link, far: Li
 }
 
 /** @returns whether the task has IPv6: its network, its MTU, the host and its own namespace all allow it */
-function switchIpv6({ endpoint, network, task }: Routed, mtu: number): boolean {
+function switchIpv6({ endpoint, network, task }: TaskPort, mtu: number): boolean {
   const isOn = network.subnet6 !== undefined && hasIpv6({ mtu }) && isIpv6Enabled()
     && withNetns(netnsOf(task), () => isIpv6Enabled())
   withNetns(netnsOf(task), () => isOn ? switchIpv6On(endpoint.interface, false) : switchIpv6Off(endpoint.interface))

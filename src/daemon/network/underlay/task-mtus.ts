@@ -1,20 +1,20 @@
 // Gives the devices of running tasks the MTU that their networks have now.
-import { netnsOf, setEndpointMtu } from '../networks/endpoints.ts'
+import { attachmentOf } from '../attachment/kinds.ts'
 import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
 import type { Needs } from '../parts.ts'
-import { configureRouted } from '../routed/devices.ts'
 
 type Parts = Needs<'log' | 'state' | 'plane'>
 
 /** Call it in the queue of changes. A device that cannot be changed now is left to the reconciler. */
 export async function applyMtus(parts: Parts): Promise<void> {
   const networks = new Map(parts.plane.networksInUse().map(network => [network.id, network]))
-  for (const task of parts.state.tasks.list().filter(one => one.complete && one.handedOver === undefined)) {
+  for (const task of parts.state.tasks.list()) {
+    const { setMtu } = attachmentOf(task)
+    if (!task.complete || setMtu === undefined) continue
     for (const endpoint of task.endpoints) {
       const network = networks.get(endpoint.network)
       if (network === undefined) continue
-      await (task.routed === true ? configureRouted(parts.state, { task, endpoint, network })
-        : setEndpointMtu(netnsOf(task), endpoint, network)).then(() => checkTaskIpv6(parts, task)).catch(error =>
+      await setMtu(parts, { task, endpoint, network }).then(() => checkTaskIpv6(parts, task)).catch(error =>
         parts.log.warn({ task: task.name, err: error }, 'failed to set the MTU of a task; will retry'))
     }
   }

@@ -9,7 +9,7 @@ import { type Rtnetlink } from '../../../kernel/netlink/rtnetlink.ts'
 import { namespaceOf, pidsInNetns } from '../../../kernel/process/processes.ts'
 import { withRtnetlink } from '../../network/networks/endpoints.ts'
 import type { EndpointRecord } from '../../store/state.ts'
-import { isHostNetns } from '../tasks/netns.ts'
+import { isHostNetns } from '../../network/attachment/netns.ts'
 
 /** With these digits of the engine's id the name is as long as may be. */
 const PREFIX = 'tmd'

@@ -102,7 +102,7 @@ export class Attachments {
   /** Its hosts file names its addresses. */
   #renumbered(task: TaskRecord): void {
     try {
-      if (task.handedOver === undefined) writeTaskFiles(this.#parts, task)
+      this.#tasks.writeFiles(task)
     } catch (err) {
       this.#parts.log.warn({ task: task.name, err }, 'failed to update the hosts file of a task; will retry')
     }

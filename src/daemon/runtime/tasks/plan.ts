@@ -18,7 +18,7 @@ import { newTaskRecord, type EndpointRecord, type PlugRecord, type TaskRecord } 
 import type { TaskSpec } from './views.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
 import { crunWords, searchPathOf } from './processes.ts'
-import { findGivenNetns } from './netns.ts'
+import { findGivenNetns } from '../../network/attachment/netns.ts'
 import { checkOptions } from './option-checks.ts'
 import { HOST_ROOT, isBelow, resolveProgram } from './rootfs.ts'
 import { missingPlaces } from './secret-files.ts'

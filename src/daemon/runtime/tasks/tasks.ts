@@ -11,43 +11,36 @@ import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
 import { noLogsError } from '../../../cluster/services/spec/log-options.ts'
 import { outOfMemoryText } from '../../../cluster/services/spec/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
-import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
-import { deleteNetns } from '../../../kernel/namespace/netns.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import { openPorts, socketCount } from '../../../kernel/socket/port-holders.ts'
-import type { DnsServers } from '../../network/dns/servers.ts'
-import type { WayOut } from '../../network/egress/way-out.ts'
+import { attachmentOf } from '../../network/attachment/kinds.ts'
+import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
 import type { Needs } from '../../network/parts.ts'
 import { hasEnded } from '../../store/task-record.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
-import { checkTaskIpv6 } from '../../network/networks/task-ipv6.ts'
-import { routeMulticast } from '../../network/networks/multicast.ts'
-import type { Networks } from '../../network/networks/networks.ts'
-import { openRouted, removeRouted } from '../../network/routed/devices.ts'
-import type { EndpointRecord, TaskRecord } from '../../store/state.ts'
+import type { TaskRecord } from '../../store/state.ts'
 import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } from './views.ts'
 import { Volumes } from '../volumes/volumes.ts'
 import { backgroundReason } from './background.ts'
 import { TaskCgroups } from './cgroups.ts'
-import { answerDatagrams, netnsOf, openEndpoint, openTap } from '../../network/networks/endpoints.ts'
+import { netnsOf } from '../../network/networks/endpoints.ts'
 import { execPlaceOf } from './exec-place.ts'
+import type { Networks } from '../../network/networks/networks.ts'
 import { ExitWatcher } from './exits.ts'
 import { prepareContainer, taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
 import { pidsOfTask } from './host-network.ts'
 import { logPath } from './log-files.ts'
 import { withMounts } from './mount-sources.ts'
-import { ensureNetns, isAbandoned, leaveGivenNetns, restoreNetns } from './netns.ts'
 import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
 import { checkPort } from './port-check.ts'
 import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess } from './processes.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
-import { setNetworkSysctls } from './sysctls.ts'
 import { interruptedPath, TasksUnit } from './tasks-unit.ts'
 import { taskView } from './view.ts'
 
@@ -55,12 +48,7 @@ const KILLED_EXIT_CODE = 137 // 128 + SIGKILL, as shells and containers show it
 /** Service tasks that are being created or set up. More would only make commands and stops wait longer. */
 export const STARTS_AT_ONCE = 4
 
-export type TaskParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane' | 'changes'> & Readonly<{
-  networks: Networks
-  /** What each task has beside its endpoints: names, and a way out of the cluster. */
-  dns: DnsServers
-  wayOut: WayOut
-}>
+export type TaskParts = Readonly<{ networks: Networks }> & AttachmentParts & Needs<'config' | 'clock' | 'changes'>
 
 type Created = Readonly<{ task: TaskRecord; setUp: Promise<void> | null }>
 
@@ -252,51 +240,19 @@ export class Tasks {
     }
   }
 
-  /**
-   * Make the namespace and every endpoint that is not held yet, and publish them.
-   * @param isKept its namespace is there: only what went with the last daemon is made, devices held and names served
-   */
-  async attach(task: TaskRecord, isKept = false): Promise<void> {
-    if (task.handedOver !== undefined) return // it has none yet
-    const netns = netnsOf(task)
-    if (!isKept) writeTaskFiles(this.#parts, task)
-    if (task.hostNetwork === true) return
-    if (task.routed === true && !isKept) await this.#parts.wayOut.protect(task)
-    const isNew = !isKept && await ensureNetns(this.#parts, task)
-    const opened = new Map<number, Tap>()
-    try {
-      for (const endpoint of task.endpoints) {
-        if (this.#parts.state.taps.has(endpoint.portId)) continue
-        const network = this.#parts.plane.inUse(this.#parts.networks.find(endpoint.network))
-        const { tapKind } = this.#parts.plane
-        const tap = task.routed === true ? await openRouted(this.#parts.state, { task, endpoint, network }, tapKind)
-          : isKept ? openTap(netns, endpoint, tapKind) : await openEndpoint(netns, endpoint, network, tapKind)
-        opened.set(endpoint.portId, tap)
-        this.#noteKind(task, endpoint, tap)
-      }
-      if (!isKept) {
-        await answerDatagrams(this.#parts, task)
-        await routeMulticast(this.#parts, task)
-        await this.#parts.wayOut.attach(task)
-      }
-      if (isNew) setNetworkSysctls(netns, task)
-      if (!isKept) checkTaskIpv6(this.#parts, task)
-      this.#parts.dns.look(task, isKept)
-    } catch (error) {
-      for (const tap of opened.values()) closeTap(tap)
-      throw error
-    }
-    if (opened.size === 0) return
-    this.#parts.plane.queueDrops.look(task, task.endpoints)
-    for (const [portId, tap] of opened) this.#parts.state.taps.set(portId, tap)
+  /** Writes the files that name its addresses and name servers, unless it still waits for its container. */
+  writeFiles(task: TaskRecord): void {
+    if (attachmentOf(task).netns !== 'none') writeTaskFiles(this.#parts, task)
   }
 
-  /** A device keeps the kind that it was made with. */
-  #noteKind(task: TaskRecord, endpoint: EndpointRecord, tap: Tap): void {
-    const { count, steering } = this.#parts.plane.tapKind
-    if (tap.isMultiQueue || count === 1 || steering < 0) return
-    this.#parts.log.info({ task: task.name, device: endpoint.interface },
-      'existing TAP device is single-queue; one packet worker serves it until the task is recreated')
+  async attach(task: TaskRecord): Promise<void> {
+    this.writeFiles(task)
+    await attachmentOf(task).attach(this.#parts, task)
+  }
+
+  async repair(task: TaskRecord): Promise<void> {
+    this.writeFiles(task)
+    await attachmentOf(task).repair(this.#parts, task)
   }
 
   /**
@@ -311,7 +267,8 @@ export class Tasks {
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
     if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
-    await this.attach(task, isHurried && task.givenNetns === null && restoreNetns(this.#parts, task))
+    const isResumed = isHurried && await attachmentOf(task).resume?.(this.#parts, task) === true
+    if (!isResumed) await this.attach(task)
     if (!lives) return
     this.#watchExit(task, untilEnded(task.pid!, task.pidStart!).then(() => null))
     const wasInService = this.#parts.state.link?.restoredTasks.get(task.service?.taskId ?? '')?.state === 'running'
@@ -323,7 +280,7 @@ export class Tasks {
    * @returns whether that is so
    */
   async endAbandoned(task: TaskRecord): Promise<boolean> {
-    if (!isAbandoned(this.#parts, task)) return false
+    if (attachmentOf(task).isAbandoned?.(this.#parts, task) !== true) return false
     this.#update(task, { state: 'exited', exitCode: 0, finishedAt: new Date(this.#clock.wallMs()).toISOString(),
       error: `network namespace ${task.givenNetns?.path} no longer exists` })
     await this.#detach(task)
@@ -504,35 +461,22 @@ export class Tasks {
   /** Addresses, ports, leftover processes and the namespace of a task go. */
   async #detach(task: TaskRecord): Promise<void> {
     this.health.end(task.id)
-    if (task.complete) restoreNetns(this.#parts, task) // what is left in it is found by its name
-    await leaveGivenNetns(task)
-    if (task.routed === true) {
-      this.#parts.plane.queueDrops.look(task, task.endpoints) // while its TAP exists
-      await removeRouted(this.#parts.state, task)
-    }
-    const endpoints = task.endpoints
-    this.#update(task, { endpoints: [] })
-    this.#parts.plane.queueDrops.end(task, endpoints)
-    this.#parts.dns.end(task)
-    await this.#parts.wayOut.detach(task)
-    for (const endpoint of endpoints) {
-      this.#parts.networks.releaseAddress(endpoint.network, endpoint.address)
-      this.#parts.state.taps.delete(endpoint.portId)
-    }
-    const home = this.#homeOf(task)
-    const isShared = task.givenNetns !== null || task.handedOver !== undefined // with processes of others
-    if (!isShared) await killRest(home, isHalfMade(task), this.#clock)
-    if (task.places.length > 0) {
-      const others = this.#parts.state.tasks.list().filter(one => one !== task && !hasEnded(one))
-      leavePlaces(task, others, (one, places) => this.#update(one, { places }))
-    }
-    this.unit.unregister(task)
-    this.#cgroups.remove(task)
-    if (home.netns !== null) deleteNetns(home.netns)
+    const attachment = attachmentOf(task)
+    await attachment.detach(this.#parts, task, async () => {
+      if (attachment.netns === 'own' || attachment.netns === 'host') {
+        await killRest(this.#homeOf(task), isHalfMade(task), this.#clock)
+      }
+      if (task.places.length > 0) {
+        const others = this.#parts.state.tasks.list().filter(one => one !== task && !hasEnded(one))
+        leavePlaces(task, others, (one, places) => this.#update(one, { places }))
+      }
+      this.unit.unregister(task)
+      this.#cgroups.remove(task)
+    })
   }
 
   #homeOf(task: TaskRecord): Home {
-    return { id: task.id, netns: task.hostNetwork === true ? null : netnsOf(task),
+    return { id: task.id, netns: attachmentOf(task).netns === 'host' ? null : netnsOf(task),
       directory: taskDirectory(this.#parts, task),
       layer: task.image === null ? null : layerOf(this.#parts.config.paths.state, task.id),
       cgroup: this.#cgroups.pathOf(task), limiting: this.#cgroups.limitingOf(task) }

@@ -14,45 +14,39 @@ import { openNetnsOfTap } from '../../../kernel/device/tap-device.ts'
 import { createNetns, deleteNetns, nameNetns, netnsInode } from '../../../kernel/namespace/netns.ts'
 import { NETNS_DIRECTORY } from '../../../kernel/namespace/netns-directory.ts'
 import { isProcess, pidsInNetns } from '../../../kernel/process/processes.ts'
-import { removeNameRules } from '../../network/dns/sockets.ts'
-import type { Needs } from '../../network/parts.ts'
+import { removeNameRules } from '../dns/sockets.ts'
+import type { Needs } from '../parts.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import { checkNoDevice, netnsOf, removeTap, setLoopbackUp } from '../../network/networks/endpoints.ts'
+import { checkNoDevice, netnsOf } from '../networks/endpoints.ts'
 
 type Parts = Needs<'log' | 'state'>
 
 type GivenNetns = NonNullable<TaskRecord['givenNetns']>
 
+/** If the task still has a namespace, its name leads there afterwards. @returns whether it has one */
+type Restore = (parts: Parts, task: TaskRecord) => boolean
+
 /** Namespaces of the host: our own, and that of its first process, where these are two. */
 const HOST_NETNS = ['/proc/self/ns/net', '/proc/1/ns/net']
 
-/**
- * Give the task its namespace with its loopback up: the one that it has, or else a new one.
- * @returns whether it is a new one
- */
-export async function ensureNetns(parts: Parts, task: TaskRecord): Promise<boolean> {
-  const netns = netnsOf(task)
-  if (task.givenNetns !== null) await ensureGiven(parts, task, task.givenNetns)
-  const isNew = task.givenNetns === null && !restoreNetns(parts, task) && netnsInode(pathOf(netns)) === null
-  if (isNew) createNetns(netns)
-  await setLoopbackUp(netns)
+/** Creates a namespace for the task unless it has one. @returns whether it is a new one */
+export function ensureOwn(parts: Parts, task: TaskRecord): boolean {
+  const isNew = !restoreFromTaps(parts, task) && netnsInode(pathOf(netnsOf(task))) === null
+  if (isNew) createNetns(netnsOf(task))
   return isNew
 }
 
-/**
- * If the task has a namespace somewhere, then its name means that one afterwards, whatever it meant
- * before.
- * @returns whether it has one
- */
-export function restoreNetns(parts: Parts, task: TaskRecord): boolean {
+/** A Restore for a task whose TAP is on the host. */
+export function restoreFromPath(parts: Parts, task: TaskRecord): boolean {
+  const path = task.givenNetns?.path ?? ''
+  return task.complete && task.endpoints.length > 0 && inodeAt(path) !== null && nameAgain(parts, task, path)
+}
+
+/** A Restore that finds the namespace through the task's process, or else through a TAP that the daemon holds. */
+export function restoreFromTaps(parts: Parts, task: TaskRecord): boolean {
   const { pid, pidStart } = task
-  if (task.hostNetwork === true) return false
   if (pid !== null && pidStart !== null && isProcess(pid, pidStart)) {
     return nameAgain(parts, task, `/proc/${pid}/ns/net`)
-  }
-  if (task.routed === true) { // its TAP is on the host
-    const path = task.givenNetns?.path ?? ''
-    return task.complete && task.endpoints.length > 0 && inodeAt(path) !== null && nameAgain(parts, task, path)
   }
   for (const { portId } of task.endpoints) {
     const queue = parts.state.taps.get(portId)?.fds[0]
@@ -108,25 +102,27 @@ export function isHostNetns(inode: number): boolean {
 }
 
 /** Whether nobody but us keeps the namespace that the task was given: then the task has ended. */
-export function isAbandoned(parts: Parts, task: TaskRecord): boolean {
+export function isAbandoned(parts: Parts, task: TaskRecord, restore: Restore): boolean {
   const { complete, givenNetns: given } = task
   if (given === null || !complete) return false
   const path = pathOf(netnsOf(task))
-  if (!hasGiven(parts, task, given)) return true
+  if (!isNamed(task) && !restore(parts, task)) return true
   return inodeAt(given.path) !== given.inode && pidsInNetns(path).length === 0
 }
 
-/** Take away what we have made in a namespace that goes on without us. It need not be there any more. */
-export async function leaveGivenNetns(task: TaskRecord): Promise<void> {
-  const netns = netnsOf(task)
-  if (task.givenNetns === null || netnsInode(pathOf(netns)) !== task.givenNetns.inode) return
-  removeNameRules(netns)
-  for (const endpoint of task.endpoints) await removeTap(netns, endpoint.interface)
+/** Removes the resolver's rules from a namespace that outlives the task. @returns false: the task has none any more */
+export function leaveGiven(parts: Parts, task: TaskRecord, restore: Restore): boolean {
+  if (task.complete) restore(parts, task)
+  if (!isNamed(task)) return false
+  removeNameRules(netnsOf(task))
+  return true
 }
 
-async function ensureGiven(parts: Parts, task: TaskRecord, given: GivenNetns): Promise<void> {
+/** Gives the task's name to its given namespace. @throws if that is gone, is the host's, or has the task's interfaces */
+export async function ensureGiven(parts: Parts, task: TaskRecord, restore: Restore): Promise<void> {
+  const given = task.givenNetns!
   checkNotHost(given.path, given.inode)
-  if (hasGiven(parts, task, given)) return
+  if (isNamed(task) || restore(parts, task)) return
   if (task.complete) throw goneError(given)
   // The path may be a FIFO by now.
   const fd = openSync(given.path, constants.O_RDONLY | constants.O_NONBLOCK)
@@ -141,9 +137,8 @@ async function ensureGiven(parts: Parts, task: TaskRecord, given: GivenNetns): P
   }
 }
 
-/** Whether our name leads there, again if need be. */
-function hasGiven(parts: Parts, task: TaskRecord, { inode }: GivenNetns): boolean {
-  return netnsInode(pathOf(netnsOf(task))) === inode || restoreNetns(parts, task)
+function isNamed(task: TaskRecord): boolean {
+  return netnsInode(pathOf(netnsOf(task))) === task.givenNetns?.inode
 }
 
 /** @throws ConflictError also where it cannot be known */
@@ -153,7 +148,7 @@ function checkNotHost(path: string, inode: number): void {
   throw new ConflictError(hosts.includes(inode)
     ? `${path} is the host network namespace, which cannot join overlay networks; use --network host instead`
     : `cannot determine whether ${path} is the host network namespace; the daemon needs CAP_SYS_PTRACE`,
-  { path })
+    { path })
 }
 
 /** null: there is none, or it cannot be seen. */

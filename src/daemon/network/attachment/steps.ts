@@ -1,0 +1,105 @@
+// The steps that all tasks with a named network namespace share, in the order that they must have. Each is idempotent.
+import { closeTap, type Tap } from '../../../kernel/device/tap-device.ts'
+import { deleteNetns } from '../../../kernel/namespace/netns.ts'
+import type { NetworkRecord, TaskRecord } from '../../store/state.ts'
+import type { DnsServers } from '../dns/servers.ts'
+import type { WayOut } from '../egress/way-out.ts'
+import { answerDatagrams, netnsOf, setLoopbackUp, type TaskPort } from '../networks/endpoints.ts'
+import { routeMulticast } from '../networks/multicast.ts'
+import { checkTaskIpv6 } from '../networks/task-ipv6.ts'
+import type { Needs } from '../parts.ts'
+import { setNetworkSysctls } from './sysctls.ts'
+
+export type AttachmentParts = Needs<'log' | 'state' | 'plane'> & Readonly<{
+  networks: { find(which: string): NetworkRecord; releaseAddress(network: string, address: string): void }
+  dns: DnsServers
+  wayOut: WayOut
+}>
+
+/** The steps that differ between kinds. */
+export type Steps = Readonly<{
+  /** Afterwards the task's name leads to its namespace. @returns true if that is a new one */
+  prepare(parts: AttachmentParts, task: TaskRecord): Promise<boolean | void>
+  open(parts: AttachmentParts, port: TaskPort): Promise<Tap>
+  configure(parts: AttachmentParts, port: TaskPort): Promise<void>
+}>
+
+export function attachAndRepair(steps: Steps) {
+  const setUp = async (parts: AttachmentParts, task: TaskRecord, isRepair: boolean): Promise<void> => {
+    const isNew = await steps.prepare(parts, task) === true
+    await setLoopbackUp(netnsOf(task))
+    try {
+      if (isRepair) await configureHeld(steps, parts, task) // before the routes, which need their interface up
+    } finally {
+      // One broken interface must not keep the missing ones, egress and DNS from being repaired.
+      await openTaps(steps, parts, task, () => configureNamespace(parts, task, isNew))
+    }
+  }
+  return {
+    attach: (parts: AttachmentParts, task: TaskRecord) => setUp(parts, task, false),
+    repair: (parts: AttachmentParts, task: TaskRecord) => setUp(parts, task, true),
+  }
+}
+
+async function configureHeld(steps: Steps, parts: AttachmentParts, task: TaskRecord): Promise<void> {
+  const { plane, state } = parts
+  plane.queueDrops.look(task, task.endpoints)
+  for (const endpoint of task.endpoints) {
+    const network = state.networks.get(endpoint.network)
+    if (network === undefined || !state.taps.has(endpoint.portId)) continue
+    await steps.configure(parts, { task, endpoint, network: plane.inUse(network) })
+  }
+}
+
+async function configureNamespace(parts: AttachmentParts, task: TaskRecord, isNew: boolean): Promise<void> {
+  await answerDatagrams(parts, task)
+  await routeMulticast(parts, task)
+  await parts.wayOut.attach(task)
+  if (isNew) setNetworkSysctls(netnsOf(task), task) // they may name any interface, and may disable IPv6
+  checkTaskIpv6(parts, task)
+  parts.dns.look(task)
+}
+
+/** Opens the TAPs that the packet workers do not hold. They get them only after `finish` has succeeded. */
+export async function openTaps(steps: Steps, parts: AttachmentParts, task: TaskRecord,
+  finish: () => Promise<void>): Promise<void> {
+  const { log, networks, plane, state } = parts
+  const opened = new Map<number, Tap>()
+  try {
+    for (const endpoint of task.endpoints) {
+      if (state.taps.has(endpoint.portId)) continue
+      const port = { task, endpoint, network: plane.inUse(networks.find(endpoint.network)) }
+      const tap = await steps.open(parts, port)
+      opened.set(endpoint.portId, tap)
+      await steps.configure(parts, port)
+      if (tap.isMultiQueue || plane.tapKind.count === 1 || plane.tapKind.steering < 0) continue
+      const message = 'existing TAP device is single-queue; one packet worker serves it until the task is recreated'
+      log.info({ task: task.name, device: endpoint.interface }, message)
+    }
+    await finish()
+  } catch (error) {
+    for (const tap of opened.values()) closeTap(tap)
+    throw error
+  }
+  if (opened.size > 0) plane.queueDrops.look(task, task.endpoints)
+  for (const [portId, tap] of opened) state.taps.set(portId, tap)
+}
+
+/**
+ * Releases the task's endpoints, resolver, egress and the name of its namespace. Devices that would outlive the
+ * namespace must be gone already, because the next daemon finds them only through the endpoints.
+ */
+export async function release(parts: AttachmentParts, task: TaskRecord, cleanUp: () => Promise<void>): Promise<void> {
+  const { dns, networks, plane, state, wayOut } = parts
+  const { endpoints } = task
+  state.tasks.update(task, { endpoints: [] }) // first, or the reconciler would replace the TAPs
+  plane.queueDrops.end(task, endpoints)
+  dns.end(task)
+  await wayOut.detach(task)
+  for (const endpoint of endpoints) {
+    networks.releaseAddress(endpoint.network, endpoint.address)
+    state.taps.delete(endpoint.portId)
+  }
+  await cleanUp()
+  deleteNetns(netnsOf(task))
+}
