@@ -43,7 +43,7 @@ export function startFollowers({ publisher, state }: ForwardingNode): RunningFol
   const changes = new Exclusive()
   const parts = {
     leases: new Leases(base, absent, changes),
-    agent: new ServiceAgent({ ...base, tasks: absent, contentsOf: never }),
+    agent: new ServiceAgent({ ...base, tasks: absent, contentsOf: never, openPorts: () => null }),
     subnets: new HostSubnets(base, absent),
     ports: new HostPorts(base),
     ingress: new Ingress({ ...base, host: absent, ipv6Forwarding: absent, changes }, absent),

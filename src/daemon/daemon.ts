@@ -46,9 +46,11 @@ import { ServiceAgent } from './orchestrator/services/agent.ts'
 import { makeLogReader, serveLogs } from './orchestrator/services/logs.ts'
 import { serveProgramLookups } from './orchestrator/services/programs.ts'
 import { Services } from './orchestrator/services/services.ts'
+import { TaskCgroups } from './runtime/tasks/cgroups.ts'
 import { type ServeDocker, serveTaskSockets } from './runtime/tasks/docker-listeners.ts'
 import { LogCutter } from './runtime/tasks/log-cutter.ts'
 import { TaskMounts } from './runtime/tasks/mounts.ts'
+import { openPortsOf } from './runtime/tasks/port-check.ts'
 import { Tasks } from './runtime/tasks/tasks.ts'
 import { makeClusterRecords } from './diagnostics/trace/cluster-records.ts'
 import { makeTraffic } from './diagnostics/traffic/control.ts'
@@ -128,7 +130,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
   const tunnelGso = new TunnelGso({ ...base, host })
 
   // runtime
-  const tasks = new Tasks({ ...base, networks, changes, dns, wayOut })
+  const cgroups = new TaskCgroups(log)
+  const tasks = new Tasks({ ...base, networks, changes, dns, wayOut }, cgroups)
   const attachments = new Attachments(base, networks, tasks, wayOut)
   const engines = new EngineEndpoints({ ...base, networks, tasks, wayOut, changes, addresses: leases.client, host })
   const keeper = new SecretKeeper(base)
@@ -149,7 +152,8 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     if (plane.publisher.isHeld) await plane.publisher.released
     await Promise.all([plane.datapath.caughtUp(), gatewayPolicy.apply()])
   } })
-  const agent = new ServiceAgent({ ...base, tasks, contentsOf })
+  const agent = new ServiceAgent({ ...base, tasks, contentsOf,
+    openPorts: (id, served) => openPortsOf(state.tasks.get(id), cgroups.pathOf({ id }), dns, served) })
   const cluster = new Cluster({
     ...base, networks, changes, shared: new SharedNetworks(base, networks),
     version, followers: daemonFollowers({ leases, agent, subnets, ports, ingress, keeper, services,
@@ -185,7 +189,7 @@ export function assemble(initial: Config, log: Log, clock: Clock, machine: Machi
     { start: () => plane.publisher.publish() },
     ipv6Forwarding,
     { stop: () => wayOut.end() },
-    { stop: () => tasks.closeStreams() },
+    { stop: () => tasks.streams.close() },
     { stop: () => changes.close(async () => {}) },
     // A member joins first: with hundreds of tasks it would be declared dead before they are adopted.
     // Any other node may have to release tasks of a former cluster, which it must have adopted.
@@ -247,6 +251,6 @@ function reload(config: Config, log: Log, tasks: Tasks, fresh: Config): void {
   }
   log.level = fresh.log.level
   Object.assign(config, { log: { ...config.log, level: fresh.log.level }, tasks: fresh.tasks })
-  tasks.applyLogLimit()
+  tasks.streams.applyLogLimit()
   log.info('configuration reloaded')
 }

@@ -33,7 +33,7 @@ function tailOf(text: string): number | undefined {
 async function containerLogs({ apiMinor, control, params, query, signal, stream }: Context): Promise<void> {
   const { id, tty } = findContainer(control, params['id']!)
   const { streams, tail, ...options } = logOptions(query)
-  const path = control.tasks.logPathOf(id)
+  const path = control.tasks.streams.logPathOf(id)
   const response = stream(streamType(tty, apiMinor))
   const ended = options.follow ? control.waitTask(id, signal) : Promise.resolve()
   for await (const part of control.readTaskLog({ ...options, path, tailLines: tail, ended, signal })) {

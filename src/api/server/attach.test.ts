@@ -3,13 +3,13 @@ import { request } from 'node:http'
 import test, { type ExecutionContext } from 'ava'
 import { lengthenTimeouts } from '../../base/patient-timeouts.test-kit.ts'
 import { until } from '../../base/until.test-kit.ts'
-import type { Tasks } from '../../daemon/runtime/tasks/tasks.ts'
+import type { AttachedClient, TaskStdio } from '../../daemon/runtime/tasks/views.ts'
 import { attach } from './attach.ts'
 import { startTestDaemon } from './daemon.test-kit.ts'
 import { startTestServer } from './server.test-kit.ts'
 
 /** A server whose every task has these streams. */
-function serving(t: ExecutionContext, attachTask: Tasks['attachClient']) {
+function serving(t: ExecutionContext, attachTask: (which: string, client: AttachedClient) => TaskStdio) {
   return startTestServer(t, { attachTask: (task, exchange) => attach(client => attachTask(task, client), exchange) })
 }
 

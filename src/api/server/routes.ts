@@ -1,4 +1,5 @@
 // The handler of each route in api/routes.ts. Nothing is decided here.
+import { execPlaceOf } from '../../daemon/runtime/tasks/exec-place.ts'
 import { readTaskLog } from '../../daemon/runtime/tasks/log.ts'
 import type { Control } from '../../daemon/control.ts'
 import { makeMetrics } from '../metrics/metrics.ts'
@@ -58,8 +59,8 @@ export function makeHandlers(control: Control): Handlers {
     removeTask: (which, { force, volumes }) => applied(tasks.remove(which, force, volumes)),
     stopTask: (which, { graceMs }) => tasks.stop(which, graceMs),
     killTask: (which, { signal }) => tasks.signal(which, signal),
-    execPlace: (which, { user }) => tasks.execPlace(which, user),
-    attachTask: (which, exchange) => attach(client => tasks.attachClient(which, client), exchange),
+    execPlace: (which, { user }) => execPlaceOf(tasks.find(which), user),
+    attachTask: (which, exchange) => attach(client => tasks.streams.attach(tasks.find(which), client), exchange),
     waitTask: (which, { signal }) => control.waitTask(which, signal),
     taskLog: (which, options, exchange) => sendTaskLog(control, readTaskLog, which, options, exchange),
 

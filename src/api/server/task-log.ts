@@ -10,7 +10,7 @@ import type { Exchange } from './http.ts'
 
 export async function sendTaskLog(control: Pick<Control, 'tasks' | 'waitTask'>, read: typeof readTaskLog,
   task: string, { frames, tail, ...options }: z.output<typeof taskLogs>, exchange: Exchange): Promise<void> {
-  const path = control.tasks.logPathOf(task)
+  const path = control.tasks.streams.logPathOf(task)
   // The wait ends with the exchange: for whoever only reads what is there it is not begun.
   const over = new AbortController()
   const signal = AbortSignal.any([exchange.signal, over.signal])

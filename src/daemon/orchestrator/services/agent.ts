@@ -40,6 +40,7 @@ const ERROR_LETTERS_MAX = 1000
 
 type AgentParts = Needs<'config' | 'log' | 'clock' | 'state' | 'plane'> & Readonly<{
   tasks: Tasks
+  openPorts: (container: string, served: readonly string[]) => ReadonlySet<string> | null
   /** What is in the secrets and configs of a task. @throws TapmeshError that says which cannot be had */
   contentsOf: (link: ClusterLink, files: readonly PlacedFile[]) => Promise<FilledFile[]>
 }>
@@ -296,7 +297,7 @@ export class ServiceAgent {
 
   #portsOf(container: string, { published }: Awaited): OpenPorts {
     const link = this.#link
-    return () => link === this.#link && link !== null ? this.#parts.tasks.openPorts(container, published) : null
+    return () => link === this.#link && link !== null ? this.#parts.openPorts(container, published) : null
   }
 
   /** Tell when a task with a check takes connections, and when it is not well any more. */

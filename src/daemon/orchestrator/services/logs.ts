@@ -34,7 +34,7 @@ export type LogReader = Readonly<{
 }>
 
 /** Parts of the logs of this node's tasks of services. */
-export function makeLogReader(tasks: Pick<Tasks, 'isLogComplete' | 'list' | 'logPathOf'>): LogReader['readLog'] {
+export function makeLogReader(tasks: Pick<Tasks, 'isFinished' | 'list' | 'streams'>): LogReader['readLog'] {
   return async (container, from, tail, asStored) => {
     const task = tasks.list().find(({ id }) => id === container)
     if (task === undefined || task.service === null) return null
@@ -42,8 +42,8 @@ export function makeLogReader(tasks: Pick<Tasks, 'isLogComplete' | 'list' | 'log
       return { octets: Buffer.alloc(0), next: 0, isOver: true, ...asStored && { stored: { end: 0, skipped: 0, isPlain: false } } }
     }
     // Asked before reading: what was written until the end is then surely in the last part.
-    const isComplete = tasks.isLogComplete(container)
-    const path = tasks.logPathOf(container)
+    const isComplete = tasks.isFinished(container)
+    const path = tasks.streams.logPathOf(container)
     if (!asStored) {
       const { bytes, next } = await readOutputPart(path, from, tail, LOG_OCTETS_MAX)
       return { octets: bytes, next, isOver: isComplete && bytes.length < LOG_OCTETS_MAX }

@@ -8,6 +8,7 @@ import { closeDescriptor, openPipe } from '../../../kernel/descriptor.ts'
 import { spawnProgram, type Streams } from '../../../kernel/process/spawn.ts'
 import { openTerminal, resizeBelow, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { Needs } from '../../network/parts.ts'
+import { execPlaceOf } from './exec-place.ts'
 import { execWords } from './exec-words.ts'
 import type { LogSink } from './log-sink.ts'
 import { hostPath } from './rootfs.ts'
@@ -58,7 +59,7 @@ export type RunningExec = TaskStdio & Readonly<{
   ended: Promise<number | null>
 }>
 
-type Parts = Needs<'log' | 'clock'> & Readonly<{ tasks: Pick<Tasks, 'execPlace' | 'view'> }>
+type Parts = Needs<'log' | 'clock'> & Readonly<{ tasks: Pick<Tasks, 'find' | 'view'> }>
 
 export function makeExec(parts: Parts) {
   return {
@@ -77,7 +78,7 @@ function plan({ tasks }: Parts, which: string, spec: ExecSpec) {
     throw new UsageError(`a privileged exec is not supported for task "${task.name}", which runs in a container; `
       + 'omit --privileged', { task: task.name })
   }
-  const { capabilities, ...place } = tasks.execPlace(task.id, spec.user)
+  const { capabilities, ...place } = execPlaceOf(tasks.find(task.id), spec.user)
   const words = execWords(task, spec.command, {
     place: { ...place, workdir: spec.workdir ?? place.workdir, capabilities: spec.privileged ? undefined : capabilities },
     env: [...spec.tty ? ['TERM=xterm'] : [], ...spec.env], isTerminal: spec.tty, window: spec.window,

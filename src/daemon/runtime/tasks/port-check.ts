@@ -1,9 +1,31 @@
-// Whether a task serves a TCP port, as its health check asks. Nothing connects to it: the kernel knows who
+// The ports that a task serves, for its health check and its readiness. Nothing connects to it: the kernel knows who
 // listens, and would take connections also for a process that is stopped.
 import { pidsInCgroup } from '../../../kernel/process/cgroup.ts'
-import { isStopped } from '../../../kernel/process/processes.ts'
-import { hasSocket, listeners } from '../../../kernel/socket/port-holders.ts'
+import { isProcess, isStopped } from '../../../kernel/process/processes.ts'
+import { hasSocket, listeners, openPorts, socketCount } from '../../../kernel/socket/port-holders.ts'
+import { attachmentOf } from '../../network/attachment/kinds.ts'
+import type { DnsServers } from '../../network/dns/servers.ts'
+import type { TaskRecord } from '../../store/state.ts'
 import type { Verdict } from './health.ts'
+import { pidsOfTask } from './host-network.ts'
+
+/** Ports at which the network reaches it, "80/tcp"; null when it has ended. @param served see openPorts() */
+export function openPortsOf(task: TaskRecord | undefined, cgroup: string | null, dns: DnsServers,
+  served: readonly string[]): ReadonlySet<string> | null {
+  if (task === undefined || task.pid === null || !isProcess(task.pid, task.pidStart ?? '')) return null
+  // The name server has one socket of each protocol there.
+  if (dns.serves(task.id) && socketCount(task.pid) === 2) return new Set()
+  return openPorts(task.pid, served, ownersOf(task, cgroup))
+}
+
+export function checkTaskPort(task: TaskRecord, cgroup: string | null, port: number): Verdict {
+  return checkPort(task.pid ?? 0, cgroup, port, ownersOf(task, cgroup))
+}
+
+/** On the host network, only the sockets of the task's own processes count. */
+function ownersOf(task: TaskRecord, cgroup: string | null): number[] | undefined {
+  return attachmentOf(task).netns === 'host' ? pidsOfTask({ id: task.id, cgroup }) : undefined
+}
 
 /**
  * @param pid    a process in the network namespace of the task

@@ -3,13 +3,13 @@ import { existsSync } from 'node:fs'
 import type { Clock } from '../../../base/clock.ts'
 import { ConflictError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import { logLimitsOf } from '../../../cluster/services/spec/log-options.ts'
+import { logLimitsOf, noLogsError } from '../../../cluster/services/spec/log-options.ts'
 import { closeDescriptor } from '../../../kernel/descriptor.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
 import type { Streams } from '../../../kernel/process/spawn.ts'
 import { resizeBelow, type WindowSize } from '../../../kernel/process/terminal.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import type { Table } from '../../store/table.ts'
+import type { NamedTable } from '../../store/table.ts'
 import type { AttachedClient, TaskSpec, TaskStdio } from './views.ts'
 import { type CopierParts, LogCopier } from './log-copier.ts'
 import { logPath } from './log-files.ts'
@@ -22,21 +22,23 @@ import { FIRST_CLIENT_MS, TaskStreams } from './task-streams.ts'
 
 type Parts = Omit<CopierParts, 'earlier'> & Readonly<{
   /** All tasks of this node. */
-  tasks: Table<TaskRecord>
+  tasks: NamedTable<TaskRecord>
   directoryOf: (task: TaskRecord) => string
 }>
 
 export class StreamsOfTasks {
   readonly #log: Log
   readonly #clock: Clock
-  readonly #records: Table<TaskRecord>
+  readonly #records: NamedTable<TaskRecord>
   readonly #tasks = new Map<string, TaskStreams>()
   readonly #copier: LogCopier
+  readonly #directoryOf: Parts['directoryOf']
 
   constructor({ directoryOf, tasks, ...parts }: Parts) {
     this.#log = parts.log
     this.#clock = parts.clock
     this.#records = tasks
+    this.#directoryOf = directoryOf
     this.#copier = new LogCopier({ ...parts, earlier: () => tasks.list().flatMap(task => {
       const { pid, pidStart } = task
       const directory = directoryOf(task)
@@ -92,6 +94,13 @@ export class StreamsOfTasks {
       this.#log.error({ task: task.name, err: error }, 'failed to reattach to task terminal or pipes; '
         + 'the task may block when their buffers fill')
     }
+  }
+
+  /** @throws NotFoundError, or ConflictError if it keeps no log */
+  logPathOf(which: string): string {
+    const task = this.#records.find(which)
+    if (task.logDriver === 'none') throw noLogsError('task', task.name)
+    return logPath(this.#directoryOf(task))
   }
 
   applyLogLimit(): void {

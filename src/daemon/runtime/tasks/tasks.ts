@@ -8,12 +8,10 @@ import { ConflictError, LimitError, messageOf } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { Turns } from '../../../base/turns.ts'
 import { SETUP_MS_MAX } from '../../../cluster/services/spec/limits.ts'
-import { noLogsError } from '../../../cluster/services/spec/log-options.ts'
 import { outOfMemoryText } from '../../../cluster/services/spec/resources.ts'
 import type { HealthCheck } from '../../../cluster/services/rows.ts'
 import { untilEnded } from '../../../kernel/process/adopted.ts'
 import { isProcess } from '../../../kernel/process/processes.ts'
-import { openPorts, socketCount } from '../../../kernel/socket/port-holders.ts'
 import { attachmentOf } from '../../network/attachment/kinds.ts'
 import type { AttachmentParts } from '../../network/attachment/steps.ts'
 import type { Exclusive } from '../../common/exclusive.ts'
@@ -22,22 +20,19 @@ import { hasEnded } from '../../store/task-record.ts'
 import { Images } from '../images/images.ts'
 import { layerOf, removeLayer } from '../images/layers.ts'
 import type { TaskRecord } from '../../store/state.ts'
-import type { AttachedClient, ExecPlaceView, TaskSpec, TaskStdio, TaskView } from './views.ts'
+import type { TaskSpec, TaskView } from './views.ts'
 import { Volumes } from '../volumes/volumes.ts'
 import { backgroundReason } from './background.ts'
-import { TaskCgroups } from './cgroups.ts'
+import type { TaskCgroups } from './cgroups.ts'
 import { netnsOf } from '../../network/networks/endpoints.ts'
-import { execPlaceOf } from './exec-place.ts'
 import type { Networks } from '../../network/networks/networks.ts'
 import { ExitWatcher } from './exits.ts'
 import { prepareContainer, taskDirectory, writeTaskFiles } from './files.ts'
 import { HealthMonitor, type HealthStatus, type Verdict } from './health.ts'
-import { pidsOfTask } from './host-network.ts'
-import { logPath } from './log-files.ts'
 import { withMounts } from './mount-sources.ts'
 import { ownMounts } from './own-mounts.ts'
 import { planTask } from './plan.ts'
-import { checkPort } from './port-check.ts'
+import { checkTaskPort } from './port-check.ts'
 import { exitCodeOf, type Home, isHalfMade, killRest, runBeside, signalTask, startProcess } from './processes.ts'
 import { leavePlaces, makePlaces } from './secret-files.ts'
 import { StreamsOfTasks } from './streams.ts'
@@ -63,13 +58,13 @@ export class Tasks {
   readonly images: Images
   readonly volumes: Volumes
   readonly unit: TasksUnit
+  readonly streams: StreamsOfTasks
   /** Called before a signal is sent to a task. */
   onSignal: (task: TaskRecord, signal: number) => void = () => {}
-  readonly #streams: StreamsOfTasks
   /** Settles when the ends of tasks from before a restart are watched: what waits for one needs it. */
   readonly #recovered = Promise.withResolvers<void>()
 
-  constructor(parts: TaskParts, cgroups = new TaskCgroups(parts.log)) {
+  constructor(parts: TaskParts, cgroups: TaskCgroups) {
     const { changes, clock, config, log, state } = parts
     this.#parts = parts
     this.#changes = changes
@@ -80,7 +75,7 @@ export class Tasks {
     this.images = new Images(parts, clock)
     this.volumes = new Volumes(parts, id => cgroups.pathOf({ id }))
     this.unit = new TasksUnit(log)
-    this.#streams = new StreamsOfTasks({
+    this.streams = new StreamsOfTasks({
       log: log, clock, bytesMax: () => config.tasks.logOctetsMax,
       pidPath: `${config.paths.state}/log-copier.pid`, cgroup: cgroups.pathOf({ id: 'log-copier' }),
       tasks: state.tasks, directoryOf: task => taskDirectory(parts, task),
@@ -116,29 +111,8 @@ export class Tasks {
     return this.health.reaches(id, ...statuses)
   }
 
-  /** Ports at which the network reaches it, "80/tcp"; null when it has ended. @param served see openPorts() */
-  openPorts(id: string, served: readonly string[]): ReadonlySet<string> | null {
-    const task = this.#parts.state.tasks.get(id)
-    if (task === undefined || task.pid === null || !isProcess(task.pid, task.pidStart ?? '')) return null
-    if (task.hostNetwork === true) return openPorts(task.pid, served, pidsOfTask(this.#homeOf(task)))
-    // The name server has one socket of each protocol there.
-    return this.#parts.dns.serves(id) && socketCount(task.pid) === 2 ? new Set() : openPorts(task.pid, served)
-  }
-
-  /** @throws ConflictError if it keeps no log */
-  logPathOf(which: string): string {
-    const task = this.find(which)
-    if (task.logDriver === 'none') throw noLogsError('task', task.name)
-    return logPath(taskDirectory(this.#parts, task))
-  }
-
-  /** The configuration has been reloaded. */
-  applyLogLimit(): void {
-    this.#streams.applyLogLimit()
-  }
-
   /** Whether the task has ended and all of its output is in its log. */
-  isLogComplete(which: string): boolean {
+  isFinished(which: string): boolean {
     const task = this.find(which)
     return hasEnded(task) && this.#exits.of(task) === undefined
   }
@@ -160,19 +134,6 @@ export class Tasks {
   async #untilWatched(task: TaskRecord): Promise<void> {
     await this.#recovered.promise
     if (!task.complete) await this.#changes.run(() => {})
-  }
-
-  execPlace(which: string, user?: string): ExecPlaceView {
-    return execPlaceOf(this.find(which), user)
-  }
-
-  attachClient(which: string, client: AttachedClient): TaskStdio {
-    return this.#streams.attach(this.find(which), client)
-  }
-
-  /** Tasks live on, and keep their terminals. */
-  closeStreams(): Promise<void> {
-    return this.#streams.close()
   }
 
   /** Have the image of a task and all that it mounts, and make the change that runs it. It may take long, so not in a turn. */
@@ -263,7 +224,7 @@ export class Tasks {
     const lives = task.pid !== null && task.pidStart !== null && isProcess(task.pid, task.pidStart)
     this.#cgroups.gather(task, lives ? task.pid : null)
     if (lives) this.unit.register(task, this.#homeOf(task))
-    this.#streams.takeUp(task, this.#homeOf(task))
+    this.streams.takeUp(task, this.#homeOf(task))
     if (await this.endAbandoned(task)) return
     if (task.command.length > 0 && !lives) return this.#finish(task)
     if (task.state === 'stopping') this.#update(task, { state: 'running' }) // the stop ended with the last daemon
@@ -292,7 +253,7 @@ export class Tasks {
   /** A task that had ended before a restart holds nothing in the kernel. */
   async tidy(task: TaskRecord): Promise<void> {
     await this.#detach(task)
-    await this.#streams.end(task, this.#homeOf(task))
+    await this.streams.end(task, this.#homeOf(task))
     if (task.remove) await this.discard(task)
   }
 
@@ -362,7 +323,7 @@ export class Tasks {
     // It has no process whose end would tell the next daemon to finish this.
     if (task.command.length === 0) this.#update(task, { state: 'exited', remove: true })
     await this.#detach(task)
-    await this.#streams.end(task, this.#homeOf(task))
+    await this.streams.end(task, this.#homeOf(task))
     // First, for its output may be what has filled the disk.
     rmSync(taskDirectory(this.#parts, task), { recursive: true, force: true })
     if (task.image !== null) {
@@ -381,7 +342,7 @@ export class Tasks {
     const home = this.#homeOf(task)
     if (task.rootfs !== null) prepareContainer(task.rootfs, home.directory, home.layer, this.#cgroups.groupsOf(task))
     const mounts = ownMounts(this.#parts, task, home.directory)
-    const started = this.#streams.around(task, home, spec, stdio =>
+    const started = this.streams.around(task, home, spec, stdio =>
       startProcess(task, home, { mounts, contents: spec.contents ?? [], stdio, window: spec.window }))
     this.#update(task, { complete: true, pid: started.pid, pidStart: started.pidStart,
       startedAt: new Date(this.#clock.wallMs()).toISOString() })
@@ -411,7 +372,7 @@ export class Tasks {
 
   /** @param ended with the exit code of the shim, if that is known */
   #watchExit(task: TaskRecord, ended: Promise<number | null>): void {
-    this.#exits.watch(task, ended.then(() => this.#streams.met(task)), async () => this.#finish(task, await ended))
+    this.#exits.watch(task, ended.then(() => this.streams.met(task)), async () => this.#finish(task, await ended))
   }
 
   #watchHealth(task: TaskRecord, status?: HealthStatus): void {
@@ -420,10 +381,7 @@ export class Tasks {
   }
 
   async #check(task: TaskRecord, { command, tcpPort, timeoutMs }: HealthCheck): Promise<Verdict> {
-    if (tcpPort !== null) {
-      return checkPort(task.pid ?? 0, this.#cgroups.pathOf(task), tcpPort,
-        task.hostNetwork === true ? pidsOfTask(this.#homeOf(task)) : undefined)
-    }
+    if (tcpPort !== null) return checkTaskPort(task, this.#cgroups.pathOf(task), tcpPort)
     try {
       const { exitCode, output } = await runBeside(task, this.#homeOf(task), command, timeoutMs)
       return exitCode === null
@@ -443,16 +401,16 @@ export class Tasks {
     if (!this.#parts.state.tasks.has(task)) return
     const exitCode = exitCodeOf(taskDirectory(this.#parts, task)) ?? shimExitCode ?? KILLED_EXIT_CODE
     const finishedAt = new Date(this.#clock.wallMs()).toISOString()
-    this.#streams.release(task)
+    this.streams.release(task)
     const reason = this.isInterrupted(task) ? null
       : await backgroundReason({ ...task, exitCode, finishedAt }, this.#cgroups.pathOf(task), this.#clock)
-    await this.#streams.flush(task, this.#homeOf(task))
+    await this.streams.flush(task, this.#homeOf(task))
     this.#update(task, { state: 'exited', pid: null, pidStart: null, exitCode, finishedAt, error: reason })
     if (exitCode !== 0 && task.resources !== null && (task.oomKilled || this.#cgroups.wasOutOfMemory(task))) {
       this.#update(task, { oomKilled: true, error: outOfMemoryText(task.resources) })
     }
     await this.#detach(task)
-    await this.#streams.end(task, this.#homeOf(task))
+    await this.streams.end(task, this.#homeOf(task))
     const { error, name } = task
     this.#parts.log.info({ task: name, exitCode, ...error === null ? {} : { error } }, 'task exited')
     if (task.remove && task.complete) await this.discard(task)
