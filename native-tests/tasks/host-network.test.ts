@@ -11,7 +11,9 @@ const ROOT = '/var/lib/host-box'
 const KINDS = { process: { readOnly: true }, rootfs: { runtime: 'crun', rootfs: ROOT }, terminal: { tty: true } } as const
 const NAMES = Object.keys(KINDS)
 const VIEW = 'readlink /proc/self/ns/net; hostname; ls /sys/class/net | cat; cat /etc/resolv.conf /etc/hosts'
-const NETWORK = `ip -br link; ip -4 -br address; ip -4 route; ip rule; nft -s list ruleset
+// A new daemon replaces its tables in no fixed order.
+const NETWORK = `ip -br link; ip -4 -br address; ip -4 route; ip rule
+  nft list tables | sort | while read -r table; do nft -s list $table; done
   cd /proc/sys/net/ipv4; cat ip_unprivileged_port_start ping_group_range`
 
 const client = () => lab.client(NODE)
