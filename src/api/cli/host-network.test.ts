@@ -41,7 +41,6 @@ test('a service on the host network declares ports but forwards none', async t =
   t.regex((await create('-p mode=host,target=80 --update-order start-first')).stderr, /use stop-first/)
   t.like((await client.service('s')).spec,
     { task: { hostNetwork: true, networks: [] }, ports: [{ mode: 'host', published: 80, target: 80 }] })
-  t.true((await client.networks()).some(({ name }) => name === 'ingress'), 'an older manager would attach it')
   t.regex((await run('service', 'inspect', '--pretty', 's')).stdout, /^Networks: host $/m)
 
   const update = (words: string) => run('service', 'update', '-d', ...words.split(' '), 's')

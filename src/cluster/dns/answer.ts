@@ -133,9 +133,8 @@ function addresses(network: NetworkNames, found: Found, type: number, random: Ra
 function noteMissingIpv6(network: NetworkNames, { tasks }: Found, note: Note): void {
   if (network.subnets.subnet6 === undefined) return note(`network ${network.name} was created without --ipv6`)
   const without = tasks.filter(task => !hasIpv6(network, task))
-  for (const { name, node } of without.slice(0, TASKS_NAMED_MAX)) {
-    note(`task ${name} has no IPv6 address: ${network.supportsIpv6(node)
-      ? `see \`tapmesh network inspect ${network.name}\` on its node` : 'its node runs an older release'}`)
+  for (const { name } of without.slice(0, TASKS_NAMED_MAX)) {
+    note(`task ${name} has no IPv6 address: see \`tapmesh network inspect ${network.name}\` on its node`)
   }
 }
 

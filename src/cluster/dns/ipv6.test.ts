@@ -10,14 +10,13 @@ import { NameIndex, networkNames } from './names.ts'
 import { reverseName } from './reverse.ts'
 
 const web = [taskOf('web.1', '10.0.1.10'), taskOf('web.2', '10.0.1.11')]
-const mixed = [taskOf('mixed.1', '10.0.1.20'), { ...taskOf('mixed.2', '10.0.1.21'), node: 'older' }]
+const mixed = [taskOf('mixed.1', '10.0.1.20'), { ...taskOf('mixed.2', '10.0.1.21'), noIpv6: true }]
 const off: DirectoryTask = { ...taskOf('off', '10.0.1.30'), noIpv6: true }
 const index = new NameIndex()
 for (const task of [...web, ...mixed, off]) index.toggleTask({ ...task, network: 'id' }, true)
 for (const service of [serviceOf('web', '10.0.1.2', web), serviceOf('mixed', '10.0.1.3', mixed),
   serviceOf('rr', null, mixed, { endpointMode: 'dnsrr' })]) index.toggleService({ ...service, network: 'id' }, true)
-const DUAL = networkNames('id', { name: 'dual', subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }, index,
-  node => node !== 'older')
+const DUAL = networkNames('id', { name: 'dual', subnet: '10.0.1.0/24', subnet6: 'fd00:1::/64' }, index)
 
 const reverse = (address: string): string => reverseName(IpAddress.tryParse(address)!)
 

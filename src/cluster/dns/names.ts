@@ -17,8 +17,6 @@ export type NetworkNames = Readonly<{
   /** Its subnets, parsed. */
   prefixes: readonly Prefix[]
   index: NameIndex
-  /** Whether the node of this ID gives its tasks IPv6 addresses. */
-  supportsIpv6: (node: string) => boolean
 }>
 
 /** Each key is the id of a network, a space, and a name in lower case or an address. */
@@ -50,10 +48,10 @@ export class NameIndex {
 }
 
 export function networkNames(id: string, { name, subnet, subnet6 }: Subnets & Readonly<{ name: string }>,
-  index: NameIndex, supportsIpv6: NetworkNames['supportsIpv6'] = () => true): NetworkNames {
+  index: NameIndex): NetworkNames {
   const prefix6 = subnet6 === undefined ? null : Prefix.tryParse(subnet6)
   return { id, name, label: name.toLowerCase(), subnets: { subnet, subnet6 },
-    prefixes: [parsePrefix(subnet), ...prefix6 === null ? [] : [prefix6]], index, supportsIpv6 }
+    prefixes: [parsePrefix(subnet), ...prefix6 === null ? [] : [prefix6]], index }
 }
 
 /** Null if the task has no IPv6 address. */
@@ -70,8 +68,8 @@ export function addresses6Of(network: NetworkNames, { addresses, tasks }: Found)
     .map(address => ipv6Of(network.subnets, address)!)
 }
 
-export function hasIpv6({ subnets, supportsIpv6 }: NetworkNames, { node, noIpv6 }: DirectoryTask): boolean {
-  return subnets.subnet6 !== undefined && noIpv6 !== true && supportsIpv6(node)
+export function hasIpv6({ subnets }: NetworkNames, { noIpv6 }: DirectoryTask): boolean {
+  return subnets.subnet6 !== undefined && noIpv6 !== true
 }
 
 /** A removed service keeps only the names that no other service has. */

@@ -36,6 +36,8 @@ export const FEATURES = {
   /** Published ports with a host address or `allow`. */
   portOptions: 3,
   policy: 3,
+  /** Networks that every node exposes to its host. */
+  exposure: 3,
   serviceFields: 4,
 } as const
 export type Feature = keyof typeof FEATURES

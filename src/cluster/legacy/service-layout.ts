@@ -73,6 +73,6 @@ export function legacySpecOf({ task, ...settings }: ServiceSpec): object {
 }
 
 /** A node below level 3 ignores the address, the family and `allow`, and would publish such a port to everybody. */
-function portListOf({ allow, family, hostIp }: PublishedPort): 'open' | 'bound' | 'restricted' {
+export function portListOf({ allow, family, hostIp }: PublishedPort): 'open' | 'bound' | 'restricted' {
   return allow !== undefined ? 'restricted' : hostIp !== undefined || family === 'ipv6' ? 'bound' : 'open'
 }

@@ -4,14 +4,30 @@ import { FEATURES } from '../features/level.ts'
 import { type Capability, levelOfCapability } from '../legacy/capabilities.ts'
 import { capabilitiesOf, isLegacy, legacyTemplate, newerOptions } from '../legacy/template.ts'
 import { FORMER_IDS_MAX, type ServiceSpec, type ServiceTemplate } from './rows.ts'
+import { dockerApiOf } from './spec/docker-socket.ts'
 import { hasSameTasks } from './spec/effect.ts'
 import { idsOf, newTemplateId } from './templates.ts'
 
 /** What a template needs because of its networks, secrets and configs. */
 export type OuterNeeds = readonly Extract<Capability, 'sealing' | 'templates' | 'ipv6'>[]
 
+/** The features of `task` that `before` lacks, each with the level that it needs. */
+export function addedFeatures(task: ServiceTemplate, before: ServiceTemplate | undefined,
+  needs: OuterNeeds): [string, number][] {
+  const all = [...neededLevels(task, needs)]
+  if (before === undefined) return all
+  if (hasSameTasks(task, before)) return []
+  // A row written below level 3 mounts Docker's socket without the option.
+  const dockerApi = before.dockerApi ?? dockerApiOf({ mounts: before.mounts })
+  const had = neededLevels({ ...before, dockerApi }, isLegacy(before) ? recordedNeeds(before) : needs)
+  return all.filter(([feature]) => !had.has(feature))
+}
+
+const recordedNeeds = (task: ServiceTemplate): OuterNeeds =>
+  capabilitiesOf(task).filter(one => one === 'sealing' || one === 'templates' || one === 'ipv6')
+
 /** The feature level that each of the template's features needs, by the name of the feature. */
-export function neededLevels(task: ServiceTemplate, needs: OuterNeeds): Map<string, number> {
+function neededLevels(task: ServiceTemplate, needs: OuterNeeds): Map<string, number> {
   return new Map([
     ...capabilitiesOf(legacyTemplate(task, needs)).map(one =>
       [one.replace('option.', ''), levelOfCapability(one)] as const
@@ -48,6 +64,5 @@ export function withNextIteration(spec: ServiceSpec, before: ServiceSpec | undef
   const task = { ...spec.task, job: { ...job, startedAt } }
   if (!isLegacy(task))
     return { ...spec, task: { ...task, identity: { ...identity!, id: newTemplateId(task), formerIds: undefined } } }
-  const needs = capabilitiesOf(task).filter(one => one === 'sealing' || one === 'templates' || one === 'ipv6')
-  return { ...spec, task: legacyTemplate(task, needs) }
+  return { ...spec, task: legacyTemplate(task, recordedNeeds(task)) }
 }

@@ -49,7 +49,7 @@ export function define(command: Command): void {
     .option('--internal', 'give tasks no egress through this network')
     .option('--default-deny', 'its tasks accept only the connections that a policy allows, also on their other networks '
       + 'and published ports: see `tapmesh policy create`')
-    .option('--expose', 'give every node access, as `tapmesh network expose` does; older releases do not follow')
+    .option('--expose', 'give every node access, as `tapmesh network expose` does')
     .action(async (name: string, options: Options) => {
       const { driver, ipv6, vni, mtu, label, internal = false } = options
       const [subnet, subnet6] = byFamily('--subnet', options.subnet)

@@ -1,6 +1,6 @@
 // `service rebalance`: a rollout that changes no spec, and replaces only the tasks that must move for an even spread.
 import { ConflictError } from '../../../base/errors.ts'
-import { supports } from '../../features/level.ts'
+import { type ClusterLevels, FEATURES, requireLevel } from '../../features/level.ts'
 import { deciderOf, type OrchestrationFacts } from '../placement/decide.ts'
 import type { ServiceFact } from '../facts.ts'
 import { isJob } from '../jobs.ts'
@@ -32,7 +32,7 @@ export function slotsToMove(placement: Placement, service: ServiceFact, slots: r
  * move there is nothing to write.
  * @throws ConflictError if the service or the cluster cannot be rebalanced
  */
-export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, wallMs: number,
+export function planRebalance(facts: OrchestrationFacts & ClusterLevels, service: ServiceFact, wallMs: number,
 ): { row: RolloutRow | null; moves: number } {
   const { generation, id, spec } = service
   const refuse = (why: string) => new ConflictError(`service "${spec.name}" cannot be rebalanced: ${why}`,
@@ -41,8 +41,7 @@ export function planRebalance(facts: OrchestrationFacts, service: ServiceFact, w
   if (spec.mode === 'global') throw refuse('a global service already runs one task on each node')
   const volume = volumeOf(spec, '{{.Task.Slot}}')
   if (volume !== null) throw refuse(`its tasks are pinned to the nodes that hold volume "${volume}"`)
-  const older = facts.nodes.find(node => node.isAlive && !supports(node, 'standby'))
-  if (older !== undefined) throw refuse(`${older.name} runs an older release; upgrade it first`)
+  requireLevel(facts, FEATURES.standby, `rebalancing service "${spec.name}"`)
   const decider = deciderOf(facts)
   const slots = decider.slotsOf(id)!.ordered
   const rollout = facts.rollouts.get(id)

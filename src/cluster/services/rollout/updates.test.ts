@@ -286,7 +286,7 @@ test('with a node of an older release, tasks are replaced in place without stand
   cluster.update({ command: ['new'], force: 1 })
   t.deepEqual(cluster.good.map(({ program }) => program), ['new', 'new', 'new'])
   t.true(cluster.facts.tasks.every(({ standby }) => standby === undefined))
-  t.throws(() => cluster.rebalance(), { message: /node1 runs an older release/ })
+  t.throws(() => cluster.rebalance(), { message: /needs feature level 3.* node node1$/ })
 })
 
 test('a removed service stays removed when another manager changes it concurrently, and its rows expire', t => {

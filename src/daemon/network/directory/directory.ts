@@ -6,7 +6,6 @@ import { compareText } from '../../../base/text.ts'
 import { WatchedMap } from '../../../base/watched-map.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import { type DirectoryService, type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
 import { accepts } from '../../../cluster/services/spec/port-claims.ts'
 import { leaseKey, type PublishedPort, taskName } from '../../../cluster/services/rows.ts'
@@ -104,9 +103,8 @@ export class Directory {
     if (this.#definitions.get(service)?.ports.some(preservesIpv6)) this.#staleServices.add(`${INGRESS_ID}/${service}`)
   }
 
-  /** Older nodes give their tasks no IPv6 address. */
   #isDualStack(records: ClusterRecords, { id, node }: ListedTask): boolean {
-    return supports(records.nodes.get(node), 'ipv6') && this.#endpoints.get(`${node}/${id}`)
+    return this.#endpoints.get(`${node}/${id}`)
       .some(key => records.networks.get(this.tasks.get(key)?.network ?? '')?.subnet6 !== undefined)
   }
 

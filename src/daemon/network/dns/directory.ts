@@ -4,7 +4,6 @@ import { WatchedMap } from '../../../base/watched-map.ts'
 import type { Asker } from '../../../cluster/dns/answer.ts'
 import { NameIndex, type NetworkNames, networkNames } from '../../../cluster/dns/names.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import { type DirectoryTask, endpointTask } from '../../../cluster/services/directory.ts'
 import type { NodeState } from '../../store/node-state.ts'
 import { hostTaskId } from '../../store/records/shapes.ts'
@@ -88,7 +87,6 @@ export class NameDirectory {
     const network = shared ?? this.#state.networks.get(id)
     this.#networks.delete(id)
     if (network === undefined || network.name === INGRESS_NETWORK || !tryPrefix(network.subnet)) return
-    this.#networks.set(id, shared === undefined ? networkNames(id, network, this.#local)
-      : networkNames(id, network, this.#shared, node => supports(this.#state.link?.records.nodes.get(node), 'ipv6')))
+    this.#networks.set(id, networkNames(id, network, shared === undefined ? this.#local : this.#shared))
   }
 }

@@ -2,9 +2,7 @@
 // that none of them is published: where a program has it the node could not serve it.
 import { fstatSync } from 'node:fs'
 import type { Cancel } from '../../../base/clock.ts'
-import { type Feature, supports } from '../../../cluster/features/level.ts'
-import { accepts, perFamily, portFamily } from '../../../cluster/services/spec/port-claims.ts'
-import type { PublishedPort } from '../../../cluster/services/rows.ts'
+import { accepts, perFamily } from '../../../cluster/services/spec/port-claims.ts'
 import { heldPorts, programsOf } from '../../../kernel/socket/port-holders.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { localAddressesOf } from '../../store/records/addresses.ts'
@@ -35,26 +33,14 @@ export function checkElsewhere(records: ClusterRecords, self: string, wanted: St
   }
 }
 
-/** Warnings about host addresses that may be mistyped, and about nodes that do not support a port. */
-export function unservedAddresses(records: ClusterRecords, ports: readonly (Steered & Pick<PublishedPort, 'allow'>)[],
-): string[] {
+/** Warnings about host addresses that may be mistyped. */
+export function unservedAddresses(records: ClusterRecords, ports: readonly Steered[]): string[] {
   const known = new Set([...records.nodes.values()].flatMap(localAddressesOf))
   const translated = new Map([...records.dataAddresses.values()].map(({ advertised, local }) => [advertised, local]))
   const named = new Set(ports.filter(port => !isLoopback(port)).flatMap(({ hostIp }) => hostIp ?? []))
-  const lacking = (feature: Feature): string[] =>
-    [...records.nodes.values()].filter(node => !supports(node, feature)).map(({ name }) => name)
-  const [old, ipv4Only, unfiltered] = [lacking('portOptions'), lacking('ipv6'), lacking('policy')]
-  return [
-    ...[...named].filter(address => !known.has(address)).map(address =>
-      translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
-        : `no node advertises ${address}: ports published on it are reachable only while a node has that address`),
-    ...old.length === 0 || ports.every(({ hostIp }) => hostIp === undefined) ? []
-      : [`ports with a host address are not served by nodes running an older release (${old.join(', ')}); upgrade them`],
-    ...ipv4Only.length === 0 || ports.every(port => portFamily(port) !== 'ipv6') ? []
-      : [`IPv6 ports are not served by nodes running an older release (${ipv4Only.join(', ')}); upgrade them`],
-    ...unfiltered.length === 0 || ports.every(({ allow }) => allow === undefined) ? []
-      : [`ports with allow= are not served by nodes running an older release (${unfiltered.join(', ')}); upgrade them`],
-  ]
+  return [...named].filter(address => !known.has(address)).map(address =>
+    translated.has(address) ? `${address} is translated by NAT; publish on ${translated.get(address)} instead`
+      : `no node advertises ${address}: ports published on it are reachable only while a node has that address`)
 }
 
 export class HostPorts {

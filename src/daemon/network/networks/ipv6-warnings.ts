@@ -1,5 +1,4 @@
 // Why IPv6 does not work everywhere in a dual-stack network: `network create` and `network inspect` show it.
-import { supports } from '../../../cluster/features/level.ts'
 import { hasKernelIpv6 } from '../../../kernel/device/sysctl.ts'
 import { IPV6_MTU_MIN_OCTETS } from '../../../wire/ipv6.ts'
 import type { NodeState } from '../../store/node-state.ts'
@@ -7,21 +6,12 @@ import type { NetworkRecord } from '../../store/state.ts'
 import { hasIpv6 } from './endpoints.ts'
 import type { NetworkView } from './views.ts'
 
-const NAMES_SHOWN_MAX = 8
-
 /** @param network with the MTU that is in use */
-export function ipv6Warnings({ link, pathMtu }: Pick<NodeState, 'link' | 'pathMtu'>, network: NetworkRecord,
+export function ipv6Warnings({ pathMtu }: Pick<NodeState, 'pathMtu'>, network: NetworkRecord,
 ): Pick<NetworkView, 'warnings'> {
-  const { mtu, name, scope, subnet6 } = network
+  const { mtu, name, subnet6 } = network
   if (subnet6 === undefined) return {}
   const warnings: string[] = []
-  const nodes = scope === 'swarm' ? [...link?.records.nodes.values() ?? []] : []
-  const older = nodes.filter(node => !supports(node, 'ipv6')).map(node => node.name).sort()
-  if (older.length > 0) {
-    const more = older.length > NAMES_SHOWN_MAX ? ` and ${older.length - NAMES_SHOWN_MAX} more` : ''
-    warnings.push(`network ${name} has no IPv6 on nodes with an older release: ${older.slice(0, NAMES_SHOWN_MAX).join(', ')}`
-      + `${more}; its services are not placed there until you upgrade them`)
-  }
   if (!hasIpv6(network)) {
     warnings.push(`network ${name} has no IPv6 on this node, because its MTU is ${mtu} and IPv6 requires `
       + `${IPV6_MTU_MIN_OCTETS}; raise the MTU of the underlay${pathMtu === null ? '' : ` (path MTU ${pathMtu})`}`)

@@ -5,7 +5,6 @@ import { makeObjectId } from '../../../base/ids.ts'
 import { fromUint32, parseAddress, parsePrefix, type Prefix, toUint32 } from '../../../base/ip.ts'
 import { hasLabel } from '../../../base/labels.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import { deriveSubnet, deriveVni } from '../../../cluster/networks/derived.ts'
 import { ipv6Of, requestedAddress } from '../../../cluster/networks/dual-stack.ts'
 import { HOST_NETWORK, isHostNetwork } from '../../../cluster/networks/host-network.ts'
@@ -30,7 +29,7 @@ import { exposureDevice } from '../exposure/names.ts'
 import { checkNetworkName, checkNotGateway } from '../egress/show.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { olderNodeWarnings } from '../../store/records/policies.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import {
   encodeRow, isHostRow, networkIdOf, type NetworkRow, ownerOf, TABLE_NETWORK,
 } from '../../store/records/shapes.ts'
@@ -76,6 +75,7 @@ export class Networks {
     const ofHost = await hostSubnets(this.#host)
     const { state, state: { link: cluster } } = this.#parts
     checkNetworkName(spec.name)
+    if (cluster !== null) checkLevel(cluster.records, spec)
     const isIngress = spec.name === INGRESS_NETWORK
     if (spec.encrypted === true) checkSealable(cluster)
     else if (isIngress) {
@@ -205,14 +205,12 @@ export class Networks {
     const { link: cluster } = state
     const network = this.#parts.plane.inUse(record)
     const { lastGiven: _, isHiddenHere: __, subnet6, ...shown } = network
-    const warnings = [...ipv6Warnings(state, network).warnings ?? [],
-      ...network.defaultDeny === true && cluster !== null ? olderNodeWarnings(cluster.records) : []]
     return {
       ...shown,
       ...subnet6 !== undefined && { subnet6, gateway6: ipv6Of(network, network.gateway)! },
       driver: 'overlay',
       ...exposureView(state, network),
-      ...warnings.length > 0 && { warnings },
+      ...ipv6Warnings(state, network),
       ingress: network.vni === VNI_INGRESS,
       peers: cluster === null || network.scope === 'local' ? [] : peersOf(cluster, network.id),
       ...network.encrypted === true && network.scope === 'swarm' && cluster !== null
@@ -366,6 +364,13 @@ function sharedRow(network: NetworkRecord, spec: NetworkSpec): NetworkRow | { se
   return spec.encrypted === true ? { sealed: row } : row
 }
 
+function checkLevel(records: ClusterRecords, { defaultDeny, encrypted, expose, ipv6, name }: NetworkSpec): void {
+  if (encrypted === true) requireFeature(records, 'encryption', `encrypted network "${name}"`)
+  if (ipv6 === true) requireFeature(records, 'ipv6', `dual-stack network "${name}"`)
+  if (defaultDeny === true) requireFeature(records, 'policy', `default-deny network "${name}"`)
+  if (expose === true) requireFeature(records, 'exposure', `exposing network "${name}" on every node`)
+}
+
 function checkDefaultDeny(cluster: ClusterLink | null, name: string): void {
   if (cluster === null) {
     throw new ConflictError('default-deny networks require a cluster, as policies do, and this node is not part of '
@@ -386,10 +391,10 @@ function checkSealable(cluster: ClusterLink | null): void {
     throw new ConflictError(
       'encrypted networks require cluster keys, and this cluster has none; create a cluster without --insecure')
   }
-  const old = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !hasCipher(labels))
-  if (old.length === 0) return
+  const unable = [...cluster.records.nodes.values()].filter(({ labels, role }) => role === 'manager' && !hasCipher(labels))
+  if (unable.length === 0) return
   throw new ConflictError('encrypted networks are not supported by these managers: '
-    + `${old.map(({ name }) => name).join(', ')}; upgrade all managers first, and run none in FIPS mode`)
+    + `${unable.map(({ name }) => name).join(', ')}; run their daemons outside FIPS mode`)
 }
 
 // ---- who uses a network, on this node and on all others ----
@@ -456,7 +461,7 @@ export function networkServices(parts: Parts, network: NetworkRecord): NetworkSe
   const keys = new Map(records.endpointsOf(network.id)
     .map(({ key, address }) => [`${ownerOf(key)} ${address}`, key]))
   const viewOf = ({ name, node, address, noIpv6 }: DirectoryTask) => ({
-    name, ...addressesOf(address, noIpv6 !== true && supports(records.nodes.get(node), 'ipv6')),
+    name, ...addressesOf(address, noIpv6 !== true),
     endpoint: keys.get(`${node} ${address}`) ?? '',
     host: records.nodes.get(node)?.address ?? '',
   })

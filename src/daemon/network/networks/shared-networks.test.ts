@@ -25,10 +25,11 @@ test('tasks that began sealed never speak in clear, and keep their default deny'
 })
 
 test('none is made while a manager could not serve it', async t => {
-  const nodes = new Map([['id', { name: 'elder', role: 'manager', labels: {} }]])
-  const parts = { state: memoryState({ link: { identity: { cluster: { insecure: false } }, records: { nodes } } }) }
+  const nodes = new Map([['id', { name: 'fips', role: 'manager', level: 4, labels: { 'tapmesh.sealing': '0' } }]])
+  const records = { nodes, facts: { nodes }, settings: new Map() }
+  const parts = { state: memoryState({ link: { identity: { cluster: { insecure: false } }, records } }) }
   await t.throwsAsync(new Networks(parts, { dump: async () => [] }).create({ name: 'private', encrypted: true }),
-    { message: /these managers: elder; upgrade all managers/ })
+    { message: /these managers: fips; run their daemons outside FIPS mode/ })
 })
 
 test('a worker that missed the removal of a network is not exposed in its non-attachable successor', t => {

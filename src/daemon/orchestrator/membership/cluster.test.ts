@@ -50,7 +50,7 @@ test('what managers say of a node stands beside what it says itself', t => {
 test('another role for an older release, or a worker that decides, is refused before anything is written', t => {
   const { records, update } = nodeBench()
   t.throws(() => update({ role: 'manager', availability: 'drain' }), {
-    instanceOf: ConflictError, message: /^cannot promote node node2: it runs an older release/,
+    instanceOf: ConflictError, message: /^changing the role of node node2 needs feature level 3.* node1, node2$/,
   })
   t.throws(() => nodeBench(false).update({ availability: 'drain' }), { message: /only managers/ })
   t.false(records.nodeSpecs.has('n2'))

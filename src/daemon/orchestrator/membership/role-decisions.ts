@@ -2,9 +2,9 @@
 import { ConflictError } from '../../../base/errors.ts'
 import type { Role } from '../../../cluster/identity/member.ts'
 import type { RoleRow } from '../../../cluster/identity/roles.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import { roleKey } from '../../store/records/cluster-rows.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { encodeRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'
 import type { NodeView } from './views.ts'
@@ -19,21 +19,15 @@ export function roleWrite(nodeId: string, row: RoleRow | null): Write {
 
 /** @throws ConflictError */
 export function checkRoleChange(records: ClusterRecords, nodes: readonly NodeView[], node: NodeView, role: Role): void {
-  const refuse = (reason: string): never => {
-    throw new ConflictError(`cannot ${role === 'manager' ? 'promote' : 'demote'} node ${node.name}: ${reason}`,
-      { node: node.name })
-  }
-  const isOld = ({ id }: NodeView): boolean => !supports(records.nodes.get(id), 'roles')
-  if (isOld(node)) refuse('it runs an older release that cannot change its role; upgrade it first')
+  requireFeature(records, 'roles', `changing the role of node ${node.name}`)
   if (role === 'manager') return
+  const refuse = (reason: string): never => {
+    throw new ConflictError(`cannot demote node ${node.name}: ${reason}`, { node: node.name })
+  }
   const managers = nodes.filter(other => other.role === 'manager' && other.id !== node.id)
   if (managers.length === 0) refuse('it is the last manager of the cluster; promote another node first')
   if (!managers.some(({ status }) => status === 'Ready')) {
     refuse(`no other manager is reachable; start ${namesOf(managers)}, or promote another node first`)
-  }
-  const old = nodes.filter(isOld)
-  if (old.length > 0) {
-    refuse(`nodes of an older release would still accept it as a manager; upgrade or remove ${namesOf(old)} first`)
   }
 }
 

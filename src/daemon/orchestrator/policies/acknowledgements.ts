@@ -4,7 +4,6 @@ import { z } from 'zod'
 import { ConflictError, messageOf, UsageError } from '../../../base/errors.ts'
 import { settlesWithin } from '../../../base/promises.ts'
 import { compareText } from '../../../base/text.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import type { Needs } from '../../network/parts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 
@@ -37,9 +36,8 @@ export class Acknowledgements {
   async collect(link: ClusterLink, id: string): Promise<string[]> {
     const { nodes, policyStamps, restarting } = link.records
     const stamp = policyStamps.get(id) ?? 0n
-    const able = [...nodes].filter(([, node]) => supports(node, 'policy'))
-      .sort(([, a], [, b]) => compareText(a.name, b.name))
-    const messages = await Promise.all(able.map(async ([node, { hidden, name }]) => {
+    const sorted = [...nodes].sort(([, a], [, b]) => compareText(a.name, b.name))
+    const messages = await Promise.all(sorted.map(async ([node, { hidden, name }]) => {
       if (hidden || restarting.has(node)) {
         return [`${name} is ${hidden ? 'down' : 'restarting'}: it will apply the change when it returns`]
       }

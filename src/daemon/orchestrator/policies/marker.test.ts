@@ -4,15 +4,15 @@ import { policyIdOf, TABLE_POLICY } from '../../../cluster/policy/rows.ts'
 import { missingPolicies } from '../../../cluster/policy/service-marks.ts'
 import { reversal } from '../../../cluster/services/rollout/changes.ts'
 import { requiresPolicy } from '../../../cluster/legacy/template.ts'
-import { previousKey, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { isCurrent, templateOf } from '../../../cluster/services/templates.ts'
 import { encodeRow, TABLE_NETWORK } from '../../store/records/shapes.ts'
 import { bench, input, NOW, WEB } from '../services/services.test-kit.ts'
 import { markWrites } from './marker.ts'
 
-function setUp(level = 3) {
-  const all = bench(true, level)
+function setUp() {
+  const all = bench(true, 3)
   const { parts, records } = all
   let stamp = 10n
   const row = (key = WEB) => records.facts.rows.get(key)!
@@ -100,13 +100,12 @@ test('labels and default-deny networks select a service when it is written', asy
 })
 
 test('no rollback loses the marks', async t => {
-  const { mark, row, services, setPolicy } = setUp(2)
+  const { mark, row, services, setPolicy } = setUp()
   await services.create(input())
   const first = row().spec
   await services.update('web', { envAdd: ['A=1'] })
   setPolicy('a', { ingress: [] })
-  t.is(mark(), 2)
-  t.true(requiresPolicy(row(previousKey(WEB)).spec.task), 'for an older manager')
+  t.is(mark(), 1)
   const automatic = reversal(row(), WEB, first, NOW, '').row
   t.true(requiresPolicy(automatic.spec.task))
   t.deepEqual(automatic.awaitedPolicies, row().awaitedPolicies)

@@ -1,12 +1,11 @@
 // Keeps the rows of services in line with the policies: see cluster/policy/service-marks.ts. Commands do that at once.
-// One manager repairs what they cannot see: concurrent commands, automatic rollbacks and writes of older managers.
+// One manager repairs what they cannot see: concurrent commands, automatic rollbacks and writes of managers below level 3.
 import { messageOf } from '../../../base/errors.ts'
 import { Throttle } from '../../../base/throttle.ts'
-import { type PolicyTables, withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
+import { withPolicyMarks } from '../../../cluster/policy/service-marks.ts'
 import { supports } from '../../../cluster/features/level.ts'
-import { requiresPolicy, specRequiringPolicy } from '../../../cluster/legacy/template.ts'
 import { serviceOfKey } from '../../../cluster/services/removals.ts'
-import { previousKey, type ServiceRow, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import type { Write } from '../../../cluster/tables/events.ts'
 import type { Needs } from '../../network/parts.ts'
@@ -85,19 +84,9 @@ function isResponsible({ isManager, nodeId, records: { facts } }: ClusterLink): 
 }
 
 /** The writes keep the version of the service, and replace no task. */
-export function markWrites(records: ClusterRecords, id: string, tables: PolicyTables = records): Write[] {
-  const { nodes, rows, services } = records.facts
-  if (!services.has(id)) return []
-  const changed = (key: string, mark: (row: ServiceRow) => ServiceRow): Write[] => {
-    const row = rows.get(key)
-    const marked = row && mark(row)
-    return marked === undefined || marked === row ? [] : [{ table: TABLE_SERVICE, key, value: encodeService(marked) }]
-  }
-  const writes = changed(id, row => withPolicyMarks(row, tables))
-  if ([...nodes.values()].every(node => node.role !== 'manager' || supports(node, 'policy'))) return writes
-  // An older manager rolls back to the previous row as it is.
-  return [...writes, ...changed(previousKey(id), row => {
-    const spec = specRequiringPolicy(row.spec, requiresPolicy(withPolicyMarks(row, tables).spec.task))
-    return spec === row.spec ? row : { ...row, spec }
-  })]
+export function markWrites(records: ClusterRecords, id: string): Write[] {
+  if (!records.facts.services.has(id)) return []
+  const row = records.facts.rows.get(id)!
+  const marked = withPolicyMarks(row, records)
+  return marked === row ? [] : [{ table: TABLE_SERVICE, key: id, value: encodeService(marked) }]
 }

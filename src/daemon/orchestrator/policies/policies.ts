@@ -8,14 +8,13 @@ import {
 } from '../../../cluster/policy/rows.ts'
 import { DEFAULT_DENY_PREFIX } from '../../../cluster/policy/select.ts'
 import type { PolicySpec } from '../../../cluster/policy/spec.ts'
-import { supports } from '../../../cluster/features/level.ts'
-import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
+import { largeOctetsOf } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
-import { checkLength } from '../services/size.ts'
 import { Acknowledgements } from './acknowledgements.ts'
-import { markWrites, ServiceMarker } from './marker.ts'
+import { ServiceMarker } from './marker.ts'
 import { policyViewer } from './show.ts'
 import type { PolicyChanged, PolicyView } from './views.ts'
 
@@ -52,6 +51,7 @@ export class Policies {
     const link = this.#managing('create policies')
     const { name } = spec
     const id = policyIdOf(name)
+    requireFeature(link.records, 'policy', `policy "${name}"`)
     if (link.records.policies.has(id)) {
       throw new ConflictError(`policy "${name}" already exists; change it with \`tapmesh policy update\``, { name })
     }
@@ -98,8 +98,11 @@ export class Policies {
 
   #write(link: ClusterLink, id: string, row: PolicyRow): void {
     const value = encodePolicy(row)
-    checkRoom(link.records, id, row.spec, value)
-    checkServices(link.records, id, row.spec)
+    const before = link.records.policies.get(id)
+    checkRoom(link.records, id, row.spec)
+    if (largeOctetsOf(value) > 0 && before !== undefined && largeOctetsOf(encodePolicy(before)) === 0) {
+      requireFeature(link.records, 'largeRows', `policy "${row.spec.name}", at ${value.length} bytes (over 4 KiB),`)
+    }
     link.checkDisk()
     link.write([{ table: TABLE_POLICY, key: id, value }])
   }
@@ -143,19 +146,8 @@ function findVersion(records: ClusterRecords, which: string, version: number | u
     + `${version}; inspect it again and retry`, { name: policy.name, version: policy.version })
 }
 
-/** @throws LimitError if the row of a service has no room for the mark that keeps it away from older nodes */
-function checkServices(records: ClusterRecords, id: string, spec: PolicySpec): void {
-  const { facts, networks, nodes, policies, policyStamps } = records
-  if ([...nodes.values()].every(node => supports(node, 'policy'))) return
-  const planned = new Map<string, { spec: PolicySpec; stamp: bigint }>(policies).set(id, { spec, stamp: 2n ** 64n })
-  const tables = { networks, policyStamps, policies: planned }
-  for (const service of facts.services.values()) {
-    for (const { value } of markWrites(records, service.id, tables)) checkLength(service.spec.name, value!, nodes.values())
-  }
-}
-
 /** @throws LimitError */
-function checkRoom({ nodes, policies }: ClusterRecords, id: string, spec: PolicySpec, value: Uint8Array): void {
+function checkRoom({ policies }: ClusterRecords, id: string, spec: PolicySpec): void {
   const { name } = spec
   const before = policies.get(id)
   const growth = policyBytes(spec) - (before === undefined ? 0 : policyBytes(before.spec))
@@ -163,11 +155,5 @@ function checkRoom({ nodes, policies }: ClusterRecords, id: string, spec: Policy
   if (growth > 0 && total > POLICIES_BYTES_MAX) {
     throw new LimitError(`policy "${name}" does not fit: all policies would take ${total} bytes (limit `
       + `${POLICIES_BYTES_MAX}); remove or shorten some`, { name })
-  }
-  // An older node cannot read a message that contains a large row, even of a table that it ignores.
-  const older = [...nodes.values()].filter(node => !supports(node, 'largeRows')).map(node => node.name).sort()
-  if (value.length > VALUE_OCTETS_MAX && older.length > 0) {
-    throw new LimitError(`policy "${name}" is too large (${value.length} bytes compressed, limit ${VALUE_OCTETS_MAX}) `
-      + `for the older release on ${older.join(', ')}; upgrade first, or split it into several policies`, { name })
   }
 }

@@ -7,7 +7,6 @@ import {
 import { DIRECTIONS, type PolicySpec, type TaskSelector } from '../../../cluster/policy/spec.ts'
 import { targetText } from '../../../cluster/policy/syntax.ts'
 import type { PublishedPort, ServiceSpec } from '../../../cluster/services/rows.ts'
-import { olderNodeWarnings } from '../../store/records/policies.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import { INGRESS_TASK, isHostRow, namedTaskKey } from '../../store/records/shapes.ts'
 import { closedPortWarning } from './closed-ports.ts'
@@ -24,7 +23,6 @@ type Workload = Readonly<{
 export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Readonly<{ id: string }>) => PolicyView {
   const workloads = workloadsOf(records)
   const networks = new Set([...records.networks.values()].map(({ name }) => name))
-  const older = olderNodeWarnings(records)
   const matchesAny = (selector: TaskSelector): boolean =>
     workloads.some(({ identity }) => matchesTask(selector, identity))
   const selectsAny = (target: TaskSelector): boolean =>
@@ -61,7 +59,7 @@ export function policyViewer(records: ClusterRecords): (policy: PolicyRow & Read
       warnings: [...unmatchedWarnings(unmatched), ...matching.filter(({ isOnHost }) => isOnHost).map(({ identity }) =>
         `service ${identity.service} uses the host network, where policies do not apply`),
       ...enforcesIngress(spec) ? selected.flatMap(workload => closedPortsOf(workload) ?? []) : [],
-      ...enforcesEgress(spec) ? selected.flatMap(nameServersOf) : [], ...older],
+      ...enforcesEgress(spec) ? selected.flatMap(nameServersOf) : []],
     }
   }
 }

@@ -12,7 +12,7 @@ const LOOPBACK = { hostIp: '127.0.0.1' }
 const NODE1 = { hostIp: '192.168.56.11' }
 
 test('a port with an address is stored where older releases do not publish it', async t => {
-  const { services, writes } = bench(true, 2)
+  const { services, writes } = bench(true, 3)
   const { service } = await services.create(input({ ports: [port(9001, 80, LOOPBACK), port(9002, 80)] }))
   t.deepEqual(JSON.parse(Buffer.from(writes[0][0].value)).spec.ports.map(one => one.published), [9002])
   t.like(service.spec.ports, [{ published: 9002, hostIp: undefined }, { published: 9001, ...LOOPBACK }])
@@ -20,9 +20,8 @@ test('a port with an address is stored where older releases do not publish it', 
 })
 
 test('one port can have several addresses, each with its own target', async t => {
-  const { services } = bench(true, 2)
-  const { pending } = await services.create(input({ ports: [port(9001, 80, LOOPBACK), port(9001, 80, { hostIp: '192.168.56.12' })] }))
-  t.deepEqual(pending, ['ports with a host address are not served by nodes running an older release (node1, node2, node3); upgrade them'])
+  const { services } = bench()
+  await services.create(input({ ports: [port(9001, 80, LOOPBACK), port(9001, 80, { hostIp: '192.168.56.12' })] }))
   for (const added of [port(9001, 80), port(9001, 81, LOOPBACK)]) {
     await t.throwsAsync(services.update('web', { portsAdd: [added] }), { message: /9001\/tcp is published twice/ })
   }

@@ -6,13 +6,14 @@ import { ConflictError, LimitError, NotFoundError, UsageError } from '../../../b
 import { findNamed } from '../../../base/ids.ts'
 import { present } from '../../../base/present.ts'
 import { checkNameCase } from '../../../cluster/dns/name-case.ts'
-import { clusterLevel, requireLevel } from '../../../cluster/features/level.ts'
+import { clusterLevel, FEATURES, requireLevel } from '../../../cluster/features/level.ts'
+import { portListOf } from '../../../cluster/legacy/service-layout.ts'
 import { isHiddenConstraint } from '../../../cluster/legacy/template.ts'
 import { checkHostNetwork, splitHostNetwork } from '../../../cluster/networks/host-network.ts'
 import { INGRESS_NETWORK } from '../../../cluster/networks/subnets.ts'
 import { parseConstraint, storedConstraint } from '../../../cluster/services/spec/constraints.ts'
 import type { NodeFact } from '../../../cluster/services/facts.ts'
-import { neededLevels, type OuterNeeds, withIdentity } from '../../../cluster/services/identity.ts'
+import { addedFeatures, type OuterNeeds, withIdentity } from '../../../cluster/services/identity.ts'
 import { givenHealth, keptHealth, storedHealth } from '../../../cluster/services/spec/given-health.ts'
 import { shownMode } from '../../../cluster/services/jobs.ts'
 import { checkLogging } from '../../../cluster/services/spec/log-options.ts'
@@ -289,9 +290,13 @@ function checked(draft: Draft, before: ServiceSpec | undefined, facts: PlanFacts
   const isDefault = task.dockerApi === 'read-only' && before?.task.dockerApi !== undefined
   const template = { ...task, constraints, networks, env: uniqueEnv(task.env), restart: restartOf(task),
     dockerApi: dockerApiOf(isDefault ? { mounts: task.mounts } : task) }
+  const planned = planPorts(serviceIdOf(name), name, ports, facts)
+  if (hasPortOptions(planned) && !hasPortOptions(before?.ports ?? [])) {
+    requireLevel({ nodes: [], ...facts }, FEATURES.portOptions,
+      `a port of service "${name}" with a host address, family=ipv6 or allow=`)
+  }
   return specOf({ ...draft, task: identified(name, template, before?.task, needs, facts),
-    update: policyOf(draft.update), rollback: policyOf(draft.rollback),
-    ports: planPorts(serviceIdOf(name), name, ports, facts) })
+    update: policyOf(draft.update), rollback: policyOf(draft.rollback), ports: planned })
 }
 
 /** @throws UsageError for an invalid placeholder */
@@ -303,15 +308,16 @@ export function outerNeeds({ labels, name, task }: Omit<ServiceSpec, 'ports'>, f
     ...attached.some(({ subnet6 }) => subnet6 !== undefined) ? ['ipv6'] as const : []]
 }
 
+const hasPortOptions = (ports: readonly PublishedPort[]): boolean => ports.some(port => portListOf(port) !== 'open')
+
 /** A service stays updatable while it needs nothing new. @throws ConflictError that names the nodes to upgrade */
 function identified(name: string, draft: ServiceTemplate, before: ServiceTemplate | undefined, needs: OuterNeeds,
   { maxLevel, nodes = [] }: PlanFacts): ServiceTemplate {
   const level = clusterLevel({ maxLevel, nodes })
   // A request has more fields, which must not count as changes.
   const task = Object.fromEntries(Object.entries(draft).filter(([key]) => key in storedTemplate.shape)) as ServiceTemplate
-  const had = before && neededLevels(before, needs)
-  for (const [feature, needed] of neededLevels(task, needs)) {
-    if (had?.has(feature) !== true) requireLevel({ maxLevel, nodes }, needed, `"${feature}" in service "${name}"`)
+  for (const [feature, needed] of addedFeatures(task, before, needs)) {
+    requireLevel({ maxLevel, nodes }, needed, `"${feature}" in service "${name}"`)
   }
   return withIdentity(task, before, needs, level)
 }

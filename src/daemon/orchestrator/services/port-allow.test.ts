@@ -4,14 +4,13 @@ import { bench, input, port } from './services.test-kit.ts'
 
 const OFFICE = { allow: ['192.0.2.0/24'] }
 
-test('a restricted port is stored where older releases do not publish it, and those are named', async t => {
-  const { services, writes } = bench(true, 2)
+test('a restricted port is stored where older releases do not publish it', async t => {
+  const { services, writes } = bench(true, 3)
   const ports = [port(9001, 80, OFFICE), port(9002, 80), port(9003, 80, { ...OFFICE, hostIp: '127.0.0.1' })]
-  const { pending, service } = await services.create(input({ ports }))
+  const { service } = await services.create(input({ ports }))
   const { spec } = JSON.parse(Buffer.from(writes[0][0].value))
   t.deepEqual([spec.ports.map(one => one.published), spec.boundPorts], [[9002], undefined])
   t.like(service.spec.ports, [{ published: 9002, allow: undefined }, { published: 9001, ...OFFICE }, OFFICE])
-  t.regex(pending.join(), /ports with allow= are not served by nodes running an older release \(node1, node2, node3\)/)
   t.is((await services.replace('web', input({ ports }))).service.version, 1)
 })
 

@@ -89,8 +89,6 @@ const refused: [name: string, change: Partial<ServiceInput>, error: Function, li
     /cannot be used with --endpoint-mode dnsrr/],
   ['runtime without files', { runtime: 'crun' }, UsageError, /requires --rootfs/],
   ['files without runtime', { rootfs: '/srv' }, UsageError, /--rootfs requires --runtime crun/],
-  ['too large for an older node', { env: [`A=${'x'.repeat(4000)}`] }, LimitError,
-    /service "web" is too large \(\d+ bytes, limit 4096\) for the older release on node1, node2, node3; upgrade/],
   ['too large for any node', { command: ['echo', 'x'.repeat(270_000)] }, LimitError,
     /service "web" is too large \(27\d{4} bytes, limit 262144\); shorten its command/],
   ['an alias longer than a name', { networks: [{ network: 'mynet', aliases: ['x'.repeat(64)] }] },
@@ -98,7 +96,7 @@ const refused: [name: string, change: Partial<ServiceInput>, error: Function, li
 ]
 for (const [name, change, error, line] of refused) {
   test(`refused, and nothing is written: ${name}`, async t => {
-    const { services, writes } = bench(true, name.includes('older node') ? 2 : 4)
+    const { services, writes } = bench()
     await services.create(input({ name: 'db', ports: [port(5432, 5432)] }))
     await t.throwsAsync(services.create(input(change)),
       { instanceOf: error as typeof ConflictError, message: line })

@@ -22,7 +22,7 @@ import type { PinnedImage } from '../../runtime/images/images.ts'
 import { checkElsewhere, unservedAddresses } from '../../network/ingress/host-ports.ts'
 import type { IngressPorts } from '../../network/ingress/ports.ts'
 import {
-  clusterLevels, contentFacts, nodeFacts, portConflictsOf, serviceFacts, serviceTables,
+  clusterLevels, contentFacts, nodeFacts, portConflictsOf, requireFeature, serviceFacts, serviceTables,
 } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { lostKey, TABLE_CLUSTER } from '../../store/records/shapes.ts'
@@ -132,8 +132,7 @@ export class Services {
     const pinned = await this.#pin(said.image, known)
     const { image, note } = imageOf(pinned, input.image === undefined ? said.image : undefined)
     note.push(...await this.#unusedHealth(planned, image))
-    // Also for the host network: an older manager that updates the service attaches it to the ingress network.
-    if (planned.ports.length > 0) await this.#parts.makeIngress()
+    if (usesIngress(planned)) await this.#parts.makeIngress()
     // No await from here on: the plan must still hold when it is written.
     const spec = planService(name, { ...input, ...said, image }, facts())
     const link = this.#needed()
@@ -196,7 +195,7 @@ export class Services {
     const pinned = await this.#pin(name, known)
     const { image, note } = imageOf(pinned, undefined, base.spec)
     note.push(...await this.#unusedHealth(first, image))
-    if (first.ports.length > 0) await this.#parts.makeIngress()
+    if (usesIngress(first)) await this.#parts.makeIngress()
     // No await from here on.
     const link = this.#needed()
     const service = namedServices(link.records).find(({ id }) => id === base.id)
@@ -243,7 +242,7 @@ export class Services {
     const link = this.#managing('rebalance services')
     const { id, name } = this.#find(which)
     const { records } = link
-    const facts = { nodes: nodeFacts(records), services: serviceFacts(records), ...serviceTables(records) }
+    const facts = { ...clusterLevels(records), services: serviceFacts(records), ...serviceTables(records) }
     const { moves, row } = planRebalance(facts, facts.services.find(one => one.id === id)!, this.#clock.wallMs())
     if (row !== null) {
       link.checkDisk()
@@ -350,13 +349,15 @@ export class Services {
     for (const port of added) checkElsewhere(records, nodeId, port)
   }
 
-  /** A service that is large already stays writable, so that it can be shortened for an older node. */
+  /** A service that is large already stays writable at any level, so that it can be shortened. */
   #checkLength(name: string, value: Uint8Array): void {
-    const { nodes, services } = this.#needed().records
+    checkLength(name, value)
+    if (largeOctetsOf(value) === 0) return
+    const { records } = this.#needed()
     const id = serviceIdOf(name)
-    const wasLarge = largeOctetsOf(value) > 0 && [services.get(id), services.get(previousKey(id))]
+    const wasLarge = [records.services.get(id), records.services.get(previousKey(id))]
       .some(row => row !== undefined && largeOctetsOf(encodeService(row)) > 0)
-    checkLength(name, value, wasLarge ? [] : nodes.values())
+    if (!wasLarge) requireFeature(records, 'largeRows', `service "${name}", at ${value.length} bytes (over 4 KiB),`)
   }
 
   /**
@@ -426,6 +427,8 @@ function imageOf(image: PinnedImage | undefined, program: string | undefined, be
 function provisional(name: string | undefined): ServiceImage | undefined {
   return name === undefined ? undefined : { name: withTag(name), reference: name }
 }
+
+const usesIngress = ({ ports, task }: ServiceSpec): boolean => ports.length > 0 && task.hostNetwork !== true
 
 function addedPorts({ ports }: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec['ports'] {
   const known = new Set(perFamily(before?.ports ?? []).map(portLabel))

@@ -19,7 +19,7 @@ function cluster() {
 test('an older node is named although it is down, until it is upgraded', async t => {
   const { services, setNode, writes } = cluster()
   setNode(3, {}, true)
-  await t.throwsAsync(services.create(input({ env })), { message: /older release on node3; upgrade or remove that/ })
+  await t.throwsAsync(services.create(input({ env })), { message: /\(over 4 KiB\), needs feature level 3.* node node3$/ })
   t.deepEqual(writes, [])
   setNode(3, OWN_LABELS)
   t.true((await services.create(input({ env }))).service.spec.task.env[0] === env[0])

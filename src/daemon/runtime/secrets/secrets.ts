@@ -9,10 +9,10 @@ import {
 import { uses } from '../../../cluster/secrets/rights.ts'
 import { CONTENT_NAME, contentId, contentRow, type ContentRow } from '../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../cluster/secrets/templating.ts'
-import { supports } from '../../../cluster/features/level.ts'
 import { previousKey } from '../../../cluster/services/rows.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import type { Needs } from '../../network/parts.ts'
+import { requireFeature } from '../../store/records/facts.ts'
 import { type ClusterLink, notInCluster } from '../../store/records/link.ts'
 import { encodeRow } from '../../store/records/shapes.ts'
 import type { SecretKeeper } from './keeper.ts'
@@ -71,7 +71,7 @@ export class Secrets {
     }
     if (templateDriver !== undefined) {
       checkContentTemplate({ kind, name, content })
-      checkManagersRender(link, kind, name)
+      requireFeature(link.records, 'templates', `the template driver of ${kind} "${name}"`)
     }
     link.checkDisk()
     const row = { name, octets: content.length, labels, templateDriver, createdAt: clock.wallMs() }
@@ -173,14 +173,6 @@ function checkInput(kind: ContentKind, name: string, content: Uint8Array): void 
   if (content.length > most) {
     throw new LimitError(`${kind} "${name}" is too large: ${content.length} bytes (maximum ${most})`, { name })
   }
-}
-
-/** An older manager would give the template to tasks as it is. @throws ConflictError */
-function checkManagersRender({ records }: ClusterLink, kind: ContentKind, name: string): void {
-  const older = [...records.nodes.values()].filter(node => node.role === 'manager' && !supports(node, 'templates'))
-  if (older.length === 0) return
-  throw new ConflictError(`${kind} "${name}" cannot have a template driver while managers run an older release; `
-    + `upgrade ${older.map(node => node.name).sort().join(', ')} first`, { name })
 }
 
 /** @throws LimitError its labels are too long */

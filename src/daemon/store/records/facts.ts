@@ -1,5 +1,5 @@
 // The cluster's records as the machines of cluster/services/ take them.
-import type { ClusterLevels } from '../../../cluster/features/level.ts'
+import { type ClusterLevels, type Feature, FEATURES, requireLevel } from '../../../cluster/features/level.ts'
 import { isHeld } from '../../../cluster/leases/allocator.ts'
 import type { ContentKind } from '../../../cluster/secrets/limits.ts'
 import type { RightsFacts } from '../../../cluster/secrets/rights.ts'
@@ -22,6 +22,11 @@ export function clusterLevels(records: ClusterRecords): ClusterLevels & { nodes:
 /** The highest feature level that a stored service needs. */
 export function levelInUse({ services }: ClusterRecords): number {
   return [...services.values()].reduce((level, { spec }) => Math.max(level, spec.task.identity?.level ?? 1), 1)
+}
+
+/** @throws ConflictError that names the nodes to upgrade */
+export function requireFeature(records: ClusterRecords, feature: Feature, subject: string): void {
+  requireLevel(clusterLevels(records), FEATURES[feature], subject)
 }
 
 type ContentFact = NetworkFact & Readonly<{ templateDriver: string | undefined }>
