@@ -11,8 +11,6 @@ export type MadeUp = {
   tasksOfNode: number
   services: number
   role?: 'manager' | 'worker'
-  /** false: a daemon from before there were such routes. */
-  isNew?: boolean
 }
 
 const AT = '2026-01-02T03:04:05.000Z'
@@ -34,7 +32,7 @@ export type Cluster = {
   close(): void
 }
 
-export async function serveMadeUp({ isNew = true, nodes, role = 'manager', services, tasksOfNode }: MadeUp,
+export async function serveMadeUp({ nodes, role = 'manager', services, tasksOfNode }: MadeUp,
 ): Promise<Cluster> {
   const folder = mkdtempSync(join(tmpdir(), 'tapmesh-ui-'))
   const cluster: Cluster = {
@@ -61,7 +59,7 @@ export async function serveMadeUp({ isNew = true, nodes, role = 'manager', servi
     '/v1/doctor': () => ({ nodes: ['node1'], notes: [], checks: [{ name: 'made-up', about: '', notTested: [],
       findings: [{ check: 'made-up', node: 'node1', text: 'UDP port 4789 is blocked', mend: 'nft list ruleset' }] }] }),
     '/v1/networks/mynet/services': () => contents(nodes, tasksOfNode, cluster.services),
-    ...isNew ? { '/v1/traffic': () => traffic(nodes, cluster.drops) } : {},
+    '/v1/traffic': () => traffic(nodes, cluster.drops),
   }
   const server = createServer((request, response) => {
     const path = request.url!.split('?')[0]!
@@ -70,7 +68,7 @@ export async function serveMadeUp({ isNew = true, nodes, role = 'manager', servi
       response.writeHead(status).end(JSON.stringify({ error: { code, message: `${path} is refused`, facts: {} } }))
     }
     if (path === '/v1/cluster/watch') return void response.writeHead(200).flushHeaders()
-    if (path === '/v1/trace' && isNew) {
+    if (path === '/v1/trace') {
       if (request.method !== 'POST') return refuse(405, 'TM_USAGE')
       for (const line of cluster.trace) response.write(`${JSON.stringify(line)}\n`)
       return void response.end()

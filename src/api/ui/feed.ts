@@ -7,8 +7,7 @@ import { changesBetween, type News } from './changes.ts'
 import { type Answers, apart, layoutOf, overlays } from './layout.ts'
 import { type About, ALL_NODES, CARDS_MAX, emptyView, type Sample, SAMPLES_MAX, SELF, type View } from './model.ts'
 import { denialItems, DENIALS_MAX, DENIALS_WITHIN_MS, policyItems } from './policies.ts'
-import { canTrace } from './trace.ts'
-import { type Reading, TrafficMeter } from './traffic.ts'
+import { TrafficMeter } from './traffic.ts'
 
 const LOOK_EVERY_MS = 1000
 /** Where a look takes long, there is so many times as long between two. */
@@ -107,12 +106,11 @@ export class Feed {
       if (!this.#isReadingTraffic) void this.#lookAtTraffic(status, signal)
       const isDue = clock.nowMs() - this.#layoutAtMs >= LAYOUT_EVERY_MS
       if (isDue) this.#layoutAtMs = clock.nowMs()
-      const [layout, peers, hasTrace] = await Promise.all([
+      const [layout, peers] = await Promise.all([
         isDue ? this.#readLayout(status) : null,
         status.cluster === null ? [] : client.peers(),
-        isDue ? canTrace(client.socketPath) : this.#about.hasTrace,
       ])
-      const about = aboutOf(status, { ...this.#about, mayChange, apart: apart(peers), hasTrace })
+      const about = aboutOf(status, { ...this.#about, mayChange, apart: apart(peers) })
       this.#publish(signal, { ...layout, about: new Map([[SELF, about]]) })
     } catch (error) {
       this.#layoutAtMs = -Infinity
@@ -122,13 +120,15 @@ export class Feed {
   }
 
   async #lookAtTraffic(status: StatusView, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts
+    const { client, clock } = this.#parts
     this.#isReadingTraffic = true
     try {
-      const [{ readings, ...more }, denials] = await Promise.all([this.#readTraffic(status), this.#readDenials()])
+      // Only managers may ask other nodes.
+      const scope = status.cluster?.role === 'manager' ? 'all' : 'self'
+      const [{ nodes, notes }, denials] = await Promise.all([client.traffic(scope), this.#readDenials()])
       if (signal.aborted) return
-      const rates = this.#meter.read(readings, clock.nowMs())
-      this.#publish(signal, { ...rates, denials, about: new Map([[SELF, { ...this.#about, ...more }]]) })
+      const rates = this.#meter.read(nodes, clock.nowMs())
+      this.#publish(signal, { ...rates, denials, about: new Map([[SELF, { ...this.#about, notes }]]) })
     } catch {
       // The daemon is gone: the next look says so.
     } finally {
@@ -172,18 +172,6 @@ export class Feed {
     return denialItems((await this.#parts.client.connections(query)).connections)
   }
 
-  /** Only managers may ask other nodes; a daemon of an older release counts no traffic by peer. */
-  async #readTraffic(status: StatusView): Promise<{ readings: Reading[]; notes: string[]; hasTraffic: boolean }> {
-    const { client, clock } = this.#parts
-    try {
-      const { nodes, notes } = await client.traffic(status.cluster?.role === 'manager' ? 'all' : 'self')
-      return { readings: nodes, notes, hasTraffic: true }
-    } catch (error) {
-      if (!(error instanceof NotFoundError)) throw error
-      return { readings: [ownReading(status, clock.nowMs())], notes: [], hasTraffic: false }
-    }
-  }
-
   /** Until the cluster changes; a node in none has nothing to watch, and is read now and then. */
   async #watch(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
@@ -211,21 +199,13 @@ export class Feed {
 }
 
 const NOTHING_KNOWN: About = { node: '', version: '', cluster: '', role: 'alone', apart: [], troubles: [], mayChange: false,
-  hasTraffic: true, hasTrace: false, notes: [], fault: '' }
+  notes: [], fault: '' }
 
 function aboutOf({ cluster, node, obstacles = [], version }: StatusView,
-  more: Pick<About, 'mayChange' | 'apart' | 'notes' | 'hasTraffic' | 'hasTrace'>): About {
-  const { apart, hasTrace, hasTraffic, mayChange, notes } = more
+  { apart, mayChange, notes }: Pick<About, 'mayChange' | 'apart' | 'notes'>): About {
   return { ...NOTHING_KNOWN, node, version, cluster: cluster?.name ?? '', role: cluster?.role ?? 'alone',
     troubles: [...cluster?.tunnelFaults ?? [], ...obstacles.map(({ reason }) => reason)],
-    apart, mayChange, notes, hasTraffic, hasTrace }
-}
-
-/** All that a daemon knows which counts no traffic by peer: its own sums. */
-function ownReading({ counters, drops, node }: StatusView, monotonicMs: number): Reading {
-  const links = [{ peer: '', inOctets: counters['octets.underlay_in'] ?? 0,
-    outOctets: counters['octets.underlay_out'] ?? 0 }]
-  return { node, monotonicMs, links, drops }
+    apart, mayChange, notes }
 }
 
 function sampleOf({ flows, nodes }: View, atMs: number): Sample {

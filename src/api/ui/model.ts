@@ -11,9 +11,6 @@ export type About = Readonly<{
   apart: readonly string[]
   /** The page may change services. */
   mayChange: boolean
-  /** What this daemon can be asked besides: one of an older release cannot. */
-  hasTraffic: boolean
-  hasTrace: boolean
   /** What the daemon knows to be wrong, and what mends it. */
   troubles: readonly string[]
   /** Nodes and things that cannot be shown, and why. */

@@ -70,7 +70,7 @@ test('first all, then changes only', async t => {
   t.deepEqual([...view.nodes.keys()], ['node1', 'node2', 'node3'])
   t.is(view.tasks.size, 6)
   t.deepEqual([...view.drops.values()], [{ node: 'node1', reason: 'vip_no_backend', frames: 5 }])
-  t.like(view.about.get(SELF), { cluster: 'made-up', role: 'manager', mayChange: false, hasTrace: true, hasTraffic: true })
+  t.like(view.about.get(SELF), { cluster: 'made-up', role: 'manager', mayChange: false })
   t.is(heard.filter(({ changes }) => changes?.nodes !== undefined).length, 1)
 })
 
@@ -92,10 +92,7 @@ test('nodes that are silent about their traffic hold up nothing else', async t =
   t.is(cluster.asked.filter(path => path.startsWith('GET /v1/traffic')).length, 1)
 })
 
-test('an older daemon and a worker are asked for what they know', async t => {
-  const old = await serve(t, { isNew: false })
-  const { view } = await listen(await old.ask('/events'), ({ flows }) => flows.size > 0)
-  t.like(view.about.get(SELF), { hasTrace: false, hasTraffic: false })
+test('a worker is asked only for its own traffic', async t => {
   const worker = await serve(t, { role: 'worker' })
   await listen(await worker.ask('/events'), () => true)
   t.true(worker.cluster.asked.includes('GET /v1/traffic?node=self'))

@@ -88,8 +88,7 @@ function Body({ told, token, words }: { told: Told; token: string; words: Words 
   const about = view.about.get(SELF)!
   const packet = usePacket(token)
   const isMany = view.nodes.size > CARDS_MAX
-  const notes = [...about.notes, ...about.hasTraffic ? [] : [words.noTraffic],
-    ...about.role === 'worker' ? [words.worker(about.node)] : []]
+  const notes = [...about.notes, ...about.role === 'worker' ? [words.worker(about.node)] : []]
   const services = useMemo(() => <Services view={view} words={words} token={token} packet={packet} />,
     [view.services, view.tasks, view.about, words, token, packet.form])
   return <main>
@@ -106,7 +105,7 @@ function Body({ told, token, words }: { told: Told; token: string; words: Words 
     </div>
     <Policies view={view} words={words} />
     <Packet packet={packet} view={view} words={words} />
-    {about.hasTraffic && <Health token={token} words={words} />}
+    <Health token={token} words={words} />
     {notes.length > 0 && <section class="wide quiet-box" aria-labelledby="notes">
       <h2 id="notes">{words.notes}</h2><ul>{notes.map(note => <li key={note}>{note}</li>)}</ul></section>}
   </main>

@@ -1,6 +1,6 @@
 // "Where did my packet go?": three ways to begin with, a form, and the way of each packet that was followed.
 import { useEffect, useMemo, useRef } from 'preact/hooks'
-import { SELF, type View } from '../model.ts'
+import type { View } from '../model.ts'
 import type { TraceView } from '../../client.ts'
 import { commandOf, type Form, type PacketState } from './following.ts'
 import { compareNames, microsText } from './format.ts'
@@ -26,8 +26,7 @@ export function Packet({ packet, view, words }: Parts) {
   return <section class="wide packet" ref={section} aria-labelledby="packet">
     <h2 id="packet">{words.packet}</h2>
     {ways}
-    {view.about.get(SELF)!.hasTrace ? <TraceForm packet={packet} view={view} words={words} names={names} />
-      : <p class="soft">{words.noTrace}</p>}
+    <TraceForm packet={packet} view={view} words={words} names={names} />
     <div aria-live="polite">
       {packet.error !== '' && <p class="bad" role="alert">{packet.error}</p>}
       {packet.isWaiting && <p class="waits">{packet.isSent === true ? words.sentOne : words.waits(packet.waiting)}{' '}

@@ -42,7 +42,7 @@ function Service({ isLacking, name, packet, service, token, view, words }:
     {mayScale && <div class="scale"><button aria-label={words.oneLess(name)} disabled={wanted === 0}
       onClick={() => scale(wanted - 1)}>−</button><output>{wanted}</output>
     <button aria-label={words.oneMore(name)} onClick={() => scale(wanted + 1)}>+</button></div>}
-    {vip !== undefined && view.about.get(SELF)!.hasTrace && <button class="quiet"
+    {vip !== undefined && <button class="quiet"
       onClick={() => packet.follow({ from: '', to: name, protocol: 'tcp', port: '' })}>{words.followTo(name)}</button>}
     <ul>{tasks.map(({ label, node, places }) => <li key={label}>{label} <span class="soft">{words.on(node)} · {
       places[0] && addressesText(places[0])}</span></li>)}</ul>

@@ -1,6 +1,6 @@
 // The three ways of a packet, told with the reader's own tasks, services and nodes. Each can be followed at once.
 import type { ComponentChildren } from 'preact'
-import { SELF, type View } from '../model.ts'
+import type { View } from '../model.ts'
 import type { Form, PacketState } from './following.ts'
 import { withPort } from './format.ts'
 import { Command } from './marks.tsx'
@@ -11,7 +11,7 @@ type Parts = { view: View; words: Words; packet: PacketState }
 
 export function WayCards({ packet, view, words }: Parts) {
   const { direct, published, service } = waysOf(view)
-  const shared = { packet, words, hasTrace: view.about.get(SELF)!.hasTrace }
+  const shared = { packet, words }
   return <div class="ways" role="group" aria-label={words.ways}>
     {direct === null ? <NoWay title={words.way1} text={words.way1None} words={words}
       command={'tapmesh run -d --name a --network mynet -- sleep infinity'} />
@@ -29,13 +29,13 @@ function NoWay({ command, text, title, words }: { title: string; text: string; c
   return <article class="none"><h3>{title}</h3><p>{text}</p><Command text={command} words={words} /></article>
 }
 
-type WayParts<K extends keyof Ways> = { way: NonNullable<Ways[K]>; words: Words; packet: PacketState; hasTrace: boolean }
+type WayParts<K extends keyof Ways> = { way: NonNullable<Ways[K]>; words: Words; packet: PacketState }
 
-function WayCard({ children, form, hasTrace, packet, text, title, words }:
-  { hasTrace: boolean; title: string; text: string; form: Form; packet: PacketState; words: Words; children: ComponentChildren }) {
+function WayCard({ children, form, packet, text, title, words }:
+  { title: string; text: string; form: Form; packet: PacketState; words: Words; children: ComponentChildren }) {
   return <article><h3>{title}</h3><p>{text}</p>
     <dl class="headers">{children}</dl>
-    {hasTrace && <button onClick={() => packet.follow(form)} aria-label={`${words.follow}: ${title}`}>{words.follow}</button>}</article>
+    <button onClick={() => packet.follow(form)} aria-label={`${words.follow}: ${title}`}>{words.follow}</button></article>
 }
 
 /** One line of headers, as they stand one in the other. */
@@ -43,9 +43,9 @@ function Header({ from, name, to }: { name: string; from: string; to: string }) 
   return <div><dt>{name}</dt><dd>{from} → {to}</dd></div>
 }
 
-function DirectWay({ hasTrace, nodes, packet, way: { from, to, vni }, words }: WayParts<'direct'> & { nodes: View['nodes'] }) {
+function DirectWay({ nodes, packet, way: { from, to, vni }, words }: WayParts<'direct'> & { nodes: View['nodes'] }) {
   const [one, other] = [from.task, to.task]
-  return <WayCard title={words.way1} packet={packet} words={words} hasTrace={hasTrace}
+  return <WayCard title={words.way1} packet={packet} words={words}
     text={words.way1Text(one.label, other.label, one.node, other.node, vni)}
     form={{ from: one.label, to: other.label, protocol: 'icmp', port: '' }}>
     {one.node !== other.node && <Header name={words.outer} from={nodes.get(one.node)?.address ?? one.node}
@@ -54,9 +54,9 @@ function DirectWay({ hasTrace, nodes, packet, way: { from, to, vni }, words }: W
   </WayCard>
 }
 
-function ServiceWay({ hasTrace, packet, way: { backends, from, name, vip }, words }: WayParts<'service'>) {
+function ServiceWay({ packet, way: { backends, from, name, vip }, words }: WayParts<'service'>) {
   const [backend] = backends
-  return <WayCard title={words.way2} packet={packet} words={words} hasTrace={hasTrace}
+  return <WayCard title={words.way2} packet={packet} words={words}
     text={words.way2Text(from.task.label, name, vip, from.task.node, backends.length)}
     form={{ from: from.task.label, to: name, protocol: 'tcp', port: '' }}>
     <Header name={words.asked} from={from.place.address} to={vip} />
@@ -64,9 +64,9 @@ function ServiceWay({ hasTrace, packet, way: { backends, from, name, vip }, word
   </WayCard>
 }
 
-function PublishedWay({ hasTrace, packet, way, words }: WayParts<'published'>) {
+function PublishedWay({ packet, way, words }: WayParts<'published'>) {
   const { address, backend, isAway, name, node, port, target } = way
-  return <WayCard title={words.way3} packet={packet} words={words} hasTrace={hasTrace} text={words.way3Text(name, port, node, isAway)}
+  return <WayCard title={words.way3} packet={packet} words={words} text={words.way3Text(name, port, node, isAway)}
     form={{ from: '', to: address, protocol: 'tcp', port: String(port) }}>
     <Header name={words.asked} from={words.client} to={withPort(address, port)} />
     {backend !== null && <Header name={words.chosen} from={node} to={`${backend.place.address}:${target} (${backend.task.label})`} />}

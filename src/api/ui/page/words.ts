@@ -104,7 +104,6 @@ const en = {
   sentOne: 'Sent a test packet from this node.',
   sendOne: (node: string) => node === '' ? 'To send one, run:' : `To send one, run on ${node}:`,
   followTo: (name: string) => `Trace a packet to ${name}`,
-  noTrace: 'This daemon does not support packet tracing. Upgrade it to use this feature.',
   copy: 'Copy',
   copied: 'Copied',
   lookAt: 'Next step:',
@@ -145,7 +144,6 @@ const en = {
     `✓ ${many(checks, 'check')} on ${many(nodes, 'node')} found no problems.`,
   severity: { error: 'Error', warning: 'Warning' },
   notes: 'Incomplete data',
-  noTraffic: 'This daemon is too old to report traffic between nodes. Rates and drops cover this node only.',
   worker: (node: string) =>
     `${node} is a worker and reports only its own traffic. Open the web UI on a manager to see the whole cluster.`,
 }
@@ -230,7 +228,6 @@ const zh: Words = {
   sentOne: '已从本节点发送测试数据包。',
   sendOne: node => node === '' ? '运行以下命令发送：' : `在 ${node} 上运行以下命令发送：`,
   followTo: name => `跟踪发往 ${name} 的数据包`,
-  noTrace: '此守护进程不支持数据包跟踪，请升级后再使用。',
   copy: '复制',
   copied: '已复制',
   lookAt: '下一步：',
@@ -282,7 +279,6 @@ const zh: Words = {
   doctorFine: (checks, nodes) => `✓ ${nodes} 个节点上的 ${checks} 项检查均未发现问题。`,
   severity: { error: '错误', warning: '警告' },
   notes: '数据不完整',
-  noTraffic: '此守护进程版本过旧，无法统计节点间流量。速率和丢包数据仅包含本节点。',
   worker: node => `${node} 是工作节点，只能显示自身的流量。如需查看整个集群，请在管理节点上打开 Web UI。`,
 }
 
