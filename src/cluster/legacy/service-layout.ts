@@ -7,6 +7,7 @@ import { basicTask, basicTaskOf, partsOf, taskParts } from '../services/shown-sp
 import { storedRanges } from '../services/spec/port-ranges.ts'
 import { volumeOptions } from '../services/spec/volume-options.ts'
 import { LEGACY_OPTIONS } from './capabilities.ts'
+import { portListOf } from './ports.ts'
 import { allConstraints, valuesIn, withConstraints } from './template.ts'
 
 /** Up to this many are listed singly: a node of level 1 would serve only the first port of a range. */
@@ -70,9 +71,4 @@ export function legacySpecOf({ task, ...settings }: ServiceSpec): object {
     restrictedPorts: restricted && storedRanges(restricted),
     formerIds: task.identity?.formerIds,
   }
-}
-
-/** A node below level 3 ignores the address, the family and `allow`, and would publish such a port to everybody. */
-export function portListOf({ allow, family, hostIp }: PublishedPort): 'open' | 'bound' | 'restricted' {
-  return allow !== undefined ? 'restricted' : hostIp !== undefined || family === 'ipv6' ? 'bound' : 'open'
 }

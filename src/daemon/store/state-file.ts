@@ -8,9 +8,10 @@ import type { StatementSync } from 'node:sqlite'
 import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-files.ts'
 import type { Clock } from '../../base/clock.ts'
-import { ConfigError, ConflictError, LimitError } from '../../base/errors.ts'
+import { ConfigError, LimitError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { errnoName, isThere, storageText, unwritable } from '../../base/storage-error.ts'
+import { rowsOfStateJson, stateJson, stateJsonOf } from '../../cluster/legacy/state-json.ts'
 import { damagedStateName } from './damaged-states.ts'
 import { Saver, type UnsavedFiles } from './saver.ts'
 import { Database, type DatabaseKind, removeDatabase } from './sqlite.ts'
@@ -31,11 +32,7 @@ const STATE_DB: DatabaseKind = {
   remedy: path => `move it, ${path}-wal and ${JSON_FILE} aside to start with an empty state`,
 }
 
-const list = z.array(z.unknown())
-const jsonFile = z.discriminatedUnion('format', [
-  z.looseObject({ format: z.literal(1), nextPortId: z.int(), networks: list, vteps: list, tasks: list }),
-  z.object({ format: z.literal(2) }),
-])
+const jsonFile = z.discriminatedUnion('format', [stateJson, z.object({ format: z.literal(2) })])
 
 type Row = Readonly<{ kind: RowKind; key: string; value: unknown }>
 /** `json` is null for a row to delete. */
@@ -75,7 +72,7 @@ export class StateFile implements StateWriter {
     if (json?.format !== 1 && (this.#isMarked || isThere(this.#path))) {
       this.#database = new Database(this.#path, STATE_DB, { mustExist: true })
     }
-    this.loaded = this.#load(json?.format === 1 ? rowsOfJson(json) : this.#readRows(), log)
+    this.loaded = this.#load(json?.format === 1 ? rowsOfStateJson(json, TABLES, settings.shape) : this.#readRows(), log)
   }
 
   /** Migrates the state of an older release: now, or as soon as the disk has room. */
@@ -118,9 +115,9 @@ export class StateFile implements StateWriter {
   export(): void {
     if (this.#database === null) return
     try {
-      checkExportable(this.loaded)
+      const text = stateJsonOf(this.loaded)
       this.#keepDamaged()
-      this.#replace(JSON_FILE, JSON.stringify({ format: 1, ...this.loaded }, null, 1))
+      this.#replace(JSON_FILE, text)
     } finally {
       this.#database.close()
     }
@@ -240,12 +237,6 @@ function parseOrKeep(json: string): unknown {
   }
 }
 
-function rowsOfJson(json: Readonly<Record<string, unknown>>): Row[] {
-  return Object.entries(json).flatMap(([name, value]): Row[] => name in TABLES
-    ? (value as unknown[]).map(record => ({ kind: name as RowKind, key: '', value: record }))
-    : name in settings.shape ? [{ kind: 'settings', key: name, value }] : [])
-}
-
 /** @returns null if there is no such file */
 function readJsonFile(path: string): z.output<typeof jsonFile> | null {
   try {
@@ -257,17 +248,5 @@ function readJsonFile(path: string): z.output<typeof jsonFile> | null {
     const what = error instanceof z.ZodError ? issuesOf(error) : String(error)
     throw new ConfigError(`${path} is corrupt (${what}); restore it from a backup, or move it aside to start with `
       + 'what is in state.db, if anything', { path }, error)
-  }
-}
-
-/** An older release would leave the host's devices and rules behind, or advertise another address. */
-function checkExportable({ clusterAddresses, exposures }: State): void {
-  if (exposures.length > 0) {
-    throw new ConflictError('cannot export the state: older releases cannot expose networks to the host; '
-      + 'start the daemon and run `tapmesh network hide` for each exposed network')
-  }
-  if (clusterAddresses !== null) {
-    throw new ConflictError('cannot export the state: older releases support neither NAT nor a separate data path '
-      + 'address; start the daemon and run `tapmesh leave`')
   }
 }

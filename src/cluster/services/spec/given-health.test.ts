@@ -1,6 +1,7 @@
 // A stored health check tells given values from defaults, and older releases can still read it.
 import test from 'ava'
-import { givenHealth, keptHealth, storedHealth } from './given-health.ts'
+import { keptHealth } from '../../legacy/health.ts'
+import { givenHealth, storedHealth } from './given-health.ts'
 import { HEALTH_DEFAULTS, healthCheck } from '../rows.ts'
 
 test('what was given is read back, even when it equals the default', t => {

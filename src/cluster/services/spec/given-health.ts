@@ -1,6 +1,5 @@
 // The parts of a service's health check that the user gave. The others come from the image's check. A row always
 // holds a complete check, because older releases accept no other; `given` tells the values from the defaults.
-import { isDeepStrictEqual } from 'node:util'
 import { HEALTH_DEFAULTS, type HealthCheck, isChecked, type ServiceHealth } from '../rows.ts'
 
 const SETTINGS = ['intervalMs', 'timeoutMs', 'retries', 'startPeriodMs'] as const
@@ -18,12 +17,4 @@ export function givenHealth(health: ServiceHealth): Partial<HealthCheck> {
 export function storedHealth(parts: Partial<HealthCheck>, hasImage: boolean): ServiceHealth {
   const health = { ...HEALTH_DEFAULTS, ...parts }
   return hasImage ? { ...health, given: SETTINGS.filter(key => parts[key] !== undefined) } : health
-}
-
-/** `before` if an older release wrote the same check there, so that deploying it again replaces no task. */
-export function keptHealth(before: ServiceHealth | undefined, next: ServiceHealth | undefined,
-): ServiceHealth | undefined {
-  if (before === undefined || next === undefined) return next
-  const { given = [], ...values } = next
-  return isDeepStrictEqual(values, before) && given.every(key => key in givenHealth(before)) ? before : next
 }

@@ -1,5 +1,6 @@
 // Which address families the published ports of a service accept.
 import { UsageError } from '../../../base/errors.ts'
+import { isLegacyPort } from '../../../cluster/legacy/ports.ts'
 import { type PortFamily, portFamily, withoutWildcard } from '../../../cluster/services/spec/port-claims.ts'
 import type { PortInput } from '../../../cluster/services/spec/requests.ts'
 import type { PublishedPort } from '../../../cluster/services/rows.ts'
@@ -21,7 +22,7 @@ function normalBinding({ family, hostIp, ...port }: PortInput): PortInput {
  * @param before the ports that these replace
  */
 export function withFamilies(ports: readonly PortInput[], before: readonly PublishedPort[] = []): PortInput[] {
-  const isOlder = before.some(({ family, hostIp }) => family === undefined && hostIp === undefined)
+  const isOlder = before.some(isLegacyPort)
   return ports.map(normalBinding).map(({ family = isOlder ? 'ipv4' : 'both', ...port }) =>
     port.hostIp !== undefined || (isOlder && family === 'ipv4') ? port : { ...port, family })
 }
