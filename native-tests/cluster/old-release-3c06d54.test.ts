@@ -1,6 +1,5 @@
 // A cluster of release 3c06d54 is upgraded node by node: a worker, the manager, and the other worker. Its service uses
-// a secret, a config, a volume and an encrypted network.
-import { randomUUID } from 'node:crypto'
+// a secret, a config, a volume and an encrypted network. Later the manager goes back to that release for a while.
 import type { Test } from 'tap'
 import { joinThrough, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { WHOAMI } from '../harness/deploy.ts'
@@ -24,6 +23,7 @@ const WITH_SOCKET = { mode: 'global' as const, update: { monitorMs: 0 },
   mounts: [{ type: 'bind' as const, source: '/run/docker.sock', target: '/run/docker.sock' }],
   command: ['sh', '-c', 'test -S /run/docker.sock && echo tapmesh || echo engine; exec sleep 100000'] }
 const SLEEPER = { command: ['sleep', '100000'], update: { parallelism: 0, monitorMs: 0 } }
+const REFUSAL = /needs feature level 3, but the cluster has level 2; upgrade or remove node node3$/
 const DENY_DB = { name: 'db', targets: [{ service: 'db' }], ingress: [] }
 
 const lab = useLab({
@@ -76,7 +76,7 @@ async function untilPlaced(service: string, ...nodes: string[]): Promise<string[
   return (await running()).flat()
 }
 
-/** Whether the task of a service on node2 answers the standalone task on the old node. */
+/** Whether the task of a service on node2 answers the standalone task on node3. */
 async function isReached(service: string, ...options: string[]): Promise<boolean> {
   const task = (await lab.client('node2').tasks())
     .find(({ name, state }) => name.startsWith(`${service}.`) && state === 'running')!
@@ -177,32 +177,17 @@ lab.test('a port of the release stays closed to IPv6 until the user asks, and th
   await manager().removeService('site')
 })
 
-lab.test('the old node takes part in a dual-stack network with IPv4 only', async t => {
-  const { warnings } = await manager().createNetwork({ name: 'dual', ipv6: true })
-  t.match(warnings, [/no IPv6 on nodes with an older release: node3;/])
-  await manager().createService({ name: 'dual', mode: 'global', networks: [{ network: 'dual' }], command: ['sleep', '100000'] })
-  const tasks = await untilRunning(lab, MANAGER, 'dual', 2)
-  await untilEqual(lab)
-  await old.runTask('node3', 'guest', 'dual', 'sleep', '100000')
-  await untilReached(lab, await placeOf(lab, tasks[0]!), (await lab.task('node3', 'guest')).endpoints[0]!.address)
-  await untilEqual(lab)
-  t.notOk((await manager().serviceTasks('dual')).some(({ node }) => node?.name === 'node3'))
-  const names = await manager().dnsNames()
-  const countsOf = (name: string) => names.filter(one => one.name === name)
-    .map(({ addresses, addresses6 }) => [addresses.length, addresses6?.length])
-  t.same([countsOf('dual'), countsOf('guest')], [[[1, 1]], [[1, 0]]])
-  await lab.client('node3').removeTask('guest', true)
-  await manager().removeService('dual')
-})
-
-lab.test('a service with a new option is not placed on the old node', async t => {
-  await lab.tapmesh(MANAGER, 'service', 'create', '-d', '--name', 'newer', '--mode', 'global',
-    '--stop-signal', 'SIGINT', '--', 'sleep', '100000')
-  await untilRunning(lab, MANAGER, 'newer', 2)
-  await untilEqual(lab)
-  await manager().createService({ name: 'later', command: ['sleep', '100000'], constraints: ['node.hostname==node3'] })
-  await untilRunning(lab, MANAGER, 'later', 1)
-  t.same((await manager().serviceTasks('newer')).map(({ node }) => node?.name).sort(), ['node1', 'node2'])
+lab.test('features of level 3 are refused with the name of the old node', async t => {
+  const service = (more: object) => () => manager().createService({ ...SLEEPER, name: 'refused', ...more })
+  for (const request of [
+    () => manager().createNetwork({ name: 'dual', ipv6: true }),
+    () => manager().createNetwork({ name: 'closed', defaultDeny: true }),
+    () => manager().createPolicy(DENY_DB),
+    () => manager().updateNode('node2', { role: 'manager' }),
+    () => manager().createService(LARGE),
+    service({ stopSignal: 'SIGINT' }),
+    service({ ports: [{ published: 8081, target: 80, allow: ['192.0.2.0/24'] }] }),
+  ]) await t.rejects(request(), REFUSAL)
 })
 
 lab.test("a task keeps the engine's socket until its service changes, and then avoids the old node", async t => {
@@ -218,28 +203,22 @@ lab.test("a task keeps the engine's socket until its service changes, and then a
   await manager().removeService('proxy')
 })
 
-lab.test('a policy moves selected tasks off the old node, and replaces no other task', async t => {
+lab.test('the old node counts while it is down, and its upgrade allows those features', async t => {
+  await manager().setFeatureLevel({ max: 3 })
+  await upgrade(t, 'node3', () => t.rejects(manager().createPolicy(DENY_DB), REFUSAL))
   await manager().createNetwork({ name: 'plain' })
-  const { warnings } = await manager().createNetwork({ name: 'closed', defaultDeny: true })
-  t.match(warnings, [/older release cannot enforce policies: node3;/])
-  await manager().createService({ ...SLEEPER, name: 'db', replicas: 3, networks: [{ network: 'plain' }] })
-  await manager().createService({ ...SLEEPER, name: 'inner', mode: 'global', networks: [{ network: 'closed' }] })
-  const before = await untilPlaced('db', ...lab.nodes)
-  await old.runTask('node3', 'visitor', 'plain', 'sleep', '100000')
+  await manager().createNetwork({ name: 'closed', defaultDeny: true })
+  const pair = { ...SLEEPER, constraints: ['node.hostname!=node3'] }
+  await manager().createService({ ...pair, name: 'newer', mode: 'global', stopSignal: 'SIGINT' })
+  await manager().createService({ ...pair, name: 'db', replicas: 2, networks: [{ network: 'plain' }] })
+  await manager().createService({ ...pair, name: 'inner', mode: 'global', networks: [{ network: 'closed' }] })
+  for (const service of ['newer', 'inner']) await untilPlaced(service, 'node1', 'node2')
+  const before = await untilPlaced('db', 'node1', 'node2')
+  await lab.runTask('node3', 'visitor', 'plain', 'sleep', '100000')
   await until('the visitor reaches db', () => isReached('db', '-c1', '-W1'))
-  const { pending, policy } = await manager().createPolicy(DENY_DB)
-  t.same(pending, [])
-  t.match(policy.warnings, [/older release cannot enforce policies: node3;/])
+  t.same((await manager().createPolicy(DENY_DB)).pending, [])
   t.notOk(await isReached('db', '-c1', '-W1'))
-  await until('the old node has no task of db', async () =>
-    !(await lab.client('node3').tasks()).some(({ name, state }) => name.startsWith('db.') && state === 'running'))
-  await untilRunning(lab, MANAGER, 'db', 3)
-  for (const [n, node] of ['node1', 'node2'].entries()) t.equal((await lab.client(node).task(before[n]!)).state, 'running')
-  t.has(await manager().service('db'), { version: 1, generation: 1 })
-  await untilPlaced('inner', 'node1', 'node2')
-  const peers = Array.from({ length: 300 }, () => ({ service: randomUUID() }))
-  await t.rejects(manager().replacePolicy('db', { ...DENY_DB, ingress: [{ peers, ports: [] }] }),
-    /too large.*for the older release on node3/)
+  t.same(await untilPlaced('db', 'node1', 'node2'), before, 'the policy replaced no task')
 })
 
 lab.test('a downgraded manager gives up tasks with new options or policies, and keeps both in an update', async t => {
@@ -252,10 +231,10 @@ lab.test('a downgraded manager gives up tasks with new options or policies, and 
   await untilUpdate(lab, MANAGER, 'newer', 'completed')
   await until('only node2 has a task', async () =>
     (await liveTasksOf(lab, MANAGER, 'newer')).map(({ node }) => node?.name).join() === 'node2')
-  await untilPlaced('db', 'node2', 'node2', 'node2')
+  await untilPlaced('db', 'node2', 'node2')
   await manager().updateService('db', { envAdd: ['A=1'] })
   await untilUpdate(lab, MANAGER, 'db', 'completed')
-  await untilPlaced('db', 'node2', 'node2', 'node2')
+  await untilPlaced('db', 'node2', 'node2')
   t.notOk(await isReached('db', '-c1', '-W1'))
   await untilPlaced('inner', 'node2')
   await manager().createService({ ...SLEEPER, name: 'late', mode: 'global', networks: [{ network: 'closed' }] })
@@ -267,42 +246,22 @@ lab.test('a downgraded manager gives up tasks with new options or policies, and 
   t.hasStrict((await manager().service('newer')).spec.task, { env: ['A=1'], stopSignal: 'SIGINT' })
 })
 
-lab.test('policies have outlasted the old manager, and their removal frees the old node', async t => {
+lab.test('policies have outlasted the old manager', async t => {
   t.has(await manager().policies(), [{ version: 1, spec: DENY_DB }])
   t.ok((await manager().network('closed')).defaultDeny)
-  await untilPlaced('late', 'node1', 'node2')
-  const before = await untilPlaced('db', 'node2', 'node2', 'node2')
+  await untilPlaced('late', ...lab.nodes)
   await manager().removePolicy('db')
   t.ok(await isReached('db'))
-  await manager().updateService('db', { replicas: 5 })
-  t.same((await untilPlaced('db', 'node1', 'node2', 'node2', 'node2', 'node3')).slice(1, 4), before)
-  for (const service of ['db', 'inner', 'late']) await manager().removeService(service)
+  for (const service of ['db', 'inner', 'late', 'newer']) await manager().removeService(service)
   await lab.client('node3').removeTask('visitor', true)
 })
 
-lab.test('an old node follows a promoted manager, and prevents a demotion', async t => {
-  await t.rejects(manager().updateNode('node3', { role: 'manager' }), /node3: it runs an older release/)
-  await manager().updateNode('node2', { role: 'manager' })
-  await until('node2 is a manager', async () => (await lab.client('node3').node('node2')).role === 'manager')
-  await lab.client('node2').createService({ name: 'promoted', command: ['sleep', '100000'],
-    constraints: ['node.hostname==node3'] })
-  await untilRunning(lab, 'node2', 'promoted', 1)
-  await t.rejects(manager().updateNode('node2', { role: 'worker' }), /upgrade or remove node3 first/)
-})
-
-lab.test('a large service is refused until the last node is upgraded', async t => {
-  const refusal = /limit 4096\) for the older release on node3; upgrade/
-  await t.rejects(manager().createService(LARGE), refusal)
-  await upgrade(t, 'node3', () => t.rejects(manager().createService(LARGE), refusal))
+lab.test('a node of the release cannot join while a large service exists', async t => {
   await manager().createService(LARGE)
   await untilPrinted('large', '100000')
-  await untilRunning(lab, MANAGER, 'newer', 3)
-})
-
-lab.test('a node of the release cannot join while a large service exists', async t => {
   await lab.client('node3').leaveCluster(true)
   await lab.daemon('node3', 'stop')
   await lab.sh('node3', 'find /var/lib/tapmesh -mindepth 1 -delete')
   await old.daemon('node3', 'start')
-  await t.rejects(joinThrough(lab, MANAGER, 'node3', 'worker'), /node3 runs an older release.*upgrade it/)
+  await t.rejects(joinThrough(lab, MANAGER, 'node3', 'worker'), /node3 runs an older release.*feature level 3; upgrade/)
 })

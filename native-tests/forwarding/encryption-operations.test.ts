@@ -164,6 +164,9 @@ lab.test('a damaged key store is named; a worker without the key is, too, and se
 })
 
 lab.test('a node of the old release is named, does not know the network, and gets none of its tasks', async t => {
+  await lab.client('node1').setFeatureLevel({ max: 3 })
+  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'many', '--replicas', '0', '--network', 'private',
+    '--', 'sleep', '1000')
   // Leaving frees the name at once; a silent node keeps it until it is declared dead.
   await lab.client('node3').leaveCluster()
   await lab.daemon('node3', 'stop')
@@ -179,8 +182,9 @@ lab.test('a node of the old release is named, does not know the network, and get
     /^Encrypted +private: node3: its tapmesh version does not support encrypted networks; upgrade it$/m
       .test(await lab.tapmesh('node1', 'status')))
   t.same((await lab.status('node3')).networks.map(({ name }) => name), ['plain'])
-  await lab.tapmesh('node1', 'service', 'create', '-d', '--name', 'many', '--replicas', '4', '--network', 'private',
-    '--', 'sleep', '1000')
+  await t.rejects(lab.client('node1').createNetwork({ name: 'other', encrypted: true }),
+    /needs feature level 2.* node node3$/)
+  await lab.client('node1').updateService('many', { replicas: 4 })
   t.same((await untilRunning(lab, 'node1', 'many', 4)).map(({ node }) => node.name).sort(),
     ['node1', 'node1', 'node2', 'node2'])
 })

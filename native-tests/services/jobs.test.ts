@@ -1,5 +1,5 @@
-// Jobs with real processes: a worker of release 3c06d54 runs none until it is upgraded, and completed tasks do not run
-// again when their node is removed and the manager restarts.
+// Jobs with real processes: they are refused until a worker of release 3c06d54 is upgraded, and completed tasks do
+// not run again when their node is removed and the manager restarts.
 import { joinThrough, rowsOf, untilEqual, untilWhole } from '../harness/cluster.ts'
 import { Lab, useLab } from '../harness/lab.ts'
 import { SECOND_RELEASE, useRelease } from '../harness/release.ts'
@@ -18,20 +18,21 @@ const REPORT = { env: ['NODE={{.Node.Hostname}}'], command: ['sh', '-c', 'echo $
 const untilCompleted = (name: string, count: number) =>
   until(`${count} tasks of ${name} have completed`, async () => (await manager().service(name)).completed === count)
 
-lab.test('a global job runs on an older worker only after its upgrade', async t => {
+lab.test('a global job is refused until an older worker is upgraded', async t => {
   await lab.daemon('node1', 'start')
   await old.daemon('node2', 'start')
   await manager().initCluster({ name: 'lab' })
   await manager().createNetwork({ name: 'net' })
-  await manager().createService({ name: 'each', mode: 'global-job', networks: [{ network: 'net' }], ...REPORT })
-  await t.rejects(joinThrough(lab, 'node1', 'node2', 'manager'), /older release that cannot manage the jobs/)
   await joinThrough(lab, 'node1', 'node2', 'worker')
-  await untilCompleted('each', 1)
   await untilEqual(lab)
-  t.same(await lab.client('node2').tasks(), [])
+  const create = () =>
+    manager().createService({ name: 'each', mode: 'global-job', networks: [{ network: 'net' }], ...REPORT })
+  await t.rejects(create(), /"job" in service "each" needs feature level 3.* node node2$/)
   await old.daemon('node2', 'stop')
   await lab.daemon('node2', 'start')
   await untilWhole(lab)
+  await untilEqual(lab)
+  await create()
   await untilCompleted('each', 2)
   t.same((await serviceOutput(lab, 'node1', 'each')).sort(), ['node1', 'node2'])
 })
