@@ -1,7 +1,7 @@
 import test from 'ava'
 import { VNI_INGRESS } from '../networks/subnets.ts'
 import { tombstoneKey } from '../services/removals.ts'
-import { firstVersion } from '../services/rows.ts'
+import { firstVersion } from '../services/versions.ts'
 import { nodeOf, specOf, taskOf } from '../services/services.test-kit.ts'
 import { makeBook } from './history.test-kit.ts'
 

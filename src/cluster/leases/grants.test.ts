@@ -1,7 +1,7 @@
 // Which address requests a manager grants. The requests are rows, so no check of the requesting node is involved.
 import test from 'ava'
 import { VNI_INGRESS } from '../networks/subnets.ts'
-import { firstVersion } from '../services/rows.ts'
+import { firstVersion } from '../services/versions.ts'
 import { nodeOf, specOf } from '../services/services.test-kit.ts'
 import { makeBook } from './history.test-kit.ts'
 

@@ -1,9 +1,8 @@
 // Keys of leases are read as they were written, and nothing else is taken for one; what a new version
 // of a service is, and when its tasks are to be replaced.
 import test from 'ava'
-import {
-  firstVersion, type Holder, leaseKey, nextVersion, parseLeaseKey, serviceIdOf,
-} from './rows.ts'
+import { type Holder, leaseKey, parseLeaseKey, serviceIdOf } from './rows.ts'
+import { firstVersion, nextVersion } from './versions.ts'
 import { specOf } from './services.test-kit.ts'
 
 const SPEC = specOf('web', 2)

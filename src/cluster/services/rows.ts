@@ -7,7 +7,6 @@ import { isAddress, isIp, Prefix } from '../../base/ip.ts'
 import { FEATURE_LEVEL } from '../features/level.ts'
 import { contentFile } from '../secrets/rows.ts'
 import type { TableSpec } from '../tables/events.ts'
-import { hasSameTasks } from './spec/effect.ts'
 import { MOUNTS_MAX, taskMount } from './spec/mounts.ts'
 import { portsOfRange, PUBLISHED_PORTS_MAX } from './spec/port-ranges.ts'
 import { taskResources } from './spec/resources.ts'
@@ -358,41 +357,4 @@ export const taskKey = (nodeId: string, taskId: string): string => `${nodeId}/${
 /** "web.1.<25 digits>": how a task of a service is called everywhere. */
 export function taskName(service: string, slot: string, taskId: string): string {
   return `${service}.${slot}.${taskId}`
-}
-
-/** @param wallMs when it is created, milliseconds since 1970 */
-export function firstVersion(spec: ServiceSpec, wallMs: number): ServiceRow {
-  return { spec, version: 1, generation: 1, createdAt: wallMs, updatedAt: wallMs }
-}
-
-/**
- * The row after `before`: every change is a new version, and one that touches what tasks are
- * started with is a new generation, too. What stood in `before` becomes the previous one: see
- * previousKey().
- */
-export function nextVersion(before: ServiceRow, spec: ServiceSpec, wallMs: number): ServiceRow {
-  const isSame = hasSameTasks(spec.task, before.spec.task)
-  return {
-    spec,
-    version: before.version + 1,
-    generation: before.generation + (isSame ? 0 : 1),
-    createdAt: before.createdAt,
-    updatedAt: wallMs,
-    lineage: [markOf(before), ...before.lineage ?? []].slice(0, LINEAGE_LENGTH),
-  }
-}
-
-const LINEAGE_LENGTH = 8
-const MARKS = 1_000_000
-
-/** Distinguishes rows that have the same version. */
-function markOf({ updatedAt }: ServiceRow): number {
-  return Math.floor(updatedAt) % MARKS
-}
-
-/** Whether `row` is `earlier` or was derived from it; null: its lineage does not reach back that far. */
-export function descendsFrom(row: ServiceRow, earlier: ServiceRow): boolean | null {
-  if (row.version < earlier.version) return false
-  const mark = [markOf(row), ...row.lineage ?? []][row.version - earlier.version]
-  return mark === undefined ? null : mark === markOf(earlier)
 }

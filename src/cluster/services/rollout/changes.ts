@@ -8,9 +8,9 @@ import { withNextIteration } from '../identity.ts'
 import { isJob } from '../jobs.ts'
 import { deletions, tombstoneKey, tombstoneOf } from '../removals.ts'
 import {
-  firstVersion, nextVersion, previousKey, type RolloutRow, type ServiceRow, type ServiceSpec,
-  TABLE_ROLLOUT, TABLE_SERVICE,
+  previousKey, type RolloutRow, type ServiceRow, type ServiceSpec, TABLE_ROLLOUT, TABLE_SERVICE,
 } from '../rows.ts'
+import { firstVersion, nextVersion } from '../versions.ts'
 import { encodeService } from '../service-codec.ts'
 import { isLive } from '../slots.ts'
 import { hasSameTasks } from '../spec/effect.ts'

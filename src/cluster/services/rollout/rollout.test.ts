@@ -7,8 +7,9 @@ import { Majority } from '../placement/majority.ts'
 import type { Now } from '../orders.ts'
 import { NAMED_SLOTS_BYTES_MAX, RolloutDriver } from './rollout.ts'
 import {
-  firstVersion, type RolloutRow, rolloutRow, type ServiceRow, TABLE_ROLLOUT, type ServiceTemplate, type UpdatePolicy,
+  type RolloutRow, rolloutRow, type ServiceRow, TABLE_ROLLOUT, type ServiceTemplate, type UpdatePolicy,
 } from '../rows.ts'
+import { firstVersion } from '../versions.ts'
 import { nodeOf, serviceOf, specOf, taskOf } from '../services.test-kit.ts'
 import { factsOf, type Snapshot } from '../snapshots.test-kit.ts'
 import { templateOf } from '../templates.ts'

@@ -6,9 +6,8 @@ import type { Change } from '../../tables/events.ts'
 import type { SimNode } from '../../tables/simulation.test-kit.ts'
 import { decide } from '../placement/decide.ts'
 import { MeshWorld } from './mesh-world.test-kit.ts'
-import {
-  firstVersion, SERVICE_TABLES, type ServiceTaskRow, TABLE_SERVICE, TABLE_TASK,
-} from '../rows.ts'
+import { SERVICE_TABLES, type ServiceTaskRow, TABLE_SERVICE, TABLE_TASK } from '../rows.ts'
+import { firstVersion } from '../versions.ts'
 import { decode, type LocalTask, NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 import type { Histories } from '../../simulation/seeds.test-kit.ts'

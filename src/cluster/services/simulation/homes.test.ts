@@ -2,9 +2,9 @@
 import test from 'ava'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
 import {
-  firstVersion, nextVersion, previousKey, SERVICE_TABLES, type ServiceRow, type ServiceSpec,
-  TABLE_NODE_SPEC, TABLE_SERVICE,
+  previousKey, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_NODE_SPEC, TABLE_SERVICE,
 } from '../rows.ts'
+import { firstVersion, nextVersion } from '../versions.ts'
 import { rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 

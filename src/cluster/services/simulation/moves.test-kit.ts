@@ -3,7 +3,8 @@
 import type { ExecutionContext } from 'ava'
 import { pick } from '../../../base/prng.ts'
 import { QUIET_NETWORK, World } from '../../tables/simulation.test-kit.ts'
-import { firstVersion, SERVICE_TABLES, TABLE_NODE_SPEC, TABLE_SERVICE } from '../rows.ts'
+import { SERVICE_TABLES, TABLE_NODE_SPEC, TABLE_SERVICE } from '../rows.ts'
+import { firstVersion } from '../versions.ts'
 import { NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 

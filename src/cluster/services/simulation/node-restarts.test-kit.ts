@@ -2,9 +2,9 @@
 import { RESTARTS_TABLE } from '../../tables/restarts.ts'
 import { MeshWorld } from './mesh-world.test-kit.ts'
 import {
-  firstVersion, nextVersion, previousKey, type RolloutRow, SERVICE_TABLES, type ServiceRow, type ServiceSpec,
-  TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
+  previousKey, type RolloutRow, SERVICE_TABLES, type ServiceRow, type ServiceSpec, TABLE_ROLLOUT, TABLE_SERVICE, TABLE_TASK,
 } from '../rows.ts'
+import { firstVersion, nextVersion } from '../versions.ts'
 import { type LocalTask, NETWORK, rowWrite, ServiceHost } from './service-host.test-kit.ts'
 import { specOf } from '../services.test-kit.ts'
 

@@ -1,11 +1,11 @@
 // Published ports that follow one another, as one range: a thousand of them fit into the row of a
 // service so, and need one rule of the kernel.
-import type { Binding } from './port-claims.ts'
 
 /** Ports that one service publishes. */
 export const PUBLISHED_PORTS_MAX = 1024
 
-type Published = Binding & Readonly<{
+type Published = Readonly<{
+  hostIp?: string | undefined; family?: string | undefined
   published: number; target: number; protocol: string; mode: string; source: string; allow?: readonly string[] | undefined
 }>
 type PortRange<T> = Readonly<{ first: T; count: number }>

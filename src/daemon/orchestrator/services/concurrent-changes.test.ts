@@ -1,7 +1,8 @@
 // Commands that overlap on one manager, and changes that cross between two.
 import test from 'ava'
 import { pino } from 'pino'
-import { nextVersion, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { nextVersion } from '../../../cluster/services/versions.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { VALUE_OCTETS_MAX } from '../../../cluster/tables/rows.ts'
 import { bench, input, NOW, port, WEB } from './services.test-kit.ts'

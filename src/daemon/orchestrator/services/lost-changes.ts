@@ -1,7 +1,8 @@
 // When two managers change a service concurrently, the later row replaces the other. Only the manager whose change
 // lost sees both rows, so it logs the loss and records it for `service inspect` on every node.
 import type { Log } from '../../../base/log.ts'
-import { descendsFrom, type ServiceRow, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { type ServiceRow, TABLE_SERVICE } from '../../../cluster/services/rows.ts'
+import { descendsFrom } from '../../../cluster/services/versions.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import type { ClusterLink } from '../../store/records/link.ts'
 import { encodeRow, LOST_FIELDS_MAX, lostKey, type LostRow, TABLE_CLUSTER } from '../../store/records/shapes.ts'

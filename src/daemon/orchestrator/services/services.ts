@@ -11,8 +11,9 @@ import { noLogsError } from '../../../cluster/services/spec/log-options.ts'
 import { mountWarnings } from '../../../cluster/services/spec/mount-warnings.ts'
 import { planRebalance } from '../../../cluster/services/rollout/rebalance.ts'
 import {
-  firstVersion, previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
+  previousKey, serviceIdOf, type ServiceRow, type ServiceSpec, TABLE_SERVICE, taskKey, taskName,
 } from '../../../cluster/services/rows.ts'
+import { firstVersion } from '../../../cluster/services/versions.ts'
 import { encodeService } from '../../../cluster/services/service-codec.ts'
 import { hasSameEffect, isSameSpec } from '../../../cluster/services/spec/effect.ts'
 import { perFamily, portLabel } from '../../../cluster/services/spec/port-claims.ts'
