@@ -1,7 +1,6 @@
 // What the orchestrator is told, and what it wants to have done.
 import type { Contact } from '../mesh/contact.ts'
 import type { Write } from '../tables/events.ts'
-import type { Word } from './tasks/drains.ts'
 import type { NodeFact, ServiceFact } from './facts.ts'
 import type { ServiceTaskRow } from './rows.ts'
 
@@ -51,6 +50,9 @@ export type StartOrder = Readonly<{
   /** Prepare it, report "prepared", and start it only when Orchestrator.isReleased() allows. */
   isStandby: boolean
 }>
+
+/** A message to the node of this id. It may be lost. */
+export type Word = Readonly<{ to: string; octets: Uint8Array }>
 
 export type Orders = Readonly<{
   /** To be written before anything is started. */

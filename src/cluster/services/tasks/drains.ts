@@ -5,6 +5,7 @@
 import { zeroCounters } from '../../swim/context.ts'
 import { DRAINED_TOLD_MAX, decodeDrain, type DrainMessage, encodeDrain } from './drain-message.ts'
 import type { NodeFact, TaskFact } from '../facts.ts'
+import type { Word } from '../orders.ts'
 
 /** At least for so long a task that is about to stop serves those that it has. */
 export const DRAIN_LEAST_MS = 1000
@@ -43,9 +44,6 @@ export type StoppingTask = {
   askedMs: number
 }
 type StoppingTasks = Readonly<{ get(id: string): StoppingTask | undefined }>
-
-/** A message to the node of this id. It may be lost. */
-export type Word = Readonly<{ to: string; octets: Uint8Array }>
 
 /** Calls for another step at this time. */
 type Wake = (atMs: number) => void
