@@ -13,7 +13,7 @@ import {
   CONTENTS_MAX, CONTENTS_PER_TASK_MAX, CONTENT_NAME_MAX, CONTENT_OCTETS_MAX,
 } from '../../../src/cluster/secrets/limits.ts'
 import { DRAIN_LEAST_MS, DRAIN_MOST_MS } from '../../../src/cluster/services/tasks/drains.ts'
-import { MOVE_MS, SUCCESSOR_WAIT_MS } from '../../../src/cluster/services/tasks/orchestrator.ts'
+import { MOVE_MS, SUCCESSOR_WAIT_MS } from '../../../src/cluster/services/tasks/evacuation.ts'
 import { TIRED_FAILURES } from '../../../src/cluster/services/placement/placement.ts'
 import { ALLOWED_CIDRS_MAX } from '../../../src/cluster/services/spec/port-allow.ts'
 import { PUBLISHED_PORTS_MAX } from '../../../src/cluster/services/spec/port-ranges.ts'

@@ -8,6 +8,8 @@ import type { SlotPlan } from './slot-plans.ts'
  * for so long: most often the task is there again.
  */
 export const VANISHED_MS = 3000
+/** A slot that its node does not take by then is taken by any other. */
+export const OTHERS_WAIT_MS = 10_000
 
 type Seen = Readonly<{
   holder: string | null

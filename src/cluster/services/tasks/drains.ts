@@ -32,15 +32,18 @@ export type DrainFacts = Readonly<{
 /** When a task is to be stopped: if all nodes know of it, and if not. */
 export type StopTime = Readonly<{ soonestMs: number; latestMs: number }>
 
+export const isImmediate = ({ latestMs, soonestMs }: StopTime): boolean => soonestMs === latestMs
+
 /** A task of this node, as far as it matters who knows that it stops. */
-export type StoppingTask = {
-  readonly id: string
+export type StoppingTask = Readonly<{
+  id: string
   /** Null when it is not about to stop, or was told to already. */
-  readonly waits: StopTime | null
-  isStopped: boolean
-  /** Ids of other nodes that have told that they lead nothing new to it. */
+  waits: StopTime | null
+}>
+type Acknowledgments = {
+  /** Ids of other nodes that send the task no new connections. */
   readonly knownBy: Set<string>
-  /** When the others were asked for that last. */
+  /** When the others were last asked. */
   askedMs: number
 }
 type StoppingTasks = Readonly<{ get(id: string): StoppingTask | undefined }>
@@ -57,6 +60,7 @@ export class Drains {
   readonly #draining = new Map<string, string>()
   readonly #untold = new Set<string>()
   readonly #questions: { id: string; node: string }[] = []
+  readonly #acknowledgments = new WeakMap<StoppingTask, Acknowledgments>()
 
   /** @param onTold called with the id of an own task when another node has confirmed that it knows */
   constructor(node: string, own: StoppingTasks, counters: DrainCounters, onTold: (task: string) => void) {
@@ -99,20 +103,20 @@ export class Drains {
   }
 
   /** If the time of a task has come: the names of the nodes that have not told that they know. Otherwise null. */
-  takeStop(own: StoppingTask, facts: DrainFacts, nowMs: number, wake: Wake): string[] | null {
+  dueStop(own: StoppingTask, facts: DrainFacts, nowMs: number, wake: Wake): string[] | null {
     if (own.waits === null) return null
     const { soonestMs, latestMs } = own.waits
     if (soonestMs > nowMs) {
       wake(soonestMs)
       return null
     }
-    const missing = soonestMs === latestMs ? [] : this.#missing(facts, own)
+    const missing = isImmediate(own.waits) ? [] : this.#missing(facts, own)
     if (missing.length > 0 && latestMs > nowMs) {
       this.#ask(own, missing, nowMs)
-      wake(facts.isFollowed ? Math.min(latestMs, own.askedMs + DRAIN_ASK_MS) : nowMs + FOLLOW_LOOK_MS)
+      const { askedMs } = this.#acknowledgmentsOf(own)
+      wake(facts.isFollowed ? Math.min(latestMs, askedMs + DRAIN_ASK_MS) : nowMs + FOLLOW_LOOK_MS)
       return null
     }
-    own.isStopped = true
     return missing.map(({ name }) => name)
   }
 
@@ -136,7 +140,7 @@ export class Drains {
       this.#counters.ignored += 1
       return false
     }
-    own.knownBy.add(from)
+    this.#acknowledgmentsOf(own).knownBy.add(from)
     this.#onTold(task)
     return own.waits.soonestMs <= nowMs
   }
@@ -150,16 +154,23 @@ export class Drains {
   }
 
   /** Nodes that are here and have not told, this one while its own packet path is behind. */
-  #missing({ isFollowed, nodes }: DrainFacts, { knownBy }: StoppingTask): NodeFact[] {
+  #missing({ isFollowed, nodes }: DrainFacts, own: StoppingTask): NodeFact[] {
+    const { knownBy } = this.#acknowledgmentsOf(own)
     return [...nodes.values()].filter(({ id, isAlive }) =>
       isAlive && (id === this.#node ? !isFollowed : !knownBy.has(id)))
   }
 
   #ask(own: StoppingTask, missing: readonly NodeFact[], nowMs: number): void {
-    if (nowMs < own.askedMs + DRAIN_ASK_MS) return
-    own.askedMs = nowMs
+    const acknowledgments = this.#acknowledgmentsOf(own)
+    if (nowMs < acknowledgments.askedMs + DRAIN_ASK_MS) return
+    acknowledgments.askedMs = nowMs
     const others = missing.filter(({ id }) => id !== this.#node)
     this.#questions.push(...others.map(({ id: node }) => ({ id: own.id, node })))
+  }
+
+  #acknowledgmentsOf(own: StoppingTask): Acknowledgments {
+    if (!this.#acknowledgments.has(own)) this.#acknowledgments.set(own, { knownBy: new Set(), askedMs: -Infinity })
+    return this.#acknowledgments.get(own)!
   }
 
   #words(kind: DrainMessage['kind'], about: readonly Pick<TaskFact, 'id' | 'node'>[]): Word[] {

@@ -4,17 +4,14 @@
 // A step looks only at the slots, own tasks and services that a change or a deadline has marked.
 import { Agenda } from '../../../base/agenda.ts'
 import { compareText } from '../../../base/text.ts'
-import { WatchedMap } from '../../../base/watched-map.ts'
-import { isHeld } from '../../leases/allocator.ts'
-import { missingPolicies } from '../../policy/service-marks.ts'
-import { filesOf } from '../../secrets/rows.ts'
 import type { Write } from '../../tables/events.ts'
 import { claimRow, SLOT_TAKEN } from '../placement/claims.ts'
 import { fits } from '../spec/constraints.ts'
 import { Decider } from '../placement/decide.ts'
 import { mayStop } from '../rollout/disruption.ts'
-import { type DrainCounters, Drains } from './drains.ts'
-import { changesManagers, type ClusterFacts, type NodeFact, type ServiceFact } from '../facts.ts'
+import { type DrainCounters, Drains, isImmediate } from './drains.ts'
+import { Evacuation } from './evacuation.ts'
+import { changesManagers, type ClusterFacts, type NodeFact } from '../facts.ts'
 import { JobRecorder } from '../rollout/job-recorder.ts'
 import { isJob } from '../jobs.ts'
 import { Majority } from '../placement/majority.ts'
@@ -22,30 +19,20 @@ import type { LocalEvent, Now, Orders, RestoredTask, StartOrder, Surroundings } 
 import type { OwnTask } from './own-task.ts'
 import { OwnTasks } from './own-tasks.ts'
 import { serviceOfKey, tombstoneKey, TombstoneSweeper } from '../removals.ts'
-import { RolloutDriver, type Scene } from '../rollout/rollout.ts'
-import { leaseKey, previousKey } from '../rows.ts'
+import { RolloutDriver } from '../rollout/rollout.ts'
+import { previousKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
-import { compareSlots, isMoving, leaseSlot, policyIn, replaceOrder } from '../slots.ts'
-import { isCurrent, isOutdated, templateOf } from '../templates.ts'
+import { compareSlots, policyIn, replaceOrder } from '../slots.ts'
+import { Starts } from './starts.ts'
+import { type Step, TaskAgenda } from './step.ts'
+import { isCurrent, isOutdated } from '../templates.ts'
 import { APART_LOOK_MS, Terms } from './terms.ts'
-import { slotKey, Vacancies, VANISHED_MS } from '../placement/vacancies.ts'
+import { OTHERS_WAIT_MS, slotKey, Vacancies } from '../placement/vacancies.ts'
 
-/** Between a claim and the start: another claim that is under way is heard of within this time. */
-const SETTLE_MS = 100
-/** An address that has not been given by then is told as missing. It is waited for all the same. */
-const LEASE_WAIT_MS = 5000
-/** How often the reason for that is brought up to date. */
-const LACK_LOOK_MS = 1000
 /** A node that has just started hears first what the others have; after this it goes on alone. */
 const START_PATIENCE_MS = 5000
 /** Longer for a job: a row that has not arrived may show that a slot has completed. */
 const JOB_PATIENCE_MS = 30_000
-/** A slot that its node does not take by then is taken by any other. */
-const OTHERS_WAIT_MS = 10_000
-/** For so long a task on a drained node waits for one that is to take over: older versions start none. */
-export const SUCCESSOR_WAIT_MS = OTHERS_WAIT_MS + 5000
-/** And so long, beside its start period, until that one is in service. */
-export const MOVE_MS = 120_000
 /** How often it looks whether it has heard that. */
 const CAUGHT_UP_LOOK_MS = 100
 /** How often a node that accepts no tasks checks whether it does again. */
@@ -60,8 +47,6 @@ type OrchestratorOptions = Readonly<{
   drainCounters: DrainCounters
 }>
 
-type Step = Scene & Surroundings & Readonly<{ self: NodeFact | undefined }>
-
 export class Orchestrator {
   readonly #node: string
   readonly #makeId: () => string
@@ -75,10 +60,9 @@ export class Orchestrator {
   readonly #vacancies = new Vacancies()
   readonly #terms = new Terms()
   /** By slotKey(), by the ids of own tasks, and by service id. */
-  readonly #due = { slots: new Agenda(), tasks: new Agenda(), services: new Agenda() }
-  /** By task id: what an own task waits for outside its slot. It is a lease key, a network id or a service id. */
-  readonly #waits = new WatchedMap<string>()
-  readonly #waitersOf = this.#waits.index(awaited => awaited)
+  readonly #due = { slots: new Agenda(), tasks: new TaskAgenda(), services: new Agenda() }
+  readonly #starts = new Starts(this.#due.tasks, this.#terms)
+  readonly #evacuation = new Evacuation(this.#due.tasks)
   #decider = new Decider()
   #unwatch: (() => void)[] = []
   #isCaughtUp = false
@@ -93,6 +77,7 @@ export class Orchestrator {
     this.#sweeper = new TombstoneSweeper(options.node)
     this.#recorder = new JobRecorder(options.node)
     this.#own = new OwnTasks(options.node, options.restored, now)
+    for (const own of this.#own) this.#terms.add(own, true)
     this.#drains = new Drains(options.node, this.#own, options.drainCounters, id => this.#due.tasks.mark(id))
     this.recompute()
   }
@@ -112,7 +97,8 @@ export class Orchestrator {
 
   /** Whether a standby task may start. */
   isReleased(task: string): boolean {
-    return this.#own.get(task)?.isReleased === true
+    const own = this.#own.get(task)
+    return own?.isLive === true && ['starting', 'running', 'draining'].includes(own.row.state)
   }
 
   /** Discards what was derived from the facts, so that the next step looks at everything. */
@@ -149,18 +135,15 @@ export class Orchestrator {
         this.#drains.follow(after, before)
       }),
       this.#own.facts.watch((_, after, before) => decider.setTask(after, before)),
-      facts.leases.watch(key => this.#wakeWaiters(key)),
-      facts.networks.watch(id => this.#wakeWaiters(id)),
-      facts.policyStamps.watch(id => this.#wakeWaiters(id)),
+      facts.leases.watch(key => tasks.markWaiters(key)),
+      facts.networks.watch(id => tasks.markWaiters(id)),
+      facts.policyStamps.watch(id => tasks.markWaiters(id)),
     ]
   }
 
   /** The last step has failed, or what it wrote may have got nowhere. */
   doubt(): void {
-    for (const own of this.#own) {
-      own.written = null
-      this.#own.publish(own.id)
-    }
+    this.#own.doubt()
     this.recompute()
   }
 
@@ -171,11 +154,12 @@ export class Orchestrator {
     const step: Step = { ...surroundings, now, facts, decider: this.#decider, self: facts.nodes.get(this.#node),
       majority: new Majority(this.#nodesAsHeard(surroundings), this.#node, nowMs) }
     for (const event of events) {
-      this.#own.hear(event, now)
+      this.#own.get(event.task)?.apply(event, now)
       this.#own.publish(event.task)
       this.#due.tasks.mark(event.task)
     }
     const { services, slots } = this.#takeChanges(step)
+    this.#evacuation.begin(step)
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
     for (const own of tasks) this.#judge(step, own)
@@ -218,12 +202,8 @@ export class Orchestrator {
       return plan ?? []
     })
     const services = due.services.take(nowMs)
-    for (const id of services) this.#wakeWaiters(id)
+    for (const id of services) due.tasks.markWaiters(id)
     return { services, slots }
-  }
-
-  #wakeWaiters(awaited: string): void {
-    for (const id of this.#waitersOf(awaited).keys()) this.#due.tasks.mark(id)
   }
 
   /** What one of the managers does for a service. */
@@ -237,55 +217,35 @@ export class Orchestrator {
 
   /** Makes a task leave if it is not to run any more. */
   #judge(step: Step, own: OwnTask): void {
-    const { nowMs, wallMs } = step.now
-    this.#waits.delete(own.id)
+    const { now } = step
+    this.#due.tasks.awaited.delete(own.id)
     if (!own.isLive || own.row.desired === 'shutdown') return
     const plan = this.#decider.planOf(own.row)
-    if (plan === undefined) return own.leave(nowMs, wallMs, 'service was removed', true)
+    if (plan === undefined) return own.apply({ type: 'dismissed', error: 'service was removed', isAtOnce: true }, now)
     if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {
-      return own.leave(nowMs, wallMs, 'node restarted before the task started')
+      return own.apply({ type: 'dismissed', error: 'node restarted before the task started' }, now)
     }
-    // It will be started with the spec as it is now.
-    if (!own.isStarted && !own.row.isJob && !isJob(plan.service) && !isCurrent(own.row, plan.service)) {
-      own.row.template = templateOf(plan.service)
-      own.row.attempt = 0
-    }
-    // An update that was rolled back before it reached this task is none for it.
-    if (isCurrent(own.row, plan.service)) {
-      own.row.generation = plan.service.generation
-      own.row.template = templateOf(plan.service) // it may have had a former ID
-    }
+    own.followSpec(plan.service)
     const hasLost = plan.losers.some(task => task.id === own.id)
-      && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, nowMs))
+      && !(isCurrent(own.row, plan.service) && this.#terms.outbids(own, plan, step.majority, now.nowMs))
     const why = this.#whyNot(step, plan, own, hasLost) ?? (this.#isReplacedNow(plan, own) ? '' : null)
-    if (why !== null) own.leave(nowMs, wallMs, why)
+    if (why !== null) own.apply({ type: 'dismissed', error: why }, now)
   }
 
   /** Why this task is not to run any more; empty when that needs no words, null when it is. */
-  #whyNot({ facts, now, self }: Step, plan: SlotPlan, own: OwnTask, hasLost: boolean): string | null {
+  #whyNot(step: Step, plan: SlotPlan, own: OwnTask, hasLost: boolean): string | null {
+    const { facts, self } = step
     const { service, isWanted } = plan
     if (!isWanted) return ''
     const isDrained = self?.availability === 'drain'
     if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
-    if (!isDrained) own.drainedMs = null
-    else if (!this.#isAwaiting(plan, own, now.nowMs)) return ''
+    if (isDrained && !this.#evacuation.keeps(step, plan, own)) return ''
     if (self === undefined || fits(service.spec.task, self)) return null
     // New constraints reach a task through the rollout, like any other change. Its own apply at once.
-    this.#waits.set(own.id, service.id)
+    this.#due.tasks.awaited.set(own.id, service.id)
     const started = [service, facts.rows.get(previousKey(service.id))].find(row => row && isCurrent(own.row, row))
     return started === undefined || fits(started.spec.task, self) ? null
       : 'assigned node no longer meets constraints'
-  }
-
-  /** This node is drained: whether the task stays until another one is in service in its place. */
-  #isAwaiting(plan: SlotPlan, own: OwnTask, nowMs: number): boolean {
-    const { service, successor } = plan
-    if (!isMoving(service, own.fact, new Set([this.#node]))) return false
-    if (plan.isVacant && plan.node === null) return false
-    own.drainedMs ??= nowMs
-    own.hasSuccessor ||= successor !== null
-    return this.#mustWait(own, nowMs, own.drainedMs
-      + (own.hasSuccessor ? MOVE_MS + (service.spec.task.health?.startPeriodMs ?? 0) : SUCCESSOR_WAIT_MS))
   }
 
   /** Whether a task stops now because a stop-first rollout replaces it. */
@@ -295,7 +255,7 @@ export class Orchestrator {
     if (rollout === undefined || holder?.id !== own.id || this.#facts.restarting.length > 0) return false
     if (handover === null) return replaceOrder(service, rollout, slot) === 'stop-first' && !isCurrent(holder, service)
     if (successor?.standby !== 'ready') return false
-    this.#waits.set(own.id, service.id)
+    this.#due.tasks.awaited.set(own.id, service.id)
     return mayStop(plan, this.#decider.slotsOf(service.id)!.ordered, policyIn(service.spec, rollout))
   }
 
@@ -304,12 +264,11 @@ export class Orchestrator {
     const { facts, majority, now: { nowMs, wallMs }, self } = step
     const patientUntilMs = ({ service }: SlotPlan): number => this.#isCaughtUp ? nowMs
       : this.#beganMs + (isJob(service) && facts.nodes.size > 1 ? JOB_PATIENCE_MS : START_PATIENCE_MS)
-    const batch = { servedMs: nowMs }
     const offered = plans.filter(plan => plan.node === this.#node || plan.others.includes(this.#node))
       .sort((a, b) => compareText(a.service.id, b.service.id) || compareSlots(a.slot, b.slot))
     // Another node takes the slot meanwhile, if one may.
     const acceptsAtMs = offered.length > 0 && step.acceptsTasks?.() === false ? nowMs + ACCEPT_POLL_MS : nowMs
-    return (self === undefined ? [] : offered).flatMap(plan => {
+    const claimed = (self === undefined ? [] : offered).flatMap(plan => {
       const atMs = Math.max(patientUntilMs(plan), acceptsAtMs,
         this.#vacancies.freeAtMs(plan) + (plan.node === this.#node ? 0 : OTHERS_WAIT_MS))
       if (atMs > nowMs) {
@@ -319,34 +278,34 @@ export class Orchestrator {
         return []
       }
       const own = this.#own.add(this.#makeId(), claimRow(plan.service, plan, wallMs), nowMs)
-      own.isApart = majority.isAnyMissing
-      own.batch = batch
-      return [own.id]
+      this.#terms.add(own, majority.isAnyMissing)
+      return [own]
     })
+    this.#starts.add(claimed, nowMs)
+    return claimed.map(({ id }) => id)
   }
 
   /** Takes own tasks as far as they can go. @param ids may include those of rows without a task */
   #advanceAll(step: Step, ids: ReadonlySet<string>): Omit<Orders, 'isCalling' | 'wakeAtMs' | 'words'> {
-    const { facts, isFollowed, majority, now: { nowMs } } = step
+    const { facts, majority, now } = step
     const starts: StartOrder[] = []
     const stops = new Map<string, readonly string[]>()
     const forgets: string[] = []
     for (const own of [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)) {
       const plan = this.#decider.planOf(own.row)
-      if (this.#isCaughtUp) this.#terms.step(own, plan, majority, nowMs)
-      const start = plan === undefined ? null : this.#start(step, own, plan.service)
+      if (this.#isCaughtUp) this.#terms.step(own, plan, majority, now.nowMs)
+      const start = plan === undefined ? null : this.#starts.launch(step, own, plan.service)
       if (start !== null) starts.push(start)
-      this.#release(step, own, plan)
-      const unheard = this.#spares(own, plan, nowMs) ? null
-        : this.#drains.takeStop(own, { nodes: facts.nodes, isFollowed }, nowMs, atMs => this.#due.tasks.markAt(own.id, atMs))
+      if (plan !== undefined) this.#starts.release(step, own, plan)
+      const unheard = this.#stop(step, own, plan)
       if (unheard !== null) stops.set(own.id, unheard)
       // A node that was away for long fetches the services again, and must still know what it has completed.
       const mayReturn = own.row.isJob && plan === undefined && !this.#isCaughtUp
         && !facts.rows.has(tombstoneKey(own.row.service))
-      if (!mayReturn && this.#own.forget(own, plan)) forgets.push(own.id)
-      if (!own.isLive) this.#waits.delete(own.id)
+      if (!mayReturn && this.#own.forget(own, plan, now)) forgets.push(own.id)
+      if (!own.isLive) this.#due.tasks.awaited.delete(own.id)
     }
-    const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row))
+    const surplus = this.#own.takeSurplusLogs(own => this.#decider.planOf(own.row), now)
     forgets.push(...surplus)
     const writes = [...new Set([...ids, ...surplus])].flatMap(id => {
       const write = this.#own.write(id, facts.tasks)
@@ -357,88 +316,19 @@ export class Orchestrator {
       unheard: new Map([...stops].filter(([, nodes]) => nodes.length > 0)) }
   }
 
-  /**
-   * A restarting node cannot learn that a task is draining, so the task serves until that node is back, unless its slot
-   * waits for it to end. Then the drain begins anew.
-   */
-  #spares(own: OwnTask, plan: SlotPlan | undefined, nowMs: number): boolean {
-    const { waits } = own
-    const isSpared = waits !== null && waits.soonestMs < waits.latestMs && own.illness === null
-      && this.#facts.restarting.length > 0 && plan !== undefined && (!plan.isWanted || plan.holder?.state === 'running')
-    if (own.isSpared && !isSpared && waits !== null && waits.soonestMs < waits.latestMs) own.stopWhenKnown(nowMs)
-    return own.isSpared = isSpared
-  }
-
-  #start(step: Step, own: OwnTask, service: ServiceFact): StartOrder | null {
-    const { facts, now: { nowMs, wallMs }, self } = step
-    const { row } = own
-    if (self === undefined || row.desired !== 'running' || own.isStarted || own.isHeldBack) return null
-    const awaitsManager = facts.managers.length === 0 && facts.restarting.some(({ role }) => role === 'manager')
-    if (awaitsManager && filesOf(service.spec.task).length > 0) return null
-    const isAlone = facts.nodes.size - facts.awayCount === Number(self.isAlive)
-    if (!isAlone && this.#mustWait(own, nowMs, own.sinceMs + SETTLE_MS)) return null
-    if (row.state === 'assigned') own.enter('preparing', wallMs)
-    const networks = row.state === 'preparing' && this.#hasPolicies(step, service, own)
-      ? this.#addresses(step, service, own) : null
-    if (networks === null) return null
-    own.isStarted = true
-    own.batch.servedMs = nowMs
-    // An image may have to be pulled first.
-    const isStandby = row.standby !== undefined
-    if (service.spec.task.image === undefined && !isStandby) own.enter('starting', wallMs)
-    else row.error = ''
-    return { task: own.id, service, slot: row.slot, node: self, networks, isStandby,
-      listens: this.#decider.slotsOf(service.id)!.listens }
-  }
-
-  /** Releases a standby task that is ready and has its slot to itself. */
-  #release({ now: { nowMs, wallMs } }: Step, own: OwnTask, plan: SlotPlan | undefined): void {
-    if (own.row.standby !== 'ready' || own.row.state !== 'preparing' || own.isReleased) return
-    own.orphanedMs = plan?.lost.some(({ id }) => id === own.row.replaces) ? own.orphanedMs ?? nowMs : null
-    if (plan?.holder?.id !== own.id || plan.leaving.length > 0 || own.isHeldBack) return
-    if (own.orphanedMs !== null && this.#mustWait(own, nowMs, own.orphanedMs + VANISHED_MS)) return
-    own.isReleased = true
-    own.enter('starting', wallMs)
-  }
-
-  /** Whether the policies that restrict a service have arrived. */
-  #hasPolicies({ facts, now: { nowMs } }: Step, service: ServiceFact, own: OwnTask): boolean {
-    const [missing] = missingPolicies(facts.rows.get(service.id)?.awaitedPolicies, facts.policyStamps)
-    if (missing === undefined) return true
-    this.#waits.set(own.id, missing)
-    if (this.#mustWait(own, nowMs, own.sinceMs + LEASE_WAIT_MS)) return false
-    own.row.error = `waiting for network policy ${missing}; if \`tapmesh policy ls\` on a manager does not list it, `
-      + `run \`tapmesh service update --force ${service.spec.name}\``
-    this.#due.tasks.markAt(own.id, nowMs + LACK_LOOK_MS)
-    return false
-  }
-
-  /** Null while one of them has not been given. */
-  #addresses({ facts, lackOf, now: { nowMs } }: Step, service: ServiceFact, own: OwnTask,
-  ): StartOrder['networks'] | null {
-    const slot = leaseSlot(own.row.slot, own.row.side)
-    const networks: { network: string; address: string }[] = []
-    for (const { id: network } of service.spec.task.networks) {
-      const known = facts.networks.get(network)
-      const key = leaseKey(network, { kind: 'slot', service: service.id, slot })
-      const lease = facts.leases.get(key)
-      if (known !== undefined && isHeld(lease)) {
-        networks.push({ network, address: lease.address })
-        continue
-      }
-      this.#waits.set(own.id, known === undefined ? network : key)
-      if (this.#mustWait(own, nowMs, own.batch.servedMs + LEASE_WAIT_MS)) return null
-      own.row.error = known === undefined ? `network ${network} not found`
-        : lackOf?.(network, key) ?? `waiting for an IP address on network ${known.name}`
-      this.#due.tasks.markAt(own.id, nowMs + LACK_LOOK_MS)
-      return null
-    }
-    return networks
-  }
-
-  /** Whether a time is still to come. If so, the task is looked at again then. */
-  #mustWait({ id }: OwnTask, nowMs: number, untilMs: number): boolean {
-    if (untilMs > nowMs) this.#due.tasks.markAt(id, untilMs)
-    return untilMs > nowMs
+  /** If a draining task is to be stopped now: the names of the nodes that have not acknowledged that. Otherwise null. */
+  #stop({ facts, isFollowed, now }: Step, own: OwnTask, plan: SlotPlan | undefined): string[] | null {
+    const { state } = own
+    if (state.phase !== 'draining') return null
+    // A restarting node cannot learn that a task is draining, so the task serves until that node is back, unless its
+    // slot waits for it to end.
+    const isSpared = !isImmediate(state.stop) && state.illness === null && facts.restarting.length > 0
+      && plan !== undefined && (!plan.isWanted || plan.holder?.state === 'running')
+    own.apply({ type: 'spared', isSpared }, now)
+    if (isSpared) return null
+    const wake = (atMs: number): void => this.#due.tasks.markAt(own.id, atMs)
+    const unheard = this.#drains.dueStop(own, { nodes: facts.nodes, isFollowed }, now.nowMs, wake)
+    if (unheard !== null) own.apply({ type: 'signalled' }, now)
+    return unheard
   }
 }

@@ -4,15 +4,14 @@ import type { Write } from '../../tables/events.ts'
 import { lastOf } from '../placement/claims.ts'
 import type { TaskFact } from '../facts.ts'
 import { isJob, JOB_LOGS_MAX } from '../jobs.ts'
-import type { LocalEvent, Now, RestoredTask } from '../orders.ts'
+import type { Now, RestoredTask } from '../orders.ts'
 import { OwnTask } from './own-task.ts'
 import { HISTORY_TASKS } from '../placement/restarts.ts'
-import { type ServiceTaskRow, TABLE_TASK, taskKey } from '../rows.ts'
+import { ENDED_STATES, type ServiceTaskRow, TABLE_TASK, taskKey } from '../rows.ts'
 import type { SlotPlan } from '../placement/slot-plans.ts'
+import { claimedState, isLaunched, restoredState, type TaskState } from './task-state.ts'
 import { isCurrent } from '../templates.ts'
 import { volumeTaskOf } from '../placement/volume-homes.ts'
-
-const INTERRUPTED = 'stopped by a shutdown of the host or of tapmesh-tasks.service'
 
 export class OwnTasks {
   /** By task id, as of the last publish() of each. */
@@ -21,6 +20,8 @@ export class OwnTasks {
   readonly #tasks = new Map<string, OwnTask>()
   /** By service id: the exited tasks of a job that still have their logs. */
   readonly #jobLogs = new Map<string, Set<OwnTask>>()
+  /** The rows as they were last written. */
+  #written = new WeakSet<TaskFact>()
   #serial = 0
 
   constructor(node: string, restored: readonly RestoredTask[], now: Now) {
@@ -37,8 +38,8 @@ export class OwnTasks {
     return this.#tasks.get(id)
   }
 
-  add(id: string, row: ServiceTaskRow, nowMs: number): OwnTask {
-    const own = new OwnTask({ id, node: this.#node, serial: this.#serial += 1 }, row, nowMs)
+  add(id: string, row: ServiceTaskRow, sinceMs: number, state: TaskState = claimedState(row)): OwnTask {
+    const own = new OwnTask({ id, node: this.#node, serial: this.#serial += 1, sinceMs }, row, state)
     this.#tasks.set(id, own)
     return own
   }
@@ -52,83 +53,35 @@ export class OwnTasks {
     if (last === undefined || keys.some(key => last[key] !== own.row[key])) this.facts.set(id, own.fact)
   }
 
-  hear(event: LocalEvent, { nowMs, wallMs }: Now): void {
-    const own = this.#tasks.get(event.task)
-    if (own === undefined || !own.isLive) return
-    switch (event.type) {
-      case 'prepared':
-        own.row.standby = 'ready'
-        return
-      case 'started':
-        own.container = event.container
-        if (own.row.state === 'preparing') own.enter('starting', wallMs)
-        if (own.row.desired === 'shutdown') own.stopAtOnce(nowMs)
-        return
-      case 'late':
-        if (own.row.state === 'starting') own.row.error = event.error
-        return
-      case 'unhealthy':
-        if (own.row.desired === 'shutdown') return
-        own.illness = event.error
-        own.leave(nowMs, wallMs, event.error)
-        return
-      case 'running':
-        if (own.row.state === 'running' || own.row.state === 'draining') return
-        own.row.container = event.container
-        if (event.listens !== undefined) own.row.listens = event.listens
-        own.enter('running', wallMs)
-        if (own.row.desired === 'running') return
-        own.enter('draining', wallMs)
-        return own.stopAtOnce(nowMs)
-      case 'listening':
-        own.row.listens = event.listens
-        return
-      case 'refused':
-        if (own.row.desired === 'shutdown') return own.enter('shutdown', wallMs)
-        return own.enter(event.isForGood ? 'rejected' : 'failed', wallMs, event.error)
-      case 'ended': {
-        own.row.exitCode = event.exitCode
-        own.row.container ??= own.container
-        if (event.isInterrupted === true) {
-          const error = own.row.desired === 'running' ? INTERRUPTED : own.row.error
-          own.row.desired = 'shutdown'
-          return own.enter('shutdown', wallMs, error)
-        }
-        if (own.illness !== null) return own.enter('failed', wallMs, own.illness)
-        // A task of a job that finishes before it gets the stop signal has done its work.
-        const hasFinished = own.row.isJob === true && event.exitCode === 0 && !own.isStopped
-        if (own.row.desired === 'shutdown' && !hasFinished) return own.enter('shutdown', wallMs, own.row.error)
-        if (event.exitCode === 0) return own.enter('complete', wallMs, event.error ?? '')
-        return own.enter('failed', wallMs, `task: non-zero exit (${event.exitCode ?? 'killed'})${
-          event.error == null ? '' : `: ${event.error}`}`)
-      }
-    }
+  /** The last writes may have failed, so every row is to be written again. */
+  doubt(): void {
+    this.#written = new WeakSet()
+    for (const id of this.#tasks.keys()) this.publish(id)
   }
 
   /**
    * Of each slot that is wanted the last ended tasks are kept, of others where the last one was.
    * @returns whether what is left of the task on this node is to be removed now
    */
-  forget(own: OwnTask, plan: SlotPlan | undefined): boolean {
-    if (own.isLive) return false
+  forget(own: OwnTask, plan: SlotPlan | undefined, now: Now): boolean {
+    const { state } = own
+    if (state.phase !== 'ended') return false
     if (plan !== undefined && isJob(plan.service) ? this.#keepsOfJob(own, plan) : isHistory(own, plan)) return false
     const logs = this.#jobLogs.get(own.row.service)
     if (logs?.delete(own) && logs.size === 0) this.#jobLogs.delete(own.row.service)
-    const isNew = !own.isForgotten
     const keepsPlace = plan !== undefined && (isLastOf(plan, own.id) || volumeTaskOf(plan.service, plan)?.id === own.id)
-    if (keepsPlace) own.keepPlace()
+    if (keepsPlace) own.keepPlace(now)
     else this.#tasks.delete(own.id)
-    return isNew
+    return !state.isForgotten
   }
 
   /** Returns the ids of the oldest tasks of each job over JOB_LOGS_MAX. Only their rows are to remain. */
-  takeSurplusLogs(planOf: (own: OwnTask) => SlotPlan | undefined): string[] {
+  takeSurplusLogs(planOf: (own: OwnTask) => SlotPlan | undefined, now: Now): string[] {
     return [...this.#jobLogs.values()].filter(logs => logs.size > JOB_LOGS_MAX).flatMap(logs => [...logs]
       .sort((a, b) => b.row.stateAt - a.row.stateAt || b.serial - a.serial).slice(JOB_LOGS_MAX).map(own => {
         logs.delete(own)
-        own.isForgotten = true
-        own.row.container = null
-        this.forget(own, planOf(own))
+        own.apply({ type: 'forgotten', keepsPlace: false }, now)
+        this.forget(own, planOf(own), now)
         return own.id
       }))
   }
@@ -152,38 +105,24 @@ export class OwnTasks {
     const own = this.#tasks.get(id)
     if (own === undefined) return rows.has(key) ? { table: TABLE_TASK, key, value: null } : null
     const fact = this.facts.get(id)!
-    if (fact === own.written && rows.has(key)) return null
-    own.written = fact
+    if (this.#written.has(fact) && rows.has(key)) return null
+    this.#written.add(fact)
     return { table: TABLE_TASK, key, value: new TextEncoder().encode(JSON.stringify(own.row)) }
   }
 
   /** The claim begins anew: what others took while this node was away is theirs. */
-  #restore({ id, row, local, container, error, exitCode, isInterrupted }: RestoredTask, now: Now): void {
-    const { nowMs, wallMs } = now
-    const own = this.add(id, row, nowMs)
-    if (own.isLive && local === 'none' && row.container === null) return void this.#tasks.delete(id)
-    own.isStarted = own.isLive || row.container !== null
-    if (!own.isLive) return
-    own.isApart = true
-    const lives = local === 'running' || local === 'starting'
-    if (lives) own.row.claimedAt = Math.max(wallMs, row.claimedAt)
-    own.container = container
-    if (local !== 'starting') own.row.container ??= container
-    if (local === 'ended') {
-      own.isStopped = row.desired === 'shutdown' // it may have got the signal
-      return this.hear({ type: 'ended', task: id, exitCode, error, isInterrupted }, now)
-    }
-    if (local === 'none') {
-      return own.enter('failed', wallMs, 'task was lost while the daemon was not running')
-    }
-    // Nobody may have heard of it before the daemon ended.
-    if (own.row.desired === 'shutdown') own.stopWhenKnown(nowMs)
-    else if (local === 'running' && own.row.state !== 'running') own.enter('running', wallMs)
+  #restore(task: RestoredTask, now: Now): void {
+    const { id, local, row } = task
+    const wasLive = !ENDED_STATES.includes(row.state)
+    if (wasLive && local === 'none' && row.container === null) return
+    const lives = wasLive && (local === 'running' || local === 'starting')
+    const claimedAt = lives ? Math.max(now.wallMs, row.claimedAt) : row.claimedAt
+    this.add(id, { ...row, claimedAt }, now.nowMs, restoredState(task, now))
   }
 }
 
 function isHistory(own: OwnTask, plan: Pick<SlotPlan, 'ended' | 'isWanted'> | undefined): boolean {
-  const isWithdrawn = own.row.state === 'shutdown' && !own.isStarted
+  const isWithdrawn = own.row.state === 'shutdown' && !isLaunched(own.state)
   return !isWithdrawn && plan?.isWanted === true && plan.ended.findIndex(task => task.id === own.id) < HISTORY_TASKS
 }
 

@@ -19,7 +19,20 @@ const CALL_EVERY_MS = 500
 /** Who is back for longer has no claims any more that were made while it was away. */
 const RETURN_MS = 10_000
 
+/** What this node knows about the term of one of its claims. The number itself is in the task's row. */
+type Term = {
+  /** Claimed or adopted while a node was missing, which may have done the same. */
+  isApart: boolean
+  /** Since when it has waited for a majority to raise it; null: it does not wait. */
+  trialMs: number | null
+  /** The task must not start before that wait is over. */
+  isHeldBack: boolean
+  /** Ids of the tasks that it has outbid, so that two nodes do not outbid each other for ever. */
+  readonly outbid: Set<string>
+}
+
 export class Terms {
+  readonly #terms = new WeakMap<OwnTask, Term>()
   #calledMs = -Infinity
   /** Nodes that were away while this one had a majority: when they came back, Infinity before. */
   readonly #away = new Map<string, number>()
@@ -28,6 +41,15 @@ export class Terms {
   readonly #inMinority = new Set<string>()
   /** Everybody who was not heard for a moment is to be asked for a sign of life. */
   isCalling = false
+
+  /** Must be called for each task that is claimed or adopted. */
+  add(task: OwnTask, isApart: boolean): void {
+    this.#terms.set(task, { isApart, trialMs: null, isHeldBack: false, outbid: new Set() })
+  }
+
+  holdsBack(task: OwnTask): boolean {
+    return this.#terms.get(task)!.isHeldBack
+  }
 
   /**
    * An own task that runs has lost its slot to another claim. Was that made while its node was away,
@@ -38,9 +60,10 @@ export class Terms {
     if (holder === null || task.row.state !== 'running' || holder.term < task.row.term) return false
     const backMs = this.#away.get(holder.node)
     const isBack = backMs !== undefined && (backMs === Infinity || nowMs - backMs <= RETURN_MS)
-    if (!isBack || task.outbid.has(holder.id) || !majority.isHeardSince(-Infinity)) return false
-    task.outbid.add(holder.id)
-    task.row.term = holder.term + 1
+    const { outbid } = this.#terms.get(task)!
+    if (!isBack || outbid.has(holder.id) || !majority.isHeardSince(-Infinity)) return false
+    outbid.add(holder.id)
+    task.raiseTerm(holder.term + 1)
     return true
   }
 
@@ -63,15 +86,16 @@ export class Terms {
     this.#inMinority.delete(task.id)
     if (!task.isLive || task.row.desired !== 'running') return
     inherit(task, plan)
+    const term = this.#terms.get(task)!
     const rivals = rivalsOf(task, plan)
     // Taken up after a restart, and all are here.
-    if (task.isApart && task.trialMs === null && !majority.isAnyMissing) task.isApart = false
-    const isOpen = rivals.length > 0 || task.isApart
+    if (term.isApart && term.trialMs === null && !majority.isAnyMissing) term.isApart = false
+    const isOpen = rivals.length > 0 || term.isApart
     if (isOpen && majority.isSeen) this.#try(task, rivals, majority, nowMs)
-    else task.trialMs = null
-    if (task.trialMs !== null) this.#onTrial.add(task.id)
+    else term.trialMs = null
+    if (term.trialMs !== null) this.#onTrial.add(task.id)
     else if (isOpen && !majority.isSeen) this.#inMinority.add(task.id)
-    task.isHeldBack = task.trialMs !== null && rivals.length > 0 && nowMs < task.sinceMs + PROOF_WAIT_MS
+    term.isHeldBack = term.trialMs !== null && rivals.length > 0 && nowMs < task.sinceMs + PROOF_WAIT_MS
   }
 
   #follow(majority: Majority, nowMs: number): void {
@@ -87,11 +111,12 @@ export class Terms {
   }
 
   #try(task: OwnTask, rivals: readonly TaskFact[], majority: Majority, nowMs: number): void {
-    task.trialMs ??= nowMs
-    if (majority.isHeardSince(task.trialMs)) {
-      task.row.term = Math.max(task.row.term, ...rivals.map(({ term }) => term)) + 1
-      task.isApart = false
-      task.trialMs = null
+    const term = this.#terms.get(task)!
+    term.trialMs ??= nowMs
+    if (majority.isHeardSince(term.trialMs)) {
+      task.raiseTerm(Math.max(task.row.term, ...rivals.map(rival => rival.term)) + 1)
+      term.isApart = false
+      term.trialMs = null
     } else if (nowMs >= this.#calledMs + CALL_EVERY_MS) {
       this.#calledMs = nowMs
       this.isCalling = true
@@ -111,6 +136,6 @@ function rivalsOf(task: OwnTask, plan: SlotPlan | undefined): readonly TaskFact[
  */
 function inherit(task: OwnTask, plan: SlotPlan | undefined): void {
   if (plan?.holder?.id !== task.id) return
-  for (const { term } of plan.ended) task.row.term = Math.max(task.row.term, term)
-  for (const { term } of plan.leaving) task.row.term = Math.max(task.row.term, term)
+  for (const { term } of plan.ended) task.raiseTerm(term)
+  for (const { term } of plan.leaving) task.raiseTerm(term)
 }
