@@ -85,3 +85,23 @@ lab.test('connections that last are counted while their task drains, and then to
   t.notOk(fresh.stdout.includes('over'))
   for (const one of [...holders, fresh]) await one.stop()
 })
+
+lab.test('draining the node that has all replicas loses no request', async t => {
+  for (const node of ['node2', 'node3']) await client().updateNode(node, { availability: 'pause' })
+  await untilEqual(lab)
+  await client().createService({ name: 'slow', replicas: 3, ports: [{ published: 8080, target: 80 }],
+    command: ['sh', '-c', 'sleep 3; exec tapmesh whoami --port 80'] })
+  const homes = async () => (await untilRunning(lab, 'node1', 'slow', 3)).map(({ node }) => node!.name)
+  t.strictSame(await homes(), ['node1', 'node1', 'node1'])
+  for (const node of ['node2', 'node3']) await client().updateNode(node, { availability: 'active' })
+  await untilLed(lab, 'slow', 3)
+  for (const node of lab.nodes) await untilSteered(lab, node, 8080)
+  const load = await underLoad(lab, urls, async untilServers => {
+    await client().updateNode('node1', { availability: 'drain' })
+    await until('service ps shows why tasks still run', async () =>
+      /Running.*node is drained/.test(await lab.tapmesh('node1', 'service', 'ps', 'slow')))
+    await untilServers(6)
+  }, { ...ADAPTIVE, perSecond: 50 })
+  t.strictSame(load.faults.slice(0, 5), [], `${load.faults.length} faults, ${load.answers} answers`)
+  t.notOk((await homes()).includes('node1'))
+})

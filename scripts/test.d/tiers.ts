@@ -131,6 +131,7 @@ const subjects: readonly Subject[] = [
       'services/node-death services/planned-restart',
       'services/stacks-with-images services/updates',
       'services/drain services/cli services/large',
+      'src/cluster/services/simulation/evacuation.simulation.long',
       'services/health services/readiness',
       'services/first-steps',
       'services/many-services',

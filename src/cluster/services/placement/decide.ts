@@ -73,6 +73,13 @@ export class Decider {
     return this.slotsOf(service)?.slots.get(slot)
   }
 
+  /** Whether a node could take the slot of a task on a drained node. */
+  canMove(plan: SlotPlan): boolean {
+    const { placement } = this
+    const place = () => stay(placement, plan.service, plan, false) ?? spread(placement, plan.service, plan)
+    return placement.tentatively(place).node !== null
+  }
+
   setNode(id: string, node: NodeFact | undefined): void {
     const isDrained = node?.availability === 'drain'
     const isOlder = node?.isAlive === true && !supports(node, 'standby')

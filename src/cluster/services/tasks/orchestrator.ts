@@ -159,7 +159,7 @@ export class Orchestrator {
       this.#due.tasks.mark(event.task)
     }
     const { services, slots } = this.#takeChanges(step)
-    this.#evacuation.begin(step)
+    this.#evacuation.begin(step, this.#own)
     const ids = this.#due.tasks.take(nowMs)
     const tasks = [...ids].flatMap(id => this.#own.get(id) ?? []).sort((a, b) => a.serial - b.serial)
     for (const own of tasks) this.#judge(step, own)
@@ -239,7 +239,10 @@ export class Orchestrator {
     if (!isWanted) return ''
     const isDrained = self?.availability === 'drain'
     if (hasLost) return isDrained || isOutdated(own.fact, service, facts.rollouts.get(service.id)) ? '' : SLOT_TAKEN
-    if (isDrained && !this.#evacuation.keeps(step, plan, own)) return ''
+    const informedMs = this.#isCaughtUp ? -Infinity : this.#beganMs + START_PATIENCE_MS
+    const whyKept = isDrained ? this.#evacuation.whyKept(step, plan, own, informedMs) : ''
+    if (whyKept === null) return ''
+    if (own.state.phase === 'running') own.apply({ type: 'delayed', error: whyKept }, step.now)
     if (self === undefined || fits(service.spec.task, self)) return null
     // New constraints reach a task through the rollout, like any other change. Its own apply at once.
     this.#due.tasks.awaited.set(own.id, service.id)

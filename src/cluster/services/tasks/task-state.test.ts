@@ -82,7 +82,7 @@ const TABLE: [path: Name[], phase: string, row: string, next: Next][] = [
     { ...ENDS, ...all('starting', 'late', 'listening'), ...all('draining', 'dismissed', 'removed', 'unhealthy'),
       running: 'running' }],
   [RUNNING, 'running', 'running running',
-    { ...ENDS, ...all('running', 'listening'), ...all('draining', 'dismissed', 'removed', 'unhealthy') }],
+    { ...ENDS, ...all('running', 'delayed', 'listening'), ...all('draining', 'dismissed', 'removed', 'unhealthy') }],
   [[...STARTING, 'dismissed'], 'cancelled', 'starting shutdown',
     { ...LEAVES, ...all('cancelled', 'late', 'listening'), ...all('draining', 'started', 'running') }],
   [[...RUNNING, 'dismissed'], 'draining', 'draining shutdown',

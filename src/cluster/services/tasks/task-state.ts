@@ -84,7 +84,7 @@ export function transition(state: TaskState, event: TaskEvent, now: Now): TaskSt
     case 'settled':
       return phase === 'claimed' ? enter(state, { phase: 'waiting' }, now) : state
     case 'delayed':
-      return phase === 'waiting' ? amend(state, { error: event.error }) : state
+      return phase === 'waiting' || phase === 'running' ? amend(state, { error: event.error }) : state
     case 'launched': {
       if (phase !== 'waiting') return state
       const mustPrepare = event.hasImage || state.report.standby !== undefined
