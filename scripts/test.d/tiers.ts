@@ -164,9 +164,10 @@ const subjects: readonly Subject[] = [
   },
   {
     name: 'compatibility',
-    paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/'),
+    paths: ['src/daemon/store/', ...under('src/cluster', 'rpc/ services/ tables/ features/ legacy/'),
       ...under('src/api', 'schema/ client')],
-    jobs: ['daemon/downgrade', 'cluster/old-release-3c06d54', 'services/jobs', 'services/logs'],
+    jobs: ['cluster/feature-level', 'daemon/downgrade', 'cluster/old-release-3c06d54', 'services/jobs',
+      'services/logs'],
   },
   {
     name: 'diagnostics',

@@ -219,8 +219,9 @@ export class Orchestrator {
   #judge(step: Step, own: OwnTask): void {
     const { now } = step
     this.#due.tasks.awaited.delete(own.id)
-    if (!own.isLive || own.row.desired === 'shutdown') return
     const plan = this.#decider.planOf(own.row)
+    if (plan !== undefined) own.followId(plan.service)
+    if (!own.isLive || own.row.desired === 'shutdown') return
     if (plan === undefined) return own.apply({ type: 'dismissed', error: 'service was removed', isAtOnce: true }, now)
     if (step.self?.isRestarting === true && ['assigned', 'preparing'].includes(own.row.state)) {
       return own.apply({ type: 'dismissed', error: 'node restarted before the task started' }, now)

@@ -63,6 +63,12 @@ export class OwnTask implements StoppingTask {
     if (term > this.#row.term) this.#row = { ...this.#row, term }
   }
 
+  /** Takes the present ID of its template. An older node knows no other, and would run a completed slot again. */
+  followId(service: ServiceFact): void {
+    const template = templateOf(service)
+    if (this.#row.template !== template && isCurrent(this.#row, service)) this.#row = { ...this.#row, template }
+  }
+
   /** Joins the current generation of its service, unless it was launched with another template. */
   followSpec(service: ServiceFact): void {
     // It will be started with the spec as it is now.
@@ -70,9 +76,6 @@ export class OwnTask implements StoppingTask {
       this.#row = { ...this.#row, template: templateOf(service), attempt: 0 }
     }
     // An update that was rolled back before it reached this task is none for it.
-    if (isCurrent(this.#row, service)) {
-      // Its template may have had a former ID.
-      this.#row = { ...this.#row, generation: service.generation, template: templateOf(service) }
-    }
+    if (isCurrent(this.#row, service)) this.#row = { ...this.#row, generation: service.generation }
   }
 }
