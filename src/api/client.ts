@@ -69,8 +69,8 @@ export type { PacketRecordView, PacketsView } from '../daemon/diagnostics/packet
 export type { TraceLineView, TraceStepView, TraceView } from '../daemon/diagnostics/trace/views.ts'
 export type { LinkView, NodeTrafficView, TaskTrafficView, TrafficView } from '../daemon/diagnostics/traffic/views.ts'
 export type {
-  HealthCheck, PublishedPort, ServiceChanged, ServiceLogLine, ServiceSpec, ServiceTaskView, ServiceUpdateView,
-  ServiceView, UpdatePolicy,
+  HealthCheck, PublishedPort, ServiceChanged, ServiceLogLine, ServiceTaskView, ServiceUpdateView, ServiceView,
+  ShownSpec, ShownSpec as ServiceSpec, UpdatePolicy,
 } from '../daemon/orchestrator/services/views.ts'
 export type { FeatureLevelView }
 export type {

@@ -7,13 +7,13 @@ import { isCurrent } from '../../../cluster/services/templates.ts'
 import type { ClusterRecords } from '../../store/records/records.ts'
 import type { NetworkRow } from '../../store/records/shapes.ts'
 import { clusterPlans, type NamedService, namedServices, type Plans, serviceTaskViews } from './show.ts'
-import type { ServiceSpec, ServiceTaskView } from './views.ts'
+import type { ServiceTaskView, ShownSpec } from './views.ts'
 
 export type ListedTask = ServiceTaskView & Readonly<{
   /** Whether it has the current task template of its service. */
   isUpToDate: boolean
   /** Only the current and the previous spec are stored: an older task has the current one. Tasks share these objects. */
-  spec: ServiceSpec
+  spec: ShownSpec
   /** `addresses`, each with its network. */
   attachments: readonly Readonly<{ network: NetworkRow & { id: string }; address: string; address6?: string | undefined }>[]
 }>

@@ -10,8 +10,7 @@ import { pinnedShape, type ServiceChange, type ServiceInput } from '../../../clu
 
 const address6 = z.string().optional().describe('In a dual-stack network, such as "fd00:1::2/64"')
 
-export type { HealthCheck, PublishedPort, ServiceChange, ServiceInput, UpdatePolicy }
-export type ServiceSpec = ShownSpec
+export type { HealthCheck, PublishedPort, ServiceChange, ServiceInput, ShownSpec, UpdatePolicy }
 
 const specShape = shownShape.meta({ id: 'ServiceSpec' })
 
