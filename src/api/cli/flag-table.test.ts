@@ -2,12 +2,13 @@ import test from 'ava'
 import { Command } from 'commander'
 import { taskRun } from '../schema/schema.ts'
 import { serviceCreate, serviceUpdate } from '../schema/service.ts'
-import { addFlags, type Verb } from './flag-table.ts'
-import { TASK_FLAGS } from './task-flags.ts'
+import type { Verb } from '../options/option.ts'
+import { OPTIONS } from '../options/table.ts'
+import { addFlags } from './flag-table.ts'
 
 function requestOf(verb: Verb, words: string) {
   const command = new Command().exitOverride()
-  const request = addFlags(command, verb, TASK_FLAGS)
+  const request = addFlags(command, verb)
   command.parse(words.split(' ').filter(Boolean), { from: 'user' })
   return request()
 }
@@ -45,13 +46,13 @@ for (const [verb, words, message] of refused) {
 
 test('the help of --host-add does not promise to replace an entry', t => {
   const command = new Command()
-  addFlags(command, 'update', TASK_FLAGS)
+  addFlags(command, 'update')
   t.regex(command.options.find(({ long }) => long === '--host-add')!.description, /^add an entry.*--host-rm/)
 })
 
 test('every option sets a field of the request of its commands', t => {
   const schemas = { run: taskRun, create: serviceCreate, update: serviceUpdate }
-  for (const { edit, field, only = Object.keys(schemas) } of TASK_FLAGS) {
+  for (const { edit, field, only = Object.keys(schemas) } of OPTIONS.flatMap(({ flags }) => flags)) {
     for (const verb of only) {
       const fields = verb === 'update' && edit ? [edit.addField ?? `${field}Add`, `${field}Remove`] : [field]
       for (const one of fields) t.true(one.split('.')[0]! in schemas[verb].shape, `${verb} ${one}`)

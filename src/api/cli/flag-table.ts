@@ -1,36 +1,17 @@
-// Adds the options of task-flags.ts to a command, and builds its request from their values.
+// Adds the flags of the option table to a command, and builds its request from their values.
 import { type Command, Option } from 'commander'
 import { UsageError } from '../../base/errors.ts'
-import type { ServiceCreate, ServiceUpdate, TaskRun } from '../client.ts'
+import type { ServiceUpdate } from '../client.ts'
+import type { Field, Flag, Requests, Verb } from '../options/option.ts'
+import { addAt, type JsonObject, valueAt } from '../options/paths.ts'
+import { OPTIONS } from '../options/table.ts'
 import { refuseOption } from './docker-words.ts'
 import { convertLogFlags } from './log-flags.ts'
 import { collect } from './words.ts'
 
-type Requests = { run: TaskRun; create: ServiceCreate; update: ServiceUpdate }
-export type Verb = keyof Requests
-type Key = keyof TaskRun | keyof ServiceCreate | keyof ServiceUpdate
-type Field = Key | `${Key}.${string}`
-type ListParser = (words: string[], option: string) => object
-
-export type Flag = Readonly<{
-  /** As commander takes them. One without a value sets its field to true, or with "=false" to false. */
-  flags: string
-  field: Field
-  help: string
-  /** Absent: all commands have it. */
-  only?: readonly Verb[]
-  /** What to do instead, for a command that does not have it. */
-  hint?: string
-  /** Absent: the text is the value. */
-  parse?: ((option: string) => (text: string) => unknown) | undefined
-  /** Makes the option repeatable, and converts its values to a list or a mapping. */
-  list?: ListParser
-  /** `service update` has --NAME-add and --NAME-rm instead, for the fields FIELDAdd and FIELDRemove. */
-  edit?: Readonly<{ noun: string; key: string; how?: string; list?: ListParser; addField?: Field; addHelp?: string }>
-}>
-
 /** @returns a function that gives the request, with only the fields that were specified */
-export function addFlags<V extends Verb>(command: Command, verb: V, table: readonly Flag[]): () => Partial<Requests[V]> {
+export function addFlags<V extends Verb>(command: Command, verb: V): () => Partial<Requests[V]> {
+  const table = OPTIONS.flatMap(({ flags }) => flags)
   const own = table.filter(({ only }) => only?.includes(verb) !== false)
     .flatMap(flag => verb === 'update' ? editFlags(flag) : [flag]).map(flag => ({ ...flag, option: optionOf(flag) }))
   for (const { option } of own) command.addOption(option)
@@ -40,20 +21,18 @@ export function addFlags<V extends Verb>(command: Command, verb: V, table: reado
     if (hint !== undefined && !command.options.some(one => one.long === long)) refuseOption(command, flag.flags, hint)
   }
   return () => {
-    const request: Record<string, unknown> = {}
+    const request: JsonObject = {}
     const setBy = new Map<string, string>()
     for (const { field, list, option } of own) {
       if (command.getOptionValueSource(option.attributeName()) !== 'cli') continue
       const name = option.long!
       const given = command.getOptionValue(option.attributeName())
       const value: unknown = option.required ? list?.(given, name) ?? given[0] : !name.endsWith('=false')
-      const [outer = '', inner] = field.split('.')
-      const parent = inner === undefined ? request : (request[outer] ??= {}) as typeof request
-      const before = parent[inner ?? outer]
+      const before = valueAt(request, field)
       if (typeof before === 'number' && before !== value) {
         throw new UsageError(`${setBy.get(field)} and ${name} set the same limit; specify only one`)
       }
-      parent[inner ?? outer] = Array.isArray(before) ? before.concat(value) : value
+      addAt(request, field, value)
       setBy.set(field, name)
     }
     checkHealth(request)

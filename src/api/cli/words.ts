@@ -35,6 +35,14 @@ export function duration(option: string, maxMs: number): (text: string) => numbe
   }
 }
 
+/** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */
+export function timeText(ms: number): string {
+  if (ms < 1000) return ms === 0 ? '0s' : `${ms}ms`
+  const [hours, minutes] = [Math.floor(ms / 3_600_000), Math.floor(ms / 60_000) % 60]
+  const seconds = `${Number((ms % 60_000 / 1000).toFixed(3))}s`
+  return ms < 60_000 ? seconds : `${hours > 0 ? `${hours}h` : ''}${minutes}m${seconds}`
+}
+
 /** The farthest back that "until=24h" goes: ten years. */
 const AGE_MS_MAX = 10 * 365 * 24 * 3_600_000
 

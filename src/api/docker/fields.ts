@@ -3,6 +3,7 @@
 // means absent. Messages never quote a value, which may be confidential.
 import { UsageError } from '../../base/errors.ts'
 import { printableLine } from '../../base/text.ts'
+import { isObject, type JsonObject } from '../options/paths.ts'
 
 /** In one response; the rest is counted. */
 export const WARNINGS_MAX = 32
@@ -11,14 +12,18 @@ const NAME_LENGTH_MAX = 64
 const DEPTH_MAX = 8
 
 export class Fields {
+  /** Whether the client sent the object, even an empty one. */
+  readonly exists: boolean
   readonly #path: string
   readonly #unread: Map<string, readonly [name: string, value: unknown]>
   readonly #values: ReadonlyMap<string, readonly [name: string, value: unknown]>
-  readonly #children: Fields[] = []
-  readonly #warnings: string[] = []
+  readonly #children = new Map<string, Fields | Fields[]>()
+  readonly #shown = new Map<string, unknown>()
+  readonly #warnings = new Set<string>()
 
   constructor(value: unknown, path = '') {
     if (value != null && !isObject(value)) throw new UsageError(`${path || 'the request body'} must be an object`)
+    this.exists = value != null
     this.#path = path
     this.#values = new Map(Object.entries(value ?? {}).filter(([, item]) => item !== null)
       .map(entry => [entry[0].toLowerCase(), entry]))
@@ -37,15 +42,28 @@ export class Fields {
 
   /** An empty string is absent, as are `false` and empty lists below. */
   text(name: string): string | undefined {
-    return this.#typed<string>(name, 'a string', isText) || undefined
+    return this.show(name, this.#typed<string>(name, 'a string', isText) || undefined)
   }
 
   flag(name: string): true | undefined {
-    return this.#typed<boolean>(name, 'true or false', value => typeof value === 'boolean') || undefined
+    return this.show(name, this.#typed<boolean>(name, 'true or false', value => typeof value === 'boolean')) || undefined
   }
 
+  fraction(name: string): number | undefined {
+    return this.show(name, this.#typed<number>(name, 'a number below 2^53', isNumber))
+  }
+
+  /** Go's clients could not read a fraction here. */
   number(name: string): number | undefined {
-    return this.#typed<number>(name, 'a number', value => typeof value === 'number')
+    const value = this.fraction(name)
+    this.show(name, value && Math.round(value))
+    return value
+  }
+
+  count(name: string): number | undefined {
+    const value = this.number(name)
+    if (value !== undefined && value < 0) throw this.error(name, 'must not be negative')
+    return value
   }
 
   /** A duration, which Docker specifies in nanoseconds. */
@@ -56,23 +74,41 @@ export class Fields {
 
   texts(name: string): string[] | undefined {
     const list = this.#typed<string[]>(name, 'a list of strings', value => Array.isArray(value) && value.every(isText))
-    return list?.length ? list : undefined
+    return this.show(name, list?.length ? list : undefined)
   }
 
   mapping(name: string): Record<string, string> | undefined {
     const entries = Object.entries(this.#typed<Record<string, string | null>>(name, 'an object of strings',
       value => isObject(value) && Object.values(value).every(item => item === null || isText(item))) ?? {})
-    return entries.length === 0 ? undefined : Object.fromEntries(entries.map(([key, value]) => [key, value ?? '']))
+    return this.show(name,
+      entries.length === 0 ? undefined : Object.fromEntries(entries.map(([key, value]) => [key, value ?? ''])))
   }
 
   /** An absent object has no fields. */
   child(name: string): Fields {
-    return this.#adopt(this.any(name), this.#pathOf(name))
+    return this.#adopt(name, () => new Fields(this.any(name), this.#pathOf(name)))
   }
 
   children(name: string): Fields[] {
-    return (this.#typed<unknown[]>(name, 'a list', Array.isArray) ?? [])
-      .map((value, n) => this.#adopt(value, `${this.#pathOf(name)}[${n}]`))
+    return this.#adopt(name, () => (this.#typed<unknown[]>(name, 'a list', Array.isArray) ?? [])
+      .map((value, n) => new Fields(value, `${this.#pathOf(name)}[${n}]`)))
+  }
+
+  /** Sets the value that the field has in `submitted()`. */
+  show<T>(name: string, value: T): T {
+    this.#shown.set(name, value)
+    return value
+  }
+
+  /** The object with Docker's spelling of its names. It has only the fields whose type was checked. */
+  submitted(): JsonObject {
+    const json: JsonObject = {}
+    for (const [name, child] of this.#children) {
+      if (Array.isArray(child) ? child.length === 0 : !child.exists) continue
+      json[name] = Array.isArray(child) ? child.map(one => one.submitted()) : child.submitted()
+    }
+    return Object.fromEntries(Object.entries({ ...json, ...Object.fromEntries(this.#shown) })
+      .filter(([, value]) => value !== undefined))
   }
 
   /** @param problem completes a sentence that starts with the path of the field */
@@ -90,13 +126,14 @@ export class Fields {
     for (const [name] of this.#unread.values()) this.refuse(name)
   }
 
-  /** Warns if the field has a value. */
-  ignore(name: string, reason: string): void {
+  /** Warns if the field has a value. @param type of a field that is returned to the client nevertheless */
+  ignore(name: string, reason: string, type?: 'flag' | 'mapping' | 'number' | 'text'): void {
+    if (type !== undefined) this[type](name)
     if (!isBlank(this.any(name))) this.warn(name, `is ignored: ${reason}`)
   }
 
   warn(name: string, problem: string): void {
-    this.#warnings.push(`${this.#pathOf(name)} ${problem}`)
+    this.#warnings.add(`${this.#pathOf(name)} ${problem}`)
   }
 
   /** Call it after reading all fields. */
@@ -108,7 +145,7 @@ export class Fields {
 
   #collect(): string[] {
     for (const [name] of this.#unread.values()) this.ignore(name, 'tapmesh does not know this field')
-    return [...this.#warnings, ...this.#children.flatMap(child => child.#collect())]
+    return [...this.#warnings, ...[...this.#children.values()].flat().flatMap(child => child.#collect())]
   }
 
   #typed<T>(name: string, expected: string, isValid: (value: unknown) => boolean): T | undefined {
@@ -117,10 +154,9 @@ export class Fields {
     return value as T | undefined
   }
 
-  #adopt(value: unknown, path: string): Fields {
-    const child = new Fields(value, path)
-    this.#children.push(child)
-    return child
+  #adopt<T extends Fields | Fields[]>(name: string, make: () => T): T {
+    if (!this.#children.has(name)) this.#children.set(name, make())
+    return this.#children.get(name) as T
   }
 
   #pathOf(name: string): string {
@@ -129,7 +165,7 @@ export class Fields {
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string'
-const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null && !Array.isArray(value)
+const isNumber = (value: unknown): boolean => typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER
 
 /** Go sends the zero values of many fields that the user did not set. */
 function isBlank(value: unknown, depth = 0): boolean {

@@ -8,7 +8,6 @@ import { addFlags } from '../flag-table.ts'
 import { addHelpTopics } from '../help-topics.ts'
 import { imageWords } from '../image-words.ts'
 import { print } from '../output.ts'
-import { TASK_FLAGS } from '../task-flags.ts'
 import { addExample } from '../words.ts'
 import { DETACH_KEYS, parseDetachKeys } from './detach-keys.ts'
 import { runInForeground, startTask } from './foreground.ts'
@@ -26,7 +25,7 @@ export function define(command: Command): void {
     .option('-i, --interactive', 'keep stdin open and attach it')
     .option('--detach-keys <keys>', `key sequence for detaching, such as ctrl-a,d (default: ${DETACH_KEYS})`)
     .option('--rm', 'remove the task and its anonymous volumes when it exits')
-  const requestOf = addFlags(command, 'run', TASK_FLAGS)
+  const requestOf = addFlags(command, 'run')
   command
     .passThroughOptions()
     .action(async (words: string[], options: Options) => {

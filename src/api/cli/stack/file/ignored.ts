@@ -1,10 +1,13 @@
 // The keys of a stack that have no effect, each with the reason.
+import { loggingOf } from '../../../../cluster/services/spec/log-options.ts'
 import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
 import { NO_QUOTA } from '../../../../cluster/services/spec/volume-options.ts'
+import { isHostGateway, stackLogOptions } from '../../../options/container.ts'
+import { valueAt } from '../../../options/paths.ts'
+import { spreadsOverLabel } from '../../../options/service.ts'
 import { DEFAULT_DENY } from '../../network/options.ts'
-import { loggingIn } from './logging.ts'
 import type { Path } from './mistake.ts'
-import { IGNORED, isHostGateway, type Stack, type StackService } from './shape.ts'
+import { IGNORED, type Stack, type StackService } from './shape.ts'
 import type { StackMount } from './words.ts'
 
 type Rule<T> = readonly [key: string, isSet: (part: T) => boolean, why: string]
@@ -16,39 +19,28 @@ const inAttachment = (key: 'ipv4_address' | 'ipv6_address' | 'driver_opts') => (
 const inMount = (isSet: (mount: StackMount) => boolean) => ({ volumes = [] }: StackService) => volumes.some(isSet)
 const isUnchecked = ({ healthcheck }: StackService): boolean =>
   healthcheck?.disable === true || healthcheck?.test?.[0] === 'NONE'
-
-/** Swarm ignores any other preference. */
-export const spreadsOverLabel = ({ spread }: { spread: string }): boolean => /^(?:node|engine)\.labels\./i.test(spread)
+const ignoredIf = (applies: (service: StackService) => boolean, key: string, why: string): Rule<StackService> =>
+  [key, service => applies(service) && has(valueAt(service, key)), why]
 
 const SERVICE_RULES: readonly Rule<StackService>[] = [
-  ...Object.entries(IGNORED).map(([key, why]): Rule<StackService> =>
-    [key, service => has(service[key as keyof typeof IGNORED]), why]),
+  ...Object.entries(IGNORED).map(([key, why]) => ignoredIf(() => true, key, why)),
   ['extra_hosts', ({ extra_hosts: hosts = [] }) => hosts.some(isHostGateway),
     'entries with "host-gateway" are not supported; use an address of the node'],
   ['environment', ({ environment = {} }) => Object.entries(environment).some(([name, value]) =>
     value === null && /[\s:]/.test(name)), 'a list entry without "=" sets nothing; use NAME=VALUE'],
   ['healthcheck', service => service.image === undefined && !isUnchecked(service) && has(service.healthcheck)
     && !service.healthcheck?.test?.length, '"test" is not set, and the service has no image to inherit it from'],
-  ['healthcheck.start_interval', ({ healthcheck }) => has(healthcheck?.start_interval),
-    '"interval" also applies during the start period'],
-  ...(['interval', 'timeout', 'retries', 'start_period'] as const).map((key): Rule<StackService> =>
-    [`healthcheck.${key}`, service => isUnchecked(service) && has(service.healthcheck?.[key]),
-      'the health check is disabled']),
+  ...['interval', 'timeout', 'retries', 'start_period']
+    .map(key => ignoredIf(isUnchecked, `healthcheck.${key}`, 'the health check is disabled')),
   ['healthcheck.test', ({ healthcheck: { disable, test = ['NONE'] } = {} }) => disable === true && test[0] !== 'NONE',
     'the health check is disabled'],
-  ['deploy.rollback_config', ({ deploy }) => isJobMode(deploy?.mode) && has(deploy?.rollback_config),
-    'a rollback runs a job again from the start'],
-  ['deploy.replicas', ({ deploy }) => isGlobalMode(deploy?.mode) && has(deploy?.replicas),
-    'a global service has one task on each node'],
-  ...(['preferences', 'max_replicas_per_node'] as const).map((key): Rule<StackService> => [`deploy.placement.${key}`,
-    ({ deploy }) => isGlobalMode(deploy?.mode) && has(deploy?.placement?.[key]),
-    'a global service has one task on each node']),
+  ignoredIf(({ deploy }) => isJobMode(deploy?.mode), 'deploy.rollback_config',
+    'a rollback runs a job again from the start'),
+  ...['replicas', 'placement.preferences', 'placement.max_replicas_per_node'].map(key =>
+    ignoredIf(({ deploy }) => isGlobalMode(deploy?.mode), `deploy.${key}`, 'a global service has one task on each node')),
   ['deploy.placement.preferences', ({ deploy }) => !isGlobalMode(deploy?.mode)
     && deploy?.placement?.preferences?.every(spreadsOverLabel) === false,
   'entries that do not start with "node.labels." have no effect; tasks are spread over nodes by default'],
-  ...(['generic_resources', 'devices'] as const).map((key): Rule<StackService> =>
-    [`deploy.resources.reservations.${key}`,
-    ({ deploy }) => has(deploy?.resources?.reservations?.[key]), 'only CPU and memory can be reserved']),
   ['networks.ipv4_address', inAttachment('ipv4_address'), 'tasks get the next free address; use the service name'],
   ['networks.ipv6_address', inAttachment('ipv6_address'), 'tasks get the next free address; use the service name'],
   ['networks.driver_opts', inAttachment('driver_opts'), 'network attachments have no driver options'],
@@ -87,7 +79,8 @@ export function ignoredKeys(stack: Stack,
   for (const [key, isSet, why] of SERVICE_RULES) {
     addOfServices(key, services.filter(([, service]) => isSet(service)).map(([name]) => name), why)
   }
-  const logging = services.flatMap(([name, service]) => loggingIn(service).warnings.map(why => ({ name, why })))
+  const logging = services.flatMap(([name, { logging: { driver, options } = {} }]) =>
+    loggingOf(driver, stackLogOptions(options)).warnings.map(why => ({ name, why })))
   for (const [why, all] of Map.groupBy(logging, one => one.why)) addOfServices('logging', all.map(({ name }) => name), why)
   if (has(stack.name)) add(['name'], 'the stack name comes from the command line')
   const check = <T extends { external?: true }>(kind: string, all: Record<string, T> = {},

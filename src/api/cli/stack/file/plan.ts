@@ -1,37 +1,37 @@
 // What a stack file asks of the daemon: networks, secrets, configs, policies and services, all with the name of
 // the stack in front and as its label.
 import { isDeepStrictEqual } from 'node:util'
-import { DOCKER_API_LABEL, isDockerSocketMount, splitDockerApiLabel } from '../../../../cluster/services/spec/docker-socket.ts'
+import { DOCKER_API_LABEL, isDockerSocketMount } from '../../../../cluster/services/spec/docker-socket.ts'
 import { HOST_NETWORK } from '../../../../cluster/networks/host-network.ts'
 import { requestedPolicy } from '../../../../cluster/policy/requests.ts'
 import type { PolicySpec } from '../../../../cluster/policy/spec.ts'
 import { CONTENT_NAME_MAX, CONTENT_OCTETS_MAX, type ContentKind } from '../../../../cluster/secrets/limits.ts'
 import { CONTENT_NAME } from '../../../../cluster/secrets/rows.ts'
 import { checkContentTemplate } from '../../../../cluster/secrets/templating.ts'
-import { isGlobalMode, isJobMode } from '../../../../cluster/services/spec/modes.ts'
+import { isJobMode } from '../../../../cluster/services/spec/modes.ts'
 import { STACK_LABEL } from '../../../../cluster/services/spec/stack-label.ts'
 import { requestedVolumeOptions } from '../../../../cluster/services/spec/volume-options.ts'
-import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate, TaskUlimit } from '../../../client.ts'
+import type { ContentCreate, MountInput, NetworkCreate, ServiceCreate } from '../../../client.ts'
+import type { Definition, StackScope } from '../../../options/option.ts'
+import { addAt, valueAt } from '../../../options/paths.ts'
+import { withoutIgnored } from '../../../options/request.ts'
+import { DEFAULT_NETWORK, networkKeysOf } from '../../../options/service.ts'
+import { OPTIONS } from '../../../options/table.ts'
 import { contentCreate, networkCreate } from '../../../schema/schema.ts'
 import { serviceCreate } from '../../../schema/service.ts'
 import { readInput } from '../../input-file.ts'
-import { tmpfsOf } from '../../mounts.ts'
 import { DEFAULT_DENY, encryptedOf, ONE_POOL, poolsOf } from '../../network/options.ts'
-import { nanoCpusOf } from '../../resource-words.ts'
 import { withValidEntries } from './entry-checks.ts'
-import { type Ignored, ignoredKeys, spreadsOverLabel } from './ignored.ts'
-import { loggingIn } from './logging.ts'
-import { at, attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
-import { withDualStackWildcards } from './ports.ts'
+import { type Ignored, ignoredKeys } from './ignored.ts'
+import { attempt, type Locate, mistake, type Path, type Refuse, stop } from './mistake.ts'
 import { policySpecOf, type Scope } from './policy-plan.ts'
 import { POLICY_KEY } from './policy-shape.ts'
 import type { ReadStack } from './read.ts'
 import { checkRequest } from './requests.ts'
-import { isHostGateway, type Stack, type StackService } from './shape.ts'
-import { durationMsOf, flag, type StackMount } from './words.ts'
+import type { Stack, StackService } from './shape.ts'
+import { flag } from './words.ts'
 
 export { STACK_LABEL }
-const DEFAULT_NETWORK = 'default'
 
 export type NamedService = ServiceCreate & { name: string }
 /** `place`: file, line and key of its definition. */
@@ -71,7 +71,7 @@ export function planStack(name: string, { locate, stack }: Pick<ReadStack, 'loca
     names.refused.service.push(names.ofService(key))
     return []
   })
-  const used = { networks: new Set(services.flatMap(([, service]) => networksOf(service))
+  const used = { networks: new Set(services.flatMap(([, service]) => networkKeysOf(service.networks))
     .filter(key => names.isDefined('networks', key))),
     volumes: new Set(services.flatMap(([, { volumes = [] }]) =>
       volumes.flatMap(({ source, type }) => type === 'volume' && source !== undefined ? [source] : []))) }
@@ -112,8 +112,6 @@ function checkDistinct(all: readonly Planned<{ name: string }>[], refuse: Refuse
   }
 }
 
-type Kind = 'networks' | 'volumes' | 'secrets' | 'configs'
-
 /** How things of a stack are called outside of its file, and where they are in it. */
 class Names {
   readonly stack: string
@@ -136,10 +134,10 @@ class Names {
 
   /** @returns undefined if `read` is refused in a dry run */
   read<T>(path: Path, read: () => T): T | undefined {
-    return attempt(this.refuse, () => at(this.locate(path), read))
+    return attempt(error => this.reject(path, error.message), read)
   }
 
-  of(kind: Kind, key: string): string {
+  of(kind: Definition, key: string): string {
     return this.#file[kind]?.[key]?.name ?? `${this.stack}_${key}`
   }
 
@@ -147,12 +145,12 @@ class Names {
     return `${this.stack}_${key.replaceAll('.', '-')}`
   }
 
-  isDefined(kind: Kind, key: string): boolean {
+  isDefined(kind: Definition, key: string): boolean {
     return (kind === 'networks' && key === DEFAULT_NETWORK) || Object.hasOwn(this.#file[kind] ?? {}, key)
   }
 
   /** Refuses a reference to something that the file does not define. */
-  isKnown(kind: Kind, key: string, where: Path): boolean {
+  isKnown(kind: Definition, key: string, where: Path): boolean {
     if (this.isDefined(kind, key)) return true
     this.reject([...where, kind], `undefined ${kind.slice(0, -1)} "${key}"; declare it under the top-level "${kind}" key`)
     return false
@@ -181,11 +179,6 @@ class Names {
 function namesHostNetwork(network: NonNullable<Stack['networks']>[string] = {}): boolean {
   const { driver = 'host', name, ...others } = network
   return name === HOST_NETWORK && driver === 'host' && Object.keys(others).length === 0
-}
-
-function networksOf({ networks = { [DEFAULT_NETWORK]: null } }: StackService): string[] {
-  const keys = Object.keys(networks)
-  return keys.length === 0 ? [DEFAULT_NETWORK] : keys
 }
 
 function planNetwork(key: string, stack: Stack, names: Names): Planned<NetworkCreate>[] {
@@ -263,106 +256,28 @@ function planContent(kind: ContentKind, key: string, stack: Stack, names: Names)
 
 function planService(key: string, service: StackService, names: Names): NamedService | null {
   const where = ['services', key]
-  const { deploy = {}, entrypoint, image } = service
+  const { image } = service
   if (image === undefined && service.command === undefined) {
     names.reject(where, 'no image specified; set "image", or set "command" to run a host executable')
     return null
   }
-  const { mode = 'replicated', placement, restart_policy: restart } = deploy
-  if (isJobMode(mode) && deploy.update_config !== undefined) {
+  const request: ServiceCreate = { mode: 'replicated', replicas: null, command: [] }
+  for (const { codec, composeKey, field } of OPTIONS) {
+    if (composeKey === undefined) continue
+    const path = [...where, ...composeKey.split('.')]
+    const scope: StackScope = {
+      service: key, valueOf: other => valueAt(service, other), reject: why => names.reject(path, why),
+      nameOf: (kind, name) => names.isKnown(kind, name, where) ? names.of(kind, name) : undefined,
+      volumeOf: name => ({ labels: names.labelsOfVolume(name), driverOptions: names.driverOptionsOf(name) }),
+    }
+    const normal = valueAt(service, composeKey)
+    addAt(request, field, codec.fromStack ? names.read(path, () => codec.fromStack!(normal, scope)) : normal)
+  }
+  if (isJobMode(request.mode) && valueAt(service, 'deploy.update_config') !== undefined) {
     names.reject([...where, 'deploy', 'update_config'], 'jobs may not have an update config; remove it')
   }
-  const { dockerApi, labels } = names.read([...where, 'deploy', 'labels'],
-    () => splitDockerApiLabel(deploy.labels ?? {})) ?? {}
-  const { limits, reservations } = deploy.resources ?? {}
-  const cpus = (text: string | undefined): number | undefined => text === undefined ? undefined
-    : names.read([...where, 'deploy', 'resources'], () => nanoCpusOf('cpus')(text))
-  const octets = (text: string | undefined): number | undefined => text === undefined ? undefined : Number(text)
-  return {
-    name: names.ofService(key), image, entrypoint, command: service.command ?? [],
-    dockerApi,
-    labels: { ...labels, [STACK_LABEL]: names.stack, ...image === undefined ? {} : { 'com.docker.stack.image': image } },
-    mode, replicas: isGlobalMode(mode) ? null : deploy.replicas ?? null, endpointMode: deploy.endpoint_mode,
-    env: Object.entries(service.environment ?? {}).flatMap(([name, value]) => value === null ? [] : [`${name}=${value}`]),
-    // An unset variable leaves an empty text, which means the default.
-    workdir: service.working_dir || undefined, user: service.user || undefined, hostname: service.hostname || undefined,
-    stopGraceMs: msOf(service.stop_grace_period), readOnly: service.read_only, tty: service.tty,
-    networks: networksOf(service).filter(network => names.isKnown('networks', network, where)).map(network => ({
-      network: names.of('networks', network),
-      aliases: [...new Set([key, ...service.networks?.[network]?.aliases ?? []])] })),
-    ports: withDualStackWildcards(service.ports ?? []).map((
-      { allow, family, host_ip: hostIp, mode: how, protocol, published, source, target }) =>
-      ({ mode: (how ?? 'ingress') as 'ingress', protocol: (protocol ?? 'tcp') as 'tcp', published, target,
-        ...hostIp === undefined ? {} : { hostIp }, ...source && { source }, ...family && { family },
-        ...allow && { allow } })),
-    init: service.init, stopSignal: service.stop_signal || undefined, capAdd: service.cap_add,
-    capDrop: service.cap_drop, dns: service.dns, dnsSearch: service.dns_search, dnsOptions: service.dns_opt,
-    hosts: service.extra_hosts?.filter(entry => !isHostGateway(entry)),
-    sysctls: service.sysctls, groups: service.group_add, containerLabels: service.labels,
-    ...loggingIn(service).fields,
-    constraints: placement?.constraints, restartWindowMs: msOf(restart?.window),
-    ...!isGlobalMode(mode) && { maxReplicasPerNode: placement?.max_replicas_per_node,
-      placementPrefs: placement?.preferences?.filter(spreadsOverLabel).map(({ spread }) => `spread=${spread}`) },
-    restart: restart && { condition: restart.condition, delayMs: msOf(restart.delay), maxAttempts: restart.max_attempts },
-    update: policyOf(isJobMode(mode) ? undefined : deploy.update_config),
-    rollback: policyOf(isJobMode(mode) ? undefined : deploy.rollback_config) as ServiceCreate['rollback'],
-    ...healthOf(service, where, names),
-    resources: { limitMemoryOctets: octets(limits?.memory), limitNanoCpus: cpus(limits?.cpus), limitPids: limits?.pids,
-      reserveMemoryOctets: octets(reservations?.memory), reserveNanoCpus: cpus(reservations?.cpus),
-      ulimits: Object.entries(service.ulimits ?? {}).map(([name, limit]) => ({ name: name as TaskUlimit['name'],
-        ...typeof limit === 'number' ? { soft: limit, hard: limit } : limit })) },
-    secrets: filesOf('secrets', service, where, names), configs: filesOf('configs', service, where, names),
-    mounts: [...(service.volumes ?? []).flatMap(mount => mountOf(mount, where, names) ?? []),
-      ...(service.tmpfs ?? []).flatMap(words => names.read([...where, 'tmpfs'], () => tmpfsOf(words)) ?? [])],
-  }
-}
-
-const msOf = (time: string | undefined): number | undefined => time === undefined ? undefined : durationMsOf(time)
-
-function policyOf(policy: NonNullable<StackService['deploy']>['update_config']): ServiceCreate['update'] {
-  return policy && { parallelism: policy.parallelism, delayMs: msOf(policy.delay), failureAction: policy.failure_action,
-    monitorMs: msOf(policy.monitor), maxFailureRatio: policy.max_failure_ratio, order: policy.order }
-}
-
-function healthOf({ healthcheck = {}, image }: StackService, where: Path, names: Names,
-): Pick<ServiceCreate, 'health' | 'noHealthcheck'> {
-  const [how, ...words] = healthcheck.test ?? []
-  if (healthcheck.disable === true || how === 'NONE') return { noHealthcheck: true }
-  // As in Docker, zero means that the value is not set.
-  const times = {
-    intervalMs: msOf(healthcheck.interval) || undefined, timeoutMs: msOf(healthcheck.timeout) || undefined,
-    retries: healthcheck.retries || undefined, startPeriodMs: msOf(healthcheck.start_period) || undefined,
-  }
-  if (how === undefined) return image !== undefined && Object.values(times).some(Boolean) ? { health: times } : {}
-  if (how === 'CMD' && words.length > 0) return { health: { command: words, ...times } }
-  if (how === 'CMD-SHELL') return { health: { command: ['/bin/sh', '-c', words.join(' ')], ...times } }
-  names.reject([...where, 'healthcheck', 'test'],
-    'must be a string, [NONE], or a list of CMD or CMD-SHELL followed by the command')
-  return {}
-}
-
-function filesOf(kind: 'secrets' | 'configs', service: StackService, where: Path,
-  names: Names): ServiceCreate['secrets'] {
-  return (service[kind] ?? []).filter(({ source }) => names.isKnown(kind, source, where)).map(file => {
-    const { gid, mode, source, target, uid } = { gid: undefined, mode: undefined, target: undefined, uid: undefined, ...file }
-    return { name: names.of(kind, source), target: target ?? source, mode,
-      uid: uid === undefined ? undefined : Number(uid), gid: gid === undefined ? undefined : Number(gid) }
-  })
-}
-
-function mountOf(mount: StackMount, where: Path, names: Names): MountInput | null {
-  const { bind, read_only: readOnly, source, target, tmpfs, type, volume } = mount
-  if (type === 'tmpfs') return { type, target, readOnly, sizeOctets: tmpfs?.size }
-  if (type === 'bind') {
-    return { type, source, target, readOnly, propagation: bind?.propagation as 'rslave' | undefined,
-      createSource: bind?.create_host_path || undefined }
-  }
-  if (volume?.subpath) {
-    names.reject([...where, 'volumes'], '"subpath" is not supported; use a separate volume or a bind mount')
-  }
-  if (source === undefined) return { type, target, readOnly, noCopy: volume?.nocopy }
-  if (!names.isKnown('volumes', source, where)) return null
-  const name = names.of('volumes', source)
-  return { type, source: name, target, readOnly, noCopy: volume?.nocopy, labels: names.labelsOfVolume(source),
-    driverOptions: names.driverOptionsOf(source) }
+  // Without an image, there is no check to inherit.
+  if (image === undefined && request.health?.command === undefined) request.health = undefined
+  return { ...withoutIgnored(request), name: names.ofService(key),
+    labels: { ...request.labels, [STACK_LABEL]: names.stack, ...image && { 'com.docker.stack.image': image } } }
 }

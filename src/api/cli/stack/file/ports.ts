@@ -13,15 +13,16 @@ const longPort = object({
   family: z.enum(PORT_FAMILIES, 'must be "ipv4", "ipv6" or "both"').optional(),
   allow: z.union([z.string().transform(cidr => [cidr]), z.array(z.string())], 'must be a CIDR or a list of CIDRs')
     .refine(cidrs => cidrs.length > 0, 'must not be empty; omit it to accept all clients').optional(),
+  source: z.enum(['node', 'preserve'], 'must be "node" or "preserve"').optional(),
   host_ip: z.string().optional(), name: z.string().optional(), app_protocol: z.string().optional(),
 })
-type Port = z.output<typeof longPort> & { source?: 'node' | 'preserve' }
+export type StackPort = z.output<typeof longPort>
 
 export const ports = z.union([text, longPort], 'must be PUBLISHED:TARGET or a mapping with "target"')
   .transform(parsedBy(entry => (typeof entry === 'string' ? shortPorts(entry) : [entry]).map(normalPort)))
 
 /** "[IP:][PUBLISHED:]TARGET[/PROTOCOL]". Either port may be a range. */
-function shortPorts(entry: string): Port[] {
+function shortPorts(entry: string): StackPort[] {
   const [, address, rest = entry] = /^(\d+\.\d+\.\d+\.\d+|\[[^\]]*\]):(.*)$/s.exec(entry) ?? []
   const words = rest.replace(address === undefined ? /^0:/ : /^0?:/, '').replace(/\/\w+$/, name => name.toLowerCase())
   const [, range, single] = /^(\d+-\d+):(\d+(?:\/\w+)?)$/.exec(words) ?? []
@@ -39,7 +40,7 @@ function shortPorts(entry: string): Port[] {
 }
 
 /** Port 0 means that one is chosen, which is the default. */
-function normalPort({ host_ip: address, published = 0, ...port }: Port): Port {
+function normalPort({ host_ip: address, published = 0, ...port }: StackPort): StackPort {
   const host = address?.replace(/^\[(.*)\]$/, '$1')
   const problem = host === undefined ? null : hostIpProblem(host)
   if (problem !== null) throw new UsageError(`invalid host address "${address}": ${problem}`)
@@ -52,8 +53,8 @@ function normalPort({ host_ip: address, published = 0, ...port }: Port): Port {
  * In a stack file, "[::]" also accepts IPv4 clients, as it did in earlier releases. It is IPv6-only if it has a family,
  * or if another entry publishes the same port for IPv4.
  */
-export function withDualStackWildcards(entries: readonly Port[]): Port[] {
-  const keyOf = ({ protocol = 'tcp', published, target }: Port): string => `${published ?? `:${target}`}/${protocol}`
+export function withDualStackWildcards(entries: readonly StackPort[]): StackPort[] {
+  const keyOf = ({ protocol = 'tcp', published, target }: StackPort): string => `${published ?? `:${target}`}/${protocol}`
   const ipv4 = new Set(entries.filter(({ family, host_ip: hostIp }) => accepts({ family, hostIp }, 4)).map(keyOf))
   return entries.map(port => port.host_ip === '::' && port.family === undefined && !ipv4.has(keyOf(port))
     ? { ...port, host_ip: undefined, family: 'both' } : port)

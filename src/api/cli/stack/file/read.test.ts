@@ -108,7 +108,7 @@ services:
 
 for (const [what, text, line, why] of [
   ['an unknown key', 'services:\n  web:\n    image: a\n    imagee: b', 4,
-    /services\.web\.imagee: unknown key "imagee"; valid keys: image, /],
+    /services\.web\.imagee: unknown key "imagee"; valid keys: cap_add, .*, image, /],
   ['a wrong type', 'services:\n  web:\n    image: a\n    deploy:\n      replicas: many', 5,
     /deploy\.replicas: must be an integer/],
   ['a variable that is missing', 'services:\n  web:\n    image: a:${TAG:?say which}', 3, /required variable TAG is missing a value: say which/],

@@ -1,75 +1,43 @@
 // What a stack file may say, in the words of the Compose file format 3, and its normal form.
 import { z } from 'zod'
+import type { ServiceMode } from '../../../../cluster/services/spec/modes.ts'
+import { type JsonObject, setAt } from '../../../options/paths.ts'
+import type { StackNetworks } from '../../../options/service.ts'
+import { OPTIONS } from '../../../options/table.ts'
 import { policies, POLICY_KEY } from './policy-shape.ts'
-import { ports } from './ports.ts'
-import {
-  command, duration, flag, int, labels, list, mapping, memory, mount, number, object, pathIn, text, textOrList,
-} from './words.ts'
+import type { StackPort } from './ports.ts'
+import { flag, labels, mapping, object, pathIn, type StackMount, text } from './words.ts'
 
-const policy = object({
-  parallelism: int.optional(), delay: duration.optional(),
-  failure_action: z.enum(['pause', 'continue', 'rollback'], 'must be pause, continue or rollback').optional(),
-  monitor: duration.optional(), max_failure_ratio: number.optional(),
-  order: z.enum(['stop-first', 'start-first'], 'must be stop-first or start-first').optional(),
-})
-
-const deploy = object({
-  mode: z.enum(['replicated', 'global', 'replicated-job', 'global-job'],
-    'must be replicated, global, replicated-job or global-job').optional(),
-  replicas: int.optional(), labels: labels.optional(), update_config: policy.optional(), rollback_config: policy.optional(),
-  resources: object({
-    limits: object({ cpus: text.optional(), memory: memory.optional(), pids: int.optional() }).optional(),
-    reservations: object({ cpus: text.optional(), memory: memory.optional(), generic_resources: z.array(z.unknown()).optional(),
-      devices: z.array(z.unknown()).optional() }).optional(),
-  }).optional(),
-  restart_policy: object({
-    condition: z.enum(['none', 'on-failure', 'any'], 'must be none, on-failure or any').optional(),
-    delay: duration.optional(), max_attempts: int.optional(), window: duration.optional(),
-  }).optional(),
-  placement: object({ constraints: list.optional(), preferences: z.array(object({ spread: text })).optional(),
-    max_replicas_per_node: int.optional() }).optional(),
-  endpoint_mode: z.enum(['vip', 'dnsrr'], 'must be vip or dnsrr').optional(),
-})
-
-const healthcheck = object({
-  disable: flag.optional(),
-  test: z.union([text.transform(line => ['CMD-SHELL', line]), list], 'must be a string or a list').optional(),
-  interval: duration.optional(), timeout: duration.optional(), retries: int.optional(), start_period: duration.optional(),
-  start_interval: duration.optional(),
-})
-
-const logging = object({
-  driver: text.optional(),
-  options: z.record(z.string(), z.union([text, z.boolean().transform(String), z.null()], 'must be a string or a number'),
-    'must be a mapping').optional(),
-})
-
-const fileReference = z.union([text.transform(source => ({ source })), object({
-  source: text, target: text.optional(), uid: text.optional(), gid: text.optional(), mode: int.optional(),
-})])
-
-const envFiles = z.union([
-  text.transform(path => [path]), z.array(z.union([text, object({ path: text, required: flag.optional() })])),
-], 'must be a path, or a list of paths or of mappings with "path" and "required"')
-
-const ulimit = z.union([int, object({ soft: int, hard: int })],
-  'must be an integer or a mapping with "soft" and "hard"')
-
-const attachment = object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
-  driver_opts: mapping().optional() }).nullable()
+/** The normal form of a service, as far as code besides the option table reads it. */
+export type StackService = Readonly<{
+  image?: string
+  command?: string[]
+  environment?: Record<string, string | null>
+  env_file?: (string | { path: string; required?: boolean })[]
+  extra_hosts?: string[]
+  networks?: StackNetworks
+  ports?: StackPort[]
+  volumes?: StackMount[]
+  healthcheck?: { disable?: boolean; test?: string[] }
+  logging?: { driver?: string; options?: Record<string, string | null> }
+  deploy?: { mode?: ServiceMode; labels?: Record<string, string>; placement?: { preferences?: { spread: string }[] } }
+}>
 
 /** Keys of services that have no effect here, with the reason. */
-export const IGNORED = {
+export const IGNORED: Readonly<Record<string, string>> = {
   build: 'tapmesh does not build images',
   cgroup_parent: 'each task has its own cgroup',
   cgroupns_mode: 'the cgroup namespace is not configurable',
   container_name: 'tasks are named after their service and slot',
   credential_spec: 'applies only to Windows',
   depends_on: 'services start together, and failed tasks are restarted',
+  'deploy.resources.reservations.devices': 'only CPU and memory can be reserved',
+  'deploy.resources.reservations.generic_resources': 'only CPU and memory can be reserved',
   devices: 'host devices cannot be added to tasks',
   domainname: 'include the domain in hostname',
   expose: 'all ports are reachable within a network',
   external_links: 'services on the same network resolve each other by name',
+  'healthcheck.start_interval': '"interval" also applies during the start period',
   ipc: 'each task has its own IPC namespace',
   isolation: 'applies only to Windows',
   links: 'services on the same network resolve each other by name',
@@ -84,31 +52,23 @@ export const IGNORED = {
   shm_size: '/dev/shm is always 64 MiB',
   stdin_open: 'service tasks have no stdin',
   userns_mode: 'tasks do not use user namespaces',
-} as const
+}
 
 /** @param folder from which relative paths go */
 function service(folder: string) {
-  const ignored = Object.fromEntries(Object.keys(IGNORED).map(key => [key, z.unknown().optional()])) as
-    Record<keyof typeof IGNORED, z.ZodOptional<z.ZodUnknown>>
-  const references = z.array(fileReference, 'must be a list').optional()
-  const shape = {
-    ...ignored,
-    image: text.optional(), command: command.optional(), entrypoint: command.optional(), deploy: deploy.optional(),
-    environment: mapping().optional(), env_file: envFiles.optional(), user: text.optional(), working_dir: text.optional(),
-    hostname: text.optional(), stop_grace_period: duration.optional(), healthcheck: healthcheck.optional(),
-    networks: z.union([list.transform(names => Object.fromEntries(names.map(name => [name, null]))),
-      z.record(z.string(), attachment)], 'must be a list or a mapping').optional(),
-    ports: z.array(ports, 'must be a list').transform(all => all.flat()).optional(),
-    volumes: z.array(mount(folder), 'must be a list').optional(), tmpfs: textOrList.optional(),
-    configs: references, secrets: references, ulimits: z.record(z.string(), ulimit).optional(),
-    read_only: flag.optional(), tty: flag.optional(), labels: labels.optional(),
-    init: flag.optional(), stop_signal: text.optional(), cap_add: list.optional(), cap_drop: list.optional(),
-    group_add: list.optional(), dns_opt: list.optional(), logging: logging.optional(),
-    dns: textOrList.optional(), dns_search: textOrList.optional(), sysctls: labels.optional(),
-    extra_hosts: z.union([list, z.record(z.string(), text).transform(hosts =>
-      Object.entries(hosts).map(([name, address]) => `${name}:${address}`))]).optional(),
+  const shapes: JsonObject = {}
+  for (const key of Object.keys(IGNORED)) setAt(shapes, key, z.unknown())
+  for (const { codec: { shape }, composeKey } of OPTIONS) {
+    if (composeKey !== undefined) setAt(shapes, composeKey, typeof shape === 'function' ? shape(folder) : shape)
   }
-  return object(shape, Object.keys(shape).filter(key => !(key in IGNORED)))
+  return section(shapes, '') as z.ZodType<StackService>
+}
+
+/** @param shapes by key: a schema, or the shapes of a nested section */
+function section(shapes: JsonObject, prefix: string): z.ZodType {
+  const shape = Object.fromEntries(Object.entries(shapes).map(([key, inner]) =>
+    [key, (inner instanceof z.ZodType ? inner : section(inner as JsonObject, `${prefix}${key}.`)).optional()]))
+  return object(shape, Object.keys(shape).filter(key => !(prefix + key in IGNORED)).sort())
 }
 
 const external = z.union([flag, object({ name: text.optional() })])
@@ -146,8 +106,4 @@ export function stackFile(folder: string) {
   })
 }
 
-/** Docker's name for the address of the host. */
-export const isHostGateway = (entry: string): boolean => /[:=]host-gateway$/.test(entry)
-
 export type Stack = z.output<ReturnType<typeof stackFile>>
-export type StackService = NonNullable<Stack['services']>[string]

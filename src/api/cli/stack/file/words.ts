@@ -6,7 +6,7 @@ import { z } from 'zod'
 import { UsageError } from '../../../../base/errors.ts'
 import { DURATION_MS_MAX } from '../../../limits.ts'
 import { memoryOf } from '../../resource-words.ts'
-import { commandOf, duration as durationOf } from '../../words.ts'
+import { commandOf, duration as durationOf, timeText } from '../../words.ts'
 
 /** Also when it is misspelled or misplaced: ignoring it would leave the tasks open. */
 const isPolicyKey = (key: string): boolean => /^x-tapmesh[-_.]?(?:network[-_]?)?polic/i.test(key)
@@ -89,14 +89,7 @@ export function durationMsOf(word: string): number {
 
 /** "120s" -> "2m0s", as Go writes it */
 export const duration = z.string('must be a duration such as 1m30s')
-  .transform(parsedBy(word => goDuration(durationMsOf(word))))
-
-function goDuration(ms: number): string {
-  if (ms < 1000) return ms === 0 ? '0s' : `${ms}ms`
-  const [hours, minutes] = [Math.floor(ms / 3_600_000), Math.floor(ms / 60_000) % 60]
-  const seconds = `${Number((ms % 60_000 / 1000).toFixed(3))}s`
-  return ms < 60_000 ? seconds : `${hours > 0 ? `${hours}h` : ''}${minutes}m${seconds}`
-}
+  .transform(parsedBy(word => timeText(durationMsOf(word))))
 
 /** "50M" -> "52428800" */
 export const memory = text.transform((word, context) => {

@@ -1,0 +1,106 @@
+// The codecs of the mode, labels, networks and placement preferences of a service.
+import { z } from 'zod'
+import { HOST_NETWORK_ID } from '../../cluster/networks/host-network.ts'
+import { splitDockerApiLabel, withDockerApiLabel } from '../../cluster/services/spec/docker-socket.ts'
+import { SERVICE_MODES } from '../../cluster/services/spec/modes.ts'
+import { serviceAttachmentOf } from '../cli/network-attachment.ts'
+import { list, mapping, object, text } from '../cli/stack/file/words.ts'
+import type { ShownSpec } from '../client.ts'
+import type { Fields } from '../docker/fields.ts'
+import { choice, LIST, MAPPING, withoutEmpty } from './codecs.ts'
+import type { Codec } from './option.ts'
+
+type Labels = Record<string, string>
+
+function modeFromDocker(mode: Fields) {
+  const [name = 'Replicated', other] = ['Replicated', 'Global', 'ReplicatedJob', 'GlobalJob']
+    .filter(one => mode.has(one))
+  if (other !== undefined) throw mode.error(other, `conflicts with ${name}; specify only one mode`)
+  const settings = mode.child(name)
+  if (name === 'Replicated') return { mode: 'replicated', replicas: settings.number('Replicas') }
+  if (name === 'Global') return { mode: 'global' }
+  if (name === 'GlobalJob') return { mode: 'global-job' }
+  const maxConcurrent = settings.number('MaxConcurrent') ?? 1
+  return { mode: 'replicated-job', maxConcurrent, replicas: settings.number('TotalCompletions') ?? maxConcurrent }
+}
+
+function modeToDocker({ maxConcurrent, mode, replicas }: ShownSpec): object {
+  if (mode === 'replicated') return { Replicated: { Replicas: replicas } }
+  if (mode === 'global') return { Global: {} }
+  if (mode === 'global-job') return { GlobalJob: {} }
+  return { ReplicatedJob: { MaxConcurrent: maxConcurrent ?? replicas, TotalCompletions: replicas } }
+}
+
+/** Docker's Mode holds three options. */
+export function inMode(field: 'mode' | 'replicas' | 'maxConcurrent', codec: Codec = choice(...SERVICE_MODES)): Codec {
+  return {
+    ...codec,
+    fromDocker: (spec, name) => modeFromDocker(spec.child(name))[field],
+    toDocker: (_, { spec }) => modeToDocker(spec),
+    // A job without a limit is shown with its total as the limit, which the client keeps when it scales the job.
+    changesWith: [field, 'replicas'],
+  }
+}
+
+/** Stack files and Docker clients specify the option `dockerApi` as a label. */
+export function inLabels(field: 'labels' | 'dockerApi'): Codec {
+  return {
+    shape: MAPPING.shape,
+    fromStack: (labels: Labels = {}) => splitDockerApiLabel(labels)[field],
+    fromDocker: (spec, name) => splitDockerApiLabel(spec.mapping(name) ?? {})[field],
+    toDocker: (value, { isDocker, spec }) => isDocker ? withDockerApiLabel(spec.labels, spec.task) : value,
+  }
+}
+
+const attachment = object({ aliases: list.optional(), ipv4_address: text.optional(), ipv6_address: text.optional(),
+  driver_opts: mapping().optional() }).nullable()
+export type StackNetworks = Record<string, z.output<typeof attachment>>
+
+export const DEFAULT_NETWORK = 'default'
+
+export function networkKeysOf(networks: StackNetworks = {}): string[] {
+  const keys = Object.keys(networks)
+  return keys.length === 0 ? [DEFAULT_NETWORK] : keys
+}
+
+export const NETWORKS: Codec<{ network: string; aliases?: string[] }[]> = {
+  list: (words, option) => words.map(word => serviceAttachmentOf(word, option)),
+  shape: z.union(
+    [list.transform(names => Object.fromEntries(names.map(name => [name, null]))), z.record(z.string(), attachment)],
+    'must be a list or a mapping',
+  ),
+  fromStack: (networks: StackNetworks = {}, { nameOf, service }) =>
+    networkKeysOf(networks).flatMap(key => {
+      const network = nameOf('networks', key)
+      return network === undefined ? [] : { network, aliases: [...new Set([service, ...networks[key]?.aliases ?? []])] }
+    }),
+  fromDocker: (parent, name) =>
+    parent.children(name).map(one => {
+      one.ignore('DriverOpts', 'the overlay driver has no options for attachments', 'mapping')
+      return { network: one.text('Target'), aliases: one.texts('Aliases') }
+    }),
+  // Only `tapmesh service inspect` also shows the ingress network.
+  toDocker: (networks, { isDocker, spec: { task } }) =>
+    isDocker
+      ? networks?.map(({ aliases, network }) => withoutEmpty({ Target: network, Aliases: aliases }))
+      : [...task.hostNetwork === true ? [{ id: HOST_NETWORK_ID, aliases: [] }] : [], ...task.networks]
+        .map(({ aliases, id }) => ({ Target: id, Aliases: aliases })),
+}
+
+/** Swarm ignores any other preference. */
+export const spreadsOverLabel = ({ spread }: { spread: string }): boolean => /^(?:node|engine)\.labels\./i.test(spread)
+
+export const PREFERENCES: Codec<string[]> = {
+  ...LIST,
+  shape: z.array(object({ spread: text })),
+  fromStack: (all?: { spread: string }[]) => all?.filter(spreadsOverLabel).map(({ spread }) => `spread=${spread}`),
+  fromDocker: (placement, name) =>
+    placement.children(name).flatMap(preference => {
+      const spread = preference.child('Spread')
+      const descriptor = spread.text('SpreadDescriptor') ?? ''
+      if (/^(?:node|engine)\.labels\./.test(descriptor)) return `spread=${descriptor}`
+      spread.ignore('SpreadDescriptor', 'it must start with "node.labels." or "engine.labels."')
+      return []
+    }),
+  toDocker: all => all?.map(one => ({ Spread: { SpreadDescriptor: one.slice('spread='.length) } })),
+}
