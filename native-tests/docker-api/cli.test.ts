@@ -144,6 +144,44 @@ lab.test('a stack with a secret and a config is deployed, deployed again and rem
   await until('the network is removed', async () => !(await docker('network', 'ls')).includes('shop_default'))
 })
 
+const MIXED_STACK = `version: "3.8"
+services:
+  db:
+    image: ${IMAGE}
+    environment: {B: "1", A: "2"}
+    networks: {front: {aliases: [www, alias]}, back: }
+    ports: ["81", "8082:80"]
+    volumes: ["data:/z", "/etc:/host:ro", {type: tmpfs, target: /a}]
+    secrets: [key]
+    configs: [page]
+    cap_add: [SYS_TIME, net_admin]
+    cap_drop: [MKNOD, CHOWN]
+    extra_hosts: {z: 10.0.0.1, a: 10.0.0.2}
+    ulimits: {nproc: 512, core: 0}
+    labels: {b: c}
+    healthcheck: {test: "true", interval: 200ms}
+    stop_grace_period: 0s
+    deploy: {restart_policy: {condition: on-failure}, update_config: {delay: 1s}}
+networks: {front: , back: }
+volumes: {data: }
+secrets: {key: {file: ./key}}
+configs: {page: {file: ./page}}
+`
+
+lab.test('changing between docker stack deploy and tapmesh stack deploy replaces no task', async t => {
+  await lab.sh(MANAGER, `echo '${MIXED_STACK}' >/run/stack/mixed.yml`)
+  const words = ['stack', 'deploy', '-c', '/run/stack/mixed.yml', 'mixed']
+  await docker(...words)
+  await untilConverged(lab, 'mixed_db', 1)
+  const before = await taskIds('mixed_db')
+  for (const client of [['tapmesh'], DOCKER, ['tapmesh']]) {
+    await lab.out(MANAGER, ...client, ...words)
+    t.equal((await serviceOf(lab, MANAGER, 'mixed_db')).generation, 1, client.at(-1))
+  }
+  t.same(await taskIds('mixed_db'), before)
+  await docker('service', 'rm', 'mixed_db')
+})
+
 lab.test('swarm leave ends the membership', async t => {
   t.match(await dockerOn(WORKER, 'swarm', 'leave'), /Node left the swarm/)
   t.match(await docker('swarm', 'leave', '--force'), /Node left the swarm/)

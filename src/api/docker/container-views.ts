@@ -5,11 +5,12 @@ import { perFamily } from '../../cluster/services/spec/port-claims.ts'
 import type { TaskView } from '../../daemon/runtime/tasks/views.ts'
 import type { TaskRecord } from '../../daemon/store/state.ts'
 import { taskStatus } from '../cli/task/status.ts'
+import { NS_PER_MS } from '../options/codecs.ts'
+import { hiddenEnv } from '../options/container.ts'
+import { valueAt } from '../options/paths.ts'
+import { OPTIONS } from '../options/table.ts'
 import type { Access } from './route.ts'
-import { hiddenEnv } from './service-view.ts'
 import { containerConfig, containerNetworks, containerState, containerStatus } from './views/container.ts'
-
-const NS_PER_MS = 1_000_000
 
 export type Container = Readonly<{ view: TaskView; record: TaskRecord }>
 
@@ -91,17 +92,14 @@ function mountsOf({ mounts }: TaskView) {
 }
 
 function hostConfig(view: TaskView, bindings: Bindings) {
-  const { limitMemoryOctets = 0, limitNanoCpus = 0, limitPids = null, ulimits = [] } = view.resources ?? {}
+  const options = OPTIONS.flatMap(({ field, hostConfig: shown }) =>
+    shown === undefined ? [] : [[shown.name, shown.convert(valueAt(view, field))] as const])
   return {
     NetworkMode: networkMode(view), AutoRemove: view.remove, ReadonlyRootfs: view.readOnly, Privileged: false,
     PortBindings: Object.fromEntries(Object.entries(bindings).filter(([, hosts]) => hosts !== null)),
     RestartPolicy: { Name: 'no', MaximumRetryCount: 0 },
     LogConfig: { Type: view.logDriver ?? 'json-file', Config: view.logOptions ?? {} },
-    Runtime: view.runtime, Init: view.init ?? false, CapAdd: view.capAdd ?? null, CapDrop: view.capDrop ?? null,
-    Dns: view.dns ?? null, DnsSearch: view.dnsSearch ?? null, ExtraHosts: view.hosts ?? null,
-    GroupAdd: view.groups ?? null, Sysctls: view.sysctls,
-    Memory: limitMemoryOctets, NanoCpus: limitNanoCpus, PidsLimit: limitPids,
-    Ulimits: ulimits.map(({ hard, name, soft }) => ({ Name: name, Soft: soft, Hard: hard })),
+    Runtime: view.runtime, ...Object.fromEntries(options),
   }
 }
 

@@ -66,12 +66,6 @@ export class Fields {
     return value
   }
 
-  /** A duration, which Docker specifies in nanoseconds. */
-  milliseconds(name: string): number | undefined {
-    const nanoseconds = this.number(name)
-    return nanoseconds === undefined ? undefined : nanoseconds / 1e6
-  }
-
   texts(name: string): string[] | undefined {
     const list = this.#typed<string[]>(name, 'a list of strings', value => Array.isArray(value) && value.every(isText))
     return this.show(name, list?.length ? list : undefined)

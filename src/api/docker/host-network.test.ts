@@ -21,7 +21,7 @@ test('the predefined host network is listed, inspected and used by a service', a
   t.like(await client.service('s'), { networks: [{ name: 'mynet' }], spec: { task: { hostNetwork: undefined } } })
 })
 
-test('LogDriver is shown only as far as it has an effect', async t => {
+test('LogDriver comes back as submitted, with a warning if it has no effect', async t => {
   const { docker } = await swarmLab(t)
   const create = async (Name: string, LogDriver: object) => {
     const { Warnings } = await docker.post('/services/create',
@@ -31,6 +31,7 @@ test('LogDriver is shown only as far as it has an effect', async t => {
   }
   for (const [name, shown] of Object.entries({ a: { Name: 'json-file', Options: { 'max-size': '1m' } },
     b: { Name: 'local' }, c: { Name: 'none' } })) t.deepEqual(await create(name, shown), { shown, warnings: 0 })
-  t.deepEqual(await create('d', { Name: 'gelf', Options: { tag: 'a' } }), { shown: undefined, warnings: 1 })
+  const gelf = { Name: 'gelf', Options: { tag: 'a' } }
+  t.deepEqual(await create('d', gelf), { shown: gelf, warnings: 1 })
   await t.throwsAsync(create('e', { Options: { 'max-file': '0' } }), { message: /400 TaskTemplate.LogDriver.Options/ })
 })

@@ -7,7 +7,7 @@ import { booleanFilter, matches, parseFilters, type FilterTests } from './filter
 import { isSet } from './query.ts'
 import { authsOf } from './registry.ts'
 import type { Context, Route } from './route.ts'
-import { hiddenEnv } from './service-view.ts'
+import { hiddenEnv } from '../options/container.ts'
 
 const PLATFORM = `linux/${process.arch === 'x64' ? 'amd64' : process.arch}`
 

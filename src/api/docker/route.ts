@@ -48,6 +48,8 @@ export type Route = Readonly<{
   slow?: true
   /** The body is not JSON: the handler reads `request` itself. */
   rawBody?: true
+  /** For JSON.parse() of the body. */
+  reviver?: (key: string, value: unknown) => unknown
   /** The result is sent as JSON, undefined as an empty body, unless the handler has started the response. */
   handle(context: Context): unknown
 }>

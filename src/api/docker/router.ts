@@ -49,7 +49,7 @@ async function dispatch(served: Served, exchange: DockerExchange): Promise<void>
   const { route, params } = found
   // Routes that only read have no body, so a client with read-only access cannot make the daemon buffer one.
   const hasBody = method === 'POST' && route.rawBody !== true && !route.reads
-  const body = hasBody ? await readJson(isUpgrade ? bodyOfUpgrade(request) : request) : {}
+  const body = hasBody ? await readJson(isUpgrade ? bodyOfUpgrade(request) : request, undefined, route.reviver) : {}
   if (route.manager !== undefined) served.control.cluster.checkManager(route.manager)
   if (route.slow === true) socket.setTimeout(0)
   let isHijacked = false

@@ -2,6 +2,7 @@
 import test from 'ava'
 import fc from '../../base/fast-check.test-kit.ts'
 import { contentId } from '../../cluster/secrets/rows.ts'
+import { hasSameTasks } from '../../cluster/services/spec/effect.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { ServiceSpec } from '../../cluster/services/rows.ts'
 import { shownSpec } from '../../cluster/services/shown-spec.ts'
@@ -9,7 +10,7 @@ import { planService } from '../../daemon/orchestrator/services/plan.ts'
 import { networkIdOf } from '../../daemon/store/records/shapes.ts'
 import { mergeService } from './service-merge.ts'
 import { checkedInput, parseServiceSpec } from './service-spec.ts'
-import { dockerSpec } from './service-view.ts'
+import { canonicalSpec } from './service-view.ts'
 
 const RUNS = { numRuns: Number(process.env['FUZZ_INPUTS'] ?? 100) }
 const DIGEST = `sha256:${'a'.repeat(64)}`
@@ -67,13 +68,14 @@ function plan({ image, ...input }: ServiceInput, before?: ServiceSpec, reference
 function submit(before: ServiceSpec, body: unknown): ServiceSpec {
   const submitted = parseServiceSpec(body)
   if (submitted.warnings.length > 0) throw new Error(submitted.warnings.join('\n'))
-  const { input, pinned } = mergeService(shownSpec(before), submitted.input)
-  return plan(input, before, pinned?.reference ?? 'resolved again')
+  const next = plan(mergeService(shownSpec(before), submitted.input, true), before, before.task.image)
+  // The daemon keeps the tasks of a template with the same effect.
+  return hasSameTasks(next.task, before.task) ? { ...next, task: before.task } : next
 }
 
 /** What Go's client makes of a spec that it only passes on. */
 function readByClient(spec: ServiceSpec, insertDefaults = false) {
-  const body = JSON.parse(JSON.stringify(dockerSpec(shownSpec(spec), { access: 'full', insertDefaults })))
+  const body = JSON.parse(JSON.stringify(canonicalSpec(shownSpec(spec), insertDefaults)))
   const container = body.TaskTemplate.ContainerSpec
   container.Image = container.Image.replace('docker.io/library/', '').replace(/^\w+$/, '$&:latest')
   for (const list of [container.Mounts, container.Ulimits, container.Env, container.Secrets]) list?.reverse()

@@ -1,21 +1,32 @@
 // Creates, updates and rolls back services for clients of the Docker Engine API.
 import { ConflictError, UsageError } from '../../base/errors.ts'
+import { findNamed } from '../../base/ids.ts'
+import { HOST_NETWORK_ID, isHostNetwork } from '../../cluster/networks/host-network.ts'
+import type { ServiceSpec } from '../../cluster/services/rows.ts'
+import { shownSpec } from '../../cluster/services/shown-spec.ts'
+import { parseConstraint, storedConstraint } from '../../cluster/services/spec/constraints.ts'
+import { DOCKER_API_LABEL, isDockerSocketMount } from '../../cluster/services/spec/docker-socket.ts'
+import { familiarName, withTag } from '../../cluster/services/spec/image-names.ts'
 import type { ServiceInput } from '../../cluster/services/spec/requests.ts'
 import type { PinnedImage } from '../../daemon/runtime/images/images.ts'
-import type { ServiceView } from '../client.ts'
+import type { ServiceView, ShownSpec } from '../client.ts'
+import { CONTAINER } from '../options/option.ts'
+import { type JsonObject, setAt, valueAt } from '../options/paths.ts'
 import { DockerError, OUT_OF_SEQUENCE } from './errors.ts'
+import { FORCE_UPDATE, isReturned, storedForceUpdate } from './force-update.ts'
 import { versionIndex } from './query.ts'
 import { pinServiceImage, shareCredentials } from './registry.ts'
 import type { Context } from './route.ts'
 import { mergeService } from './service-merge.ts'
-import { parseServiceSpec } from './service-spec.ts'
+import { parseServiceSpec, type SubmittedSpec } from './service-spec.ts'
+import { canonicalSpec, submittedSpec } from './service-view.ts'
+import { differences } from './submitted.ts'
 
 export async function createService(context: Context): Promise<object> {
-  const { services } = context.control
-  const { forceUpdate, input, warnings } = parseServiceSpec(context.body)
-  const { image, pinned, notes } = await prepareImage(context, input)
-  const { pending, service } = await services.create({ ...input, image, force: forceUpdate }, pinned)
-  return { ID: service.id, ...warningsOf([...warnings, ...notes, ...pending]) }
+  const spec = parseServiceSpec(context.body)
+  const { input, pinned, warnings } = await prepare(context, spec)
+  const { pending, service } = await context.control.services.create(input, pinned)
+  return { ID: service.id, ...warningsOf([...warnings, ...socketNotice(spec.input), ...pending]) }
 }
 
 export async function updateService(context: Context): Promise<object> {
@@ -29,40 +40,85 @@ export async function updateService(context: Context): Promise<object> {
   // The merge starts from this version. The daemon checks it again when it writes.
   if (service.version !== version) throw outOfSequence(service, version)
   try {
-    return warningsOf(rollback === 'previous' ? (await services.rollback(service.id, version)).pending
-      : await replace(context, service))
+    return warningsOf(await (rollback === 'previous' ? rollBack : replace)(context, service))
   } catch (error) {
-    throw error instanceof ConflictError && error.message.startsWith(OUT_OF_SEQUENCE) ? outOfSequence(service, version)
-      : error
+    const isStale = error instanceof ConflictError && error.message.startsWith(OUT_OF_SEQUENCE)
+    throw isStale ? outOfSequence(service, version) : error
   }
+}
+
+/** Returns to the PreviousSpec that the client was shown. @returns warnings */
+async function rollBack({ control: { services } }: Context, { id, name, version }: ServiceView): Promise<string[]> {
+  const { current, previous } = services.specsOf(id)
+  if (previous !== current) return (await services.rollback(id, version)).pending
+  return [`the last update of service "${name}" changed nothing, so there is nothing to roll back; to undo the last `
+    + `change, run \`tapmesh service rollback ${name}\``]
 }
 
 /** @returns warnings */
-async function replace(context: Context, { id, name, spec, version }: ServiceView): Promise<string[]> {
-  const { forceUpdate, input: submitted, warnings } = parseServiceSpec(context.body)
-  if ((submitted.name ?? name) !== name) {
+async function replace(context: Context, { id, name, spec: current, version }: ServiceView): Promise<string[]> {
+  const { control: { services }, body, request } = context
+  const userAgent = request.headers['user-agent'] ?? ''
+  const spec = parseServiceSpec(body)
+  if ((spec.input.name ?? name) !== name) {
     throw new DockerError(501, `renaming services is not supported; create a new service and remove "${name}"`)
   }
-  // The counter also grows when tapmesh replaces the tasks for other reasons, so a client's own count may be behind.
-  if (forceUpdate > 0 && forceUpdate < spec.task.force) {
-    warnings.push(`TaskTemplate.ForceUpdate is ignored: to replace the tasks, it must be above ${spec.task.force}`)
+  const shown = submittedSpec(services.specsOf(id).current)
+  const shownCount = BigInt(valueAt(shown, FORCE_UPDATE) as number | string)
+  const forceUpdate = isReturned(spec.forceUpdate, shownCount, userAgent) ? shownCount : spec.forceUpdate
+  const isForced = forceUpdate !== 0n && forceUpdate !== shownCount
+  const [image, shownImage] = [spec.input.image!, valueAt(shown, `${CONTAINER}.Image`) as string]
+  const isTag = !image.includes('@')
+  // The nodes of a Swarm would pull a tag again for their new tasks.
+  const pullsAgain = isForced && isTag && current.image !== undefined
+  const keepsImage = !pullsAgain && familiarName(image) === familiarName(shownImage)
+  // Version 29 of the docker CLI adds no digest in an update. Its next `--image TAG` must differ from what is shown.
+  if (isTag && shownImage.includes('@') && userAgent.startsWith('Docker-Client/')) {
+    delete (valueAt(spec.json, CONTAINER) as JsonObject)['Image']
   }
-  const { input, pinned: kept } = mergeService(spec, submitted)
-  const { image, pinned, notes } = await prepareImage(context, input, kept)
-  const { pending } = await context.control.services
-    .replace(id, { ...input, image, force: forceUpdate }, version, pinned, true)
-  return [...warnings, ...notes, ...pending]
+  const kept = keepsImage && current.image !== undefined
+    ? { name: withTag(current.task.command[0]!), reference: current.image.reference, fault: null }
+    : undefined
+  const merged = mergeService(current, spec.input, keepsImage)
+  const { input, pinned, warnings } = await prepare(context, { ...spec, forceUpdate, input: merged }, kept)
+  const force = current.task.force + Number(isForced)
+  const { pending } = await services.replace(id, { ...input, force }, version, pinned, true)
+  return [...warnings, ...socketNotice(spec.input, current), ...pending]
 }
 
-async function prepareImage(context: Context, { image }: ServiceInput, kept?: PinnedImage) {
-  const notes = await shareCredentials(context, image)
-  const pinned = image === undefined ? undefined : kept ?? await pinServiceImage(context, image)
-  return { image: pinned?.name, pinned, notes }
+/** @param kept the image, if it stays the same */
+async function prepare(context: Context, { forceUpdate, input, json, warnings }: SubmittedSpec, kept?: PinnedImage) {
+  // The daemon would answer 404, which Docker's clients take for a missing image or service.
+  for (const constraint of input.constraints) parseConstraint(storedConstraint(constraint))
+  const notes = await shareCredentials(context, input.image)
+  const pinned = input.image === undefined ? undefined : kept ?? await pinServiceImage(context, input.image)
+  setAt(json, FORCE_UPDATE, storedForceUpdate(forceUpdate))
+  const describe = (planned: ServiceSpec) => {
+    resolveNetworks(json, context.control.networks())
+    return differences(json, canonicalSpec(shownSpec(planned)))
+  }
+  return { input: { ...input, image: pinned?.name, describe }, pinned, warnings: [...warnings, ...notes] }
+}
+
+/** Docker shows the IDs of networks, also if the client specified their names. */
+function resolveNetworks(json: JsonObject, networks: readonly { id: string; name: string }[]): void {
+  for (const one of (valueAt(json, 'TaskTemplate.Networks') ?? []) as { Target: string }[]) {
+    one.Target = isHostNetwork(one.Target, networks) ? HOST_NETWORK_ID : findNamed('network', networks, one.Target).id
+  }
+}
+
+/** For a service that gets the Docker socket, and would have full access in Docker. */
+function socketNotice({ dockerApi, mounts }: ServiceInput, before?: ShownSpec): string[] {
+  const isNew = mounts?.some(isDockerSocketMount) === true && before?.mounts?.some(isDockerSocketMount) !== true
+  if (!isNew || dockerApi !== undefined) return []
+  return [`the Docker socket is read-only; for full access, add the service label ${DOCKER_API_LABEL}=full, which `
+    + 'belongs in deploy.labels in a stack file']
 }
 
 /** docker-py retries only if the message ends with Docker's words. */
 function outOfSequence({ name }: ServiceView, version: number): DockerError {
-  return new DockerError(500, `service "${name}" is not at version ${version}; inspect it again and retry: ${OUT_OF_SEQUENCE}`)
+  const message = `service "${name}" is not at version ${version}; inspect it again and retry: ${OUT_OF_SEQUENCE}`
+  return new DockerError(500, message)
 }
 
 function warningsOf(warnings: readonly string[]): object {

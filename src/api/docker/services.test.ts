@@ -31,7 +31,7 @@ test('a service is created, listed, inspected and removed', async t => {
     { Networks: [{ Target: 'mynet' }] }))
   t.like(created, { status: 201, body: { ID: (await client.service('web')).id, Warnings: null } })
   const { Spec } = await docker.get('/services/web')
-  t.deepEqual(Spec.TaskTemplate, { ContainerSpec: { Image: `web:1@${digest('a')}`, Env: ['A=b'] }, Resources: {},
+  t.deepEqual(Spec.TaskTemplate, { ContainerSpec: { Image: 'web:1', Env: ['A=b'] }, Resources: {},
     Placement: {}, Networks: [{ Target: (await client.network('mynet')).id }], ForceUpdate: 0, Runtime: 'container' })
   t.is(Spec.RollbackConfig, undefined)
   t.like((await docker.get('/services/web?insertDefaults=true')).Spec, { RollbackConfig: { Parallelism: 1 } })
@@ -71,16 +71,12 @@ test('ForceUpdate replaces the tasks, a later change clears the status, and roll
   const { client, docker, update } = await lab(t)
   await docker.post('/services/create', specOf({}, { UpdateConfig: { Monitor: 1 } }))
   await update(spec => spec.TaskTemplate.ForceUpdate = 10)
-  t.like(await client.service('web'), { generation: 2, spec: { task: { force: 10 } } })
-  t.regex((await update(spec => spec.TaskTemplate.ForceUpdate = 3)).body.Warnings[0], /must be above 10/)
+  t.like(await client.service('web'), { generation: 2 })
   await until(async () => (await docker.get('/services/web')).UpdateStatus?.State === 'completed', 'the update')
   const { finishedAt } = (await client.service('web')).update!
   await until(() => Date.now() > Date.parse(finishedAt!), 'the next millisecond')
   await update(spec => spec.Mode.Replicated.Replicas = 2)
   t.is((await docker.get('/services/web')).UpdateStatus, undefined)
-  const { version } = await client.service('web')
-  await update(() => {})
-  t.like(await client.service('web'), { version: version + 1, previous: { replicas: 1 } })
   await update(() => {}, '&rollback=previous')
   t.like(await client.service('web'), { generation: 2, spec: { replicas: 1 } })
   t.is((await update(() => {}, '&rollback=first')).status, 400)

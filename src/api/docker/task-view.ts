@@ -4,9 +4,12 @@ import { present } from '../../base/present.ts'
 import { ipv6Of } from '../../cluster/networks/dual-stack.ts'
 import { ENDED_STATES } from '../../cluster/services/rows.ts'
 import type { ListedTask } from '../../daemon/orchestrator/services/task-list.ts'
-import type { ServiceSpec } from '../client.ts'
+import type { ShownSpec } from '../client.ts'
+import { withoutEmpty } from '../options/codecs.ts'
+import { dockerPort } from '../options/ports.ts'
+import { INGRESS_ID } from '../options/request.ts'
 import type { Access } from './route.ts'
-import { dockerPort, dockerSpec, INGRESS_ID, isNetworkShown, shownReason, withoutEmpty } from './service-view.ts'
+import { canonicalSpec, concealed, isNetworkShown, shownReason } from './service-view.ts'
 
 const MESSAGES: Partial<Record<string, string>> = {
   pending: 'pending task scheduling', assigned: 'scheduler assigned task to node', running: 'started',
@@ -42,10 +45,10 @@ function currentState({ isAway, iteration, state }: ListedTask): string {
 }
 
 export function dockerTasks(tasks: readonly ListedTask[], access: Access): object[] {
-  const templates = new Map<ServiceSpec, unknown>()
+  const templates = new Map<ShownSpec, unknown>()
   return tasks.map(task => {
     const { attachments, container, createdAt, error, exitCode, ports, spec, stateAt } = task
-    if (!templates.has(spec)) templates.set(spec, dockerSpec(spec, { access })['TaskTemplate'])
+    if (!templates.has(spec)) templates.set(spec, concealed(canonicalSpec(spec), access)['TaskTemplate'])
     const state = currentState(task)
     return present({
       ID: taskId(task),

@@ -167,6 +167,7 @@ const ENTRIES: Readonly<Record<string, unknown>> = {
   Mounts: { Target: '/#' },
   Nameservers: '10.0.0.1',
   Networks: { Target: 'mynet' },
+  Platforms: { OS: 'linux' },
   Ports: { TargetPort: 80 },
   Preferences: { Spread: { SpreadDescriptor: 'node.labels.a#' } },
   RemoteAddrs: '127.0.0.1',

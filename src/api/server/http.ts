@@ -51,7 +51,8 @@ async function* lines(things: AsyncIterable<unknown>): AsyncGenerator<string> {
  * @throws LimitError   longer than `octetsMax`
  * @throws UsageError   not JSON, or too many entries
  */
-export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): Promise<unknown> {
+export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX,
+  reviver?: (key: string, value: unknown) => unknown): Promise<unknown> {
   const parts: Buffer[] = []
   let lengthOctets = 0
   for await (const part of request as AsyncIterable<Buffer>) {
@@ -66,7 +67,7 @@ export async function readJson(request: Readable, octetsMax = BODY_OCTETS_MAX): 
   const json = Buffer.concat(parts)
   checkEntryCounts(json)
   try {
-    return JSON.parse(json.toString('utf8'))
+    return JSON.parse(json.toString('utf8'), reviver)
   } catch (error) {
     // What is quoted may be a secret.
     const [what] = (error as Error).message.split(/ ['"]|, "/)

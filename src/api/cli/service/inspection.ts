@@ -1,11 +1,18 @@
 // A service as `docker service inspect --pretty` shows it.
 import { octetsText, printableLine } from '../../../base/text.ts'
 import { HOST_NETWORK } from '../../../cluster/networks/host-network.ts'
+import { taskOptions } from '../../../cluster/services/spec/task-options.ts'
 import type {
-  ContentFile, MountInput, PublishedPort, ServiceSpec, ServiceView, UpdatePolicy,
+  ContentFile, MountInput, PublishedPort, ServiceView, ShownSpec, UpdatePolicy,
 } from '../../client.ts'
-import { optionsInspection, placeOf, wholeImage } from '../../docker/views/service.ts'
+import { withOptions } from '../../docker/views/service.ts'
+import { placeOf } from '../../options/files.ts'
+import { CONTAINER } from '../../options/option.ts'
+import { valueAt } from '../../options/paths.ts'
+import { wholeImage } from '../../options/request.ts'
+import { OPTIONS } from '../../options/table.ts'
 import { agoText } from '../text.ts'
+import { timeText } from '../words.ts'
 
 /** The lines of `inspect --pretty`, with Docker's tabs and spaces. */
 export function servicePretty(service: ServiceView, nowMs: number): string {
@@ -40,7 +47,7 @@ export function servicePretty(service: ServiceView, nowMs: number): string {
   ].join('\n')
 }
 
-function logLines({ logDriver, logOptions }: ServiceSpec['task']): string[] {
+function logLines({ logDriver, logOptions }: ShownSpec['task']): string[] {
   if ((logDriver ?? logOptions) === undefined) return []
   return ['Log Driver:', ` Name:\t\t${logDriver ?? 'json-file'}`, ...logOptions === undefined ? [] : [' LogOpts:'],
     ...Object.entries(logOptions ?? {}).map(([key, value]) => `  ${key}:\t${value}`)]
@@ -52,7 +59,7 @@ function fileLines(kind: 'Secret' | 'Config', files: readonly ContentFile[] = []
 }
 
 /** "CPU", "Memory" and their units are Docker's. */
-function resourceLines(resources: ServiceSpec['resources'] = {}): string[] {
+function resourceLines(resources: ShownSpec['resources'] = {}): string[] {
   const part = (title: string, nanoCpus = 0, octets = 0) => nanoCpus + octets === 0 ? [] : [` ${title}:`,
     ...nanoCpus === 0 ? [] : [`  CPU:\t\t${nanoCpus / 1e9}`],
     ...octets === 0 ? [] : [`  Memory:\t${octetsText(octets).replace(' ', '')}`]]
@@ -102,9 +109,10 @@ function policyLines(policy: UpdatePolicy, kind: string): string[] {
   ]
 }
 
-function templateLines(spec: ServiceSpec): string[] {
+function templateLines(spec: ShownSpec): string[] {
   const { task, scheduler, weights } = spec
   const [, ...args] = task.command
+  const options = withOptions({}, { spec, isDocker: false }, OPTIONS.filter(({ field }) => field in taskOptions.shape))
   const lines: [name: string, value: string][] = [
     ['Image:\t\t', wholeImage(spec)],
     ['Args:\t\t', args.join(' ')],
@@ -114,7 +122,7 @@ function templateLines(spec: ServiceSpec): string[] {
     ['Hostname:\t', task.hostname ?? ''],
     ['Runtime:\t', task.runtime === 'process' ? '' : task.runtime],
     ['Rootfs:\t', task.rootfs ?? ''],
-    ...Object.entries(optionsInspection(task)).map(([name, value]): [string, string] =>
+    ...Object.entries(valueAt(options, CONTAINER) ?? {}).map(([name, value]): [string, string] =>
       [`${name}:\t`, typeof value === 'string' ? value : JSON.stringify(value)]),
     ['Scheduler:\t', scheduler === 'rr' ? '' : scheduler],
     ['Weights:\t', Object.entries(weights).map(([slot, weight]) => `${slot}=${weight}`).join(' ')],
@@ -131,15 +139,4 @@ function portLines({ published, protocol, target, mode, hostIp, family, allow }:
   return [` PublishedPort = ${published}`, `  Protocol = ${protocol}`, `  TargetPort = ${target}`,
     `  PublishMode = ${mode}`, ...hostIp === undefined ? [] : [`  HostIp = ${hostIp}`],
     ...family === undefined ? [] : [`  Family = ${family}`], ...allow === undefined ? [] : [`  Allow = ${allow.join(' ')}`]]
-}
-
-/** 90000 -> "1m30s", 500 -> "500ms", as Go writes a duration. */
-export function timeText(timeMs: number): string {
-  if (timeMs === 0) return '0s'
-  if (timeMs < 1000) return `${timeMs}ms`
-  const hours = Math.floor(timeMs / 3_600_000)
-  const minutes = Math.floor(timeMs / 60_000) % 60
-  const seconds = `${timeMs % 60_000 / 1000}s`
-  if (hours > 0) return `${hours}h${minutes}m${seconds}`
-  return minutes > 0 ? `${minutes}m${seconds}` : seconds
 }
